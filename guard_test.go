@@ -414,7 +414,7 @@ func TestRestartsAreNoticedThroughClientsThatHideTheirConnections(t *testing.T) 
 		defer b.Close()
 		time.Sleep(10 * time.Millisecond)
 		require.NoError(t, w.hold(b, "warm", time.Minute).Release(t.Context()))
-		require.Len(t, w.nodes[0].Commands("INFO server"), 3, "one for a, one for b's first contact, one for its acquire")
+		require.Len(t, w.nodes[0].Commands("INFO server"), 4, "one for a, one for b's first contact, two for its lock")
 		k := w.hold(a, "orders", time.Minute)
 		for _, f := range w.nodes[1:] {
 			f.Stop()

@@ -9,7 +9,7 @@ import (
 
 const (
 	probeBase    = 50 * time.Millisecond // delay before the second probe of a down node
-	probeMax     = 2 * time.Second
+	probeMax     = 900 * time.Millisecond
 	steadyPeriod = 200 * time.Millisecond // a node that fails again within this time was not really up
 	trialPeriod  = 2 * time.Second        // between two connections made beside a silent one
 )
@@ -52,7 +52,7 @@ func (n *Node) mend(now time.Duration) {
 func (n *Node) down() bool { return n.fault != nil }
 
 // probeDelay returns how long to wait before the next probe. The first probe comes at once: one cut
-// connection does not make a node bad. Then the delay doubles from 50 ms to 2 s. Jitter takes off
+// connection does not make a node bad. Then the delay doubles from 50 ms to 0.9 s. Jitter takes off
 // up to half of it, so that several lockers do not probe in step.
 func probeDelay(failures int, random float64) time.Duration {
 	if failures == 0 {

@@ -28,14 +28,16 @@ type conn struct {
 	asking  bool // INFO has been sent and not answered yet
 	loading bool // the scripts must be loaded
 
-	wrote   time.Duration // last write; this and the next two fields belong to the worker
+	wrote   time.Duration // last write; this and the next four fields belong to the worker
+	asked   time.Duration // when INFO was last sent
+	used    bool          // a batch has been written
 	idle    bool          // the connection was idle: send INFO
 	limited time.Time     // when the deadline for writes was set
 	group   []*Call       // belongs to the reading goroutine
 }
 
 func newConn(n *Node, l link, now time.Duration) *conn {
-	c := &conn{node: n, link: l, since: now, exited: make(chan struct{}), wrote: now, loading: true}
+	c := &conn{node: n, link: l, since: now, exited: make(chan struct{}), wrote: now, asked: now, loading: true}
 	c.arrived.Store(int64(now))
 	c.oldest.Store(int64(never))
 	c.reader = wire.NewReader(c)

@@ -37,7 +37,8 @@ type result struct {
 // link is a connection after its greeting.
 type link struct {
 	net.Conn
-	end func() // closes it and gives it back to the client
+	identity identity
+	end      func() // closes it and gives it back to the client
 }
 
 const greetMin = 2 * time.Second // dial and greeting may take at least this long
@@ -46,7 +47,9 @@ const greetMin = 2 * time.Second // dial and greeting may take at least this lon
 func (c *connector) start(now time.Duration) {
 	n := c.node
 	c.busy, c.from, c.since = true, now, n.Clock()
-	n.Pulse.touch(c.since)
+	if !n.down() { // otherwise the node has been blamed already
+		n.Pulse.touch(c.since)
+	}
 	go func() {
 		l, err := c.connect(max(greetMin, 2*contactTimeouts*n.Timeout))
 		c.results <- result{l, err}
@@ -98,20 +101,21 @@ func (c *connector) connect(limit time.Duration) (link, error) {
 		_ = conn.Close()
 		_ = held.Close()
 	}
-	ping := redis.NewCmd(ctx, "ping")
+	id := identity{sent: c.node.Clock()}
+	server, persistence := newCommand(infoServer), newCommand(infoPersistence)
 	pipe := held.Pipeline()
-	_ = pipe.Process(ctx, ping)
+	_ = pipe.BatchProcess(ctx, server, persistence) // only queues
 	_, execErr := pipe.Exec(ctx)
-	_, err = replyOf(ping, execErr)
+	err = id.read(server, persistence, execErr)
 	if !stop() { // it has closed the connection, so err says nothing about the node
 		err = context.DeadlineExceeded
 	}
-	if err != nil && !wire.IsReply(err) {
+	if err != nil {
 		end()
 		return link{}, late(g.explain(err), limit)
 	}
 	_ = conn.SetDeadline(time.Time{})
-	return link{conn, end}, nil
+	return link{conn, id, end}, nil
 }
 
 // late returns err, or a lateError if err is the end of a time limit.

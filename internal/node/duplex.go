@@ -74,7 +74,7 @@ func (d *duplex) turn(now time.Duration) {
 		if now >= d.lateAt() && !n.down() {
 			n.breakWith(d.advised(lateError{now - d.connector.from}), now)
 		}
-	case now >= n.probeAt && n.mayConnect():
+	case now >= n.nextProbe(d.connector.from) && n.mayConnect():
 		d.connector.start(now)
 	}
 }
@@ -85,7 +85,7 @@ func (d *duplex) next(now time.Duration, queued bool) time.Duration {
 	case len(d.connector.results) > 0:
 		return now
 	case d.conn == nil && !d.connector.busy:
-		return n.probeAt
+		return n.nextProbe(d.connector.from)
 	case d.conn == nil && n.fault == nil:
 		return d.lateAt()
 	case d.conn == nil:
@@ -94,13 +94,16 @@ func (d *duplex) next(now time.Duration, queued bool) time.Duration {
 		return now
 	}
 	_, due := d.concern()
+	if n.watched.Load() && d.pending() {
+		due = min(due, now+watchedSilence) // an answer does not wake the worker, and silence counts from it
+	}
 	return min(due, n.nextDebt(now))
 }
 
 // send writes the queued commands in one piece, up to about maxBytes.
 func (d *duplex) send(now time.Duration) {
 	n, c := d.node, d.conn
-	d.buf, d.slots = c.introduction(d.buf[:0], d.slots[:0])
+	d.buf, d.slots = c.introduction(d.buf[:0], d.slots[:0], now)
 	for len(d.buf) < maxBytes && n.collect(now) {
 		n.plan.make(n.batch)
 		n.mu.Lock()
@@ -165,6 +168,12 @@ func (d *duplex) use(r result, now time.Duration) {
 	n.mu.Unlock()
 	d.reached = true
 	n.upSince = now
+	if !n.unfit.Load() {
+		n.mend(now)
+	}
+	d.conn.told.Store(n.meet(r.link.identity))
+	n.Pulse.touch(n.Clock())
+	n.introduce()
 	go d.conn.read()
 }
 

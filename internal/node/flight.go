@@ -26,6 +26,7 @@ type flight struct {
 	err     error
 	scripts []*command
 	info    *command
+	loading *command // INFO persistence, or nil
 	metFrom clock.Instant
 	infoErr error
 }
@@ -78,8 +79,16 @@ func (p *pool) fly(now time.Duration, f *flight) {
 		}
 		f.scripts = append(f.scripts, newCommand(n.Release.Trial()))
 	}
-	f.info, f.metFrom = newCommand([]any{"info", "server"}), n.Clock()
-	n.Pulse.touch(f.metFrom)
+	f.info, f.metFrom = newCommand(infoServer), n.Clock()
+	questions := []*command{f.info}
+	if f.greets || !p.told {
+		f.loading = newCommand(infoPersistence)
+		questions = append(questions, f.loading)
+	}
+	if f.asks {
+		p.askedAt = now
+	}
+	n.Pulse.hold()
 	apart := p.spreads
 	p.lastAt, f.sent = now, now
 	f.asked.Store(int64(now))
@@ -92,13 +101,13 @@ func (p *pool) fly(now time.Duration, f *flight) {
 		}
 		pipeline := append(f.scripts, f.commands...)
 		if f.asks && !apart {
-			pipeline = append(pipeline, f.info)
+			pipeline = append(pipeline, questions...)
 		}
 		f.err = p.exchange(pipeline)
 		f.took = n.now() - f.sent
 		if f.infoErr = f.err; f.asks && apart {
 			f.asked.Store(int64(n.now()))
-			f.infoErr = p.exchange([]*command{f.info})
+			f.infoErr = p.exchange(questions)
 		}
 		p.inside.Add(-1)
 		f.landed.Store(true)
@@ -173,11 +182,10 @@ func (f *flight) why() error {
 
 // identify gives the server's INFO reply to the hook Met.
 func (f *flight) identify(p *pool) (told bool) {
-	reply, err := replyOf(f.info.Cmd, f.infoErr)
-	if err != nil && !wire.IsReply(err) {
+	id := identity{sent: f.metFrom}
+	if id.read(f.info, f.loading, f.infoErr) != nil {
 		return false
 	}
-	text, _ := reply.(string)
-	p.spreads = err != nil || strings.Contains(text, "redis_mode:cluster")
-	return p.node.Hooks.Met(text, err, f.metFrom)
+	p.spreads = id.err != nil || strings.Contains(id.server, "_mode:cluster") // redis_mode; Valkey: server_mode
+	return p.node.meet(id)
 }

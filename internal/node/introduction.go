@@ -2,26 +2,23 @@ package node
 
 import (
 	"cmp"
+	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// introduction begins a batch. On a new connection it sends INFO before any possible vote, and
-// loads the scripts. It does both again if the server has lost the scripts: behind a proxy, the
-// server may have restarted. It sends INFO again while the connection is idle. If the server could
-// not say who it is, it also sends INFO before other calls.
-func (c *conn) introduction(b []byte, slots []slot) ([]byte, []slot) {
-	unknown := !c.told.Load()
-	again := unknown && c.node.hasCalls()
+// introduction begins a batch. On a new connection it loads the scripts. It does so again, with
+// INFO, if the server has lost them: behind a proxy, the server may have restarted. It sends INFO
+// while the connection is idle, and before other calls if the server could not say who it is.
+func (c *conn) introduction(b []byte, slots []slot, now time.Duration) ([]byte, []slot) {
+	again := !c.told.Load() && c.node.hasCalls()
 	c.mu.Lock()
-	asks, loads := c.idle || !c.asking && (again || c.loading), c.loading
-	c.asking, c.loading, c.idle = c.asking || asks, false, false
+	asks, loads := c.idle || !c.asking && (again || c.loading && c.used), c.loading
+	c.asking, c.loading, c.idle, c.used = c.asking || asks, false, false, true
 	c.mu.Unlock()
 	if asks {
-		sent := c.node.Clock()
-		b = wire.AppendCommand(b, []any{"info", "server"})
-		slots = append(slots, slot{call: ownCall(func(a Answer) { c.met(a, sent) })})
+		c.asked = now
+		b, slots = c.ask(b, slots)
 	}
 	if !loads {
 		return b, slots
@@ -41,20 +38,38 @@ func (n *Node) hasCalls() bool {
 	return n.queuedCalls() > 0
 }
 
-// met takes the reply to INFO.
-func (c *conn) met(a Answer, sent clock.Instant) {
+// ask appends the question who the server is.
+func (c *conn) ask(b []byte, slots []slot) ([]byte, []slot) {
+	c.node.Pulse.hold()
+	id, brief := identity{sent: c.node.Clock()}, c.told.Load()
+	b = wire.AppendCommand(b, infoServer)
+	slots = append(slots, slot{call: ownCall(func(a Answer) {
+		id.server, id.err = a.Reply.Text, a.Reply.Err()
+		if brief {
+			c.met(id, a.Err)
+		}
+	})})
+	if brief {
+		return b, slots
+	}
+	return wire.AppendCommand(b, infoPersistence), append(slots, slot{call: ownCall(func(a Answer) {
+		if a.Reply.Err() == nil {
+			id.persistence = a.Reply.Text
+		}
+		c.met(id, a.Err)
+	})})
+}
+
+// met takes the outcome of ask. err says why there is no reply.
+func (c *conn) met(id identity, err error) {
+	c.node.Pulse.letGo()
 	c.mu.Lock()
 	c.asking = false
 	c.mu.Unlock()
-	if a.Err != nil {
-		return
-	}
-	err, info := a.Reply.Err(), ""
 	if err == nil {
-		info = a.Reply.Text
+		c.told.Store(c.node.meet(id))
+		c.node.stir() // the next question may be due sooner than the worker expects
 	}
-	c.told.Store(c.node.Hooks.Met(info, err, sent))
-	c.node.introduce()
 }
 
 // tried takes the reply to the trial of a script. If no script can be called, no grant counts: the

@@ -21,6 +21,7 @@ type Debt struct {
 	Late       bool          // … unless a delayed command may still set it: only payment helps
 	Listed     bool          // at the gate: the first payment should wake a waiter …
 	Channel    string        // … and take this one off the list
+	Args       []any         // if set, this command is sent instead of the release
 
 	due      clock.Instant // when to repeat it
 	again    bool          // it has been paid once; this is the second payment
@@ -42,6 +43,9 @@ func newPayment(n *Node, d Debt) *Call {
 
 func (p *payment) Take(*Call, bool) (wire.Command, bool) {
 	d := &p.debt
+	if d.Args != nil {
+		return wire.Command{Args: d.Args}, true
+	}
 	return wire.Command{Release: wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel}}, true
 }
 

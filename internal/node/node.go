@@ -31,6 +31,9 @@ type Options struct {
 type Hooks struct {
 	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
+	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
+	// With Open, Met comes after all answers of the former connection, and before any Take for the
+	// new one. The node may still be down then.
 	Met func(info string, err error, sent clock.Instant) (told bool)
 
 	Introduced func()                   // the first contact is over, well or badly; once
@@ -69,13 +72,15 @@ type Node struct {
 	roundTrip  atomic.Int64  // smoothed
 	ended      atomic.Uint32 // connections ended so far, as far as is known
 	stopping   atomic.Bool   // Stop was called
+	watched    atomic.Bool   // see Watch
 	unfit      atomic.Bool   // a greeting is not enough to use the server: it must answer the trial of a script
 	refuses    atomic.Bool   // refusing is not nil
 
 	errors int // in a row, in answer to acquires and renewals
 
 	mu       sync.Mutex
-	idle     bool // the worker waits for wake
+	idle     bool          // the worker waits for wake
+	timerAt  time.Duration // when the timer of the worker fires; 0: it is not set
 	urgent   calls
 	others   calls
 	purgeAt  int           // length of the queue at which purge drops unwanted calls
@@ -87,7 +92,6 @@ type Node struct {
 
 	// The fields below belong to the worker.
 	timer    *time.Timer
-	timerAt  time.Duration // when it fires; 0: it is not set
 	failures int           // probes and connections in a row that failed soon
 	probeAt  time.Duration // when to connect to a down node next
 	lastTry  bool          // the node may connect once more after Stop

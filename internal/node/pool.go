@@ -24,7 +24,7 @@ const (
 type Client interface{ Pipeline() redis.Pipeliner }
 
 // Over makes a node over a client that hides its connections. Any batch may use a new connection,
-// and the server may have restarted before. So INFO follows each batch with an acquire, unless the
+// and the server may have restarted before. So INFO follows each batch with a lock call, unless the
 // node is Trusted.
 func Over(o Options, client Client) *Node {
 	n := newNode(o)
@@ -44,6 +44,8 @@ type pool struct {
 
 	spreads bool          // the client may spread a pipeline over several connections, as to a cluster
 	greets  bool          // the next pipeline tests the server, and loads the scripts
+	told    bool          // Met has accepted the last reply to INFO
+	askedAt time.Duration // when INFO was last sent
 	breaks  int           // connections that broke since the last answer
 	lastAt  time.Duration // when the last pipeline left
 	gaveUp  time.Duration // when the last one was given up; long ago if a later one was answered
@@ -69,6 +71,7 @@ func (p *pool) turn(now time.Duration) {
 			return
 		}
 		p.flight.Store(nil)
+		n.Pulse.letGo()
 		if landed {
 			p.land(f, now)
 		} else {
@@ -78,13 +81,22 @@ func (p *pool) turn(now time.Duration) {
 	}
 	switch {
 	case now < p.stuckUntil():
-	case !n.ready() && (now < n.probeAt || !n.mayConnect()):
+	case !n.ready() && (now < n.nextProbe(p.lastAt) || !n.mayConnect()):
 	case !n.ready() || p.greets:
 		// Beyond maxStale no idle connection is left to use up, and the server itself is down.
 		p.fly(now, &flight{greets: true, asks: true, knocks: p.breaks > 0 && p.breaks <= maxStale})
-	case !p.send(now) && now-p.lastAt >= askPeriod:
+	case !p.send(now) && now >= p.askAt():
 		p.fly(now, &flight{asks: true})
 	}
+}
+
+// askAt returns when to send INFO alone. Other answers do not put it off: they may come from a
+// server that has restarted.
+func (p *pool) askAt() time.Duration {
+	if p.node.Trusted && !p.node.watched.Load() {
+		return p.lastAt + askPeriod
+	}
+	return p.node.askAt(p.told, p.askedAt, p.askedAt, askPeriod)
 }
 
 // limitOf returns when to give up a pipeline. The first contact has more time, because it takes
@@ -119,17 +131,17 @@ func (p *pool) next(now time.Duration, queued bool) time.Duration {
 	case now < p.stuckUntil():
 		return p.stuckUntil()
 	case n.fault != nil || !p.connected():
-		return n.probeAt
+		return n.nextProbe(p.lastAt)
 	case queued:
 		return now
 	}
-	return min(p.lastAt+askPeriod, n.nextDebt(now))
+	return min(p.askAt(), n.nextDebt(now))
 }
 
 // send starts a pipeline with the queued calls and due debts, if there are any.
 func (p *pool) send(now time.Duration) bool {
 	n := p.node
-	f := &flight{}
+	f := &flight{asks: now >= p.askAt()}
 	for len(f.commands) < maxPipeline && n.collect(now) {
 		n.plan.make(n.batch)
 		f.commands = append(f.commands, p.commands()...)
@@ -137,7 +149,7 @@ func (p *pool) send(now time.Duration) bool {
 		clear(n.batch)
 	}
 	for _, c := range f.commands {
-		f.asks = f.asks || c.calls[0].Class == Acquire && !n.Trusted
+		f.asks = f.asks || c.calls[0].Class != Question && !n.Trusted
 	}
 	if len(f.commands) == 0 {
 		return false
@@ -156,6 +168,7 @@ func (p *pool) land(f *flight, now time.Duration) {
 	known := n.Trusted
 	if f.asks {
 		known = f.identify(p)
+		p.told = known
 	}
 	if f.greets {
 		p.greets = false
@@ -232,6 +245,7 @@ func (p *pool) lose(f *flight, commands []*command, broke bool, why error, now t
 // close gives up the pipeline under way, and waits until the client has come back.
 func (p *pool) close(err error) {
 	if f := p.flight.Swap(nil); f != nil {
+		p.node.Pulse.letGo()
 		for _, c := range f.commands {
 			for _, call := range c.calls {
 				call.fail(err)

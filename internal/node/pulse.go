@@ -22,6 +22,7 @@ type Pulse struct {
 
 	state atomic.Pointer[beat]
 	until atomic.Int64 // when to stop beating, since base
+	holds atomic.Int32 // it also beats while there are any
 	armed atomic.Bool
 }
 
@@ -64,6 +65,22 @@ func (p *Pulse) touch(now clock.Instant) {
 	if until-p.until.Load() > int64(p.keep/4) {
 		p.until.Store(until)
 	}
+	p.start()
+}
+
+// hold keeps the pulse beating until letGo. That is cheaper than touch for a single question.
+func (p *Pulse) hold() {
+	p.holds.Add(1)
+	p.start()
+}
+
+func (p *Pulse) letGo() { p.holds.Add(-1) }
+
+func (p *Pulse) needed(elapsed time.Duration) bool {
+	return int64(elapsed) < p.until.Load() || p.holds.Load() > 0
+}
+
+func (p *Pulse) start() {
 	if !p.armed.Load() && p.armed.CompareAndSwap(false, true) {
 		p.arm(p.state.Load().lost)
 	}
@@ -78,13 +95,13 @@ func (p *Pulse) arm(lost time.Duration) {
 func (p *Pulse) beat() {
 	b, elapsed := p.state.Load(), p.clock().Since(p.base)
 	lost := b.lost + b.late(elapsed)
-	if int64(elapsed) < p.until.Load() {
+	if p.needed(elapsed) {
 		p.arm(lost)
 		return
 	}
 	p.state.Store(&beat{at: elapsed - lost, lost: lost})
 	p.armed.Store(false)
-	if int64(elapsed) < p.until.Load() && p.armed.CompareAndSwap(false, true) {
+	if p.needed(elapsed) && p.armed.CompareAndSwap(false, true) {
 		p.arm(lost) // touched just now
 	}
 }

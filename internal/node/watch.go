@@ -36,7 +36,7 @@ func (d *duplex) silence() (concern, time.Duration) {
 	n, c := d.node, d.conn
 	arrived, oldest := time.Duration(c.arrived.Load()), time.Duration(c.oldest.Load())
 	if oldest == never {
-		return askSomething, max(arrived, c.wrote) + idlePeriod
+		return askSomething, n.askAt(c.told.Load(), c.asked, max(arrived, c.wrote), idlePeriod)
 	}
 	since := max(arrived, oldest)
 	end := since + n.Timeout
@@ -68,7 +68,6 @@ func (d *duplex) watch(now time.Duration) {
 	switch todo, due := d.concern(); {
 	case now < due:
 	case todo == askSomething:
-		n.Pulse.touch(n.Clock())
 		d.conn.idle = true
 	case todo == connectBeside:
 		d.noBeside = now + trialPeriod

@@ -51,12 +51,16 @@ func (n *Node) sleep(now, due time.Duration) {
 	}
 	n.idle = true
 	n.mu.Unlock()
+	fired := false
 	select {
 	case <-n.wake:
 	case <-n.timer.C:
-		n.timerAt = 0
+		fired = true
 	}
 	n.mu.Lock()
+	if fired {
+		n.timerAt = 0
+	}
 	if !n.idle { // roused, perhaps only just now: empty wake again
 		select {
 		case <-n.wake:
