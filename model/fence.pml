@@ -18,6 +18,7 @@
 #define IDLE    0
 #define ACQUIRE 1
 #define RAISE   2 /* the round that stores one number on a quorum */
+#define RESUME  3
 
 #define NO_VOTE 0
 #define SENT    1
@@ -103,6 +104,24 @@ active [2] proctype Clients() {
 	do
 	:: d_step { client[_pid].round == IDLE && attempts < ATTEMPTS -> attempt(0) }
 	:: d_step { client[_pid].round == IDLE && attempts < ATTEMPTS -> attempt(latest + 2) }
+	:: d_step {
+		client[_pid].round == IDLE && attempts < ATTEMPTS && latest > 0 ->
+		attempts++;
+		client[_pid].before = latest;
+		start_round(_pid, RESUME);
+		printf("%c resumes the lock\n", NAME(_pid))
+	}
+	:: d_step { /* The swap only reads the numbers, so the next fence always needs a second round. */
+		client[_pid].round == RESUME && VOTES(_pid) >= QUORUM ->
+		for (i : 0 .. NODES - 1) {
+			client[_pid].fence = MAX(client[_pid].fence, node[i].told[_pid])
+		}
+#ifndef LEFT_OUT_NEXT_FENCE
+		client[_pid].fence++;
+#endif
+		start_round(_pid, RAISE);
+		printf("%c raises the numbers to %d\n", NAME(_pid), client[_pid].fence)
+	}
 	:: d_step { /* The fence is the largest answer. It is final if a quorum stored it. */
 		client[_pid].round == ACQUIRE && VOTES(_pid) >= QUORUM ->
 		client[_pid].fence = 0;
@@ -148,6 +167,11 @@ inline serve(c) {
 		node[n].told[c] = node[n].number;
 		node[n].vote[c] = GRANTED;
 		printf("node %d grants the key to %c, with number %d\n", n + 1, NAME(c), node[n].number)
+	:: client[c].round == RESUME && node[n].token == FREE -> /* any free node may have the former token */
+		node[n].token = TOKEN(c);
+		node[n].told[c] = node[n].number;
+		node[n].vote[c] = GRANTED;
+		printf("node %d swaps the token for %c, and has number %d\n", n + 1, NAME(c), node[n].number)
 	:: client[c].round == RAISE && node[n].token == TOKEN(c) ->
 		node[n].number = MAX(client[c].fence, node[n].number);
 		node[n].vote[c] = GRANTED;

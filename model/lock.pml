@@ -3,6 +3,8 @@
  * clients, A and B. Spin tries every order in which the events below can happen.
  *
  * All countdowns share one tick. A TTL is TTL ticks; the drift allowance is one.
+ * RESTARTS limits the restarts of single nodes, POWER_CUT adds one of all nodes together, and
+ * HAND_OVER adds Resume.
  * Each switch LEFT_OUT_… leaves out one safeguard. `model/check` runs them all.
  */
 
@@ -33,6 +35,13 @@
 #define WINDOW TTL
 #endif
 
+/* A restored key must outlast the lock on a node whose clock is fast. */
+#ifdef LEFT_OUT_RESTORE_DRIFT
+#define RESTORED_LIFE(c) client[c].validity
+#else
+#define RESTORED_LIFE(c) (client[c].validity + DRIFT)
+#endif
+
 /* What a node stores: nothing, the token of a client, or one of an attempt or lock that is over. */
 #define FREE     0
 #define TOKEN(c) (c + 1)
@@ -43,7 +52,7 @@
 #define ACQUIRE 1
 #define RENEW   2
 #define RESUME  3
-#define CONFIRM 4 /* the second round of an attempt */
+#define CONFIRM 4 /* a further round of an attempt */
 
 /* What a client knows of its command to a node. */
 #define NO_VOTE 0 /* refused, failed, withheld or healed */
@@ -54,6 +63,7 @@ typedef NodeState {
 	byte token;
 	byte life;    /* ticks until the key expires; a fast clock may take one off */
 	byte guard;   /* ticks for which acquire votes are withheld */
+	byte young;   /* 1 in the two seconds after a power cut */
 	byte vote[2]; /* for each client */
 };
 NodeState node[NODES];
@@ -68,6 +78,9 @@ ClientState client[2];
 
 #ifdef RESTARTS
 byte restarts = RESTARTS; /* or else any number */
+#endif
+#ifdef POWER_CUT
+bool cut; /* it has happened */
 #endif
 byte i; /* used within one step */
 
@@ -176,17 +189,16 @@ inline hold(c) {
 	fi
 }
 
+/*
+ * The former token becomes one that is over: it may expire, or come back by a late command, at any
+ * time. A resumer may swap any such token, which is more than the library allows. This also covers a
+ * failed resumer that swaps back, and an heir that overwrites the former token.
+ */
 inline hand_over(from, to) {
 #ifndef LEFT_OUT_FORMER_HOLDER_STOPS
 	client[from].validity = 0;
 #endif
-	end_round(from);
-	for (i : 0 .. NODES - 1) {
-		if
-		:: node[i].token == TOKEN(from) -> node[i].token = TOKEN(to)
-		:: else -> skip
-		fi
-	}
+	finish(from);
 	start_round(to, RESUME)
 }
 
@@ -204,7 +216,7 @@ active [2] proctype Clients() {
 		same()
 	}
 	:: d_step { /* A connection broke after its node had voted. The promise still counts from the first round. */
-		client[_pid].round == ACQUIRE ->
+		TRIES(_pid) ->
 		start_round(_pid, CONFIRM);
 		printf("%c asks all nodes whether they still have its token\n", NAME(_pid));
 		same()
@@ -240,6 +252,13 @@ active [2] proctype Clients() {
 		hand_over(_pid, OTHER(_pid));
 		same()
 	}
+	:: d_step { /* Two processes get the token. This client plays the second one. */
+		client[_pid].validity > 0 && !LIVE(OTHER(_pid)) ->
+		printf("%c hands its token over, and both clients resume the lock\n", NAME(_pid));
+		hand_over(_pid, OTHER(_pid));
+		start_round(_pid, RESUME);
+		same()
+	}
 #endif
 	:: d_step { /* Released: the handle ends first. Or lost. */
 		!TRIES(_pid) && LIVE(_pid) ->
@@ -256,10 +275,11 @@ active [2] proctype Clients() {
 #define n (_pid - 2)
 
 /* The guard: a node that restarted has no vote in attempts for a while. */
+#define GUARDED (node[n].guard > 0 || node[n].young)
 #ifdef LEFT_OUT_GUARD_OF_SECOND_ROUND
-#define WITHHELD(c) (node[n].guard > 0 && client[c].round == ACQUIRE)
+#define WITHHELD(c) (GUARDED && client[c].round == ACQUIRE)
 #else
-#define WITHHELD(c) (node[n].guard > 0 && TRIES(c))
+#define WITHHELD(c) (GUARDED && TRIES(c))
 #endif
 
 #ifdef LEFT_OUT_HEALED_DO_NOT_COUNT
@@ -268,15 +288,38 @@ active [2] proctype Clients() {
 #define HEALED(c) (client[c].round == RENEW || client[c].round == CONFIRM)
 #endif
 
+/* A node without a vote gets no SET, because that token would block the holder's restore. */
+inline withhold(c) {
+	if
+#ifdef LEFT_OUT_NO_SET_WITHOUT_VOTE
+	:: node[n].token == FREE ->
+		node[n].token = TOKEN(c);
+		node[n].life = TTL;
+		printf("node %d stores the token of %c, but it restarted: no vote\n", n + 1, NAME(c))
+#endif
+	:: else -> printf("node %d restarted, so %c does not ask it\n", n + 1, NAME(c))
+	fi
+}
+
+/* Resume replaces the former token, so that the node votes for only one resumer. */
+inline swap(c) {
+#ifndef LEFT_OUT_SWAP
+	node[n].token = TOKEN(c);
+	node[n].life = TTL;
+#endif
+	node[n].vote[c] = GRANTED;
+	printf("node %d has the former token, and grants the key to %c\n", n + 1, NAME(c))
+}
+
 /* The node executes the command of client c, as scripts.lua has it, and the client counts the answer. */
 inline serve(c) {
 	node[n].vote[c] = NO_VOTE;
 	if
-	:: node[n].token == TOKEN(c) || node[n].token == FREE && client[c].round != RESUME ->
+	:: WITHHELD(c) -> withhold(c)
+	:: client[c].round == RESUME && node[n].token == OVER -> swap(c)
+	:: !WITHHELD(c) && (node[n].token == TOKEN(c) || node[n].token == FREE && client[c].round != RESUME) ->
 		if
-		:: WITHHELD(c) ->
-			printf("node %d stores the token of %c, but it restarted: no vote\n", n + 1, NAME(c))
-		:: !WITHHELD(c) && node[n].token == FREE && HEALED(c) ->
+		:: node[n].token == FREE && HEALED(c) ->
 			printf("node %d had lost the token of %c, and stores it again: no vote\n", n + 1, NAME(c))
 		:: else ->
 			node[n].vote[c] = GRANTED;
@@ -293,6 +336,9 @@ inline serve(c) {
 	same()
 }
 
+/* Commands do not survive a power cut, and only holders send new ones to a young node. */
+#define MAY_SET(c) (client[c].validity > 0 || TRIES(c) && !node[n].young)
+
 /* A command of a live attempt or lock arrives late, or a second time. */
 inline late(c) {
 	node[n].token = TOKEN(c);
@@ -301,18 +347,41 @@ inline late(c) {
 	same()
 }
 
-/* A restart ends the votes that the node gave in attempts under way: the client hears of it in time. */
-inline forget(c) {
+/*
+ * A restart ends the votes that node m gave in rounds under way: the client hears of it in time. A
+ * renewal asks the node again, and a resumption does not count it any more.
+ */
+inline forget(m, c) {
 	if
-	:: TRIES(c) && node[n].vote[c] == GRANTED -> node[n].vote[c] = NO_VOTE
+#ifndef LEFT_OUT_VOTES_END_WITH_THE_NODE
+	:: (TRIES(c) || client[c].round == RESUME) && node[m].vote[c] == GRANTED -> node[m].vote[c] = NO_VOTE
+#endif
+#ifndef LEFT_OUT_RENEWAL_VOTES_END
+	:: client[c].round == RENEW && node[m].vote[c] == GRANTED -> node[m].vote[c] = SENT
+#endif
+#ifndef LEFT_OUT_GUARD_OF_RESUME
+	:: client[c].round == RESUME && node[m].vote[c] == SENT -> node[m].vote[c] = NO_VOTE
+#endif
 	:: else -> skip
 	fi
 }
 
-/* A node that restarts during a resumption has no vote in it. */
-inline bar(c) {
+inline restart(m) {
+	node[m].life = 0;
+	node[m].token = FREE;
+	forget(m, 0);
+	forget(m, 1)
+}
+
+/* A holder puts its key back, and never overwrites another. */
+inline restore(c) {
 	if
-	:: client[c].round == RESUME && node[n].vote[c] == SENT -> node[n].vote[c] = NO_VOTE
+	:: client[c].validity > 0 && node[n].token == FREE ->
+		node[n].token = TOKEN(c);
+		node[n].life = RESTORED_LIFE(c);
+		printf("%c restores its key on node %d, for %d\n", NAME(c), n + 1, node[n].life)
+	:: client[c].validity > 0 && node[n].token != FREE && node[n].token != TOKEN(c) ->
+		printf("%c cannot restore its key on node %d, which has another token\n", NAME(c), n + 1)
 	:: else -> skip
 	fi
 }
@@ -334,10 +403,10 @@ active [NODES] proctype Nodes() {
 	do
 	:: d_step { node[n].vote[0] == SENT -> serve(0) }
 	:: d_step { node[n].vote[1] == SENT -> serve(1) }
-	:: d_step { node[n].token == FREE && LIVE(0) -> late(0) }
-	:: d_step { node[n].token == FREE && LIVE(1) -> late(1) }
+	:: d_step { node[n].token == FREE && MAY_SET(0) -> late(0) }
+	:: d_step { node[n].token == FREE && MAY_SET(1) -> late(1) }
 	:: d_step { /* A command of an attempt that is over arrives late. */
-		node[n].token == FREE && (client[0].before || client[1].before) ->
+		node[n].token == FREE && !node[n].young && (client[0].before || client[1].before) ->
 		node[n].token = OVER;
 		printf("node %d gets a late command of an attempt that is over\n", n + 1);
 		same()
@@ -377,22 +446,45 @@ active [NODES] proctype Nodes() {
 		restarts > 0 ->
 		restarts--;
 #endif
-		node[n].life = 0;
-		node[n].token = FREE;
+		restart(n);
 		node[n].guard = WINDOW;
-#ifndef LEFT_OUT_VOTES_END_WITH_THE_NODE
-		forget(0);
-		forget(1);
-#endif
-#ifndef LEFT_OUT_GUARD_OF_RESUME
-		bar(0);
-		bar(1);
-#endif
 		printf("node %d restarts without its keys\n", n + 1);
+		same()
+	}
+#ifdef POWER_CUT
+	:: d_step { /* The two seconds end. That a holder reaches the node by then is an assumption. */
+		node[n].young ->
+#ifndef LEFT_OUT_RESTORE
+		restore(0);
+		restore(1);
+#endif
+		node[n].young = false;
+		printf("node %d counts again\n", n + 1);
+		same()
+	}
+#endif
+	od
+}
+
+#ifdef POWER_CUT
+/* Nodes that start together look like a new deployment, so they count without the guard window. */
+active proctype Power() {
+	do
+	:: d_step {
+		!cut ->
+		cut = true;
+		for (i : 0 .. NODES - 1) {
+			restart(i);
+			node[i].guard = 0;
+			node[i].young = true
+		}
+		i = 0;
+		printf("all nodes restart together, without their keys\n");
 		same()
 	}
 	od
 }
+#endif
 
 #define LESS(x) x = (x > 0 -> x - 1 : 0)
 
