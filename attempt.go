@@ -17,9 +17,8 @@ import (
 // request is one acquire, checked.
 type request struct {
 	acquireConfig
-	keys    []string
-	ttl     time.Duration
-	resumes bool // the lock is held already, so a failure undoes nothing
+	keys []string
+	ttl  time.Duration
 }
 
 func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOption) (request, error) {
@@ -45,8 +44,8 @@ type way struct {
 	woken bool          // the key is probably free: do not wait for the gate before asking the others
 }
 
-// attempt makes one round over the nodes with a fresh token. Every attempt has its own token, so
-// the undo of one cannot touch another. If the lock is won, it keeps the places in the lines.
+// attempt asks the nodes once, or twice if they have just started together and had no votes yet. If
+// the lock is won, it keeps the places in the lines.
 func (l *Locker) attempt(ctx context.Context, q request, places []*waiting.Line, by way) (*Lock, *QuorumError) {
 	if err := ctx.Err(); err != nil {
 		return nil, l.notAsked(q, ErrNotAcquired, err)
@@ -56,16 +55,34 @@ func (l *Locker) attempt(ctx context.Context, q request, places []*waiting.Line,
 	}
 	defer l.leave()
 
+	begin := l.clock()
+	k, failure := l.ask(ctx, q, places, by, l.meet(ctx, &q))
+	if failure != nil && l.awaitVotes(ctx, &q, failure) {
+		k, failure = l.ask(ctx, q, places, by, 0)
+	}
+	elapsed := l.clock().Since(begin)
+	if failure != nil {
+		failure.Elapsed, failure.lasts = elapsed, l.quorumIn(&q)
+	}
+	l.observer.attemptDone(ctx, q.keys[0], elapsed, failure)
+	return k, failure
+}
+
+// ask asks the nodes for the keys under a fresh token, so that the undo of one round cannot touch
+// another. The caller has waited for the first contact for met.
+func (l *Locker) ask(
+	ctx context.Context, q request, places []*waiting.Line, by way, met time.Duration,
+) (*Lock, *QuorumError) {
 	now := l.clock() // before the first send: validity counts from here
 	k := l.newLock(q, now)
 	k.places = places
 	k.life = l.observer.lifeFor(ctx)
-	r := k.decide(ctx, k.newAttempt(q, now, by), q)
-	if r.verdict == won {
-		l.observer.attemptDone(ctx, q.keys[0], r.tookSince(now), nil)
+	r := k.newAttempt(q, now, by)
+	r.met = met
+	if r = k.decide(ctx, r, q); r.verdict == won {
 		return k, nil
 	}
-	failure := r.failure(k.Keys()).after(r.tookSince(now), r.cause)
+	failure := r.failure(k.Keys())
 	if len(q.keys) > 1 {
 		failure.blocked = slices.Index(q.keys, k.nameOf(failure.blocked))
 	}
@@ -73,7 +90,6 @@ func (l *Locker) attempt(ctx context.Context, q request, places []*waiting.Line,
 		failure.cause = nil
 		failure = failure.as(ErrHeld)
 	}
-	l.observer.attemptDone(ctx, q.keys[0], failure.Elapsed, failure)
 	return nil, failure
 }
 
@@ -85,16 +101,15 @@ func (k *Lock) decide(ctx context.Context, r *round, q request) *round {
 	r.launch()
 	r.await(ctx, timeout)
 	r.entry.keepPlace()
-	if r.verdict != won || k.hasBegun() {
-		return r
+	for r.verdict == won && !k.hasBegun() {
+		r = k.confirmation(q)
+		if k.panel.life.Err() != nil { // Close must not wait so long
+			r.giveUp(ErrClosed)
+			break
+		}
+		r.launch()
+		r.await(ctx, timeout)
 	}
-	r = k.confirmation(q)
-	if k.panel.life.Err() != nil { // Close must not wait so long
-		r.giveUp(ErrClosed)
-		return r
-	}
-	r.launch()
-	r.await(ctx, timeout)
 	return r
 }
 
@@ -116,7 +131,7 @@ func (k *Lock) newAttempt(q request, now clock.Instant, by way) *round {
 			since := by.list.Enter(by.gate)
 			at = wire.Listing{Name: wire.ListName(by.list.Key), Channel: k.locker.channel, Since: since}
 		}
-		r.entry = &entry{list: by.list, args: args(at), woken: by.woken}
+		r.entry = &entry{list: by.list, at: at, args: args(at), woken: by.woken}
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -187,19 +202,20 @@ func (k *Lock) acquired(r *round) func() {
 	if r.verdict == won && k.locker.cfg.fencing && !k.settleFence(r) {
 		return nothing // another round will raise it
 	}
-	switch {
-	case r.verdict != won || r.stands():
-	case r.op.acquires():
-		return nothing // another round will confirm it
-	default:
-		r.verdict, r.cause = lost, errVotesEnded
-	}
+	// The lock is remembered first: a restart is then either seen by stands, or finds the lock to restore.
 	if r.verdict == won && !k.locker.remember(k) {
 		r.verdict, r.cause = lost, ErrClosed
 	}
+	if r.verdict == won && !r.stands() {
+		k.locker.forget(k)
+		if r.op.acquires() || now.Since(k.begun) < k.locker.nodeTimeout(r.ttl) {
+			return nothing // another round will confirm it
+		}
+		r.verdict, r.cause = lost, errVotesEnded
+	}
 	switch {
 	case r.verdict == lost && r.op == resumeOp:
-		k.ended = true
+		k.swapBack(now)
 		return nothing
 	case r.verdict == lost:
 		return k.undo(r, now)
@@ -222,7 +238,7 @@ func (r *round) stands() bool {
 	count := 0
 	for i := range r.calls {
 		c, n := &r.calls[i], r.claim.nodes[i]
-		if c.vote == granted && c.ended == n.Ended() && !(long && n.hides && !n.guard.Off) {
+		if c.vote == granted && c.epoch == n.epoch() && !(long && n.hides && !n.guard.Off) {
 			count++
 		}
 	}

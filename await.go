@@ -140,5 +140,5 @@ func (r *round) acquainting(now clock.Instant) (longer time.Duration) {
 			longer = max(longer, r.claim.nodes[i].FirstContact(r.began, now))
 		}
 	}
-	return min(longer, r.ttl/2-now.Since(r.start))
+	return min(longer, r.ttl/2-r.met-now.Since(r.start))
 }

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -24,10 +25,12 @@ var (
 	acquireOp    = &operation{name: "acquire", sets: true, guarded: true, blocked: ErrHeld, read: readSet}
 	acquireAllOp = &operation{name: "acquire", sets: true, guarded: true, blocked: ErrHeld, read: wire.ReadAcquire}
 	renewOp      = &operation{name: "renew", sets: true, mode: wire.Heals, blocked: ErrLost, read: readRenewal}
-	resumeOp     = &operation{name: "resume", mode: wire.Extends, guarded: true, blocked: ErrLost, read: readRenewal}
 	keepOp       = &operation{name: "release", ends: true, blocked: ErrLost, read: readRenewal} // with MinHold
 	releaseOp    = &operation{name: "release", deletes: true, ends: true, blocked: ErrLost, read: wire.ReadReleases}
-	confirmOp    = &operation{ // the second round of an acquire
+	resumeOp     = &operation{
+		name: "resume", sets: true, mode: wire.Extends, guarded: true, blocked: ErrLost, read: readRenewal,
+	}
+	confirmOp = &operation{ // the second round of an acquire
 		name: "acquire", sets: true, mode: wire.Heals, guarded: true, blocked: ErrHeld, read: readRenewal,
 	}
 )
@@ -57,13 +60,13 @@ type call struct {
 	remote.Call
 	skip  bool   // not to be sent; set before the round is launched
 	vote  vote   // guarded by the round's claim.mu, as is the next
-	ended uint32 // connections to the node that had ended when the call was sent
+	epoch uint32 // of the node, when the call was sent
 }
 
 // opOf returns the operation of call i. The second copy of a plain SET uses the script, because the
 // script recognises its own token.
 func (r *round) opOf(i int, again bool) *operation {
-	if r.op == acquireOp && again || r.entry != nil && r.isGate(i) {
+	if r.op == acquireOp && (again || r.isGate(i)) {
 		return acquireAllOp
 	}
 	return r.op
@@ -88,46 +91,66 @@ func (r *round) Take(rc *remote.Call, again bool) (cmd wire.Command, wanted bool
 	default:
 		cmd.Args = r.args
 	}
-	if !r.op.sets && !r.op.guarded {
-		return cmd, true
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r.calls[i].ended = c.nodes[i].Ended()
 	if !r.op.sets {
 		return cmd, true
 	}
-	if c.ended || c.newest != r {
-		return wire.Command{}, false
+	// A node without a vote gets no token: it would only be in the way of a holder that restores its own.
+	switch why := c.nodes[i].withheld(r); {
+	case why == nil:
+	case r.isGate(i) && r.entry.list != nil:
+		r.entry.withheld, cmd.Args = why, wire.AcquireArgs(acquireScript, c.keys, c.token, 0, "", 0, r.entry.at)
+	case again: // the node reports the first copy as broken
+		return cmd, false
+	default:
+		r.answer(i, unsent(why))
+		return cmd, false
 	}
+	return cmd, r.sends(i)
+}
+
+// sends notes that call i is about to set the token. It returns false if that is no longer wanted.
+func (r *round) sends(i int) bool {
+	c := r.claim
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ended || c.newest != r {
+		return false
+	}
+	r.calls[i].epoch = c.nodes[i].epoch()
 	if c.spots[i].place == absent {
 		c.spots[i].place = maybe
 	}
-	return cmd, true
+	return true
 }
 
 // Answer receives the outcome of a call from its node.
 func (r *round) Answer(rc *remote.Call, a remote.Answer) {
 	i := int(rc.Index)
+	n := r.claim.nodes[i]
 	switch {
 	case a.Unsent:
 		r.answer(i, unsent(a.Err))
 		return
 	case a.Err != nil:
-		r.answer(i, answer{vote: failed, place: maybe, err: a.Err, unanswered: true})
+		r.answer(i, answer{vote: failed, place: maybe, err: cmp.Or(n.withheld(r), a.Err), unanswered: true})
 		return
+	case a.Known:
+		n.guard.Heard(i, r.start)
 	}
 	out := r.opOf(i, a.Twice).answered(a.Reply, len(r.claim.keys))
 	out.twice = a.Twice
 	switch {
-	case !r.op.guarded:
-		r.answer(i, out)
-	case out.vote == granted && !a.Known:
+	case !r.op.guarded || out.vote != granted:
+	case r.isGate(i) && r.entry.withheld != nil:
+		out.vote, out.place, out.err = failed, maybe, r.entry.withheld
+	case !a.Known:
 		out.vote, out.err = failed, errAnew
-		r.answer(i, out)
 	default:
-		r.claim.nodes[i].vouch(r, out)
+		if out.err = n.withheld(r); out.err != nil { // its restart was noticed after the command had left
+			out.vote = failed
+		}
 	}
+	r.answer(i, out)
 }
 
 // Reasons why a node did not grant, in addition to the errors of the client library.
@@ -140,6 +163,9 @@ var (
 	errFirstCopy  = errors.New("sent twice, and the second copy may have found what the first one did")
 	errVotesEnded = errors.New("nodes may have restarted since they voted")
 	errAnew       = errors.New("connected anew, and has not told whether it restarted")
+	errRestored   = errors.New("had lost the key in a restart; set again")
+
+	errRestartedInCall = errors.New("restarted during the call, and may have forgotten another holder")
 )
 
 // answer is the outcome of a call.

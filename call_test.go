@@ -345,7 +345,7 @@ func TestAShorterRenewalUnderTwoNamesRaisesNoAlarm(t *testing.T) {
 			}
 			require.NoError(t, k.Release(t.Context()))
 			for i := range l.nodes {
-				require.False(t, l.guard.Identity(i).Ahead)
+				require.Zero(t, l.Stats().Nodes[i].LostTime)
 			}
 		})
 	}
@@ -405,9 +405,9 @@ func TestEveryScriptIsCutOutOfItsSectionAloneWithoutComments(t *testing.T) {
 		script            wire.Script
 		first, has, lacks string
 	}{
-		{renewScript, "local n = ARGV[4]", "PEXPIRE", "'DEL'"},
+		{renewScript, "local first", "PEXPIRE", "'DEL'"},
 		{releaseScript, "local keys, args", "'DEL'", "PEXPIRE"},
-		{acquireScript, "local keys, args", "ZADD", "'DEL'"},
+		{acquireScript, "local first", "ZADD", "'DEL'"},
 	} {
 		require.Contains(t, c.script.Body, c.has)
 		require.NotContains(t, c.script.Body, c.lacks)
@@ -432,9 +432,12 @@ func TestEverySectionIsLoaded(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^-- script: (.*)$`).FindAllStringSubmatch(scriptsLua, -1) {
 		names = append(names, m[1])
 	}
-	require.Len(t, allScripts, len(names))
-	for i, name := range names {
-		require.Equal(t, allScripts[i], script(name))
+	var loaded strings.Builder
+	for _, s := range allScripts {
+		loaded.WriteString(s.Body)
+	}
+	for _, name := range names {
+		require.Contains(t, loaded.String(), script(name).Body)
 	}
 	require.PanicsWithValue(t, "redlock: scripts.lua has no section nonsense", func() { script("nonsense") })
 	require.Panics(t, func() { script("rene") }, "the start of a name is not a name")
@@ -547,7 +550,7 @@ func TestTheSecondCopyOfAShorterRenewalMakesNoNodeAFastClock(t *testing.T) {
 		_ = k.Renew(t.Context(), 10*time.Second)
 		time.Sleep(time.Second)
 		for i := range w.nodes {
-			require.False(t, l.guard.Identity(i).Ahead, "node %d kept time", i)
+			require.Zero(t, l.Stats().Nodes[i].LostTime, "node %d kept time", i)
 		}
 		w.hold(l, "another", time.Minute)
 	})

@@ -89,29 +89,6 @@ func TestALockOfABareMajorityBecomesWholeAtItsRenewals(t *testing.T) {
 	})
 }
 
-func TestANodeWhoseClockRunsFastIsFoundWhileItsKeysStillExclude(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		a, b := w.open(), w.open()
-		k := w.hold(a, "orders", 10*time.Second)
-		for range 5 { // 3 % fast on a quorum, in five steps
-			time.Sleep(time.Second)
-			for _, f := range w.nodes[1:] {
-				f.Server().FastForward(30 * time.Millisecond)
-			}
-			require.NoError(t, k.Renew(t.Context(), 10*time.Second), "30 ms are within the allowance of a 10 s ttl")
-		}
-		time.Sleep(5 * time.Second)
-		for _, f := range w.nodes[1:] {
-			f.Server().FastForward(150 * time.Millisecond)
-		}
-		until := k.Until()
-		require.ErrorContains(t, k.Renew(t.Context(), 10*time.Second), "its clock runs ahead")
-		require.Equal(t, until, k.Until())
-		_, err := b.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.ErrorIs(t, err, ErrHeld)
-	})
-}
-
 // A process that is stopped, or whose machine is suspended, between the send and the reply reads
 // the reply late. The lease began when it was sent.
 func TestAStoppedClockOfTheHolderCountsFromBeforeTheSend(t *testing.T) {
@@ -401,7 +378,7 @@ func TestARenewalThatArrivesAfterAConfirmedReleaseIsTakenBack(t *testing.T) {
 		w.keyless("orders")
 		time.Sleep(5 * time.Second)
 		for _, f := range w.nodes {
-			require.Len(t, f.Commands("PEXPIRE orders"), 2, "the late renewal, and its second copy")
+			require.Len(t, f.Commands("SET orders "+k.Token()+" PX"), 1, "the late renewal")
 		}
 		w.keyless("orders")
 	})

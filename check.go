@@ -161,12 +161,12 @@ func (e examinee) Owe(key, token string, life time.Duration) {
 
 func (e examinee) Suspicions() check.Suspicions {
 	now, id := e.node.clock(), e.node.guard.Identity(e.node.index)
-	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Known}
-	if id.Restarted {
+	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0}
+	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))
 	}
-	if id.Ahead {
-		s.RanAhead = max(0, now.Ago(id.AheadAt))
+	if step := e.node.lostTime.Load(); step != nil {
+		s.RanAhead = max(0, now.Ago(step.at))
 	}
 	return s
 }

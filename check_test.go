@@ -449,8 +449,9 @@ func TestCheckTellsOfVotesThatTheGuardWithholds(t *testing.T) {
 
 		r := w.checked(l)
 		require.Equal(t, []string{"critical vote-withheld 1", "warning vote-withheld 0"}, w.found(r, "forgets-on-restart"))
-		_, err := l.TryAcquire(t.Context(), "stock", 10*time.Second)
-		require.ErrorContains(t, err, "its clock ran ahead")
-		require.ErrorContains(t, err, "has not told whether it restarted")
+		w.hold(l, "stock", 10*time.Second)
+		w.nodes[2].Stop()
+		_, err := l.TryAcquire(t.Context(), "others", 10*time.Second)
+		require.ErrorContains(t, err, "told its run_id before")
 	})
 }

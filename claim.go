@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ type claim struct {
 	*panel
 	keys    []any // as stored, sorted; boxed once, as the token
 	token   any
+	former  any           // with Resume: the token that this one replaces wherever it is found; else nil
 	begun   clock.Instant // when the first command was sent
 	minHold time.Duration // 0 without it
 
@@ -41,6 +43,8 @@ type claim struct {
 // spot is the known state of a token on one node.
 type spot struct {
 	place place
+	gap   wire.Outcome  // what a restore found there, if it came late
+	run   int32         // the run of the node that last had the token
 	late  time.Duration // the shortest TTL of the cut-off commands that may still arrive; 0 for none
 	cut   time.Duration // the same for commands that can shorten the key's life: the node promises no more than this
 	set   time.Duration // from begun to the first send of the command that set the key's present life …
@@ -74,16 +78,19 @@ func (c *claim) isCounted(i int) bool {
 }
 
 // learn updates the state of the token on node i from an answer. The caller holds c.mu.
-func (c *claim) learn(r *round, i int, a answer, ranAhead bool) {
+func (c *claim) learn(r *round, i int, a answer) {
 	s := &c.spots[i]
 	switch {
 	case !a.unsent:
 		s.place, s.set, s.ttl = a.place, r.start.Since(c.begun), r.ttl
 		switch {
-		case a.vote == failed && !ranAhead:
+		case a.vote == failed:
 			s.ttl = 0 // the key may have got this life or not
 		case r.op.mode == wire.Extends && a.left > r.ttl:
 			s.ttl, c.outlasts = 0, true // the former holder's commands may still shorten it
+		}
+		if s.place == present {
+			s.run = c.guard.Identity(i).Runs
 		}
 		if s.place == absent && c.newest != nil && c.newest != r {
 			s.place = maybe // a later command may be on its way there
@@ -117,8 +124,10 @@ func (c *claim) book(r *round, i int, a answer) {
 		c.owe(i, remote.Debt{Late: true, Expires: c.outlived(c.clock())})
 	case r.op == keepOp && (a.vote == failed || a.place == maybe): // a key may live longer there than MinHold
 		for _, key := range c.keys {
-			c.nodes[i].OweLater(remote.Debt{Key: key, Token: c.token, Expires: c.outlived(r.start), Late: true},
-				r.start.Add(r.ttl))
+			for _, token := range []any{c.token, c.releasedToken()} {
+				debt := remote.Debt{Key: key, Token: token, Expires: c.outlived(r.start), Late: true}
+				c.nodes[i].OweLater(debt, r.start.Add(r.ttl))
+			}
 		}
 	case !r.op.deletes:
 	case a.vote == failed:
@@ -141,30 +150,16 @@ func (c *claim) owe(i int, d remote.Debt) {
 	}
 }
 
+// releasedToken returns the token that keeps the keys for the rest of MinHold.
+func (c *claim) releasedToken() any {
+	return wire.Released(cmp.Or(ownerOf(c.token.(string)), "redlock"), c.token.(string))
+}
+
 // outlived returns when the key has expired on every node, even by a slow clock. This assumes that
 // nothing is sent from now on. The caller holds c.mu.
 func (c *claim) outlived(now clock.Instant) clock.Instant {
 	ttl := max(c.ttl, c.past)
 	return now.Add(ttl + c.drift.allowance(ttl))
-}
-
-// missingLife returns how much of a key's life is missing on a node, according to a renewal. It is
-// 0 or less if the node kept time. If it is more, the clock of the node runs ahead, and the node
-// drops keys too early.
-//
-// If the command reached the server twice, by another connection or under another name, its first
-// copy may have set this life. So a server with several names is not watched. That does no harm:
-// for each name too many, two quorums have one more server in common.
-func (c *claim) missingLife(i int, a answer) time.Duration {
-	s := c.spots[i]
-	if !a.timed || s.ttl == 0 || a.twice || c.guard.Identity(i).Server > 0 {
-		return 0
-	}
-	ttl := s.ttl
-	if s.late > 0 {
-		ttl = min(ttl, s.late) // the command that was cut off may have arrived since
-	}
-	return lostTime(c.drift, c.clock().Since(c.begun)-s.set, ttl, a.left)
 }
 
 // second corrects the answer to a second copy, because the first copy may have run. If a renewal
@@ -188,9 +183,7 @@ func (c *claim) second(r *round, i int, a answer) answer {
 // MinHold it frees them later. If the node has restarted since it was last heard to have the token,
 // it may have lost them before.
 func (c *claim) mayHaveFreed(r *round, i int) bool {
-	heard := c.begun.Add(c.spots[i].set)
-	restarted := c.guard.Identity(i).Restarted && c.guard.RestartedSince(i, heard) != nil
-	return c.clock().Since(r.start) >= r.ttl-c.drift.allowance(r.ttl) && !restarted
+	return c.clock().Since(r.start) >= r.ttl-c.drift.allowance(r.ttl) && !c.forgot(i)
 }
 
 // isFirst reports whether the second copy of a renewal ran first. That is certain if the key's life

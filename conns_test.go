@@ -31,8 +31,11 @@ var lockCalls = map[string]func(ctx context.Context, l *Locker, k *Lock, ttl tim
 	"renew":   func(ctx context.Context, _ *Locker, k *Lock, ttl time.Duration) error { return k.Renew(ctx, ttl) },
 	"release": func(ctx context.Context, _ *Locker, k *Lock, _ time.Duration) error { return k.Release(ctx) },
 	"resume": func(ctx context.Context, l *Locker, k *Lock, ttl time.Duration) error {
-		_, err := l.Resume(ctx, k.Key(), k.Token(), ttl)
-		return err
+		heir, err := l.Resume(ctx, k.Key(), k.Token(), ttl)
+		if err != nil {
+			return err
+		}
+		return heir.Release(ctx)
 	},
 	"inspect": func(ctx context.Context, l *Locker, k *Lock, _ time.Duration) error {
 		s, err := l.Inspect(ctx, k.Key())
@@ -569,7 +572,7 @@ func TestADeadNodeIsProbedAFewTimesASecondAndCostsNothing(t *testing.T) {
 		w.nodes[1].StartEmpty()
 		w.nodes[2].Resume()
 		time.Sleep(3 * time.Second)
-		k := w.hold(l, "after", 10*time.Second)
+		k := w.hold(l, "after", time.Second)
 		time.Sleep(time.Millisecond)
 		require.Equal(t, 3, k.Nodes())
 	})
@@ -779,7 +782,7 @@ func TestARenewalWithoutAnAnswerDoesNotEndMinHold(t *testing.T) {
 		time.Sleep(time.Second)
 		w.nodes[2].Resume()
 		time.Sleep(10 * time.Second)
-		require.Equal(t, 3, w.count("stock", k.Token()))
+		require.Equal(t, 3, w.count("stock", released(k))+w.count("stock", k.Token()))
 	})
 }
 
@@ -799,7 +802,7 @@ func TestARenewalThatArrivesAfterTheReleaseDoesNotEndMinHold(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(20 * time.Second)
-		require.Equal(t, 3, w.count("nightly", k.Token()))
+		require.Equal(t, 3, w.count("nightly", released(k)))
 	})
 }
 

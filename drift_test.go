@@ -64,7 +64,7 @@ func lockOnHandSetClock(now *clock.Instant, ttl time.Duration) *Lock {
 			quorum: majority(3), observer: &observer{}, clock: func() clock.Instant { return *now },
 			guard: guard.New(guard.Settings{}, make([]string, 3), *now),
 		},
-		cfg: defaultConfig(), held: make(map[*Lock]struct{}),
+		cfg: defaultConfig(), held: make(map[any]*Lock),
 	}
 	for range 3 {
 		l.nodes = append(l.nodes, newNode("a:1", nil, l.cfg.nodeTimeout, l.clock))
@@ -84,7 +84,7 @@ func TestALockEndsThoughTheMachineSleepsThroughItsEnd(t *testing.T) {
 		now = afterSleep(monotonic, 2*time.Hour-monotonic)
 		require.Zero(t, k.Validity())
 		require.ErrorIs(t, k.Err(), ErrLost)
-		_, other, err := k.tryRenewal(t.Context(), time.Minute)
+		_, other, err := k.tryRenewal(t.Context(), time.Minute, clock.Instant{})
 		require.ErrorIs(t, err, ErrLost)
 		require.Nil(t, other)
 	}
@@ -98,7 +98,7 @@ func TestAFailedRenewalNeverLengthensUntil(t *testing.T) {
 	k.mu.Lock()
 	r := k.newRenewal(now, 10*time.Second, func(*round) func() { return nothing })
 	r.verdict, r.tally.failed = lost, 3
-	k.renewed(t.Context(), r, 0)()
+	k.renewed(t.Context(), r, 0, clock.Instant{})()
 	k.mu.Unlock()
 	require.LessOrEqual(t, k.Validity(), validity)
 }

@@ -3,6 +3,7 @@ package redlock
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,10 +71,11 @@ type QuorumError struct {
 	TTL                      time.Duration // asked for; 0 for inspect, and for release without MinHold
 	Nodes                    []NodeError   // one per configured node, in their order; nil if no node was asked
 
-	entry   *entry // of an acquire that went through the gate
-	blocked int    // index of the key that was not free
-	class   error  // ErrHeld, ErrNoQuorum, ErrLost …
-	cause   error  // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
+	entry   *entry        // of an acquire that went through the gate
+	blocked int           // index of the key that was not free
+	lasts   time.Duration // how long the restart guard leaves no quorum
+	class   error         // ErrHeld, ErrNoQuorum, ErrLost …
+	cause   error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 }
 
 // NodeError is the outcome of one node. If Err is nil, the node granted.
@@ -96,6 +98,11 @@ func (e *QuorumError) after(elapsed time.Duration, cause error) *QuorumError {
 	return &last
 }
 
+// has reports whether a node gave this reason.
+func (e *QuorumError) has(reason error) bool {
+	return slices.ContainsFunc(e.Nodes, func(n NodeError) bool { return n.Err == reason })
+}
+
 // as returns a copy with another class.
 func (e *QuorumError) as(class error) *QuorumError {
 	other := *e
@@ -110,7 +117,9 @@ func (e *QuorumError) Error() string {
 	if e.cause != nil {
 		fmt.Fprintf(&b, "%v: ", e.cause)
 	}
-	if e.class != nil && e.class != ErrNotAcquired && e.Granted < e.Quorum { // else the cause has said it
+	if e.class == ErrNoQuorum && e.lasts > 0 {
+		fmt.Fprintf(&b, "%v for %v: ", e.class, clock.Rounded(e.lasts))
+	} else if e.class != nil && e.class != ErrNotAcquired && e.Granted < e.Quorum { // else the cause has said it
 		fmt.Fprintf(&b, "%v: ", e.class)
 	}
 	if e.Nodes == nil {

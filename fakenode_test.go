@@ -152,6 +152,9 @@ func goroutinesInBubble() int {
 	return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte(", synctest bubble"))
 }
 
+// released is the token that keeps the keys of k for the rest of its MinHold.
+func released(k *Lock) string { return wire.Released(k.Owner(), k.Token()) }
+
 // listName and fenceName are where the waiting list and the fence of a key stand.
 func listName(key string) string  { return wire.ListName(key) }
 func fenceName(key string) string { return wire.FenceName(key) }

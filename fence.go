@@ -48,8 +48,8 @@ func (k *Lock) settleFence(r *round) bool {
 			stored++
 		}
 	}
-	if largest == 0 { // it was acquired without a fence
-		largest, stored = k.proposal(), 0
+	if largest == 0 || k.former != nil { // Resume has only read the numbers
+		largest, stored = max(largest+1, k.proposal()), 0
 	}
 	k.fence = largest
 	return stored >= k.quorum

@@ -433,7 +433,9 @@ func TestTheLargestNumberIsGivenAndNoneAfterIt(t *testing.T) {
 		require.Equal(t, int64(wire.MaxFence), k.Fence())
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		time.Sleep(time.Millisecond)
-		again, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute)
+		_, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute)
+		require.ErrorContains(t, err, "2^53")
+		again, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute, KeepToken())
 		require.NoError(t, err)
 		require.Equal(t, k.Fence(), again.Fence())
 		require.NoError(t, again.Release(t.Context()))
@@ -487,4 +489,23 @@ func TestANumberThatIsTooLargeEndsNoLockThatIsHeld(t *testing.T) {
 			require.NoError(t, k.Release(t.Context()))
 		})
 	}
+}
+
+func TestFenceOfTheFirstFormatIsContinued(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open(WithFencing())
+		for key, first := range map[string]string{"orders": "{orders}:fence", "{a}b": "{a}b:fence"} {
+			for _, number := range []int64{1 << 52, 1<<52 + 9} { // a client of that format goes on counting
+				w.all(func(f *fakeNode) { f.store(first, fmt.Sprint(number), time.Hour) })
+				k := w.hold(l, key, time.Minute)
+				require.Equal(t, number+1, k.Fence())
+				require.NoError(t, k.Release(t.Context()))
+				require.Equal(t, 3, w.count(first, fmt.Sprint(number+1)))
+			}
+		}
+		w.nodes[0].store("{garden}:fence", "wooden", time.Hour)
+		w.hold(l, "garden", time.Minute)
+		require.Equal(t, "wooden", w.nodes[0].Value("{garden}:fence"))
+		require.Empty(t, w.nodes[1].Value("{garden}:fence"))
+	})
 }

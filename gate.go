@@ -58,8 +58,11 @@ func mix(h uint64) uint64 {
 // one vote, like every node.
 type entry struct {
 	list  *waiting.Line
+	at    wire.Listing
 	args  []any
 	woken bool
+
+	withheld error // the gate has no vote, and only keeps the list; set when the call is sent
 
 	// Guarded by claim.mu until the round is decided.
 	answered bool

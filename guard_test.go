@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 	"weak"
 
@@ -17,12 +16,16 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
+// openForgetful makes a locker that does not restore its keys, so that only the guard of the others
+// protects its locks.
+func (w *world) openForgetful() *Locker { return w.open(WithRestartGuard(GuardOff)) }
+
 func TestRestartedEmptyNodesDoNotGrantAKeyThatIsHeld(t *testing.T) {
 	for _, mode := range []GuardMode{GuardAuto, GuardStrict} {
 		for _, again := range []bool{false, true} { // by the locker that saw the restart, or by one opened after it
 			inWorld(t, 3, func(t *testing.T, w *world) {
 				const ttl = 10 * time.Second
-				holder, other := w.open(WithRestartGuard(mode)), w.open(WithRestartGuard(mode))
+				holder, other := w.openForgetful(), w.open(WithRestartGuard(mode))
 				k := w.hold(holder, "orders", ttl)
 				time.Sleep(time.Second)
 				for _, f := range w.nodes[:2] {
@@ -78,7 +81,7 @@ func (w *world) notice(l *Locker) {
 	time.Sleep(3 * time.Second)
 }
 
-func TestAWithheldGrantIsUndone(t *testing.T) {
+func TestNodeWithoutAVoteGetsNoSet(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open()
 		for _, f := range w.nodes[:2] {
@@ -89,13 +92,13 @@ func TestAWithheldGrantIsUndone(t *testing.T) {
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 		require.ErrorIs(t, err, ErrNoQuorum)
 		require.Regexp(t, `10\.0\.0\.1:6379: restarted .*s ago, vote withheld for .*s`, err.Error())
-		require.NotEmpty(t, w.nodes[0].Commands("SET orders"))
+		require.Empty(t, w.nodes[0].Commands("SET orders"))
 		time.Sleep(10 * time.Millisecond)
 		w.keyless("orders")
 	})
 }
 
-func TestAWithheldNodeThatTookTheTokenCountsForTheRenewal(t *testing.T) {
+func TestYoungNodeCountsForRenewalsOnceItIsHealed(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open()
 		w.nodes[0].Stop()
@@ -103,13 +106,14 @@ func TestAWithheldNodeThatTookTheTokenCountsForTheRenewal(t *testing.T) {
 		w.notice(l)
 		k := w.hold(l, "orders", 10*time.Second)
 		time.Sleep(time.Millisecond)
-		require.Equal(t, 3, k.Nodes())
+		require.Equal(t, 2, k.Nodes())
+		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 		w.nodes[1].Stop()
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 	})
 }
 
-func TestAFreshDeploymentIsNotKeptWaiting(t *testing.T) {
+func TestNewDeploymentIsServedAfterTwoSeconds(t *testing.T) {
 	inWorld(t, 5, func(t *testing.T, w *world) {
 		for _, f := range w.nodes {
 			f.StartedAgo(0)
@@ -117,7 +121,7 @@ func TestAFreshDeploymentIsNotKeptWaiting(t *testing.T) {
 		l := w.openNow()
 		begin := time.Now()
 		k := w.hold(l, "orders", 10*time.Second)
-		require.Less(t, time.Since(begin), 5*time.Millisecond, "the first attempt of all, while the nodes are being met")
+		require.InDelta(t, 2*time.Second, time.Since(begin), float64(5*time.Millisecond))
 		require.NoError(t, k.Release(t.Context()))
 
 		strict := w.open(WithRestartGuard(GuardStrict))
@@ -125,20 +129,6 @@ func TestAFreshDeploymentIsNotKeptWaiting(t *testing.T) {
 		require.ErrorIs(t, err, ErrNoQuorum)
 		time.Sleep(11 * time.Second)
 		w.hold(strict, "orders", 10*time.Second)
-	})
-}
-
-func TestASingleNodeLooksNewToALockerMadeAfterItsRestart(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		before := w.open()
-		w.nodes[0].Stop()
-		w.nodes[0].StartEmpty()
-		time.Sleep(time.Second)
-		_, err := before.TryAcquire(t.Context(), "orders", time.Minute)
-		require.ErrorIs(t, err, ErrNoQuorum)
-		_, err = w.open(WithRestartGuard(GuardStrict)).TryAcquire(t.Context(), "orders", time.Minute)
-		require.ErrorIs(t, err, ErrNoQuorum)
-		w.hold(w.open(), "orders", time.Minute)
 	})
 }
 
@@ -160,7 +150,7 @@ func TestYoungNodesAreWithheldWhereOthersAreOldOrMissing(t *testing.T) {
 				time.Sleep(200*time.Millisecond - time.Since(w.nodes[0].Started().Add(5*time.Second)))
 				time.Sleep(time.Millisecond)
 				_, err = l.TryAcquire(t.Context(), "orders", 10*time.Second)
-				require.Regexp(t, `10\.0\.0\.1:6379: started (4\.\d+|[56]\.?\d*)s ago and may have forgotten keys; its vote counts in [56]\.?\d*s`, err.Error())
+				require.Regexp(t, `10\.0\.0\.[12]:6379: started (4\.\d+|[56]\.?\d*)s ago and may have forgotten keys; its vote counts in [56]\.?\d*s`, err.Error())
 				time.Sleep(6400 * time.Millisecond)
 				w.hold(l, "orders", 10*time.Second)
 			})
@@ -198,7 +188,7 @@ func TestANewDeploymentWaitsForAMissingMinorityOnlyForAWhile(t *testing.T) {
 
 func TestARollingRestartIsNoNewDeployment(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		a := w.open()
+		a := w.openForgetful()
 		k := w.hold(a, "orders", 2*time.Minute)
 		for _, f := range w.nodes {
 			time.Sleep(5 * time.Second)
@@ -227,17 +217,9 @@ func rated(rate float64) func() clock.Instant {
 }
 
 // openRated is open for a client whose clock is rated.
-func (w *world) openRated(rate float64) *Locker {
+func (w *world) openRated(rate float64, opts ...Option) *Locker {
 	w.t.Helper()
-	now := rated(rate)
-	nodes, clients := w.makeNodes(defaultConfig())
-	for _, n := range nodes {
-		n.clock = now
-	}
-	l := start(defaultConfig(), nodes, clients, virtualNow)
-	l.panel.clock = now // which the workers do not read
-	w.closeAtEnd(l)
-	synctest.Wait()
+	l := w.openBy(rated(rate), opts...)
 	time.Sleep(3 * time.Millisecond)
 	return l
 }
@@ -245,37 +227,14 @@ func (w *world) openRated(rate float64) *Locker {
 // The clocks of both clients are less than 1 % off those of the nodes, one is slow, the other fast.
 func TestTheWindowAllowsForTheDriftOfTwoClients(t *testing.T) {
 	const ttl = 100 * time.Second
-	forget := map[string]func(w *world, k *Lock){
-		"restart": func(w *world, _ *Lock) {
-			for _, f := range w.nodes[1:] {
-				f.Stop()
-				f.StartEmpty()
-			}
-		},
-		"clock set forward": func(w *world, _ *Lock) {
-			for _, f := range w.nodes[1:] {
-				f.Server().FastForward(2 * ttl)
-			}
-		},
-	}
-	for name, forget := range forget {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, 3, func(t *testing.T, w *world) {
-				a, b := w.openRated(0.991), w.openRated(1.009)
-				if name != "restart" { // a lock of b's shows it that these clocks run ahead
-					warm := w.hold(b, "warm", time.Hour)
-					ka := w.hold(a, "orders", ttl)
-					forget(w, ka)
-					_ = warm.Renew(t.Context(), time.Hour)
-					waitForSecondGrant(t, w, ka, b, ttl)
-					return
-				}
-				ka := w.hold(a, "orders", ttl)
-				forget(w, ka)
-				waitForSecondGrant(t, w, ka, b, ttl)
-			})
-		})
-	}
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a, b := w.openRated(0.991, WithRestartGuard(GuardOff)), w.openRated(1.009) // a restores nothing
+		k := w.hold(a, "orders", ttl)
+		for _, f := range w.nodes[1:] {
+			f.RestartEmpty()
+		}
+		waitForSecondGrant(t, w, k, b, ttl)
+	})
 }
 
 func waitForSecondGrant(t *testing.T, w *world, first *Lock, l *Locker, ttl time.Duration) {
@@ -350,7 +309,7 @@ func TestANodeThatStopsTellingItsRunIDDoesNotCount(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 3, func(t *testing.T, w *world) {
-				a, b := w.open(), w.open()
+				a, b := w.openForgetful(), w.open()
 				k := w.hold(a, "orders", time.Minute)
 				for _, f := range w.nodes[1:] {
 					f.Stop()
@@ -373,7 +332,7 @@ func TestANodeThatStopsTellingItsRunIDDoesNotCount(t *testing.T) {
 				}
 				_, err := b.TryAcquire(t.Context(), "orders", time.Minute)
 				require.ErrorContains(t, err, "restarted")
-				time.Sleep(b.guard.Window(time.Minute))
+				time.Sleep(62 * time.Second)
 				_, err = b.TryAcquire(t.Context(), "orders", time.Minute)
 				require.NoError(t, err)
 			})
@@ -402,7 +361,7 @@ func TestANodeThatWasLoadingIsAskedAgainHowOldItIs(t *testing.T) {
 // A connection of such a client may be new at any time.
 func TestRestartsAreNoticedThroughClientsThatHideTheirConnections(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		a := w.open()
+		a := w.openForgetful()
 		var clients []redis.UniversalClient
 		for _, f := range w.nodes {
 			c := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial})
@@ -447,44 +406,6 @@ func TestAClosedLockerIsForgottenByItsClients(t *testing.T) {
 	}
 }
 
-func TestANodeWhoseClockRunsAheadIsFoundAtTheRenewal(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		k := w.hold(l, "orders", 10*time.Second)
-		time.Sleep(time.Second)
-		for _, f := range w.nodes[:2] {
-			f.Server().FastForward(3 * time.Second)
-		}
-		until := k.Until()
-		err := k.Renew(t.Context(), 10*time.Second)
-		require.ErrorIs(t, err, ErrNoQuorum)
-		require.Regexp(t, `10\.0\.0\.1:6379: its clock runs ahead: of a 10s ttl, 2\.\d+s are missing`, err.Error())
-		require.Equal(t, until, k.Until())
-		require.NoError(t, k.Renew(t.Context(), 10*time.Second), "and believed again once it has kept time")
-
-		_, err = l.TryAcquire(t.Context(), "other", 10*time.Second)
-		require.ErrorContains(t, err, "its clock ran ahead")
-		time.Sleep(10*time.Second + 2*l.cfg.drift.allowance(10*time.Second))
-		w.hold(l, "other", 10*time.Second)
-	})
-}
-
-func TestAFastClockIsFoundAtEveryRenewal(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		k := w.hold(l, "orders", 10*time.Second)
-		for range 6 {
-			time.Sleep(4 * time.Second)
-			w.nodes[0].Server().FastForward(time.Second)
-			require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-			time.Sleep(time.Millisecond)
-			fast := l.guard.Identity(0)
-			require.True(t, fast.Ahead)
-			require.Less(t, virtualNow().Ago(fast.AheadAt), 2*time.Millisecond)
-		}
-	})
-}
-
 func TestClocksWithinTheDriftAllowanceRaiseNoAlarm(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open()
@@ -521,7 +442,7 @@ func TestAFreshDeploymentGrantsThroughTheEndOfItsWindow(t *testing.T) {
 func TestMinHoldOutlivesARestart(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		const ttl, hold = 20 * time.Second, 5 * time.Minute
-		a, b := w.open(), w.open()
+		a, b := w.openForgetful(), w.open()
 		w.nodes[2].Stop()
 		begin := time.Now()
 		require.NoError(t, a.Do(t.Context(), "nightly", ttl, func(context.Context, *Lock) error { return nil }, MinHold(hold)))
@@ -543,7 +464,7 @@ func TestAYoungNodeDoesNotVoteBeforeTheOthersHaveToldTheirAge(t *testing.T) {
 		inWorld(t, 3, func(t *testing.T, w *world) {
 			w.all(func(f *fakeNode) { f.StartedAgo(time.Hour) })
 			w.nodes[2].Refuse(syscall.ENETUNREACH)
-			k := w.hold(w.open(), "orders", 2*time.Minute) // on the first two
+			k := w.hold(w.openForgetful(), "orders", 2*time.Minute) // on the first two
 			w.all(func(f *fakeNode) { f.Refuse(syscall.ENETUNREACH) })
 			other := w.open()
 			time.Sleep(50 * time.Second)
@@ -579,25 +500,15 @@ func TestARollingRestartIsNoNewDeploymentForAProcessThatWasStopped(t *testing.T)
 	})
 }
 
-// A rolling restart, or a node that is down, stops no new process with a long MinHold.
-func TestAJobWithMinHoldRunsAfterMaintenance(t *testing.T) {
-	for name, fault := range map[string]func(w *world){
-		"rolling restart": func(w *world) {
-			for i, f := range w.nodes {
-				f.StartedAgo(8*time.Hour + time.Duration(i)*time.Minute)
-			}
-		},
-		"a node is down": func(w *world) {
-			w.all(func(f *fakeNode) { f.StartedAgo(8 * time.Hour) })
-			w.nodes[2].Stop()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, 3, func(t *testing.T, w *world) {
-				fault(w)
-				job := func(context.Context, *Lock) error { return nil }
-				require.NoError(t, w.open().Do(t.Context(), "nightly", 20*time.Second, job, MinHold(23*time.Hour)))
-			})
-		})
-	}
+// The process that ran the job has ended, so nobody restores its key.
+func TestMinHoldCountsForANewProcessAfterACommonRestart(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.all((*fakeNode).RestartEmpty)
+		time.Sleep(30 * time.Second)
+		l := w.open()
+		_, err := l.TryAcquire(t.Context(), "nightly", time.Hour, MinHold(time.Minute))
+		require.ErrorContains(t, err, "its vote counts in 32")
+		time.Sleep(33 * time.Second)
+		w.hold(l, "nightly", time.Hour, MinHold(time.Minute))
+	})
 }

@@ -28,7 +28,7 @@ import (
 //   - the Locker is closed: ErrClosed;
 //   - an argument is out of range. Wait is refused, because Lead waits until ctx ends.
 //
-// In the first two cases the error of the release is joined. If fn panics, the lock is released and
+// As with Do, a failed release is not an error of the call. If fn panics, the lock is released and
 // the panic continues. With MaxHold the leader gives way to waiting processes after that time, and
 // waits again. MinHold delays the next leader.
 func (l *Locker) Lead(
@@ -51,7 +51,10 @@ func (l *Locker) Lead(
 		if err != nil {
 			return err
 		}
-		if lost, err := leadOnce(ctx, lock, fn); !lost {
+		if lost, err := lock.run(ctx, fn); lost == nil {
+			if ended := ctx.Err(); ended != nil && !errors.Is(err, ended) {
+				return errors.Join(ended, err)
+			}
 			return err
 		}
 		select {
@@ -67,19 +70,3 @@ func (l *Locker) Lead(
 type endless struct{ context.Context }
 
 func (endless) Deadline() (deadline time.Time, ok bool) { return time.Time{}, false }
-
-// leadOnce runs fn for one grant, and reports whether the lock was lost while fn ran.
-func leadOnce(ctx context.Context, lock *Lock, fn func(ctx context.Context, lock *Lock) error) (lost bool, err error) {
-	defer func() {
-		if released := lock.Release(ctx); released != nil && !lost && !errors.Is(released, ErrReleased) {
-			err = errors.Join(err, released)
-		}
-	}()
-	inner, cancel := lock.Context(ctx)
-	defer cancel()
-	err = fn(inner, lock)
-	if ended := ctx.Err(); ended != nil && !errors.Is(err, ended) {
-		err = errors.Join(ended, err)
-	}
-	return errors.Is(lock.Err(), ErrLost), err
-}

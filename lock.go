@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Lock is the handle of one grant. It starts held and ends once, as lost or as released. A new
@@ -38,6 +39,8 @@ type Lock struct {
 	failed   *QuorumError  // of the last renewal; nil if it succeeded
 	decided  chan struct{} // closed when the renewal in flight is decided; nil if nobody waits for that
 	released bool          // Release was called
+	kept     bool          // … within MinHold, so the keys stay
+	shared   bool          // with KeepToken; set before the lock begins
 
 	unanswered int32 // gates that have not answered the release
 	woke       bool  // one of them woke somebody
@@ -237,14 +240,16 @@ func (k *Lock) holdEnd() clock.Instant { return k.begun.Add(k.maxHold) }
 // finish ends the lock, once. It sends nothing: Release frees the keys, or they expire after the
 // TTL. The caller holds k.mu.
 func (k *Lock) finish(cause error) {
-	if k.ended {
+	if k.ended || k.end == nil { // the latter was among the held locks only while its votes were checked
 		return
 	}
 	k.ended = true
 	k.timer.Stop()
 	k.leaveQueue()
 	k.end(cause)
-	k.locker.forget(k)
+	if !k.kept {
+		k.locker.forget(k)
+	}
 	if errors.Is(cause, ErrLost) {
 		k.observer.lockLost(k, cause)
 		k.abandonLines()
@@ -325,13 +330,14 @@ func (k *Lock) release(now clock.Instant) error {
 	}
 	k.released = true
 	k.checkTime(now)
-	k.finish(&endedError{lock: k, class: ErrReleased})
-	overrun := now.Since(k.until)
-	ended, rest := context.Cause(k.life), k.begun.Add(k.minHold).Left(now)
-	if errors.Is(ended, ErrLost) {
+	rest := k.begun.Add(k.minHold).Left(now)
+	if k.ended {
 		rest = 0 // others may hold the key, and its rest would be in their way
 	}
-	k.freed = rest <= 0
+	k.kept, k.freed = rest > 0, rest <= 0
+	k.finish(&endedError{lock: k, class: ErrReleased})
+	ended, overrun := context.Cause(k.life), now.Since(k.until)
+	k.releaseFormer(now)
 	r := k.newRelease(now, rest)
 	timeout := k.locker.nodeTimeout(k.ttl)
 	heed := k.heedGates(now)
@@ -367,7 +373,9 @@ func (k *Lock) newRelease(now clock.Instant, rest time.Duration) *round {
 	if rest > 0 {
 		k.abandonLines() // the next caller finds the keys taken
 		ttl := wholeMillis(rest + k.drift.allowance(rest) + time.Millisecond)
-		return k.prepare(&round{op: keepOp, args: k.renewArgs(keepOp, ttl, ""), start: now, ttl: ttl, gate: noGate})
+		k.keep(rest)
+		args := k.script(k.releasedToken(), k.token, ttl, wire.Resets, "")
+		return k.prepare(&round{op: keepOp, args: args, start: now, ttl: ttl, gate: noGate})
 	}
 	r := &round{op: releaseOp, start: now, gate: noGate}
 	k.unanswered = int32(len(k.keys))

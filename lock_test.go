@@ -434,8 +434,8 @@ func TestANodeThatGotTheShortestCutOffRenewalLateIsNotTakenForOneWhoseClockRunsA
 	lose(8 * time.Second)
 	k.spots[0].set, k.spots[0].ttl = now.Since(k.begun), 20*time.Second // a longer one was answered since
 	now = after(time.Second)
-	require.LessOrEqual(t, k.missingLife(0, answer{timed: true, left: 3 * time.Second}), time.Duration(0))
-	require.Greater(t, k.missingLife(0, answer{timed: true, left: 2500 * time.Millisecond}), 400*time.Millisecond)
+	require.LessOrEqual(t, k.missingLife(0, answer{vote: granted, timed: true, left: 3 * time.Second}), time.Duration(0))
+	require.Greater(t, k.missingLife(0, answer{vote: granted, timed: true, left: 2500 * time.Millisecond}), 400*time.Millisecond)
 }
 
 func TestAQuorumPromisesWhatItsShortestMemberKeepsWhateverTheOthersDo(t *testing.T) {
@@ -638,7 +638,7 @@ func TestANodeThatWasDownAtTheReleaseKeepsTheKeyForMinHoldOnly(t *testing.T) {
 		require.NoError(t, k.Release(t.Context()))
 		w.nodes[2].Start()
 		time.Sleep(8 * time.Second)
-		require.Equal(t, 3, w.count("nightly", k.Token()))
+		require.Equal(t, 3, w.count("nightly", released(k)))
 		time.Sleep(4 * time.Second)
 		w.keyless("nightly")
 	})
@@ -672,36 +672,6 @@ func TestALateAcquireOfALockWithMinHoldIsTakenBack(t *testing.T) {
 			w.nodes[2].store("orders", k.Token(), 10*time.Second)
 			time.Sleep(5 * time.Second)
 			w.keyless("orders")
-		})
-	}
-}
-
-// The connections break at the release, or at an earlier renewal. The heir has the token of the released lock.
-func TestTheEndOfMinHoldDeletesNothingThatWasResumed(t *testing.T) {
-	for _, early := range []bool{false, true} {
-		inWorld(t, 3, func(t *testing.T, w *world) {
-			k := w.hold(w.open(), "orders", time.Minute, MinHold(10*time.Second))
-			time.Sleep(time.Second)
-			call := func() error { return k.Release(t.Context()) }
-			if early {
-				call = func() error { return k.Renew(t.Context(), time.Minute) }
-			}
-			w.all((*fakeNode).Mute)
-			done := underWay(call)
-			time.Sleep(10 * time.Millisecond)
-			w.all((*fakeNode).Cut)
-			w.all((*fakeNode).Resume)
-			<-done
-			if early {
-				time.Sleep(time.Second)
-				require.NoError(t, k.Release(t.Context()))
-			}
-			heir, err := w.open().Resume(t.Context(), "orders", k.Token(), time.Minute)
-			require.NoError(t, err)
-			time.Sleep(11 * time.Second)
-			require.NoError(t, heir.Err())
-			_, err = w.open().TryAcquire(t.Context(), "orders", time.Minute)
-			require.ErrorIs(t, err, ErrHeld)
 		})
 	}
 }
@@ -796,16 +766,28 @@ func TestANodeThatLoadsItsDataAtTheEndOfMinHoldGetsTheReleaseLater(t *testing.T)
 	})
 }
 
-func TestAReleaseWithoutAQuorumDoesNotSayThatNothingWasAcquired(t *testing.T) {
+func TestDoTellsOfTheWorkWhateverTheReleaseMeets(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		err := l.Do(t.Context(), "orders", 10*time.Second, func(context.Context, *Lock) error {
-			w.nodes[0].Hang()
-			w.nodes[1].Hang()
-			return nil
-		})
-		require.ErrorIs(t, err, ErrNoQuorum) // of the release
-		require.NotErrorIs(t, err, ErrNotAcquired)
+		var release error
+		l := w.open(WithTrace(&Trace{Released: func(_ context.Context, info ReleaseInfo) { release = info.Err }}))
+		for i, call := range []func(context.Context, string, time.Duration, func(context.Context, *Lock) error, ...AcquireOption) error{l.Do, l.Lead} {
+			require.NoError(t, call(t.Context(), "orders", time.Minute, func(context.Context, *Lock) error {
+				w.all(func(f *fakeNode) { f.Refuse(errors.New("unreachable")) })
+				return nil
+			}))
+			require.ErrorIs(t, release, ErrNoQuorum)
+			require.NotErrorIs(t, release, ErrNotAcquired)
+			require.EqualValues(t, i+1, l.Stats().ReleaseFailed)
+			w.all(func(f *fakeNode) { f.Refuse(nil) })
+			time.Sleep(2 * time.Second)
+			w.keyless("orders")
+
+			require.NoError(t, call(t.Context(), "orders", time.Minute, func(context.Context, *Lock) error {
+				w.all(func(f *fakeNode) { f.Server().Del("orders") })
+				return nil
+			}))
+			require.ErrorIs(t, release, ErrLost)
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -23,9 +24,13 @@ type node struct {
 	pulse    *remote.Pulse
 	guard    *guard.Guard
 	observer *observer
-	index    int    // among the nodes
-	left     func() // wakes the callers waiting at this node when it is down
-	hides    bool   // the client does not tell when its connections end
+	index    int             // among the nodes
+	left     func()          // wakes the callers waiting at this node when it is down
+	started  func(run int32) // restores the held locks
+	known    func()          // ends the first contact
+	hides    bool            // the client does not tell when its connections end
+
+	lostTime atomic.Pointer[clockStep] // the latest one; nil for none
 
 	connect func(remote.Options) *remote.Node
 }
@@ -39,7 +44,7 @@ func (n *node) attach(pulse *remote.Pulse) {
 		Scripts: allScripts, Release: releaseScript, Closed: ErrClosed, Trusted: n.guard != nil && n.guard.Off,
 		Hooks: remote.Hooks{
 			Met:        n.met,
-			Introduced: func() { n.guard.Introduced() },
+			Introduced: func() { n.known() },
 			Down:       n.wentDown,
 			Up:         func(down time.Duration) { n.observer.nodeUp(n.name, down) },
 			Refusing:   func(err error) { n.observer.nodeRefusing(n.name, err) },
@@ -94,21 +99,25 @@ func (n *node) ask(args []any, now clock.Instant, heed func(reply wire.Value, er
 // returns false if the node can tell its identity, but not now. Then its grants do not count until
 // it tells.
 func (n *node) met(info string, err error, sent clock.Instant) (told bool) {
-	if err != nil && (n.guard.Identity(n.index).Known || notNow(err)) {
+	known := n.guard.Identity(n.index).Runs > 0
+	if err != nil && (known || notNow(err)) {
 		return false
 	}
-	if took := n.clock().Since(sent); took > max(time.Second, n.timeout) && !n.guard.Identity(n.index).Known {
+	s := guard.ParseInfo(info)
+	if n.clock().Since(sent) > max(time.Second, n.timeout) && !n.guard.Identity(n.index).Is(s) {
 		return false // this process was stopped, and the age is too vague to compare: ask again
 	}
-	s := guard.ParseInfo(info)
-	restarted, paired := n.guard.Met(n.index, s, sent, n.clock())
-	if restarted {
+	started, paired := n.guard.Met(n.index, s, sent, n.clock())
+	if started {
+		n.started(n.guard.Identity(n.index).Runs)
+	}
+	if started && known {
 		n.observer.nodeRestarted(n.name)
 	}
 	for _, i := range paired {
 		n.observer.nodePaired(n.guard.Name(i), n.guard.SameServer(i))
 	}
-	return s.RunID != "" || !n.guard.Identity(n.index).Known
+	return !s.Loading && (s.RunID != "" || !known)
 }
 
 // notNow reports whether the node may tell its identity later. Other errors come from servers
@@ -122,54 +131,44 @@ func notNow(err error) bool {
 	return false
 }
 
-// vouch passes on the answer to an acquire call, once it is clear whether a grant counts.
-func (n *node) vouch(r *round, a answer) {
-	if a.vote == granted {
-		switch doubt := n.doubt(r); {
-		case doubt == nil:
-		case doubt == guard.ErrStrangers && n.postpone(r, a):
-			return
-		case doubt == guard.ErrStrangers: // met in this very moment
-			n.vouch(r, a)
-			return
-		default:
-			a.vote, a.err = failed, doubt
-			if n.observer.trace.VoteWithheld != nil {
-				n.observer.trace.VoteWithheld(n.name, r.claim.keys[0].(string), doubt)
-			}
+// epoch changes whenever the node may have forgotten its votes.
+func (n *node) epoch() uint32 { return n.Ended() + uint32(n.guard.Identity(n.index).Runs) }
+
+// withheldError is the reason why the restart guard gives a node no vote.
+type withheldError struct{ error }
+
+// withheld returns and reports why the node has no vote in a round, or nil if it has one. Resume
+// continues a lease, so only a restart during the call matters to it.
+func (n *node) withheld(r *round) error {
+	var why error
+	switch lease := (guard.Lease{TTL: r.ttl, MinHold: r.claim.minHold}); {
+	case !r.op.guarded:
+	case r.op == resumeOp:
+		if n.guard.StartedSince(n.index, r.claim.begun) {
+			why = errRestartedInCall
 		}
+	case n.guard.Withheld(n.index, lease, r.start) != nil: // for old nodes this saves reading the clock
+		why = n.guard.Withheld(n.index, lease, n.clock())
 	}
-	r.answer(n.index, a)
-}
-
-// doubt returns why a grant may not count. A resumption is part of a lease, so only a restart during
-// the call matters.
-//
-// After a restart that this Locker has seen, callers with MinHold expect that the node has forgotten a
-// key with this life. The age of a node that is new to the Locker does not matter to them so long:
-// otherwise a new process could not run its job for the whole MinHold after each maintenance.
-func (n *node) doubt(r *round) error {
-	if r.op == resumeOp {
-		return n.guard.RestartedSince(n.index, r.claim.begun)
+	if why == nil {
+		return nil
 	}
-	ttl := r.ttl
-	if n.guard.Identity(n.index).Restarted {
-		ttl = max(ttl, r.claim.minHold)
+	if n.observer.trace.VoteWithheld != nil {
+		n.observer.trace.VoteWithheld(n.name, r.claim.keys[0].(string), why)
 	}
-	return n.guard.Withheld(n.index, ttl, n.clock())
-}
-
-// postpone is separate from vouch, so only a postponed vote is allocated on the heap.
-func (n *node) postpone(r *round, a answer) bool {
-	return n.guard.Postpone(func() { n.vouch(r, a) })
+	return withheldError{why}
 }
 
 func (c *config) newGuard(nodes []*node, now clock.Instant) *guard.Guard {
 	names := make([]string, len(nodes))
+	var opaque []int
 	for i, n := range nodes {
 		names[i] = n.name
+		if n.hides {
+			opaque = append(opaque, i)
+		}
 	}
 	s := guard.Settings{Off: c.guard == GuardOff, Strict: c.guard == GuardStrict}
 	s.MaxTTL, s.Allowance = c.maxTTL, c.drift.allowance
-	return guard.New(s, names, now)
+	return guard.New(s, names, now, opaque...)
 }

@@ -3,6 +3,7 @@ package redlock
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -132,41 +133,43 @@ func WithFenceLife(d time.Duration) Option {
 type GuardMode uint8
 
 const (
-	// GuardAuto is the default. It withholds the votes of a node after a restart. It also withholds
-	// the votes of a young node: one that had only just started at the first contact.
+	// GuardAuto is the default. A node has no vote until it has run for the guard window.
 	//
-	// There is one exception for young nodes. If all nodes were started within about two seconds,
-	// they are a new deployment and may vote. Nodes restarted one after the other are no new
-	// deployment. But nodes that come back together after a power cut look like one, and so does a
-	// single node after each restart: use GuardStrict if you fear that.
+	// There is one exception. Nodes that all started within about a second of each other, as in a new
+	// deployment or after a power cut, vote two seconds after they take commands. Calls wait for
+	// that, and holders restore their keys meanwhile. A holder that is paused or cut off for longer,
+	// or whose Locker is closed, is not protected then. A single node always falls under this
+	// exception. Through clients that hide their connections it applies only at the first contact.
 	GuardAuto GuardMode = iota
 
-	// GuardStrict makes no exception: it also withholds the votes of young nodes that were all
-	// started together.
+	// GuardStrict makes no exception for nodes that were started together.
 	GuardStrict
 
-	// GuardOff counts the votes of restarted and young nodes. If a node restarts without its keys,
-	// it can then help to grant a held key again. Use GuardOff only if the nodes keep every write.
-	// One check stays: if a node's clock ran ahead, its votes are withheld for the same time as
-	// under GuardAuto.
+	// GuardOff counts the votes of all nodes, and restores keys only by renewals. If a node restarts
+	// without its keys, it can then help to grant a held key again. Use GuardOff only if the nodes
+	// keep every write.
 	GuardOff
 )
 
 // WithRestartGuard sets whether nodes may vote on acquires after they may have lost keys in a
 // restart. The default is GuardAuto.
 //
-// A withheld vote counts as a failure, and the error names it. It is withheld for as long as
-// somebody may still hold a lost key. That is the TTL asked for, or WithMaxTTL if that is longer,
-// plus twice its drift allowance.
+// A withheld vote counts as a failure, and the error says for how long. The guard window is the time
+// for which a client may still hold a lost key: the longest of the call's TTL, its MinHold and
+// WithMaxTTL, plus twice the drift allowance. A Locker also restores the keys of its held locks on a
+// node that has restarted.
 //
 // The guard recognises a node by its run_id. It reads the run_id from INFO on every new connection.
 // If a client given to New hides its connections (see New), the guard reads it with every batch of
-// calls that has an acquire. If a node never tells a run_id, the guard cannot notice its restarts,
+// calls. If a node never tells a run_id, the guard cannot notice its restarts,
 // and its votes count. If a node stops telling its run_id, it has no vote until it tells it again.
 func WithRestartGuard(mode GuardMode) Option { return func(c *config) { c.guard = mode } }
 
 // WithMaxTTL is the longest TTL that any client uses on these nodes, for the restart guard. Set it
 // if Lockers use different TTLs for one key. Longer TTLs are then refused.
+//
+// Every key of this Locker pays for it: once a majority of the nodes has restarted one by one, no
+// lock is granted for up to d. So give keys with a long TTL a Locker of their own.
 func WithMaxTTL(d time.Duration) Option { return func(c *config) { c.maxTTL, c.maxTTLSet = d, true } }
 
 // WithTLS sets client certificates, roots and the other TLS settings, for Open with rediss:// or
@@ -192,7 +195,8 @@ func WithTrace(t *Trace) Option {
 	}
 }
 
-// WithLogger logs lost locks and changes in the state of the nodes, and nothing else.
+// WithLogger logs lost locks, unconfirmed releases, lost time and changes in the state of the nodes.
+// Calls that succeed are not logged.
 func WithLogger(log *slog.Logger) Option {
 	return func(c *config) {
 		if log == nil {
@@ -269,7 +273,17 @@ type acquireConfig struct {
 	holdSet   bool
 	minHold   time.Duration
 	minSet    bool
+	resumes   bool // the call is Resume
+	keepToken bool
 }
+
+func resuming(c *acquireConfig) { c.resumes = true }
+
+// KeepToken makes Resume return another handle for the same token and fence, instead of taking the
+// lock over. It is for one holder that acts through several processes in turn, like a script that
+// renews and releases by the token it was given. The nodes cannot tell such handles apart, so use
+// one at a time, and without AutoRenew on the others. Other calls refuse this option.
+func KeepToken() AcquireOption { return func(c *acquireConfig) { c.keepToken = true } }
 
 // Wait limits how long this call of Acquire or Do waits. If ctx has a deadline, the earlier of the
 // two ends the waiting. With 0, only ctx limits it. TryAcquire, Lead and Resume refuse this option.
@@ -303,9 +317,10 @@ func MaxHold(d time.Duration) AcquireOption {
 // if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
 // lock, the key stays for the TTL at most.
 //
-// A node that restarts may forget the key. Its vote does not count for d if the Locker was open at the
-// restart, and the caller has the same MinHold. Other callers trust it after the longest TTL. If the
-// job must not run twice even then, set WithMaxTTL to d.
+// After Release the key holds a token that cannot be resumed, and the Locker restores it on nodes
+// that restart for as long as it is open. Because the process may end sooner, a node that has run
+// for less than d has no vote on a call with this option, not even in a new deployment. So choose d
+// no longer than needed.
 func MinHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
 }
@@ -322,6 +337,8 @@ func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireCon
 		opt(&a)
 	}
 	switch {
+	case a.keepToken && !a.resumes:
+		return a, errors.New("redlock: KeepToken: only Resume has a token to keep")
 	case a.waitSet && (a.wait < 0 || a.wait > maxTTL):
 		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, maxTTL)
 	case a.holdSet && (a.maxHold < ttl || a.maxHold > maxTTL):

@@ -140,7 +140,7 @@ func deafLocker(t *testing.T, opts ...Option) *Locker {
 	t.Helper()
 	cfg, err := newConfig(opts)
 	require.NoError(t, err)
-	l := &Locker{cfg: cfg, panel: panel{clock: virtualNow, quorum: 1, observer: &observer{}}, held: make(map[*Lock]struct{})}
+	l := &Locker{cfg: cfg, panel: panel{clock: virtualNow, quorum: 1, observer: &observer{}}, held: make(map[any]*Lock)}
 	l.nodes = []*node{newNode("a:1", nil, cfg.nodeTimeout, virtualNow)}
 	t.Cleanup(func() { require.Zero(t, l.nodes[0].Stats().Queued, "something was sent") })
 	return l

@@ -16,11 +16,12 @@ type panel struct {
 	quorum int
 	clock  func() clock.Instant
 	pulse  *remote.Pulse    // the clock for node timeouts; nil in some tests
-	today  func() time.Time // the time of day, for fences alone
+	today  func() time.Time // the time of day, for fences and as a sign of a pause
 	drift  drift
 	guard  *guard.Guard
 	life   context.Context // of the locker
 
+	timeLost func(loss timeLoss, complete bool)
 	observer *observer
 	bells    sync.Pool // of *bell
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -34,11 +35,16 @@ type Locker struct {
 	renewals  *pacer.Renewals[*Lock] // automatic ones
 	own       []*redis.Client        // made by Open, closed by Close
 	end       context.CancelFunc     // of panel.life
+	strangers atomic.Int32           // nodes whose first contact is under way
+	kept      atomic.Int32           // released locks in held
 
-	mu    sync.Mutex
-	calls int           // under way; none is added once closed
-	quiet chan struct{} // closed when no calls are left
-	held  map[*Lock]struct{}
+	mu      sync.Mutex
+	calls   int           // under way; none is added once closed
+	quiet   chan struct{} // closed when no calls are left
+	held    map[any]*Lock // by Lock.id; with the released locks that are within MinHold
+	watcher *time.Timer   // nil while no locks are held
+	doubted clock.Instant // when our clock was last doubted
+	contact chan struct{} // closed and replaced when a first contact ends
 
 	closed bool
 }
@@ -122,14 +128,18 @@ func start(cfg config, nodes []*node, own []*redis.Client, now func() clock.Inst
 			observer: &observer{trace: cfg.trace, log: cfg.logger},
 		},
 		cfg: cfg, own: own, channel: newToken("redlock"),
-		held: make(map[*Lock]struct{}), quiet: make(chan struct{}),
+		held: make(map[any]*Lock), quiet: make(chan struct{}), contact: make(chan struct{}),
 	}
+	l.timeLost = l.judgeTime
+	l.strangers.Store(int32(len(nodes)))
 	l.life, l.end = context.WithCancel(context.Background())
 	l.lines = waiting.New(now, cfg.backoffMax, func(key string, gate int) { nodes[gate].Withdraw(key, l.channel) })
 	l.renewals = pacer.NewRenewals(now, func(k *Lock) *int32 { return &k.queued }, (*Lock).renewInTurn)
 	for i, n := range nodes {
 		missed := func() { l.lines.WakeAll(i) }
 		n.guard, n.observer, n.index, n.left = l.guard, l.observer, i, missed
+		n.known = l.introduced
+		n.started = func(run int32) { l.spawn(func() error { l.restore(n, run); return nil }) }
 		n.attach(l.pulse)
 		l.listeners = append(l.listeners, &remote.Listener{
 			Client: n.client, Channel: l.channel, Wake: l.lines.Wake, Missed: missed,
@@ -154,6 +164,9 @@ func start(cfg config, nodes []*node, own []*redis.Client, now func() clock.Inst
 // During the first contact with the nodes, the call waits for them longer: seven node timeouts
 // or ttl/2 at most. Time does not count while this process is stopped or starved. If the call fails,
 // its keys on the nodes are deleted in the background.
+//
+// If all nodes have just started together, the call waits for the rest of their first two seconds
+// (see GuardAuto). Only ctx and Close end that sooner.
 //
 // ttl is the life of the key on the nodes: 10 ms to 366 days, rounded down to whole milliseconds.
 // The holder's validity is ttl − elapsed − drift. The lock is not re-entrant: a second acquire of a
@@ -196,30 +209,36 @@ func (l *Locker) TryAcquireAll(
 // lock in the background while fn runs, and releases it afterwards. When its context ends, fn
 // should stop: the lock may belong to somebody else by then.
 //
-// If the acquire fails, Do returns its error and does not run fn. Otherwise it returns fn's error,
-// joined with the error of Release. That is ErrLost if the lock was lost while fn ran, even if fn
-// returned nil. fn may release the lock itself. If fn panics, the lock is released and the panic
-// continues.
+// The result tells what happened to the work. If the acquire fails, Do returns its error and does
+// not run fn. If the lock was lost before fn returned, the error is ErrLost, joined with fn's
+// error. Otherwise it is fn's result, whatever the release meets: Trace, Stats and the log report a
+// failed release, and the nodes get it later. fn may release the lock itself. If fn panics, the
+// lock is released and the panic continues.
 func (l *Locker) Do(
 	ctx context.Context, key string, ttl time.Duration,
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
-) (err error) {
+) error {
 	k, err := l.Acquire(ctx, key, ttl, append([]AcquireOption{AutoRenew()}, opts...)...)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		released := k.Release(ctx)
-		if errors.Is(released, ErrReleased) { // by fn, maybe after a loss
-			released = k.Err()
-		}
-		if known := errors.Is(err, k.Err()); released != nil && !known && !errors.Is(released, ErrReleased) {
-			err = errors.Join(err, released)
-		}
-	}()
+	lost, err := k.run(ctx, fn)
+	if lost != nil && !errors.Is(err, lost) {
+		return errors.Join(err, lost)
+	}
+	return err
+}
+
+// run calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.
+func (k *Lock) run(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (lost, err error) {
+	defer func() { _ = k.Release(ctx) }()
 	inner, cancel := k.Context(ctx)
 	defer cancel()
-	return fn(inner, k)
+	err = fn(inner, k)
+	if ended := k.Err(); errors.Is(ended, ErrLost) {
+		lost = ended
+	}
+	return lost, err
 }
 
 // Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held
@@ -236,8 +255,11 @@ func (l *Locker) Close() error {
 		return nil
 	}
 	l.end()
-	for k := range held {
+	for _, k := range held {
 		k.mu.Lock()
+		if k.kept {
+			k.timer.Stop()
+		}
 		k.finish(fmt.Errorf("redlock: %s: %w: %w", keyname.List(k.Keys()), ErrLost, ErrClosed))
 		k.mu.Unlock()
 	}
@@ -264,13 +286,16 @@ func (l *Locker) Close() error {
 
 // shut prevents new calls, and returns the held locks. first is false if the Locker was closed
 // before.
-func (l *Locker) shut() (held map[*Lock]struct{}, first bool) {
+func (l *Locker) shut() (held map[any]*Lock, first bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || l.isZero() {
 		return nil, false
 	}
 	l.closed = true
+	if l.watcher != nil {
+		l.watcher.Stop()
+	}
 	held, l.held = l.held, nil
 	if l.calls == 0 {
 		close(l.quiet)
@@ -356,20 +381,4 @@ func (l *Locker) spawn(f func() error) bool {
 		l.workers.Go(f)
 	}
 	return !l.closed
-}
-
-// remember records a held lock, so Close can end it. It returns false once the Locker is closed.
-func (l *Locker) remember(k *Lock) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.closed {
-		l.held[k] = struct{}{}
-	}
-	return !l.closed
-}
-
-func (l *Locker) forget(k *Lock) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.held, k)
 }

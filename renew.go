@@ -20,7 +20,8 @@ import (
 // Until is then start + ttl − drift, where start is the first send of this renewal. Until is
 // earlier if a previous renewal with a shorter TTL was cut off and may still arrive. Renew first
 // waits for renewals in flight, one after the other, and then for the votes. Each takes at most the
-// node timeout. The end of ctx ends the call.
+// node timeout. If nodes have restarted, or connections broke after their votes, it asks again, for
+// one more node timeout at most. The end of ctx ends the call.
 //
 // Errors: ErrLost if the validity is over (nothing is sent), or if a quorum no longer holds the
 // token (the lock ends at once). ErrReleased after Release. ErrNoQuorum if too few nodes answered,
@@ -40,26 +41,30 @@ func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
 	if err != nil {
 		return err
 	}
-	r, err := k.beginRenewal(ctx, ttl)
-	if err != nil {
-		return err
+	for limit := k.clock().Add(k.locker.nodeTimeout(ttl)); ; {
+		r, err := k.beginRenewal(ctx, ttl, limit)
+		if err != nil {
+			return err
+		}
+		r.launch()
+		r.await(ctx, k.locker.nodeTimeout(r.ttl))
+		if r.verdict == won {
+			return nil
+		}
+		if !r.repeats {
+			return r.failure(k.Keys())
+		}
 	}
-	r.launch()
-	r.await(ctx, k.locker.nodeTimeout(r.ttl))
-	if r.verdict == won {
-		return nil
-	}
-	return r.failure(k.Keys())
 }
 
 // beginRenewal returns a round to launch, once no other renewal is in flight. Two renewals in
 // flight could reach the nodes in different orders, and the lock would trust the longer TTL.
-func (k *Lock) beginRenewal(ctx context.Context, ttl time.Duration) (*round, error) {
+func (k *Lock) beginRenewal(ctx context.Context, ttl time.Duration, limit clock.Instant) (*round, error) {
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("redlock: renew %s: %w", keyname.List(k.Keys()), err)
 		}
-		r, free, err := k.tryRenewal(ctx, ttl)
+		r, free, err := k.tryRenewal(ctx, ttl, limit)
 		if err != nil || r != nil {
 			return r, err
 		}
@@ -72,7 +77,9 @@ func (k *Lock) beginRenewal(ctx context.Context, ttl time.Duration) (*round, err
 
 // tryRenewal returns a renewal to launch. If another one is in flight, it returns a channel that is
 // closed at its verdict.
-func (k *Lock) tryRenewal(ctx context.Context, ttl time.Duration) (r *round, free <-chan struct{}, err error) {
+func (k *Lock) tryRenewal(
+	ctx context.Context, ttl time.Duration, limit clock.Instant,
+) (r *round, free <-chan struct{}, err error) {
 	now := k.clock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -86,7 +93,7 @@ func (k *Lock) tryRenewal(ctx context.Context, ttl time.Duration) (r *round, fre
 		}
 		return nil, k.decided, nil
 	}
-	return k.newRenewal(now, ttl, func(r *round) func() { return k.renewed(ctx, r, 0) }), nil, nil
+	return k.newRenewal(now, ttl, func(r *round) func() { return k.renewed(ctx, r, 0, limit) }), nil, nil
 }
 
 // newRenewal makes a renewal round. The nodes must not keep the key beyond MaxHold, so the last
@@ -117,13 +124,33 @@ func (k *Lock) renewArgs(op *operation, ttl time.Duration, fence string) []any {
 		// Only MinHold gives a longer life. A copy that arrives after the release must not end it.
 		mode = wire.HealsAndExtends
 	}
-	return wire.RenewArgs(renewScript, k.keys, k.token, ttl, mode, fence, k.locker.cfg.fenceLife)
+	return k.script(k.token, k.former, ttl, mode, fence)
 }
 
-// renewed applies the result of a renewal, and returns the function that reports it. The caller
-// holds k.mu.
-func (k *Lock) renewed(ctx context.Context, r *round, late time.Duration) func() {
+// script returns a call of the renew script for the keys of the lock. If former is not nil, token
+// takes its place.
+func (k *Lock) script(token, former any, ttl time.Duration, mode wire.Mode, fence string) []any {
+	args := wire.RenewArgs(renewScript, k.keys, token, ttl, mode, fence, k.locker.cfg.fenceLife)
+	if former != nil {
+		args = append(args, former)
+	}
+	return args
+}
+
+// renewed applies the result of a renewal, and returns the function that reports it. Before limit,
+// a round that was lost to a restart or a broken connection is repeated instead. The caller holds
+// k.mu.
+func (k *Lock) renewed(ctx context.Context, r *round, late time.Duration, limit clock.Instant) func() {
+	if r.verdict == won && !r.stands() {
+		r.verdict, r.cause = lost, errVotesEnded
+	}
 	k.conclude(r)
+	passing := r.cause == errVotesEnded || r.cause == nil && slices.Contains(r.errs, errRestored)
+	if now := k.clock(); r.verdict != won && passing && !k.ended && !limit.Over(now) {
+		r.repeats, k.auto.next = true, now
+		k.timer.Reset(k.alarm(now))
+		return nothing
+	}
 	info := RenewalInfo{Key: k.Key(), Elapsed: r.took, Late: late, Until: k.until.Time(), Nodes: k.holders()}
 	if r.verdict != won {
 		info.Err = r.failureLocked(k.Keys())
@@ -139,6 +166,7 @@ func (k *Lock) conclude(r *round) {
 	}
 	now := k.clock()
 	k.checkTime(now) // a verdict after until is too late to count
+	k.checkGaps()
 	if k.ended {
 		r.verdict = lost
 		if r.cause == nil {
@@ -269,9 +297,9 @@ func (k *Lock) renewedItself(r *round) func() {
 	if k.observer.trace.Renewed != nil {
 		ctx = context.WithoutCancel(ctx)
 	}
-	tell := k.renewed(ctx, r, r.start.Since(k.auto.next))
+	tell := k.renewed(ctx, r, r.start.Since(k.auto.next), k.until)
 	e := pacer.Ending{Start: r.start, Elapsed: r.took, Timeout: k.locker.nodeTimeout(r.ttl)}
-	e.Won, e.Failed = r.verdict == won, r.verdict != won && !k.ended
+	e.Won, e.Failed = r.verdict == won, r.verdict != won && !k.ended && !r.repeats
 	return func() {
 		k.locker.renewals.Done(e)
 		tell()

@@ -19,7 +19,7 @@ func TestResumeAdoptsALockThatIsHeld(t *testing.T) {
 		begin := time.Now()
 		k, err := l.Resume(t.Context(), "orders", former.Token(), 20*time.Second, AutoRenew(), MaxHold(time.Minute))
 		require.NoError(t, err)
-		require.Equal(t, former.Token(), k.Token())
+		require.NotEqual(t, former.Token(), k.Token())
 		require.Equal(t, "first:1", k.Owner())
 		require.Equal(t, "orders", k.Key())
 		require.Equal(t, begin.Add(20*time.Second-202*time.Millisecond), k.Until())
@@ -45,6 +45,7 @@ func TestResumeNeedsAQuorumThatStillHoldsTheToken(t *testing.T) {
 		require.Empty(t, w.nodes[0].Value("orders"), "a node that lost it is healed by renewals, not by this")
 		require.NoError(t, again.Renew(t.Context(), 10*time.Second))
 		time.Sleep(time.Millisecond)
+		k = again
 		require.Equal(t, 3, w.count("orders", k.Token()))
 
 		w.nodes[0].Server().Del("orders")
@@ -167,7 +168,7 @@ func TestAResumeThatMayHaveShortenedTheLifeDoesNotFail(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		k, heir := w.hold(w.open(), "orders", time.Minute), w.open()
 		w.all(func(f *fakeNode) { f.Delay(10 * time.Millisecond) })
-		time.AfterFunc(15*time.Millisecond, func() { _ = heir.Close() })
+		time.AfterFunc(25*time.Millisecond, func() { _ = heir.Close() })
 		again, err := heir.Resume(t.Context(), "orders", k.Token(), 10*time.Second)
 		require.NoError(t, err)
 		require.ErrorIs(t, again.Err(), ErrLost)
@@ -182,7 +183,7 @@ func TestTheFormerLockerDeletesNothingOfALockThatWasHandedOn(t *testing.T) {
 		first, l := w.open(), w.open()
 		w.nodes[2].Mute() // it stores the key, and does not tell
 		former := w.hold(first, "orders", time.Minute)
-		k, err := l.Resume(t.Context(), "orders", former.Token(), time.Minute)
+		k, err := l.Resume(t.Context(), "orders", former.Token(), time.Minute, KeepToken())
 		require.NoError(t, err)
 		closed := underWay(first.Close)
 		time.Sleep(10 * time.Millisecond)
@@ -207,17 +208,17 @@ func TestAResumedLockIsLostLikeAnyOther(t *testing.T) {
 	})
 }
 
-func TestAResumedLockKeepsItsFence(t *testing.T) {
+func TestKeepTokenKeepsTheFence(t *testing.T) {
 	inWorld(t, 5, func(t *testing.T, w *world) {
 		former := w.hold(w.open(WithFencing()), "orders", time.Minute)
 		time.Sleep(time.Millisecond)
 		l := w.open(WithFencing())
-		k, err := l.Resume(t.Context(), "orders", former.Token(), time.Minute)
+		k, err := l.Resume(t.Context(), "orders", former.Token(), time.Minute, KeepToken())
 		require.NoError(t, err)
 		require.Equal(t, former.Fence(), k.Fence())
 
 		w.nodes[3].setNumber(t, "orders", former.Fence()+7) // a late grant was given more there
-		k, err = l.Resume(t.Context(), "orders", former.Token(), time.Minute)
+		k, err = l.Resume(t.Context(), "orders", former.Token(), time.Minute, KeepToken())
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, k.Fence(), former.Fence())
 		stored := 0
@@ -229,7 +230,7 @@ func TestAResumedLockKeepsItsFence(t *testing.T) {
 		require.GreaterOrEqual(t, stored, 3, "so that the next one is larger")
 
 		plain := w.hold(w.open(), "plain", time.Minute)
-		k, err = l.Resume(t.Context(), "plain", plain.Token(), time.Minute)
+		k, err = l.Resume(t.Context(), "plain", plain.Token(), time.Minute, KeepToken())
 		require.NoError(t, err)
 		require.Positive(t, k.Fence())
 		require.NoError(t, k.Release(t.Context()))
@@ -348,5 +349,81 @@ func TestANodeThatRestartsAfterItsVoteForAResumptionDoesNotCount(t *testing.T) {
 		if err := <-done; err == nil {
 			t.Errorf("two holders, for %v and %v", k.Validity(), other.Validity())
 		}
+	})
+}
+
+func TestResumeTakesTheNextFenceAndEndsTheFormerHandle(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.all(func(f *fakeNode) { f.setNumber(t, "orders", 1<<52) }) // ahead of every clock
+		first, l := w.hold(w.open(WithFencing()), "orders", time.Minute), w.open(WithFencing())
+		second, err := l.Resume(t.Context(), "orders", first.Token(), time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, first.Fence()+1, second.Fence())
+		require.ErrorIs(t, first.Renew(t.Context(), time.Minute), ErrLost)
+		require.ErrorIs(t, first.Release(t.Context()), ErrLost)
+
+		third, err := l.Resume(t.Context(), "orders", second.Token(), time.Minute)
+		require.NoError(t, err)
+		require.ErrorIs(t, second.Err(), ErrLost, "a handle of the same Locker ends at once")
+		require.NoError(t, third.Release(t.Context()))
+		require.Equal(t, first.Fence()+3, w.hold(l, "orders", time.Minute).Fence())
+	})
+}
+
+func TestOneOfSeveralResumersGetsTheLock(t *testing.T) {
+	for i := range 60 {
+		inWorld(t, 5, func(t *testing.T, w *world) {
+			token := w.hold(w.open(), "orders", time.Minute).Token()
+			heirs := []*Locker{w.open(), w.open(), w.open()}
+			w.nodes[i%5].Server().Del("orders") // in turn, so also at the gate
+			w.all(func(f *fakeNode) { f.Up.Spread(2 * time.Millisecond) })
+			var results []<-chan error
+			for _, l := range heirs {
+				results = append(results, underWay(func() error {
+					_, err := l.Resume(t.Context(), "orders", token, time.Minute)
+					return err
+				}))
+			}
+			holders := 0
+			for _, result := range results {
+				if err := <-result; err == nil {
+					holders++
+				} else {
+					require.ErrorIs(t, err, ErrLost)
+				}
+			}
+			require.Equal(t, 1, holders)
+		})
+	}
+}
+
+func TestReleasedLockCannotBeResumedWithinMinHold(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		k := w.hold(w.open(), "nightly", 10*time.Second, MinHold(time.Hour))
+		require.NoError(t, k.Release(t.Context()))
+		l := w.open()
+		state, err := l.Inspect(t.Context(), "nightly")
+		require.NoError(t, err)
+		require.Equal(t, k.Owner(), state.Owner)
+		for _, token := range []string{k.Token(), state.Token} {
+			_, err = l.Resume(t.Context(), "nightly", token, 10*time.Second)
+			require.ErrorIs(t, err, ErrLost)
+		}
+		require.Greater(t, w.nodes[0].TTL("nightly"), time.Hour-time.Second)
+		_, err = l.TryAcquire(t.Context(), "nightly", time.Second, KeepToken())
+		require.ErrorContains(t, err, "KeepToken")
+	})
+}
+
+func TestReleaseDeletesTheFormerTokenWhereTheSwapWasMissed(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		former, l := w.hold(w.open(), "orders", time.Minute), w.open()
+		w.nodes[0].Refuse(context.DeadlineExceeded)
+		k, err := l.Resume(t.Context(), "orders", former.Token(), time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, k.Release(t.Context()))
+		w.nodes[0].Refuse(nil)
+		time.Sleep(2 * time.Second)
+		w.keyless("orders")
 	})
 }

@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -24,6 +23,7 @@ type round struct {
 	parting *parting // of the release of a lock that keeps a place in a line
 
 	began time.Duration // by the pulse
+	met   time.Duration // how long the caller has waited for the first contact before the start
 	calls []call
 
 	// Guarded by claim.mu. The tally and the calls' votes are frozen once decided.
@@ -35,6 +35,8 @@ type round struct {
 	tally    tally
 	errs     []error // by node: why it did not grant; nil while there is no error
 	cause    error
+	loss     *timeLoss     // nil while all nodes have kept time
+	repeats  bool          // it was lost for a reason that another round will not have
 	bell     *bell         // for the caller waiting for the verdict, or only for the timeout; nil for none
 	took     time.Duration // from the start to the verdict
 }
@@ -124,15 +126,12 @@ func (r *round) answer(i int, a answer) {
 	if r.heard++; int(r.heard) == len(r.calls) && c.newest == r {
 		c.newest = nil // or the lock would keep it in memory
 	}
-	missing := c.missingLife(i, a)
-	if missing > 0 {
-		a.vote = failed
-		a.err = fmt.Errorf("its clock runs ahead: of a %v ttl, %v are missing", c.spots[i].ttl, clock.Rounded(missing))
-	}
+	loss, complete := r.countLoss(i, c.missingLife(i, a)), int(r.heard) == len(r.calls)
+	a = c.afterRestart(r, i, a)
 	if a.twice {
 		a = c.second(r, i, a)
 	}
-	c.learn(r, i, a, missing > 0)
+	c.learn(r, i, a)
 	c.book(r, i, a)
 	then := nothing
 	if r.verdict == pending {
@@ -147,12 +146,11 @@ func (r *round) answer(i int, a answer) {
 		passed = r.atGate(a)
 	}
 	c.mu.Unlock()
-	if missing > 0 {
-		c.guard.RanAhead(i, c.clock())
-		c.observer.clockAhead(c.nodes[i].name, missing)
-	}
 	then()
 	passed()
+	if loss != nil {
+		c.timeLost(*loss, complete)
+	}
 }
 
 func (r *round) record(i int, a answer) {
@@ -232,10 +230,6 @@ func (r *round) giveUp(cause error) {
 	r.claim.mu.Unlock()
 	then()
 }
-
-// tookSince returns the time from then to the verdict. then must not be after the start of the
-// round.
-func (r *round) tookSince(then clock.Instant) time.Duration { return r.start.Since(then) + r.took }
 
 func nothing() {}
 

@@ -11,26 +11,28 @@ import (
 var scriptsLua string
 
 var (
-	renewScript   = script("renew")
+	renewScript   = script("fences", "renew")
 	releaseScript = script("release")
-	acquireScript = script("acquire")
+	acquireScript = script("fences", "acquire")
 	inspectScript = script("inspect")
 
 	allScripts = []wire.Script{renewScript, releaseScript, acquireScript, inspectScript}
 )
 
-// script returns the named section of scripts.lua. It drops the comment lines, so they are not sent
+// script joins the named sections of scripts.lua. It drops the comment lines, so they are not sent
 // to the nodes.
-func script(name string) wire.Script {
-	_, section, found := strings.Cut(scriptsLua, "-- script: "+name+"\n")
-	if !found {
-		panic("redlock: scripts.lua has no section " + name)
-	}
-	section, _, _ = strings.Cut(section, "-- script: ")
+func script(names ...string) wire.Script {
 	var body strings.Builder
-	for line := range strings.Lines(section) {
-		if line != "\n" && !strings.HasPrefix(line, "--") {
-			body.WriteString(line)
+	for _, name := range names {
+		_, section, found := strings.Cut(scriptsLua, "-- script: "+name+"\n")
+		if !found {
+			panic("redlock: scripts.lua has no section " + name)
+		}
+		section, _, _ = strings.Cut(section, "-- script: ")
+		for line := range strings.Lines(section) {
+			if line != "\n" && !strings.HasPrefix(line, "--") {
+				body.WriteString(line)
+			}
 		}
 	}
 	return wire.ScriptOf(body.String())

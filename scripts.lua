@@ -3,11 +3,47 @@
 -- with one token per key. inspect needs none. Each section starts at "-- script: name", and
 -- scripts.go splits the file there.
 
+-- script: fences
+-- This section is put before renew and acquire.
+--
+-- readFence returns the number under the key of a fence, at most 2^53, and 0 for none. The first
+-- format has it under {key}:fence. While a number is there too, the larger one counts, and
+-- writeFence writes both. That key is not in KEYS, because the node's user may have no right to it.
+local first = {}
+local function readFence(key)
+	local number = tonumber(redis.call('GET', key) or '') or 0
+	number = number > 0 and math.min(math.floor(number), 2 ^ 53) or 0 -- Lua reads 'nan' as a number
+	local name = string.sub(key, 1, -14) .. 'fence'
+	local text = redis.pcall('GET', name)
+	if type(text) == 'string' and #text < 17 and string.find(text, '^%d+$') and tonumber(text) < 2 ^ 53 then
+		first[key] = name
+		number = math.max(number, tonumber(text))
+	end
+	return number
+end
+-- A number lives for life plus its lead on the node's clock, and at least for ttl.
+local function writeFence(key, number, now, life, ttl)
+	local lead = 31622400000 -- 366 days, where the node does not tell the time
+	if now[1] then
+		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
+	end
+	life = string.format('%.0f', math.max(tonumber(life) + lead, tonumber(ttl)))
+	if number == 0 or number == 2 ^ 53 then
+		return redis.call('PEXPIRE', key, life)
+	end
+	redis.call('SET', key, string.format('%.0f', number), 'PX', life)
+	if first[key] then
+		redis.pcall('SET', first[key], string.format('%.0f', number), 'PX', life)
+	end
+end
+
 -- script: renew
 -- ARGV[2] = ttl in ms
 -- ARGV[3] = '1' to set missing keys again, '2' to shorten the life of no key, '3' for both, '' for neither
 -- ARGV[4] = the fence; '' for none, '0' to read the numbers only
 -- ARGV[5] = how long the numbers live, in ms
+-- ARGV[6] = a token to replace, if any. Its key counts as missing where missing keys are set again,
+-- and as ours otherwise.
 --
 -- Returns a list:
 -- {1, shortest PTTL until now, largest number until now}: the token was there and has the new life
@@ -15,30 +51,29 @@
 -- {3}: a key is missing, and nothing was done
 -- {0}: a key holds another token, and nothing was done
 --
--- Numbers below the fence are raised to it. Each number gets a new life: ARGV[5] plus its lead on
--- the node's clock, and at least the ttl. A number of 2^53 or more stays as it is. Reading such a
--- number, or raising numbers to such a fence, is an error, and nothing is done.
+-- Numbers below the fence are raised to it, and each gets a new life. A number of 2^53 or more stays
+-- as it is. Reading such a number, or raising numbers to such a fence, is an error, and nothing is
+-- done.
 local n = ARGV[4] == '' and #KEYS or #KEYS / 2
 local effects = ARGV[4] ~= '' and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
-local missing, left = false, nil
+local heals, extends = ARGV[3] == '1' or ARGV[3] == '3', ARGV[3] == '2' or ARGV[3] == '3'
+local missing, left, ours, ends = false, nil, {}, {}
 for i = 1, n do
 	local value = redis.call('GET', KEYS[i])
-	if not value then
-		missing = true
-	elseif value ~= ARGV[1] then
+	ours[i] = value == ARGV[1]
+	if value and not ours[i] and value ~= ARGV[6] then
 		return {0}
-	else
-		local ends = redis.call('PTTL', KEYS[i])
-		left = math.min(left or ends, ends)
 	end
+	missing = missing or not value or heals and not ours[i]
+	ends[i] = value and redis.call('PTTL', KEYS[i]) or -2
+	left = math.min(left or ends[i], ends[i])
 end
-if missing and ARGV[3] ~= '1' and ARGV[3] ~= '3' then
+if missing and not heals then
 	return {3}
 end
 local fence, numbers, largest = tonumber(ARGV[4]), {}, 0
 for i = n + 1, #KEYS do
-	local number = tonumber(redis.call('GET', KEYS[i]) or '') or 0
-	number = number > 0 and math.min(math.floor(number), 2 ^ 53) or 0 -- Lua reads 'nan' as a number
+	local number = readFence(KEYS[i])
 	if fence >= 2 ^ 53 or fence == 0 and number == 2 ^ 53 then
 		return {err = 'FENCEFULL the number of key ' .. i - n .. ' of ' .. n .. ' (sorted) is 2^53 or more'}
 	end
@@ -46,23 +81,14 @@ for i = n + 1, #KEYS do
 	numbers[i] = number
 end
 for i = 1, n do
-	local keeps = (ARGV[3] == '2' or ARGV[3] == '3') and redis.call('PTTL', KEYS[i]) > tonumber(ARGV[2])
-	if not keeps and redis.call('PEXPIRE', KEYS[i], ARGV[2]) == 0 then
-		redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2])
+	local keeps = extends and ends[i] > tonumber(ARGV[2])
+	if not ours[i] or not keeps and redis.call('PEXPIRE', KEYS[i], ARGV[2]) == 0 then
+		redis.call('SET', KEYS[i], ARGV[1], 'PX', keeps and string.format('%.0f', ends[i] + 1) or ARGV[2]) -- PTTL rounds down
 	end
 end
 local now = effects and redis.pcall('TIME') or {}
 for i = n + 1, #KEYS do
-	local lead = 31622400000 -- 366 days, where the node does not tell the time
-	if now[1] then
-		lead = math.max(0, math.max(numbers[i], fence) / 1000 - now[1] * 1000 - now[2] / 1000)
-	end
-	local life = string.format('%.0f', math.max(tonumber(ARGV[5]) + lead, tonumber(ARGV[2])))
-	if numbers[i] < fence then
-		redis.call('SET', KEYS[i], ARGV[4], 'PX', life)
-	else
-		redis.call('PEXPIRE', KEYS[i], life)
-	end
+	writeFence(KEYS[i], math.max(numbers[i], fence), now, ARGV[5], ARGV[2])
 end
 if missing then
 	return {2}
@@ -145,7 +171,7 @@ end
 return results
 
 -- script: acquire
--- ARGV[2] = ttl in ms
+-- ARGV[2] = ttl in ms; '0' to take nothing, at a gate that has no vote
 -- ARGV[3] = the proposal for the fence; '' for none
 -- ARGV[4] = how long the numbers live, in ms
 -- For a waiting caller also:
@@ -170,7 +196,7 @@ local n = proposal and #keys / 2 or #keys
 local effects = proposal and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
 local number, kept = proposal or 0, 0
 for i = n + 1, #keys do
-	local stored = math.floor(tonumber(call('GET', keys[i]) or '') or 0)
+	local stored = readFence(keys[i])
 	kept = math.max(stored, kept)
 	if stored >= number then
 		number = stored + 1
@@ -179,8 +205,8 @@ for i = n + 1, #keys do
 		return {err = 'FENCEFULL the next number of key ' .. i - n .. ' of ' .. n .. ' (sorted) would be 2^53 or more'}
 	end
 end
-local blocked = nil
-if n == 1 then
+local blocked, takes = nil, args[2] ~= '0'
+if n == 1 and takes then
 	blocked = not call('SET', keys[1], args[1], 'NX', 'PX', args[2]) and 1 or nil
 else
 	for i = n, 1, -1 do
@@ -188,7 +214,7 @@ else
 			blocked = i
 		end
 	end
-	for i = 1, blocked and 0 or n do
+	for i = 1, takes and not blocked and n or 0 do
 		call('SET', keys[i], args[1], 'PX', args[2])
 	end
 end
@@ -202,15 +228,9 @@ if mine then
 	number = kept > 0 and kept or number
 end
 if proposal and not blocked and number ~= kept then
-	local lead = 31622400000 -- 366 days, where the node does not tell the time
 	local now = effects and redis.pcall('TIME') or {}
-	if now[1] then
-		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
-	end
-	local life = string.format('%.0f', math.max(tonumber(args[4]) + lead, tonumber(args[2])))
-	local text = number == proposal and args[3] or string.format('%.0f', number)
 	for i = n + 1, #keys do
-		call('SET', keys[i], text, 'PX', life)
+		writeFence(keys[i], number, now, args[4], args[2])
 	end
 end
 local since = args[7] or ''
@@ -256,5 +276,9 @@ end
 local fence = redis.pcall('GET', ARGV[1])
 if type(fence) ~= 'string' then
 	fence = ''
+end
+local first = redis.pcall('GET', string.sub(ARGV[1], 1, -14) .. 'fence') -- see readFence
+if type(first) == 'string' and #first < 17 and string.find(first, '^[1-9]%d*$') and tonumber(first) > (tonumber(fence) or 0) then
+	fence = first
 end
 return {1, value, redis.call('PTTL', KEYS[1]), fence}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -108,6 +109,8 @@ type Stats struct {
 	Waited      uint64        // grants that had to wait
 	WaitTime    time.Duration // their total waiting time
 	Nodes       []NodeStats   // in the order of the nodes
+
+	ReleaseFailed uint64 // releases that too few nodes confirmed; they get them later
 }
 
 // NodeStats is a snapshot of one node.
@@ -119,6 +122,7 @@ type NodeStats struct {
 	Queued    int           // calls that wait for the worker
 	Debts     int           // releases owed to it
 	Restarts  int           // seen since the Locker was made
+	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone
 }
 
 // MarshalJSON writes Err as its text, or "" for none.
@@ -140,14 +144,14 @@ func (l *Locker) Stats() Stats {
 		return Stats{}
 	}
 	l.mu.Lock()
-	holding := len(l.held)
+	holding := max(0, len(l.held)-int(l.kept.Load()))
 	l.mu.Unlock()
 	o := l.observer
 	s := Stats{
 		Holding: holding, Waiting: int(o.waiting.Load()),
 		Acquired: o.acquired.Load(), Held: o.held.Load(), NoQuorum: o.noQuorum.Load(),
 		Renewed: o.renewed.Load(), RenewFailed: o.failed.Load(), Lost: o.lost.Load(), Released: o.released.Load(),
-		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()),
+		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()), ReleaseFailed: o.unconfirmed.Load(),
 	}
 	s.Attempts = s.Acquired + s.Held + s.NoQuorum
 	for _, n := range l.nodes {
@@ -159,9 +163,11 @@ func (l *Locker) Stats() Stats {
 func (n *node) stats() NodeStats {
 	s := n.Stats()
 	bad := cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.index))
+	lost := cmp.Or(n.lostTime.Load(), &clockStep{})
 	return NodeStats{
 		Node: n.name, Up: bad == nil, Err: bad, RoundTrip: s.RoundTrip,
-		Queued: s.Queued, Debts: s.Debts, Restarts: n.guard.Identity(n.index).Restarts,
+		Queued: s.Queued, Debts: s.Debts, Restarts: max(0, int(n.guard.Identity(n.index).Runs)-1),
+		LostTime: lost.size,
 	}
 }
 
@@ -172,7 +178,7 @@ type observer struct {
 
 	waiting, waitTime                               atomic.Int64
 	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
-	released, waited                                atomic.Uint64
+	released, unconfirmed, waited                   atomic.Uint64
 }
 
 // lifeFor returns the parent context for the life of a lock. It has the caller's values if a Trace
@@ -235,6 +241,12 @@ func (o *observer) renewalDone(ctx context.Context, info RenewalInfo) {
 
 func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
 	o.released.Add(1)
+	if info.Err != nil && !errors.Is(info.Err, ErrLost) {
+		o.unconfirmed.Add(1)
+		if o.log != nil {
+			o.log.Warn("redlock: release not confirmed", "key", keyname.Shorten(info.Key), "error", info.Err)
+		}
+	}
 	if o.trace.Released != nil {
 		o.trace.Released(ctx, info)
 	}
@@ -311,12 +323,20 @@ func (o *observer) tellHealth(node string, err error) {
 
 func (o *observer) nodeRestarted(node string) {
 	if o.log != nil {
-		o.log.Warn("redlock: node restarted: it has no vote for a TTL", "node", node)
+		o.log.Warn("redlock: node restarted: it may have lost keys", "node", node)
 	}
 }
 
-func (o *observer) clockAhead(node string, missing time.Duration) {
+func (o *observer) nodeLostTime(node string, missing time.Duration) {
 	if o.log != nil {
-		o.log.Warn("redlock: a node's clock runs ahead: it has no vote for a TTL", "node", node, "missing", missing)
+		o.log.Warn("redlock: a node's clock runs ahead, or a TTL was changed there by hand",
+			"node", node, "missing", missing)
+	}
+}
+
+func (o *observer) ownLostTime(missing time.Duration) {
+	if o.log != nil {
+		o.log.Warn("redlock: a key expires too early on a quorum: this machine's clock may have lost time",
+			"missing", missing)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // call. If ctx has a deadline too, the earlier of the two counts. When the limit passes, Acquire
 // still finishes the current attempt and settles a tie. So it may take five node timeouts longer
 // than the limit, or six if an attempt needs a second round (see TryAcquire). The end of ctx ends
-// the call at once.
+// the call at once. If all nodes have just started together, the limit counts from when they vote.
 //
 // Waiting callers get the key in order of arrival, about one round trip after it is free. Callers
 // of one Locker queue among themselves. Lockers queue in a list on one of the nodes, the gate of
@@ -152,6 +152,9 @@ func (w *waiter) queue() (seated bool, cause error) {
 	case <-w.Turn:
 		return true, nil
 	case <-over:
+		if w.postpone() {
+			return w.queue()
+		}
 	case <-w.ctx.Done():
 	case <-w.life.Done():
 	}
@@ -160,12 +163,11 @@ func (w *waiter) queue() (seated bool, cause error) {
 
 // ended returns ErrClosed or ctx's error if one of them has ended the call. It does not consider
 // the wait limit.
-func (w *waiter) ended() error {
-	if w.life.Err() != nil {
-		return ErrClosed
-	}
-	return w.ctx.Err()
-}
+func (w *waiter) ended() error { return w.endOf(w.ctx) }
+
+// postpone lets the wait limit count from when nodes that were started together get their votes. It
+// reports whether that has moved the limit.
+func (w *waiter) postpone() bool { return w.pace.CountFrom(w.guard.Opens(w.lease(), w.clock())) }
 
 // announce reports the start of the waiting, or its next stretch of length d.
 func (w *waiter) announce(d time.Duration, gate int) {
@@ -211,6 +213,7 @@ func (w *waiter) findsQueue(now clock.Instant) bool {
 // the blocked key. It reports whether there should be another attempt.
 func (w *waiter) rest(failure *QuorumError) bool {
 	moved := w.moveTo(failure)
+	w.postpone()
 	now := w.clock()
 	delay, over := w.pace.Next(w.lossOf(failure, moved, now), now, rand.Float64)
 	if w.freed && !over {

@@ -130,13 +130,13 @@ func TestCallersOfALockerAreServedInTheirOrderAndAskOneAtATime(t *testing.T) {
 		l := w.open()
 		first, err := l.Acquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
-		asked := len(w.nodes[0].Commands("")) + len(w.nodes[1].Commands(""))
+		asked := len(w.nodes[0].Commands("orders")) + len(w.nodes[1].Commands("orders"))
 		var waiting []*acquiring
 		for range 20 {
 			waiting = append(waiting, w.waits(l, "orders"))
 		}
 		time.Sleep(5 * time.Second)
-		require.Equal(t, asked, len(w.nodes[0].Commands(""))+len(w.nodes[1].Commands("")), "a locker does not contend with itself")
+		require.Equal(t, asked, len(w.nodes[0].Commands("orders"))+len(w.nodes[1].Commands("orders")), "a locker does not contend with itself")
 		require.Equal(t, 20, l.Stats().Waiting)
 		require.Equal(t, uint64(1), l.Stats().Attempts)
 		for i, a := range waiting {

@@ -181,8 +181,8 @@ func (s *survey) voteWithheld(f *facts) remark {
 			"it has no vote until it tells it again; allow INFO")
 	case f.seen.RanAhead >= 0 && f.seen.RanAhead < max(youngAge, s.MaxTTL):
 		return warning("its clock ran ahead %v ago, so keys may have expired early: "+
-			"it has no vote until one TTL (or WithMaxTTL) has passed; "+
-			"correct its clock", clock.Rounded(f.seen.RanAhead))
+			"it keeps its vote; correct its clock (chrony: maxslewrate 1000), "+
+			"unless a TTL was changed by hand", clock.Rounded(f.seen.RanAhead))
 	}
 	return remark{}
 }
@@ -222,9 +222,9 @@ func (s *survey) guardsAnswer(f *facts) string {
 		return "it votes (GuardOff), even if it lost keys that are held"
 	case f.RunID == unknown && !f.seen.Silent:
 		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
-	case s.together && f.seen.Restarted < 0:
+	case s.together:
 		return "all nodes were started together, so it may vote as part of a new deployment; " +
-			"after a power cut wait for the longest TTL, or use GuardStrict"
+			"holders have 2s to restore their keys, or the longest TTL with GuardStrict"
 	}
 	return "it has no vote until it has run for one TTL (or WithMaxTTL); " +
 		"no action needed, but find out why it restarted"

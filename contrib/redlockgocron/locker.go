@@ -107,12 +107,14 @@ type run struct {
 	lock   *redlock.Lock
 }
 
-// Unlock frees the key, at once or after minHold.
+// Unlock frees the key, at once or after minHold. It fails only if the lock had ended before.
 func (r *run) Unlock(ctx context.Context) error {
 	r.locker.mu.Lock()
 	if r.locker.held[r.job] == r.lock {
 		delete(r.locker.held, r.job)
 	}
 	r.locker.mu.Unlock()
-	return r.lock.Release(ctx)
+	ended := r.lock.Err()
+	_ = r.lock.Release(ctx) // the nodes get it later, and Trace, Stats and the log report that
+	return ended
 }

@@ -190,7 +190,7 @@ func (m *Mutex) held(ctx context.Context) (*redlock.Lock, error) {
 	if value == "" {
 		return nil, errNoValue
 	}
-	lock, err := locker.Resume(ctx, m.name, value, m.expiry)
+	lock, err := locker.Resume(ctx, m.name, value, m.expiry, redlock.KeepToken())
 	if err != nil {
 		return nil, err
 	}

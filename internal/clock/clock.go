@@ -51,6 +51,14 @@ func Earlier(t, u Instant) Instant {
 	return t
 }
 
+// Later returns the later of two instants.
+func Later(t, u Instant) Instant {
+	if t.Since(u) > 0 {
+		return t
+	}
+	return u
+}
+
 // sum adds without overflow.
 func sum(a, b time.Duration) time.Duration {
 	switch s := a + b; {

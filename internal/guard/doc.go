@@ -1,12 +1,11 @@
-// Package guard decides which acquire votes may not count. A node may have lost keys in a restart
-// (the Redlock description calls for delayed restarts). Its clock may have run ahead. Or it is a
-// second name of a server that has voted already.
+// Package guard decides which nodes may vote on an acquire. A node may have lost keys in a restart
+// (the Redlock description calls for delayed restarts), or be a second name of another node's server.
 //
-// The locker passes on each node's reply to INFO, and asks the guard before it counts a vote:
+// The locker passes on each node's reply to INFO, and asks the guard before it sends an acquire:
 //
-//	restarted, paired := g.Met(node, guard.ParseInfo(reply), sent, now)
-//	doubt := g.Withheld(node, ttl, now)
+//	started, paired := g.Met(node, guard.ParseInfo(reply), sent, now)
+//	why := g.Withheld(node, guard.Lease{TTL: ttl}, now)
 //
-// The package does no I/O, reads no clock and knows no key. The methods of [Guard] are safe for
-// concurrent use.
+// The rules are the pure functions of age.go. [Guard] keeps what they need, and is safe for
+// concurrent use. The package does no I/O, reads no clock and knows no key.
 package guard

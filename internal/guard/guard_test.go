@@ -32,7 +32,7 @@ func infoAt(runID string, started, now time.Time, micros bool) Info {
 	return ParseInfo(text)
 }
 
-// Nodes that were started together vote at once, whatever their age and the ttl, although their
+// Nodes that were started together vote within the Grace, whatever their age and the ttl, although their
 // ages are told in whole seconds.
 func TestNodesThatWereStartedTogetherVoteAtEveryAgeAndTTL(t *testing.T) {
 	for seed := range uint64(40) { // half of them with servers before Redis 7
@@ -49,7 +49,8 @@ func TestNodesThatWereStartedTogetherVoteAtEveryAgeAndTTL(t *testing.T) {
 				}
 				for _, ttl := range []time.Duration{100 * time.Millisecond, time.Second, 2 * time.Second,
 					3 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute} {
-					require.NoError(t, g.Withheld(0, ttl, now), "seed %d, %d nodes, %v old, ttl %v", seed, nodes, age,
+					require.LessOrEqual(t, g.Opens(Lease{TTL: ttl}, now).Since(now), Grace)
+					require.NoError(t, g.Withheld(0, Lease{TTL: ttl}, g.Opens(Lease{TTL: ttl}, now)), "seed %d, %d nodes, %v old, ttl %v", seed, nodes, age,
 						ttl)
 				}
 			}
@@ -69,7 +70,7 @@ func TestNodesThatWereRestartedOneByOneAreToldFromANewDeployment(t *testing.T) {
 			ofDay := time.Unix(1_000_000, rng.Int64N(1e9))
 			g.Met(i, infoAt("a", ofDay.Add(-age), ofDay, seed%2 == 0), now, now)
 		}
-		require.Error(t, g.Withheld(0, time.Minute, now), "seed %d", seed)
+		require.Error(t, g.Withheld(0, Lease{TTL: time.Minute}, now.Add(Grace)), "seed %d", seed)
 	}
 }
 
@@ -107,95 +108,75 @@ func TestServerInfoIsReadForRunIDAndAge(t *testing.T) {
 }
 
 // old and young are what a node tells that was started long ago, or just now.
-func old(runID string) Info   { return Info{runID, time.Hour, time.Hour} }
-func young(runID string) Info { return Info{runID, 0, time.Second} }
-
-func guardOf(nodes int, now clock.Instant) *Guard {
-	g := newGuard(nodes, now)
-	for range nodes {
-		g.Introduced()
-	}
-	return g
-}
+func old(runID string) Info   { return Info{RunID: runID, AtLeast: time.Hour, AtMost: time.Hour} }
+func young(runID string) Info { return Info{RunID: runID, AtLeast: 0, AtMost: time.Second} }
 
 // A server's uptime is the difference of two times in whole seconds: 3 s may be 2.1.
 func TestTheWindowIsCountedFromTheLatestPossibleStart(t *testing.T) {
 	now := after(time.Hour)
-	g := guardOf(3, now)
-	g.Met(0, Info{"a", 2 * time.Second, 4 * time.Second}, now, now)
+	g := newGuard(3, now)
+	g.Met(0, Info{RunID: "a", AtLeast: 2 * time.Second, AtMost: 4 * time.Second}, now, now)
 	g.Met(1, old("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, 3*time.Second, now),
+	require.ErrorContains(t, g.Withheld(0, Lease{TTL: 3 * time.Second}, now),
 		"started 2s ago and may have forgotten keys; its vote counts in 1.06s")
-	require.NoError(t, g.Withheld(0, 3*time.Second, now.Add(1064*time.Millisecond)))
-	require.NoError(t, g.Withheld(1, 3*time.Second, now))
-	require.NoError(t, g.Withheld(2, 3*time.Second, now), "unknown")
+	require.NoError(t, g.Withheld(0, Lease{TTL: 3 * time.Second}, now.Add(1064*time.Millisecond)))
+	require.NoError(t, g.Withheld(1, Lease{TTL: 3 * time.Second}, now))
+	require.NoError(t, g.Withheld(2, Lease{TTL: 3 * time.Second}, now), "unknown")
 }
 
 func TestARestartIsOfOneNodeAlone(t *testing.T) {
 	now := after(time.Hour)
-	g := guardOf(3, now)
+	g := newGuard(3, now)
 	for i, id := range []string{"a", "b", "c"} {
 		g.Met(i, young(id), now, now)
 	}
 	later := now.Add(2500 * time.Millisecond)
-	require.NoError(t, g.Withheld(0, 4*time.Second, later), "they were started together")
+	require.NoError(t, g.Withheld(0, Lease{TTL: 4 * time.Second}, later), "they were started together")
 	g.Met(1, young("b2"), later, later)
-	require.NoError(t, g.Withheld(0, 4*time.Second, later), "another's restart is not this one's")
-	require.ErrorContains(t, g.Withheld(1, 4*time.Second, later), "restarted 0s ago, vote withheld for 4.08s")
+	require.NoError(t, g.Withheld(0, Lease{TTL: 4 * time.Second}, later), "another's restart is not this one's")
+	require.ErrorContains(t, g.Withheld(1, Lease{TTL: 4 * time.Second}, later), "restarted 0s ago, vote withheld for 4.08s")
 }
 
 func TestANodeThatToldItsRunIDCountsAgainOnlyWithOne(t *testing.T) {
 	now := after(time.Hour)
-	g := guardOf(1, now)
+	g := newGuard(1, now)
 	g.Met(0, old("a"), now, now)
-	require.NoError(t, g.Withheld(0, time.Second, now))
+	require.NoError(t, g.Withheld(0, Lease{TTL: time.Second}, now))
 	g.Met(0, Info{}, now, now)
-	require.ErrorContains(t, g.Withheld(0, time.Second, now.Add(time.Hour)), "told its run_id before")
+	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Second}, now.Add(time.Hour)), "told its run_id before")
 	g.Met(0, old("a"), now, now)
-	require.NoError(t, g.Withheld(0, time.Second, now))
+	require.NoError(t, g.Withheld(0, Lease{TTL: time.Second}, now))
 	g.Met(0, Info{}, now, now)
 	g.Met(0, old("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, time.Second, now), "restarted", "while it was silent")
+	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Second}, now), "restarted", "while it was silent")
 }
 
 func TestAWallClockThatIsSetForwardEndsNoWindow(t *testing.T) {
 	now := after(time.Hour)
-	g := guardOf(1, now)
+	g := newGuard(1, now)
 	g.Met(0, old("a"), now, now)
 	g.Met(0, old("b"), now, now)
 	slept := afterSleep(time.Hour, time.Hour) // or it was set, where the two cannot be told apart
-	require.ErrorContains(t, g.Withheld(0, time.Second, slept), "vote withheld")
-	g.RanAhead(0, now)
-	require.ErrorContains(t, g.Withheld(0, time.Second, slept), "ran ahead")
+	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Second}, slept), "vote withheld")
 
-	g = guardOf(3, now)
+	g = newGuard(3, now)
 	g.Met(0, young("a"), now, now)
 	g.Met(1, young("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, time.Hour, slept), "may have forgotten keys", "the third node is still awaited")
-}
-
-func TestANodeThatRestartsBeforeAllAreMetLeavesNoNewDeployment(t *testing.T) {
-	now := after(time.Hour)
-	g := guardOf(2, now)
-	g.Met(0, young("a"), now, now)
-	now = now.Add(500 * time.Millisecond) // by their ages alone they may have been started together
-	g.Met(0, young("a2"), now, now)
-	g.Met(1, young("b"), now, now)
-	require.ErrorContains(t, g.Withheld(1, 10*time.Second, now), "may have forgotten keys")
+	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Hour}, slept), "may have forgotten keys", "the third node is still awaited")
 }
 
 func TestANodeThatAnswersAndDoesNotTellItsAgeMayBeOld(t *testing.T) {
 	now := after(time.Hour)
-	g := guardOf(3, now)
+	g := newGuard(3, now)
 	g.Met(0, young("a"), now, now)
 	g.Met(1, young("b"), now, now)
 	g.Met(2, Info{}, now, now)
-	require.ErrorContains(t, g.Withheld(0, time.Hour, now.Add(2*absentAfter)), "may have forgotten keys")
+	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Hour}, now.Add(2*absentAfter)), "may have forgotten keys")
 }
 
 func TestNamesThatNoLongerLeadToOneServerVoteAgain(t *testing.T) {
 	now := after(time.Hour)
-	g := guardOf(3, now)
+	g := newGuard(3, now)
 	met := func(node int, runID string) []int {
 		_, paired := g.Met(node, old(runID), now, now)
 		return paired
@@ -235,32 +216,57 @@ func TestWhatStartsLaterDoesNotMakeANewDeploymentOld(t *testing.T) {
 			for i, id := range []string{"a", "b", "c", "d"} {
 				g.Met(i, young(id), opened, opened)
 			}
-			for range 5 {
-				g.Introduced()
-			}
 			now := opened.Add(absentAfter + 5*time.Second)
-			require.NoError(t, g.Withheld(0, time.Hour, now))
+			require.NoError(t, g.Withheld(0, Lease{TTL: time.Hour}, now))
 			node := happens(g, now)
 			for i := range 3 {
-				require.NoError(t, g.Withheld(i, time.Hour, now))
+				require.NoError(t, g.Withheld(i, Lease{TTL: time.Hour}, now))
 			}
-			require.ErrorContains(t, g.Withheld(node, time.Hour, now), "restarted")
-			require.NoError(t, g.Withheld(node, time.Hour, now.Add(2*time.Hour)))
+			require.ErrorContains(t, g.Withheld(node, Lease{TTL: time.Hour}, now.Add(Grace)), "started")
+			require.NoError(t, g.Withheld(node, Lease{TTL: time.Hour}, now.Add(2*time.Hour)))
 		})
 	}
 }
 
-// The only node that was met is old, so the others have had keys to lose.
-func TestTheAgeOfANodeIsRememberedThroughItsRestart(t *testing.T) {
-	now := after(time.Hour)
-	g := newGuard(3, now)
-	g.Met(0, Info{RunID: "a", AtLeast: oldest, AtMost: oldest}, now, now)
-	now = now.Add(2 * absentAfter)
-	g.Met(0, young("a2"), now, now)
-	for i, id := range []string{"b", "c"} {
-		g.Met(1+i, young(id), now, now)
+func TestRestartIsDatedByUptimeUnlessTheServerRanBesideTheFormer(t *testing.T) {
+	lease := Lease{TTL: time.Minute}
+	for heard, votes := range map[time.Duration]bool{8 * time.Hour: true, 9*time.Hour + time.Second: false} {
+		g, now := newGuard(1, after(0)), after(10*time.Hour)
+		g.Met(0, old("a"), after(0), after(0))
+		g.Heard(0, after(heard))
+		g.Met(0, old("b"), now, now)
+		require.Equal(t, votes, g.Withheld(0, lease, now) == nil)
+		require.Equal(t, votes, g.Withheld(0, lease, now.Add(time.Minute)) == nil, "it is not a new deployment")
+		require.NoError(t, g.Withheld(0, lease, now.Add(62*time.Second)))
 	}
-	for i := range 3 {
-		require.Error(t, g.Withheld(i, time.Hour, now))
+}
+
+func TestGraceBeginsWhenANodeTakesCommands(t *testing.T) {
+	const server, lease = "run_id:a\nuptime_in_seconds:9\n", time.Minute
+	for persistence, wait := range map[string]time.Duration{
+		"": 0,
+		"loading:0\nrdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:0\naof_enabled:0": 0,
+		"loading:0\nrdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:7\naof_enabled:0": Grace,
+		"loading:0\nrdb_last_load_keys_expired:7\nrdb_last_load_keys_loaded:0\naof_enabled:0": Grace,
+		"loading:0\nrdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:0\naof_enabled:1": Grace,
+		"loading:0\naof_enabled:0": Grace,
+	} {
+		g := newGuard(1, after(0))
+		g.Met(0, ParseInfo(server+persistence), after(0), after(0))
+		require.Equal(t, wait, max(0, g.Opens(Lease{TTL: lease}, after(0)).Since(after(0))), persistence)
 	}
+	g, ready := newGuard(1, after(0)), after(10*time.Second)
+	g.Met(0, ParseInfo(server+"loading:1"), after(0), after(0))
+	require.Error(t, g.Withheld(0, Lease{TTL: lease}, ready))
+	g.Met(0, ParseInfo(server+"loading:0"), ready, ready)
+	require.Error(t, g.Withheld(0, Lease{TTL: lease}, ready.Add(Grace-1)))
+	require.NoError(t, g.Withheld(0, Lease{TTL: lease}, ready.Add(Grace)))
+}
+
+func TestOpaqueClientWaitsTheWholeWindowAfterARestartThatItHasSeen(t *testing.T) {
+	g := New(newGuard(1, after(0)).Settings, []string{"a"}, after(0), 0)
+	g.Met(0, young("a"), after(0), after(0))
+	require.NoError(t, g.Withheld(0, Lease{TTL: time.Minute}, after(Grace)))
+	g.Met(0, young("b"), after(time.Hour), after(time.Hour))
+	require.Error(t, g.Withheld(0, Lease{TTL: time.Minute}, after(time.Hour+time.Minute)))
 }

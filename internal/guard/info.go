@@ -10,11 +10,13 @@ import (
 type Info struct {
 	RunID           string        // "" if the server does not tell it
 	AtLeast, AtMost time.Duration // its age
+	Loading         bool          // it is loading its data, and takes no commands
+	Loaded          bool          // it may have loaded data, so it may have taken no commands for a part of its age
 }
 
 const oldest = 366 * 24 * time.Hour // longer than any window
 
-// ParseInfo reads the reply to INFO server. The uptime is the difference of two times of day in
+// ParseInfo reads the reply to INFO. The uptime is the difference of two times of day in
 // whole seconds, so the age may be a second more or less. From Redis 7 on the server also tells its
 // time in µs, at most a tenth of a second old. This narrows the range from 2 s to 1.1 s.
 func ParseInfo(text string) (s Info) {
@@ -25,6 +27,12 @@ func ParseInfo(text string) (s Info) {
 		switch {
 		case name == "run_id":
 			s.RunID = value
+		case name == "loading": // the first line of its section; servers before Redis 7 tell no more
+			s.Loading, s.Loaded = number == 1, true
+		case name == "rdb_last_load_keys_expired":
+			s.Loaded = number > 0
+		case name == "rdb_last_load_keys_loaded", name == "aof_enabled":
+			s.Loaded = s.Loaded || number > 0
 		case name == "uptime_in_seconds" && err == nil:
 			uptime = time.Duration(max(0, min(number, int64(oldest/time.Second)))) * time.Second
 		case name == "server_time_usec" && err == nil && number > 0:

@@ -1,33 +1,24 @@
 package guard
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
-// pair finds servers with several names. It returns each node with a change: it is now a second
-// name, or no longer one. The caller holds g.mu.
-func (g *Guard) pair() (changed []int) {
-	first := make(map[string]int)
-	several := make(map[string]bool)
-	for i := range g.nodes {
-		if n := g.Identity(i); n.Known {
-			if _, seen := first[n.runID]; seen {
-				several[n.runID] = true
-			} else {
-				first[n.runID] = i
-			}
+// pair marks servers with several names. It returns the nodes that are now a second name, or no
+// longer one.
+func pair(nodes []Identity) (changed []int) {
+	for i := range nodes {
+		n, was := &nodes[i], nodes[i].isSecond(i)
+		same := func(m Identity) bool { return m.runID == n.runID }
+		n.Server = 0
+		if first := slices.IndexFunc(nodes, same); n.Runs > 0 && slices.ContainsFunc(nodes[first+1:], same) {
+			n.Server = 1 + first
 		}
-	}
-	for i := range g.nodes {
-		n, server := g.Identity(i), 0
-		if n.Known && several[n.runID] {
-			server = 1 + first[n.runID]
-		}
-		if n.isSecond(i) != (Identity{Server: server}).isSecond(i) {
+		if n.isSecond(i) != was {
 			changed = append(changed, i)
 		}
-		n.Server = server
-		g.nodes[i].Store(&n)
 	}
-	g.twins.Store(len(several) > 0)
 	return changed
 }
 
@@ -41,7 +32,7 @@ func (g *Guard) SameServer(node int) error {
 }
 
 // isSecond reports whether the server of a node has an earlier name.
-func (n Identity) isSecond(node int) bool { return n.Server > 0 && n.Server-1 != node }
+func (n *Identity) isSecond(node int) bool { return n.Server > 0 && n.Server-1 != node }
 
 // IsAlso returns the error for another name of the same server as node. Only one of the names
 // votes.

@@ -15,6 +15,7 @@ type Pace struct {
 
 	bounded bool
 	end     clock.Instant
+	limit   time.Duration // from the begin to end, unless that is the deadline of ctx
 	slack   time.Duration // added to the last sleep, because ctx will end it
 	final   bool          // the last attempt has been planned
 
@@ -28,15 +29,24 @@ func NewPace(ctx context.Context, begin clock.Instant, limit time.Duration, aske
 	p := Pace{base: base, most: most}
 	deadline, hasDeadline := ctx.Deadline()
 	if limit > 0 && (asked || !hasDeadline) {
-		p.bounded, p.end = true, begin.Add(limit)
+		p.bounded, p.end, p.limit = true, begin.Add(limit), limit
 	}
 	if hasDeadline {
 		end := begin.Add(time.Until(deadline))
 		if !p.bounded || p.end.Since(end) > 0 {
-			p.bounded, p.end, p.slack = true, end, time.Second
+			p.bounded, p.end, p.slack, p.limit = true, end, time.Second, 0
 		}
 	}
 	return p
+}
+
+// CountFrom lets the limit count from a later begin. It reports whether the end has moved.
+func (p *Pace) CountFrom(begin clock.Instant) bool {
+	if p.limit == 0 || begin.Add(p.limit).Over(p.end) {
+		return false
+	}
+	p.end, p.final = begin.Add(p.limit), false
+	return true
 }
 
 // IsBounded reports whether the waiting ends by itself.

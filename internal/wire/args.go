@@ -85,7 +85,7 @@ type Release struct {
 // to learn the stored one.
 func RenewArgs(s Script, keys []any, token any, ttl time.Duration, mode Mode, fence string,
 	fenceLife time.Duration) []any {
-	args := scriptArgs(s, keys, fence != "", 5)
+	args := scriptArgs(s, keys, fence != "", 6)
 	return append(args, token, ttl.Milliseconds(), string(mode), fence, fenceLife.Milliseconds())
 }
 
@@ -111,7 +111,7 @@ type Listing struct {
 }
 
 // AcquireArgs returns the arguments to acquire by script. A script is needed for several keys, for
-// a fence, and to go through the gate of a key.
+// a fence, and to go through the gate of a key. With a ttl of 0 it only enters the list.
 func AcquireArgs(s Script, keys []any, token any, ttl time.Duration, proposal string, fenceLife time.Duration,
 	at Listing) []any {
 	args := scriptArgs(s, keys, proposal != "", 8)

@@ -133,7 +133,7 @@ func (r *release) releaseHolding(ctx context.Context, s cli.Settings, l *redlock
 
 // releaseToken adopts a lock and releases it. This wakes the next waiter.
 func (r *release) releaseToken(ctx context.Context, l *redlock.Locker, token string) error {
-	lock, err := l.Resume(ctx, r.key, token, r.ttl)
+	lock, err := l.Resume(ctx, r.key, token, r.ttl, redlock.KeepToken())
 	if err == nil {
 		err = lock.Release(ctx)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // hold runs the command, and releases the lock after its end. It does not release it after a panic:
@@ -39,6 +40,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 		return errors.Join(cli.Exit(child.NotStartedStatus(err), r.withHint(err)), r.free(lock))
 	}
 	failed := g.watch(c, signals)
+	lost := lock.Err()
 	if (r.verbose || r.app.Asks) && c.LeftOthers() {
 		r.tell("the command has ended, but processes that it started run on without the lock")
 	}
@@ -49,9 +51,9 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	switch {
 	case failed != nil: // and told
 		return cli.Exit(r.exitLost, nil)
-	case errors.Is(released, redlock.ErrLost):
+	case lost != nil:
 		return cli.Exit(r.exitLost, fmt.Errorf("%w; the lock was lost while the command ran, so another "+
-			"command may have run at the same time", released))
+			"command may have run at the same time", lost))
 	case released != nil:
 		r.tell("%w", released)
 	}
@@ -77,8 +79,9 @@ func (r *run) free(lock *redlock.Lock) error {
 	if err != nil || r.minHold == 0 {
 		return err
 	}
+	token := wire.Released(lock.Owner(), lock.Token())
 	for _, key := range lock.Keys() {
-		if again, err := r.locker.Resume(ctx, key, lock.Token(), r.ttl); err == nil { // or its time is over
+		if again, err := r.locker.Resume(ctx, key, token, r.ttl, redlock.KeepToken()); err == nil { // or its time is over
 			_ = again.Release(ctx)
 		}
 	}

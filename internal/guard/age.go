@@ -1,0 +1,143 @@
+package guard
+
+import (
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+const (
+	// Grace is the time that holders have to restore their keys after all nodes have restarted.
+	Grace = 2 * time.Second
+
+	// Nodes count as started together if their starts may be this close. Uptimes are in whole
+	// seconds, so only starts more than 3 s apart are always told apart, or 5 s before Redis 7.
+	spread = 900 * time.Millisecond
+
+	// absentAfter is how long a new deployment waits for a minority that has never answered.
+	absentAfter = 45 * time.Second
+)
+
+// Settings control how a guard judges.
+type Settings struct {
+	Off, Strict bool
+	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Lease
+	Allowance   func(ttl time.Duration) time.Duration // for drift
+}
+
+// Lease is what a caller asks for, and so what other clients may hold.
+type Lease struct{ TTL, MinHold time.Duration }
+
+// Identity is what is known of a node and of its present run.
+type Identity struct {
+	Runs   int32 // run_ids seen so far
+	Silent bool  // the latest reply to INFO had no run_id
+	Server int   // 1 + the index of the first name of its server, if that has several; else 0
+
+	Started   clock.Instant // at the latest
+	RestoreBy clock.Instant // after a common start, other clients may count its votes from then on
+	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
+	Together  bool          // it was started together with all other nodes
+
+	runID    string
+	opaque   bool // its client hides the end of connections
+	loading  bool
+	earliest clock.Instant // start
+	met      clock.Instant // under this run_id
+	ready    clock.Instant // since when it takes commands, at the latest
+	opens    clock.Instant // if Together: when it votes, if it has been ready for the Grace
+}
+
+// Is reports whether a reply to INFO comes from the run that is known.
+func (n *Identity) Is(s Info) bool { return n.runID == s.RunID }
+
+// told returns the identity after a reply to INFO that was asked for at sent. The former run is
+// known to have lived at heard.
+func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
+	if s.RunID != "" && s.RunID != n.runID {
+		n = Identity{Runs: n.Runs + 1, Server: n.Server, opaque: n.opaque, runID: s.RunID, loading: s.Loading, met: now}
+		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
+		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
+			n.Started = now
+		}
+		if n.Runs > 1 {
+			n.earliest = clock.Later(n.earliest, heard)
+		}
+		n.ready, n.RestoreBy = n.Started, n.Started.Add(Grace)
+		if s.Loaded {
+			n.ready = now
+		}
+		if s.AtMost > Grace {
+			n.RestoreBy = now
+		}
+	}
+	if n.loading {
+		n.loading, n.ready, n.RestoreBy = s.Loading, now, clock.Later(heard, n.met).Add(Grace)
+	}
+	n.Silent = s.RunID == ""
+	return n
+}
+
+// votesIn is the rule of age. It returns how long a node has no vote yet; 0 or less if it has one.
+func (s *Settings) votesIn(n *Identity, l Lease, now clock.Instant) time.Duration {
+	age := now.Ago(n.Started)
+	left := s.window(max(l.TTL, l.MinHold, s.MaxTTL)) - age
+	if !n.Together || !s.mayExcept(n) {
+		return left
+	}
+	// Holders have restored their keys by then. The process that left a MinHold may have ended.
+	return min(left, max(n.opens.Ago(now), Grace-now.Ago(n.ready), s.window(l.MinHold)-age))
+}
+
+// window returns how long a client may still count on a key that a node has lost. Its clock and
+// ours may each differ from the nodes' clocks by the allowance.
+func (s *Settings) window(ttl time.Duration) time.Duration { return ttl + 2*s.Allowance(ttl) }
+
+// mayExcept reports whether a common start lets the node vote before the end of the window.
+func (s *Settings) mayExcept(n *Identity) bool {
+	return !s.Strict && !n.Replaced && !n.loading && (!n.opaque || n.Runs == 1)
+}
+
+// isBefore reports whether n was started clearly before m.
+func (n *Identity) isBefore(m *Identity) bool { return m.earliest.Since(n.Started) > spread }
+
+// commonStart reports whether the nodes were started together, and when they vote if so. A node
+// that hides its age may be old. So may a minority that has not answered, which is waited for.
+func commonStart(nodes []Identity, now clock.Instant) (opens clock.Instant, together bool) {
+	met, restarted := 0, false
+	for _, n := range nodes {
+		if n.Silent || n.Replaced {
+			return opens, false
+		}
+		if n.Runs == 0 {
+			continue
+		}
+		for _, m := range nodes {
+			if m.Runs > 0 && n.isBefore(&m) {
+				return opens, false
+			}
+		}
+		met, restarted = met+1, restarted || n.Runs > 1
+		opens = clock.Later(opens, n.Started.Add(Grace))
+	}
+	if met < len(nodes) {
+		return now.Add(absentAfter), met > len(nodes)/2 && !restarted
+	}
+	return opens, true
+}
+
+// regroup notes which nodes were started together, after news of one of them. Nodes that vote go
+// on voting when another one starts later, but not when it turns out to be older.
+func regroup(nodes []Identity, news *Identity, now clock.Instant) {
+	opens, together := commonStart(nodes, now)
+	for i := range nodes {
+		switch n := &nodes[i]; {
+		case together && n.Together:
+			n.opens = clock.Earlier(n.opens, opens)
+		case together:
+			n.Together, n.opens = n.Runs > 0, opens
+		case news.Runs == 0 || news.isBefore(n) || n.opens.Ago(now) > Grace:
+			n.Together = false
+		}
+	}
+}

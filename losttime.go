@@ -1,0 +1,147 @@
+package redlock
+
+import (
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// If this machine stands still with its clock, or its clock is being slowed down, keys expire
+// sooner than their holders believe. Renewals and the wall clock show that.
+
+// missingLife returns how much of its TTL a key has lost on node i, according to a renewal. It is
+// 0 within the drift allowance, and where the command may have reached the server twice, because
+// its first copy may have set this TTL. The caller holds c.mu.
+func (c *claim) missingLife(i int, a answer) time.Duration {
+	s := c.spots[i]
+	if !a.timed || a.vote != granted || s.ttl == 0 || a.twice || c.guard.Identity(i).Server > 0 || c.forgot(i) {
+		return 0
+	}
+	ttl := s.ttl
+	if s.late > 0 {
+		ttl = min(ttl, s.late) // the command that was cut off may have arrived since
+	}
+	if beyond := lostTime(c.drift, c.clock().Since(c.begun)-s.set, ttl, a.left); beyond > 0 {
+		return beyond + c.drift.allowance(ttl)
+	}
+	return 0
+}
+
+// timeLoss is what one round has found missing of a TTL.
+type timeLoss struct {
+	since   clock.Instant // when the TTL was set
+	nodes   []int
+	missing []time.Duration
+}
+
+// countLoss adds what node i has lost, and returns what the round has found so far, or nil. The
+// caller holds claim.mu, and may read the result after unlocking.
+func (r *round) countLoss(i int, missing time.Duration) *timeLoss {
+	if missing > 0 {
+		loss := timeLoss{since: r.claim.begun.Add(r.claim.spots[i].set)}
+		if r.loss != nil {
+			loss = *r.loss
+		}
+		loss.nodes, loss.missing = append(loss.nodes, i), append(loss.missing, missing)
+		r.loss = &loss
+	}
+	return r.loss
+}
+
+// judgeTime looks at a timeLoss after each answer of its round. What a quorum says is about our own
+// clock. Fewer nodes are only reported, once all have answered.
+func (l *Locker) judgeTime(loss timeLoss, complete bool) {
+	if len(loss.nodes) >= l.quorum {
+		l.doubtClock(loss.since, slices.Min(loss.missing))
+	}
+	if complete && len(loss.nodes) < max(2, l.quorum) {
+		for j, i := range loss.nodes {
+			l.nodes[i].lostTime.Store(&clockStep{l.clock(), loss.missing[j]})
+			l.observer.nodeLostTime(l.nodes[i].name, loss.missing[j])
+		}
+	}
+}
+
+// clockStep is time that a node was found to have lost.
+type clockStep struct {
+	at   clock.Instant
+	size time.Duration
+}
+
+// doubtClock verifies all held locks, because our clock may have lost time since then. Each of them
+// would report the same loss at its next renewal, so a loss from before the last doubt is ignored.
+func (l *Locker) doubtClock(since clock.Instant, lost time.Duration) {
+	l.mu.Lock()
+	known := !l.doubted.Over(since)
+	if !known {
+		l.doubted = l.clock()
+	}
+	l.mu.Unlock()
+	if known {
+		return
+	}
+	if lost > 0 {
+		l.observer.ownLostTime(lost)
+	}
+	l.verify(l.locks(), lost)
+}
+
+// verify has the nodes asked, in the background, how long they really keep these locks. Simply
+// taking lost off each lock would let an EXPIRE by hand on one key end all the others.
+func (l *Locker) verify(locks []*Lock, lost time.Duration) {
+	if len(locks) == 0 {
+		return
+	}
+	l.spawn(func() error {
+		var group errgroup.Group
+		group.SetLimit(64)
+		for _, k := range locks {
+			group.Go(func() error { k.verify(lost); return nil })
+		}
+		return group.Wait()
+	})
+}
+
+// verify moves until back to what a quorum promises, and then makes an automatic renewal due. A
+// node that cannot tell is taken to keep the key for lost less than was believed.
+func (k *Lock) verify(lost time.Duration) {
+	k.mu.Lock()
+	start, believed, ended := k.clock(), k.until, k.ended
+	k.mu.Unlock()
+	if ended {
+		return
+	}
+	state, _ := k.locker.Inspect(k.panel.life, k.Key())
+	if state == nil { // closed
+		return
+	}
+	valid := believed.Left(start)
+	promises := make([]time.Duration, len(state.Nodes))
+	for i, n := range state.Nodes {
+		switch {
+		case n.Token == k.token && (n.TTL < 0 || n.TTL+k.clock().Since(start) >= k.drift.ttlFor(valid)-k.drift.constant):
+			promises[i] = valid
+		case n.Token == k.token && !k.guard.StartedSince(i, k.begun):
+			promises[i] = n.TTL - k.drift.allowance(n.TTL)
+		case n.Err != nil || k.guard.StartedSince(i, k.begun): // it may be about to be restored
+			promises[i] = valid - lost
+		}
+	}
+	slices.Sort(promises)
+	promised := promises[len(promises)-k.quorum]
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.ended || k.until != believed || promised >= valid { // a renewal meanwhile knows better
+		return
+	}
+	now := k.clock()
+	k.until, k.auto.next, k.auto.final = start.Add(promised), now, false
+	k.timer.Reset(k.alarm(now))
+	if k.until.Over(now) {
+		k.finish(&endedError{lock: k, class: ErrLost, why: "a quorum no longer holds its token"})
+	}
+}
