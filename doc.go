@@ -20,20 +20,13 @@
 // or unreachable. A holder learns of its loss before anyone else can get the key. After the first
 // contact, a round waits for no node longer than the node timeout.
 //
-// This assumes that each node keeps a key for its full TTL, by a clock within the drift allowance
-// (WithDrift). A node may lose its keys in a restart if the restart guard notices the restart
-// (WithRestartGuard).
+// When nodes restart without their keys, holders restore them, and the restart guard keeps other
+// clients out meanwhile (WithRestartGuard).
 //
 // # Limits
 //
-// No lock can stop a holder that is paused after its last validity check. Use fences for that:
-// WithFencing gives each lock a larger number than the one before. The guarded resource then
-// refuses writes with smaller numbers.
-//
-// The promise does not hold if a node loses keys without a restart: by FLUSHALL, an eviction, a
-// manual DEL, or a failover behind one address. If only a bare quorum has stored the lock, one such
-// node is enough to grant it twice. Lock.Nodes returns how many nodes hold the lock. Renewals
-// restore it on the others.
+// Paused holders, wrong clocks and nodes that lose keys can break the promise. The limits and their
+// remedies are listed in https://github.com/redlock-go/redlock/blob/main/docs/safety.md.
 //
 // Locks are not re-entrant.
 //

@@ -590,7 +590,7 @@ func ExampleLocker_AcquireAll() {
 }
 
 // A process that is about to be replaced passes its lock on: the token travels with the work. From then
-// on the old process must not act, renew or release.
+// on the old process must not act. Resume swaps the token, so the old handle cannot touch the new lock.
 func ExampleLocker_Resume() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -620,6 +620,7 @@ func ExampleLocker_Resume() {
 		return
 	}
 	defer lock.Release(ctx)
+	_ = old.Close() // or it would restore the old token on nodes that restart
 	fmt.Println("held, acquired by", lock.Owner())
 	// Output: held, acquired by worker:1
 }
