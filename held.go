@@ -74,10 +74,18 @@ func (l *Locker) watchNodes(on bool) {
 // k.mu.
 func (k *Lock) keep(rest time.Duration) {
 	k.locker.kept.Add(1)
-	k.timer = time.AfterFunc(rest, func() {
+	k.timer = time.AfterFunc(rest, k.stopKeeping)
+}
+
+func (k *Lock) stopKeeping() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.kept {
+		k.kept = false
+		k.timer.Stop()
 		k.locker.forget(k)
 		k.locker.kept.Add(-1)
-	})
+	}
 }
 
 // locks returns the held locks, and the released ones within MinHold, those that end first first.

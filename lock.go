@@ -313,6 +313,9 @@ func (k *Lock) Release(ctx context.Context) error {
 		return errNoLock
 	}
 	now := k.clock()
+	if k.shared {
+		k.locker.endFormer(k.token)
+	}
 	err := k.release(now)
 	if !errors.Is(err, ErrReleased) {
 		k.observer.releaseDone(ctx, ReleaseInfo{
@@ -359,6 +362,7 @@ func (k *Lock) release(now clock.Instant) error {
 	}
 	failure := r.failure(k.Keys())
 	if errors.Is(failure, ErrLost) { // nobody has noticed it before
+		k.stopKeeping()
 		k.observer.lockLost(k, failure)
 	}
 	return failure

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
 )
 
 // If this machine stands still with its clock, or its clock is being slowed down, keys expire
@@ -65,19 +66,19 @@ func (l *Locker) judgeTime(loss timeLoss, complete bool) {
 	}
 }
 
-// clockStep is time that a node was found to have lost.
+// clockStep is time that a clock was found to have lost.
 type clockStep struct {
 	at   clock.Instant
 	size time.Duration
 }
 
 // doubtClock verifies all held locks, because our clock may have lost time since then. Each of them
-// would report the same loss at its next renewal, so a loss from before the last doubt is ignored.
+// would report the same loss at its next renewal, so one that was verified already is ignored.
 func (l *Locker) doubtClock(since clock.Instant, lost time.Duration) {
 	l.mu.Lock()
-	known := !l.doubted.Over(since)
+	known := !l.doubted.at.Over(since) && lost <= l.doubted.size+wallJump
 	if !known {
-		l.doubted = l.clock()
+		l.doubted = clockStep{l.clock(), lost}
 	}
 	l.mu.Unlock()
 	if known {
@@ -86,62 +87,95 @@ func (l *Locker) doubtClock(since clock.Instant, lost time.Duration) {
 	if lost > 0 {
 		l.observer.ownLostTime(lost)
 	}
-	l.verify(l.locks(), lost)
-}
-
-// verify has the nodes asked, in the background, how long they really keep these locks. Simply
-// taking lost off each lock would let an EXPIRE by hand on one key end all the others.
-func (l *Locker) verify(locks []*Lock, lost time.Duration) {
-	if len(locks) == 0 {
-		return
-	}
 	l.spawn(func() error {
-		var group errgroup.Group
-		group.SetLimit(64)
+		locks := l.locks()
 		for _, k := range locks {
-			group.Go(func() error { k.verify(lost); return nil })
+			k.renewNow()
 		}
-		return group.Wait()
+		l.verify(locks, lost)
+		return nil
 	})
 }
 
-// verify moves until back to what a quorum promises, and then makes an automatic renewal due. A
-// node that cannot tell is taken to keep the key for lost less than was believed.
-func (k *Lock) verify(lost time.Duration) {
+// renewNow makes the automatic renewal of the lock due.
+func (k *Lock) renewNow() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if now := k.clock(); !k.ended {
+		k.auto.next = now
+		k.timer.Reset(k.alarm(now))
+	}
+}
+
+// verify asks the nodes how long they really keep these locks, until a quorum has told it. Simply
+// taking lost off each lock would let an EXPIRE by hand on one key end all the others.
+func (l *Locker) verify(locks []*Lock, lost time.Duration) {
+	for ; len(locks) > 0 && l.life.Err() == nil; lost = 0 {
+		var group errgroup.Group
+		group.SetLimit(64)
+		for i, k := range locks {
+			group.Go(func() error {
+				if k.verify(lost) {
+					locks[i] = nil
+				}
+				return nil
+			})
+		}
+		_ = group.Wait()
+		if locks = slices.DeleteFunc(locks, func(k *Lock) bool { return k == nil }); len(locks) > 0 {
+			pauseFor(l.life, watchPeriod/2)
+		}
+	}
+}
+
+// verify moves until back to what a quorum promises. It returns false if too few nodes answered.
+func (k *Lock) verify(lost time.Duration) (done bool) {
 	k.mu.Lock()
 	start, believed, ended := k.clock(), k.until, k.ended
 	k.mu.Unlock()
 	if ended {
-		return
+		return true
 	}
-	state, _ := k.locker.Inspect(k.panel.life, k.Key())
+	state, err := k.locker.Inspect(k.panel.life, k.Key())
 	if state == nil { // closed
-		return
+		return true
 	}
-	valid := believed.Left(start)
-	promises := make([]time.Duration, len(state.Nodes))
-	for i, n := range state.Nodes {
-		switch {
-		case n.Token == k.token && (n.TTL < 0 || n.TTL+k.clock().Since(start) >= k.drift.ttlFor(valid)-k.drift.constant):
-			promises[i] = valid
-		case n.Token == k.token && !k.guard.StartedSince(i, k.begun):
-			promises[i] = n.TTL - k.drift.allowance(n.TTL)
-		case n.Err != nil || k.guard.StartedSince(i, k.begun): // it may be about to be restored
-			promises[i] = valid - lost
-		}
-	}
-	slices.Sort(promises)
-	promised := promises[len(promises)-k.quorum]
+	until := start.Add(k.keptFor(state, start, believed.Left(start), lost))
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.ended || k.until != believed || promised >= valid { // a renewal meanwhile knows better
-		return
+	if now := k.clock(); !k.ended && k.until == believed && !believed.Over(until) { // else a renewal knows better
+		k.until, k.auto.next, k.auto.final = until, now, false
+		k.timer.Reset(k.alarm(now))
+		if until.Over(now) {
+			k.finish(&endedError{lock: k, class: ErrLost, why: "a quorum no longer holds its token"})
+		}
 	}
-	now := k.clock()
-	k.until, k.auto.next, k.auto.final = start.Add(promised), now, false
-	k.timer.Reset(k.alarm(now))
-	if k.until.Over(now) {
-		k.finish(&endedError{lock: k, class: ErrLost, why: "a quorum no longer holds its token"})
+	return err == nil
+}
+
+// keptFor returns for how much of the believed validity a quorum keeps the token, counted from start.
+// A node that cannot tell is taken to keep it for lost less.
+func (k *Lock) keptFor(state *State, start clock.Instant, valid, lost time.Duration) time.Duration {
+	enough := k.drift.ttlFor(valid) - k.drift.constant - k.clock().Since(start)
+	promises := make([]time.Duration, len(state.Nodes))
+	for i, n := range state.Nodes {
+		switch {
+		case n.Token == k.token && (n.TTL < 0 || n.TTL >= enough):
+			promises[i] = valid
+		case n.Err != nil || k.mayBeRestored(i, start):
+			promises[i] = valid - lost
+		case n.Token == k.token:
+			promises[i] = n.TTL - k.drift.allowance(n.TTL)
+		}
 	}
+	slices.Sort(promises)
+	return promises[len(promises)-k.quorum]
+}
+
+// mayBeRestored reports whether a question to node i, sent at start, may have come before a restore.
+func (k *Lock) mayBeRestored(i int, start clock.Instant) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.forgot(i) || k.guard.StartedSince(i, start.Add(-guard.Grace))
 }

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -93,5 +94,37 @@ func TestLockerWithASlowedClockKeepsItsLockAndGetsFreeKeys(t *testing.T) {
 			require.NoError(t, w.hold(l, "free", time.Hour).Release(t.Context()))
 		}
 		require.NoError(t, k.Err())
+	})
+}
+
+func TestSecondLossOfTimeIsVerifiedToo(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		a, b, plain := w.hold(l, "a", time.Minute), w.hold(l, "b", time.Minute), w.hold(l, "plain", 20*time.Second)
+		for i, k := range []*Lock{a, b} {
+			time.Sleep(time.Second)
+			w.all(func(f *fakeNode) { f.Server().FastForward(time.Duration(1+i*30) * time.Second) })
+			require.NoError(t, k.Renew(t.Context(), time.Minute))
+		}
+		time.Sleep(time.Second)
+		w.hold(w.open(), "plain", 20*time.Second)
+		require.Error(t, plain.Err(), "two holders for %v", plain.Validity())
+	})
+}
+
+func TestLocksAreVerifiedWhenTheNetworkIsBackAfterAPause(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		var jump atomic.Int64
+		l := w.open()
+		l.today = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+		k := w.hold(l, "orders", time.Minute)
+		time.Sleep(1100 * time.Millisecond)
+		w.all(func(f *fakeNode) { f.Server().FastForward(time.Hour); f.Refuse(io.EOF) })
+		jump.Store(int64(time.Hour))
+		time.Sleep(time.Second)
+		w.all(func(f *fakeNode) { f.Refuse(nil) })
+		w.hold(w.open(), "orders", time.Minute)
+		time.Sleep(15 * time.Second)
+		require.Error(t, k.Err(), "two holders")
 	})
 }

@@ -43,7 +43,7 @@ type Locker struct {
 	quiet   chan struct{} // closed when no calls are left
 	held    map[any]*Lock // by Lock.id; with the released locks that are within MinHold
 	watcher *time.Timer   // nil while no locks are held
-	doubted clock.Instant // when our clock was last doubted
+	doubted clockStep     // when our clock was last doubted
 	contact chan struct{} // closed and replaced when a first contact ends
 
 	closed bool

@@ -166,7 +166,7 @@ func (k *Lock) conclude(r *round) {
 	}
 	now := k.clock()
 	k.checkTime(now) // a verdict after until is too late to count
-	k.checkGaps()
+	k.checkGaps(r.verdict == won)
 	if k.ended {
 		r.verdict = lost
 		if r.cause == nil {

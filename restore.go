@@ -20,19 +20,26 @@ const (
 // closed. A restore is not a renewal: it moves no until, and is no vote.
 func (l *Locker) restore(n *node, run int32) {
 	owed := slices.DeleteFunc(l.locks(), func(k *Lock) bool { return !l.guard.StartedSince(n.index, k.begun) })
-	// A lock that is not renewed may have been handed on without knowing it. It must find out, or it
-	// would win its key back node by node in a rolling restart.
-	unsure := slices.DeleteFunc(slices.Clone(owed), func(k *Lock) bool { return k.auto.on })
+	if locks := slices.Clone(owed); len(locks) > 0 {
+		l.spawn(func() error { l.findHandedOn(n, locks); return nil })
+	}
 	for pause := restorePauseMin; len(owed) > 0; pause = min(2*pause, restorePauseMax) {
 		if l.life.Err() != nil || l.guard.Identity(n.index).Runs != run {
 			return
 		}
 		if n.Stats().Fault == nil {
 			owed = restoreAll(n, owed)
-			l.verify(unsure, 0)
-			unsure = nil
 		}
 		pauseFor(l.life, pause)
+	}
+}
+
+// findHandedOn asks the nodes that did not restart with n whether these locks are still ours. One
+// that was resumed or released elsewhere would win its key back node by node in a rolling restart.
+func (l *Locker) findHandedOn(n *node, locks []*Lock) {
+	pauseFor(l.life, 2*watchPeriod) // by then we know which nodes have restarted
+	if !l.guard.Identity(n.index).Together {
+		l.verify(locks, 0)
 	}
 }
 
@@ -145,7 +152,7 @@ func (c *restoration) record(outcome wire.Outcome, mayArrive bool) {
 		s.place, s.ttl, s.run = present, 0, k.guard.Identity(i).Runs
 		c.done = !k.kept || c.token != k.token // released meanwhile: the rest of MinHold is owed
 	}
-	k.checkGaps()
+	k.checkGaps(false)
 }
 
 // forgot reports whether node i has restarted since it last had the token. The caller holds c.mu.
@@ -172,7 +179,7 @@ func (c *claim) afterRestart(r *round, i int, a answer) answer {
 		c.found(i, wire.Healed)
 		a.vote, a.err = failed, errRestored
 	case a.err == errMissing && r.op.ends:
-		if c.found(i, wire.Missing); !c.hasGap(i) {
+		if c.found(i, wire.Missing); !c.hasGap(i, true) {
 			a.vote, a.err = granted, nil
 		}
 	}
@@ -180,21 +187,36 @@ func (c *claim) afterRestart(r *round, i int, a answer) answer {
 }
 
 // hasGap reports whether node i may have given the key to another client before it was restored. A
-// node that restarted alone has not, because it had no vote. The caller holds c.mu.
-func (c *claim) hasGap(i int) bool {
-	gap, id := c.spots[i].gap, c.guard.Identity(i)
-	return gap == wire.OtherToken || gap != wire.Unknown && (id.Together || id.Replaced)
+// node that restarted alone has not, because it had no vote. If that is not known yet, the result is
+// inDoubt. The caller holds c.mu.
+func (c *claim) hasGap(i int, inDoubt bool) bool {
+	switch c.spots[i].gap {
+	case wire.Unknown:
+		return false
+	case wire.OtherToken:
+		return true
+	}
+	id := c.guard.Identity(i)
+	return id.Together || id.Replaced || inDoubt && !c.guard.StartedAlone(i)
 }
 
-// checkGaps ends the lock if a quorum may have granted its key meanwhile. The caller holds k.mu.
-func (k *Lock) checkGaps() {
-	gaps := 0
-	for i := range k.spots {
-		if k.hasGap(i) {
+// checkGaps ends the lock if a quorum may have granted its key meanwhile. A renewal cannot wait for
+// all nodes to be met, so its verdict is final. The caller holds k.mu.
+func (k *Lock) checkGaps(final bool) {
+	gaps, sound := 0, 0
+	for i, s := range k.spots {
+		if k.hasGap(i, final) {
 			gaps++
+		} else if s.place == present && !k.forgot(i) {
+			sound++
 		}
 	}
-	if gaps >= k.quorum {
+	switch {
+	case gaps >= k.quorum:
 		k.finish(&endedError{lock: k, class: ErrLost, why: "the nodes restarted, and its key was not restored in time"})
+	case final && sound >= k.quorum:
+		for i := range k.spots {
+			k.spots[i].gap = wire.Unknown
+		}
 	}
 }

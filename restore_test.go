@@ -342,3 +342,75 @@ func TestGateWithoutAVoteStillWakesWaiters(t *testing.T) {
 		})
 	}
 }
+
+func TestNodesReplacedOneByOneCostNoLock(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		k := w.hold(w.open(), "orders", 20*time.Second, AutoRenew())
+		for _, f := range w.nodes[:2] {
+			time.Sleep(time.Second)
+			f.Stop()
+			f.StartEmpty()
+			f.StartedAgo(time.Minute) // the successor was started before the switch
+			time.Sleep(2 * time.Minute)
+			require.NoError(t, k.Err())
+		}
+	})
+}
+
+func TestFormerHandleKeepsNothingForItsMinHold(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		former := w.hold(w.open(), "orders", time.Minute, MinHold(time.Minute))
+		var cut atomic.Bool
+		heir, err := w.openBehind(&cut).Resume(t.Context(), "orders", former.Token(), time.Minute)
+		require.NoError(t, err)
+		require.ErrorIs(t, former.Release(t.Context()), ErrLost)
+		time.Sleep(time.Second)
+		cut.Store(true)
+		w.all((*fakeNode).RestartEmpty)
+		time.Sleep(50 * time.Millisecond)
+		cut.Store(false)
+		time.Sleep(3 * time.Second)
+		require.NoError(t, heir.Err())
+	})
+}
+
+func TestKeyReleasedByAnotherHandleIsNotRestored(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		first := w.hold(l, "orders", time.Minute)
+		second, err := l.Resume(t.Context(), "orders", first.Token(), time.Minute, KeepToken())
+		require.NoError(t, err)
+		require.NoError(t, second.Release(t.Context()))
+		time.Sleep(time.Second)
+		w.all((*fakeNode).RestartEmpty)
+		time.Sleep(3 * time.Second)
+		w.keyless("orders")
+	})
+}
+
+func TestLateRestoreIsALossWhileTheRestartMayHaveBeenCommon(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		var cut atomic.Bool
+		k := w.hold(w.openBehind(&cut), "orders", time.Minute)
+		time.Sleep(time.Second)
+		cut.Store(true)
+		w.all((*fakeNode).RestartEmpty)
+		require.NoError(t, w.hold(w.open(), "orders", time.Minute).Release(t.Context()))
+		w.nodes[2].Stop()
+		cut.Store(false)
+		time.Sleep(time.Second)
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), ErrLost, "another client has held it")
+	})
+}
+
+func TestFormerHandleWithAutoRenewEndsInARollingRestart(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		former := w.hold(w.open(), "orders", time.Minute, AutoRenew())
+		heir, err := w.open().Resume(t.Context(), "orders", former.Token(), time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, heir.Release(t.Context()))
+		w.all(func(f *fakeNode) { time.Sleep(7 * time.Second); f.RestartEmpty() })
+		time.Sleep(3 * time.Minute)
+		require.ErrorIs(t, former.Err(), ErrLost)
+	})
+}

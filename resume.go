@@ -26,6 +26,7 @@ import (
 // and one more each for a fence and for a key with more than ttl left. It takes the same arguments
 // and options, except Wait and Owner. If the lock has several keys, call Resume for each of them.
 // A node that restarts during the call does not count, because it may have forgotten another holder.
+// A Locker that meets a node during the call cannot tell this from a start up to two seconds before.
 //
 // The former holder must stop acting before the call. Its handle ends as lost: at once in this
 // Locker, and in another one at its next renewal or at Until. There, release it after the hand-over
@@ -163,7 +164,7 @@ func (k *Lock) swapBack(now clock.Instant) {
 	}
 }
 
-// endFormer ends the handle with a token that was swapped, if it belongs to this Locker.
+// endFormer ends the handle with a token that another one has swapped or released, if it belongs to this Locker.
 func (l *Locker) endFormer(token any) {
 	l.mu.Lock()
 	k := l.held[token]

@@ -67,8 +67,8 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		if s.Loaded {
 			n.ready = now
 		}
-		if s.AtMost > Grace {
-			n.RestoreBy = now
+		if s.AtMost > Grace { // we did not see it come back
+			n.RestoreBy = n.earliest.Add(Grace)
 		}
 	}
 	if n.loading {

@@ -108,7 +108,7 @@ func (g *Guard) Opens(l Lease, now clock.Instant) (opens clock.Instant) {
 		case g.Off || n.Runs == 0 || !g.mayExcept(n):
 		case n.Together && left <= Grace:
 			opens = clock.Later(opens, now.Add(left))
-		case l.MinHold > Grace || g.isAlone(nodes, n):
+		case l.MinHold > Grace || g.StartedAlone(i):
 		case n.Runs == 1: // the other nodes may be about to start
 			opens = clock.Later(opens, now.Add(min(left, Grace-now.Ago(n.Started))))
 		default: // … or about to be connected again
@@ -118,9 +118,10 @@ func (g *Guard) Opens(l Lease, now clock.Instant) (opens clock.Instant) {
 	return opens
 }
 
-// isAlone reports whether another node is known to have no part in the start of n.
-func (g *Guard) isAlone(nodes []Identity, n *Identity) bool {
-	for i, m := range nodes {
+// StartedAlone reports whether another node is known to have no part in the start of this one.
+func (g *Guard) StartedAlone(node int) bool {
+	n := g.Identity(node)
+	for i, m := range *g.nodes.Load() {
 		if m.Silent || m.Runs > 0 && (n.isBefore(&m) || m.isBefore(n) && n.Started.Over(g.lastHeard(i))) {
 			return true
 		}
