@@ -20,7 +20,7 @@ const (
 // true time. A small library replaces the server's clock_gettime, gettimeofday and time. It is
 // compiled once per process.
 func StartSkewable(n int, args ...string) ([]*Server, error) {
-	return start(n, true, args)
+	return start(n, kind{skewable: true}, args)
 }
 
 // CanSkew reports whether StartSkewable can work here.

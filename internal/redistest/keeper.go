@@ -8,6 +8,13 @@ import (
 	"strings"
 )
 
+// startRequest is the first message to a keeper.
+type startRequest struct {
+	Args     []string `json:"args"`
+	Dir      string   `json:"dir"`
+	Backdate bool     `json:"backdate,omitempty"`
+}
+
 // report is a message of a keeper: first about the start, then about each order, and at last about
 // the end.
 type report struct {
@@ -37,11 +44,11 @@ func Keep(listener net.Listener, drives string) error {
 
 func keep(conn net.Conn, drives string) {
 	from, to := json.NewDecoder(conn), json.NewEncoder(conn)
-	var args []string
-	if from.Decode(&args) != nil {
+	var r startRequest
+	if from.Decode(&r) != nil {
 		return
 	}
-	p, err := startHere(args, drives)
+	p, err := startHere(r, drives)
 	if err != nil {
 		_ = to.Encode(report{Error: err.Error()})
 		return
@@ -71,15 +78,19 @@ func keep(conn net.Conn, drives string) {
 	}
 }
 
-func startHere(args []string, drives string) (*process, error) {
+func startHere(r startRequest, drives string) (*process, error) {
 	binary, err := Binary()
 	if err != nil {
 		return nil, err
 	}
-	for i, arg := range args {
-		args[i] = below(arg, drives)
+	for i, arg := range r.Args {
+		r.Args[i] = below(arg, drives)
 	}
-	return startProcess(binary, args, nil)
+	var environment []string
+	if r.Backdate {
+		environment = backdated(nil, below(r.Dir, drives))
+	}
+	return startProcess(binary, r.Args, environment)
 }
 
 var onDrive = regexp.MustCompile(`^[A-Za-z]:\\`)

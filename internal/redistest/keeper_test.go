@@ -73,7 +73,7 @@ func TestAKeptServerEndsWithTheConnectionOfWhoWantedIt(t *testing.T) {
 	require.NoError(t, err)
 	_, portText, err := net.SplitHostPort(address(port))
 	require.NoError(t, err)
-	_, err = conn.Write([]byte(`["--port","` + portText + `","--bind","127.0.0.1","--save",""]`))
+	_, err = conn.Write([]byte(`{"args": ["--port","` + portText + `","--bind","127.0.0.1","--save",""]}`))
 	require.NoError(t, err)
 	answers := func() bool {
 		answer, err := ask(address(port), "PING")
@@ -94,7 +94,7 @@ func TestWithoutItsKeeperAServerCountsAsEnded(t *testing.T) {
 		_, _ = conn.Write([]byte(`{"pid":7}`))
 		accepted <- conn
 	}()
-	p, err := startKept(listener.Addr().String(), nil)
+	p, err := startKept(listener.Addr().String(), startRequest{})
 	require.NoError(t, err)
 	require.Equal(t, 7, p.pid)
 	require.True(t, p.running())
@@ -105,7 +105,7 @@ func TestWithoutItsKeeperAServerCountsAsEnded(t *testing.T) {
 	require.ErrorContains(t, p.control(toSuspend), "it has ended")
 
 	require.NoError(t, listener.Close())
-	_, err = startKept(listener.Addr().String(), nil)
+	_, err = startKept(listener.Addr().String(), startRequest{})
 	require.ErrorContains(t, err, keeperAddress)
 }
 

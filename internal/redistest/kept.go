@@ -12,14 +12,14 @@ import (
 const keeperAddress = "REDLOCK_KEEPER"
 
 // startKept is startProcess through a keeper. The keeper looks for the program itself.
-func startKept(keeper string, args []string) (*process, error) {
+func startKept(keeper string, r startRequest) (*process, error) {
 	conn, err := net.Dial("tcp", keeper)
 	if err != nil {
 		return nil, fmt.Errorf("the keeper of %s: %w", keeperAddress, err)
 	}
 	from, to := json.NewDecoder(conn), json.NewEncoder(conn)
 	var started report
-	err = errors.Join(to.Encode(args), from.Decode(&started))
+	err = errors.Join(to.Encode(r), from.Decode(&started))
 	if err == nil && started.Error != "" {
 		err = errors.New(started.Error)
 	}

@@ -50,11 +50,17 @@ func binaries() (paths []string, err error) {
 // Start starts n servers in parallel, and returns when all answer. After a few seconds it returns
 // an error with the output of the server. After an error no server is left running. args follow the
 // default arguments, so they take precedence.
+//
+// The servers are past the first two seconds of a new deployment. On Linux with a C compiler they
+// look ten minutes old until they restart; elsewhere Start waits.
 func Start(n int, args ...string) ([]*Server, error) {
-	return start(n, false, args)
+	return start(n, kind{}, args)
 }
 
-func start(n int, skewable bool, args []string) ([]*Server, error) {
+// kind is how servers differ from those of Start.
+type kind struct{ skewable, fresh bool }
+
+func start(n int, k kind, args []string) ([]*Server, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("redistest: cannot start %d servers, at least 1", n)
 	}
@@ -65,11 +71,14 @@ func start(n int, skewable bool, args []string) ([]*Server, error) {
 	for try := 1; ; try++ {
 		servers, begin := make([]*Server, n), time.Now()
 		err := each(servers, func(i int) error {
-			server, err := startServer(paths[i%len(paths)], skewable, args)
+			server, err := startServer(paths[i%len(paths)], k, args)
 			servers[i] = server
 			return err
 		})
 		if err == nil && (n == 1 || time.Since(begin) <= together || try == startTries) {
+			if !k.fresh {
+				awaitAge(servers)
+			}
 			return servers, nil
 		}
 		if err = errors.Join(err, StopAll(servers)); err != nil {

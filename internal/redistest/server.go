@@ -29,8 +29,9 @@ type Server struct {
 	dir    string
 	clock  *clock // nil: it has the machine's time
 
-	ops     sync.Mutex // held during an operation; guards stopped
-	stopped bool
+	ops      sync.Mutex // held during an operation; guards the next two
+	stopped  bool
+	backdate bool // the next process is to look old
 
 	process atomic.Pointer[process] // replaced by Restart; nil while no process runs
 	history history
@@ -130,7 +131,7 @@ func (s *Server) done(operation string, err error) error {
 
 // startServer starts a server on a free port. If another program takes the port first, it tries
 // another one.
-func startServer(binary string, skewable bool, args []string) (*Server, error) {
+func startServer(binary string, k kind, args []string) (*Server, error) {
 	for try := 1; ; try++ {
 		port, err := freePort()
 		if err != nil {
@@ -140,8 +141,8 @@ func startServer(binary string, skewable bool, args []string) (*Server, error) {
 		if err != nil {
 			return nil, fmt.Errorf("redistest: a directory for the server: %w", err)
 		}
-		server := &Server{binary: binary, args: args, addr: address(port), dir: dir}
-		if skewable {
+		server := &Server{binary: binary, args: args, addr: address(port), dir: dir, backdate: !k.fresh}
+		if k.skewable {
 			server.clock, err = newClock()
 		}
 		if err == nil {
@@ -189,8 +190,13 @@ func (s *Server) start() error {
 }
 
 func (s *Server) launch(args, environment []string) (*process, error) {
+	backdate := s.backdate
+	s.backdate = false
 	if keeper := os.Getenv(keeperAddress); keeper != "" {
-		return startKept(keeper, args)
+		return startKept(keeper, startRequest{Args: args, Dir: s.dir, Backdate: backdate})
+	}
+	if backdate {
+		environment = backdated(environment, s.dir)
 	}
 	return startProcess(s.binary, args, environment)
 }
