@@ -71,6 +71,18 @@ func restartEmpty(t *testing.T, servers ...*redistest.Server) {
 	group.Wait()
 }
 
+// outlive waits until the servers are older than the guard window of ttl.
+func outlive(t *testing.T, servers []*redistest.Server, ttl time.Duration) {
+	t.Helper()
+	for _, s := range servers {
+		c := plainClient(t, s)
+		require.Eventually(t, func() bool {
+			uptime, _ := strconv.Atoi(c.InfoMap(t.Context(), "server").Item("Server", "uptime_in_seconds"))
+			return time.Duration(uptime-1)*time.Second > ttl+ttl/25
+		}, ttl+soon, 50*time.Millisecond)
+	}
+}
+
 // sleepUntilPast sleeps until the wall clock is d past the next full second.
 func sleepUntilPast(d time.Duration) {
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + d)))

@@ -3,9 +3,12 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -112,3 +115,64 @@ func TestLimitsAHundredThousandLocksAreKept(t *testing.T) {
 	l := openURLs(t, redistest.URLs(redistest.ForTest(t, 5)), usual)
 	require.Zero(t, keep(t, l, 100_000, 30*time.Second, 90*time.Second))
 }
+
+func TestLimitsAHundredThousandLocksAreRestored(t *testing.T) {
+	needsQuiet(t)
+	const locks = 100_000
+	r := startReal(t, 3)
+	l := r.open(usual)
+	require.Zero(t, keep(t, l, locks, 5*time.Minute, time.Second))
+	restartEmpty(t, r.servers...)
+	back, used := time.Now(), cpuTime()
+	for _, c := range r.clients {
+		eventually(t, func() bool { return c.DBSize(t.Context()).Val()+int64(l.Stats().Lost) >= locks })
+	}
+	took := time.Since(back)
+	t.Logf("%d locks on 3 nodes: restored in %v with %v of this process's CPU, %d lost",
+		locks, took.Round(time.Millisecond), (cpuTime() - used).Round(time.Millisecond), l.Stats().Lost)
+	require.Zero(t, l.Stats().Lost)
+	require.Less(t, took, 2*time.Second, "other clients count the votes from then on")
+}
+
+// Cloud platforms freeze a function between requests. Its Locker must date what happened meanwhile by the nodes'
+// uptime, and not by when it finds out.
+func TestRealServersServeAProcessThatWasFrozen(t *testing.T) {
+	t.Parallel()
+	const ttl = 2500 * time.Millisecond
+	for name, meanwhile := range map[string]func(*testing.T, *realNodes){
+		"idle connections are cut": func(t *testing.T, r *realNodes) {
+			for _, c := range r.clients {
+				require.NoError(t, c.ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
+			}
+		},
+		"a majority restarts": func(t *testing.T, r *realNodes) { restartEmpty(t, r.servers[:2]...) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if l := lockerAgain(t); l != nil {
+				thawed := make(chan os.Signal, 1)
+				signal.Notify(thawed, syscall.SIGUSR1)
+				k, err := l.TryAcquire(t.Context(), "before", ttl)
+				require.NoError(t, err)
+				require.NoError(t, k.Release(t.Context()))
+				require.NoError(t, os.WriteFile(idleMark(os.Getpid()), nil, 0o600))
+				<-thawed
+				_, err = l.TryAcquire(t.Context(), "after", ttl)
+				require.NoError(t, err)
+				return
+			}
+			r := startReal(t, 3)
+			again(t, r.servers, func(p *os.Process, _ <-chan struct{}) {
+				t.Cleanup(func() { _ = p.Kill() })
+				eventually(t, func() bool { return os.Remove(idleMark(p.Pid)) == nil })
+				require.NoError(t, p.Signal(syscall.SIGSTOP))
+				meanwhile(t, r)
+				outlive(t, r.servers, ttl)
+				require.NoError(t, errors.Join(p.Signal(syscall.SIGUSR1), p.Signal(syscall.SIGCONT)))
+			})
+		})
+	}
+}
+
+// idleMark is the file by which a process says that it is between two requests.
+func idleMark(pid int) string { return filepath.Join(os.TempDir(), fmt.Sprint("redlock-idle-", pid)) }

@@ -61,6 +61,16 @@ func (r *realNodes) keys() (keys []string) {
 	return keys
 }
 
+// storing returns how many nodes have the token of a lock.
+func (r *realNodes) storing(k *redlock.Lock) (nodes int) {
+	for _, c := range r.clients {
+		if c.Get(r.t.Context(), k.Key()).Val() == k.Token() {
+			nodes++
+		}
+	}
+	return nodes
+}
+
 func (r *realNodes) eventuallyEmpty() {
 	r.t.Helper()
 	eventually(r.t, func() bool { return len(r.keys()) == 0 })

@@ -54,7 +54,7 @@ func faults(r *check.Report) (found []string) {
 
 func TestRealServersThatAreSoundHaveNoFaults(t *testing.T) {
 	t.Parallel()
-	servers := redistest.ForTest(t, 3, redistest.Persistent()...)
+	servers := redistest.FreshForTest(t, 3, redistest.Persistent()...)
 	for _, l := range []*redlock.Locker{
 		openURLs(t, redistest.URLs(servers), redlock.WithRestartGuard(redlock.GuardOff)),
 		openURLs(t, redistest.URLs(servers), redlock.WithFencing()),
@@ -271,7 +271,7 @@ func TestRealServersCheckFindsAClockThatIsOff(t *testing.T) {
 
 func TestRealServersCheckTellsOfARestart(t *testing.T) {
 	t.Parallel()
-	servers := redistest.ForTest(t, 3)
+	servers := redistest.FreshForTest(t, 3)
 	l := openURLs(t, redistest.URLs(servers), redlock.WithMaxTTL(10*time.Minute))
 	of := func(r *check.Report, i int) (texts []string) {
 		for _, f := range r.Findings {
@@ -287,6 +287,7 @@ func TestRealServersCheckTellsOfARestart(t *testing.T) {
 		require.Len(t, texts, 1)
 		require.Contains(t, texts[0], "a new deployment")
 	}
+	outlive(t, servers, 3*time.Second) // or the restart is part of the common start
 	require.NoError(t, servers[1].Kill())
 	require.NoError(t, servers[1].Restart())
 	eventually(t, func() bool { return l.Stats().Nodes[1].Up }) // on a busy machine the restart takes long

@@ -30,7 +30,7 @@ func TestTwoOfThreeNodesRestartedEmptyGrantNoHeldKey(t *testing.T) {
 		openURLs(t, urls, redlock.WithRestartGuard(redlock.GuardOff)),
 		openURLs(t, urls, redlock.WithRestartGuard(redlock.GuardOff)),
 	}
-	time.Sleep(ttl + 1100*time.Millisecond) // no fresh deployment any more
+	outlive(t, servers, ttl)
 
 	// Nodes tell their age as the difference of two whole seconds: one that starts late in a second
 	// and is asked early in the next says that it is a second old.
@@ -92,9 +92,9 @@ func acquiredAfterRestarts(t *testing.T, l *redlock.Locker, key string, ttl time
 
 func TestNodesThatOutlivedTheWindowAreNoFreshDeployment(t *testing.T) {
 	t.Parallel()
-	const ttl = 2 * time.Second
+	const ttl = 3 * time.Second // starts that are closer may count as a common one
 	sleepUntilPast(50 * time.Millisecond) // early in a second: their whole seconds are fewer than their true age
-	servers := redistest.ForTest(t, 3)
+	servers := redistest.FreshForTest(t, 3)
 	needs(t, servers[0], 7, 0, "time in µs beside its uptime, so starts 3 s apart look alike")
 	started := time.Now()
 	timeout := redlock.WithNodeTimeout(time.Second)
@@ -182,17 +182,15 @@ func TestANodeWhoseClockRunsAheadIsNamedAtARenewal(t *testing.T) {
 	require.NoError(t, err)
 	eventually(t, func() bool { return k.Nodes() == 3 })
 	time.Sleep(time.Second)
-	require.NoError(t, servers[1].Kill()) // or the other two would renew it without a word
-	err = k.Renew(t.Context(), 10*time.Second)
-	require.ErrorIs(t, err, redlock.ErrNoQuorum)
-	require.ErrorContains(t, err, servers[0].Addr()+": its clock runs ahead")
-	require.NotContains(t, err.Error(), servers[2].Addr(), "a true clock is not suspected")
-	require.NoError(t, k.Err(), "the lock is held until its until")
-	t.Log(err)
+	require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+	eventually(t, func() bool { return l.Stats().Nodes[0].LostTime > 0 })
+	for _, n := range l.Stats().Nodes[1:] {
+		require.Zero(t, n.LostTime, "a true clock is not suspected")
+	}
 
+	require.NoError(t, servers[1].Kill())
 	_, err = l.TryAcquire(t.Context(), "other", 5*time.Second)
-	require.ErrorIs(t, err, redlock.ErrNoQuorum)
-	require.ErrorContains(t, err, servers[0].Addr()+": its clock ran ahead")
+	require.NoError(t, err, "the node keeps its vote")
 	require.NoError(t, k.Release(t.Context()))
 }
 

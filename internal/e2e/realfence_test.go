@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -178,11 +179,70 @@ func TestRealServersALockIsHandedOverByItsToken(t *testing.T) {
 	settle(t, second) // servers that it meets during the call might have started then, as their age is in whole seconds
 	again, err := second.Resume(t.Context(), "orders", k.Token(), 20*time.Second)
 	require.NoError(t, err)
-	require.Equal(t, k.Fence(), again.Fence())
-	require.NoError(t, again.Release(t.Context()))
+	require.NotEqual(t, k.Token(), again.Token())
+	require.Equal(t, k.Owner(), again.Owner())
+	require.Greater(t, again.Fence(), k.Fence())
 	_, err = second.Resume(t.Context(), "orders", k.Token(), 20*time.Second)
-	require.ErrorIs(t, err, redlock.ErrLost)
+	require.ErrorIs(t, err, redlock.ErrLost, "a token can be resumed once")
+	require.ErrorIs(t, k.Renew(t.Context(), 20*time.Second), redlock.ErrLost)
 	require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+
+	same, err := first.Resume(t.Context(), "orders", again.Token(), 20*time.Second, redlock.KeepToken())
+	require.NoError(t, err, "the former holder has not touched the new lock")
+	require.Equal(t, again.Token(), same.Token())
+	require.Equal(t, again.Fence(), same.Fence())
+	require.NoError(t, same.Release(t.Context()))
+	_, err = second.Resume(t.Context(), "orders", again.Token(), 20*time.Second)
+	require.ErrorIs(t, err, redlock.ErrLost)
+}
+
+func TestRealServersHandALockToOneOfSeveralThatResumeIt(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 3)
+	lockers := []*redlock.Locker{r.open(), r.open(), r.open()}
+	k, err := r.open().TryAcquire(t.Context(), "orders", time.Minute)
+	require.NoError(t, err)
+	for range 5 {
+		heirs := make(chan *redlock.Lock, len(lockers))
+		var resuming sync.WaitGroup
+		for _, l := range lockers {
+			resuming.Go(func() {
+				if heir, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute); err == nil {
+					heirs <- heir
+				} else if !errors.Is(err, redlock.ErrLost) {
+					t.Error(err)
+				}
+			})
+		}
+		resuming.Wait()
+		require.Len(t, heirs, 1)
+		k = <-heirs
+	}
+	require.NoError(t, k.Release(t.Context()))
+}
+
+func TestRealServersContinueAFenceOfTheFirstFormat(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 3)
+	l := r.open(redlock.WithFencing())
+	last := time.Now().Add(time.Hour).UnixMicro() // beyond what the clock proposes
+	for range 2 {
+		last += 10 // grants of clients that know only this format
+		for _, c := range r.clients {
+			require.NoError(t, c.Set(t.Context(), "{orders}:fence", last, 0).Err())
+		}
+		k, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, last+1, k.Fence())
+		for _, c := range r.clients {
+			eventually(t, func() bool { return c.Get(t.Context(), "{orders}:fence").Val() == fmt.Sprint(k.Fence()) })
+		}
+		require.NoError(t, k.Release(t.Context()))
+		eventually(t, func() bool { return r.storing(k) == 0 })
+	}
+	_, err := l.TryAcquire(t.Context(), "invoices", time.Minute)
+	require.NoError(t, err)
+	require.NotContains(t, r.keys(), "{invoices}:fence")
 }
 
 // On a server, Lua takes more for numbers than on the stand-ins of other tests.

@@ -3,10 +3,15 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -129,65 +134,75 @@ func TestRealServersCloseIsQuickAndNamesNoNodeWithEveryKindOfClient(t *testing.T
 	}
 }
 
-// Servers that were started together vote at once, however old they are and whatever the ttl.
-func TestRealServersThatWereStartedTogetherVoteAtOnce(t *testing.T) {
+// A new deployment refuses no first call, whatever its age and the TTL.
+func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
 	t.Parallel()
-	ages := 10 * time.Second
-	if testing.Short() {
-		ages = 3 * time.Second
+	runs, ages, every := restartRuns(t), 10*time.Second, 70*time.Millisecond
+	if runs == 0 {
+		runs, ages, every = 1, 3*time.Second, 140*time.Millisecond
 	}
-	for _, n := range []int{1, 3, 5} {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
+	ttls := []time.Duration{
+		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute,
+	}
+	for _, n := range slices.Repeat([]int{1, 3, 5}, runs) {
+		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			t.Parallel()
-			urls := redistest.URLs(redistest.ForTest(t, n))
-			for begin := time.Now(); time.Since(begin) < ages; time.Sleep(230 * time.Millisecond) {
-				for _, ttl := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute} {
-					l, err := redlock.Open(urls, redlock.WithNodeTimeout(90*time.Millisecond))
-					require.NoError(t, err)
-					k, err := l.Acquire(t.Context(), "orders", ttl, redlock.Wait(5*time.Millisecond))
-					if err == nil {
-						err = k.Release(t.Context())
+			urls := redistest.URLs(redistest.FreshForTest(t, n))
+			var calls sync.WaitGroup
+			var served, late atomic.Int32
+			for i, begin := 0, time.Now(); time.Since(begin) < ages; i++ {
+				age, ttl := time.Since(begin), ttls[i%len(ttls)]
+				calls.Go(func() {
+					watch := startWatch()
+					switch err := asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl); {
+					case err == nil:
+						served.Add(1)
+					case tooBusy.MatchString(err.Error()):
+						late.Add(1)
+						t.Logf("%v old, ttl %v: %v", age, ttl, err)
+					default:
+						t.Errorf("%v old, ttl %v: %v", age, ttl, err)
 					}
-					if err != nil { // the machine may be too busy for a short ttl
-						require.Regexp(t, "no answer within|answered after|lock lost", err.Error(), "%v old, ttl %v", time.Since(begin), ttl)
-					}
-					require.NoError(t, l.Close())
-				}
+					assert.Less(t, watch.took(), 3*time.Second)
+				})
+				time.Sleep(every)
 			}
+			calls.Wait()
+			t.Logf("%d first calls served, %d timed out on this machine", served.Load(), late.Load())
+			require.Greater(t, served.Load(), late.Load())
 		})
 	}
 }
 
-// Rolling maintenance: each node loses its keys, one after the other, and no locker opened since then may
-// take them for new ones while the first lock is valid.
+// tooBusy matches the errors of a machine that is too busy for a short TTL.
+var tooBusy = regexp.MustCompile("no answer within|answered after|lock lost")
+
+// A holder whose Locker is closed restores nothing, so only the guard protects its lock. No Locker that is opened
+// after a rolling restart may take the nodes for a new deployment.
 func TestRealServersThatAreRestartedInTurnGrantNoHeldKey(t *testing.T) {
-	const gap, ttl = 3500 * time.Millisecond, 15 * time.Second
+	const gap, ttl = 3500 * time.Millisecond, 12 * time.Second
 	if testing.Short() {
 		t.Skip("takes the time of the restarts")
 	}
 	t.Parallel()
-	servers := redistest.ForTest(t, 3)
-	holder := openURLs(t, redistest.URLs(servers))
-	k, err := holder.Acquire(t.Context(), "orders", ttl, redlock.Wait(5*time.Second))
+	r := startReal(t, 3)
+	holder := r.open()
+	k, err := holder.TryAcquire(t.Context(), "orders", ttl)
 	require.NoError(t, err)
-	for i, s := range servers {
+	until := k.Until()
+	require.NoError(t, holder.Close())
+	for i, s := range r.servers {
 		if i > 0 {
 			time.Sleep(gap)
 		}
 		restartEmpty(t, s)
 	}
-	others := []*redlock.Locker{openURLs(t, redistest.URLs(servers)), openURLs(t, redistest.URLs(servers), redlock.WithRestartGuard(redlock.GuardStrict))}
-	for k.Validity() > 0 {
-		for _, l := range others {
-			twin, err := l.TryAcquire(t.Context(), "orders", ttl)
-			if err == nil {
-				t.Fatalf("granted on %d nodes while the first lock is valid for %v", twin.Nodes(), k.Validity())
-			}
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	others := []*redlock.Locker{r.open(), r.open(redlock.WithRestartGuard(redlock.GuardStrict))}
 	require.Eventually(t, func() bool {
-		k, err := others[0].TryAcquire(t.Context(), "orders", ttl)
-		return err == nil && k.Release(t.Context()) == nil
-	}, 2*ttl, 100*time.Millisecond, "and the key is free in the end")
+		return slices.ContainsFunc(others, func(l *redlock.Locker) bool {
+			_, err := l.TryAcquire(t.Context(), "orders", ttl)
+			return err == nil
+		})
+	}, soon, 50*time.Millisecond, "the key is free in the end")
+	require.Negative(t, time.Until(until), "granted while the first lock was valid")
 }

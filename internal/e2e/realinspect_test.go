@@ -160,7 +160,7 @@ func TestRealServersInspectChangesNothing(t *testing.T) {
 			}
 		}
 		require.Contains(t, stats, "cmdstat_type")
-		require.Contains(t, stats, "cmdstat_get:calls=4", "three keys, and the fence of the one that hold a string")
+		require.Contains(t, stats, "cmdstat_get:calls=5", "three keys, and the fence in both formats of the one that holds a string")
 	}
 	require.Equal(t, before, look())
 	require.NoError(t, k.Release(t.Context()), "and the lock is none the worse")

@@ -126,10 +126,9 @@ type soakWorker struct {
 }
 
 // comeAndGo is run with a new locker for each lock, as of a process that has only just started.
-// All five nodes may be young when it meets them, and no fresh deployment all the same.
 func (w *soakWorker) comeAndGo(ctx context.Context, urls []string) {
 	for ctx.Err() == nil {
-		l, err := redlock.Open(urls, append(slices.Clone(soakOptions), redlock.WithRestartGuard(redlock.GuardStrict))...)
+		l, err := redlock.Open(urls, soakOptions...)
 		if err != nil {
 			w.t.Error(err)
 			return

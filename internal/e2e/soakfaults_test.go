@@ -46,6 +46,7 @@ var soakFaults = []fault{
 	{3, "restart of one while another is paused", restartBesidePause, 2, 0},
 	{2, "restarts of three at once", restartAfter(0, 200), 3, soakMost * time.Millisecond},
 	{1, "restarts of three in turn", restartInTurn, 3, soakMost * time.Millisecond},
+	{2, "restarts of all at once", restartAfter(0, 700), 5, soakMost * time.Millisecond},
 	{1, "stop of a majority", pauseFor(600, 2200), 3, time.Second},
 	{4, "script flush", flush, 5, 0},
 	{4, "cut of one network", network((*redistest.Proxy).Refuse, (*redistest.Proxy).Reset), 1, 0},
