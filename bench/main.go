@@ -171,7 +171,7 @@ func (c *command) onNodes(s settings.Settings, use func(*nodes.Set) error) error
 
 // measureOn runs the load.
 func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes.Set) (*result.Result, error) {
-	l, err := load.Open(set.URLs, s)
+	l, err := load.Open(ctx, set.URLs, s)
 	if err != nil {
 		return nil, err
 	}

@@ -32,14 +32,16 @@ func (n *Node) String() string { return n.node.Addr }
 func (n *Node) Stop() { n.node.Stop() }
 
 // Start starts a stopped node, with its keys. It does nothing to a running one. The node is a new
-// process: the restart guard of a Locker does not count its votes for one TTL.
+// process: the restart guard of a Locker does not count its votes for one TTL, or for two seconds
+// if all nodes start together.
 func (n *Node) Start() { n.node.Start() }
 
 // Restart is Stop and Start, but so fast that no new connection is refused. The node keeps its keys,
 // as with appendfsync always.
 func (n *Node) Restart() { n.node.Restart() }
 
-// RestartEmpty restarts the node without its keys, as without persistence.
+// RestartEmpty restarts the node without its keys, as without persistence. Open Lockers restore
+// the keys of their locks at once.
 func (n *Node) RestartEmpty() { n.node.RestartEmpty() }
 
 // Hang makes the node silent, like a dead link: connections stay, new ones are accepted, and

@@ -97,7 +97,8 @@ func TestStoppedMajorityFailsAcquiresAndLosesLocks(t *testing.T) {
 
 func TestRestartedNodeKeepsItsKeysAndHasNoVoteForATTL(t *testing.T) {
 	inBubble(t, func(t *testing.T, nodes redlocktest.Set, locker *redlock.Locker, lock *redlock.Lock) {
-		nodes.Restart()
+		nodes[:2].Restart()
+		require.Equal(t, lock.Token(), nodes[0].Value("orders"))
 		require.Eventually(t, func() bool { return lock.Renew(t.Context(), ttl) == nil }, ttl/2, 100*time.Millisecond)
 		_, err := locker.TryAcquire(t.Context(), "others", ttl)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
@@ -108,11 +109,17 @@ func TestRestartedNodeKeepsItsKeysAndHasNoVoteForATTL(t *testing.T) {
 	})
 }
 
-func TestNodesRestartedEmptyHaveForgottenTheLock(t *testing.T) {
-	inBubble(t, func(t *testing.T, nodes redlocktest.Set, _ *redlock.Locker, lock *redlock.Lock) {
-		nodes[:2].RestartEmpty()
-		require.ErrorIs(t, nodes[0].Client().Get(t.Context(), "orders").Err(), redis.Nil)
-		require.ErrorIs(t, lock.Renew(t.Context(), ttl), redlock.ErrLost)
+func TestNodesRestartedEmptyGetTheLockBackAndVoteAfterTwoSeconds(t *testing.T) {
+	inBubble(t, func(t *testing.T, nodes redlocktest.Set, locker *redlock.Locker, lock *redlock.Lock) {
+		require.NoError(t, nodes[0].Client().Set(t.Context(), "data", 1, 0).Err())
+		nodes.RestartEmpty()
+		require.Empty(t, nodes[0].Value("data"))
+		begin := time.Now()
+		_, err := locker.TryAcquire(t.Context(), "others", ttl)
+		require.NoError(t, err)
+		require.InDelta(t, 2, time.Since(begin).Seconds(), 0.1)
+		require.Equal(t, lock.Token(), nodes[0].Value("orders"))
+		require.NoError(t, lock.Renew(t.Context(), ttl))
 	})
 }
 

@@ -69,7 +69,7 @@ func TestTheShopUnderEachFault(t *testing.T) {
 		{fault: "all hang for 2 s", happens: func(n nodes) { n.Hang(); time.AfterFunc(2*time.Second, n.Resume) }},
 		{fault: "all restart", happens: nodes.Restart},
 		{fault: "one restarts empty", happens: func(n nodes) { n[2].RestartEmpty() }},
-		{fault: "all restart empty", happens: nodes.RestartEmpty, lost: true},
+		{fault: "all restart empty", happens: nodes.RestartEmpty},
 		{fault: "all are slow", happens: func(n nodes) { n.Delay(100 * time.Millisecond) }},
 		{fault: "all are too slow", happens: func(n nodes) { n.Delay(time.Second) }, lost: true},
 		{fault: "all are full", happens: func(n nodes) { n.Fail("OOM command not allowed") }, lost: true},

@@ -39,8 +39,7 @@ func (s redlockSession) wait(ctx context.Context, key string) (held, error) {
 
 func (s redlockSession) close() error { return s.locker.Close() }
 
-// ready returns once every node's vote counts. Spawned nodes are young. If some are older than the
-// guard window and others are not, votes are withheld for a while, and the nodes are not healthy.
+// ready returns once every node's vote counts, so that no measurement includes the restart guard.
 func (s redlockSession) ready(ctx context.Context) error {
 	var last error
 	for end := time.Now().Add(ttl + 5*time.Second); time.Now().Before(end) && ctx.Err() == nil; {

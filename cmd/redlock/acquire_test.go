@@ -35,6 +35,9 @@ func TestALockCanBeTakenRenewedAndReleasedByThreeCommands(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal([]byte(got.out), &g))
 	assert.Equal(t, token, g.Token)
+	for _, s := range servers {
+		s.CheckGet(t, "it's", token)
+	}
 	assert.Greater(t, time.Until(g.Until), 4*time.Minute)
 	require.Zero(t, i.run(t, "renew", "it's", "--token", token, "--ttl", "30s").status)
 	short := 0

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRealServersCheckFindsWhatIsWrong(t *testing.T) {
-	servers := redistest.ForTest(t, 3)
+	servers := redistest.FreshForTest(t, 3)
 	i := invocation{env: map[string]string{"REDLOCK_NODES": nodeList(servers)}}
 	got := i.run(t, "check")
 	assert.Equal(t, 1, got.status, "they are on the same host")

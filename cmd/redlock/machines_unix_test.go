@@ -42,7 +42,8 @@ func scheduled(t *testing.T, nodes []string, key, job string, after func() time.
 	log := filepath.Join(t.TempDir(), "log")
 	var running sync.WaitGroup
 	for _, list := range nodes {
-		args := append(append([]string{"run", "--exit-held", "0"}, flags...), key, "--", "sh", "-c", "echo ran >>"+log+"; "+job)
+		// Where servers cannot be made to look old, the guard would refuse a --min-hold above their age.
+		args := append(append([]string{"run", "--restart-guard", "off", "--exit-held", "0"}, flags...), key, "--", "sh", "-c", "echo ran >>"+log+"; "+job)
 		var errText bytes.Buffer
 		c := redlockCommand(list, "", args...)
 		c.Stderr = &errText

@@ -27,6 +27,11 @@ const (
 	long = `redlock holds locks on several independent Redis nodes (Redis, Valkey, Memurai). A lock is held if
 a majority of the nodes stores it, so a minority of them may fail.
 
+A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
+--max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
+redlock run restores its lock. Nothing restores a lock of redlock acquire: to protect it, use
+--restart-guard strict, which makes no such exception.
+
 Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. Separate
 them by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
 

@@ -244,7 +244,7 @@ func TestRunEndsTheCommandWhenItsLockIsTakenAway(t *testing.T) {
 	}
 }
 
-func TestRunTellsALossThatTheReleaseFinds(t *testing.T) {
+func TestRunKeepsTheCommandsStatusIfOnlyTheReleaseFindsALoss(t *testing.T) {
 	servers, i := embedded(t, 3)
 	var errText bytes.Buffer
 	c := redlockCommand(i.env["REDLOCK_NODES"], "copy", "run", "--exit-lost", "9", "job", "--", roletest.Program())
@@ -255,8 +255,8 @@ func TestRunTellsALossThatTheReleaseFinds(t *testing.T) {
 	}
 	require.NoError(t, stdin.Close()) // the command ends, with status 0
 	_ = c.Wait()
-	assert.Equal(t, 9, c.ProcessState.ExitCode())
-	assert.Contains(t, errText.String(), "the lock was lost while the command ran")
+	assert.Zero(t, c.ProcessState.ExitCode(), "the command ended within the validity")
+	assert.Contains(t, errText.String(), `release "job": lock lost`)
 	assert.Equal(t, 1, strings.Count(errText.String(), "\n"))
 }
 

@@ -215,3 +215,41 @@ func TestAnOutageSkipsTicksAndNoMore(t *testing.T) {
 		require.Len(t, r.begun, 3, "minutes 1, 4 and 5")
 	})
 }
+
+func TestUnlockFailsOnlyIfTheLockEndedDuringTheJob(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault func(redlocktest.Set)
+		lasts time.Duration
+		want  error
+	}{
+		"the release finds no quorum": {redlocktest.Set.Stop, time.Second, nil},
+		"the release finds no key":    {redlocktest.Set.Forget, time.Second, nil},
+		"the job outlasts the lock":   {redlocktest.Set.Stop, 11 * time.Second, redlock.ErrLost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				nodes := redlocktest.Nodes(t, 3)
+				lock, err := NewLocker(nodes.Locker(), 10*time.Second, 0).Lock(t.Context(), "report")
+				require.NoError(t, err)
+				synctest.Wait()
+				c.fault(nodes)
+				time.Sleep(c.lasts)
+				require.ErrorIs(t, lock.Unlock(t.Context()), c.want)
+			})
+		})
+	}
+}
+
+func TestRunsAreSkippedUntilTheNodesAreOlderThanMinHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		nodes.RestartEmpty()
+		locker := NewLocker(nodes.Locker(), 10*time.Second, time.Minute)
+		time.Sleep(59 * time.Second)
+		_, err := locker.Lock(t.Context(), "report")
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(4 * time.Second)
+		_, err = locker.Lock(t.Context(), "report")
+		require.NoError(t, err)
+	})
+}

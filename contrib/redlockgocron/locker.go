@@ -35,6 +35,8 @@ type Locker struct {
 // Schedulers start the same tick at slightly different moments. So the lock lasts for minHold at
 // least, even if the job ends earlier. Choose more than the greatest difference between the
 // schedulers, and less than the shortest period of a job. With 0 the key is free when the job ends.
+// A node that has run for less than minHold has no vote, so after a start of a majority, even in a
+// new deployment, runs are skipped for that long.
 //
 // ttl and minHold have the limits of redlock. If one is out of range, no job runs. gocron tells the
 // reason to its listener AfterLockError.
@@ -49,8 +51,10 @@ func NewLocker(locker *redlock.Locker, ttl, minHold time.Duration) *Locker {
 // Lock makes one attempt to get the lock of a run. gocron calls it, and skips the run after an
 // error:
 //   - redlock.ErrHeld: the job runs elsewhere, or has just run there;
-//   - redlock.ErrNoQuorum: too few nodes answered;
+//   - redlock.ErrNoQuorum: too few nodes answered, or are old enough to vote;
 //   - ErrNoName.
+//
+// If all nodes have just started and minHold is below two seconds, it waits until they vote.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName

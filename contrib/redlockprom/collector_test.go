@@ -70,6 +70,8 @@ func TestEachThingThatHappensIsMeasured(t *testing.T) {
 		nodes[1].Stop()
 		_, err = l.TryAcquire(t.Context(), "a", ttl)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		synctest.Wait() // for the restore
+		nodes.Forget()
 		require.Error(t, lost.Renew(t.Context(), ttl))
 		<-lost.Done()
 		synctest.Wait()

@@ -14,9 +14,10 @@
 //   - Unlock ignores the end of its ctx. A node that is down gets the release later.
 //   - Extend fails after Until, also with WithSetNXOnExtend: somebody else may have had the lock. Before
 //     that it repairs a minority of the nodes, even without the option.
-//   - After a restart a node has no vote for one expiry, since it may have forgotten a lock. With a single
-//     node nobody gets a lock until then. If the node keeps every write, give From a Locker with
-//     WithRestartGuard(GuardOff).
+//   - After a restart a node has no vote for one expiry, since it may have forgotten a lock, and holders
+//     restore their keys on it. If all nodes start together, or there is only one, Lock and TryLock wait
+//     up to two seconds instead. Processes that still use redsync restore nothing. To change this, give
+//     From a Locker with redlock.WithRestartGuard.
 //   - ErrTaken may name fewer nodes than have the key.
 //   - Valid and Until are local. They allow 1 % and 2 ms for the clocks of the nodes.
 //   - redlock makes the values. WithGenValueFunc gives their first part.

@@ -119,6 +119,28 @@ func TestValuesCanBePassedOn(t *testing.T) {
 	})
 }
 
+func TestAValueStaysTheSameInEveryProcessThatExtendsIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync) {
+		m := rs.NewMutex("orders")
+		require.NoError(t, m.Lock())
+		value := m.Value()
+		for _, process := range []*redsync.Redsync{redsync.From(nodes.Locker()), rs, redsync.From(nodes.Locker())} {
+			other := process.NewMutex("orders", redsync.WithValue(value))
+			ok, err := other.Extend()
+			require.NoError(t, err)
+			require.True(t, ok)
+			require.Equal(t, value, other.Value())
+			synctest.Wait()
+			for _, n := range nodes {
+				require.Equal(t, value, n.Value("orders"))
+			}
+		}
+		ok, err := m.Unlock()
+		require.NoError(t, err)
+		require.True(t, ok)
+	})
+}
+
 func TestWhatIsMissingIsTold(t *testing.T) {
 	require.ErrorContains(t, redsync.New().NewMutex("orders").Lock(), "no nodes")
 	inBubble(t, func(t *testing.T, _ redlocktest.Set, rs *redsync.Redsync) {

@@ -47,12 +47,13 @@ type Load struct {
 	contests   map[string]*contest
 }
 
-// Open prepares a load on the nodes. Its warm-up begins now. Close it after use.
-func Open(urls []string, s settings.Settings) (*Load, error) {
+// Open prepares a load on the nodes. Its warm-up begins when Open returns. Close it after use.
+func Open(ctx context.Context, urls []string, s settings.Settings) (*Load, error) {
 	lockers, err := openLockers(urls, s)
 	if err != nil {
 		return nil, err
 	}
+	awaitVotes(ctx, lockers, s.TTL)
 	l := newLoad(lockers, s)
 	if l.stopTimers, err = preciseTimers(s, l); err != nil {
 		return nil, errors.Join(err, closeLockers(lockers))

@@ -1,7 +1,11 @@
 package load
 
 import (
+	"context"
+	"crypto/rand"
 	"errors"
+	"sync"
+	"time"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/settings"
@@ -22,6 +26,20 @@ func openLockers(urls []string, s settings.Settings) ([]*redlock.Locker, error) 
 		lockers = append(lockers, locker)
 	}
 	return lockers, nil
+}
+
+// awaitVotes makes the first call of each locker, which waits up to 2 s if the nodes have just
+// started. It ignores errors, because the load meets and reports the same ones.
+func awaitVotes(ctx context.Context, lockers []*redlock.Locker, ttl time.Duration) {
+	var calls sync.WaitGroup
+	for _, locker := range lockers {
+		calls.Go(func() {
+			if lock, err := locker.TryAcquire(ctx, "redlock-bench:"+rand.Text()[:8], ttl); err == nil {
+				_ = lock.Release(ctx)
+			}
+		})
+	}
+	calls.Wait()
 }
 
 func closeLockers(lockers []*redlock.Locker) error {

@@ -56,7 +56,7 @@ func Command(a *cli.App) *cobra.Command {
 	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
 	flags.Var(&r.wait, "wait", "how long to wait for the lock: a `time`, or forever (default: not at all)")
 	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key at least this `time` from the start, even if the "+
-		"command ends sooner")
+		"command ends sooner; nodes that have run for less have no vote")
 	flags.DurationVar(&r.maxHold, "max-hold", 0, "end the lock after this `time`; the command is "+
 		"asked to stop before, as --grace says (default: no limit)")
 	flags.DurationVar(&r.grace, "grace", 0, "`time` from asking the command to stop until killing it, at most ttl/3 "+

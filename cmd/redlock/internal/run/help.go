@@ -16,7 +16,8 @@ short job may be over when the last machine starts it. --min-hold 1m keeps the k
 from the start, so the job runs once. Keep --ttl short: it does not limit the job, it says how
 long a crashed machine blocks the others. With --exit-held 0 it is no failure when another machine
 has the lock. Such a job keeps the key for at least 1s, unless it fails, or --wait or --min-hold
-says otherwise.
+says otherwise. A node that has run for less than --min-hold has no vote, even in a new deployment:
+it may have forgotten such a key. So choose --min-hold no longer than needed.
 
 The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
@@ -31,8 +32,9 @@ processes run on without the lock. When the command ends by itself, its backgrou
 on without the lock, except on Windows.
 
 Exit status: that of the command, or 128+n if signal n ended it; 126 or 127 if it cannot be
-started. 75: somebody else has the lock. 69: too few nodes answered. 74: the lock was lost while
-the command ran. 64: wrong arguments or settings.`
+started. 75: somebody else has the lock. 69: too few nodes answered, or may vote. 74: the lock
+was lost while the command ran. 64: wrong arguments or settings. A release that fails after the
+command has ended is reported, but does not change the status.`
 
 	examples = `  sh:          redlock run nightly-report -- ./report.sh --all
                redlock run --exit-held 0 --min-hold 1m nightly-report -- ./report.sh    # for cron
