@@ -92,7 +92,7 @@ func acquiredAfterRestarts(t *testing.T, l *redlock.Locker, key string, ttl time
 
 func TestNodesThatOutlivedTheWindowAreNoFreshDeployment(t *testing.T) {
 	t.Parallel()
-	const ttl = 3 * time.Second // starts that are closer may count as a common one
+	const ttl = 3 * time.Second           // starts that are closer may count as a common one
 	sleepUntilPast(50 * time.Millisecond) // early in a second: their whole seconds are fewer than their true age
 	servers := redistest.FreshForTest(t, 3)
 	needs(t, servers[0], 7, 0, "time in µs beside its uptime, so starts 3 s apart look alike")
