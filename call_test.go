@@ -466,9 +466,9 @@ func TestRealServersARefusalNamesTheTokenInTheWay(t *testing.T) {
 	}
 }
 
-// The first batch has the trial of a script before the acquire.
+// The greeting has the trial of a script.
 func TestAServerWithoutScriptsGrantsNothingAndTheErrorSaysWhy(t *testing.T) {
-	for why, unknown := range map[string]string{"does not know EVALSHA": "EVALSHA", "if it is a Sentinel": "EVALSHA SCRIPT SET"} {
+	for why, unknown := range map[string]string{"knows no scripts": "EVAL EVALSHA", "if it is a Sentinel": "EVALSHA SCRIPT SET"} {
 		inWorld(t, 3, func(t *testing.T, w *world) {
 			w.all(func(f *fakeNode) {
 				f.Fail(func(command string) string {

@@ -219,10 +219,9 @@ func TestCheckWritesOneKeyWithAnExpiryAndTakesItAway(t *testing.T) {
 				names = append(names, name)
 			}
 			slices.Sort(names)
-			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "TIME", "ZCARD"}, slices.Compact(names))
+			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SET", "TIME", "ZADD", "ZCARD", "ZPOPMIN", "ZREM"}, slices.Compact(names))
 			require.Equal(t, 5, len(f.Commands("TIME")))
 			require.Len(t, f.Commands("SET "), 1)
-			require.Equal(t, []string{"SCRIPT load " + inspectScript.Body}, f.Commands("SCRIPT "), "which the node has anyway")
 			require.Equal(t, []string{"CONFIG get max*", "CONFIG get append*"}, f.Commands("CONFIG "))
 			require.Regexp(t, `^SET app:redlock-check:[\w-]{22} me/[\w-]{22} nx px 4567$`, f.Commands("SET ")[0])
 			require.Regexp(t, `^PUBLISH redlock/[\w-]{22} $`, f.Commands("PUBLISH ")[0])

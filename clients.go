@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -21,39 +20,45 @@ type redisClient interface {
 func newNode(name string, client redisClient, timeout time.Duration, now func() clock.Instant) *node {
 	n := &node{name: name, client: client, timeout: timeout, clock: now, left: nothing}
 	n.hash = hashOf(address.Canonical(name))
-	n.connect = func(o remote.Options) *remote.Node { return remote.Open(o, nil, nil) }
+	n.connect = func(o remote.Options) *remote.Node { return remote.Open(o, nil) }
 	n.attach(remote.NewPulse(now, timeout))
 	return n
 }
 
-// openNode makes a node and its own client from tuned options.
+// openNode makes a node from tuned options, and a client for its subscriptions.
 func openNode(
 	name string, o *redis.Options, nodeTimeout time.Duration, now func() clock.Instant,
 ) (*node, *redis.Client) {
 	if o.Dialer == nil {
-		o.Dialer = o.NewDialer()
+		o.Dialer = address.Dialer(o.TLSConfig)
 	}
-	dialer := remote.NewDialer(o.Dialer, cmp.Or(o.Network, "tcp"), o.Addr, o.TLSConfig != nil)
-	o.Dialer = dialer.Dial
-	client := redis.NewClient(o)
+	client := remote.NewSubscriber(o)
 	n := newNode(name, client, nodeTimeout, now)
-	n.connect = func(o remote.Options) *remote.Node { return remote.Open(o, client, dialer) }
+	n.connect = func(options remote.Options) *remote.Node { return remote.Open(options, o) }
 	return n, client
 }
 
 // lendNode makes a node over a client owned by somebody else. If the client shows its settings, the
-// node gets its own client with the same settings. A client without deadlines (timeouts of -2) keeps
-// its connections, because ours would set deadlines. SSH has none, for example.
+// node makes its own connections with them.
 func lendNode(
 	name string, client redis.UniversalClient, nodeTimeout time.Duration, now func() clock.Instant,
 ) (*node, *redis.Client) {
 	if single, ok := client.(*redis.Client); ok {
-		if o := single.Options(); o.ReadTimeout >= 0 && o.WriteTimeout >= 0 {
-			return openNode(name, address.Tuned(address.SettingsOf(single), nodeTimeout), nodeTimeout, now)
+		settings := address.Tuned(address.SettingsOf(single), nodeTimeout)
+		if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // given as -2: no deadlines
+			settings.Dialer = remote.WithDeadlines(settings.Dialer)
 		}
+		return openNode(name, settings, nodeTimeout, now)
 	}
 	n := newNode(name, client, nodeTimeout, now)
 	n.hides = true
 	n.connect = func(o remote.Options) *remote.Node { return remote.Over(o, client) }
 	return n, nil
+}
+
+// polls reports that callers who wait at this node cannot be woken.
+func (n *node) polls(cause error) {
+	if log := n.observer.log; log != nil {
+		log.Warn("redlock: waiting callers cannot be woken, so they poll", "node", n.name, "error", cause)
+	}
 }

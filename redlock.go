@@ -87,12 +87,16 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 //
 // A *redis.Client shows how to reach its server: address, dialer, TLS and credentials. The Locker
 // makes its own connection with these settings, and is as fast as with Open. Hooks of the client do
-// not see that connection.
+// not see that connection, and its settings for pools, retries, caches and its Limiter do not apply.
+// New credentials from a StreamingCredentialsProvider reach the connection at once.
 //
 // Other clients (Ring, ClusterClient, wrappers) do not show their settings. The Locker sends
 // pipelines through them, one at a time for each node. The node may have restarted unnoticed, so
-// every batch with an acquire costs one more question to it. An acquire that takes more than 10 ms
+// every batch of lock commands costs one more question to it. An acquire that takes more than 10 ms
 // costs a second round trip. GuardOff saves both.
+//
+// A panic in a dialer, provider or hook is an error of its node. The exception is code that a Ring or
+// ClusterClient runs on goroutines of its own, where the Locker cannot recover.
 //
 // New fails if there are no clients, if an option is invalid, or if two clients are the same or
 // have the same address. A nil client and a Ring of several servers are refused too. Close the
@@ -125,7 +129,7 @@ func start(cfg config, nodes []*node, own []*redis.Client, now func() clock.Inst
 		panel: panel{
 			nodes: nodes, quorum: majority(len(nodes)), clock: now, today: time.Now,
 			pulse: remote.NewPulse(now, cfg.nodeTimeout), drift: cfg.drift, guard: cfg.newGuard(nodes, now()),
-			observer: &observer{trace: cfg.trace, log: cfg.logger},
+			observer: newObserver(cfg.trace, cfg.logger),
 		},
 		cfg: cfg, own: own, channel: newToken("redlock"),
 		held: make(map[any]*Lock), quiet: make(chan struct{}), contact: make(chan struct{}),
@@ -143,7 +147,7 @@ func start(cfg config, nodes []*node, own []*redis.Client, now func() clock.Inst
 		n.attach(l.pulse)
 		l.listeners = append(l.listeners, &remote.Listener{
 			Client: n.client, Channel: l.channel, Wake: l.lines.Wake, Missed: missed,
-			Ctx: remote.Subscribing(l.life),
+			Ctx: remote.Subscribing(l.life), Node: n.Node, Polls: n.polls,
 		})
 		l.workers.Go(n.Run)
 	}

@@ -18,8 +18,8 @@ import (
 // Most functions run on the goroutine of the event, so a slow function delays a caller or a node.
 // Lost runs on its own goroutine. The other functions must not wait for nodes: call Release, Renew
 // and the like on a new goroutine. Any function may call Locker.Close. Close then waits for at most
-// four node timeouts. No function may panic: if the caller recovers, nobody releases the lock of
-// its call.
+// four node timeouts. If a function panics, the call goes on. The first panic of each function is
+// logged, by slog.Default if there is no WithLogger.
 //
 // Functions about a lock get a ctx with the caller's values, for spans and logs. For Renew and
 // Release it is the ctx of that call. For an automatic renewal and a loss it has the values of the
@@ -122,6 +122,7 @@ type NodeStats struct {
 	Queued    int           // calls that wait for the worker
 	Debts     int           // releases owed to it
 	Restarts  int           // seen since the Locker was made
+	Polling   string        // why the latest callers that waited at this node could not be woken; "" if they could
 	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone
 }
 
@@ -154,8 +155,11 @@ func (l *Locker) Stats() Stats {
 		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()), ReleaseFailed: o.unconfirmed.Load(),
 	}
 	s.Attempts = s.Acquired + s.Held + s.NoQuorum
-	for _, n := range l.nodes {
+	for i, n := range l.nodes {
 		s.Nodes = append(s.Nodes, n.stats())
+		if cause := l.listeners[i].Polling(); cause != nil {
+			s.Nodes[i].Polling = cause.Error()
+		}
 	}
 	return s
 }

@@ -266,7 +266,7 @@ func (w *waiter) listenAt(gate int) {
 		w.listeners[w.gate].Quit()
 	}
 	if w.gate = gate; gate != noGate {
-		w.listeners[gate].Join(w.spawn)
+		w.listeners[gate].Join(w.List.Key, w.spawn)
 	}
 }
 

@@ -133,7 +133,7 @@ func (c *checkup) sleep(d time.Duration) bool {
 func (c *checkup) describe() error {
 	asked := []func() Answer{
 		c.put("info"), c.put("config", "get", "max*"), c.put("config", "get", "append*"),
-		c.put(c.settings.Script.Inspect.Load()...), c.put("publish", c.settings.Token("redlock"), ""),
+		c.put("publish", c.settings.Token("redlock"), ""),
 	}
 	answers := make([]Answer, len(asked))
 	for i, hear := range asked {
@@ -150,7 +150,7 @@ func (c *checkup) describe() error {
 	c.facts = factsOf(parseInfo(text), config)
 	c.facts.Node, c.RoundTrip = before.Node, before.RoundTrip
 	c.ClockOffset, c.ClockError = before.ClockOffset, before.ClockError
-	c.scriptLoad, c.publish = answers[3].Err, answers[4].Err
+	c.publish = answers[3].Err
 	return nil
 }
 
@@ -193,6 +193,7 @@ func (c *checkup) tryKey() error {
 	set := c.put(wire.Set{Key: key, Token: token, TTL: probeTTL}.Args()...)
 	left := c.put("pttl", key)
 	fence, waiters := c.put("get", wire.FenceName(key)), c.put("zcard", wire.ListName(key))
+	waking := c.put(wire.WakingProbeArgs(key)...)
 
 	s, p := set(), left()
 	if s.lost() != nil {
@@ -204,11 +205,13 @@ func (c *checkup) tryKey() error {
 	if p.lost() != nil {
 		return p.Err
 	}
-	f, w := fence(), waiters()
-	if lost := cmp.Or(f.lost(), w.lost()); lost != nil {
+	f, w, probe := fence(), waiters(), waking()
+	if lost := cmp.Or(f.lost(), w.lost(), probe.lost()); lost != nil {
 		return lost
 	}
 	c.fence, c.waiters = f.Err, w.Err
+	refusal, _ := probe.Reply.(string)
+	c.waking = wire.ReadWakingProbe(refusal)
 	if millis, ok := p.Reply.(int64); ok && c.facts.set == nil {
 		c.expiry = expiry{known: true, millis: millis, within: p.Heard.Since(s.Sent)}
 	}

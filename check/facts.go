@@ -24,7 +24,7 @@ type facts struct {
 	cluster          bool
 	seen             Suspicions
 
-	scriptLoad, publish   error // the error that the node answered; nil if there was none
+	publish, waking       error // the error that the node answered; nil if there was none
 	fence, waiters        error // the same for reading the fence and the waiting list of the probe key
 	set, renewal, release error // of the probe key
 	expiry                expiry

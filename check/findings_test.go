@@ -174,7 +174,7 @@ var findingCases = map[string][]findingCase{
 		}), want: []string{"critical probe-failed 0"}},
 	},
 	"no-script-permission": {
-		{name: "SCRIPT LOAD", spoil: onNode(0, func(f *facts) { f.scriptLoad = replied(noRun) }), want: []string{"critical no-script-permission 0"}},
+		{name: "ZADD in a script", spoil: onNode(0, func(f *facts) { f.waking = replied(noRun) }), want: []string{"warning no-publish-permission 0"}},
 		{name: "EVALSHA", spoil: onNode(0, func(f *facts) { f.renewal = replied(noRun) }), want: []string{"critical no-script-permission 0"}},
 		{name: "a command within renew", spoil: onNode(0, func(f *facts) { f.renewal = replied(inRun) }), want: []string{"critical no-script-permission 0"}},
 		{name: "a command within release", spoil: onNode(0, func(f *facts) { f.release = wire.Unexpected(text(inRun), "release") }), want: []string{"critical no-script-permission 0"}},
@@ -201,7 +201,7 @@ var findingCases = map[string][]findingCase{
 		}), want: []string{"critical probe-failed 0"}},
 		{name: "the same answer to all is told once", spoil: onNode(0, func(f *facts) {
 			out := replied("ERR DB index is out of range")
-			f.set, f.scriptLoad, f.renewal, f.release, f.publish = out, out, out, out, out
+			f.set, f.renewal, f.release, f.publish = out, out, out, out
 		}), want: []string{"critical probe-failed 0"}},
 		{name: "the script fails", spoil: onNode(0, func(f *facts) { f.renewal = replied("ERR Error running script") }), want: []string{"critical probe-failed 0"}},
 		{name: "another answer", spoil: onNode(0, func(f *facts) { f.release = wire.Unexpected(text("x"), "release") }), want: []string{"critical probe-failed 0"}},

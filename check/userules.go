@@ -16,7 +16,7 @@ func (f *facts) sameAnswer() string {
 	if f.set == nil {
 		return ""
 	}
-	for _, err := range []error{f.scriptLoad, f.renewal, f.release, f.publish} {
+	for _, err := range []error{f.renewal, f.release, f.publish} {
 		if err == nil || replyText(err) != replyText(f.set) {
 			return ""
 		}
@@ -60,12 +60,11 @@ func (s *survey) noScriptPermission(f *facts) remark {
 		what string
 		err  error
 	}{
-		{"SCRIPT LOAD", f.scriptLoad},
 		{"a command of the renew script", f.renewal}, {"a command of the release script", f.release},
 	} {
 		if denialIn(step.err) == commandDenied || answered(step.err, "NOSCRIPT") {
 			return critical("%s (%s): locks cannot be renewed or released there; "+
-				"they need SCRIPT LOAD, EVALSHA, and GET, SET, DEL, EXISTS, PTTL, PEXPIRE",
+				"they need EVAL, EVALSHA, and GET, SET, DEL, EXISTS, PTTL, PEXPIRE",
 				barred(step.what, step.err), replyText(step.err))
 		}
 	}
@@ -96,6 +95,9 @@ func (s *survey) noPermissionBeside(f *facts) remark {
 }
 
 func (s *survey) noPublishPermission(f *facts) remark {
+	if f.waking != nil && f.publish == nil && f.set == nil && denialIn(f.waiters) != keyDenied {
+		return warning("waiting callers cannot be woken there, so they retry: %s", clean(f.waking.Error()))
+	}
 	if f.publish == nil || f.sameAnswer() != "" {
 		return remark{}
 	}
@@ -115,7 +117,7 @@ func (s *survey) probeFailed(f *facts) remark {
 		what string
 		err  error
 	}{
-		{"SET", f.set}, {"SCRIPT LOAD", f.scriptLoad},
+		{"SET", f.set},
 		{"the renew script", f.renewal}, {"the release script", f.release},
 	} {
 		switch {

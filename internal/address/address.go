@@ -4,7 +4,7 @@
 //	options, err := address.Parse(urls, nodeTimeout) // redis://, rediss://, unix://, valkey://, valkeys://
 //	names, err := address.NamesOf(clients)
 //
-// It connects to nothing. Its errors show only the host and port of a URL, or the path of a socket.
+// Only Dialer connects. Errors show only the host and port of a URL, or the path of a socket.
 package address
 
 import (
@@ -144,7 +144,6 @@ func Tuned(o *redis.Options, nodeTimeout time.Duration) *redis.Options {
 	o.Protocol = 2
 	o.DisableIdentity = true
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	o.PoolSize = 8          // the worker uses one at a time, and tries another
 	o.PipelinePoolSize = -1 // no second pool, which would be dialled after the first failed
 	return o
 }

@@ -236,7 +236,6 @@ func TestClientsOfOpenAreTunedForLocks(t *testing.T) {
 	require.Equal(t, 2, o.Protocol)
 	require.True(t, o.DisableIdentity)
 	require.Equal(t, maintnotifications.ModeDisabled, o.MaintNotificationsConfig.Mode)
-	require.Positive(t, o.PoolSize)
 	require.Less(t, o.PoolSize, 10, "a few")
 	require.Equal(t, -1, o.PipelinePoolSize)
 

@@ -193,7 +193,8 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 1)
 	needs(t, servers[0], 6, 2, "rights to channels")
-	rights := []any{"~*", "&*", "+set", "+get", "+del", "+exists", "+pttl", "+pexpire", "+evalsha", "+script", "+info", "+publish", "+subscribe", "+config|get", "+time"}
+	rights := []any{"~*", "&*", "+set", "+get", "+del", "+exists", "+pttl", "+pexpire", "+evalsha", "+script", "+info", "+publish", "+subscribe", "+config|get", "+time",
+		"+zadd", "+zrem", "+zpopmin"}
 	for name, c := range map[string]struct {
 		change []any
 		opts   []redlock.Option
@@ -202,14 +203,15 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 		"enough":      {nil, nil, nil},
 		"no-set":      {[]any{"-set"}, nil, []string{"critical no-key-permission 0"}},
 		"no-evalsha":  {[]any{"-evalsha"}, nil, []string{"critical no-script-permission 0"}},
-		"no-load":     {[]any{"-script"}, nil, []string{"critical no-script-permission 0"}},
+		"no-load":     {[]any{"-script", "+eval"}, nil, nil},
+		"no-lists":    {[]any{"-zadd"}, nil, []string{"warning no-publish-permission 0"}},
 		"no-pexpire":  {[]any{"-pexpire"}, nil, []string{"critical no-script-permission 0"}},
 		"no-get":      {[]any{"-get"}, nil, []string{"critical no-script-permission 0"}},
 		"no-del":      {[]any{"-del"}, nil, []string{"critical no-script-permission 0"}},
 		"no-publish":  {[]any{"-publish"}, nil, []string{"warning no-publish-permission 0"}},
 		"no-channel":  {[]any{"resetchannels"}, nil, []string{"warning no-publish-permission 0"}},
 		"other-keys":  {[]any{"resetkeys", "~lock:*"}, nil, []string{"warning no-key-permission 0"}},
-		"prefixed":    {[]any{"resetkeys", "~lock:*"}, []redlock.Option{redlock.WithKeyPrefix("lock:")}, nil},
+		"prefixed":    {[]any{"resetkeys", "~lock:*", "~{lock:*"}, []redlock.Option{redlock.WithKeyPrefix("lock:")}, nil},
 		"no-info":     {[]any{"-info"}, nil, []string{"critical forgets-on-restart 0", "warning no-run-id 0"}},
 		"no-config":   {[]any{"-config"}, nil, nil},
 		"no-time":     {[]any{"-time"}, nil, nil},

@@ -56,7 +56,7 @@ func TestRealServersWithoutScriptsGrantNoLock(t *testing.T) {
 
 // The same where the server knows scripts, and its user may not call them.
 func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
-	for rights, told := range map[string]string{"-evalsha": "may not call scripts", "-script": "may not load scripts"} {
+	for _, rights := range []string{"-evalsha", "-script"} {
 		for name, open := range openers {
 			t.Run(name+" "+rights, func(t *testing.T) {
 				r := startReal(t, 1)
@@ -69,11 +69,11 @@ func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
 					require.NoError(t, by.Do(t.Context(), append([]any{"ACL", "SETUSER"}, user...)...).Err())
 				}
 				set(plain, "admin", "on", ">a", "~*", "&*", "+@all")
-				set(admin, "default", rights)
+				set(admin, "default", "-eval", rights)
 				l := open(t, r.servers[0].Addr())
 				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 				require.ErrorIs(t, err, redlock.ErrNoQuorum)
-				require.ErrorContains(t, err, told)
+				require.ErrorContains(t, err, "may not call scripts")
 				require.False(t, l.Stats().Nodes[0].Up)
 
 				set(admin, "default", "+@all") // it is seen at the next try, without a new Locker
@@ -86,7 +86,7 @@ func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
 	}
 }
 
-// A user without the right to load scripts may call those that another user has loaded.
+// A user without the rights to SCRIPT LOAD and EVAL may call those that another user has loaded.
 func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
 	for name, open := range openers {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
 			require.NoError(t, first.Close())
 			admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})
 			defer admin.Close()
-			require.NoError(t, admin.Do(t.Context(), "ACL", "SETUSER", "default", "-script").Err())
+			require.NoError(t, admin.Do(t.Context(), "ACL", "SETUSER", "default", "-script", "-eval").Err())
 			l := open(t, r.servers[0].Addr())
 			k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 			require.NoError(t, err)

@@ -28,9 +28,9 @@ type Call struct {
 	Index int32         // for the owner
 	Class Class
 
-	again bool // it has been sent once, over a connection that broke
-	known bool // sent again because the server lacked its script; this happens only once
-	wide  bool // releases several keys; its reply is a list
+	again  bool  // it has been sent once, over a connection that broke
+	misses uint8 // how often the server lacked its script
+	wide   bool  // releases several keys; its reply is a list
 }
 
 // Drop takes a call out of the queue. The call may then get no answer. Drop has no effect on a call
@@ -95,7 +95,7 @@ type own func(Answer)
 func (own) Take(*Call, bool) (wire.Command, bool) { return wire.Command{}, false }
 func (f own) Answer(_ *Call, a Answer)            { f(a) }
 
-func ownCall(heed own) *Call { return &Call{Owner: heed, Class: Question, known: true} }
+func ownCall(heed own) *Call { return &Call{Owner: heed, Class: Question, misses: maxMisses} }
 
 func (c *Call) isOwn() bool {
 	_, is := c.Owner.(own)

@@ -22,22 +22,20 @@ type conn struct {
 	oldest  atomic.Int64 // when the oldest command without an answer was sent, or never
 	told    atomic.Bool  // the server has said who it is
 
-	mu      sync.Mutex
-	open    fifo[slot] // unanswered commands
-	broken  error
-	asking  bool // INFO has been sent and not answered yet
-	loading bool // the scripts must be loaded
+	mu     sync.Mutex
+	open   fifo[slot] // unanswered commands
+	broken error
+	asking bool // INFO has been sent and not answered yet
 
-	wrote   time.Duration // last write; this and the next four fields belong to the worker
+	wrote   time.Duration // last write; this and the next three fields belong to the worker
 	asked   time.Duration // when INFO was last sent
-	used    bool          // a batch has been written
 	idle    bool          // the connection was idle: send INFO
 	limited time.Time     // when the deadline for writes was set
 	group   []*Call       // belongs to the reading goroutine
 }
 
 func newConn(n *Node, l link, now time.Duration) *conn {
-	c := &conn{node: n, link: l, since: now, exited: make(chan struct{}), wrote: now, asked: now, loading: true}
+	c := &conn{node: n, link: l, since: now, exited: make(chan struct{}), wrote: now, asked: now}
 	c.arrived.Store(int64(now))
 	c.oldest.Store(int64(never))
 	c.reader = wire.NewReader(c)
@@ -115,9 +113,6 @@ func (c *conn) read() {
 			return
 		}
 		c.hear(s, v)
-		if s.call.isOwn() && c.failure() != nil { // later calls get this reason, not their own errors
-			return
-		}
 	}
 }
 
@@ -170,26 +165,18 @@ func (c *conn) hear(last slot, v wire.Value) {
 	if last.batch != 0 {
 		n.measured(int(last.batch), time.Duration(c.arrived.Load())-last.sent)
 	}
-	if wire.UnknownScript(v) && !c.group[0].known {
-		c.mu.Lock()
-		c.loading = true
-		c.mu.Unlock()
-		n.repeat(c.group)
+	if n.repeat(c.group, v) {
 		return
+	}
+	if first := c.group[0]; first.misses > 0 && !first.isOwn() && wire.Barred(v.Err()) {
+		c.end(v.Err()) // the next greeting finds out whether any way to call scripts is left
+		n.stir()
 	}
 	n.deliver(c.group, v, c.told.Load())
 	clear(c.group)
 	if n.stopping.Load() && c.oldest.Load() == int64(never) {
 		n.stir()
 	}
-}
-
-// repeat sends calls again. The server has not executed them, because it lacked their script.
-func (n *Node) repeat(calls []*Call) {
-	for _, call := range calls {
-		call.known = true
-	}
-	n.requeue(calls)
 }
 
 // deliver gives each call of a command its part of the reply.

@@ -19,11 +19,13 @@
 //     command can set it again. It is paid once more two node timeouts later.
 //   - On every new connection the server is asked for its identity. Only then do answers count as
 //     Known.
+//   - A call whose script the server lacks is sent again, in the end by EVAL.
+//   - A panic in a dialer, connection, provider or client is an error of the node.
 //   - Submit, Owe and Stop never wait for the server.
 //
 // The package knows no vote, no lock and no other node.
 //
-//	n := node.Open(options, client, dialer)
+//	n := node.Open(options, settings)
 //	group.Go(n.Run)
 //	err := n.Ask([]any{"time"}, clock.Now(), func(reply wire.Value, err error) { … })
 //	n.Stop()

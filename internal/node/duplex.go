@@ -13,14 +13,14 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Open makes a node over one connection. The node dials with the Dialer, and the client greets.
-// Then the node writes and reads the connection directly.
-func Open(o Options, client *redis.Client, dialer *Dialer) *Node {
+// Open makes a node over one connection. It dials and greets as a client with these settings would,
+// and then writes and reads the connection directly.
+func Open(o Options, settings *redis.Options) *Node {
 	n := newNode(o)
 	ctx, cancel := context.WithCancel(context.Background())
 	n.carrier = &duplex{
-		node: n, connector: connector{node: n, client: client, dialer: dialer, ctx: ctx, cancel: cancel,
-			results: make(chan result, 1)},
+		node: n, connector: connector{node: n, settings: settings, ctx: ctx, cancel: cancel,
+			results: make(chan result, maxTries)},
 	}
 	return n
 }
@@ -64,17 +64,14 @@ func (d *duplex) turn(now time.Duration) {
 			d.watch(now)
 		}
 	}
-	switch {
-	case d.conn != nil:
-		if n.down() && !n.unfit.Load() {
-			n.mend(now)
-		}
+	if d.conn != nil {
 		d.send(now)
-	case d.connector.busy:
-		if now >= d.lateAt() && !n.down() {
-			n.breakWith(d.advised(lateError{now - d.connector.from}), now)
-		}
-	case now >= n.nextProbe(d.connector.from) && n.mayConnect():
+		return
+	}
+	if !n.down() && now >= d.lateAt() {
+		n.breakWith(d.advised(lateError{d.allowed()}), now)
+	}
+	if now >= d.connector.due() && n.mayConnect() {
 		d.connector.start(now)
 	}
 }
@@ -84,13 +81,11 @@ func (d *duplex) next(now time.Duration, queued bool) time.Duration {
 	switch {
 	case len(d.connector.results) > 0:
 		return now
-	case d.conn == nil && !d.connector.busy:
-		return n.nextProbe(d.connector.from)
 	case d.conn == nil && n.fault == nil:
-		return d.lateAt()
+		return min(d.lateAt(), d.connector.due())
 	case d.conn == nil:
-		return never
-	case queued, d.conn.failure() != nil, n.fault != nil && !n.unfit.Load(): // the last: it has proved fit
+		return d.connector.due()
+	case queued, d.conn.failure() != nil, d.conn.link.login.fresh.Load() != nil:
 		return now
 	}
 	_, due := d.concern()
@@ -139,10 +134,10 @@ func batchOf(slots []slot) (calls int32) {
 
 // close ends the connection and waits for its goroutines.
 func (d *duplex) close(err error) {
-	d.connector.stop()
 	if d.conn != nil {
 		d.drop(err, false, d.node.now())
 	}
+	d.connector.stop()
 }
 
 // use handles the connector's result: a new connection, or the reason why there is none.
@@ -150,13 +145,13 @@ func (d *duplex) use(r result, now time.Duration) {
 	n := d.node
 	beside := d.conn != nil
 	switch {
-	case r.err != nil && (beside || d.connector.wasStopped(now)):
+	case r.err != nil && (beside || !n.down() && (d.connector.busy || d.connector.wasStopped(now))):
 		return
 	case r.err != nil:
 		n.breakWith(d.advised(r.err), now)
 		n.probeAt = max(now, d.connector.from+n.probeAt-now) // connecting has taken a part of the delay
 		return
-	case beside && !n.refuses.Load() && d.conn.arrived.Load() > int64(d.connector.from):
+	case beside && !n.refuses.Load() && d.conn.arrived.Load() > int64(r.from):
 		r.link.end() // the first one was only slow
 		return
 	case beside:
@@ -167,10 +162,9 @@ func (d *duplex) use(r result, now time.Duration) {
 	d.conn = newConn(n, r.link, now)
 	n.mu.Unlock()
 	d.reached = true
-	n.upSince = now
-	if !n.unfit.Load() {
-		n.mend(now)
-	}
+	n.callScripts(r.link.scripting)
+	n.measured(0, r.link.roundTrip)
+	n.mend(now)
 	d.conn.told.Store(n.meet(r.link.identity))
 	n.Pulse.touch(n.Clock())
 	n.introduce()
@@ -184,7 +178,7 @@ func (d *duplex) advised(err error) error {
 	if d.reached {
 		return err
 	}
-	return mismatch(err, d.connector.dialer.tls)
+	return mismatch(err, d.connector.settings.TLSConfig != nil)
 }
 
 // lateAt returns when a node counts as down if it is still not connected.
@@ -193,6 +187,14 @@ func (d *duplex) lateAt() time.Duration {
 		return contactTimeouts * d.node.Timeout // the pulse is as old as the node
 	}
 	return d.connectBy
+}
+
+// allowed returns how long the node has had to connect at lateAt.
+func (d *duplex) allowed() time.Duration {
+	if d.node.contact.Load() == 0 {
+		return d.lateAt()
+	}
+	return d.node.Timeout
 }
 
 // lateError is the fault of a node not connected in time.
@@ -205,17 +207,11 @@ func (e lateError) Error() string {
 
 // lose drops a broken connection. If it was good for a while, its end says little about the node:
 // the next connection is made at once, and takes over the unanswered calls. If connections break
-// again and again, the delays grow. The node is down when a delay is too long for the waiting
-// calls, or when the server cannot be used at all.
+// again and again, the delays grow. The node is down when a delay is too long for the waiting calls.
 func (d *duplex) lose(err error, now time.Duration) {
 	n := d.node
 	d.connectBy = now + n.Timeout
 	d.drop(err, true, now)
-	if _, unfit := errors.AsType[*wire.Unfit](err); unfit {
-		n.unfit.Store(true)
-		n.breakWith(err, now)
-		return
-	}
 	if now-n.upSince >= steadyPeriod || n.failures == 0 {
 		n.failures, n.probeAt = 1, now
 		n.lastTry = n.lastTry || n.stopping.Load() // the releases under way need this next connection

@@ -229,11 +229,7 @@ func inBubble(t *testing.T, pooled bool, test func(t *testing.T, b *bench)) {
 			defer client.Close()
 			b.node = Over(o, client)
 		} else {
-			dialer := NewDialer(b.dial, "tcp", options.Addr, false)
-			options.Dialer = dialer.Dial
-			client := redis.NewClient(options)
-			defer client.Close()
-			b.node = Open(o, client, dialer)
+			b.node = Open(o, options)
 		}
 		go func() { _ = b.node.Run() }()
 		defer func() {

@@ -21,6 +21,9 @@ type flight struct {
 	sent     time.Duration
 	asked    atomic.Int64 // when the server was last asked something
 
+	scouted time.Duration // when the last ping was sent beside it
+	passed  atomic.Int64  // when such a ping was sent that has been answered
+
 	landed  atomic.Bool // it has come back; the fields below are set
 	took    time.Duration
 	err     error
@@ -29,6 +32,9 @@ type flight struct {
 	loading *command // INFO persistence, or nil
 	metFrom clock.Instant
 	infoErr error
+
+	scripting wire.Scripting
+	unfit     error // why the greeting found no way to call scripts
 }
 
 // command travels as one Redis command. It has one call, or several releases.
@@ -51,20 +57,23 @@ func (p *pool) commands() (commands []*command) {
 	n.mu.Lock()
 	single := n.single
 	n.mu.Unlock()
+	add := func(args []any, calls ...*Call) {
+		commands = append(commands, newCommand(n.spell(args, calls...), calls...))
+	}
 	freeing := append([]*Call(nil), n.plan.freeing...)
 	for i, c := range n.plan.widely {
-		commands = append(commands, newCommand(n.plan.wide[i].Args, c))
+		add(n.plan.wide[i].Args, c)
 	}
 	if single {
 		for i := range freeing {
 			args := wire.ReleaseArgs(nil, n.Release, n.plan.releases[i:i+1])
-			commands = append(commands, newCommand(args, freeing[i]))
+			add(args, freeing[i])
 		}
 	} else if len(freeing) > 0 {
-		commands = append(commands, newCommand(wire.ReleaseArgs(nil, n.Release, n.plan.releases), freeing...))
+		add(wire.ReleaseArgs(nil, n.Release, n.plan.releases), freeing...)
 	}
 	for i, c := range n.plan.calls {
-		commands = append(commands, newCommand(n.plan.cmds[i].Arguments(), c))
+		add(n.plan.cmds[i].Arguments(), c)
 	}
 	return commands
 }
@@ -74,10 +83,7 @@ func (p *pool) commands() (commands []*command) {
 func (p *pool) fly(now time.Duration, f *flight) {
 	n := p.node
 	if f.greets {
-		for _, s := range n.Scripts {
-			f.scripts = append(f.scripts, newCommand(s.Load()))
-		}
-		f.scripts = append(f.scripts, newCommand(n.Release.Trial()))
+		f.scripts = n.scriptCommands()
 	}
 	f.info, f.metFrom = newCommand(infoServer), n.Clock()
 	questions := []*command{f.info}
@@ -105,6 +111,10 @@ func (p *pool) fly(now time.Duration, f *flight) {
 		}
 		f.err = p.exchange(pipeline)
 		f.took = n.now() - f.sent
+		if f.greets {
+			f.asked.Store(int64(n.now()))
+			f.scripting, f.unfit = n.scriptingOf(f.scripts, f.err, p.exchange)
+		}
 		if f.infoErr = f.err; f.asks && apart {
 			f.asked.Store(int64(n.now()))
 			f.infoErr = p.exchange(questions)
@@ -120,19 +130,46 @@ func (p *pool) fly(now time.Duration, f *flight) {
 func (p *pool) knock() {
 	heard := make(chan error, maxStuck-1)
 	for range cap(heard) {
-		p.inside.Add(1)
-		p.group.Go(func() {
-			err := p.exchange([]*command{newCommand([]any{"ping"})})
-			p.inside.Add(-1)
-			heard <- err
-			p.node.stir()
-		})
+		p.ping(func(err error) { heard <- err })
 	}
 	for range cap(heard) {
 		if <-heard == nil {
 			return
 		}
 	}
+}
+
+// scoutAt returns when to send a ping beside a silent pipeline, so that a long node timeout does not
+// hide a restart. A pipeline with calls gets its full time, because it may just be large.
+func (p *pool) scoutAt(f *flight) time.Duration {
+	if !p.node.watched.Load() || len(f.commands) > 0 || int(p.inside.Load()) >= maxTries {
+		return never
+	}
+	asked := time.Duration(f.asked.Load())
+	return max(asked+slowRounds*p.node.RoundTrip(), max(asked, f.scouted)+watchedProbe)
+}
+
+func (p *pool) scout(f *flight, now time.Duration) {
+	f.scouted = now
+	p.ping(func(err error) {
+		if err == nil || wire.IsReply(err) {
+			f.passed.Store(int64(now))
+		}
+	})
+}
+
+// isOvertaken reports whether a later ping has been answered, so the connection has probably died.
+func (f *flight) isOvertaken() bool { return f.passed.Load() > f.asked.Load() }
+
+// ping sends a ping on a goroutine of its own.
+func (p *pool) ping(heed func(error)) {
+	p.inside.Add(1)
+	p.group.Go(func() {
+		err := p.exchange([]*command{newCommand([]any{"ping"})})
+		p.inside.Add(-1)
+		heed(err)
+		p.node.stir()
+	})
 }
 
 // exchange sends commands as one pipeline and waits for all replies.
@@ -142,14 +179,7 @@ func (p *pool) exchange(commands []*command) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*p.node.Timeout)
 	defer cancel()
-	pipe := p.client.Pipeline()
-	cmds := make([]redis.Cmder, len(commands))
-	for i, c := range commands {
-		cmds[i] = c
-	}
-	_ = pipe.BatchProcess(ctx, cmds...) // only queues
-	_, err := pipe.Exec(ctx)
-	return err
+	return exchange(ctx, p.client, commands)
 }
 
 // calls counts the calls of the pipeline.
@@ -162,15 +192,8 @@ func (f *flight) calls() (n int) {
 
 // why returns the reason not to use the server, if a pipeline without calls has found one.
 func (f *flight) why() error {
-	if f.greets {
-		_, loaded := replyOf(f.scripts[0].Cmd, f.err)
-		_, tried := replyOf(f.scripts[len(f.scripts)-1].Cmd, f.err)
-		if unfit := wire.Unscripted(loaded, tried); unfit != nil {
-			return unfit
-		}
-		if loaded != nil && !wire.IsReply(loaded) { // most errors will do: another client may load the scripts
-			return loaded
-		}
+	if f.unfit != nil {
+		return f.unfit
 	}
 	if len(f.commands) == 0 {
 		if _, err := replyOf(f.info.Cmd, f.infoErr); err != nil && !wire.IsReply(err) {

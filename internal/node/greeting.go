@@ -47,6 +47,9 @@ func (g *greeting) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// Close leaves the connection open, because it outlives the client that greets.
+func (g *greeting) Close() error { return nil }
+
 // explain returns a better reason than err if the server's first line tells one.
 func (g *greeting) explain(err error) error {
 	g.mu.Lock()

@@ -1,35 +1,38 @@
 package node
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// introduction begins a batch. On a new connection it loads the scripts. It does so again, with
-// INFO, if the server has lost them: behind a proxy, the server may have restarted. It sends INFO
-// while the connection is idle, and before other calls if the server could not say who it is.
+// introduction begins a batch. It passes on new credentials. If the server has lost the scripts, it
+// loads them and sends INFO: behind a proxy, the server may have restarted. It also sends INFO while
+// the connection is idle, and before other calls if the server could not say who it is.
 func (c *conn) introduction(b []byte, slots []slot, now time.Duration) ([]byte, []slot) {
-	again := !c.told.Load() && c.node.hasCalls()
+	n := c.node
+	tell := func(args []any) { // if it fails, so do the calls that depend on it
+		b, slots = wire.AppendCommand(b, args), append(slots, slot{call: ownCall(func(Answer) {})})
+	}
+	if auth := c.link.login.fresh.Swap(nil); auth != nil {
+		tell(*auth)
+	}
+	forgot := n.forgot.Swap(false)
+	again := forgot || !c.told.Load() && n.hasCalls()
 	c.mu.Lock()
-	asks, loads := c.idle || !c.asking && (again || c.loading && c.used), c.loading
-	c.asking, c.loading, c.idle, c.used = c.asking || asks, false, false, true
+	asks := c.idle || again && !c.asking
+	c.asking, c.idle = c.asking || asks, false
 	c.mu.Unlock()
 	if asks {
 		c.asked = now
 		b, slots = c.ask(b, slots)
 	}
-	if !loads {
-		return b, slots
+	if forgot && n.scripting == wire.Loaded {
+		for _, s := range n.Scripts {
+			tell(s.Load())
+		}
 	}
-	var denied error // the error of a refused script
-	for _, s := range c.node.Scripts {
-		b = wire.AppendCommand(b, s.Load())
-		slots = append(slots, slot{call: ownCall(func(a Answer) { denied = cmp.Or(denied, a.Reply.Err()) })})
-	}
-	b = wire.AppendCommand(b, c.node.Release.Trial())
-	return b, append(slots, slot{call: ownCall(func(a Answer) { c.tried(a, denied) })})
+	return b, slots
 }
 
 func (n *Node) hasCalls() bool {
@@ -69,18 +72,5 @@ func (c *conn) met(id identity, err error) {
 	if err == nil {
 		c.told.Store(c.node.meet(id))
 		c.node.stir() // the next question may be due sooner than the worker expects
-	}
-}
-
-// tried takes the reply to the trial of a script. If no script can be called, no grant counts: the
-// lock could be neither renewed nor released.
-func (c *conn) tried(a Answer, denied error) {
-	if a.Err != nil {
-		return
-	}
-	if why := wire.Unscripted(denied, a.Reply.Err()); why != nil {
-		c.end(why)
-	} else if c.node.unfit.CompareAndSwap(true, false) {
-		c.node.stir()
 	}
 }

@@ -1,14 +1,18 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // ListenPeriod is how long a connection may be silent. Then it is tested. If nobody waits, it is
@@ -24,23 +28,31 @@ type Subscriber interface {
 // there, and disconnects when there has been none for a while. Nothing depends on it: without a
 // wake-up, a waiter tries again after a back-off step.
 type Listener struct {
+	Node    *Node
 	Client  Subscriber
 	Ctx     context.Context // ends the listening
 	Channel string
 	Wake    func(key string)
-	Missed  func() // wake-ups may have been lost
+	Missed  func()            // wake-ups may have been lost
+	Polls   func(cause error) // waiters cannot be woken at this node; called once
 
 	mu      sync.Mutex
 	waiters int
 	hears   bool          // subscribed, as far as is known
 	exited  chan struct{} // closed when the goroutine has exited; nil if there is none
+	key     string        // of the latest waiter
+	probed  bool          // the server has shown that its scripts can wake waiters
+	deaf    error         // why there is no subscription although the node is up
+	mute    error         // why scripts cannot wake waiters
+	told    bool          // Polls has been called
 }
 
-// Join adds a waiter. If no goroutine is running, spawn starts one, or refuses.
-func (s *Listener) Join(spawn func(func() error) bool) {
+// Join adds a waiter for a key. If no goroutine is running, spawn starts one, or refuses.
+func (s *Listener) Join(key string, spawn func(func() error) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiters++
+	s.key = key
 	if s.exited != nil {
 		return
 	}
@@ -79,9 +91,21 @@ func (s *Listener) Running() <-chan struct{} {
 // run subscribes, again and again, until nobody waits or the locker is closed.
 func (s *Listener) run(exited chan struct{}) {
 	defer close(exited)
+	inVain := 0 // subscriptions in a row that failed while the node was up
 	for failures := 0; !s.isOver(); failures++ {
-		if s.listen() {
-			failures = 0
+		heard, err := s.listen()
+		if s.hearing(false) {
+			s.Missed() // the node may be gone: look for another gate
+		}
+		switch {
+		case heard:
+			failures, inVain = 0, 0
+		case s.Ctx.Err() != nil || !s.Node.Answers(s.Node.Clock()):
+			inVain = 0
+		default:
+			if inVain++; inVain >= maxErrors || wire.Barred(err) {
+				s.note(&s.deaf, fmt.Errorf("cannot subscribe to the channels redlock/*: %w", err))
+			}
 		}
 		delay := time.NewTimer(probeDelay(failures+1, rand.Float64()))
 		select {
@@ -104,24 +128,34 @@ func (s *Listener) isOver() bool {
 }
 
 // listen passes on wake-ups until the subscription fails or nobody waits. It reports whether
-// anything arrived.
-func (s *Listener) listen() (heard bool) {
+// anything arrived, and why it failed.
+func (s *Listener) listen() (heard bool, err error) {
+	defer rescue("the client", &err)
 	sub := s.Client.Subscribe(s.Ctx, s.Channel)
-	defer sub.Close()
-	// A read ignores its ctx. A Dialer closes the connection when the ctx ends, even during the
-	// greeting. With other clients this line ends the read.
-	defer context.AfterFunc(s.Ctx, func() { _ = sub.Close() })()
+	end := func() { _ = safely("the client", sub.Close) }
+	// A read ignores its ctx, so only Close ends it. After a panic Close must run on another goroutine
+	// too, because the subscription may have kept its mutex.
+	ctx, cancel := context.WithCancel(s.Ctx)
+	defer cancel()
+	stop := context.AfterFunc(ctx, end)
+	heard, err = s.receive(sub)
+	stop()
+	end()
+	return heard, err
+}
+
+func (s *Listener) receive(sub *redis.PubSub) (heard bool, _ error) {
 	for tested := false; ; {
 		message, err := sub.ReceiveTimeout(s.Ctx, ListenPeriod)
 		if wait, ok := errors.AsType[net.Error](err); ok && wait.Timeout() && !tested && s.IsHearing() {
 			if s.isIdle() || sub.Ping(s.Ctx) != nil {
-				break
+				return heard, err
 			}
 			tested = true
 			continue
 		}
 		if err != nil {
-			break
+			return heard, err
 		}
 		heard, tested = true, false
 		switch m := message.(type) {
@@ -129,13 +163,51 @@ func (s *Listener) listen() (heard bool) {
 			s.Wake(m.Payload)
 		case *redis.Subscription:
 			s.hearing(true)
+			s.note(&s.deaf, nil)
+			s.probe()
 			s.Missed() // while there was no subscription
 		}
 	}
-	if s.hearing(false) {
-		s.Missed() // the node may be gone: look for another gate
+}
+
+// probe asks whether scripts can wake waiters, unless they are known to. The scripts of locks do not
+// tell, because they must work without waiting lists.
+func (s *Listener) probe() {
+	s.mu.Lock()
+	key, probed := s.key, s.probed
+	s.mu.Unlock()
+	if probed {
+		return
 	}
-	return heard
+	// Without a clear answer, the next subscription asks again.
+	_ = s.Node.Ask(wire.WakingProbeArgs(key), s.Node.Clock(), func(reply wire.Value, err error) {
+		if err != nil || reply.Kind != wire.Text {
+			return
+		}
+		cause := wire.ReadWakingProbe(reply.Text)
+		s.mu.Lock()
+		s.probed = cause == nil
+		s.mu.Unlock()
+		s.note(&s.mute, cause)
+	})
+}
+
+// note sets deaf or mute, and reports the first cause.
+func (s *Listener) note(field *error, cause error) {
+	s.mu.Lock()
+	first := cause != nil && !s.told
+	*field, s.told = cause, s.told || first
+	s.mu.Unlock()
+	if first {
+		s.Polls(cause)
+	}
+}
+
+// Polling returns why the latest waiters could not be woken, or nil.
+func (s *Listener) Polling() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.deaf, s.mute)
 }
 
 func (s *Listener) isIdle() bool {

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,7 +34,7 @@ type Hooks struct {
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
 	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
 	// With Open, Met comes after all answers of the former connection, and before any Take for the
-	// new one. The node may still be down then.
+	// new one. The node is up by then.
 	Met func(info string, err error, sent clock.Instant) (told bool)
 
 	Introduced func()                   // the first contact is over, well or badly; once
@@ -73,7 +74,7 @@ type Node struct {
 	ended      atomic.Uint32 // connections ended so far, as far as is known
 	stopping   atomic.Bool   // Stop was called
 	watched    atomic.Bool   // see Watch
-	unfit      atomic.Bool   // a greeting is not enough to use the server: it must answer the trial of a script
+	forgot     atomic.Bool   // the server has lost its scripts, and the carrier has yet to act on it
 	refuses    atomic.Bool   // refusing is not nil
 
 	errors int // in a row, in answer to acquires and renewals
@@ -81,6 +82,7 @@ type Node struct {
 	mu       sync.Mutex
 	idle     bool          // the worker waits for wake
 	timerAt  time.Duration // when the timer of the worker fires; 0: it is not set
+	missed   calls         // the server lacked their script
 	urgent   calls
 	others   calls
 	purgeAt  int           // length of the queue at which purge drops unwanted calls
@@ -98,9 +100,13 @@ type Node struct {
 	upSince  time.Duration
 	batch    []*Call
 	plan     plan
+
+	scripting wire.Scripting
+	evaled    map[string]bool // the scripts sent by EVAL since the greeting, by SHA-1
 }
 
 func newNode(o Options) *Node {
+	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe)
 	return &Node{
 		Options: o, purgeAt: minPurge,
 		wake: make(chan struct{}, 1), exited: make(chan struct{}), introduced: make(chan struct{}),
@@ -143,7 +149,7 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 	return nil
 }
 
-func (n *Node) queuedCalls() int { return n.urgent.len() + n.others.len() }
+func (n *Node) queuedCalls() int { return n.missed.len() + n.urgent.len() + n.others.len() }
 
 // requeue puts calls back to the front, to be sent again.
 func (n *Node) requeue(back []*Call) {
@@ -177,7 +183,7 @@ func (n *Node) age(now time.Duration) time.Duration {
 		return 0
 	}
 	oldest := n.carrier.oldest()
-	for _, q := range []*calls{&n.urgent, &n.others} {
+	for _, q := range []*calls{&n.missed, &n.urgent, &n.others} {
 		if c := q.live(); c != nil {
 			oldest = min(oldest, max(c.at, contact))
 		}

@@ -143,8 +143,8 @@ func TestASilentConnectionIsReplacedWhereTheServerStillGreets(t *testing.T) {
 func TestARoundTripThatSeemedToTakeNoTimeCounts(t *testing.T) {
 	n := newNode(Options{Timeout: time.Second})
 	d := duplex{node: n}
-	require.Equal(t, n.Timeout, d.patience())
 	n.measured(1, 0)
+	require.Positive(t, n.RoundTrip())
 	require.Equal(t, n.Timeout/4, d.patience())
 }
 
@@ -211,7 +211,7 @@ func TestAServerThatReadsNothingIsDownAfterTheNodeTimeout(t *testing.T) {
 			b.submit(Release, "release", "k")
 			time.Sleep(time.Millisecond)
 		}
-		time.Sleep(2 * nodeTimeout)
+		time.Sleep(2*nodeTimeout + beatPeriod)
 		synctest.Wait()
 		require.Len(t, b.faults(), 1)
 		b.note(func() { b.full = false })
@@ -345,7 +345,7 @@ func TestAnOverdueNodeRefusesAcquiresAlone(t *testing.T) {
 
 func TestADroppedCallLeavesTheQueueUnsentAndUnanswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil, nil)
+		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
 		o := &told{args: []any{"set", "k"}}
 		for range 10 * minPurge {
 			c := &Call{Owner: o, Class: Acquire}
@@ -363,7 +363,7 @@ func TestADroppedCallLeavesTheQueueUnsentAndUnanswered(t *testing.T) {
 
 func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil, nil)
+		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
 		for i, class := range []Class{Acquire, Question, Renew, Acquire, Release} {
 			require.NoError(t, n.Submit(&Call{Owner: &told{}, Class: class, Index: int32(i)}, clock.Now()))
 		}
@@ -383,7 +383,7 @@ func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 // The acquire may be for the key that the release frees.
 func TestReleasesComeFirstInABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil, nil)
+		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
 		require.NoError(t, n.Submit(&Call{Owner: &told{args: []any{"set"}}, Class: Acquire}, clock.Now()))
 		n.Withdraw("orders", "channel")
 		require.True(t, n.collect(n.now()))

@@ -73,16 +73,16 @@ func (p *plan) clear() {
 // encode appends the commands to b and their calls to slots.
 func (p *plan) encode(b []byte, slots []slot, n *Node, single bool) ([]byte, []slot) {
 	for i, c := range p.widely {
-		b = wire.AppendCommand(b, p.wide[i].Args)
+		b = wire.AppendCommand(b, n.spell(p.wide[i].Args, c))
 		slots = append(slots, slot{call: c})
 	}
 	if single {
 		for i, c := range p.freeing {
-			b = wire.AppendReleases(b, n.Release, p.releases[i:i+1])
+			b = n.appendReleases(b, p.releases[i:i+1], c)
 			slots = append(slots, slot{call: c})
 		}
 	} else if len(p.freeing) > 0 {
-		b = wire.AppendReleases(b, n.Release, p.releases)
+		b = n.appendReleases(b, p.releases, p.freeing...)
 		first := len(slots)
 		for _, c := range p.freeing {
 			slots = append(slots, slot{call: c})
@@ -90,8 +90,18 @@ func (p *plan) encode(b []byte, slots []slot, n *Node, single bool) ([]byte, []s
 		slots[first].more = int32(len(p.freeing) - 1)
 	}
 	for i, c := range p.calls {
+		if args := p.cmds[i].Args; args != nil {
+			p.cmds[i].Args = n.spell(args, c)
+		}
 		b = p.cmds[i].Append(b)
 		slots = append(slots, slot{call: c})
 	}
 	return b, slots
+}
+
+func (n *Node) appendReleases(b []byte, releases []wire.Release, calls ...*Call) []byte {
+	if n.mayEval(calls...) {
+		return wire.AppendCommand(b, n.spell(wire.ReleaseArgs(nil, n.Release, releases), calls...))
+	}
+	return wire.AppendReleases(b, n.Release, releases) // without a list of arguments
 }

@@ -67,24 +67,33 @@ func (p *pool) turn(now time.Duration) {
 	n := p.node
 	if f := p.flight.Load(); f != nil {
 		landed := f.landed.Load()
-		if !landed && now < p.limitOf(f) {
+		if !landed && !f.isOvertaken() && now < p.limitOf(f) {
+			if now >= p.scoutAt(f) {
+				p.scout(f, now)
+			}
 			return
 		}
 		p.flight.Store(nil)
 		n.Pulse.letGo()
-		if landed {
+		switch {
+		case landed:
 			p.land(f, now)
-		} else {
+		case f.isOvertaken():
+			p.gaveUp = -stuckFor
+			p.lose(f, nil, true, errSilent, now)
+		default:
 			p.gaveUp = now
 			p.lose(f, f.commands, false, fmt.Errorf("no answer within %v", n.Timeout), now)
 		}
 	}
+	p.greets = n.forgot.Swap(false) || p.greets
 	switch {
 	case now < p.stuckUntil():
 	case !n.ready() && (now < n.nextProbe(p.lastAt) || !n.mayConnect()):
 	case !n.ready() || p.greets:
 		// Beyond maxStale no idle connection is left to use up, and the server itself is down.
-		p.fly(now, &flight{greets: true, asks: true, knocks: p.breaks > 0 && p.breaks <= maxStale})
+		knocks := p.breaks > 0 && p.breaks <= maxStale && p.inside.Load() < maxStuck
+		p.fly(now, &flight{greets: true, asks: true, knocks: knocks})
 	case !p.send(now) && now >= p.askAt():
 		p.fly(now, &flight{asks: true})
 	}
@@ -114,6 +123,10 @@ func (p *pool) stuckUntil() time.Duration {
 	switch stuck := p.inside.Load(); {
 	case stuck == 0:
 		return 0
+	case !p.greets: // a later pipeline was answered
+		return 0
+	case p.node.watched.Load() && int(stuck) < maxTries:
+		return min(p.lastAt+watchedProbe, p.gaveUp+stuckFor)
 	case stuck >= maxStuck:
 		return never
 	}
@@ -124,10 +137,10 @@ func (p *pool) next(now time.Duration, queued bool) time.Duration {
 	n := p.node
 	f := p.flight.Load()
 	switch {
-	case f != nil && f.landed.Load():
+	case f != nil && (f.landed.Load() || f.isOvertaken()):
 		return now
 	case f != nil:
-		return p.limitOf(f)
+		return min(p.limitOf(f), p.scoutAt(f))
 	case now < p.stuckUntil():
 		return p.stuckUntil()
 	case n.fault != nil || !p.connected():
@@ -172,6 +185,7 @@ func (p *pool) land(f *flight, now time.Duration) {
 	}
 	if f.greets {
 		p.greets = false
+		n.callScripts(f.scripting)
 		n.introduce()
 		n.mend(now)
 	}
@@ -202,12 +216,9 @@ func (p *pool) hear(c *command, reply any, err error, known bool) {
 	case !ok:
 		v = wire.Value{Kind: wire.Failure, Text: fmt.Sprintf("unexpected reply of type %T", reply)}
 	}
-	if wire.UnknownScript(v) && !c.calls[0].known {
-		p.greets = true
-		p.node.repeat(c.calls)
-		return
+	if !p.node.repeat(c.calls, v) {
+		p.node.deliver(c.calls, v, known)
 	}
-	p.node.deliver(c.calls, v, known)
 }
 
 // lose handles commands without an answer. If their connection broke, they are sent once more after

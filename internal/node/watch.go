@@ -25,7 +25,7 @@ const (
 func (d *duplex) concern() (concern, time.Duration) {
 	todo, due := d.silence()
 	anew := max(d.noBeside, d.conn.since+idlePeriod)
-	if d.node.refuses.Load() && !d.connector.busy && anew < due {
+	if d.node.refuses.Load() && d.connector.open < maxTries && anew < due {
 		return connectBeside, anew
 	}
 	return todo, due
@@ -44,21 +44,21 @@ func (d *duplex) silence() (concern, time.Duration) {
 	if c.since > d.connector.from && arrived > c.since {
 		rested = 0 // the last trial was for an earlier connection, and this one has answered
 	}
-	if beside := max(rested, since+d.patience()); beside < end && !d.connector.busy {
+	beside := max(rested, since+d.patience())
+	if n.watched.Load() { // a long node timeout must not hide a restart
+		beside = min(beside, max(since+slowRounds*n.RoundTrip(), max(since, d.connector.from)+watchedProbe))
+	}
+	if beside < end && d.connector.open < maxTries {
 		return connectBeside, beside
 	}
 	return giveUp, end
 }
 
 // patience is how long a connection may be silent before another one is made beside it. The
-// distance to the server is unknown before the first answer, so patience is a node timeout until
-// then. The usual round trip may be out of date, for instance if this machine was busy. So at least
+// usual round trip may be out of date, for instance if this machine was busy. So at least
 // half of the node timeout is left for another connection.
 func (d *duplex) patience() time.Duration {
 	timeout, usual := d.node.Timeout, d.node.RoundTrip()
-	if usual == 0 {
-		return timeout
-	}
 	return min(timeout/2, max(timeout/4, slowRounds*usual))
 }
 
@@ -74,7 +74,6 @@ func (d *duplex) watch(now time.Duration) {
 		d.connector.start(now)
 	case todo == giveUp:
 		why := fmt.Errorf("no answer within %v", n.Timeout)
-		n.unfit.Store(true) // it may greet again, and carry nothing longer than a greeting
 		d.drop(why, false, now)
 		n.breakWith(why, now)
 	}

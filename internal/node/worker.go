@@ -2,6 +2,7 @@ package node
 
 import (
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -86,7 +87,7 @@ func (n *Node) stir() {
 
 // queued reports whether there is something to send. The caller holds n.mu.
 func (n *Node) queued(now time.Duration) bool {
-	return n.urgent.live() != nil || n.others.live() != nil || n.nextDebt(now) <= now
+	return n.missed.live() != nil || n.urgent.live() != nil || n.others.live() != nil || n.nextDebt(now) <= now
 }
 
 // nextDebt returns when the next debt is due, or never. Until Stop only one batch of debts is under
@@ -110,6 +111,9 @@ func (n *Node) collect(now time.Duration) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.batch = n.batch[:0]
+	if n.forgot.Load() { // the scripts must go first
+		return false
+	}
 	limit := maxChunk
 	if n.queuedCalls() > 0 {
 		limit /= 2
@@ -120,7 +124,7 @@ func (n *Node) collect(now time.Duration) bool {
 			n.batch = append(n.batch, newPayment(n, d))
 		}
 	}
-	for _, q := range []*calls{&n.urgent, &n.others} {
+	for _, q := range []*calls{&n.missed, &n.urgent, &n.others} {
 		for len(n.batch) < maxChunk && q.live() != nil {
 			n.batch = append(n.batch, q.pop())
 		}
@@ -151,7 +155,7 @@ func (n *Node) settleUp() {
 // rejectAll answers all queued calls with an error.
 func (n *Node) rejectAll(why error) {
 	n.mu.Lock()
-	rejected := append(n.urgent.takeAll(), n.others.takeAll()...)
+	rejected := slices.Concat(n.missed.takeAll(), n.urgent.takeAll(), n.others.takeAll())
 	n.mu.Unlock()
 	for _, c := range rejected {
 		c.reject(why)

@@ -42,7 +42,7 @@ func IsReply(err error) bool {
 	return ok
 }
 
-const rights = "the node's user needs SET, GET, DEL, EXISTS, PTTL, PEXPIRE, EVALSHA, SCRIPT LOAD and INFO, " +
+const rights = "the node's user needs SET, GET, DEL, EXISTS, PTTL, PEXPIRE, EVAL, EVALSHA and INFO, " +
 	"and TIME for fences, " +
 	"on this key and what stands beside it"
 
@@ -93,34 +93,6 @@ func Explain(err error) error {
 		return Advised(err, reply.Error())
 	}
 	return err
-}
-
-// Unscripted returns why no script can be called on a server. It returns nil if a script can be
-// called, or if this is not clear. load and trial are the server's errors to the first SCRIPT LOAD
-// and to a trial call. A user without the right to load scripts may still call those loaded by
-// another user.
-func Unscripted(load, trial error) error {
-	switch {
-	case answers(trial, "noauth"): // the server may hang up at the next command
-		why := Explain(&Unreached{trial})
-		return &Unfit{Text: why.Error(), Err: why}
-	case answers(load, "unknown command"):
-		return unfit("knows no scripts, so no lock could be released there; "+
-			"if it is a Sentinel, give the address of an independent server", load)
-	case answers(trial, "unknown command"):
-		return unfit("does not know EVALSHA, or has renamed it, so no lock could be released there", trial)
-	case answers(trial, "noperm"):
-		return unfit("its user may not call scripts, so no lock could be released there; "+
-			"allow EVALSHA and SCRIPT LOAD", trial)
-	case answers(trial, "noscript") && answers(load, "noperm"):
-		return unfit("its user may not load scripts, so no lock could be released there; "+
-			"allow EVALSHA and SCRIPT LOAD", load)
-	}
-	return nil
-}
-
-func unfit(text string, err error) error {
-	return &Unfit{Text: fmt.Sprintf("%s (%.100s)", text, err), Err: err}
 }
 
 // answers reports whether err is a server's error with this prefix. Neither case nor a leading "ERR

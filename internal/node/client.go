@@ -1,0 +1,66 @@
+package node
+
+import (
+	"context"
+	"net"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// safeClient returns a client with the settings of o. It gets its connections from dial and its
+// credentials from credentials, and calls greeted before the first command on a connection.
+func safeClient(
+	o redis.Options, dial DialFunc, credentials func(context.Context) (string, string, error), greeted func(),
+) *redis.Client {
+	o.Dialer, o.CredentialsProviderContext, o.StreamingCredentialsProvider = dial, credentials, nil
+	onConnect := o.OnConnect
+	o.OnConnect = func(ctx context.Context, conn *redis.Conn) error {
+		defer greeted()
+		if onConnect == nil {
+			return nil
+		}
+		return safely("OnConnect", func() error { return onConnect(ctx, conn) })
+	}
+	return redis.NewClient(&o)
+}
+
+// NewSubscriber returns a client for a Listener whose Ctx comes from Subscribing. A subscription
+// takes no AUTH, so it keeps its credentials until the server ends it.
+func NewSubscriber(o *redis.Options) *redis.Client {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dialSafely(ctx, o.Dialer, network, addr)
+		if life, ok := ctx.Value(subscribing{}).(context.Context); ok && err == nil {
+			return tiedConn{conn, context.AfterFunc(life, func() { _ = conn.Close() })}, nil
+		}
+		return conn, err
+	}
+	credentials := func(ctx context.Context) (string, string, error) {
+		l := &login{rotated: func() {}}
+		defer l.end()
+		return l.begin(ctx, o)
+	}
+	return safeClient(*o, dial, credentials, func() {})
+}
+
+// subscribing is the ctx key for the life of a subscription's locker.
+type subscribing struct{}
+
+// Subscribing returns a ctx for a subscription. Its connection is closed when life ends, because
+// reads and the client's greeting ignore their ctx.
+func Subscribing(life context.Context) context.Context {
+	return context.WithValue(life, subscribing{}, life)
+}
+
+// tiedConn is closed when the life of its locker ends.
+type tiedConn struct {
+	net.Conn
+	untie func() bool
+}
+
+func (c tiedConn) Close() error {
+	first := c.untie()
+	if err := c.Conn.Close(); first {
+		return err
+	}
+	return nil // its life has ended, and closes it too: the second to do so would get an error
+}

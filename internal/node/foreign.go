@@ -1,0 +1,103 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"time"
+)
+
+// rescue turns a panic in the application's code into an error. It must be deferred. That code runs
+// on our goroutines, where the application cannot recover.
+func rescue(culprit string, err *error) {
+	if value := recover(); value != nil {
+		*err = fmt.Errorf("%s panicked: %v", culprit, value)
+	}
+}
+
+// safely calls code of the application.
+func safely(culprit string, f func() error) (err error) {
+	defer rescue(culprit, &err)
+	return f()
+}
+
+// DialFunc makes a network connection, like the Dialer in the client library's options.
+type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// dialSafely returns a connection whose methods do not panic.
+func dialSafely(ctx context.Context, dial DialFunc, network, addr string) (_ net.Conn, err error) {
+	defer rescue("the dialer", &err)
+	conn, err := dial(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return safeConn{conn: conn}, nil
+}
+
+// safeConn turns the panics of a connection into errors.
+type safeConn struct{ conn net.Conn }
+
+func (c safeConn) Read(p []byte) (_ int, err error) {
+	defer rescue("the connection", &err)
+	return c.conn.Read(p)
+}
+
+func (c safeConn) Write(p []byte) (_ int, err error) {
+	defer rescue("the connection", &err)
+	return c.conn.Write(p)
+}
+
+func (c safeConn) Close() (err error) {
+	defer rescue("the connection", &err)
+	return c.conn.Close()
+}
+
+func (c safeConn) SetDeadline(t time.Time) (err error) {
+	defer rescue("the connection", &err)
+	return c.conn.SetDeadline(t)
+}
+
+func (c safeConn) SetReadDeadline(t time.Time) (err error) {
+	defer rescue("the connection", &err)
+	return c.conn.SetReadDeadline(t)
+}
+
+func (c safeConn) SetWriteDeadline(t time.Time) (err error) {
+	defer rescue("the connection", &err)
+	return c.conn.SetWriteDeadline(t)
+}
+
+// The client library only prints the addresses, so the connection is not asked for them.
+
+func (safeConn) LocalAddr() net.Addr  { return &net.TCPAddr{} }
+func (safeConn) RemoteAddr() net.Addr { return &net.TCPAddr{} }
+
+// WithDeadlines adds deadlines to connections that have none, such as those through SSH. It puts a
+// pipe in front of each. The goroutines of the pipe end with the connection.
+func WithDeadlines(dial DialFunc) DialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dialSafely(ctx, dial, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		near, far := net.Pipe()
+		relay := func(to, from net.Conn) {
+			_, _ = io.Copy(to, from)
+			_ = far.Close()
+		}
+		go relay(conn, far)
+		go relay(far, conn)
+		return pipedConn{near, conn}, nil
+	}
+}
+
+type pipedConn struct {
+	net.Conn
+	behind net.Conn
+}
+
+func (c pipedConn) Close() error {
+	go func() { _ = c.behind.Close() }() // it writes to the tunnel, which may hang
+	return c.Conn.Close()
+}
