@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"crypto/sha1"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -14,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/address"
-	"github.com/redlock-go/redlock/internal/guard"
 	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -24,110 +24,6 @@ var bothEngines = map[string]func(w *world) *Locker{
 	"Open":        func(w *world) *Locker { return w.open() },
 	"New":         func(w *world) *Locker { return w.openDefault() },
 	"New, hidden": func(w *world) *Locker { return w.openHidden() },
-}
-
-// The reply is lost, not the command: the second copy meets the token of the first.
-func TestASecondCopyOfAnAcquireFindsItsOwnTokenAndIsGranted(t *testing.T) {
-	for name, open := range bothEngines {
-		for _, fenced := range []bool{false, true} {
-			t.Run(fmt.Sprint(name, ", fenced ", fenced), func(t *testing.T) {
-				inWorld(t, 3, func(t *testing.T, w *world) {
-					var l *Locker
-					if fenced && name == "Open" {
-						l = w.open(WithFencing())
-					} else {
-						l = open(w)
-					}
-					time.Sleep(3 * time.Second)
-					for _, f := range w.nodes {
-						struck := false
-						f.Fail(func(command string) string {
-							if !struck && (len(command) > 4 && command[:4] == "SET ") {
-								struck = true
-								f.Cut() // executed all the same
-							}
-							return ""
-						})
-					}
-					k := w.hold(l, "orders", time.Minute)
-					time.Sleep(50 * time.Millisecond)
-					require.Equal(t, 3, w.count("orders", k.Token()))
-					require.GreaterOrEqual(t, k.Nodes(), 2)
-					require.NoError(t, k.Release(t.Context()))
-					time.Sleep(time.Second)
-					w.keyless("orders")
-				})
-			})
-		}
-	}
-}
-
-func TestASecondCopyOfARenewalCountsOnlyIfTheFirstHasNotRun(t *testing.T) {
-	for left, want := range map[time.Duration]vote{
-		5 * time.Second: granted, 10 * time.Second: failed, 9900 * time.Millisecond: failed, -1: failed,
-		10100 * time.Millisecond: failed, 15 * time.Second: granted,
-	} {
-		for _, op := range []*operation{renewOp, confirmOp} {
-			r := deafRound(t, op, 3, nil)
-			r.ttl, r.start = 10*time.Second, virtualNow()
-			r.launch()
-			reply := wire.Value{Kind: wire.List, List: []wire.Value{{Kind: wire.Int, Int: 1}, {Kind: wire.Int, Int: left.Milliseconds()}, {Kind: wire.Int}}}
-			if left < 0 {
-				reply.List[1].Int = -1
-			}
-			r.Answer(&r.calls[0].Call, remote.Answer{Reply: reply, Twice: true, Known: true})
-			require.Equal(t, want, r.calls[0].vote, "%s, %v left", op.name, left)
-			require.Equal(t, present, r.claim.spots[0].place)
-			require.Equal(t, 10*time.Second, r.claim.spots[0].late, "the first copy may still arrive")
-
-			r = deafRound(t, op, 3, nil)
-			r.ttl, r.start = 10*time.Second, virtualNow()
-			r.launch()
-			r.Answer(&r.calls[0].Call, remote.Answer{Reply: reply, Known: true})
-			require.Equal(t, granted, r.calls[0].vote, "sent once: no doubt")
-		}
-	}
-	r := deafRound(t, resumeOp, 3, nil)
-	r.launch()
-	reply := wire.Value{Kind: wire.List, List: []wire.Value{{Kind: wire.Int, Int: 1}, {Kind: wire.Int, Int: 1000}, {Kind: wire.Int}}}
-	r.Answer(&r.calls[0].Call, remote.Answer{Reply: reply, Twice: true, Known: true})
-	require.Equal(t, granted, r.calls[0].vote, "a resumption heals nothing")
-}
-
-// The first copy may have freed the key, and somebody else may have it now.
-func TestASecondCopyOfAReleaseThatFindsNothingHasReleased(t *testing.T) {
-	missing, otherToken := wire.Value{Kind: wire.Int, Int: 2}, wire.Value{Kind: wire.Int}
-	for place, want := range map[place]vote{present: granted, maybe: failed} {
-		for _, reply := range []wire.Value{missing, otherToken} {
-			r := deafRound(t, releaseOp, 3, nil)
-			r.claim.keys, r.claim.token = []any{"orders"}, "me/x"
-			r.claim.spots[0].place, r.ttl = place, 0
-			r.launch()
-			r.Answer(&r.calls[0].Call, remote.Answer{Reply: reply, Twice: true})
-			require.Equal(t, want, r.calls[0].vote)
-		}
-	}
-}
-
-// The holder does not know yet that another one has the key. A second copy of its release must not hide that.
-func TestAReleaseThatIsSentTwiceTellsALossThatItCannotHaveCaused(t *testing.T) {
-	for name, opts := range map[string][]AcquireOption{"restart": nil, "MinHold": {MinHold(30 * time.Second)}} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, 3, func(t *testing.T, w *world) {
-				k := w.hold(w.open(), "orders", time.Minute, opts...)
-				time.Sleep(time.Second)
-				for i, f := range w.nodes {
-					f.Deafen()
-					if name == "restart" {
-						f.SetRunID(fmt.Sprint("new", i))
-						f.StartedAgo(0)
-					}
-					require.NoError(t, f.Server().Set("orders", "next/x"))
-				}
-				require.ErrorIs(t, k.Release(t.Context()), ErrLost)
-			})
-		})
-	}
 }
 
 // The replies to a release are lost after it ran, and another caller takes the key at once.
@@ -148,21 +44,6 @@ func TestAReleaseWhoseRepliesAreLostIsNoLossThoughTheNextHolderIsQuick(t *testin
 			require.Equal(t, 3, w.count("orders", "next/x"))
 		})
 	}
-}
-
-func TestTheSecondCopyOfASetGoesByTheScriptThatKnowsItsToken(t *testing.T) {
-	r := deafRound(t, acquireOp, 3, nil)
-	r.claim.keys, r.claim.token = []any{"orders"}, "me/x"
-	first, wanted := r.Take(&r.calls[0].Call, false)
-	require.True(t, wanted)
-	require.Equal(t, "set", first.Arguments()[0])
-	second, wanted := r.Take(&r.calls[0].Call, true)
-	require.True(t, wanted)
-	require.Equal(t, []any{"evalsha", acquireScript.SHA, 1, "orders", "me/x"}, second.Args[:5])
-	require.Equal(t, acquireAllOp, r.opOf(0, true))
-	r.claim.ended = true
-	_, wanted = r.Take(&r.calls[0].Call, true)
-	require.False(t, wanted)
 }
 
 // Round trips in which a dial, a greeting, the identity and a vote do not fit into one node
@@ -363,41 +244,17 @@ func TestAServerWithTwoNamesIsToldOnce(t *testing.T) {
 			require.NoError(t, w.hold(l, "orders", time.Second).Release(t.Context()))
 		}
 		s := l.Stats().Nodes
-		require.Equal(t, []bool{true, false, true}, []bool{s[0].Up, s[1].Up, s[2].Up})
-		require.ErrorContains(t, s[1].Err, "the same server as name0:6379")
+		require.True(t, s[0].Up != s[1].Up && s[2].Up, "the name that was met first votes")
+		require.ErrorContains(t, errors.Join(s[0].Err, s[1].Err), "the same server as name")
 		told := 0
 		for _, event := range r.all() {
 			if strings.HasPrefix(event, "down ") {
-				require.Contains(t, event, "name1:6379: the same server as name0:6379")
+				require.Contains(t, event, ":6379: the same server as name")
 				told++
 			}
 		}
 		require.Equal(t, 1, told)
 	})
-}
-
-// The votes of names 0 and 1 come first, in this order. Both lead to one server.
-func TestOfAServerWithTwoNamesTheGrantCountsInEitherOrder(t *testing.T) {
-	for votes, want := range map[string]tally{
-		"gg": {granted: 1, failed: 1}, "gr": {granted: 1, failed: 1}, "rg": {granted: 1, failed: 1}, "rr": {refused: 1, failed: 1},
-		"gf": {granted: 1, failed: 1}, "fg": {granted: 1, failed: 1}, "rf": {refused: 1, failed: 1}, "fr": {refused: 1, failed: 1},
-	} {
-		for _, first := range []int{0, 1} {
-			r := deafRound(t, acquireOp, 5, nil)
-			g := r.claim.guard
-			for i, runID := range []string{"one", "one", "two", "three", "four"} {
-				g.Met(i, guard.Info{RunID: runID, AtLeast: time.Hour, AtMost: time.Hour}, virtualNow(), virtualNow())
-			}
-			r.launch()
-			r.answer(first, votersAnswers[votes[0]])
-			r.answer(1-first, votersAnswers[votes[1]])
-			r.answer(2, votersAnswers['g'])
-			want.nodes, want.quorum = 5, 3
-			counted := want
-			counted.granted++
-			require.Equal(t, counted, r.tally, "%s from %d", votes, first)
-		}
-	}
 }
 
 func TestEveryScriptIsCutOutOfItsSectionAloneWithoutComments(t *testing.T) {
@@ -460,8 +317,8 @@ func TestRealServersARefusalNamesTheTokenInTheWay(t *testing.T) {
 			require.NoError(t, err)
 			v, ok := wire.Of(reply)
 			require.True(t, ok, "%v", reply)
-			a := acquireAllOp.answered(v, len(keys))
-			require.Equal(t, []any{refused, want, len(keys) - 1}, []any{a.vote, a.holder, a.blocked})
+			a := acquireCmd.answerTo(&remote.Answer{Reply: v}, len(keys))
+			require.Equal(t, []any{refused, want, len(keys) - 1}, []any{a.vote, a.Holder, a.Blocked})
 		}
 	}
 }
@@ -532,10 +389,10 @@ func TestAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
 }
 
 func TestVotesThatNodesForgotAreNoHolder(t *testing.T) {
-	r := deafRound(t, confirmOp, 3, nil)
-	r.launch()
+	r := deafRound(t, confirmCmd, 3)
+	r.sendAll()
 	for i := range r.calls {
-		r.answer(i, confirmOp.answered(wire.Value{Kind: wire.List, List: []wire.Value{{Kind: wire.Int, Int: 2}}}, 1))
+		r.Answer(&r.calls[i].Call, remote.Answer{Reply: wire.Value{Kind: wire.List, List: []wire.Value{{Kind: wire.Int, Int: 3}}}})
 	}
 	require.ErrorIs(t, r.failure([]string{"orders"}), ErrNoQuorum)
 }

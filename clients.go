@@ -18,7 +18,7 @@ type redisClient interface {
 }
 
 func newNode(name string, client redisClient, timeout time.Duration, now func() clock.Instant) *node {
-	n := &node{name: name, client: client, timeout: timeout, clock: now, left: nothing}
+	n := &node{name: name, client: client, timeout: timeout, clock: now}
 	n.hash = hashOf(address.Canonical(name))
 	n.connect = func(o remote.Options) *remote.Node { return remote.Open(o, nil) }
 	n.attach(remote.NewPulse(now, timeout))
@@ -51,7 +51,7 @@ func lendNode(
 		return openNode(name, settings, nodeTimeout, now)
 	}
 	n := newNode(name, client, nodeTimeout, now)
-	n.hides = true
+	n.opaque = true
 	n.connect = func(o remote.Options) *remote.Node { return remote.Over(o, client) }
 	return n, nil
 }

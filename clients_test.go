@@ -126,7 +126,7 @@ func TestStreamedCredentialsReachTheNode(t *testing.T) {
 		require.NoError(t, k.Release(t.Context()))
 
 		other := w.openGiven(false, streams)
-		require.Less(t, w.passKey(other, l), handover)
+		require.Less(t, w.passKey(other, l), handoverTime)
 		require.NoError(t, errors.Join(l.Close(), other.Close()))
 		require.Zero(t, v.rotate("third"), "listeners are left")
 	})
@@ -291,7 +291,7 @@ func TestASlowNameServerKeepsNoNodeOut(t *testing.T) {
 		})
 		_, err := l.Acquire(t.Context(), "stock", time.Minute, Wait(6*time.Second))
 		require.NoError(t, err)
-		require.Less(t, w.passKey(w.open(), l), handover)
+		require.Less(t, w.passKey(w.open(), l), handoverTime)
 	})
 }
 
@@ -410,7 +410,7 @@ func TestPollingIsToldOnceWithItsCause(t *testing.T) {
 			require.Equal(t, 1, book.count("no right to "+forbidden))
 
 			w.nodes[0].forbid()
-			require.Less(t, w.passKey(holder, l), handover)
+			require.Less(t, w.passKey(holder, l), handoverTime)
 			require.Empty(t, l.Stats().Nodes[0].Polling)
 		})
 	}
@@ -437,7 +437,7 @@ func TestWaitersBehindConnectionsWithoutDeadlinesAreWokenOrTold(t *testing.T) {
 			require.Contains(t, l.Stats().Nodes[0].Polling, errNoDeadline.Error())
 			return
 		}
-		require.Less(t, took, handover)
+		require.Less(t, took, handoverTime)
 		w.nodes[0].Deafen()
 		w.hold(l, "stock", time.Minute)
 	})

@@ -201,10 +201,6 @@ func TestAConnectionThatBreaksWithinACallFailsNoCall(t *testing.T) {
 							f.cutOnce()
 						}
 						err := do(t.Context(), l, k, time.Minute)
-						if call == "renew" && nodes > 1 {
-							require.ErrorContains(t, err, "sent twice")
-							err = k.Renew(t.Context(), time.Minute)
-						}
 						require.NoError(t, err)
 						time.Sleep(50 * time.Millisecond)
 						if k.Err() == nil {
@@ -268,16 +264,14 @@ func TestAServerThatRestartsWithinACallFailsNoCall(t *testing.T) {
 
 // Both copies are executed. The second one finds its token, and neither makes nor takes a number of
 // its own.
-func TestAnAcquireThatIsSentTwiceIsFencedOnce(t *testing.T) {
+func TestRepeatedAcquireHasItsFenceOnAQuorum(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open(WithFencing())
 		time.Sleep(4 * time.Second)
 		w.all((*fakeNode).cutOnce)
 		first := w.hold(l, "orders", time.Minute)
 		time.Sleep(50 * time.Millisecond)
-		for _, f := range w.nodes {
-			require.Equal(t, fmt.Sprint(first.Fence()), f.Value(fenceName("orders")), "%s", f.Addr)
-		}
+		require.GreaterOrEqual(t, w.count(fenceName("orders"), fmt.Sprint(first.Fence())), 2)
 		require.NoError(t, first.Release(t.Context()))
 		next := w.hold(l, "orders", time.Minute)
 		require.Greater(t, next.Fence(), first.Fence())
@@ -358,7 +352,7 @@ func TestASubscriptionThatWasForgottenCostsABackoffStepAndIsMadeAnew(t *testing.
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		holder, l := w.open(), w.open()
 		gate := w.gateOf(l, "orders")
-		for round, most := range []time.Duration{defaultConfig().backoffMax + 100*time.Millisecond, handover} {
+		for round, most := range []time.Duration{defaultConfig().backoffMax + 100*time.Millisecond, handoverTime} {
 			k := w.hold(holder, "orders", time.Hour)
 			next := w.waits(l, "orders")
 			if round == 0 {
@@ -675,10 +669,9 @@ func TestDebtsThatExpiredAreNotPaid(t *testing.T) {
 func TestADebtOutlivesItsKeyOnANodeWithASlowClock(t *testing.T) {
 	now := after(0)
 	k := lockOnHandSetClock(&now, time.Hour)
-	k.ttl, k.panel.drift = time.Hour, k.locker.cfg.drift
 	onNode := time.Duration(float64(k.ttl)*1.009) + time.Millisecond // within the allowance
-	require.False(t, k.outlived(now).Over(after(onNode)))
-	require.True(t, k.outlived(now).Over(after(k.ttl+k.ttl/50)), "but not for long")
+	require.False(t, k.expiry().Over(after(onNode)))
+	require.True(t, k.expiry().Over(after(k.ttl+k.ttl/50)), "but not for long")
 }
 
 func TestNodesThatHungForLongerThanTheTTLWakeUpWithNoKeyOfAReleasedLock(t *testing.T) {
@@ -717,8 +710,8 @@ func TestAReleaseGoesWhereACutOffRenewalMayStillArrive(t *testing.T) {
 		time.Sleep(time.Second)
 		require.NoError(t, w.nodes[2].Server().Set("orders", "someone"))
 		k.mu.Lock()
-		k.spots[2].place = absent // as after a renewal that was refused over another connection
-		require.NotZero(t, k.spots[2].late)
+		k.on[2].place = absent // as after a renewal that was refused over another connection
+		require.NotZero(t, k.on[2].late)
 		k.mu.Unlock()
 		w.nodes[2].Server().Del("orders")
 		require.NoError(t, k.Release(t.Context()))
@@ -918,5 +911,32 @@ func TestNodesAreFoundAgainSoonAfterTheMachineHasSlept(t *testing.T) {
 		time.Sleep(2 * time.Second) // the longest delay between two probes
 		_, err := l.TryAcquire(t.Context(), "orders", 20*time.Second)
 		require.NoError(t, err)
+	})
+}
+
+func TestNodeWhoseConnectionBrokeInAWonRoundGetsTheKey(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		time.Sleep(time.Second)
+		w.nodes[0].Deafen()
+		k := w.hold(l, "orders", 10*time.Second, MinHold(time.Hour))
+		time.Sleep(3 * time.Second)
+		require.Equal(t, 3, k.Nodes())
+		w.nodes[1].Deafen()
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(20 * time.Second)
+		require.Equal(t, 3, w.count("orders", released(k)))
+	})
+}
+
+func TestRepeatedRenewalStillFindsALoss(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		k := w.hold(w.open(), "orders", time.Minute)
+		time.Sleep(1100 * time.Millisecond)
+		w.nodes[0].Server().FlushAll()
+		w.nodes[1].Server().FlushAll()
+		w.nodes[1].Deafen()
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), ErrLost)
+		require.Equal(t, 1, w.count("orders", k.Token()), "a lost lock is not healed")
 	})
 }

@@ -60,3 +60,24 @@ func nodeTimeoutFor(timeout, ttl time.Duration) time.Duration { return min(timeo
 func renewalDelay(validity time.Duration, random float64) time.Duration {
 	return validity/2 - time.Duration(random*float64(validity/10))
 }
+
+// timeLoss is what one round has found missing of a TTL.
+type timeLoss struct {
+	since   clock.Instant // when the TTL was set
+	nodes   []int
+	missing []time.Duration
+}
+
+// with returns a new timeLoss with one more node. l may be nil, and what it holds does not change.
+func (l *timeLoss) with(node int, since clock.Instant, missing time.Duration) *timeLoss {
+	if l == nil {
+		l = &timeLoss{since: since}
+	}
+	return &timeLoss{l.since, append(l.nodes, node), append(l.missing, missing)}
+}
+
+// clockStep is time that a clock was found to have lost.
+type clockStep struct {
+	at   clock.Instant
+	size time.Duration
+}

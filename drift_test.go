@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
 )
 
 var beginning = time.Now()
@@ -57,21 +56,11 @@ func TestAnEndIsOverExactlyWhenNothingIsLeft(t *testing.T) {
 	})
 }
 
-// A lock whose clock is set by hand, over nodes without workers, so that nothing is sent.
+// lockOnHandSetClock makes a held lock over nodes without workers, so that nothing is sent.
 func lockOnHandSetClock(now *clock.Instant, ttl time.Duration) *Lock {
-	l := &Locker{
-		panel: panel{
-			quorum: majority(3), observer: &observer{}, clock: func() clock.Instant { return *now },
-			guard: guard.New(guard.Settings{}, make([]string, 3), *now),
-		},
-		cfg: defaultConfig(), held: make(map[any]*Lock),
-	}
-	for range 3 {
-		l.nodes = append(l.nodes, newNode("a:1", nil, l.cfg.nodeTimeout, l.clock))
-	}
-	k := l.newLock(request{keys: []string{"orders"}, ttl: ttl, acquireConfig: acquireConfig{owner: "me"}}, *now)
-	k.until = l.cfg.drift.until(*now, ttl)
-	k.start(*now)
+	k := deafLock(3, func() clock.Instant { return *now }, ttl)
+	k.until = k.drift.until(*now, ttl)
+	k.hold(*now)
 	k.timer.Stop() // time passes by hand alone
 	return k
 }
@@ -84,9 +73,8 @@ func TestALockEndsThoughTheMachineSleepsThroughItsEnd(t *testing.T) {
 		now = afterSleep(monotonic, 2*time.Hour-monotonic)
 		require.Zero(t, k.Validity())
 		require.ErrorIs(t, k.Err(), ErrLost)
-		_, other, err := k.tryRenewal(t.Context(), time.Minute, clock.Instant{})
-		require.ErrorIs(t, err, ErrLost)
-		require.Nil(t, other)
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), ErrLost)
+		require.Zero(t, k.nodes[0].Stats().Queued)
 	}
 }
 
@@ -95,11 +83,9 @@ func TestAFailedRenewalNeverLengthensUntil(t *testing.T) {
 	k := lockOnHandSetClock(&now, 10*time.Second)
 	now = after(5 * time.Second)
 	validity := k.Validity()
-	k.mu.Lock()
-	r := k.newRenewal(now, 10*time.Second, func(*round) func() { return nothing })
-	r.verdict, r.tally.failed = lost, 3
-	k.renewed(t.Context(), r, 0, clock.Instant{})()
-	k.mu.Unlock()
+	r := k.newRenewal(10 * time.Second)
+	r.tally.failed = 3
+	k.conclude(r)
 	require.LessOrEqual(t, k.Validity(), validity)
 }
 

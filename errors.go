@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Classes of errors, for errors.Is. If the error came from a round over the nodes, errors.As finds
@@ -60,6 +61,34 @@ func (unconfirmed) Is(target error) bool { return target == ErrNoQuorum }
 // errAwaited is the class of an acquire that asked no node, because other callers came first.
 var errAwaited error = &kind{"the key is held or awaited by this process", ErrHeld}
 
+// errNoLocker is the error of a zero Locker.
+var errNoLocker = fmt.Errorf("redlock: a Locker that was not made by Open or New: %w", ErrClosed)
+
+// Reasons why a node did not grant, which the text of a QuorumError groups.
+var (
+	errOtherToken = errors.New("holds another token")
+	errMissing    = errors.New("did not have the key")
+	errUnheard    = errors.New("not heard before the decision")
+	errUnasked    = errors.New("not asked before the decision") // the gate came first
+)
+
+// withheldError is the reason why the restart guard gives a node no vote.
+type withheldError struct{ error }
+
+// timeoutError is the failure of a node that was silent for so long.
+type timeoutError time.Duration
+
+func (e timeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
+
+// The operations, as QuorumError.Op names them.
+const (
+	opAcquire = "acquire"
+	opResume  = "resume"
+	opRenew   = "renew"
+	opRelease = "release"
+	opInspect = "inspect"
+)
+
 // QuorumError says why a round over the nodes failed. errors.Is and errors.As find its class and
 // its cause. They do not find the errors of single nodes: look for these in Nodes.
 type QuorumError struct {
@@ -71,8 +100,9 @@ type QuorumError struct {
 	TTL                      time.Duration // asked for; 0 for inspect, and for release without MinHold
 	Nodes                    []NodeError   // one per configured node, in their order; nil if no node was asked
 
-	entry   *entry        // of an acquire that went through the gate
-	blocked int           // index of the key that was not free
+	gate    *wire.Result  // what the gate said; nil unless an acquire went through it
+	blocked string        // the key that was not free, as stored
+	trip    time.Duration // how long the last round took
 	lasts   time.Duration // how long the restart guard leaves no quorum
 	class   error         // ErrHeld, ErrNoQuorum, ErrLost …
 	cause   error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
@@ -101,6 +131,15 @@ func (e *QuorumError) after(elapsed time.Duration, cause error) *QuorumError {
 // has reports whether a node gave this reason.
 func (e *QuorumError) has(reason error) bool {
 	return slices.ContainsFunc(e.Nodes, func(n NodeError) bool { return n.Err == reason })
+}
+
+func (e *QuorumError) refusedAtGate() bool { return e.gate != nil && e.gate.Outcome == wire.OtherToken }
+
+// isTied reports whether callers may have shared the votes of an attempt. That is so if this caller
+// got some votes, others got some, and together these are a quorum. An attempt is no tie if it came
+// too late, or if something else ended it.
+func (e *QuorumError) isTied() bool {
+	return e.cause == nil && e.Granted > 0 && e.Refused > 0 && e.Granted+e.Refused >= e.Quorum
 }
 
 // as returns a copy with another class.
@@ -146,7 +185,7 @@ func (e *QuorumError) reasons() string {
 			}
 		case errOtherToken:
 			refused = append(refused, n.Node)
-		case errMissing, errHealed:
+		case errMissing:
 			lost = append(lost, n.Error())
 		default:
 			failed = append(failed, n.Error())
@@ -168,7 +207,7 @@ func (e *QuorumError) reasons() string {
 // must not look like the caller's.
 func (e *QuorumError) Unwrap() []error {
 	var errs []error
-	if acquires := e.Op == acquireOp.name || e.Op == resumeOp.name; e.class == ErrNoQuorum && !acquires {
+	if acquires := e.Op == opAcquire || e.Op == opResume; e.class == ErrNoQuorum && !acquires {
 		errs = append(errs, errUnconfirmed)
 	} else if e.class != nil {
 		errs = append(errs, e.class)

@@ -62,9 +62,9 @@ func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
 		}, `redlock: acquire "orders": answered after 312ms of a 300ms ttl: 1 of 1 needed`},
 		{"renewal of healed nodes", &QuorumError{
 			Op: "renew", Keys: []string{"orders"}, Quorum: 2, Refused: 3,
-			Nodes: []NodeError{{"a:1", errHealed}, {"b:1", errHealed}, {"c:1", errOtherToken}},
+			Nodes: []NodeError{{"a:1", errMissing}, {"b:1", errMissing}, {"c:1", errOtherToken}},
 			class: ErrLost,
-		}, `redlock: renew "orders": lock lost: 0 of 2 needed (refused: c:1; not holding: a:1: had lost the key; set again, b:1: had lost the key; set again)`},
+		}, `redlock: renew "orders": lock lost: 0 of 2 needed (refused: c:1; not holding: a:1: did not have the key, b:1: did not have the key)`},
 		{"release found nothing", &QuorumError{
 			Op: "release", Keys: []string{"orders"}, Quorum: 2, Granted: 1, Refused: 2,
 			Nodes: []NodeError{{"a:1", nil}, {"b:1", errMissing}, {"c:1", errOtherToken}},
@@ -87,26 +87,24 @@ func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
 
 func TestTheClassOfAQuorumErrorIsThatOfItsOperation(t *testing.T) {
 	for _, c := range []struct {
-		op      *operation
+		op      *command
 		blocked error
-	}{{acquireOp, ErrHeld}, {renewOp, ErrLost}, {releaseOp, ErrLost}} {
+	}{{setCmd, ErrHeld}, {renewCmd, ErrLost}, {releaseCmd, ErrLost}} {
 		for _, votes := range []struct {
 			said string
 			want error
 		}{{"rr", c.blocked}, {"ff", ErrNoQuorum}, {"rfg", ErrNoQuorum}, {"rfr", c.blocked}} {
-			r := deafRound(t, c.op, 3, nil)
-			r.launch()
+			r := deafRound(t, c.op, 3)
+			r.sendAll()
 			for i, v := range []byte(votes.said) {
 				r.answer(i, votersAnswers[v])
 			}
-			if r.verdict == pending {
-				r.expire(time.Second)
-			}
+			r.close(deadline{})
 			e := r.failure([]string{"orders"})
 			for _, class := range []error{ErrHeld, ErrLost, ErrNoQuorum} {
-				require.Equal(t, class == votes.want, errors.Is(e, class), "%s of %s is %v", c.op.name, votes.said, class)
+				require.Equal(t, class == votes.want, errors.Is(e, class), "%s of %s is %v", c.op.op, votes.said, class)
 			}
-			require.Equal(t, c.op.name, e.Op)
+			require.Equal(t, c.op.op, e.Op)
 			require.Equal(t, []string{"orders"}, e.Keys)
 			require.Equal(t, 2, e.Quorum)
 			require.Equal(t, time.Second, e.TTL)

@@ -1,15 +1,8 @@
 package redlock
 
 import (
-	"strconv"
 	"sync"
-	"time"
 )
-
-// defaultFenceLife is how long the nodes remember the fence of a key after its last grant or
-// renewal. A fence ahead of the node's clock lives longer by that lead. After that, the next fence
-// is the time of day, and it is larger. So the nodes need not keep fences for ever.
-const defaultFenceLife = 7 * 24 * time.Hour
 
 // Fence returns the fence of this lock. It is larger than the fence of every grant given before
 // this acquire began. With several keys, that includes earlier grants of any of them. The fence
@@ -31,37 +24,19 @@ func (k *Lock) Fence() int64 {
 // proposal is the time of day in µs. It keeps fences growing after the nodes have lost theirs.
 func (k *Lock) proposal() int64 { return max(1, k.today().UnixMicro()) }
 
-// settleFence reports whether the fence is final: a quorum has stored the same number, the largest
-// among the grants. Every later quorum shares a node with this one, so later fences are larger. If
-// the fence is not final, a second round must raise it on the nodes. The caller holds k.mu.
-func (k *Lock) settleFence(r *round) bool {
-	if k.fence > 0 { // every node that grants the second round stores this fence
+// chooseFence gives the lock the largest number among the grants of its first round. It reports whether
+// a quorum has stored that: every later quorum shares a node with this one, so later fences are larger.
+// If not, another round must raise the numbers.
+func (k *Lock) chooseFence(grants fenceTally) (final bool) {
+	switch {
+	case !k.cfg.fencing:
 		return true
+	case grants.largest == 0 || k.former != nil: // Resume has only read the numbers
+		k.fence = max(grants.largest+1, k.proposal())
+		return false
 	}
-	largest, stored := int64(0), 0
-	for i, fence := range k.fences {
-		switch {
-		case r.calls[i].vote != granted:
-		case fence > largest:
-			largest, stored = fence, 1
-		case fence == largest:
-			stored++
-		}
-	}
-	if largest == 0 || k.former != nil { // Resume has only read the numbers
-		largest, stored = max(largest+1, k.proposal()), 0
-	}
-	k.fence = largest
-	return stored >= k.quorum
-}
-
-// fenceText is the fence for renewals, or "" for none. Renewals restore it on nodes with a smaller
-// number.
-func (k *Lock) fenceText() string {
-	if k.fence == 0 {
-		return ""
-	}
-	return strconv.FormatInt(k.fence, 10)
+	k.fence = grants.largest
+	return grants.stored >= k.quorum
 }
 
 // FenceGuard keeps stale holders away from a resource inside one process. Ask it before each write,

@@ -18,7 +18,7 @@ func (k *Lock) id() any {
 	if k.shared {
 		return k
 	}
-	return k.token
+	return k.value
 }
 
 // remember records a held lock, so that it is restored, and ended by Close. It returns false once
@@ -80,8 +80,8 @@ func (k *Lock) keep(rest time.Duration) {
 func (k *Lock) stopKeeping() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.kept {
-		k.kept = false
+	if k.stage == kept {
+		k.stage = freed
 		k.timer.Stop()
 		k.locker.forget(k)
 		k.locker.kept.Add(-1)
@@ -102,7 +102,7 @@ func (l *Locker) locks() []*Lock {
 	l.mu.Unlock()
 	for i, e := range all {
 		e.lock.mu.Lock()
-		if all[i].until = e.lock.until; e.lock.end == nil { // its votes did not stand
+		if all[i].until = e.lock.until; e.lock.stage == asking { // its votes did not stand
 			all[i].lock = nil
 		}
 		e.lock.mu.Unlock()
@@ -114,4 +114,16 @@ func (l *Locker) locks() []*Lock {
 		locks[i] = e.lock
 	}
 	return locks
+}
+
+// endFormer ends the handle with a token that another one has swapped or released, if it belongs to this Locker.
+func (l *Locker) endFormer(token any) {
+	l.mu.Lock()
+	k := l.held[token]
+	l.mu.Unlock()
+	if k != nil {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.lose("Resume has taken it over")
+	}
 }

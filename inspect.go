@@ -7,9 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
-	"github.com/redlock-go/redlock/internal/survey"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -72,11 +70,10 @@ func (l *Locker) Inspect(ctx context.Context, key string) (*State, error) {
 	defer l.leave()
 
 	start := l.clock()
-	s := l.survey(l.cfg.prefix+key, start, nothing)
-	if err := s.AwaitAll(ctx, l.pulse.Timer(l.cfg.nodeTimeout)); err != nil {
+	readings, err := l.look(ctx, l.cfg.prefix+key, l.cfg.nodeTimeout, nil)
+	if err != nil {
 		return nil, fmt.Errorf("redlock: inspect %s: %w", keyname.Quote(key), err)
 	}
-	readings := s.Readings(l.cfg.nodeTimeout)
 	state := stateOf(key, l.quorum, readings)
 	for i, n := range l.nodes {
 		state.Nodes[i].Node = n.name
@@ -88,14 +85,60 @@ func (l *Locker) Inspect(ctx context.Context, key string) (*State, error) {
 	return state, nil
 }
 
-// survey asks all nodes who holds a key. It calls seen if a quorum holds one token.
-func (l *Locker) survey(key string, now clock.Instant, seen func()) *survey.Survey {
-	s := survey.New(l.quorum, len(l.nodes), seen)
-	args := wire.InspectArgs(inspectScript, key)
-	for i, n := range l.nodes {
-		n.ask(args, now, func(reply wire.Value, err error) { s.Hear(i, wire.ReadInspection(reply, err)) })
+// look asks all nodes who holds a key. It waits for them until the timeout, or until enough says so.
+// The error is that of ctx.
+func (s *nodeSet) look(
+	ctx context.Context, key string, timeout time.Duration, enough func(readings []wire.Reading, open int) bool,
+) ([]wire.Reading, error) {
+	readings, arrived := make([]wire.Reading, len(s.nodes)), make([]wire.Reading, len(s.nodes))
+	answered, args := make(chan int, len(s.nodes)), wire.InspectArgs(inspectScript, key)
+	for i, n := range s.nodes {
+		readings[i].Err = timeoutError(timeout)
+		n.ask(args, s.clock(), func(reply wire.Value, err error) {
+			arrived[i] = wire.ReadInspection(reply, err)
+			answered <- i
+		})
 	}
-	return s
+	limit := s.pulse.Timer(timeout)
+	defer limit.Stop()
+	for open := len(s.nodes); open > 0 && (enough == nil || !enough(readings, open)); {
+		select {
+		case i := <-answered:
+			readings[i], open = arrived[i], open-1
+		case <-limit.C:
+			if limit.Over() {
+				return readings, nil
+			}
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return readings, nil
+}
+
+// isHeld reports whether a quorum is seen to hold one token within the timeout.
+func (s *nodeSet) isHeld(ctx context.Context, key string, timeout time.Duration) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.life, cancel)()
+	readings, _ := s.look(ctx, key, timeout, func(readings []wire.Reading, open int) bool {
+		most := len(agreeing(readings))
+		return most >= s.quorum || most+open < s.quorum
+	})
+	return len(agreeing(readings)) >= s.quorum
+}
+
+// agreeing returns the readings with the most common token.
+func agreeing(readings []wire.Reading) (most []wire.Reading) {
+	byToken := make(map[string][]wire.Reading)
+	for _, r := range readings {
+		if r.Holds {
+			if byToken[r.Token] = append(byToken[r.Token], r); len(byToken[r.Token]) > len(most) {
+				most = byToken[r.Token]
+			}
+		}
+	}
+	return most
 }
 
 // stateOf makes the State from the answers of the nodes.
@@ -104,7 +147,7 @@ func stateOf(key string, quorum int, readings []wire.Reading) *State {
 	for i, r := range readings {
 		s.Nodes[i] = NodeState{Token: r.Token, TTL: r.Left, Err: r.Err}
 	}
-	holders := survey.Agreeing(readings)
+	holders := agreeing(readings)
 	if len(holders) < quorum {
 		return s
 	}
@@ -122,7 +165,7 @@ func stateOf(key string, quorum int, readings []wire.Reading) *State {
 // nil. Every answer counts as a grant, whatever the node holds.
 func shortfall(s *State, quorum int, readings []wire.Reading) *QuorumError {
 	e := &QuorumError{
-		Op: "inspect", Keys: []string{s.Key}, Quorum: quorum,
+		Op: opInspect, Keys: []string{s.Key}, Quorum: quorum,
 		Nodes: make([]NodeError, len(s.Nodes)), class: ErrNoQuorum,
 	}
 	for i, r := range readings {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -182,7 +183,7 @@ func TestWhoeverFreesTheLastOfSeveralKeysWakesWhoWaitsForAll(t *testing.T) {
 			released := time.Now()
 			require.NoError(t, held[last].Release(t.Context()))
 			next.granted(t)
-			require.Less(t, next.at.Sub(released), 2*handover)
+			require.Less(t, next.at.Sub(released), 2*handoverTime)
 		})
 	}
 }
@@ -197,7 +198,7 @@ func TestTheReleaseOfSeveralKeysWakesWhoWaitsForOne(t *testing.T) {
 				released := time.Now()
 				require.NoError(t, k.Release(t.Context()))
 				one := single.granted(t)
-				require.Less(t, single.at.Sub(released), handover)
+				require.Less(t, single.at.Sub(released), handoverTime)
 				require.NoError(t, one.Release(t.Context()))
 				if i == 0 {
 					var err error
@@ -221,7 +222,7 @@ func TestTheReleaseOfSeveralKeysWakesACallerOfTheSameLocker(t *testing.T) {
 			released := time.Now()
 			require.NoError(t, k.Release(t.Context()))
 			one := next.granted(t)
-			require.Less(t, next.at.Sub(released), handover)
+			require.Less(t, next.at.Sub(released), handoverTime)
 			require.NoError(t, one.Release(t.Context()))
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -360,10 +361,10 @@ func TestErrorsShortenLongKeysAndLongLists(t *testing.T) {
 func TestAReplyWithAnIndexThatNoKeyHasIsAFailure(t *testing.T) {
 	for index, vote := range map[int64]vote{1: refused, 2: refused, 0: failed, 3: failed, 99: failed, -1: failed, 1 << 40: failed} {
 		reply, _ := wire.Of([]any{int64(0), index, int64(5), "", "me/x"})
-		got := acquireAllOp.answered(reply, 2)
+		got := acquireCmd.answerTo(&remote.Answer{Reply: reply}, 2)
 		require.Equal(t, vote, got.vote)
 		if vote == refused {
-			require.EqualValues(t, index-1, got.blocked)
+			require.EqualValues(t, index-1, got.Blocked)
 		} else {
 			require.ErrorContains(t, got.err, "unexpected reply")
 		}

@@ -11,41 +11,64 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/waiting"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Lock is the handle of one grant. It starts held and ends once, as lost or as released. A new
 // grant is a new handle. All methods are safe for concurrent use. A zero or nil Lock was never
 // held: its methods return zero values, or ErrReleased.
 type Lock struct {
-	claim
-	locker *Locker
-	owner  string
-	given  *[]string // the keys in the order of the call, if they were not sorted
+	token
+	locker  *Locker
+	given   *[]string     // the keys in the order of the call, if they were not sorted
+	ttl     time.Duration // of the acquire
+	maxHold time.Duration // 0 without MaxHold
+	shared  bool          // with KeepToken: other handles may have this token too
 
-	// life ends with the lock, and its cause is the result of Err. Before the lock begins, life
-	// only has the caller's values.
-	life context.Context
-	end  context.CancelCauseFunc
+	// ctx ends with the lock, and its cause is the result of Err. Before the lock begins, it only has
+	// the caller's values.
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 
-	// Guarded by claim.mu.
-	until    clock.Instant
-	timer    *time.Timer
-	places   []*waiting.Line // the places at the heads of lines; the lock keeps them
-	renewal  *round          // in flight; nil otherwise
-	auto     autoRenewal
-	maxHold  time.Duration // 0 without MaxHold
-	fence    int64         // 0 without WithFencing; set before the lock begins
-	failed   *QuorumError  // of the last renewal; nil if it succeeded
-	decided  chan struct{} // closed when the renewal in flight is decided; nil if nobody waits for that
-	released bool          // Release was called
-	kept     bool          // … within MinHold, so the keys stay
-	shared   bool          // with KeepToken; set before the lock begins
+	// Guarded by token.mu.
+	timer   *time.Timer
+	places  []*waiting.Line // at the heads of this process's lines, so that it does not compete with itself
+	renewal renewalState
+}
 
-	unanswered int32 // gates that have not answered the release
-	woke       bool  // one of them woke somebody
+// renewalState is what a lock knows of its renewals.
+type renewalState struct {
+	auto     bool          // with AutoRenew; it does not change
+	final    bool          // the last one lasts until the end of MaxHold
+	queued   bool          // an automatic one is due, and waits for the pacer
+	running  bool          // renewals of one lock do not overlap
+	place    int32         // in the pacer's queue; it belongs to the pacer
+	failures int           // in a row
+	next     clock.Instant // when the next automatic one is due
+	failed   *QuorumError  // of the last one; nil if it succeeded
+	over     chan struct{} // closed when the running one ends; nil if no caller waits for that
+}
 
-	queued int32 // place in the queue of renewals, from 1; 0 if it is not there. It belongs to Locker.renewals
+// newLock makes a lock with a fresh token. It has not begun.
+func (l *Locker) newLock(ctx context.Context, q *request, start clock.Instant) *Lock {
+	k := &Lock{
+		token: token{
+			nodeSet: &l.nodeSet, on: make([]presence, len(l.nodes)), keys: make([]any, len(q.keys)),
+			value: newToken(q.owner), begun: start, longest: q.ttl, minHold: q.minHold,
+		},
+		locker: l, ctx: l.observer.lifeFor(ctx), ttl: q.ttl, maxHold: q.maxHold, renewal: renewalState{auto: q.autoRenew},
+	}
+	if len(q.keys) == 1 {
+		k.keys[0] = l.cfg.prefix + q.keys[0]
+		return k
+	}
+	for i, key := range l.stored(q.keys) {
+		k.keys[i] = key
+	}
+	if !slices.IsSorted(q.keys) {
+		given := slices.Clone(q.keys)
+		k.given = &given
+	}
+	return k
 }
 
 // Key returns the key as you gave it to the acquire.
@@ -60,7 +83,7 @@ func (k *Lock) Key() string {
 }
 
 // nameOf returns a key without the prefix.
-func (k *Lock) nameOf(i int) string { return k.keys[i].(string)[len(k.locker.cfg.prefix):] }
+func (k *Lock) nameOf(i int) string { return k.keys[i].(string)[len(k.cfg.prefix):] }
 
 // Keys returns all keys of the lock, in the order given.
 func (k *Lock) Keys() []string {
@@ -83,15 +106,12 @@ func (k *Lock) Token() string {
 	if k.isZero() {
 		return ""
 	}
-	return k.token.(string)
+	return k.value.(string)
 }
 
 // Owner returns the owner part of the token.
 func (k *Lock) Owner() string {
-	if k.isZero() {
-		return ""
-	}
-	return k.owner
+	return ownerOf(k.Token())
 }
 
 // Until returns the last instant at which the holder may act. Each successful renewal moves it. A
@@ -116,7 +136,7 @@ func (k *Lock) Validity() time.Duration {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.life.Err() != nil {
+	if k.ctx.Err() != nil {
 		return 0
 	}
 	return max(0, k.until.Left(k.clock()))
@@ -132,7 +152,7 @@ func (k *Lock) Nodes() int {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.life.Err() != nil {
+	if k.ctx.Err() != nil {
 		return 0
 	}
 	return k.holders()
@@ -145,7 +165,7 @@ func (k *Lock) Done() <-chan struct{} {
 	if k.isZero() {
 		return neverHeld.Done()
 	}
-	return k.life.Done()
+	return k.ctx.Done()
 }
 
 // Err returns nil while the lock is held. Then it returns an error that wraps ErrLost or
@@ -159,7 +179,7 @@ func (k *Lock) Err() error {
 	k.mu.Lock()
 	k.checkTime(k.clock())
 	k.mu.Unlock()
-	return context.Cause(k.life)
+	return context.Cause(k.ctx)
 }
 
 // Context returns a child of parent that ends with the lock. Its context.Cause then wraps ErrLost
@@ -168,7 +188,7 @@ func (k *Lock) Context(parent context.Context) (context.Context, context.CancelF
 	ctx, cancel := context.WithCancelCause(parent)
 	life := neverHeld
 	if !k.isZero() {
-		life = k.life
+		life = k.ctx
 	}
 	if life.Err() != nil {
 		cancel(context.Cause(life))
@@ -192,9 +212,10 @@ var (
 
 func (k *Lock) isZero() bool { return k == nil || k.locker == nil }
 
-// start begins the life of the lock. The caller holds k.mu.
-func (k *Lock) start(now clock.Instant) {
-	k.life, k.end = context.WithCancelCause(k.life)
+// hold begins the lock. The caller holds k.mu.
+func (k *Lock) hold(now clock.Instant) {
+	k.stage = holding
+	k.ctx, k.cancel = context.WithCancelCause(k.ctx)
 	k.timer = time.AfterFunc(k.alarm(now), k.tick)
 }
 
@@ -202,70 +223,71 @@ func (k *Lock) start(now clock.Instant) {
 // caller holds k.mu.
 func (k *Lock) alarm(now clock.Instant) time.Duration {
 	next := k.until
-	if k.auto.on && !k.auto.final && k.renewal == nil && !k.auto.waits {
-		next = clock.Earlier(next, k.auto.next)
+	if k.renewal.isPlanned() {
+		next = clock.Earlier(next, k.renewal.next)
 	}
 	return max(0, next.Left(now))
 }
 
-// tick runs when the timer fires: the validity is over, or a renewal is due.
-func (k *Lock) tick() {
-	now := k.clock()
-	k.mu.Lock()
-	k.checkTime(now)
-	r := k.dueRenewal(now)
-	if !k.ended {
+func (s *renewalState) isPlanned() bool { return s.auto && !s.final && !s.running && !s.queued }
+
+// setTimer sets the timer of a held lock anew. The caller holds k.mu.
+func (k *Lock) setTimer(now clock.Instant) {
+	if k.stage == holding {
 		k.timer.Reset(k.alarm(now))
 	}
-	k.mu.Unlock()
-	k.launch(r)
 }
 
 // checkTime ends the lock if its validity is over. The caller holds k.mu.
 func (k *Lock) checkTime(now clock.Instant) {
-	if k.ended || !k.until.Over(now) {
+	if k.stage != holding || !k.until.Over(now) {
 		return
 	}
 	why := "its validity ran out"
 	grain := time.Millisecond // of times on the wire
-	if k.maxHold > 0 && k.holdEnd().Since(k.until) <= k.drift.allowance(k.ttl)+grain {
+	if k.maxHold > 0 && k.holdEnd().Since(k.until) <= k.drift.allowance(min(k.longest, k.maxHold))+grain {
 		why = fmt.Sprintf("its MaxHold of %v is over", k.maxHold)
 	}
-	k.finish(&endedError{lock: k, class: ErrLost, why: why, cause: k.failed})
+	k.end(dropped, &endedError{lock: k, class: ErrLost, why: why, cause: k.renewal.failed})
 }
 
 // holdEnd is the end of MaxHold.
 func (k *Lock) holdEnd() clock.Instant { return k.begun.Add(k.maxHold) }
 
-// finish ends the lock, once. It sends nothing: Release frees the keys, or they expire after the
-// TTL. The caller holds k.mu.
-func (k *Lock) finish(cause error) {
-	if k.ended || k.end == nil { // the latter was among the held locks only while its votes were checked
+// lose ends a held lock as lost. The caller holds k.mu.
+func (k *Lock) lose(why string) { k.end(dropped, &endedError{lock: k, class: ErrLost, why: why}) }
+
+// end ends the lock if it is held. It sends nothing: Release frees the keys, or they expire. The caller
+// holds k.mu.
+func (k *Lock) end(next stage, cause error) {
+	if k.stage != holding {
 		return
 	}
-	k.ended = true
+	k.stage = next
 	k.timer.Stop()
+	k.cancel(cause)
 	k.leaveQueue()
-	k.end(cause)
-	if !k.kept {
+	if k.latest != nil {
+		k.latest.cancel(cause) // a caller of Renew learns why
+		k.withdraw()
+	}
+	if next != kept {
 		k.locker.forget(k)
 	}
-	if errors.Is(cause, ErrLost) {
-		k.observer.lockLost(k, cause)
-		k.abandonLines()
+	if next != freed && len(k.places) > 0 { // the next caller finds the keys taken, so there is nobody to wake
+		k.lines.Abandon(k.places)
+		k.places = nil
 	}
-	if k.renewal != nil {
-		tell := k.renewal.decide(lost, cause) // a caller of Renew learns why
-		context.AfterFunc(k.life, tell)       // at once, but not under the lock
+	if next == dropped {
+		k.observer.lockLost(k.ctx, k.Key(), cause)
 	}
 }
 
-// abandonLines gives up the places in the lines without waking other processes. The caller holds
-// k.mu.
-func (k *Lock) abandonLines() {
-	if places := k.places; len(places) > 0 {
-		k.places = nil
-		k.locker.lines.Abandon(places)
+// leaveQueue takes the lock out of the pacer's queue. The caller holds k.mu.
+func (k *Lock) leaveQueue() {
+	if k.renewal.queued {
+		k.renewal.queued = false
+		k.locker.renewals.Leave(k)
 	}
 }
 
@@ -293,106 +315,4 @@ func (e *endedError) Unwrap() error {
 		return e.class
 	}
 	return errors.Join(e.class, e.cause)
-}
-
-// Release ends the lock. The handle is released locally and at once. Then Release deletes the token
-// on all nodes that may have it. On each node the deletion comes after all earlier commands for the
-// token. Release returns when a quorum has confirmed, and after the node timeout at the latest.
-// Unreachable nodes get the deletion later, or let the key expire. With MinHold the keys stay for
-// the rest of that time.
-//
-// Release ignores the end of ctx: a cancelled caller must not leave its keys behind. So "defer
-// lock.Release(ctx)" is always safe.
-//
-// Errors: ErrLost if the lock was lost before, or if its token was gone on a quorum. Your work may
-// have overlapped with the work of another holder. ErrNoQuorum if too few nodes confirmed. The lock
-// is released all the same; on the other nodes the key lives on for its TTL at most. ErrReleased
-// from the second call on.
-func (k *Lock) Release(ctx context.Context) error {
-	if k.isZero() {
-		return errNoLock
-	}
-	now := k.clock()
-	if k.shared {
-		k.locker.endFormer(k.token)
-	}
-	err := k.release(now)
-	if !errors.Is(err, ErrReleased) {
-		k.observer.releaseDone(ctx, ReleaseInfo{
-			Key: k.Key(), Held: now.Since(k.begun), Elapsed: k.clock().Since(now), Err: err,
-		})
-	}
-	return err
-}
-
-func (k *Lock) release(now clock.Instant) error {
-	k.mu.Lock()
-	if k.released {
-		k.mu.Unlock()
-		return fmt.Errorf("redlock: release %s: %w", keyname.List(k.Keys()), ErrReleased)
-	}
-	k.released = true
-	k.checkTime(now)
-	rest := k.begun.Add(k.minHold).Left(now)
-	if k.ended {
-		rest = 0 // others may hold the key, and its rest would be in their way
-	}
-	k.kept, k.freed = rest > 0, rest <= 0
-	k.finish(&endedError{lock: k, class: ErrReleased})
-	ended, overrun := context.Cause(k.life), now.Since(k.until)
-	k.releaseFormer(now)
-	r := k.newRelease(now, rest)
-	timeout := k.locker.nodeTimeout(k.ttl)
-	heed := k.heedGates(now)
-	k.mu.Unlock()
-
-	r.launch()
-	if len(k.keys) > 1 && rest <= 0 {
-		k.locker.wakeNext(k.keys, heed)
-	}
-	r.await(context.Background(), timeout)
-	k.standUpAfter(r.took, timeout)
-	switch {
-	case errors.Is(ended, ErrLost) && overrun > 0:
-		return fmt.Errorf("%w; released %v after its validity", ended, clock.Rounded(overrun))
-	case errors.Is(ended, ErrLost):
-		return ended // a renewal found the loss early
-	case r.verdict == won:
-		return nil
-	}
-	failure := r.failure(k.Keys())
-	if errors.Is(failure, ErrLost) { // nobody has noticed it before
-		k.stopKeeping()
-		k.observer.lockLost(k, failure)
-	}
-	return failure
-}
-
-// newRelease makes the round of Release. With MinHold it leaves the keys on the nodes for the rest
-// of that time. The caller holds k.mu.
-//
-// The lock gives up its places in the lines when the gate has answered. Before that, the next
-// caller cannot know whether others wait. It must not reach the gate before the woken waiter.
-func (k *Lock) newRelease(now clock.Instant, rest time.Duration) *round {
-	if rest > 0 {
-		k.abandonLines() // the next caller finds the keys taken
-		ttl := wholeMillis(rest + k.drift.allowance(rest) + time.Millisecond)
-		k.keep(rest)
-		args := k.script(k.releasedToken(), k.token, ttl, wire.Resets, "")
-		return k.prepare(&round{op: keepOp, args: args, start: now, ttl: ttl, gate: noGate})
-	}
-	r := &round{op: releaseOp, start: now, gate: noGate}
-	k.unanswered = int32(len(k.keys))
-	if len(k.keys) > 1 { // wakeNext asks their gates
-		return k.prepare(r)
-	}
-	gate := k.gate(k.keys[0], now)
-	r.gate = int32(gate)
-	if len(k.places) > 0 {
-		r.parting = &parting{freed: func(a answer) func() { return k.freedAtGate(k.keys[0].(string), a.woke, now) }}
-		if k.places[0].Release(gate) {
-			r.parting.channel = k.locker.channel
-		}
-	}
-	return k.prepare(r)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestLossIsToldAtUntilEvenIfEveryNodeHangs(t *testing.T) {
@@ -418,24 +419,15 @@ func TestOfSeveralCutOffRenewalsTheShortestBoundsTheNextOne(t *testing.T) {
 	}
 }
 
-// A command of each ttl is still under way. When the shorter one arrives, the node has kept time.
-func TestANodeThatGotTheShortestCutOffRenewalLateIsNotTakenForOneWhoseClockRunsAhead(t *testing.T) {
+func TestLateShorterRenewalIsNotTakenForLostTime(t *testing.T) {
 	now := after(0)
 	k := lockOnHandSetClock(&now, 10*time.Second)
-	k.spots[0].set, k.spots[0].ttl = now.Since(k.begun), 20*time.Second
-	lose := func(ttl time.Duration) {
-		r := &round{op: renewOp, start: now, ttl: ttl, gate: noGate}
-		k.mu.Lock()
-		k.prepare(r)
-		k.mu.Unlock()
-		r.answer(0, answer{vote: failed, place: maybe, unanswered: true, err: errors.New("cut off")})
-	}
-	lose(4 * time.Second)
-	lose(8 * time.Second)
-	k.spots[0].set, k.spots[0].ttl = now.Since(k.begun), 20*time.Second // a longer one was answered since
+	k.on[0] = presence{place: present, ttl: 20 * time.Second, cut: 4 * time.Second}
 	now = after(time.Second)
-	require.LessOrEqual(t, k.missingLife(0, answer{vote: granted, timed: true, left: 3 * time.Second}), time.Duration(0))
-	require.Greater(t, k.missingLife(0, answer{vote: granted, timed: true, left: 2500 * time.Millisecond}), 400*time.Millisecond)
+	r := k.newRenewal(10 * time.Second)
+	require.Nil(t, r.countLoss(0, &answer{vote: granted, Result: wire.Result{Timed: true, Left: 3 * time.Second}}))
+	loss := r.countLoss(0, &answer{vote: granted, Result: wire.Result{Timed: true, Left: 2 * time.Second}})
+	require.Equal(t, []time.Duration{time.Second}, loss.missing)
 }
 
 func TestAQuorumPromisesWhatItsShortestMemberKeepsWhateverTheOthersDo(t *testing.T) {
@@ -456,14 +448,14 @@ func TestAQuorumPromisesWhatItsShortestMemberKeepsWhateverTheOthersDo(t *testing
 		{[]time.Duration{0, 5, 7, 6, 0}, 7},
 	} {
 		k := lockOnHandSetClock(&now, 10*time.Second)
-		k.spots, k.quorum = make([]spot, len(c.cuts)), majority(len(c.cuts))
-		r := &round{ttl: 20, verdict: won, calls: make([]call, len(c.cuts))}
+		k.on, k.quorum = make([]presence, len(c.cuts)), majority(len(c.cuts))
+		r := &round{ttl: 20, calls: make([]call, len(c.cuts))}
 		for i, cut := range c.cuts {
 			r.calls[i].vote = granted
 			if cut < 0 {
 				r.calls[i].vote = failed
 			}
-			k.spots[i].cut = max(0, cut)
+			k.on[i].cut = max(0, cut)
 		}
 		require.Equal(t, c.want, k.promised(r), "%v", c.cuts)
 	}
@@ -508,7 +500,7 @@ func TestARenewalIsNotSentWhileAnotherOneIsUndecided(t *testing.T) {
 				}
 				if name == "automatic" {
 					k.mu.Lock()
-					next := k.auto.next
+					next := k.renewal.next
 					k.mu.Unlock()
 					time.Sleep(time.Until(next.Time()) - 20*time.Millisecond)
 				}

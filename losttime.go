@@ -13,45 +13,6 @@ import (
 // If this machine stands still with its clock, or its clock is being slowed down, keys expire
 // sooner than their holders believe. Renewals and the wall clock show that.
 
-// missingLife returns how much of its TTL a key has lost on node i, according to a renewal. It is
-// 0 within the drift allowance, and where the command may have reached the server twice, because
-// its first copy may have set this TTL. The caller holds c.mu.
-func (c *claim) missingLife(i int, a answer) time.Duration {
-	s := c.spots[i]
-	if !a.timed || a.vote != granted || s.ttl == 0 || a.twice || c.guard.Identity(i).Server > 0 || c.forgot(i) {
-		return 0
-	}
-	ttl := s.ttl
-	if s.late > 0 {
-		ttl = min(ttl, s.late) // the command that was cut off may have arrived since
-	}
-	if beyond := lostTime(c.drift, c.clock().Since(c.begun)-s.set, ttl, a.left); beyond > 0 {
-		return beyond + c.drift.allowance(ttl)
-	}
-	return 0
-}
-
-// timeLoss is what one round has found missing of a TTL.
-type timeLoss struct {
-	since   clock.Instant // when the TTL was set
-	nodes   []int
-	missing []time.Duration
-}
-
-// countLoss adds what node i has lost, and returns what the round has found so far, or nil. The
-// caller holds claim.mu, and may read the result after unlocking.
-func (r *round) countLoss(i int, missing time.Duration) *timeLoss {
-	if missing > 0 {
-		loss := timeLoss{since: r.claim.begun.Add(r.claim.spots[i].set)}
-		if r.loss != nil {
-			loss = *r.loss
-		}
-		loss.nodes, loss.missing = append(loss.nodes, i), append(loss.missing, missing)
-		r.loss = &loss
-	}
-	return r.loss
-}
-
 // judgeTime looks at a timeLoss after each answer of its round. What a quorum says is about our own
 // clock. Fewer nodes are only reported, once all have answered.
 func (l *Locker) judgeTime(loss timeLoss, complete bool) {
@@ -64,12 +25,6 @@ func (l *Locker) judgeTime(loss timeLoss, complete bool) {
 			l.observer.nodeLostTime(l.nodes[i].name, loss.missing[j])
 		}
 	}
-}
-
-// clockStep is time that a clock was found to have lost.
-type clockStep struct {
-	at   clock.Instant
-	size time.Duration
 }
 
 // doubtClock verifies all held locks, because our clock may have lost time since then. Each of them
@@ -101,8 +56,8 @@ func (l *Locker) doubtClock(since clock.Instant, lost time.Duration) {
 func (k *Lock) renewNow() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if now := k.clock(); !k.ended {
-		k.auto.next = now
+	if now := k.clock(); k.stage == holding {
+		k.renewal.next = now
 		k.timer.Reset(k.alarm(now))
 	}
 }
@@ -123,7 +78,7 @@ func (l *Locker) verify(locks []*Lock, lost time.Duration) {
 		}
 		_ = group.Wait()
 		if locks = slices.DeleteFunc(locks, func(k *Lock) bool { return k == nil }); len(locks) > 0 {
-			pauseFor(l.life, watchPeriod/2)
+			_ = l.pause(l.life, watchPeriod/2)
 		}
 	}
 }
@@ -131,12 +86,12 @@ func (l *Locker) verify(locks []*Lock, lost time.Duration) {
 // verify moves until back to what a quorum promises. It returns false if too few nodes answered.
 func (k *Lock) verify(lost time.Duration) (done bool) {
 	k.mu.Lock()
-	start, believed, ended := k.clock(), k.until, k.ended
+	start, believed, ended := k.clock(), k.until, k.stage != holding
 	k.mu.Unlock()
 	if ended {
 		return true
 	}
-	state, err := k.locker.Inspect(k.panel.life, k.Key())
+	state, err := k.locker.Inspect(k.life, k.Key())
 	if state == nil { // closed
 		return true
 	}
@@ -144,11 +99,11 @@ func (k *Lock) verify(lost time.Duration) (done bool) {
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if now := k.clock(); !k.ended && k.until == believed && !believed.Over(until) { // else a renewal knows better
-		k.until, k.auto.next, k.auto.final = until, now, false
+	if now := k.clock(); k.stage == holding && k.until == believed && !believed.Over(until) { // else a renewal knows better
+		k.until, k.renewal.next, k.renewal.final = until, now, false
 		k.timer.Reset(k.alarm(now))
 		if until.Over(now) {
-			k.finish(&endedError{lock: k, class: ErrLost, why: "a quorum no longer holds its token"})
+			k.lose("a quorum no longer holds its token")
 		}
 	}
 	return err == nil
@@ -161,11 +116,11 @@ func (k *Lock) keptFor(state *State, start clock.Instant, valid, lost time.Durat
 	promises := make([]time.Duration, len(state.Nodes))
 	for i, n := range state.Nodes {
 		switch {
-		case n.Token == k.token && (n.TTL < 0 || n.TTL >= enough):
+		case n.Token == k.value && (n.TTL < 0 || n.TTL >= enough):
 			promises[i] = valid
 		case n.Err != nil || k.mayBeRestored(i, start):
 			promises[i] = valid - lost
-		case n.Token == k.token:
+		case n.Token == k.value:
 			promises[i] = n.TTL - k.drift.allowance(n.TTL)
 		}
 	}

@@ -2,121 +2,107 @@ package redlock
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 )
 
-// lease is what the restart guard needs to know of a request.
-func (q *request) lease() guard.Lease { return guard.Lease{TTL: q.ttl, MinHold: q.minHold} }
+// A round has one node timeout. What may take longer is waited for outside it: the first contact with
+// the nodes, and the first seconds of nodes that have started together.
 
 // introduced ends the first contact with a node, and wakes the callers of meet.
-func (l *Locker) introduced() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.strangers.Add(-1)
-	close(l.contact)
-	l.contact = make(chan struct{})
+func (s *nodeSet) introduced() {
+	s.unmet.Add(-1)
+	close(*s.contact.Swap(new(make(chan struct{}))))
 }
 
-// meet waits for the first contact with the nodes as long as only young ones have answered, because
-// their votes depend on the age of the others. It leaves the time for one round within ttl/2.
-func (l *Locker) meet(ctx context.Context, q *request) (took time.Duration) {
-	if l.strangers.Load() == 0 || l.guard.Off {
-		return 0
-	}
-	defer func(begin time.Duration) { took = l.pulse.Now() - begin }(l.pulse.Now())
-	limit := l.pulse.Timer(q.ttl/2 - l.nodeTimeout(q.ttl))
-	defer limit.Stop()
-	for {
-		l.mu.Lock()
-		contact := l.contact
-		l.mu.Unlock()
-		if l.strangers.Load() == 0 || l.knowsEnough(q) {
-			return
+// contactDeadline returns how long a call waits for first contacts: it leaves the time for one round
+// within half of the TTL.
+func (s *nodeSet) contactDeadline(now clock.Instant, ttl time.Duration) deadline {
+	return s.deadline(now, ttl/2-s.nodeTimeout(ttl))
+}
+
+// meet waits for the first contact with the nodes, until so many of them may vote or a quorum is out
+// of reach. Young nodes do not end the wait, because their votes depend on the age of the others. It
+// returns the nodes that are still not met.
+func (s *nodeSet) meet(ctx context.Context, lease guard.Lease, enough int, by deadline) (unmet []int) {
+	for s.unmet.Load() > 0 {
+		contact := *s.contact.Load()
+		voters, down, unmet := s.contacts(lease)
+		left := s.left(by)
+		if len(unmet) == 0 || voters >= enough || down > len(s.nodes)-s.quorum || left <= 0 || ctx.Err() != nil {
+			return unmet
 		}
 		select {
 		case <-contact:
-		case <-limit.C:
-			if limit.Over() {
-				return
-			}
+		case <-time.After(left):
 		case <-ctx.Done():
-			return
-		case <-l.life.Done():
-			return
+		case <-s.life.Done():
 		}
 	}
+	return nil
 }
 
-// knowsEnough reports whether a node that has answered may vote, or too many nodes are down.
-func (l *Locker) knowsEnough(q *request) bool {
-	down := 0
-	for i, n := range l.nodes {
-		if id := l.guard.Identity(i); (id.Runs > 0 || id.Silent) && l.guard.Withheld(i, q.lease(), l.clock()) == nil {
-			return true
-		}
-		if n.Stats().Fault != nil {
+func (s *nodeSet) contacts(lease guard.Lease) (voters, down int, unmet []int) {
+	for i, n := range s.nodes {
+		switch {
+		case !n.met.Load():
+			unmet = append(unmet, i)
+		case n.isDown():
 			down++
+		case s.votes(i, lease):
+			voters++
 		}
 	}
-	return down > len(l.nodes)-l.quorum
+	return voters, down, unmet
 }
 
-// awaitVotes follows a round that failed for lack of votes. If the nodes have just started together,
-// it waits until they vote, or until the call ends. It reports whether another round can do better.
-func (l *Locker) awaitVotes(ctx context.Context, q *request, failure *QuorumError) bool {
-	var withheld []int
-	for i, n := range failure.Nodes {
-		if _, ok := errors.AsType[withheldError](n.Err); ok {
-			withheld = append(withheld, i)
+// votes reports whether node i can vote on an acquire now.
+func (s *nodeSet) votes(i int, lease guard.Lease) bool {
+	n := s.nodes[i]
+	return n.met.Load() && !n.isDown() && s.guard.SameServer(i) == nil && s.guard.Withheld(i, lease, s.clock()) == nil
+}
+
+// awaitVotes follows a round that failed for lack of votes. It waits for the nodes that were not met
+// before the round, and for those of a common start, and reports whether one of them can vote now. If
+// ctx or Close ends the wait, that becomes the cause of the failure.
+func (s *nodeSet) awaitVotes(ctx context.Context, lease guard.Lease, unmet []int, by deadline, f *QuorumError) bool {
+	var late []int
+	for i, n := range f.Nodes {
+		_, young := n.Err.(withheldError)
+		if _, silent := n.Err.(timeoutError); young || silent && slices.Contains(unmet, i) {
+			late = append(late, i)
 		}
 	}
-	if len(withheld) == 0 || failure.class != ErrNoQuorum || failure.cause != nil {
+	if len(late) == 0 || f.class != ErrNoQuorum || f.cause != nil {
 		return false
 	}
+	s.meet(ctx, lease, len(s.nodes), by)
 	const step = 10 * time.Millisecond      // each answer of a node may change the time to wait
-	limit := l.clock().Add(2 * guard.Grace) // nodes may restart again and again
-	for now := l.clock(); !limit.Over(now); now = l.clock() {
-		left := l.guard.Opens(q.lease(), now).Left(now)
-		if left <= 0 {
+	limit := s.clock().Add(2 * guard.Grace) // nodes may restart again and again
+	for now := s.clock(); !limit.Over(now); now = s.clock() {
+		if left := s.guard.Opens(lease, now).Left(now); left <= 0 || s.pause(ctx, min(left, step)) != nil {
 			break
 		}
-		pauseFor(ctx, min(left, step))
-		if failure.cause = l.endOf(ctx); failure.cause != nil {
-			return false
-		}
 	}
-	for _, i := range withheld {
-		if l.guard.Withheld(i, q.lease(), l.clock()) == nil {
-			return true
-		}
-	}
-	return false
+	f.cause = s.endOf(ctx)
+	return f.cause == nil && slices.ContainsFunc(late, func(i int) bool { return s.votes(i, lease) })
 }
 
 // quorumIn returns how long the nodes that are up are too young for a quorum, or 0 if their age is
 // not what prevents one.
-func (l *Locker) quorumIn(q *request) time.Duration {
+func (s *nodeSet) quorumIn(lease guard.Lease) time.Duration {
 	var waits []time.Duration
-	for i, n := range l.nodes {
-		if n.Stats().Fault == nil {
-			waits = append(waits, l.guard.VotesIn(i, q.lease(), l.clock()))
+	for i, n := range s.nodes {
+		if !n.isDown() {
+			waits = append(waits, s.guard.VotesIn(i, lease, s.clock()))
 		}
 	}
-	if len(waits) < l.quorum {
+	if len(waits) < s.quorum {
 		return 0
 	}
 	slices.Sort(waits)
-	return waits[l.quorum-1]
-}
-
-// endOf returns ErrClosed or ctx's error if one of them has ended a call.
-func (l *Locker) endOf(ctx context.Context) error {
-	if l.life.Err() != nil {
-		return ErrClosed
-	}
-	return ctx.Err()
+	return waits[s.quorum-1]
 }

@@ -1,6 +1,9 @@
 package redlock
 
 import (
+	"cmp"
+	"errors"
+	"hash/fnv"
 	"sync/atomic"
 	"time"
 
@@ -28,8 +31,9 @@ type node struct {
 	left     func()          // wakes the callers waiting at this node when it is down
 	started  func(run int32) // restores the held locks
 	known    func()          // ends the first contact
-	hides    bool            // the client does not tell when its connections end
+	opaque   bool            // the client does not tell when its connections end
 
+	met      atomic.Bool               // the first contact is over, successful or not
 	lostTime atomic.Pointer[clockStep] // the latest one; nil for none
 
 	connect func(remote.Options) *remote.Node
@@ -43,8 +47,8 @@ func (n *node) attach(pulse *remote.Pulse) {
 		Index: n.index, Timeout: n.timeout, Clock: n.clock, Pulse: pulse,
 		Scripts: allScripts, Release: releaseScript, Closed: ErrClosed, Trusted: n.guard != nil && n.guard.Off,
 		Hooks: remote.Hooks{
-			Met:        n.met,
-			Introduced: func() { n.known() },
+			Met:        n.identify,
+			Introduced: func() { n.met.Store(true); n.known() },
 			Down:       n.wentDown,
 			Up:         func(down time.Duration) { n.observer.nodeUp(n.name, down) },
 			Refusing:   func(err error) { n.observer.nodeRefusing(n.name, err) },
@@ -67,27 +71,20 @@ func (n *node) wentDown(err error) {
 	n.left()
 }
 
-// isIntroduced reports whether the first contact with the node is over, successful or not.
-func (n *node) isIntroduced() bool {
-	select {
-	case <-n.Introduced():
-		return true
-	default:
-		return false
-	}
-}
+func (n *node) isDown() bool { return n.Stats().Fault != nil }
 
-// ask queues a command without a vote. It calls heed once, with the reply or an error. It reports
-// whether the node took the command.
-func (n *node) ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) (taken bool) {
-	err := n.Ask(args, now, func(reply wire.Value, err error) {
-		if err == nil {
-			err = reply.Err()
+// ask queues a question, and repeats it for a node timeout while connections break. It calls heed once,
+// with the reply or an error, and reports whether the node took the question.
+func (n *node) ask(args []any, since clock.Instant, heed func(reply wire.Value, err error)) (taken bool) {
+	err := n.Ask(args, n.clock(), func(reply wire.Value, err error) {
+		switch err = cmp.Or(err, reply.Err()); {
+		case err == nil:
+			heed(reply, nil)
+		case errors.Is(err, remote.ErrBroken) && n.clock().Since(since) < n.timeout:
+			n.ask(args, since, heed)
+		default:
+			heed(wire.Value{}, wire.Explain(err))
 		}
-		if err != nil {
-			reply, err = wire.Value{}, wire.Explain(err)
-		}
-		heed(reply, err)
 	})
 	if err != nil {
 		heed(wire.Value{}, err)
@@ -95,10 +92,10 @@ func (n *node) ask(args []any, now clock.Instant, heed func(reply wire.Value, er
 	return err == nil
 }
 
-// met records the identity of the node, as told on a connection. The node was asked at sent. met
+// identify records who the node is, as told on a connection. The node was asked at sent. identify
 // returns false if the node can tell its identity, but not now. Then its grants do not count until
 // it tells.
-func (n *node) met(info string, err error, sent clock.Instant) (told bool) {
+func (n *node) identify(info string, err error, sent clock.Instant) (told bool) {
 	known := n.guard.Identity(n.index).Runs > 0
 	if err != nil && (known || notNow(err)) {
 		return false
@@ -134,29 +131,10 @@ func notNow(err error) bool {
 // epoch changes whenever the node may have forgotten its votes.
 func (n *node) epoch() uint32 { return n.Ended() + uint32(n.guard.Identity(n.index).Runs) }
 
-// withheldError is the reason why the restart guard gives a node no vote.
-type withheldError struct{ error }
-
-// withheld returns and reports why the node has no vote in a round, or nil if it has one. Resume
-// continues a lease, so only a restart during the call matters to it.
-func (n *node) withheld(r *round) error {
-	var why error
-	switch lease := (guard.Lease{TTL: r.ttl, MinHold: r.claim.minHold}); {
-	case !r.op.guarded:
-	case r.op == resumeOp:
-		if n.guard.StartedSince(n.index, r.claim.begun) {
-			why = errRestartedInCall
-		}
-	case n.guard.Withheld(n.index, lease, r.start) != nil: // for old nodes this saves reading the clock
-		why = n.guard.Withheld(n.index, lease, n.clock())
-	}
-	if why == nil {
-		return nil
-	}
-	if n.observer.trace.VoteWithheld != nil {
-		n.observer.trace.VoteWithheld(n.name, r.claim.keys[0].(string), why)
-	}
-	return withheldError{why}
+func hashOf(s string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(s))
+	return h.Sum64()
 }
 
 func (c *config) newGuard(nodes []*node, now clock.Instant) *guard.Guard {
@@ -164,7 +142,7 @@ func (c *config) newGuard(nodes []*node, now clock.Instant) *guard.Guard {
 	var opaque []int
 	for i, n := range nodes {
 		names[i] = n.name
-		if n.hides {
+		if n.opaque {
 			opaque = append(opaque, i)
 		}
 	}

@@ -40,6 +40,11 @@ type config struct {
 	nilArgument    string // the option that was given a nil pointer
 }
 
+// defaultFenceLife is how long the nodes remember the fence of a key after its last grant or
+// renewal. A fence ahead of the node's clock lives longer by that lead. After that, the next fence
+// is the time of day, and it is larger. So the nodes need not keep fences for ever.
+const defaultFenceLife = 7 * 24 * time.Hour
+
 func defaultConfig() config {
 	return config{
 		drift:       drift{factor: 0.01, constant: 2 * time.Millisecond, step: clock.Step},

@@ -140,7 +140,7 @@ func deafLocker(t *testing.T, opts ...Option) *Locker {
 	t.Helper()
 	cfg, err := newConfig(opts)
 	require.NoError(t, err)
-	l := &Locker{cfg: cfg, panel: panel{clock: virtualNow, quorum: 1, observer: &observer{}}, held: make(map[any]*Lock)}
+	l := &Locker{nodeSet: nodeSet{cfg: cfg, clock: virtualNow, quorum: 1, observer: &observer{}}, held: make(map[any]*Lock)}
 	l.nodes = []*node{newNode("a:1", nil, cfg.nodeTimeout, virtualNow)}
 	t.Cleanup(func() { require.Zero(t, l.nodes[0].Stats().Queued, "something was sent") })
 	return l
@@ -204,7 +204,7 @@ func TestTryAcquireRefusesToWait(t *testing.T) {
 
 func TestABadTTLOfARenewalIsNamedAndNothingIsSent(t *testing.T) {
 	l := deafLocker(t, WithNodeTimeout(50*time.Millisecond))
-	k := l.newLock(request{keys: []string{"k"}, ttl: time.Second}, clock.Instant{})
+	k := l.newLock(t.Context(), &request{keys: []string{"k"}, ttl: time.Second}, clock.Instant{})
 	for ttl, part := range map[time.Duration]string{
 		0: "10ms … 8784h0m0s", maxTTL + 1: "10ms … 8784h0m0s", minTTL: "node timeout of 50ms",
 	} {

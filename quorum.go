@@ -1,31 +1,5 @@
 package redlock
 
-import (
-	"context"
-	"sync"
-	"time"
-
-	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
-	remote "github.com/redlock-go/redlock/internal/node"
-)
-
-// panel is the fixed set of voting nodes.
-type panel struct {
-	nodes  []*node
-	quorum int
-	clock  func() clock.Instant
-	pulse  *remote.Pulse    // the clock for node timeouts; nil in some tests
-	today  func() time.Time // the time of day, for fences and as a sign of a pause
-	drift  drift
-	guard  *guard.Guard
-	life   context.Context // of the locker
-
-	timeLost func(loss timeLoss, complete bool)
-	observer *observer
-	bells    sync.Pool // of *bell
-}
-
 // majority returns the quorum for this many configured nodes, whether or not they answer.
 func majority(nodes int) int { return nodes/2 + 1 }
 
@@ -83,3 +57,32 @@ func (t tally) verdict() verdict {
 
 // blocked reports whether refusals alone prevent a quorum.
 func (t tally) blocked() bool { return t.refused > t.nodes-t.quorum }
+
+// replies returns the tally in which refusals count as grants.
+func (t tally) replies() tally {
+	t.granted, t.refused = t.granted+t.refused, 0
+	return t
+}
+
+// mayTie reports whether the open votes of a lost acquire can still show that callers have shared a
+// quorum of the votes.
+func (t tally) mayTie() bool {
+	voted := t.granted + t.refused
+	open := t.nodes - voted - t.failed
+	return t.refused > 0 && (t.granted > 0 || t.nodes == 2) && voted < t.quorum && voted+open >= t.quorum
+}
+
+// fenceTally finds the largest fence among the grants of a round, and how many nodes have stored it.
+type fenceTally struct {
+	largest int64
+	stored  int
+}
+
+func (t *fenceTally) count(fence int64) {
+	if fence > t.largest {
+		*t = fenceTally{largest: fence}
+	}
+	if fence == t.largest {
+		t.stored++
+	}
+}

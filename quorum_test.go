@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // fate is what a round ends as, with the class that its error gets.
@@ -221,26 +221,36 @@ func TestNodesNotHeardAreInNoCount(t *testing.T) {
 	require.Equal(t, tally{nodes: 3, quorum: 2}, votes)
 }
 
-// deafRound is a round over nodes without workers: it gets the answers that a test gives.
-func deafRound(t *testing.T, op *operation, nodes int, settle func(*round) func()) *round {
-	t.Helper()
-	c := &claim{panel: &panel{clock: virtualNow, life: context.Background(), quorum: majority(nodes), drift: defaultConfig().drift, guard: guard.New(guard.Settings{Allowance: defaultConfig().drift.allowance}, strings.Split("abcdefghijkl"[:nodes], ""), virtualNow()), observer: &observer{}}, ttl: time.Minute, spots: make([]spot, nodes)}
+// deafLock is a lock that has not begun, over nodes without workers.
+func deafLock(nodes int, now func() clock.Instant, ttl time.Duration) *Lock {
+	cfg := defaultConfig()
+	l := &Locker{nodeSet: nodeSet{
+		cfg: cfg, drift: cfg.drift, quorum: majority(nodes), observer: &observer{}, life: context.Background(), clock: now,
+	}}
 	for i := range nodes {
-		c.nodes = append(c.nodes, newNode(fmt.Sprintf("n%d:1", i), nil, time.Second, virtualNow))
-		c.nodes[i].guard = c.guard
+		l.nodes = append(l.nodes, newNode(fmt.Sprintf("n%d:1", i), nil, time.Second, now))
 	}
-	for i := range c.spots {
-		c.spots[i].place = present
+	l.guard, l.pulse = cfg.newGuard(l.nodes, now()), l.nodes[0].pulse
+	return l.newLock(context.Background(), &request{keys: []string{"orders"}, ttl: ttl}, now())
+}
+
+// deafRound is a round that gets the answers that a test gives.
+func deafRound(t *testing.T, cmd *command, nodes int) *round {
+	t.Helper()
+	return deafLock(nodes, virtualNow, time.Minute).newRound(cmd, nil, virtualNow(), time.Second)
+}
+
+// answer gives the round an answer, and closes it at its verdict as its caller would.
+func (r *round) answer(i int, a answer) {
+	if r.hear(i, &a); r.isDecided() {
+		r.close(deadline{})
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.prepare(&round{op: op, start: virtualNow(), ttl: time.Second, gate: noGate, settle: settle})
 }
 
 var votersAnswers = map[byte]answer{
-	'g': {vote: granted, place: present},
-	'r': {vote: refused, place: absent, err: errOtherToken},
-	'f': {vote: failed, place: maybe, err: errors.New("i/o timeout"), unanswered: true},
+	'g': {vote: granted, Result: wire.Result{Outcome: wire.Done}},
+	'r': {vote: refused, Result: wire.Result{Outcome: wire.OtherToken}, err: errOtherToken},
+	'f': {vote: failed, err: errors.New("i/o timeout"), delivery: cutOff},
 }
 
 func TestTheErrorOfARoundHasTheSameClassInEveryOrderOfItsVotes(t *testing.T) {
@@ -253,21 +263,19 @@ func TestTheErrorOfARoundHasTheSameClassInEveryOrderOfItsVotes(t *testing.T) {
 			}
 			return
 		}
-		settled := 0
-		r := deafRound(t, acquireOp, nodes, func(*round) func() { settled++; return nothing })
-		r.launch()
+		r := deafRound(t, setCmd, nodes)
+		r.sendAll()
 		for i, v := range b {
 			r.answer(i, votersAnswers[v])
 		}
-		require.Equal(t, 1, settled)
 		switch b.final() {
 		case isWon:
-			require.Equal(t, won, r.verdict, "%s", b)
+			require.Equal(t, won, r.tally.verdict(), "%s", b)
 		case isHeld:
-			require.Equal(t, lost, r.verdict, "%s", b)
+			require.Equal(t, lost, r.tally.verdict(), "%s", b)
 			require.ErrorIs(t, r.failure(nil), ErrHeld, "%s", b)
 		default:
-			require.Equal(t, lost, r.verdict, "%s", b)
+			require.Equal(t, lost, r.tally.verdict(), "%s", b)
 			require.ErrorIs(t, r.failure(nil), ErrNoQuorum, "%s", b)
 			require.NotErrorIs(t, r.failure(nil), ErrHeld, "%s", b)
 		}
@@ -276,18 +284,18 @@ func TestTheErrorOfARoundHasTheSameClassInEveryOrderOfItsVotes(t *testing.T) {
 }
 
 func TestAnswersAfterTheVerdictChangePlacesButNoVotes(t *testing.T) {
-	r := deafRound(t, acquireOp, 3, nil)
-	r.launch()
+	r := deafRound(t, setCmd, 3)
+	r.sendAll()
 	r.answer(0, votersAnswers['r'])
 	r.answer(1, votersAnswers['r'])
-	require.Equal(t, lost, r.verdict)
+	require.Equal(t, lost, r.tally.verdict())
 	before := r.failure([]string{"orders"})
 	require.Equal(t, errUnheard, before.Nodes[2].Err)
 
 	r.answer(2, votersAnswers['g'])
-	require.Equal(t, before, r.failure([]string{"orders"}))
+	require.Equal(t, before.Nodes, r.failure([]string{"orders"}).Nodes)
 	require.Equal(t, tally{nodes: 3, quorum: 2, refused: 2}, r.tally)
-	require.Equal(t, 1, r.claim.holders())
+	require.Equal(t, 1, r.token.holders())
 }
 
 func TestAnErrorNamesEachNodeThatIsDown(t *testing.T) {
@@ -302,26 +310,24 @@ func TestAnErrorNamesEachNodeThatIsDown(t *testing.T) {
 }
 
 func TestNodesThatAreSilentAtTheTimeoutHaveFailed(t *testing.T) {
-	r := deafRound(t, acquireOp, 3, nil)
-	r.launch()
+	r := deafRound(t, setCmd, 3)
+	r.sendAll()
 	r.answer(0, votersAnswers['g'])
-	r.expire(200 * time.Millisecond)
+	r.close(deadline{timeout: 200 * time.Millisecond})
 	e := r.failure([]string{"orders"})
 	require.ErrorIs(t, e, ErrNoQuorum)
 	require.Equal(t, []int{1, 0, 2}, []int{e.Granted, e.Refused, e.Failed})
 	require.NoError(t, e.Nodes[0].Err)
 	require.EqualError(t, e.Nodes[1].Err, "no answer within 200ms")
-	r.expire(time.Second)
-	require.Equal(t, e, r.failure([]string{"orders"}))
 }
 
 func TestTheEndOfCtxEndsARoundWithoutAVote(t *testing.T) {
-	r := deafRound(t, renewOp, 3, nil)
-	r.launch()
+	r := deafRound(t, renewCmd, 3)
+	r.sendAll()
 	r.answer(0, votersAnswers['r'])
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	r.await(ctx, time.Minute)
+	r.run(ctx, deadline{time.Minute, time.Minute})
 	e := r.failure([]string{"orders"})
 	require.ErrorIs(t, e, context.Canceled)
 	require.ErrorIs(t, e, ErrNoQuorum)
@@ -331,16 +337,16 @@ func TestTheEndOfCtxEndsARoundWithoutAVote(t *testing.T) {
 }
 
 func TestAReleaseGoesOnlyWhereTheTokenMayBe(t *testing.T) {
-	r := deafRound(t, releaseOp, 3, nil)
-	c := r.claim
-	c.spots[0].place, c.spots[1].place, c.spots[2].place = absent, maybe, present
-	r = c.prepare(&round{op: releaseOp, start: virtualNow(), gate: noGate})
-	r.launch()
+	r := deafRound(t, releaseCmd, 3)
+	c := r.token
+	c.on[0].place, c.on[1].place, c.on[2].place = absent, maybe, present
+	r = c.newRelease(virtualNow(), noGate)
+	r.sendAll()
 	require.Equal(t, tally{nodes: 3, quorum: 2, refused: 1}, r.tally)
 	require.Equal(t, []int{0, 1, 1}, []int{c.nodes[0].Stats().Queued, c.nodes[1].Stats().Queued, c.nodes[2].Stats().Queued})
 
-	r = c.prepare(&round{op: renewOp, start: virtualNow(), gate: noGate})
-	r.launch()
-	require.Equal(t, tally{nodes: 3, quorum: 2}, r.tally, "a renewal heals")
+	r = c.newRound(renewCmd, nil, virtualNow(), time.Second)
+	r.sendAll()
+	require.Equal(t, tally{nodes: 3, quorum: 2}, r.tally, "a renewal asks all nodes")
 	require.Equal(t, 1, c.nodes[0].Stats().Queued)
 }

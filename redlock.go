@@ -25,17 +25,13 @@ import (
 // process and set of nodes is enough for any number of keys. The zero Locker has no nodes and
 // behaves like a closed one.
 type Locker struct {
-	panel
-	cfg config
+	nodeSet
 
 	workers   errgroup.Group         // one per node, and those of listeners
 	listeners []*remote.Listener     // one per node
-	channel   string                 // on which releases wake this Locker
-	lines     *waiting.Lines         // the queues of callers of Acquire
 	renewals  *pacer.Renewals[*Lock] // automatic ones
 	own       []*redis.Client        // made by Open, closed by Close
-	end       context.CancelFunc     // of panel.life
-	strangers atomic.Int32           // nodes whose first contact is under way
+	end       context.CancelFunc     // of nodeSet.life
 	kept      atomic.Int32           // released locks in held
 
 	mu      sync.Mutex
@@ -44,7 +40,6 @@ type Locker struct {
 	held    map[any]*Lock // by Lock.id; with the released locks that are within MinHold
 	watcher *time.Timer   // nil while no locks are held
 	doubted clockStep     // when our clock was last doubted
-	contact chan struct{} // closed and replaced when a first contact ends
 
 	closed bool
 }
@@ -83,7 +78,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 
 // New makes a Locker over clients that you own, and never closes them. Each client must lead to one
 // independent node. The node timeout limits every round, whatever the client's timeouts and retries
-// are. A lock command is sent a second time only if its connection broke, and then it counts once.
+// are. The client never repeats a lock command.
 //
 // A *redis.Client shows how to reach its server: address, dialer, TLS and credentials. The Locker
 // makes its own connection with these settings, and is as fast as with Open. Hooks of the client do
@@ -126,19 +121,21 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 
 func start(cfg config, nodes []*node, own []*redis.Client, now func() clock.Instant) *Locker {
 	l := &Locker{
-		panel: panel{
+		nodeSet: nodeSet{
+			cfg: cfg, channel: newToken("redlock"),
 			nodes: nodes, quorum: majority(len(nodes)), clock: now, today: time.Now,
 			pulse: remote.NewPulse(now, cfg.nodeTimeout), drift: cfg.drift, guard: cfg.newGuard(nodes, now()),
 			observer: newObserver(cfg.trace, cfg.logger),
 		},
-		cfg: cfg, own: own, channel: newToken("redlock"),
-		held: make(map[any]*Lock), quiet: make(chan struct{}), contact: make(chan struct{}),
+		own: own, held: make(map[any]*Lock), quiet: make(chan struct{}),
 	}
 	l.timeLost = l.judgeTime
-	l.strangers.Store(int32(len(nodes)))
+	l.contact.Store(new(make(chan struct{})))
+	l.unmet.Store(int32(len(nodes)))
 	l.life, l.end = context.WithCancel(context.Background())
 	l.lines = waiting.New(now, cfg.backoffMax, func(key string, gate int) { nodes[gate].Withdraw(key, l.channel) })
-	l.renewals = pacer.NewRenewals(now, func(k *Lock) *int32 { return &k.queued }, (*Lock).renewInTurn)
+	l.renewals = pacer.NewRenewals(now,
+		func(k *Lock) *int32 { return &k.renewal.place }, func(k *Lock) { go k.renewItself() })
 	for i, n := range nodes {
 		missed := func() { l.lines.WakeAll(i) }
 		n.guard, n.observer, n.index, n.left = l.guard, l.observer, i, missed
@@ -199,9 +196,12 @@ func (l *Locker) TryAcquireAll(
 	if q.waitSet {
 		return nil, errors.New("redlock: Wait: TryAcquire does not wait; use Acquire")
 	}
-	k, failure := l.attempt(ctx, q, nil, way{gate: noGate})
+	k, failure := l.attempt(ctx, &q, route{gate: noGate})
 	if failure != nil && failure.isTied() {
-		k, failure = l.settle(ctx, q, l.clock().Add(-failure.Elapsed), failure)
+		begin := l.clock().Add(-failure.Elapsed)
+		if k, failure = l.breakTie(ctx, &q, failure); failure != nil {
+			failure = failure.after(l.clock().Since(begin), nil)
+		}
 	}
 	if failure != nil {
 		return nil, failure
@@ -261,10 +261,10 @@ func (l *Locker) Close() error {
 	l.end()
 	for _, k := range held {
 		k.mu.Lock()
-		if k.kept {
+		if k.stage == kept {
 			k.timer.Stop()
 		}
-		k.finish(fmt.Errorf("redlock: %s: %w: %w", keyname.List(k.Keys()), ErrLost, ErrClosed))
+		k.end(dropped, fmt.Errorf("redlock: %s: %w: %w", keyname.List(k.Keys()), ErrLost, ErrClosed))
 		k.mu.Unlock()
 	}
 	l.awaitCalls(l.cfg.nodeTimeout)
@@ -345,15 +345,6 @@ func closedIn(ctx context.Context, c <-chan struct{}) bool {
 		return false
 	}
 }
-
-func (l *Locker) nodeTimeout(ttl time.Duration) time.Duration {
-	return nodeTimeoutFor(l.cfg.nodeTimeout, ttl)
-}
-
-// errNoLocker is the error of a zero Locker.
-var errNoLocker = fmt.Errorf("redlock: a Locker that was not made by Open or New: %w", ErrClosed)
-
-func (l *Locker) isZero() bool { return l.nodes == nil }
 
 // enter begins a call, and Close waits for its end. It returns false once the Locker is closed.
 func (l *Locker) enter() bool {

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -20,8 +21,8 @@ import (
 // Until is then start + ttl − drift, where start is the first send of this renewal. Until is
 // earlier if a previous renewal with a shorter TTL was cut off and may still arrive. Renew first
 // waits for renewals in flight, one after the other, and then for the votes. Each takes at most the
-// node timeout. If nodes have restarted, or connections broke after their votes, it asks again, for
-// one more node timeout at most. The end of ctx ends the call.
+// node timeout. If nodes have restarted, or connections broke, it asks again within
+// that time. The end of ctx ends the call.
 //
 // Errors: ErrLost if the validity is over (nothing is sent), or if a quorum no longer holds the
 // token (the lock ends at once). ErrReleased after Release. ErrNoQuorum if too few nodes answered,
@@ -37,271 +38,190 @@ func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
 	if k.isZero() {
 		return errNoLock
 	}
-	ttl, err := k.locker.cfg.checkTTL(ttl)
+	ttl, err := k.cfg.checkTTL(ttl)
 	if err != nil {
 		return err
 	}
-	for limit := k.clock().Add(k.locker.nodeTimeout(ttl)); ; {
-		r, err := k.beginRenewal(ctx, ttl, limit)
-		if err != nil {
-			return err
-		}
-		r.launch()
-		r.await(ctx, k.locker.nodeTimeout(r.ttl))
-		if r.verdict == won {
-			return nil
-		}
-		if !r.repeats {
-			return r.failure(k.Keys())
-		}
+	if err := k.takeTurn(ctx); err != nil {
+		return err
 	}
+	info := k.renew(ctx, ttl)
+	k.observer.renewalDone(ctx, info)
+	return info.Err
 }
 
-// beginRenewal returns a round to launch, once no other renewal is in flight. Two renewals in
-// flight could reach the nodes in different orders, and the lock would trust the longer TTL.
-func (k *Lock) beginRenewal(ctx context.Context, ttl time.Duration, limit clock.Instant) (*round, error) {
-	for {
-		if err := ctx.Err(); err != nil {
-			return nil, fmt.Errorf("redlock: renew %s: %w", keyname.List(k.Keys()), err)
-		}
-		r, free, err := k.tryRenewal(ctx, ttl, limit)
-		if err != nil || r != nil {
-			return r, err
-		}
-		select {
-		case <-free:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// tryRenewal returns a renewal to launch. If another one is in flight, it returns a channel that is
-// closed at its verdict.
-func (k *Lock) tryRenewal(
-	ctx context.Context, ttl time.Duration, limit clock.Instant,
-) (r *round, free <-chan struct{}, err error) {
-	now := k.clock()
+// takeTurn waits until no other renewal is running. Two of them could reach the nodes in different
+// orders, and the lock would trust the longer TTL.
+func (k *Lock) takeTurn(ctx context.Context) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.checkTime(now)
-	switch {
-	case k.ended:
-		return nil, nil, context.Cause(k.life)
-	case k.renewal != nil:
-		if k.decided == nil {
-			k.decided = make(chan struct{})
+	for {
+		k.checkTime(k.clock())
+		switch {
+		case ctx.Err() != nil:
+			return fmt.Errorf("redlock: renew %s: %w", keyname.List(k.Keys()), ctx.Err())
+		case k.stage != holding:
+			return context.Cause(k.ctx)
+		case !k.renewal.running:
+			k.leaveQueue()
+			k.renewal.running = true
+			return nil
+		case k.renewal.over == nil:
+			k.renewal.over = make(chan struct{})
 		}
-		return nil, k.decided, nil
+		over := k.renewal.over
+		k.mu.Unlock()
+		select {
+		case <-over:
+		case <-ctx.Done():
+		}
+		k.mu.Lock()
 	}
-	return k.newRenewal(now, ttl, func(r *round) func() { return k.renewed(ctx, r, 0, limit) }), nil, nil
 }
 
-// newRenewal makes a renewal round. The nodes must not keep the key beyond MaxHold, so the last
-// renewal before it has a shorter TTL. The caller holds k.mu, and launches the round after
-// unlocking.
-func (k *Lock) newRenewal(now clock.Instant, ttl time.Duration, settle func(*round) func()) *round {
-	k.leaveQueue()
-	k.auto.final = false
+// renew makes rounds until one is won, or lost for a reason of the nodes. The caller has the turn, and
+// renew ends it.
+func (k *Lock) renew(ctx context.Context, ttl time.Duration) RenewalInfo {
+	begin := k.clock()
+	by := k.deadline(begin, k.nodeTimeout(ttl))
+	var r *round
+	for r == nil || r.repeats(by) {
+		r = k.newRenewal(ttl)
+		r.run(ctx, by)
+		k.conclude(r)
+	}
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now, s := k.clock(), &k.renewal
+	info := RenewalInfo{Key: k.Key(), Elapsed: now.Since(begin), Until: k.until.Time(), Nodes: k.holders()}
+	if r.won() {
+		s.failures, s.failed = 0, nil
+	} else {
+		delay := waiting.Backoff(k.cfg.backoffBase, k.cfg.backoffMax, s.failures, rand.Float64())
+		s.next = now.Add(min(delay, max(time.Millisecond, k.until.Left(now)/4))) // there must be time for more
+		s.failures, s.failed = s.failures+1, r.failure(k.Keys()).after(info.Elapsed, nil)
+		info.Err = s.failed
+	}
+	if s.over != nil {
+		close(s.over)
+	}
+	s.running, s.over = false, nil
+	k.setTimer(now)
+	return info
+}
+
+// newRenewal makes a round of a renewal. The nodes must not keep the key beyond MaxHold, so the last
+// renewal before it has a shorter TTL.
+func (k *Lock) newRenewal(ttl time.Duration) *round {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := k.clock() // before the first send
 	if k.maxHold > 0 {
 		ttl = min(ttl, max(minTTL, wholeMillis(k.holdEnd().Left(now))))
 	}
-	k.ttl = max(k.ttl, ttl)
-	k.renewal = k.prepare(&round{
-		op: renewOp, args: k.renewArgs(renewOp, ttl, k.fenceText()), start: now, ttl: ttl, gate: noGate, settle: settle,
-	})
-	if until := k.drift.until(now, ttl); k.until.Since(until) > 0 { // the nodes may have it before they answer
-		k.until = until
-		k.timer.Reset(until.Left(now))
+	cmd, mode := renewCmd, wire.Extends
+	if ttl < k.longest {
+		cmd, mode = shortenCmd, wire.Resets
 	}
-	return k.renewal
+	k.checkTime(now)
+	r := k.newRound(cmd, k.script(k.value, k.former, ttl, mode), now, ttl)
+	if k.stage != holding {
+		r.cancel(context.Cause(k.ctx))
+		return r
+	}
+	k.longest, k.renewal.final = max(k.longest, ttl), false
+	k.until = clock.Earlier(k.until, k.drift.until(now, ttl)) // the nodes may have a shorter TTL before they answer
+	k.setTimer(now)
+	return r
 }
 
-// renewArgs returns the command to set the TTL of the lock's keys. If fence is not "", the command
-// also raises smaller fences to it. The caller holds k.mu.
-func (k *Lock) renewArgs(op *operation, ttl time.Duration, fence string) []any {
-	mode := op.mode
-	if mode == wire.Heals && ttl >= max(k.ttl, k.past) {
-		// Only MinHold gives a longer life. A copy that arrives after the release must not end it.
-		mode = wire.HealsAndExtends
-	}
-	return k.script(k.token, k.former, ttl, mode, fence)
-}
-
-// script returns a call of the renew script for the keys of the lock. If former is not nil, token
-// takes its place.
-func (k *Lock) script(token, former any, ttl time.Duration, mode wire.Mode, fence string) []any {
-	args := wire.RenewArgs(renewScript, k.keys, token, ttl, mode, fence, k.locker.cfg.fenceLife)
-	if former != nil {
-		args = append(args, former)
-	}
-	return args
-}
-
-// renewed applies the result of a renewal, and returns the function that reports it. Before limit,
-// a round that was lost to a restart or a broken connection is repeated instead. The caller holds
-// k.mu.
-func (k *Lock) renewed(ctx context.Context, r *round, late time.Duration, limit clock.Instant) func() {
-	if r.verdict == won && !r.stands() {
-		r.verdict, r.cause = lost, errVotesEnded
-	}
-	k.conclude(r)
-	passing := r.cause == errVotesEnded || r.cause == nil && slices.Contains(r.errs, errRestored)
-	if now := k.clock(); r.verdict != won && passing && !k.ended && !limit.Over(now) {
-		r.repeats, k.auto.next = true, now
-		k.timer.Reset(k.alarm(now))
-		return nothing
-	}
-	info := RenewalInfo{Key: k.Key(), Elapsed: r.took, Late: late, Until: k.until.Time(), Nodes: k.holders()}
-	if r.verdict != won {
-		info.Err = r.failureLocked(k.Keys())
-	}
-	return func() { k.observer.renewalDone(ctx, info) }
-}
-
+// conclude applies a closed round of a renewal to the lock, or gives it the cause why it does not count.
 func (k *Lock) conclude(r *round) {
-	k.renewal = nil
-	if k.decided != nil {
-		close(k.decided)
-		k.decided = nil
-	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	now := k.clock()
-	k.checkTime(now) // a verdict after until is too late to count
-	k.checkGaps(r.verdict == won)
-	if k.ended {
-		r.verdict = lost
-		if r.cause == nil {
-			r.cause = context.Cause(k.life)
-		}
-		return
-	}
+	k.checkTime(now) // a verdict after until is too late
+	k.checkGaps(r.won())
 	switch {
-	case r.verdict == won:
+	case k.stage != holding:
+		r.cause = cmp.Or(r.cause, context.Cause(k.ctx))
+		return
+	case r.tally.blocked():
+		k.end(dropped, r.failure(k.Keys()))
+		return
+	case r.won() && !r.stands(now):
+		r.cause = errVotesEnded
+	case r.won():
 		ttl := k.promised(r)
-		// The quorum of an earlier round keeps its promise, too: newRenewal has allowed for a shorter ttl.
-		if until := k.drift.until(r.start, ttl); until.Since(k.until) > 0 {
-			k.until = until
-		}
+		k.until = clock.Later(k.until, k.drift.until(r.start, ttl)) // an earlier quorum keeps its promise too
 		if k.maxHold > 0 {
 			k.until = clock.Earlier(k.until, k.holdEnd())
+			k.renewal.final = wholeMillis(k.holdEnd().Left(r.start)) <= ttl
 		}
-		k.auto.failures, k.failed = 0, nil
-		k.planRenewal(r.start, min(k.auto.ttl, ttl))
-		k.auto.final = k.maxHold > 0 && wholeMillis(k.holdEnd().Left(r.start)) <= ttl
-	case r.tally.blocked():
-		k.finish(r.failureLocked(k.Keys()))
-		return
-	default:
-		k.failed = r.failureLocked(k.Keys())
-		cfg := &k.locker.cfg
-		delay := waiting.Backoff(cfg.backoffBase, cfg.backoffMax, k.auto.failures, rand.Float64())
-		k.auto.next = now.Add(min(delay, max(time.Millisecond, k.until.Left(now)/4))) // there must be time for more
-		k.auto.failures++
+		k.planRenewal(r.start, min(k.ttl, ttl))
 	}
-	k.timer.Reset(k.alarm(now))
+	r.healMissing()
 }
 
-// promised returns how long a quorum of nodes keeps the key after a renewal. It is the quorum-th
-// longest promise of the nodes that granted the renewal. If a cut-off command with a shorter TTL
-// may still reach a node, the node promises only that TTL. The caller holds k.mu.
+// promised returns how long a quorum keeps the key after a won renewal: the quorum-th longest promise
+// of the nodes that granted it. The caller holds k.mu.
 func (k *Lock) promised(r *round) time.Duration {
 	promises := make([]time.Duration, 0, 9) // on the stack
-	for i, s := range k.spots {
-		if r.calls[i].vote != granted {
-			continue
+	for i, p := range k.on {
+		if r.calls[i].vote == granted {
+			promises = append(promises, p.promise(r.ttl))
 		}
-		promise := r.ttl
-		if s.cut > 0 {
-			promise = min(promise, s.cut)
-		}
-		promises = append(promises, promise)
 	}
 	slices.Sort(promises)
 	return promises[len(promises)-k.quorum]
 }
 
-// autoRenewal is the state of automatic renewals. claim.mu guards all fields but ttl.
-type autoRenewal struct {
-	on       bool
-	ttl      time.Duration
-	next     clock.Instant
-	failures int  // in a row
-	final    bool // the last renewal lasts until the end of MaxHold, to the millisecond
-	waits    bool // due, and in the queue of renewals
-}
-
 // planRenewal sets the time of the next automatic renewal, after a round has set the TTL. The
 // caller holds k.mu.
 func (k *Lock) planRenewal(start clock.Instant, ttl time.Duration) {
-	k.auto.next = start.Add(renewalDelay(k.drift.until(start, ttl).Since(start), rand.Float64()))
+	k.renewal.next = start.Add(renewalDelay(k.drift.until(start, ttl).Since(start), rand.Float64()))
 }
 
 func (k *Lock) isDue(now clock.Instant) bool {
-	return !k.ended && k.auto.on && !k.auto.final && k.renewal == nil && k.auto.next.Over(now)
+	return k.stage == holding && k.renewal.isPlanned() && k.renewal.next.Over(now)
 }
 
-// dueRenewal returns the automatic renewal to launch now, if one is due. If too many are in flight,
-// it returns nil, and the lock waits for its turn while it is valid. The caller holds k.mu.
-func (k *Lock) dueRenewal(now clock.Instant) *round {
-	if k.auto.waits || !k.isDue(now) {
-		return nil
-	}
-	if !k.locker.renewals.Enter(k, k.until) {
-		k.auto.waits = true
-		return nil
-	}
-	return k.automaticRenewal(now)
-}
-
-// automaticRenewal makes an automatic renewal. After a longer one by hand, it keeps what is left of
-// that. The caller holds k.mu.
-func (k *Lock) automaticRenewal(now clock.Instant) *round {
-	return k.newRenewal(now, max(k.auto.ttl, k.drift.ttlFor(k.until.Left(now))), k.renewedItself)
-}
-
-// renewInTurn launches the automatic renewal of a lock after its wait in the queue.
-func (k *Lock) renewInTurn() {
-	now := k.clock()
+// tick runs when the timer fires: the validity is over, or a renewal is due. If too many renewals are
+// in flight, the pacer calls renewItself later.
+func (k *Lock) tick() {
 	k.mu.Lock()
-	k.leaveQueue() // it may have entered it again meanwhile
-	k.checkTime(now)
-	var r *round
-	if k.isDue(now) { // no manual renewal came first
-		r = k.automaticRenewal(now)
+	now, admitted := k.clock(), false
+	if k.checkTime(now); k.isDue(now) {
+		k.renewal.queued, admitted = true, k.locker.renewals.Enter(k, k.until)
 	}
+	k.setTimer(now)
 	k.mu.Unlock()
-	if r == nil {
+	if admitted {
+		k.renewItself()
+	}
+}
+
+// renewItself is an automatic renewal that the pacer has admitted. After a longer renewal by hand, it
+// keeps what is left of that.
+func (k *Lock) renewItself() {
+	k.mu.Lock()
+	now := k.clock()
+	k.leaveQueue()
+	k.checkTime(now)
+	due, late, ttl := k.isDue(now), now.Since(k.renewal.next), max(k.ttl, k.drift.ttlFor(k.until.Left(now)))
+	k.renewal.running = k.renewal.running || due
+	k.mu.Unlock()
+	if !due { // it has ended, or a renewal by hand came first
 		k.locker.renewals.Done(pacer.Ending{})
+		return
 	}
-	k.launch(r)
-}
-
-// leaveQueue takes the lock out of the queue for automatic renewals. The caller holds k.mu.
-func (k *Lock) leaveQueue() {
-	if k.auto.waits {
-		k.auto.waits = false
-		k.locker.renewals.Leave(k)
-	}
-}
-
-// launch sends an automatic renewal, if there is one.
-func (k *Lock) launch(r *round) {
-	if r != nil {
-		r.launch()
-		r.expireAfter(k.locker.nodeTimeout(r.ttl))
-	}
-}
-
-// renewedItself is called with the verdict of an automatic renewal. The caller holds k.mu.
-func (k *Lock) renewedItself(r *round) func() {
-	ctx := k.life
-	if k.observer.trace.Renewed != nil {
-		ctx = context.WithoutCancel(ctx)
-	}
-	tell := k.renewed(ctx, r, r.start.Since(k.auto.next), k.until)
-	e := pacer.Ending{Start: r.start, Elapsed: r.took, Timeout: k.locker.nodeTimeout(r.ttl)}
-	e.Won, e.Failed = r.verdict == won, r.verdict != won && !k.ended && !r.repeats
-	return func() {
-		k.locker.renewals.Done(e)
-		tell()
-	}
+	ctx := context.WithoutCancel(k.ctx)
+	info := k.renew(ctx, ttl)
+	k.locker.renewals.Done(pacer.Ending{
+		Start: now, Elapsed: info.Elapsed, Timeout: k.nodeTimeout(ttl),
+		Won: info.Err == nil, Failed: info.Err != nil && k.ctx.Err() == nil,
+	})
+	info.Late = late
+	k.observer.renewalDone(ctx, info)
 }

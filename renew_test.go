@@ -622,7 +622,7 @@ func TestATurnThatIsNotNeededAnyMoreGivesItsPlaceBack(t *testing.T) {
 		turn := func() { // the place in flight that it has is given back
 			l.crowd()
 			before := l.renewalsInFlight()
-			k.renewInTurn()
+			k.renewItself()
 			time.Sleep(10 * time.Millisecond)
 			require.Equal(t, before-1, l.renewalsInFlight())
 			require.Zero(t, l.queued())

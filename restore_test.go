@@ -337,7 +337,7 @@ func TestGateWithoutAVoteStillWakesWaiters(t *testing.T) {
 			free := time.Now()
 			require.NoError(t, k.Release(t.Context()))
 			next.granted(t)
-			require.Less(t, next.at.Sub(free), handover)
+			require.Less(t, next.at.Sub(free), handoverTime)
 			require.Empty(t, w.nodes[i].Commands("SET orders"))
 		})
 	}

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/keyname"
 	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/waiting"
@@ -67,134 +67,97 @@ func (l *Locker) Resume(
 	if err := ctx.Err(); err != nil {
 		return nil, l.notResumed(q, err)
 	}
-	k, failure := l.takeOver(ctx, q, token)
-	if failure != nil {
-		return nil, failure
+	begin := l.clock()
+	contact := l.contactDeadline(begin, q.ttl)
+	unmet := l.meet(ctx, guard.Lease{}, l.quorum, contact)
+	k, failure := l.takeOver(ctx, &q, token, begin)
+	if failure != nil && l.awaitVotes(ctx, guard.Lease{}, unmet, contact, failure) {
+		k, failure = l.takeOver(ctx, &q, token, begin)
 	}
-	l.endFormer(k.former)
-	k.mu.Lock()
-	outlasts := k.outlasts
-	k.mu.Unlock()
-	if outlasts {
-		// This may shorten the key's life. So the lock was taken over, even if it ends meanwhile: after
-		// an error the former holder would go on.
-		_ = k.Renew(ctx, q.ttl)
+	if failure != nil {
+		return nil, failure.after(l.clock().Since(begin), nil)
 	}
 	return k, nil
 }
 
 func (l *Locker) notResumed(q request, cause error) error {
-	e := l.notAsked(q, ErrNoQuorum, cause)
-	e.Op = resumeOp.name
+	e := l.notAsked(&q, ErrNoQuorum, cause)
+	e.Op = opResume
 	return e
 }
 
-// takeOver asks the gate first, so that one of several callers with this token is ahead. But the
-// token may be missing just there. So after a refusal, or a tie, it asks all nodes a moment later.
-func (l *Locker) takeOver(ctx context.Context, q request, token string) (*Lock, *QuorumError) {
-	begin, timeout := l.clock(), l.nodeTimeout(q.ttl)
-	gate := l.gateAmong(l.cfg.prefix+q.keys[0], begin, true)
-	if q.keepToken || len(l.nodes) == 1 || !l.nodes[gate].isIntroduced() {
-		gate = noGate
-	}
-	for n := 0; ; n++ {
+// takeOver swaps the token, with a fresh one for each round. It goes on for a node timeout while
+// connections break, or other callers with this token may have shared the votes.
+func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin clock.Instant) (*Lock, *QuorumError) {
+	timeout := l.nodeTimeout(q.ttl)
+	for n, end := 0, l.deadline(l.clock(), timeout); ; n++ {
 		k := l.newHeir(ctx, q, token, begin)
-		r := k.decide(ctx, k.newResumption(q, gate), q)
-		if r.verdict == won {
+		first := k.swap(ctx, n == 0 && !q.keepToken)
+		r := k.confirm(ctx, first, resumeCmd)
+		if r.won() {
+			l.endFormer(k.former)
+			if first.longest > q.ttl {
+				// This may shorten the TTL, so the lock was taken over even if it ends meanwhile: after an
+				// error the former holder would go on.
+				_ = k.Renew(ctx, q.ttl)
+			}
 			return k, nil
 		}
-		failure := r.failure(k.Keys()).after(l.clock().Since(begin), nil)
+		k.swapBack()
+		if r.repeats(end) {
+			continue
+		}
+		failure := r.failure(k.Keys())
 		rivals := !q.keepToken && failure.has(errOtherToken) && (failure.Granted > 0 || failure.has(errUnheard))
-		again := failure.has(errUnasked) || failure.entry.wasRefused() || rivals && failure.Elapsed < timeout
-		if failure.cause != nil || !again {
+		if !rivals || failure.cause != nil || l.left(end) <= 0 {
 			return nil, failure
 		}
-		trip := min(max(r.took, time.Millisecond), timeout/8)
-		pauseFor(ctx, trip+waiting.Backoff(2*trip, timeout/4, n, rand.Float64()))
-		gate = noGate
+		trip := min(max(failure.Elapsed, time.Millisecond), timeout/8)
+		_ = l.pause(ctx, trip+waiting.Backoff(2*trip, timeout/4, n, rand.Float64())) // the next round notices an end
 	}
 }
 
 // newHeir makes the lock that will follow the one with this token.
-func (l *Locker) newHeir(ctx context.Context, q request, token string, begin clock.Instant) *Lock {
+func (l *Locker) newHeir(ctx context.Context, q *request, token string, begin clock.Instant) *Lock {
 	q.owner = cmp.Or(ownerOf(token), q.owner)
-	k := l.newLock(q, begin)
-	k.life = l.observer.lifeFor(ctx)
-	k.past = cmp.Or(l.cfg.maxTTL, maxTTL) // the TTL of the former holder is unknown
+	k := l.newLock(ctx, q, begin)
+	k.longest = cmp.Or(l.cfg.maxTTL, maxTTL) // the TTL of the former holder is unknown
 	if !q.keepToken {
 		k.former = token
 		return k
 	}
-	k.token, k.owner, k.shared = token, ownerOf(token), true
-	for i := range k.spots {
-		k.spots[i].place = maybe
+	k.value, k.shared = token, true
+	for i := range k.on {
+		k.on[i].place = maybe
 	}
 	return k
 }
 
-func (k *Lock) newResumption(q request, gate int) *round {
-	fence := ""
-	if k.locker.cfg.fencing {
-		fence = "0" // read the numbers and raise none
+// swap runs the first round of Resume. With gated it asks the gate first, so that one of several callers
+// with this token is ahead. The token may be missing just there, so a refusal only delays the others.
+func (k *Lock) swap(ctx context.Context, gated bool) *round {
+	timeout := k.nodeTimeout(k.ttl)
+	r := k.newRound(resumeCmd, k.script(k.value, k.former, k.ttl, wire.Extends), k.clock(), k.ttl)
+	if gated && len(k.nodes) > 1 {
+		r.gate = k.gateAmong(k.keys[0], r.start, true)
+		if !r.askGate(ctx, k.deadline(r.start, timeout/4)) {
+			_ = k.pause(ctx, 2*k.clock().Since(r.start)) // the round notices an end
+		}
 	}
+	r.run(ctx, k.deadline(k.clock(), timeout))
+	return r
+}
+
+// swapBack ends a failed Resume. Every node that may have the new token is owed the former one.
+func (k *Lock) swapBack() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	r := &round{
-		op: resumeOp, args: k.renewArgs(resumeOp, q.ttl, fence),
-		start: k.clock(), ttl: q.ttl, gate: int32(gate), settle: k.acquired,
-	}
-	if gate != noGate {
-		r.entry = &entry{args: r.args}
-	}
-	return k.prepare(r)
-}
-
-// swapBack ends a failed Resume. Every node that may have the new token, now or by a late command,
-// is owed the former one. The caller holds k.mu.
-func (k *Lock) swapBack(now clock.Instant) {
-	k.ended = true
-	if k.former == nil {
-		return
-	}
-	args := k.script(k.former, k.token, time.Millisecond, wire.Extends, "")
-	for i, s := range k.spots {
-		if s.place != absent || s.late > 0 {
-			k.owe(i, remote.Debt{Args: args, Late: true, Expires: k.outlived(now)})
+	k.stage = dropped
+	k.withdraw()
+	for i, p := range k.on {
+		if k.former != nil && p.mayHold() {
+			args := k.script(k.former, k.value, time.Millisecond, wire.Extends)
+			k.nodes[i].Owe(remote.Debt{Key: k.keys[0], Token: k.value, Args: args, Late: true, Expires: k.expiry()})
 		}
 	}
-}
-
-// endFormer ends the handle with a token that another one has swapped or released, if it belongs to this Locker.
-func (l *Locker) endFormer(token any) {
-	l.mu.Lock()
-	k := l.held[token]
-	l.mu.Unlock()
-	if k != nil {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.finish(&endedError{lock: k, class: ErrLost, why: "Resume has taken it over"})
-	}
-}
-
-// releaseFormer deletes the former token on the nodes that may have missed the swap. The caller
-// holds k.mu.
-func (k *Lock) releaseFormer(now clock.Instant) {
-	for i, s := range k.spots {
-		if k.former != nil && s.place != present {
-			k.nodes[i].Owe(remote.Debt{Key: k.keys[0], Token: k.former, Expires: k.outlived(now)})
-		}
-	}
-}
-
-// ownerOf returns the owner in a token of this library, or "" for other values.
-func ownerOf(token string) string {
-	i := strings.LastIndexByte(token, '/')
-	if i < 0 || len(token)-i-1 != randomLength || strings.ContainsFunc(token[i+1:], notBase64URL) {
-		return ""
-	}
-	return token[:i]
-}
-
-func notBase64URL(r rune) bool {
-	return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_')
 }

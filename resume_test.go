@@ -285,7 +285,7 @@ func TestAReleaseOfAResumedLockIsOwedForTheLongestTTLThereIs(t *testing.T) {
 				require.False(t, l.Stats().Nodes[2].Up)
 				resumed, err := l.Resume(t.Context(), "orders", k.Token(), 10*time.Second)
 				require.NoError(t, err)
-				expires := resumed.outlived(l.clock()).Since(l.clock())
+				expires := resumed.expiry().Since(l.clock())
 				require.InDelta(t, expires, c.until, float64(c.until)/50)
 				require.Greater(t, expires, c.until)
 				require.NoError(t, resumed.Release(t.Context()))

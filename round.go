@@ -1,267 +1,264 @@
 package redlock
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	remote "github.com/redlock-go/redlock/internal/node"
 )
 
-// round sends one operation to all nodes and counts their answers.
+// round sends one command for one token to the nodes, once, and counts their votes. It may fail for
+// reasons of ours, such as a broken connection; then the operation makes another one.
+//
+// This file is the side of the caller: send, await, close, and read the result. vote.go is the side of
+// the nodes.
 type round struct {
-	claim *claim
-	op    *operation
-	args  []any         // nil for the plain SET and for releases: these are built when they are sent
+	token *token
+	cmd   *command
+	args  []any         // nil for SET NX and for releases, which are encoded when they are sent
 	start clock.Instant // read before the first send
-	ttl   time.Duration // asked for; 0 for a release without MinHold
+	ttl   time.Duration // 0 for a release without MinHold
+	gate  int           // the node with the waiting list, or noGate
 
-	// settle applies the verdict. It is called once, with the claim locked, and may still turn won
-	// into lost. It returns a function to run after the claim is unlocked.
-	settle func(*round) func()
+	atGate   *gateRequest // of an acquire through the gate
+	handover *handover    // of the release of a lock that was waited for
 
-	entry   *entry   // of an attempt that asks the gate first
-	parting *parting // of the release of a lock that keeps a place in a line
-
-	began time.Duration // by the pulse
-	met   time.Duration // how long the caller has waited for the first contact before the start
-	calls []call
-
-	// Guarded by claim.mu. The tally and the calls' votes are frozen once decided.
-	gate     int32 // the node with the waiting list, or noGate; not changed
-	heard    int32 // calls that were answered, or are skipped
-	launched bool
-	verdict  verdict
-	blocked  int32 // index of the key that was not free, by the latest refusal
-	tally    tally
-	errs     []error // by node: why it did not grant; nil while there is no error
-	cause    error
-	loss     *timeLoss     // nil while all nodes have kept time
-	repeats  bool          // it was lost for a reason that another round will not have
-	bell     *bell         // for the caller waiting for the verdict, or only for the timeout; nil for none
-	took     time.Duration // from the start to the verdict
+	// Guarded by token.mu. Once the round is closed, later answers only tell where the token is, and
+	// the fields from tally on do not change.
+	calls   []call
+	open    int32 // calls without an answer
+	closed  bool
+	heals   bool      // a node that lacks the token gets it back
+	signal  *signal   // of the caller, while it waits
+	loss    *timeLoss // nil while all nodes have kept time
+	tally   tally
+	errs    []error // by node: why it did not grant; nil while all did
+	cause   error   // what ended the round before its votes did, or overruled them
+	blocked int32   // index of the key that was not free
+	fences  fenceTally
+	longest time.Duration // of the TTLs that a renewal found
 }
 
-// prepare completes a round. The caller holds c.mu, and calls launch after unlocking it.
-//
-// A release goes to the gate, and to every node with the token. It also goes to nodes where the
-// token may still arrive. The other nodes count as not holding it.
-func (c *claim) prepare(r *round) *round {
-	r.claim = c
-	if c.pulse != nil {
-		r.began = c.pulse.At(r.start)
+// call is the command of a round on its way to one node.
+type call struct {
+	remote.Call
+	asked bool // it was submitted, or need not be; belongs to the caller
+	sent  bool
+	vote  vote
+	epoch uint32 // of the node, when the call was sent
+}
+
+// newRound makes a round. Calls of the former round that are still queued are withdrawn, because
+// they must not overtake the new ones. The caller holds t.mu.
+func (t *token) newRound(cmd *command, args []any, start clock.Instant, ttl time.Duration) *round {
+	r := &round{
+		token: t, cmd: cmd, args: args, start: start, ttl: ttl, gate: noGate,
+		calls: make([]call, len(t.nodes)), open: int32(len(t.nodes)), tally: tally{nodes: len(t.nodes), quorum: t.quorum},
 	}
-	if c.newest != nil { // its unsent calls are useless now
-		c.newest.drop()
-	}
-	if r.op.sets {
-		c.newest = r
-	}
-	r.calls = make([]call, len(c.nodes))
-	r.verdict = pending
-	r.tally = tally{nodes: len(c.nodes), quorum: c.quorum}
 	for i := range r.calls {
-		r.calls[i].Owner, r.calls[i].Index, r.calls[i].Class = r, int32(i), r.op.class()
-		if s := c.spots[i]; !r.op.sets && s.place == absent && s.late == 0 && !r.isGate(i) {
-			r.calls[i].skip = true
-			r.heard++
-			r.record(i, answer{vote: refused, err: errMissing})
-		}
+		r.calls[i].Owner, r.calls[i].Index, r.calls[i].Class = r, int32(i), cmd.class
+	}
+	t.withdraw()
+	if cmd.op != opRelease {
+		t.latest = r
 	}
 	return r
 }
 
-// launch hands the calls to the nodes' workers and never blocks on a node. An attempt through the
-// gate sends only the gate's call first, unless it was woken. The others follow if the gate does not
-// refuse.
-func (r *round) launch() {
-	if r.entry != nil {
-		r.submit(int(r.gate))
-	}
-	if r.entry == nil || r.entry.woken {
-		r.launchAll()
+// withdraw takes the unsent calls of the latest round out of the queues. The caller holds t.mu.
+func (t *token) withdraw() {
+	if r := t.latest; r != nil {
+		t.latest = nil
+		for i := range r.calls {
+			r.calls[i].Drop()
+		}
 	}
 }
 
-// launchAll submits all remaining calls. The verdict waits until all are queued, so an error names
-// each node that is down.
-func (r *round) launchAll() {
+// run is the usual course of a round: it ends at the verdict, at the deadline, or with ctx.
+func (r *round) run(ctx context.Context, by deadline) {
+	r.sendAll()
+	r.await(ctx, by, (*round).isDecided)
+	r.close(by)
+}
+
+// send queues the call to node i, once. It never blocks.
+func (r *round) send(i int) {
+	if c := &r.calls[i]; !c.asked {
+		c.asked = true
+		if err := r.token.nodes[i].Submit(&c.Call, r.start); err != nil {
+			r.hear(i, &answer{delivery: unsent, vote: failed, err: err})
+		}
+	}
+}
+
+func (r *round) sendAll() {
 	for i := range r.calls {
-		if !r.calls[i].skip && (r.entry == nil || !r.isGate(i)) {
-			r.submit(i)
+		r.send(i)
+	}
+}
+
+// signal wakes the caller of await. Signals are reused, because they would be most of what waiting
+// allocates.
+type signal struct {
+	ready func(*round) bool
+	c     chan struct{} // 1 place
+	timer *time.Timer
+}
+
+// await blocks until the round is ready or closed, or until the deadline. ready is called with token.mu
+// held. The end of ctx cancels the round. So does Close, unless the round is a release.
+func (r *round) await(ctx context.Context, by deadline, ready func(*round) bool) {
+	t := r.token
+	s, _ := t.signals.Get().(*signal)
+	if s == nil {
+		s = &signal{c: make(chan struct{}, 1), timer: time.NewTimer(by.timeout)}
+	}
+	s.ready = ready
+	t.mu.Lock()
+	r.signal = s
+	r.wake()
+	t.mu.Unlock()
+
+	if woken, cause := r.sleep(ctx, by, s); !woken {
+		t.mu.Lock()
+		if r.signal == nil { // woken meanwhile
+			<-s.c
+		}
+		if r.signal = nil; cause != nil {
+			r.cancel(cause)
+		}
+		t.mu.Unlock()
+	}
+	s.timer.Stop()
+	t.signals.Put(s)
+}
+
+func (r *round) sleep(ctx context.Context, by deadline, s *signal) (woken bool, cause error) {
+	var closed <-chan struct{}
+	if r.cmd.op != opRelease {
+		closed = r.token.life.Done()
+	}
+	for left := by.at - r.token.pulse.Now(); left > 0; left = r.token.left(by) { // the pulse may stand still
+		s.timer.Reset(left)
+		select {
+		case <-s.c:
+			return true, nil
+		case <-s.timer.C:
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-closed:
+			return false, ErrClosed
 		}
 	}
-	r.claim.mu.Lock()
-	r.launched = true
-	then := r.judge()
-	r.claim.mu.Unlock()
-	then()
+	return false, nil
 }
 
-func (r *round) isGate(i int) bool { return i == int(r.gate) }
-
-func (r *round) submit(i int) {
-	if err := r.claim.nodes[i].Submit(&r.calls[i].Call, r.start); err != nil {
-		r.answer(i, unsent(err))
+// wake ends the await if it is over. The caller holds token.mu.
+func (r *round) wake() {
+	if s := r.signal; s != nil && (r.closed || s.ready(r)) {
+		r.signal = nil
+		s.c <- struct{}{}
 	}
 }
 
-// drop removes unsent calls from the queues.
-func (r *round) drop() {
-	if !r.op.sets {
-		return
-	}
-	for i := range r.calls {
-		r.calls[i].Drop()
-	}
-}
-
-// answer handles the outcome of call i.
-//
-// After the verdict, an answer only updates the known state of the token. If the attempt was won, a
-// late grant counts for Nodes. If it was lost, the undo deletes the token: it follows in the same
-// queue.
-func (r *round) answer(i int, a answer) {
-	c := r.claim
-	c.mu.Lock()
-	if r.heard++; int(r.heard) == len(r.calls) && c.newest == r {
-		c.newest = nil // or the lock would keep it in memory
-	}
-	loss, complete := r.countLoss(i, c.missingLife(i, a)), int(r.heard) == len(r.calls)
-	a = c.afterRestart(r, i, a)
-	if a.twice {
-		a = c.second(r, i, a)
-	}
-	c.learn(r, i, a)
-	c.book(r, i, a)
-	then := nothing
-	if r.verdict == pending {
-		if r.isGate(i) {
-			r.entry.hear(a, c.clock())
-		}
-		r.record(i, r.once(i, a))
-		then = r.judge()
-	}
-	passed := nothing
-	if r.isGate(i) {
-		passed = r.atGate(a)
-	}
-	c.mu.Unlock()
-	then()
-	passed()
-	if loss != nil {
-		c.timeLost(*loss, complete)
-	}
-}
-
-func (r *round) record(i int, a answer) {
-	r.calls[i].vote = a.vote
-	if a.err != nil {
-		if r.errs == nil {
-			r.errs = make([]error, len(r.calls))
-		}
-		r.errs[i] = a.err
-	}
-	if a.vote == refused {
-		r.blocked = int32(a.blocked)
-	}
-	r.tally.count(a.vote)
-}
-
-// once counts a server only once if it has several names. A grant under one of the names takes
-// precedence.
-func (r *round) once(i int, a answer) answer {
-	g := r.claim.guard
-	if r.op.deletes || a.vote == failed || !g.HasTwins() {
-		return a
-	}
-	server := g.Identity(i).Server
-	for j := range r.calls {
-		voted := r.calls[j].vote == granted || r.calls[j].vote == refused
-		switch {
-		case server == 0 || j == i || !voted || g.Identity(j).Server != server:
-		case a.vote == granted && r.calls[j].vote == refused: // it refused most likely because of this very token
-			r.tally.refused--
-			r.record(j, answer{vote: failed, err: g.IsAlso(i)})
-		default:
-			return answer{vote: failed, err: g.IsAlso(j)}
+// cancel ends a round as lost, unless it is closed. The caller holds token.mu.
+func (r *round) cancel(cause error) {
+	if !r.closed {
+		r.closed, r.cause = true, cause
+		r.wake()
+		if r.token.latest == r {
+			r.token.withdraw()
 		}
 	}
-	return a
 }
 
-func (r *round) judge() func() {
-	if !r.launched || r.verdict != pending {
-		return nothing
+// close ends the counting. If the votes have not decided, the nodes that were asked and are silent
+// have failed.
+func (r *round) close(by deadline) {
+	t := r.token
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !r.closed && !r.isDecided() {
+		for i := range r.calls {
+			if r.calls[i].asked && r.calls[i].vote == unheard {
+				r.count(i, &answer{vote: failed, err: timeoutError(by.timeout)})
+			}
+		}
 	}
-	v := r.tally.verdict()
-	if v == pending || v == lost && (r.mayBeTied() || r.awaitsGate()) {
-		return nothing
+	if r.closed = true; !r.won() && t.latest == r {
+		t.withdraw()
 	}
-	return r.decide(v, nil)
 }
 
-// decide ends the round. The caller holds claim.mu and runs the result after unlocking.
-func (r *round) decide(v verdict, cause error) func() {
-	r.verdict, r.cause, r.took = v, cause, r.claim.clock().Since(r.start)
-	if v == lost {
-		r.drop()
-	}
-	then := nothing
-	if r.settle != nil {
-		then = r.settle(r)
-	}
-	switch b := r.bell; {
-	case b == nil:
-	case b.decided == nil:
-		b.timer.Stop()
-	default:
-		b.decided <- struct{}{}
-	}
-	return then
+func (r *round) isDecided() bool    { return r.tally.verdict() != pending }
+func (r *round) isComplete() bool   { return r.open == 0 }
+func (r *round) gateAnswered() bool { return r.calls[r.gate].vote != unheard }
+
+// won reports whether a closed round has a quorum.
+func (r *round) won() bool { return r.cause == nil && r.tally.verdict() == won }
+
+// repeats reports whether a closed round has failed for a reason that the next one will not have, and
+// time is left for that.
+func (r *round) repeats(by deadline) bool {
+	undecided := r.cause == nil && !r.won() && !r.tally.blocked()
+	ours := r.cause == errVotesEnded || undecided && (r.broke() || slices.Contains(r.errs, errForgot))
+	return ours && r.token.left(by) > 0
 }
 
-// giveUp ends an undecided round as lost.
-func (r *round) giveUp(cause error) {
-	r.claim.mu.Lock()
-	then := nothing
-	if r.verdict == pending {
-		then = r.decide(lost, cause)
-	}
-	r.claim.mu.Unlock()
-	then()
+// broke reports whether a call of a closed round has lost its connection.
+func (r *round) broke() bool {
+	return slices.ContainsFunc(r.errs, func(err error) bool { return errors.Is(err, remote.ErrBroken) })
 }
 
-func nothing() {}
+var errVotesEnded = errors.New("nodes may have restarted since they voted")
 
-// failure returns the error of a round that was decided and not won.
+// restartTime is less than a server needs to restart and to get the key of another holder back.
+const restartTime = 10 * time.Millisecond
+
+// stands reports whether a quorum of the votes of a won round still counts. A node forgets its vote in
+// a restart, and a restart ends its connections, so a vote ends with the connection that brought it.
+// If a client hides the end of its connections, its vote on an acquire counts only for a moment. The
+// caller holds token.mu.
+func (r *round) stands(now clock.Instant) bool {
+	long := r.cmd.effect == takes && now.Since(r.start) > restartTime && !r.token.guard.Off
+	count := 0
+	for i, n := range r.token.nodes {
+		if c := &r.calls[i]; c.vote == granted && c.epoch == n.epoch() && (!long || !n.opaque) {
+			count++
+		}
+	}
+	return count >= r.tally.quorum
+}
+
+// failure returns the error of a round that is closed and not won.
 func (r *round) failure(keys []string) *QuorumError {
-	r.claim.mu.Lock()
-	defer r.claim.mu.Unlock()
-	return r.failureLocked(keys)
-}
-
-func (r *round) failureLocked(keys []string) *QuorumError {
 	e := &QuorumError{
-		Op: r.op.name, Keys: keys, Quorum: r.tally.quorum,
+		Op: r.cmd.op, Keys: keys, Quorum: r.tally.quorum,
 		Granted: r.tally.granted, Refused: r.tally.refused, Failed: r.tally.failed,
-		Elapsed: r.took, TTL: r.ttl,
-		Nodes: make([]NodeError, len(r.calls)),
-		class: ErrNoQuorum, cause: r.cause, entry: r.entry, blocked: int(r.blocked),
+		Elapsed: r.token.clock().Since(r.start), TTL: r.ttl, Nodes: make([]NodeError, len(r.calls)),
+		class: ErrNoQuorum, cause: r.cause,
+	}
+	if r.atGate != nil {
+		e.gate = &r.atGate.result
 	}
 	switch {
 	case errors.Is(r.cause, ErrLost) || errors.Is(r.cause, ErrReleased):
 		e.class = nil // the lock ended before the nodes had answered
-	case r.tally.blocked() || r.entry.wasRefused():
-		e.class = r.op.blocked
+	case r.tally.blocked() || e.refusedAtGate():
+		e.class = r.cmd.blocked
 	}
-	for i := range r.calls {
-		e.Nodes[i].Node = r.claim.nodes[i].name
-		switch {
-		case r.calls[i].vote == unheard && !r.launched && !r.isGate(i):
+	for i, n := range r.token.nodes {
+		e.Nodes[i].Node = n.name
+		switch c := &r.calls[i]; {
+		case !c.asked:
 			e.Nodes[i].Err = errUnasked
-		case r.calls[i].vote == unheard:
+		case c.vote == unheard:
 			e.Nodes[i].Err = errUnheard
-		case r.errs != nil:
+		case c.vote != granted:
 			e.Nodes[i].Err = r.errs[i]
 		}
 	}

@@ -39,11 +39,10 @@ end
 
 -- script: renew
 -- ARGV[2] = ttl in ms
--- ARGV[3] = '1' to set missing keys again, '2' to shorten the life of no key, '3' for both, '' for neither
+-- ARGV[3] = 'extend' shortens no TTL; 'heal' also sets missing keys again; 'reset' may shorten a TTL
 -- ARGV[4] = the fence; '' for none, '0' to read the numbers only
 -- ARGV[5] = how long the numbers live, in ms
--- ARGV[6] = a token to replace, if any. Its key counts as missing where missing keys are set again,
--- and as ours otherwise.
+-- ARGV[6] = a former token, if any; it counts as ours, and is replaced
 --
 -- Returns a list:
 -- {1, shortest PTTL until now, largest number until now}: the token was there and has the new life
@@ -56,7 +55,6 @@ end
 -- done.
 local n = ARGV[4] == '' and #KEYS or #KEYS / 2
 local effects = ARGV[4] ~= '' and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
-local heals, extends = ARGV[3] == '1' or ARGV[3] == '3', ARGV[3] == '2' or ARGV[3] == '3'
 local missing, left, ours, ends = false, nil, {}, {}
 for i = 1, n do
 	local value = redis.call('GET', KEYS[i])
@@ -64,11 +62,11 @@ for i = 1, n do
 	if value and not ours[i] and value ~= ARGV[6] then
 		return {0}
 	end
-	missing = missing or not value or heals and not ours[i]
+	missing = missing or not value
 	ends[i] = value and redis.call('PTTL', KEYS[i]) or -2
 	left = math.min(left or ends[i], ends[i])
 end
-if missing and not heals then
+if missing and ARGV[3] ~= 'heal' then
 	return {3}
 end
 local fence, numbers, largest = tonumber(ARGV[4]), {}, 0
@@ -81,7 +79,7 @@ for i = n + 1, #KEYS do
 	numbers[i] = number
 end
 for i = 1, n do
-	local keeps = extends and ends[i] > tonumber(ARGV[2])
+	local keeps = ARGV[3] ~= 'reset' and ends[i] > tonumber(ARGV[2])
 	if not ours[i] or not keeps and redis.call('PEXPIRE', KEYS[i], ARGV[2]) == 0 then
 		redis.call('SET', KEYS[i], ARGV[1], 'PX', keeps and string.format('%.0f', ends[i] + 1) or ARGV[2]) -- PTTL rounds down
 	end
@@ -194,10 +192,9 @@ local keys, args, call = KEYS, ARGV, redis.call
 local proposal = tonumber(args[3])
 local n = proposal and #keys / 2 or #keys
 local effects = proposal and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
-local number, kept = proposal or 0, 0
+local number = proposal or 0
 for i = n + 1, #keys do
 	local stored = readFence(keys[i])
-	kept = math.max(stored, kept)
 	if stored >= number then
 		number = stored + 1
 	end
@@ -218,16 +215,7 @@ else
 		call('SET', keys[i], args[1], 'PX', args[2])
 	end
 end
--- A command sent twice finds its own token. That counts as granted, with the number already stored.
-local mine = blocked ~= nil
-for i = 1, blocked and n or 0 do
-	mine = mine and redis.pcall('GET', keys[i]) == args[1]
-end
-if mine then
-	blocked = nil
-	number = kept > 0 and kept or number
-end
-if proposal and not blocked and number ~= kept then
+if proposal and not blocked then
 	local now = effects and redis.pcall('TIME') or {}
 	for i = n + 1, #keys do
 		writeFence(keys[i], number, now, args[4], args[2])

@@ -1,9 +1,7 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -93,88 +91,6 @@ type NodeInfo struct {
 	Err     error
 }
 
-// Stats is a snapshot of a Locker. In JSON, for example for expvar, errors are texts and durations
-// are nanoseconds.
-type Stats struct {
-	Holding     int           // locks held now
-	Waiting     int           // callers of Acquire that have to wait now
-	Attempts    uint64        // attempts to acquire; Attempts/Acquired is the mean per grant
-	Acquired    uint64        // locks granted
-	Held        uint64        // attempts lost to another holder
-	NoQuorum    uint64        // attempts lost for another reason
-	Renewed     uint64        // renewals that succeeded
-	RenewFailed uint64        // renewals that failed; a lock may survive some
-	Lost        uint64        // locks that were lost
-	Released    uint64        // first calls of Release
-	Waited      uint64        // grants that had to wait
-	WaitTime    time.Duration // their total waiting time
-	Nodes       []NodeStats   // in the order of the nodes
-
-	ReleaseFailed uint64 // releases that too few nodes confirmed; they get them later
-}
-
-// NodeStats is a snapshot of one node.
-type NodeStats struct {
-	Node      string
-	Up        bool          // reachable and useful; also true during the first contact
-	Err       error         // why it is not up
-	RoundTrip time.Duration // smoothed over the latest batches; 0 before the first
-	Queued    int           // calls that wait for the worker
-	Debts     int           // releases owed to it
-	Restarts  int           // seen since the Locker was made
-	Polling   string        // why the latest callers that waited at this node could not be woken; "" if they could
-	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone
-}
-
-// MarshalJSON writes Err as its text, or "" for none.
-func (s NodeStats) MarshalJSON() ([]byte, error) {
-	type plain NodeStats
-	text := ""
-	if s.Err != nil {
-		text = s.Err.Error()
-	}
-	return json.Marshal(struct {
-		plain
-		Err string
-	}{plain(s), text})
-}
-
-// Stats returns counters and the state of every node. It does no I/O.
-func (l *Locker) Stats() Stats {
-	if l.isZero() {
-		return Stats{}
-	}
-	l.mu.Lock()
-	holding := max(0, len(l.held)-int(l.kept.Load()))
-	l.mu.Unlock()
-	o := l.observer
-	s := Stats{
-		Holding: holding, Waiting: int(o.waiting.Load()),
-		Acquired: o.acquired.Load(), Held: o.held.Load(), NoQuorum: o.noQuorum.Load(),
-		Renewed: o.renewed.Load(), RenewFailed: o.failed.Load(), Lost: o.lost.Load(), Released: o.released.Load(),
-		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()), ReleaseFailed: o.unconfirmed.Load(),
-	}
-	s.Attempts = s.Acquired + s.Held + s.NoQuorum
-	for i, n := range l.nodes {
-		s.Nodes = append(s.Nodes, n.stats())
-		if cause := l.listeners[i].Polling(); cause != nil {
-			s.Nodes[i].Polling = cause.Error()
-		}
-	}
-	return s
-}
-
-func (n *node) stats() NodeStats {
-	s := n.Stats()
-	bad := cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.index))
-	lost := cmp.Or(n.lostTime.Load(), &clockStep{})
-	return NodeStats{
-		Node: n.name, Up: bad == nil, Err: bad, RoundTrip: s.RoundTrip,
-		Queued: s.Queued, Debts: s.Debts, Restarts: max(0, int(n.guard.Identity(n.index).Runs)-1),
-		LostTime: lost.size,
-	}
-}
-
 // observer counts, traces and logs. If nobody listens, it costs no more than the counters.
 type observer struct {
 	trace Trace
@@ -257,17 +173,17 @@ func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
 }
 
 // lockLost reports a loss on its own goroutine, because the caller holds the mutex of the lock.
-func (o *observer) lockLost(k *Lock, err error) {
+func (o *observer) lockLost(ended context.Context, key string, err error) {
 	o.lost.Add(1)
 	if o.trace.Lost == nil && o.log == nil {
 		return
 	}
-	context.AfterFunc(k.life, func() { // its life has ended
+	context.AfterFunc(ended, func() {
 		if o.log != nil {
-			o.log.Error("redlock: lock lost", "key", keyname.Shorten(k.Key()), "error", err)
+			o.log.Error("redlock: lock lost", "key", keyname.Shorten(key), "error", err)
 		}
 		if o.trace.Lost != nil {
-			o.trace.Lost(context.WithoutCancel(k.life), k.Key(), err)
+			o.trace.Lost(context.WithoutCancel(ended), key, err)
 		}
 	})
 }

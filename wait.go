@@ -51,7 +51,7 @@ func (l *Locker) AcquireAll(
 		return nil, err
 	}
 	if !l.enter() {
-		return nil, l.notAsked(q, ErrNotAcquired, ErrClosed)
+		return nil, l.notAsked(&q, ErrNotAcquired, ErrClosed)
 	}
 	defer l.leave()
 	begin, limit := l.clock(), l.cfg.wait
@@ -100,7 +100,7 @@ func (w *waiter) acquire() (*Lock, *QuorumError) {
 	}
 	w.lines.Quit(&w.Caller)
 	if failure.isTied() && w.ended() == nil {
-		k, failure = w.settle(w.ctx, w.request, w.begin, failure)
+		k, failure = w.breakTie(w.ctx, &w.request, failure)
 	}
 	if failure != nil {
 		return nil, failure.after(w.clock().Since(w.begin), failure.cause)
@@ -116,7 +116,7 @@ func (w *waiter) makeAttempts() (*Lock, *QuorumError) {
 	for {
 		if !w.lines.Seat(&w.Caller) {
 			if last == nil {
-				last = w.notAsked(w.request, errAwaited, nil)
+				last = w.notAsked(&w.request, errAwaited, nil)
 			}
 			if seated, cause := w.queue(); !seated {
 				return nil, last.after(0, cause)
@@ -185,18 +185,18 @@ func (w *waiter) try() (*Lock, *QuorumError) {
 	now := w.clock()
 	queues := w.attempts > 0 || w.findsQueue(now)
 	ln := w.List
-	by := way{gate: noGate, list: ln}
+	via := route{gate: noGate, places: w.Places}
 	if queues {
-		by.gate, by.woken = w.panel.gate(ln.Key, now), w.freed
+		via.gate, via.atOnce, via.list = w.nodeSet.gate(ln.Key, now), w.freed, ln
 	}
 	w.freed = false
 	w.attempts++
-	w.listenAt(by.gate)
+	w.listenAt(via.gate)
 	select {
 	case <-ln.Notice: // an old wake-up; this attempt asks the gate anyway
 	default:
 	}
-	return w.attempt(w.ctx, w.request, w.Places, by)
+	return w.attempt(w.ctx, &w.request, via)
 }
 
 // findsQueue reports whether others wait for one of the keys at its gate. If so, it chooses the
@@ -229,11 +229,10 @@ func (w *waiter) rest(failure *QuorumError) bool {
 
 // moveTo chooses the line of the blocked key for the next attempt.
 func (w *waiter) moveTo(failure *QuorumError) (moved bool) {
-	if len(w.Places) == 1 || failure.class != ErrHeld || failure.blocked >= len(w.keys) {
+	if len(w.Places) == 1 || failure.class != ErrHeld {
 		return false
 	}
-	blocked := w.cfg.prefix + w.keys[failure.blocked]
-	ln := w.Places[slices.IndexFunc(w.Places, func(ln *waiting.Line) bool { return ln.Key == blocked })]
+	ln := w.Places[slices.IndexFunc(w.Places, func(ln *waiting.Line) bool { return ln.Key == failure.blocked })]
 	moved = ln != w.List
 	w.List = ln
 	return moved
@@ -241,17 +240,16 @@ func (w *waiter) moveTo(failure *QuorumError) (moved bool) {
 
 // lossOf returns why an attempt was lost, in the terms needed to plan the next one.
 func (w *waiter) lossOf(f *QuorumError, moved bool, now clock.Instant) waiting.Loss {
-	l := waiting.Loss{Held: f.class == ErrHeld, Gated: f.entry != nil, Foreign: waiting.NotForeign, Elapsed: f.Elapsed}
-	if e := f.entry; !e.wasRefused() {
-		w.freed = e != nil && !e.answered && !e.woken // for this ttl the gate is too slow
+	l := waiting.Loss{Held: f.class == ErrHeld, Gated: f.gate != nil, Foreign: waiting.NotForeign, Elapsed: f.Elapsed}
+	if !f.refusedAtGate() {
 		return l
 	}
-	a := f.entry.answer
-	long, askAll := w.List.Sighted(a.holder, now, askAllPeriod)
+	a := f.gate
+	long, askAll := w.List.Sighted(a.Holder, now, askAllPeriod)
 	w.freed = askAll
-	l.Refused, l.Listed = !moved, a.since > 0 && w.isHearing()
-	l.Timed, l.Left = a.timed, a.left
-	if ownerOf(a.holder) == "" { // not a token of this library: its release will not wake us
+	l.Refused, l.Listed = !moved, a.Since > 0 && w.isHearing()
+	l.Timed, l.Left = a.Timed, a.Left
+	if ownerOf(a.Holder) == "" { // not a token of this library: its release will not wake us
 		l.Foreign = long
 	}
 	return l

@@ -45,7 +45,7 @@ func TestAcquireWithoutDeadlineWaitsForTheWaitLimit(t *testing.T) {
 			require.NotErrorIs(t, err, context.DeadlineExceeded)
 			waited := time.Since(begin)
 			require.GreaterOrEqual(t, waited, limit)
-			require.Less(t, waited, limit+handover, "the last attempt may be under way when the limit passes")
+			require.Less(t, waited, limit+handoverTime, "the last attempt may be under way when the limit passes")
 			var q *QuorumError
 			require.ErrorAs(t, err, &q)
 			require.Equal(t, waited, q.Elapsed)
@@ -53,7 +53,7 @@ func TestAcquireWithoutDeadlineWaitsForTheWaitLimit(t *testing.T) {
 			begin = time.Now()
 			_, err = l.Acquire(t.Context(), "orders", 10*time.Second, Wait(3*time.Second))
 			require.ErrorIs(t, err, ErrHeld)
-			require.InDelta(t, 3*time.Second, time.Since(begin), float64(handover), "Wait overrides the limit")
+			require.InDelta(t, 3*time.Second, time.Since(begin), float64(handoverTime), "Wait overrides the limit")
 		})
 	}
 }
@@ -74,7 +74,7 @@ func TestAcquireWaitsUntilTheDeadlineOfItsContext(t *testing.T) {
 		defer cancel()
 		begin = time.Now()
 		_, err = l.Acquire(ctx, "orders", 10*time.Second, Wait(time.Second))
-		require.InDelta(t, time.Second, time.Since(begin), float64(handover), "an explicit Wait bounds the call beside a deadline")
+		require.InDelta(t, time.Second, time.Since(begin), float64(handoverTime), "an explicit Wait bounds the call beside a deadline")
 		require.ErrorIs(t, err, ErrHeld)
 		require.NotErrorIs(t, err, context.DeadlineExceeded)
 	})
@@ -206,7 +206,7 @@ func TestTheOrderOfArrivalHoldsWhereTheGateIsFarAway(t *testing.T) {
 						t.Logf("grants %v, longest wait %v", grants, longest)
 						require.InDelta(t, grants[0], grants[1], float64(grants[0]+grants[1])/5)
 						if keys == 1 { // several have as many lists, and one may wait in either
-							require.Less(t, longest, time.Duration(callers)*4*(hold+3*away)+handover)
+							require.Less(t, longest, time.Duration(callers)*4*(hold+3*away)+handoverTime)
 						}
 					})
 				})
@@ -265,7 +265,7 @@ func TestAWaiterForSeveralKeysKeepsNobodyFromThoseThatAreFree(t *testing.T) {
 					begin := time.Now()
 					k, err := l.Acquire(t.Context(), "a", time.Minute, Wait(time.Second))
 					require.NoError(t, err)
-					require.Less(t, time.Since(begin), 2*handover)
+					require.Less(t, time.Since(begin), 2*handoverTime)
 					time.Sleep(time.Millisecond)
 					require.NoError(t, k.Release(t.Context()))
 				}
@@ -293,7 +293,7 @@ func TestNoNodeIsAskedForSeveralKeysWhileOneOfThemIsHeldInTheProcess(t *testing.
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
 		k = next.granted(t)
-		require.Less(t, next.at.Sub(released), handover)
+		require.Less(t, next.at.Sub(released), handoverTime)
 
 		waiting := []*acquiring{w.waits(l, "b"), w.waits(l, "a")} // the lock keeps the places of both its keys
 		require.NoError(t, k.Release(t.Context()))
@@ -324,7 +324,7 @@ func TestOneOfSeveralKeysThatWasTakenMeanwhileIsTheOneToWaitFor(t *testing.T) {
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
 		require.NoError(t, next.granted(t).Release(t.Context()))
-		require.Less(t, next.at.Sub(released), handover)
+		require.Less(t, next.at.Sub(released), handoverTime)
 		w.quiet(l, "a", "b")
 	})
 }
@@ -335,7 +335,7 @@ func (w *world) waitsNot(l *Locker, key string) *Lock {
 	begin := time.Now()
 	k, err := l.Acquire(w.t.Context(), key, time.Minute)
 	require.NoError(w.t, err)
-	require.Less(w.t, time.Since(begin), 2*handover)
+	require.Less(w.t, time.Since(begin), 2*handoverTime)
 	return k
 }
 
@@ -434,8 +434,8 @@ func TestCancelledWaitersForSeveralKeysLeaveNothingInAnyLine(t *testing.T) {
 	})
 }
 
-func panelOf(names ...string) *panel {
-	p := &panel{clock: virtualNow}
+func nodeSetOf(names ...string) *nodeSet {
+	p := &nodeSet{clock: virtualNow}
 	for _, name := range names {
 		p.nodes = append(p.nodes, newNode(name, nil, time.Second, virtualNow))
 	}
@@ -444,7 +444,7 @@ func panelOf(names ...string) *panel {
 
 // Lockers of different versions of this library must agree, so what the gate is may not change.
 func TestTheGatesOfSomeKeys(t *testing.T) {
-	p := panelOf("10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379", "10.0.0.4:6379", "10.0.0.5:6379")
+	p := nodeSetOf("10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379", "10.0.0.4:6379", "10.0.0.5:6379")
 	gates := make(map[string]int)
 	for _, key := range []string{"orders", "lock:jobprocessor", "order:4711", "order:4712", "", "ключ"} {
 		gates[key] = p.gate(key, virtualNow())
@@ -453,7 +453,7 @@ func TestTheGatesOfSomeKeys(t *testing.T) {
 }
 
 func TestTheGateDependsOnTheAddressAndNotOnTheOrderOfTheNodes(t *testing.T) {
-	p, q := panelOf("a:1", "b:1", "c:1", "d:1", "e:1"), panelOf("E:1", "c:01", "a:1", "b.:1", "d:1")
+	p, q := nodeSetOf("a:1", "b:1", "c:1", "d:1", "e:1"), nodeSetOf("E:1", "c:01", "a:1", "b.:1", "d:1")
 	counts := make(map[string]int)
 	for i := range 5000 {
 		key := fmt.Sprint("key", i)
@@ -528,54 +528,42 @@ func TestTheListOfAnyKeyWithoutBracesInsideSharesItsSlot(t *testing.T) {
 	})
 }
 
-func TestAnAttemptThroughTheGateAsksTheOthersOnlyIfItIsNotRefusedThere(t *testing.T) {
+func TestAttemptAsksTheOtherNodesUnlessTheGateRefuses(t *testing.T) {
+	taken := func(f *fakeNode) { f.store("orders", "other", time.Minute) }
 	for name, c := range map[string]struct {
-		gate  answer
-		asked bool
-		class error
+		gate          func(*fakeNode)
+		atOnce, asked bool
 	}{
-		"granted":  {answer{vote: granted, place: present}, true, nil},
-		"withheld": {answer{vote: failed, place: present, err: errors.New("restarted")}, true, nil},
-		"failed":   {answer{vote: failed, place: maybe, err: errors.New("i/o timeout"), unanswered: true}, true, nil},
-		"not sent": {unsent(errors.New("down")), true, nil},
-		"refused":  {answer{vote: refused, err: errOtherToken}, false, ErrHeld},
+		"granted":  {func(*fakeNode) {}, false, true},
+		"withheld": {(*fakeNode).RestartEmpty, false, true},
+		"silent":   {(*fakeNode).Hang, false, true},
+		"down":     {(*fakeNode).Stop, false, true},
+		"refused":  {taken, false, false},
+		"woken":    {taken, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := deafRound(t, acquireOp, 3, nil)
-			r.gate, r.entry = 1, &entry{args: []any{"evalsha"}}
-			r.launch()
-			require.Equal(t, []int{0, 1, 0}, []int{r.claim.nodes[0].Stats().Queued, r.claim.nodes[1].Stats().Queued, r.claim.nodes[2].Stats().Queued})
-			require.Equal(t, acquireAllOp, r.opOf(1, false))
-			r.answer(1, c.gate)
-			if !c.asked {
-				require.Equal(t, lost, r.verdict)
-				require.ErrorIs(t, r.failure(nil), c.class)
-				require.Equal(t, []int{0, 0}, []int{r.claim.nodes[0].Stats().Queued, r.claim.nodes[2].Stats().Queued})
-				return
-			}
-			require.Equal(t, pending, r.verdict)
-			require.Equal(t, []int{1, 1, 1}, []int{r.claim.nodes[0].Stats().Queued, r.claim.nodes[1].Stats().Queued, r.claim.nodes[2].Stats().Queued})
-			require.Equal(t, acquireOp, r.opOf(0, false))
-			require.Positive(t, r.entry.extension(time.Second, virtualNow()))
-			r.answer(0, answer{vote: granted, place: present})
-			r.answer(2, answer{vote: granted, place: present})
-			require.Equal(t, won, r.verdict)
+			inWorld(t, 3, func(t *testing.T, w *world) {
+				l := w.open()
+				c.gate(w.nodes[1])
+				q, _ := l.newRequest([]string{"orders"}, time.Minute, nil)
+				k, _ := l.attempt(t.Context(), &q, route{gate: 1, atOnce: c.atOnce})
+				require.Equal(t, c.asked, k != nil)
+				require.Equal(t, c.asked, len(w.nodes[0].Commands("orders")) > 0)
+			})
 		})
 	}
 }
 
-func TestAGateThatDoesNotAnswerEndsTheAttemptAtTheTimeout(t *testing.T) {
-	r := deafRound(t, acquireOp, 3, nil)
-	r.gate, r.entry = 1, &entry{args: []any{"evalsha"}}
-	r.launch()
-	require.Zero(t, r.expire(time.Second))
-	require.Equal(t, lost, r.verdict)
-	e := r.failure([]string{"orders"})
-	require.ErrorIs(t, e, ErrNoQuorum)
-	require.EqualError(t, e, `redlock: acquire "orders": no quorum: 0 of 2 needed (failed: n1:1: no answer within 1s)`)
-	r.answer(1, answer{vote: granted, place: present}) // too late
-	require.Zero(t, r.claim.nodes[0].Stats().Queued)
-	require.Equal(t, lost, r.verdict)
+// The gate tells when the key expires.
+func TestWokenAttemptIsLostOnlyAfterTheGatesAnswer(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		w.hold(l, "orders", time.Minute)
+		w.nodes[1].Delay(20 * time.Millisecond)
+		q, _ := l.newRequest([]string{"orders"}, time.Minute, nil)
+		_, failure := l.attempt(t.Context(), &q, route{gate: 1, atOnce: true})
+		require.Greater(t, failure.gate.Left, 59*time.Second)
+	})
 }
 
 // strange locks a key as another library does, without a word to anybody, and returns its release.
@@ -601,7 +589,7 @@ func TestAKeyThatAForeignHolderReleasesIsTakenWithinAQuarterOfItsHold(t *testing
 				begin := time.Now()
 				release()
 				require.NoError(t, next.granted(t).Release(t.Context()))
-				require.LessOrEqual(t, next.at.Sub(begin), min(max(10*time.Millisecond, hold*3/8), 100*time.Millisecond)+handover)
+				require.LessOrEqual(t, next.at.Sub(begin), min(max(10*time.Millisecond, hold*3/8), 100*time.Millisecond)+handoverTime)
 			}
 		})
 	}
@@ -644,7 +632,7 @@ func TestAWaiterBehindOneOfOursPollsNoMoreThanItsBackOff(t *testing.T) {
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
 		next.granted(t)
-		require.Less(t, next.at.Sub(released), handover)
+		require.Less(t, next.at.Sub(released), handoverTime)
 	})
 }
 
@@ -658,43 +646,6 @@ func TestAForeignKeyIsTakenWhenItExpires(t *testing.T) {
 		require.Less(t, time.Since(end), 5*time.Millisecond)
 		require.NoError(t, k.Release(t.Context()))
 	})
-}
-
-func TestAWokenAttemptAsksAllNodesAtOnceAndIsLostOnlyAfterTheGatesAnswer(t *testing.T) {
-	grants, refuses := answer{vote: granted, place: present}, answer{vote: refused, err: errOtherToken}
-	woken := func() *round {
-		r := deafRound(t, acquireOp, 3, nil)
-		r.gate, r.entry = 1, &entry{args: []any{"evalsha"}, woken: true}
-		r.launch()
-		require.Equal(t, []int{1, 1, 1}, []int{r.claim.nodes[0].Stats().Queued, r.claim.nodes[1].Stats().Queued, r.claim.nodes[2].Stats().Queued})
-		return r
-	}
-	r := woken()
-	r.answer(1, refuses)
-	require.Equal(t, pending, r.verdict, "the gate has one vote of three")
-	require.True(t, r.entry.wasRefused())
-	r.answer(0, grants)
-	r.answer(2, grants)
-	require.Equal(t, won, r.verdict)
-
-	r = woken()
-	r.answer(0, grants)
-	r.answer(2, grants)
-	require.Equal(t, won, r.verdict, "without the gate")
-
-	r = woken()
-	r.answer(0, refuses)
-	r.answer(2, refuses)
-	require.Equal(t, pending, r.verdict, "the gate tells when to try again")
-	r.answer(1, refuses)
-	require.Equal(t, lost, r.verdict)
-	require.True(t, r.entry.wasRefused())
-
-	r = woken()
-	r.answer(0, refuses)
-	r.answer(2, refuses)
-	r.expire(0)
-	require.Equal(t, lost, r.verdict, "the gate is silent")
 }
 
 // The gate was down at a release, and the process that owes it the release has ended.

@@ -77,11 +77,11 @@ func (w *world) unlisted(key string) {
 	}
 }
 
-// handover is a few round trips: the fake nodes answer after 0.2 ms.
-const handover = 2 * time.Millisecond
+// handoverTime is a few round trips: the fake nodes answer after 0.2 ms.
+const handoverTime = 2 * time.Millisecond
 
 // backoffStep is the longest time that a lost wake-up costs.
-const backoffStep = 500*time.Millisecond + handover
+const backoffStep = 500*time.Millisecond + handoverTime
 
 func TestAReleaseHandsTheKeyToAWaitingLockerInAFewRoundTrips(t *testing.T) {
 	for _, nodes := range []int{1, 3, 5} {
@@ -94,7 +94,7 @@ func TestAReleaseHandsTheKeyToAWaitingLockerInAFewRoundTrips(t *testing.T) {
 				released := time.Now()
 				require.NoError(t, k.Release(t.Context()))
 				k = next.granted(t)
-				require.Less(t, next.at.Sub(released), handover)
+				require.Less(t, next.at.Sub(released), handoverTime)
 				a, b = b, a
 				require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 			}
@@ -116,7 +116,7 @@ func TestLockersAreServedInTheOrderInWhichTheyCame(t *testing.T) {
 			released := time.Now()
 			require.NoError(t, k.Release(t.Context()))
 			k = a.granted(t)
-			require.Less(t, a.at.Sub(released), handover)
+			require.Less(t, a.at.Sub(released), handoverTime)
 			for _, later := range waiting[i+1:] {
 				require.False(t, later.over())
 			}
@@ -143,7 +143,7 @@ func TestCallersOfALockerAreServedInTheirOrderAndAskOneAtATime(t *testing.T) {
 			released := time.Now()
 			require.NoError(t, first.Release(t.Context()))
 			first = a.granted(t)
-			require.Less(t, a.at.Sub(released), handover)
+			require.Less(t, a.at.Sub(released), handoverTime)
 			require.Equal(t, uint64(2+i), l.Stats().Attempts, "one attempt for each grant")
 		}
 		w.unlisted("orders")
@@ -302,7 +302,7 @@ func TestAWakeUpForSomebodyWhoGivesUpIsPassedOn(t *testing.T) {
 				require.NoError(t, first.lock.Release(t.Context()))
 			}
 			require.NoError(t, second.granted(t).Release(t.Context()))
-			require.Less(t, second.at.Sub(released), 3*handover, "cancelled %v after the release", delay)
+			require.Less(t, second.at.Sub(released), 3*handoverTime, "cancelled %v after the release", delay)
 		}
 	})
 }
@@ -319,7 +319,7 @@ func TestAWaiterThatCrashedIsPassedOverAndForgottenWithinAMinute(t *testing.T) {
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
 		k = next.granted(t)
-		require.Less(t, next.at.Sub(released), handover)
+		require.Less(t, next.at.Sub(released), handoverTime)
 
 		_, err = gate.Server().ZAdd(listName("orders"), 1, "redlock/crashed")
 		require.NoError(t, err)
@@ -382,7 +382,7 @@ func TestWhatGoesWrongAtTheGateCostsABackoffStep(t *testing.T) {
 		}, backoffStep},
 		"no right to publish": {func(_ *world, gate *fakeNode) { gate.Fail(forbidding("PUBLISH")) }, backoffStep},
 		"no right to lists":   {func(_ *world, gate *fakeNode) { gate.Fail(forbidding("Z")) }, backoffStep},
-		"no scripts":          {func(w *world, _ *fakeNode) { w.all((*fakeNode).FlushScripts) }, handover},
+		"no scripts":          {func(w *world, _ *fakeNode) { w.all((*fakeNode).FlushScripts) }, handoverTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 5, func(t *testing.T, w *world) {
@@ -419,7 +419,7 @@ func TestAGateThatRefusesEverythingCostsABackoffStepOnce(t *testing.T) {
 			require.NoError(t, k.Release(t.Context()))
 			k = next.granted(t)
 			if took := next.at.Sub(released); i > 1 { // by now both lockers know it
-				require.LessOrEqual(t, took, handover)
+				require.LessOrEqual(t, took, handoverTime)
 			}
 			holder, l = l, holder
 		}
@@ -454,7 +454,7 @@ func TestAReleaseBeforeTheSubscriptionStandsIsNotMissed(t *testing.T) {
 			released := time.Now()
 			require.NoError(t, k.Release(t.Context()))
 			require.NoError(t, next.granted(t).Release(t.Context()))
-			require.Less(t, next.at.Sub(released), 2*handover, "released after %v", delay)
+			require.Less(t, next.at.Sub(released), 2*handoverTime, "released after %v", delay)
 		}
 	})
 }
@@ -573,9 +573,9 @@ func TestAMinorityGateThatHangsHoldsUpTheLocalQueueForANodeTimeoutOnce(t *testin
 			next := w.waits(l, "orders")
 			released := time.Now()
 			require.NoError(t, k.Release(t.Context()))
-			require.Less(t, time.Since(released), handover, "the release itself does not wait for the gate")
+			require.Less(t, time.Since(released), handoverTime, "the release itself does not wait for the gate")
 			k = next.granted(t)
-			require.Less(t, next.at.Sub(released), most+handover)
+			require.Less(t, next.at.Sub(released), most+handoverTime)
 		}
 		require.NoError(t, k.Release(t.Context()))
 	})
@@ -655,7 +655,7 @@ func TestAWaiterWhomTheGateFavoursIsWokenAllTheSame(t *testing.T) {
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
 		next.granted(t)
-		require.Less(t, next.at.Sub(released), 2*handover)
+		require.Less(t, next.at.Sub(released), 2*handoverTime)
 	})
 }
 
@@ -723,7 +723,7 @@ func TestADeadSubscriptionIsFoundAndMadeAnew(t *testing.T) {
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
 		next.granted(t)
-		require.Less(t, next.at.Sub(released), handover)
+		require.Less(t, next.at.Sub(released), handoverTime)
 	})
 }
 

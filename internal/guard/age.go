@@ -32,13 +32,13 @@ type Lease struct{ TTL, MinHold time.Duration }
 type Identity struct {
 	Runs   int32 // run_ids seen so far
 	Silent bool  // the latest reply to INFO had no run_id
-	Server int   // 1 + the index of the first name of its server, if that has several; else 0
 
 	Started   clock.Instant // at the latest
 	RestoreBy clock.Instant // after a common start, other clients may count its votes from then on
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Together  bool          // it was started together with all other nodes
 
+	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string
 	opaque   bool // its client hides the end of connections
 	loading  bool
@@ -55,7 +55,7 @@ func (n *Identity) Is(s Info) bool { return n.runID == s.RunID }
 // known to have lived at heard.
 func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 	if s.RunID != "" && s.RunID != n.runID {
-		n = Identity{Runs: n.Runs + 1, Server: n.Server, opaque: n.opaque, runID: s.RunID, loading: s.Loading, met: now}
+		n = Identity{Runs: n.Runs + 1, twin: n.twin, opaque: n.opaque, runID: s.RunID, loading: s.Loading, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
 		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
 			n.Started = now

@@ -20,7 +20,6 @@ type Guard struct {
 
 	mu    sync.Mutex
 	nodes atomic.Pointer[[]Identity] // read without mu, replaced under it
-	twins atomic.Bool                // some names lead to one server
 }
 
 // New makes the guard of nodes with these names. opaque lists the nodes whose clients hide the end
@@ -58,8 +57,7 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 	nodes[node] = was.told(s, g.lastHeard(node), sent, now)
 	if started = nodes[node].Runs > was.Runs; started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)
-		paired = pair(nodes)
-		g.twins.Store(slices.ContainsFunc(nodes, func(n Identity) bool { return n.Server > 0 }))
+		paired = pair(nodes, node)
 	}
 	g.nodes.Store(&nodes)
 	if s.RunID != "" {

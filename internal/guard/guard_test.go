@@ -189,7 +189,7 @@ func TestNamesThatNoLongerLeadToOneServerVoteAgain(t *testing.T) {
 	require.NoError(t, g.SameServer(1))
 	require.ErrorContains(t, g.SameServer(2), "the same server as b")
 	require.Equal(t, []int{2}, met(1, "three"))
-	require.False(t, g.HasTwins())
+	require.NoError(t, g.SameServer(2))
 }
 
 // After a while the nodes of a new deployment vote although one is missing. What starts later must not end that, and

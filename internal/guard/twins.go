@@ -5,43 +5,31 @@ import (
 	"slices"
 )
 
-// pair marks servers with several names. It returns the nodes that are now a second name, or no
-// longer one.
-func pair(nodes []Identity) (changed []int) {
+// pair finds the second names of servers, after news of one node. The name that was met first keeps
+// the vote, so two names never count in one round. It returns the nodes that are now a second name, or
+// no longer one.
+func pair(nodes []Identity, news int) (changed []int) {
 	for i := range nodes {
-		n, was := &nodes[i], nodes[i].isSecond(i)
-		same := func(m Identity) bool { return m.runID == n.runID }
-		n.Server = 0
-		if first := slices.IndexFunc(nodes, same); n.Runs > 0 && slices.ContainsFunc(nodes[first+1:], same) {
-			n.Server = 1 + first
+		n, was := &nodes[i], nodes[i].twin
+		if i != news && was == 0 {
+			continue
 		}
-		if n.isSecond(i) != was {
+		n.twin = -1 // it is not its own first name
+		n.twin = 1 + slices.IndexFunc(nodes, func(m Identity) bool { return m.twin == 0 && m.Runs > 0 && m.runID == n.runID })
+		if (n.twin == 0) != (was == 0) {
 			changed = append(changed, i)
 		}
 	}
 	return changed
 }
 
-// SameServer returns an error if a node is a second name of a server. Its votes do not count beside
-// those of the first name. SameServer returns nil for the first name.
+// SameServer returns an error if a node is a second name of a server. It has no vote of any kind.
 func (g *Guard) SameServer(node int) error {
-	if n := g.Identity(node); n.isSecond(node) {
-		return g.IsAlso(n.Server - 1)
+	if twin := g.Identity(node).twin; twin > 0 {
+		return fmt.Errorf("the same server as %s, so one of them votes: give the address of another server", g.names[twin-1])
 	}
 	return nil
 }
-
-// isSecond reports whether the server of a node has an earlier name.
-func (n *Identity) isSecond(node int) bool { return n.Server > 0 && n.Server-1 != node }
-
-// IsAlso returns the error for another name of the same server as node. Only one of the names
-// votes.
-func (g *Guard) IsAlso(node int) error {
-	return fmt.Errorf("the same server as %s, so one of them votes: give the address of another server", g.names[node])
-}
-
-// HasTwins reports whether some names lead to one server.
-func (g *Guard) HasTwins() bool { return g.twins.Load() }
 
 // Name returns the name of a node.
 func (g *Guard) Name(node int) string { return g.names[node] }

@@ -28,7 +28,6 @@ type Call struct {
 	Index int32         // for the owner
 	Class Class
 
-	again  bool  // it has been sent once, over a connection that broke
 	misses uint8 // how often the server lacked its script
 	wide   bool  // releases several keys; its reply is a list
 }
@@ -40,8 +39,7 @@ func (c *Call) Drop() { c.gone.Store(true) }
 // Owner makes the command of a call and takes its answer. The node holds no lock meanwhile.
 type Owner interface {
 	// Take returns the command to send now. It returns false if the command is no longer wanted.
-	// again marks the second copy of a command; the server may have executed the first.
-	Take(c *Call, again bool) (cmd wire.Command, wanted bool)
+	Take(c *Call) (cmd wire.Command, wanted bool)
 
 	// Answer is called once for each call accepted by Submit. A call may get no answer if it was
 	// dropped, or no longer wanted, before it was sent. Answer must not block.
@@ -53,23 +51,20 @@ type Answer struct {
 	Reply  wire.Value // valid until Answer returns
 	Err    error      // why there is no reply; nil if there is one, even an error of the server
 	Unsent bool       // the command never left
-	Twice  bool       // the command was sent a second time; the first copy may have been executed
 	Known  bool       // Met has accepted the server's reply to INFO; with Over, Trusted is enough
 }
 
-var errBroken = errors.New("connection broken, and not sent again in time")
+// ErrBroken is in the error of a call whose connection ended while the node stayed up. It says nothing
+// about the key or the server: the command may have run, or may still run, and asking again may help.
+var ErrBroken = errors.New("connection broken")
 
 // fail answers a call that was sent but got no reply.
 func (c *Call) fail(err error) {
-	c.Owner.Answer(c, Answer{Err: err, Twice: c.again})
+	c.Owner.Answer(c, Answer{Err: err})
 }
 
 // reject answers a queued call with an error.
 func (c *Call) reject(err error) {
-	if c.again {
-		c.fail(err)
-		return
-	}
 	c.Owner.Answer(c, Answer{Err: err, Unsent: true})
 }
 
@@ -86,14 +81,14 @@ func newQuestion(args []any, heed func(Answer)) *question {
 	return q
 }
 
-func (q *question) Take(*Call, bool) (wire.Command, bool) { return wire.Command{Args: q.args}, true }
-func (q *question) Answer(_ *Call, a Answer)              { q.heed(a) }
+func (q *question) Take(*Call) (wire.Command, bool) { return wire.Command{Args: q.args}, true }
+func (q *question) Answer(_ *Call, a Answer)        { q.heed(a) }
 
 // own is a question from the node itself. It is never queued and never sent again.
 type own func(Answer)
 
-func (own) Take(*Call, bool) (wire.Command, bool) { return wire.Command{}, false }
-func (f own) Answer(_ *Call, a Answer)            { f(a) }
+func (own) Take(*Call) (wire.Command, bool) { return wire.Command{}, false }
+func (f own) Answer(_ *Call, a Answer)      { f(a) }
 
 func ownCall(heed own) *Call { return &Call{Owner: heed, Class: Question, misses: maxMisses} }
 

@@ -194,6 +194,6 @@ func (n *Node) deliver(calls []*Call, v wire.Value, known bool) {
 			reply = part
 		}
 		n.judge(call, reply)
-		call.Owner.Answer(call, Answer{Reply: reply, Known: known, Twice: call.again})
+		call.Owner.Answer(call, Answer{Reply: reply, Known: known})
 	}
 }

@@ -226,9 +226,8 @@ func (d *duplex) lose(err error, now time.Duration) {
 	d.connectBy = n.probeAt + n.Timeout
 }
 
-// drop ends the connection. With resend, unanswered calls are sent once more. Calls already sent
-// twice fail.
-func (d *duplex) drop(err error, resend bool, now time.Duration) {
+// drop ends the connection, and fails its open calls.
+func (d *duplex) drop(err error, broken bool, now time.Duration) {
 	n, c := d.node, d.conn
 	n.mu.Lock()
 	d.conn = nil
@@ -236,19 +235,15 @@ func (d *duplex) drop(err error, resend bool, now time.Duration) {
 	c.end(err)
 	c.link.end()
 	<-c.exited
-	var again, failed []*Call
+	var failed []*Call
 	calls := int32(0)
 	for _, s := range c.takeAll() {
 		calls = max(calls, s.batch)
-		if s.call.again || !resend || s.call.isOwn() {
-			failed = append(failed, s.call)
-		} else {
-			s.call.again = true
-			again = append(again, s.call)
-		}
+		failed = append(failed, s.call)
 	}
-	n.requeue(again)
-	err = wire.Explain(err)
+	if err = wire.Explain(err); broken {
+		err = fmt.Errorf("%w: %w", ErrBroken, err)
+	}
 	if calls > 0 && n.Hooks.Sent != nil {
 		n.Hooks.Sent(int(calls), now-c.since, err)
 	}

@@ -141,7 +141,7 @@ type told struct {
 	answers []Answer
 }
 
-func (o *told) Take(_ *Call, again bool) (wire.Command, bool) {
+func (o *told) Take(*Call) (wire.Command, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.dead {

@@ -41,7 +41,7 @@ func newPayment(n *Node, d Debt) *Call {
 	return &p.Call
 }
 
-func (p *payment) Take(*Call, bool) (wire.Command, bool) {
+func (p *payment) Take(*Call) (wire.Command, bool) {
 	d := &p.debt
 	if d.Args != nil {
 		return wire.Command{Args: d.Args}, true

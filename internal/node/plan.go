@@ -39,10 +39,8 @@ func (p *plan) make(calls []*Call) {
 	p.releases, p.waking, p.freeing, p.wakers = p.releases[:0], p.waking[:0], p.freeing[:0], p.wakers[:0]
 	p.cmds, p.calls, p.wide, p.widely = p.cmds[:0], p.calls[:0], p.wide[:0], p.widely[:0]
 	for _, c := range calls {
-		cmd, wanted := c.Owner.Take(c, c.again)
+		cmd, wanted := c.Owner.Take(c)
 		switch {
-		case !wanted && c.again:
-			c.fail(errBroken)
 		case !wanted:
 		case cmd.Args != nil && c.Class == Release:
 			c.wide = true

@@ -230,25 +230,19 @@ func (p *pool) lose(f *flight, commands []*command, broke bool, why error, now t
 	if calls := f.calls(); calls > 0 && n.Hooks.Sent != nil {
 		n.Hooks.Sent(calls, now-f.sent, why)
 	}
-	var again, failed []*Call
+	err := why
+	if broke {
+		err = fmt.Errorf("%w: %w", ErrBroken, why)
+	}
 	for _, c := range commands {
 		for _, call := range c.calls {
-			if call.again || !broke {
-				failed = append(failed, call)
-			} else {
-				call.again = true
-				again = append(again, call)
-			}
+			call.fail(err)
 		}
-	}
-	n.requeue(again)
-	for _, call := range failed {
-		call.fail(why)
 	}
 	p.greets = true
 	p.breaks++
 	_, unfit := errors.AsType[*wire.Unfit](why)
-	if !broke || unfit || len(failed) > 0 || p.breaks >= maxStale || !n.ready() {
+	if !broke || unfit || p.breaks >= maxStale || !n.ready() {
 		n.breakWith(why, now)
 	}
 }

@@ -66,6 +66,4 @@ func (q *calls) purge() {
 	q.items, q.head = kept, 0
 }
 
-// wanted reports whether a queued call stays there. A call sent before always stays, because it
-// must be answered.
-func (c *Call) wanted() bool { return c.again || !c.gone.Load() }
+func (c *Call) wanted() bool { return !c.gone.Load() }

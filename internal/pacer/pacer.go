@@ -89,6 +89,9 @@ func (p *Pacer[L]) Next(now clock.Instant) (k L, pause time.Duration) {
 	if pause = p.resume.Left(now); p.failures >= leastWindow && pause > 0 {
 		return k, pause
 	}
+	if p.failures >= leastWindow {
+		p.resume = now.Add(respite) // its failure comes only after the next question
+	}
 	p.InFlight++
 	return heap.Pop(&p.queue).(due[L]).lock, 0
 }

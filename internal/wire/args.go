@@ -93,11 +93,9 @@ func RenewArgs(s Script, keys []any, token any, ttl time.Duration, mode Mode, fe
 type Mode string
 
 const (
-	Resets  Mode = ""  // it sets the TTL
-	Heals   Mode = "1" // and stores missing keys again
-	Extends Mode = "2" // it sets the TTL of keys that would expire sooner
-
-	HealsAndExtends Mode = "3"
+	Extends Mode = "extend" // it sets the TTL of keys that would expire sooner
+	Heals   Mode = "heal"   // … and stores missing keys again
+	Resets  Mode = "reset"  // it sets the TTL, even to less
 )
 
 // ListLife is how long a waiting list lives. So a crashed waiter stays in it no longer than this. A

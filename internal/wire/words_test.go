@@ -29,10 +29,10 @@ const week = 7 * 24 * time.Hour
 func TestTheCommandsOnTheWire(t *testing.T) {
 	ttl := 1500*time.Millisecond + 999*time.Microsecond
 	require.Equal(t, []any{"set", "orders", "me/x", "nx", "px", int64(1500)}, Set{"orders", "me/x", ttl}.Args())
-	require.Equal(t, []any{"evalsha", renews.SHA, 1, "orders", "me/x", int64(1500), "1", "", int64(604800000)},
+	require.Equal(t, []any{"evalsha", renews.SHA, 1, "orders", "me/x", int64(1500), "heal", "", int64(604800000)},
 		RenewArgs(renews, []any{"orders"}, "me/x", ttl, Heals, "", week))
 	require.Equal(t, []any{"evalsha", renews.SHA, 4, "a", "b", "{a}:redlock-fence", "{b}:redlock-fence", "me/x",
-		int64(1500), "", "17", int64(604800000)}, RenewArgs(renews, []any{"a", "b"}, "me/x", ttl, Resets, "17", week))
+		int64(1500), "reset", "17", int64(604800000)}, RenewArgs(renews, []any{"a", "b"}, "me/x", ttl, Resets, "17", week))
 	require.Equal(t, []any{"evalsha", acquires.SHA, 2, "a", "b", "me/x", int64(1500), "", int64(604800000)},
 		AcquireArgs(acquires, []any{"a", "b"}, "me/x", ttl, "", week, Listing{}))
 	require.Equal(t, []any{"evalsha", acquires.SHA, 2, "a", "{a}:redlock-fence", "me/x", int64(1500), "17",

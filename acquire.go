@@ -1,0 +1,243 @@
+package redlock
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// route is the way of an attempt: to all nodes at once, or through the gate of one of its keys.
+type route struct {
+	gate   int             // or noGate
+	atOnce bool            // the key is probably free: ask the others without waiting for the gate
+	list   *waiting.Line   // the caller enters this key's waiting list at the gate; nil for none
+	places []*waiting.Line // in this process's lines; the lock keeps them
+}
+
+// attempt finds out whether the keys are free, and takes them if so. It meets the nodes and asks them.
+// If nodes could not vote yet but soon can, it waits for them and asks once more.
+func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *QuorumError) {
+	if err := ctx.Err(); err != nil {
+		return nil, l.notAsked(q, ErrNotAcquired, err)
+	}
+	if !l.enter() {
+		return nil, l.notAsked(q, ErrNotAcquired, ErrClosed)
+	}
+	defer l.leave()
+
+	begin := l.clock()
+	contact := l.contactDeadline(begin, q.ttl)
+	unmet := l.meet(ctx, q.lease(), l.quorum, contact)
+	k, failure := l.ask(ctx, q, via)
+	if failure != nil && l.awaitVotes(ctx, q.lease(), unmet, contact, failure) {
+		k, failure = l.ask(ctx, q, via)
+	}
+	elapsed := l.clock().Since(begin)
+	if failure != nil {
+		failure.Elapsed, failure.lasts = elapsed, l.quorumIn(q.lease())
+	}
+	l.observer.attemptDone(ctx, q.keys[0], elapsed, failure)
+	return k, failure
+}
+
+// ask makes rounds until one is won, or lost for a reason of the nodes. Each has a fresh token, so that
+// neither its late commands nor its undo can touch the next.
+func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *QuorumError) {
+	start := l.clock() // before the first send: validity counts from here
+	for by := l.deadline(start, l.nodeTimeout(q.ttl)); ; start = l.clock() {
+		k := l.newLock(ctx, q, start)
+		k.places = via.places
+		r := k.newAcquire(q.ttl, via)
+		by = r.runAcquire(ctx, via, by)
+		if r = k.confirm(ctx, r, confirmCmd); r.won() {
+			return k, nil
+		}
+		k.undo(via.list == nil)
+		if !r.repeats(by) {
+			failure := r.failure(k.Keys())
+			failure.blocked, failure.trip = k.keys[r.blocked].(string), failure.Elapsed
+			return nil, failure
+		}
+		via.atOnce = true // the gate has had its turn
+	}
+}
+
+// newAcquire makes the first round of a lock.
+func (k *Lock) newAcquire(ttl time.Duration, via route) *round {
+	proposal := "" // the same for all nodes: the fence is final when a quorum stores one number
+	if k.cfg.fencing {
+		proposal = strconv.FormatInt(k.proposal(), 10)
+	}
+	script := func(at wire.Listing) []any {
+		return wire.AcquireArgs(acquireScript, k.keys, k.value, ttl, proposal, k.cfg.fenceLife, at)
+	}
+	r := k.newRound(setCmd, nil, k.begun, ttl) // no other goroutine knows the token yet
+	if len(k.keys) > 1 || k.cfg.fencing {
+		r.cmd, r.args = acquireCmd, script(wire.Listing{})
+	}
+	if via.gate != noGate {
+		var at wire.Listing
+		if via.list != nil {
+			at = wire.Listing{Name: wire.ListName(via.list.Key), Channel: k.channel, Since: via.list.Enter(via.gate)}
+		}
+		r.gate, r.atGate = via.gate, &gateRequest{args: script(at), listing: at}
+	}
+	return r
+}
+
+// runAcquire runs the first round of a lock. The other nodes are asked only if the gate does not
+// refuse, so one of many waiters takes the key and the votes are not split. They have a node timeout of
+// their own then; runAcquire returns the deadline that applied last.
+func (r *round) runAcquire(ctx context.Context, via route, by deadline) deadline {
+	t, passed := r.token, true
+	if via.gate != noGate && !via.atOnce {
+		passed = r.askGate(ctx, by)
+		by = t.deadline(t.clock(), by.timeout)
+	}
+	if passed {
+		r.sendAll()
+		r.await(ctx, by, (*round).isExplained)
+		if wait := r.voteDueIn(); wait > 0 {
+			r.await(ctx, t.deadline(t.clock(), min(wait, t.left(by))), (*round).hasGrantOrAll)
+		}
+	}
+	r.close(by)
+	if r.atGate != nil && via.list != nil && r.atGate.result.Outcome != wire.Unknown {
+		via.list.Entered(r.atGate.result.Since)
+	}
+	return by
+}
+
+// askGate sends only the gate's call and waits for it. It reports whether the others should be asked.
+func (r *round) askGate(ctx context.Context, by deadline) bool {
+	r.send(r.gate)
+	r.await(ctx, by, (*round).gateAnswered)
+	r.token.mu.Lock()
+	defer r.token.mu.Unlock()
+	return !r.closed && r.calls[r.gate].vote != refused
+}
+
+// isExplained reports whether an acquire is decided, and a caller that lost knows what to do next: the
+// open votes cannot show a tie, and the gate has told when to try again.
+func (r *round) isExplained() bool {
+	return r.isDecided() && !r.tally.mayTie() && (r.gate == noGate || r.gateAnswered())
+}
+
+func (r *round) hasGrantOrAll() bool { return r.tally.granted > 0 || r.isComplete() }
+
+// voteDueIn returns how long a refused acquire should still wait for its first grant. Refusals may
+// arrive before the only grant, and the caller would miss the tie. So a silent node that is usually as
+// quick as the others gets as much time again as they took.
+func (r *round) voteDueIn() time.Duration {
+	t := r.token
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r.closed || r.gate != noGate || r.tally.granted > 0 || !r.tally.blocked() {
+		return 0
+	}
+	passed := t.clock().Since(r.start)
+	for i, n := range t.nodes {
+		if usual := n.RoundTrip(); r.calls[i].vote == unheard && usual > 0 && usual <= passed+passed/5 {
+			return passed
+		}
+	}
+	return 0
+}
+
+// confirm begins the lock if its first round is won. That round may not stand: a connection that
+// carried a vote has ended, or the fences differ. Undoing it would give the key away, so renewals that
+// carry the fence go out until one stands. confirm returns the last round; the lock has begun if and
+// only if that is won.
+func (k *Lock) confirm(ctx context.Context, r *round, cmd *command) *round {
+	if !r.won() {
+		return r
+	}
+	if k.chooseFence(r.fences) {
+		if k.begin(r); r.cause != errVotesEnded {
+			return r
+		}
+	}
+	for by := k.deadline(k.clock(), k.nodeTimeout(r.ttl)); ; {
+		k.mu.Lock()
+		r = k.newRound(cmd, k.script(k.value, k.former, r.ttl, wire.Extends), k.clock(), r.ttl)
+		k.mu.Unlock()
+		if r.run(ctx, by); r.won() {
+			k.begin(r)
+		}
+		if !r.repeats(by) {
+			return r
+		}
+	}
+}
+
+// begin makes the token a lock after a won round, or gives the round the cause why not.
+func (k *Lock) begin(r *round) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := k.clock()
+	k.until = k.drift.until(k.begun, r.ttl) // MaxHold ends no sooner
+	switch {
+	case k.until.Over(now):
+		r.cause = &tooLateError{now.Since(k.begun), r.ttl}
+	case !k.locker.remember(k): // first, so that a restart is either seen by stands or finds the lock to restore
+		r.cause = ErrClosed
+	case !r.stands(now):
+		k.locker.forget(k)
+		r.cause = errVotesEnded
+	default:
+		k.planRenewal(k.begun, r.ttl)
+		if k.hold(now); r.cmd != resumeCmd {
+			r.healMissing()
+		}
+	}
+}
+
+// undo releases a lost attempt on every node that may have its token. Nobody waits for it, and no ctx
+// ends it.
+//
+// With wakes, it wakes the waiters that it may have kept from the key at its gate. A caller that waits
+// itself must not: while other nodes hold the key, the waiters would wake each other without end.
+func (k *Lock) undo(wakes bool) {
+	now, gate := k.clock(), noGate
+	k.mu.Lock()
+	k.stage = freed
+	wakes = wakes && slices.ContainsFunc(k.on, presence.mayHold)
+	if wakes && len(k.keys) == 1 {
+		if gate = k.gate(k.keys[0], now); !k.on[gate].mayHold() {
+			gate = noGate
+		}
+	}
+	wakesAll := wakes && len(k.keys) > 1 && k.holders() > 0
+	r := k.newRelease(now, gate)
+	k.mu.Unlock()
+	if r.sendAll(); wakesAll {
+		k.wakeNext(k.keys, nil)
+	}
+}
+
+// breakTie follows an attempt that has shared the votes with other callers. It does what Acquire does,
+// for one node timeout: all of them go through the gate, so one is first. The refusals may also come
+// from a holder that lacks some nodes, so it looks for one before each attempt.
+func (l *Locker) breakTie(ctx context.Context, q *request, failure *QuorumError) (k *Lock, _ *QuorumError) {
+	timeout, trip := l.nodeTimeout(q.ttl), failure.trip
+	end := l.clock().Add(timeout)
+	for n := 0; failure != nil && failure.cause == nil && (failure.class == ErrHeld || failure.isTied()); n++ {
+		if l.isHeld(ctx, failure.blocked, min(max(trip+trip/2, time.Millisecond), end.Left(l.clock()))) {
+			return nil, failure.as(ErrHeld)
+		}
+		if n > 0 {
+			_ = l.pause(ctx, waiting.Backoff(max(trip, time.Millisecond)/2, timeout/8, n-1, rand.Float64()))
+		}
+		if cause := l.endOf(ctx); cause != nil || n > 0 && end.Over(l.clock()) {
+			return nil, failure.after(0, cause)
+		}
+		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
+		k, failure = l.attempt(ctx, q, route{gate: l.gateAmong(failure.blocked, l.clock(), true), atOnce: n%4 == 3})
+	}
+	return k, failure
+}

@@ -1,0 +1,127 @@
+package redlock
+
+import (
+	"time"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// presence is what is known of one token on one node. Its methods are pure. The zero value is a node
+// that was never sent the token.
+type presence struct {
+	place place        // according to the latest answer
+	late  bool         // a command was cut off, and may still arrive
+	gap   wire.Outcome // what was found after a restart, if that was too late to keep other clients out
+	open  int32        // commands that were sent and not answered yet, without releases
+	run   int32        // the run of the node that last had the token
+
+	set time.Duration // when the key's present TTL was sent, since the token's first command …
+	ttl time.Duration // … and that TTL; 0 if it is not known
+	cut time.Duration // the shortest TTL that a late command may still set; 0 for none
+}
+
+// place tells whether a node has the token.
+type place uint8
+
+const (
+	absent place = iota
+	maybe
+	present
+)
+
+// effect is what a command does to a token on a node.
+type effect uint8
+
+const (
+	takes    effect = iota + 1 // stores it if the keys are free
+	extends                    // makes it last for the TTL at least
+	shortens                   // sets its TTL, even to less
+	keeps                      // replaces it for the rest of MinHold
+	deletes
+)
+
+// delivery is how far a command got.
+type delivery uint8
+
+const (
+	answered delivery = iota
+	unsent
+	cutOff // no reply will come, but it may have run or may still run
+)
+
+// event is the end of one command on one node.
+type event struct {
+	effect   effect
+	delivery delivery
+	outcome  wire.Outcome // Unknown without a reply, and for an error
+	open     bool         // it is one of the open commands
+	several  bool         // it was about several keys, so a refusal may be about just one of them
+	run      int32
+	set, ttl time.Duration
+}
+
+// after returns what is known after an event.
+func (p presence) after(e event) presence {
+	if e.open {
+		p.open--
+	}
+	switch {
+	case e.delivery == unsent:
+		if e.effect != takes { // a node that missed a renewal does not count as a holder
+			p.place = min(p.place, maybe)
+		}
+	case e.outcome == wire.Unknown:
+		p.place, p.ttl = maybe, 0
+	case e.effect == deletes:
+		p.place = absent
+	case e.outcome == wire.Done || e.outcome == wire.Healed:
+		p.place, p.run, p.set, p.ttl = present, e.run, e.set, e.ttl
+	case e.effect == takes: // the keys were not free, and nothing has changed
+	case e.several:
+		p.place, p.ttl = maybe, 0
+	default:
+		p.place, p.ttl = absent, 0
+	}
+	if e.delivery == cutOff && e.effect != deletes {
+		p.late = true
+	}
+	if e.delivery == cutOff && e.effect == shortens {
+		p.cut = p.promise(e.ttl)
+	}
+	return p
+}
+
+// mayHold reports whether the node has the token, or may have it now or later.
+func (p presence) mayHold() bool { return p.place != absent || p.open > 0 || p.late }
+
+// promise returns for how long the node can be believed when it confirms this TTL.
+func (p presence) promise(ttl time.Duration) time.Duration {
+	if p.cut > 0 {
+		return min(ttl, p.cut)
+	}
+	return ttl
+}
+
+// debt is the kind of release that a node is owed.
+type debt uint8
+
+const (
+	noDebt              debt = iota
+	releaseNow               // as soon as the node answers
+	releaseAgain             // once more after a while, in case a late command has undone the release
+	releaseAfterMinHold      // the key may live longer there than MinHold
+)
+
+// owed returns what the node is owed after an event that has led to p. freed means that the token was
+// released or undone.
+func (p presence) owed(e event, freed bool) debt {
+	switch {
+	case e.effect == keeps && p.place != present && p.mayHold():
+		return releaseAfterMinHold
+	case e.effect == deletes && e.outcome == wire.Unknown, e.delivery == cutOff && freed:
+		return releaseNow
+	case e.effect == deletes && p.late:
+		return releaseAgain
+	}
+	return noDebt
+}

@@ -1,0 +1,162 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/keyname"
+	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Release ends the lock. The handle is released locally and at once. Then Release deletes the token
+// on all nodes that may have it. On each node the deletion comes after all earlier commands for the
+// token. Release returns when a quorum has confirmed, and after the node timeout at the latest.
+// Unreachable nodes get the deletion later, or let the key expire. With MinHold the keys stay for
+// the rest of that time.
+//
+// Release ignores the end of ctx: a cancelled caller must not leave its keys behind. So "defer
+// lock.Release(ctx)" is always safe.
+//
+// Errors: ErrLost if the lock was lost before, or if its token was gone on a quorum. Your work may
+// have overlapped with the work of another holder. ErrNoQuorum if too few nodes confirmed. The lock
+// is released all the same; on the other nodes the key lives on for its TTL at most. ErrReleased
+// from the second call on.
+func (k *Lock) Release(ctx context.Context) error {
+	if k.isZero() {
+		return errNoLock
+	}
+	now := k.clock()
+	if k.shared {
+		k.locker.endFormer(k.value)
+	}
+	err := k.release(now)
+	if !errors.Is(err, ErrReleased) {
+		k.observer.releaseDone(ctx, ReleaseInfo{
+			Key: k.Key(), Held: now.Since(k.begun), Elapsed: k.clock().Since(now), Err: err,
+		})
+	}
+	return err
+}
+
+func (k *Lock) release(now clock.Instant) error {
+	k.mu.Lock()
+	if k.stage > dropped {
+		k.mu.Unlock()
+		return fmt.Errorf("redlock: release %s: %w", keyname.List(k.Keys()), ErrReleased)
+	}
+	k.checkTime(now)
+	lost := context.Cause(k.ctx)
+	r, h := k.endByRelease(now)
+	by, overrun := k.deadline(now, k.nodeTimeout(k.ttl)), now.Since(k.until)
+	k.mu.Unlock()
+
+	if r.sendAll(); r.cmd == releaseCmd && len(k.keys) > 1 {
+		k.wakeNext(k.keys, h)
+	}
+	failure := k.awaitRelease(r, by)
+	if h != nil {
+		h.passBy(by)
+	}
+	switch {
+	case lost != nil && overrun > 0:
+		return fmt.Errorf("%w; released %v after its validity", lost, clock.Rounded(overrun))
+	case lost != nil:
+		return lost
+	case errors.Is(failure, ErrLost): // it has not been noticed before
+		k.stopKeeping()
+		k.observer.lockLost(k.ctx, k.Key(), failure)
+	}
+	return failure
+}
+
+// endByRelease ends the handle first, so that no queued command can store the token any more, and then
+// makes the round. The handover is nil if no caller of this process can be waiting. The caller holds
+// k.mu.
+func (k *Lock) endByRelease(now clock.Instant) (r *round, h *handover) {
+	k.releaseFormer()
+	cause := &endedError{lock: k, class: ErrReleased}
+	// After a loss others may hold the key, and the rest of MinHold would be in their way.
+	if rest := k.begun.Add(k.minHold).Left(now); rest > 0 && k.stage == holding {
+		k.end(kept, cause)
+		k.keep(rest)
+		return k.newRelease(now, noGate), nil
+	}
+	k.end(freed, cause)
+	k.stage = freed
+	if len(k.places) > 0 {
+		h = &handover{nodeSet: k.nodeSet, released: now, places: k.places, open: len(k.keys)}
+		k.places = nil
+	}
+	if len(k.keys) > 1 { // each has a gate of its own
+		return k.newRelease(now, noGate), h
+	}
+	if r = k.newRelease(now, k.gate(k.keys[0], now)); h != nil {
+		r.handover, h.listed = h, h.places[0].Release(r.gate)
+	}
+	return r, h
+}
+
+// newRelease makes a round that deletes the token, or replaces it for the rest of MinHold. It goes to
+// the gate, and to the nodes that may hold the token. The caller holds t.mu.
+func (t *token) newRelease(now clock.Instant, gate int) (r *round) {
+	switch {
+	case t.stage == kept:
+		rest := max(0, t.begun.Add(t.minHold).Left(now))
+		ttl := wholeMillis(rest + t.drift.allowance(rest) + time.Millisecond)
+		r = t.newRound(keepCmd, t.script(t.releasedValue(), t.value, ttl, wire.Resets), now, ttl)
+	case len(t.keys) > 1:
+		r = t.newRound(releaseCmd, wire.ReleaseAllArgs(releaseScript, t.keys, t.value), now, 0)
+	default:
+		r = t.newRound(releaseCmd, nil, now, 0)
+	}
+	r.gate = gate
+	for i, p := range t.on {
+		if !p.mayHold() && i != gate && !t.forgot(i) {
+			r.calls[i].asked, r.open = true, r.open-1
+			r.count(i, &answer{vote: refused, err: errMissing})
+		}
+	}
+	return r
+}
+
+// awaitRelease waits until a quorum has confirmed a release, and repeats it if connections broke. Then
+// every reply but an error confirms it: the first one may have freed the key, and the next holder may
+// have it already.
+func (k *Lock) awaitRelease(r *round, by deadline) error {
+	if r.run(context.Background(), by); r.won() {
+		if r.cmd == keepCmd {
+			k.mu.Lock()
+			r.healMissing()
+			k.mu.Unlock()
+		}
+		return nil
+	}
+	if !r.repeats(by) {
+		return r.failure(k.Keys())
+	}
+	for again := true; again; again = r.broke() && k.left(by) > 0 {
+		k.mu.Lock()
+		r = k.newRelease(k.clock(), noGate) // a gate that has not answered is owed the wake-up
+		k.mu.Unlock()
+		r.sendAll()
+		r.await(context.Background(), by, func(r *round) bool { return r.tally.replies().verdict() != pending })
+		if r.close(by); r.tally.replies().verdict() == won {
+			return nil
+		}
+	}
+	return r.failure(k.Keys()).as(ErrNoQuorum)
+}
+
+// releaseFormer deletes the former token on the nodes that may have missed the swap of Resume. The
+// caller holds t.mu.
+func (t *token) releaseFormer() {
+	for i, p := range t.on {
+		if t.former != nil && p.place != present {
+			t.nodes[i].Owe(remote.Debt{Key: t.keys[0], Token: t.former, Expires: t.expiry()})
+		}
+	}
+}

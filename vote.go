@@ -1,0 +1,200 @@
+package redlock
+
+import (
+	"errors"
+
+	"github.com/redlock-go/redlock/internal/guard"
+	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// The nodes call Take and Answer on their own goroutines, in this order for each call.
+
+// Take returns the command of a call just before its node sends it, or false if it must not be sent.
+func (r *round) Take(c *remote.Call) (cmd wire.Command, wanted bool) {
+	i, t := int(c.Index), r.token
+	why := r.withheld(i)
+	switch gated := i == r.gate && r.atGate != nil; {
+	case r.cmd == releaseCmd && len(t.keys) == 1:
+		cmd.Release = wire.Release{Key: t.keys[0], Token: t.value, Listed: i == r.gate, Channel: r.handover.leaves()}
+	case why != nil && gated && r.atGate.listing.Name != "": // it keeps the waiting list all the same
+		r.atGate.withheld = why
+		cmd.Args = wire.AcquireArgs(acquireScript, t.keys, t.value, 0, "", 0, r.atGate.listing)
+	case why != nil: // a token without a vote would only be in the way of a holder that restores its own
+		r.hear(i, &answer{delivery: unsent, vote: failed, err: why})
+		return cmd, false
+	case gated:
+		cmd.Args = r.atGate.args
+	case r.cmd == setCmd:
+		cmd.Set = wire.Set{Key: t.keys[0], Token: t.value, TTL: r.ttl}
+	default:
+		cmd.Args = r.args
+	}
+	return cmd, r.cmd.op == opRelease || r.sends(i)
+}
+
+// sends notes that call i is about to leave. It returns false if the round was withdrawn. Both happen
+// under the mutex, so a release either sees the call or stops it.
+func (r *round) sends(i int) bool {
+	t, c := r.token, &r.calls[i]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.latest != r {
+		return false
+	}
+	if !c.sent { // a server that lacked the script is given the call again
+		t.on[i].open++
+	}
+	c.sent, c.epoch = true, t.nodes[i].epoch()
+	return true
+}
+
+var errRestartedInCall = errors.New("restarted during the call, and may have forgotten another holder")
+
+// withheld returns why node i has no vote in this round, or nil if it has one.
+func (r *round) withheld(i int) (why error) {
+	t := r.token
+	switch lease := (guard.Lease{TTL: r.ttl, MinHold: t.minHold}); {
+	case r.cmd.op == opRelease:
+		return nil
+	case r.cmd == resumeCmd && t.guard.StartedSince(i, t.begun): // it continues a lease, so age does not matter
+		why = errRestartedInCall
+	case r.cmd.op == opAcquire && t.guard.Withheld(i, lease, r.start) != nil: // for old nodes this saves the clock
+		if young := t.guard.Withheld(i, lease, t.clock()); young != nil {
+			why = withheldError{young}
+		}
+	}
+	if why == nil {
+		return t.guard.SameServer(i)
+	}
+	if trace := t.observer.trace.VoteWithheld; trace != nil {
+		trace(t.nodes[i].name, t.keys[0].(string), why)
+	}
+	return why
+}
+
+// Answer receives the outcome of a call from its node.
+func (r *round) Answer(c *remote.Call, from remote.Answer) {
+	i, t, cmd := int(c.Index), r.token, r.cmd
+	gated := i == r.gate && r.atGate != nil
+	if gated {
+		cmd = acquireCmd
+	}
+	if from.Known {
+		t.guard.Heard(i, r.start)
+	}
+	a := cmd.answerTo(&from, len(t.keys))
+	if a.vote == granted && cmd.class == remote.Acquire {
+		switch {
+		case gated && r.atGate.withheld != nil:
+			a.Outcome, a.err = wire.Missing, r.atGate.withheld // it has taken nothing
+		case !from.Known:
+			a.err = errUnidentified
+		case r.calls[i].epoch != t.nodes[i].epoch(): // a restart may have been noticed since the call left
+			a.err = r.withheld(i)
+		}
+		if a.err != nil {
+			a.vote = failed
+		}
+	}
+	r.hear(i, &a)
+}
+
+// hear records the outcome of call i: always for the token, and for the round while that is open.
+func (r *round) hear(i int, a *answer) {
+	t := r.token
+	t.mu.Lock()
+	if r.open--; r.open == 0 && t.latest == r {
+		t.latest = nil // or the lock would keep the round in memory
+	}
+	if a.Outcome == wire.Missing && t.stage != asking && t.forgot(i) {
+		r.afterRestart(i, a)
+	}
+	loss, complete := r.countLoss(i, a), r.isComplete()
+	t.learn(i, event{
+		effect: r.cmd.effect, delivery: a.delivery, outcome: a.Outcome, open: r.calls[i].sent,
+		set: r.start.Since(t.begun), ttl: r.ttl,
+	}, remote.Debt{Listed: i == r.gate && r.cmd == releaseCmd, Channel: r.handover.leaves()})
+	if !r.closed {
+		r.count(i, a)
+		r.wake()
+	} else if r.heals && r.mayLack(a.err) {
+		t.heal(i)
+	}
+	t.mu.Unlock()
+
+	if i == r.gate && r.handover != nil {
+		r.handover.heard(t.keys[0].(string), a.Woke)
+	}
+	if loss != nil {
+		t.timeLost(*loss, complete)
+	}
+}
+
+// count adds a vote, and closes the round at the quorum. The caller holds token.mu.
+func (r *round) count(i int, a *answer) {
+	r.calls[i].vote = a.vote
+	r.tally.count(a.vote)
+	if i == r.gate && r.atGate != nil {
+		r.atGate.result = a.Result
+	}
+	if a.vote == granted {
+		r.fences.count(a.Fence)
+		r.longest, r.closed = max(r.longest, a.Left), r.won()
+		return
+	}
+	if r.errs == nil {
+		r.errs = make([]error, len(r.calls))
+	}
+	if r.errs[i] = a.err; a.vote == refused {
+		r.blocked = int32(a.Blocked)
+	}
+}
+
+// afterRestart corrects the vote of a node that has forgotten the token: there a missing key is not a
+// refusal. A renewal heals it and asks again, and a release has nothing left to do. The caller holds
+// token.mu.
+func (r *round) afterRestart(i int, a *answer) {
+	switch t := r.token; r.cmd.op {
+	case opRenew:
+		a.vote, a.err = failed, errForgot
+	case opRelease:
+		if t.found(i, wire.Missing); !t.hasGap(i, true) {
+			a.vote, a.err = granted, nil
+		}
+	}
+}
+
+// healMissing gives the token back to the nodes that lacked it in this closed round, or say so later.
+// They count from the next renewal on. The caller holds token.mu.
+func (r *round) healMissing() {
+	r.heals = true
+	for i, err := range r.errs {
+		if r.mayLack(err) {
+			r.token.heal(i)
+		}
+	}
+}
+
+// mayLack reports whether a node that failed for this reason should be healed. If the round was lost
+// with broken connections, the next one must still be able to see that a quorum has lost the key.
+func (r *round) mayLack(err error) bool {
+	if r.won() {
+		return err == errForgot || err == errMissing || errors.Is(err, remote.ErrBroken)
+	}
+	return err == errForgot || err == errMissing && !r.broke()
+}
+
+// countLoss notes if a renewal finds less of the TTL on node i than the drift allowance explains. It
+// returns what the round has found so far, or nil. The caller holds token.mu, and may read the result
+// after unlocking.
+func (r *round) countLoss(i int, a *answer) *timeLoss {
+	t := r.token
+	if p := &t.on[i]; a.Timed && a.vote == granted && p.ttl > 0 && !t.forgot(i) {
+		set, ttl := t.begun.Add(p.set), p.promise(p.ttl)
+		if beyond := lostTime(t.drift, t.clock().Since(set), ttl, a.Left); beyond > 0 {
+			r.loss = r.loss.with(i, set, beyond+t.drift.allowance(ttl))
+		}
+	}
+	return r.loss
+}
