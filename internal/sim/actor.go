@@ -106,12 +106,13 @@ func (a *actor) acquire(l *redlock.Locker, o *operation, ttl time.Duration) (loc
 	timeout := a.roundTimeout(ttl)
 	ctx, cancel, ends := a.context(choose(a.rng, 4*timeout, max(ttl, timeout)))
 	defer cancel()
+	var wait time.Duration
 	what, call, bound := "try", l.TryAcquireAll, a.attempt(timeout, timeout)
 	if chance(a.rng, 0.7) {
-		what, call = "acquire", l.AcquireAll
+		what, call, wait = "acquire", l.AcquireAll, defaultWait
 		a.accident(o.name, ttl)
 		if chance(a.rng, 0.7) {
-			wait := a.patience(ttl)
+			wait = a.patience(ttl)
 			options = append(options, redlock.Wait(wait))
 			what = fmt.Sprintf("acquire, wait %v", wait)
 			bound = stretched(wait, a.machine.ppm) + a.attempt(2*timeout, timeout)
@@ -123,7 +124,7 @@ func (a *actor) acquire(l *redlock.Locker, o *operation, ttl time.Duration) (loc
 	}
 	a.log.add(o.name, "asks for %v: %s, ttl %v, ctx ends after %v", o.keys, what, ttl, ends)
 	var err error
-	a.calls.bounded(o.name, what, min(bound, ends), func() { lock, err = call(ctx, o.keys, ttl, options...) })
+	a.calls.acquiring(a.locker, o.name, what, bound, wait, ends, func() { lock, err = call(ctx, o.keys, ttl, options...) })
 	if err != nil {
 		a.log.add(o.name, "gets nothing: %v", err)
 	}
@@ -210,16 +211,9 @@ func (a *actor) hold(o *operation, ttl time.Duration) {
 func (a *actor) renew(o *operation, ttl time.Duration) {
 	ctx, cancel, ends := a.context(2 * a.roundTimeout(ttl))
 	defer cancel()
-	begin := time.Now()
-	a.log.add(o.name, "renews, ttl %v, ctx ends after %v", ttl, ends)
-	var err error
-	// The call may have to wait for a renewal with a longer TTL, so with a longer timeout.
-	bound := min(a.plan.timeout()+a.roundTimeout(ttl), ends)
-	a.calls.bounded(o.name, "renew", bound, func() { err = o.lock.Renew(ctx, ttl) })
-	a.log.add(o.name, "renewed: %v; valid for %v", err, o.lock.Validity())
-	if err == nil {
-		a.check.renews(o, begin)
-	}
+	// The call may have to wait for a renewal with a longer TTL, so with a longer timeout. Each of the
+	// two asks again after a restart or a broken connection.
+	a.calls.renew(ctx, o, ttl, min(2*(a.plan.timeout()+a.roundTimeout(ttl)), ends))
 }
 
 // part ends the lock, or forgets it. It sleeps first, because the workers are still busy at the

@@ -17,6 +17,12 @@ func (p plan) timeout() time.Duration {
 // probeMax is the longest time between two probes of a node that is down.
 const probeMax = 2 * time.Second
 
+const (
+	grace       = 2 * time.Second        // for holders to restore their keys on nodes that started together
+	uptimeGrain = 2 * time.Second        // a locker may date a start this much too late
+	glance      = 500 * time.Millisecond // how often a holder looks at its time of day
+)
+
 // largestTTL is the longest TTL that any locker asks for.
 func (p plan) largestTTL() time.Duration { return max(2*p.ttl, p.longTTL) }
 

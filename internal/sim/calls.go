@@ -19,9 +19,23 @@ type calls struct {
 	open map[string]string
 }
 
+func newCalls(check *checker) *calls { return &calls{check: check, open: make(map[string]string)} }
+
 // bounded runs a call and checks that it returns within bound, measured by the slowest locker's
 // clock.
 func (c *calls) bounded(who, what string, bound time.Duration, call func()) {
+	c.judge(who, what, c.measure(who, what, call), bound)
+}
+
+// acquiring is bounded for a call that may first wait for nodes that have just started. bound includes
+// its wait limit. Its ctx ends after ends, whatever it waits for.
+func (c *calls) acquiring(l *locker, who, what string, bound, wait, ends time.Duration, call func()) {
+	begin := time.Now()
+	took := c.measure(who, what, call)
+	c.judge(who, what, took, min(bound+c.check.graceLeft(begin, wait, l.machine.missed()), ends))
+}
+
+func (c *calls) measure(who, what string, call func()) time.Duration {
 	c.mu.Lock()
 	c.open[who] = what
 	c.mu.Unlock()
@@ -31,6 +45,10 @@ func (c *calls) bounded(who, what string, bound time.Duration, call func()) {
 	c.mu.Lock()
 	delete(c.open, who)
 	c.mu.Unlock()
+	return took
+}
+
+func (c *calls) judge(who, what string, took, bound time.Duration) {
 	if bound = stretched(bound, c.check.plan.lag()); took > bound {
 		c.check.late(who, what, took, bound)
 	}
@@ -45,25 +63,51 @@ func (c *calls) release(o *operation) {
 	c.check.log.add(o.name, "released: %v", err)
 }
 
+// discard releases a handle whose lock has been resumed. Otherwise it might restore its token.
+func (c *calls) discard(who string, former *redlock.Lock) {
+	var err error
+	c.bounded(who, "release", c.check.plan.timeout(), func() { err = former.Release(context.Background()) })
+	c.check.log.add(who, "released the former handle: %v", err)
+}
+
+// renew renews a lock, and reports whether that succeeded.
+func (c *calls) renew(ctx context.Context, o *operation, ttl, bound time.Duration) bool {
+	begin := time.Now()
+	c.check.log.add(o.name, "renews, ttl %v, within %v", ttl, bound)
+	var err error
+	c.bounded(o.name, "renew", bound, func() { err = o.lock.Renew(ctx, ttl) })
+	c.check.log.add(o.name, "renewed: %v; valid for %v", err, o.lock.Validity())
+	if err == nil {
+		c.check.renews(o, begin)
+	}
+	return err == nil
+}
+
 // try makes one attempt. It returns nil if that fails.
 func (c *calls) try(l *locker, name, key string, ttl time.Duration, options ...redlock.AcquireOption) *operation {
-	o := c.check.asks(l, fmt.Sprintf("%s-%s", l.name(), name), key)
+	return c.tryAll(l, name, []string{key}, ttl, options...)
+}
+
+func (c *calls) tryAll(
+	l *locker, name string, keys []string, ttl time.Duration, options ...redlock.AcquireOption,
+) *operation {
+	o := c.check.asks(l, fmt.Sprintf("%s-%s", l.name(), name), keys...)
 	bound := 10 * l.plan.timeout() // six for a first contact, three for a tie
 	if l.plan.fenced {             // for another round
 		bound += l.plan.timeout()
 	}
-	l.log.add(o.name, "asks for %s", key)
+	l.log.add(o.name, "asks for %s", keys)
 	var lock *redlock.Lock
 	var err error
-	c.bounded(o.name, "try", bound, func() {
-		lock, err = l.current.TryAcquire(context.Background(), key, ttl, append(options, redlock.Owner(o.name))...)
+	c.acquiring(l, o.name, "try", bound, 0, forever, func() {
+		lock, err = l.current.TryAcquireAll(context.Background(), keys, ttl, append(options, redlock.Owner(o.name))...)
 	})
 	c.check.gets(o, lock)
 	if err != nil {
 		l.log.add(o.name, "gets nothing: %v", err)
 		return nil
 	}
-	l.log.add(o.name, "holds %s for %v, on %d nodes, fence %d", key, lock.Validity(), lock.Nodes(), lock.Fence())
+	l.log.add(o.name, "holds %s for %v, on %d nodes, fence %d", keys, lock.Validity(), lock.Nodes(), lock.Fence())
 	return o
 }
 

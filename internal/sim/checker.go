@@ -28,6 +28,11 @@ const (
 	KeyIsTaken   Rule = "KeyIsTaken"   // … a free key is taken within finale.limit if somebody waits for it
 	WakingWorks  Rule = "WakingWorks"  // … and usually within finale.usual
 	InOrder      Rule = "InOrder"      // … and a release wakes the first in line
+
+	FreeIsGranted Rule = "FreeIsGranted" // in an episode, a free key is granted at once, or in time after a start
+	KeysOutlast   Rule = "KeysOutlast"   // … a quorum keeps the keys of a lock for as long as it is valid
+	NoVoteNoKey   Rule = "NoVoteNoKey"   // … only holders set keys on a node in the grace period after its restart
+	MinHoldLasts  Rule = "MinHoldLasts"  // … a released key is not granted before the end of its MinHold
 )
 
 // Violation is a rule that was broken.
@@ -62,6 +67,8 @@ type checker struct {
 	excused    map[string]bool         // by node and token: stored too late to be undone
 	fences     *fences
 	hands      map[string]*handOvers // by key: that lockers wait for in the finale
+	reserved   map[string]time.Time  // by key: the end of its MinHold
+	started    time.Time             // the latest start of a node
 	violations []Violation
 	mistakes   mistakes
 }
@@ -73,7 +80,7 @@ func newChecker(p plan, log *eventLog) *checker {
 		tokens: make(map[string]int), aliases: make(map[string]string),
 		stored: make(map[string]int), early: make(map[string]string),
 		holdings: make(map[string][]holding), excused: make(map[string]bool),
-		mistakes: make(mistakes), hands: make(map[string]*handOvers),
+		mistakes: make(mistakes), hands: make(map[string]*handOvers), reserved: make(map[string]time.Time),
 	}
 }
 
@@ -82,6 +89,15 @@ func (c *checker) violate(rule Rule, format string, args ...any) {
 	v := Violation{rule, fmt.Sprintf(format, args...)}
 	c.violations = append(c.violations, v)
 	c.log.add("CHECKER", "%s", v)
+}
+
+// expect notes a broken rule unless ok.
+func (c *checker) expect(ok bool, rule Rule, format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !ok {
+		c.violate(rule, format, args...)
+	}
 }
 
 // asks notes that an acquire begins.
@@ -109,6 +125,9 @@ func (c *checker) gets(o *operation, lock *redlock.Lock) {
 func (c *checker) isGranted(o *operation) {
 	c.alone(o)
 	for _, key := range o.keys {
+		if left := time.Until(c.reserved[key]); left > 0 {
+			c.violate(MinHoldLasts, "%s was granted %q %v before the end of its MinHold", o.name, key, left)
+		}
 		c.holders[key] = append(c.holders[key], o)
 	}
 	c.numbers(o)
@@ -220,7 +239,7 @@ func (c *checker) executed(e execution) {
 // meets notes that a node has the token under some keys of o after a command. c.mu is held.
 func (c *checker) meets(e execution, o *operation, token string) {
 	switch all := len(o.keys); {
-	case has(e.before, token) == all:
+	case has(e.before, token) == all, o.wasOffered(e.before[0]):
 		c.holdings[token] = append(c.holdings[token], holding{e.node.id, time.Now()})
 	case has(e.before, token) < has(e.after, token):
 		c.excused[excuse(e.node.id, token)] = e.late && c.tooLate(o, token)
@@ -244,7 +263,7 @@ func (c *checker) grants(o *operation, token string) {
 		return
 	}
 	for _, h := range c.others(o) {
-		if c.mistakes.explain(h, o, token) {
+		if h == o || c.mistakes.explain(h, o, token) {
 			continue
 		}
 		c.early[token] = fmt.Sprintf("%s was valid for %v more", h.name, h.lock.Validity())
@@ -278,7 +297,7 @@ func (c *checker) leftover(n *node, key, token string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.operations[owner(token)]
-	if o != nil && o.ended(token) && !o.orphaned && !o.resumed && !c.excused[excuse(n.id, token)] {
+	if o != nil && o.ended(token) && !o.orphaned && o.offered == nil && !c.excused[excuse(n.id, token)] {
 		c.violate(KeysEnd, "%s still has the token of %s under %q", n.name, o.name, key)
 	}
 }

@@ -71,6 +71,7 @@ func compile(t *testing.T, room string, race bool, change func(t *testing.T, fil
 	dir := t.TempDir()
 	binary = filepath.Join(dir, "sim.test.exe")
 	args := []string{"test", "-c", "-vet=off", "-overlay", overlay(t, dir, change, mutations), "-o", binary}
+	args = append(args, "-ldflags=-s -w", "-gcflags="+module+"/...=-dwarf=false") // builds take most of a control's time
 	if race {
 		args = append(args, "-race")
 	}

@@ -42,6 +42,7 @@ type machine struct {
 	suspends int           // the number of faults that suspend the machine now
 	asleepAt time.Duration // when the suspension began, by its clock
 	slept    time.Duration // in earlier suspensions
+	skipped  time.Duration // while another machine stood still
 	ahead    time.Duration // of the time of day
 }
 
@@ -56,6 +57,12 @@ func (m *machine) Now() clock.Instant {
 	return clock.At(m.begin.Add(total-slept), slept)
 }
 
+// missed returns the length of all suspensions so far.
+func (m *machine) missed() time.Duration {
+	now, begin := m.Now(), clock.At(m.begin, 0)
+	return now.Since(begin) - now.Ago(begin)
+}
+
 // Today is the time of day.
 func (m *machine) Today() time.Time {
 	m.mu.Lock()
@@ -63,7 +70,14 @@ func (m *machine) Today() time.Time {
 	return m.begin.Add(m.elapsed() + m.ahead)
 }
 
-func (m *machine) elapsed() time.Duration { return atRate(time.Since(m.begin), m.ppm) }
+func (m *machine) elapsed() time.Duration { return atRate(time.Since(m.begin), m.ppm) + m.skipped }
+
+// skip lets d pass at once.
+func (m *machine) skip(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.skipped += atRate(d, m.ppm)
+}
 
 func (m *machine) suspend() {
 	m.mu.Lock()

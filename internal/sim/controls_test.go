@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 )
@@ -13,11 +15,14 @@ import (
 type control struct {
 	name        string
 	rule        Rule
+	episode     string // that notices it; "" for the part with random faults
 	mutations   []mutation
 	environment []string
 }
 
-var controls = []control{
+var controls = slices.Concat(basicControls, episodeControls)
+
+var basicControls = []control{
 	{name: "drift 0", rule: OneHolder, mutations: []mutation{{
 		"drift.go",
 		"return start.Add(ttl - d.allowance(ttl))",
@@ -59,44 +64,44 @@ var controls = []control{
 		"r.await(context.Background(), 100*timeout)",
 	}}},
 	{name: "guard window of a short ttl", rule: OneHolder, mutations: []mutation{{
-		"internal/guard/guard.go",
-		"longest := max(ttl, g.MaxTTL)",
-		"longest := ttl",
+		"internal/guard/age.go",
+		"max(l.TTL, l.MinHold, s.MaxTTL)",
+		"max(l.TTL, l.MinHold)",
 	}}},
-	{name: "window without drift", rule: OneHolder, mutations: []mutation{{
-		"internal/guard/guard.go",
-		"return longest + 2*g.Allowance(longest)",
-		"return longest",
+	{name: "window without drift", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
+		"internal/guard/age.go",
+		"return ttl + 2*s.Allowance(ttl)",
+		"return ttl",
 	}}},
-	{name: "all young is fresh", rule: OneHolder, mutations: []mutation{{
-		"internal/guard/guard.go",
-		"return true, !g.restarted && last.earliest.Since(first.latest) <= startedTogether",
-		"return true, !g.restarted",
+	{name: "all young is fresh", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
+		"internal/guard/age.go",
+		"if m.Runs > 0 && n.isBefore(&m) {",
+		"if m.Runs > 0 && now.Ago(m.Started) > time.Hour {",
 	}}},
-	{name: "guard behind a client that hides its connections", rule: OneHolder, mutations: []mutation{{
+	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/node/pool.go",
 		"known = f.identify(p)",
 		"known = true",
 	}}},
-	{name: "guard that does not heed new connections", rule: OneHolder, mutations: []mutation{{
-		"internal/node/introduction.go",
-		"c.told.Store(c.node.Hooks.Met(info, err, sent))",
-		"_ = info\n	c.told.Store(true)",
+	{name: "guard that does not heed new connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
+		"internal/guard/age.go",
+		"s.RunID != \"\" && s.RunID != n.runID",
+		"s.RunID != \"\" && n.Runs == 0",
 	}}},
-	{name: "a node that stops telling its run_id counts", rule: OneHolder, mutations: []mutation{{
+	{name: "a node that stops telling its run_id counts", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"node.go",
-		"if err != nil && (n.guard.Identity(n.index).Known || notNow(err)) {",
+		"if err != nil && (known || notNow(err)) {",
 		"if err != nil && notNow(err) {",
 	}, {
 		"node.go",
-		"return s.RunID != \"\" || !n.guard.Identity(n.index).Known",
-		"return true",
+		"(s.RunID != \"\" || !known)",
+		"true",
 	}, {
 		"internal/guard/guard.go",
 		"	if n.Silent {",
 		"	if false {",
 	}}},
-	{name: "a failed resumption shortens a life", rule: OneHolder, mutations: []mutation{{
+	{name: "a failed resumption shortens a life", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
 		"call.go",
 		"mode: wire.Extends",
 		"mode: wire.Resets",
@@ -163,13 +168,13 @@ var controls = []control{
 	}}},
 	{name: "numbers are not stored", rule: FencesGrow, mutations: []mutation{{
 		"scripts.lua",
-		"for i = n + 1, #keys do\n		call(",
-		"for i = n + 1, n do\n		call(",
+		"for i = n + 1, #keys do\n		writeFence(",
+		"for i = n + 1, n do\n		writeFence(",
 	}}},
 	{name: "only the first of several keys is fenced", rule: FencesGrow, mutations: []mutation{{
 		"scripts.lua",
-		"for i = n + 1, #keys do\n		call(",
-		"for i = n + 1, n + 1 do\n		call(",
+		"for i = n + 1, #keys do\n		writeFence(",
+		"for i = n + 1, n + 1 do\n		writeFence(",
 	}}},
 	{name: "a fence life without the clock's lead", rule: FencesGrow, mutations: []mutation{{
 		"scripts.lua",
@@ -186,10 +191,10 @@ var controls = []control{
 		"if missing then\n	return {2}",
 		"if missing and not left then\n	return {2}",
 	}}},
-	{name: "a resumption that fails is undone", rule: HeldIsKept, mutations: []mutation{{
+	{name: "a resumption that fails is undone", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
 		"attempt.go",
-		"	case r.verdict == lost && r.op == resumeOp:\n		k.ended = true\n		return nothing\n",
-		"",
+		"k.swapBack(now)\n		return nothing",
+		"return k.undo(r, now)",
 	}}},
 	{name: "resumption where the token is missing", rule: RenewalHolds, mutations: []mutation{{
 		"internal/wire/results.go",
@@ -231,30 +236,35 @@ var controls = []control{
 		"failure != nil && failure.isTied()",
 		"failure != nil && len(keys) == 0",
 	}}},
-	{name: "renewals restore no keys", rule: OneHolder, mutations: []mutation{{
+	{name: "renewals restore no keys", rule: LocksLive, episode: "heirs", mutations: []mutation{{
 		"scripts.lua",
-		"redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2])",
-		"redis.call('EXISTS', KEYS[i])",
+		"if not ours[i] or not keeps and",
+		"if ends[i] == -2 then\n	elseif not ours[i] or not keeps and",
 	}}},
 	{name: "half of an even number is a quorum", rule: OneHolder, mutations: []mutation{{
 		"quorum.go",
 		"return nodes/2 + 1",
 		"return (nodes + 1) / 2",
 	}}},
-	{name: "a restart is dated by the uptime", rule: OneHolder, mutations: []mutation{{
-		"internal/guard/guard.go",
-		"n.Restarted, n.Started, n.Restarts = true, now, n.Restarts+1",
-		"n.Restarted, n.Started, n.Restarts = true, now.Add(-s.AtLeast), n.Restarts+1",
+	{name: "another server is dated by its uptime", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
+		"internal/guard/age.go",
+		"n.Runs > 1 && !heard.Over(n.Started)",
+		"false",
 	}}},
 	{name: "the guard window never ends", rule: KeyIsTaken, mutations: []mutation{{
-		"internal/guard/guard.go",
-		"return longest + 2*g.Allowance(longest)",
-		"return 2*longest + time.Hour",
+		"internal/guard/age.go",
+		"return ttl + 2*s.Allowance(ttl)",
+		"return 2*ttl + time.Hour",
 	}}},
 	{name: "renewals come too late", rule: LocksLive, mutations: []mutation{{
 		"drift.go",
 		"return validity/2 - time.Duration(random*float64(validity/10))",
 		"return validity - time.Duration(random*float64(validity/100))",
+	}}},
+	{name: "a release ignores the token", rule: HeldIsKept, mutations: []mutation{{
+		"scripts.lua",
+		"if value == args[i] then",
+		"if value then",
 	}}},
 	{name: "amnesia without a guard", rule: OneHolder, environment: []string{envAmnesia + "=1", envGuard + "=0"}},
 }
@@ -308,7 +318,7 @@ func TestBrokenLibrariesAreFoundOut(t *testing.T) {
 			child := build(t, false, c.mutations...)
 			built := time.Since(begin)
 			environment := append([]string{
-				envSeeds + "=" + controlSeeds, envFrom + "=1",
+				envSeeds + "=" + controlSeeds, envFrom + "=1", envPart + "=" + cmp.Or(c.episode, randomFaults),
 				envWant + "=" + string(c.rule), envControl + "=" + c.name,
 			}, c.environment...)
 			output, failed := child.run(environment...)

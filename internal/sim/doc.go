@@ -3,9 +3,9 @@
 //
 // # A run
 //
-// Each seed is one run in virtual time (testing/synctest). A run has these parts:
+// Each seed is one run in virtual time (testing/synctest). Its first part has random faults:
 //
-//  1. In some runs a lock is held while all nodes restart without their data (service.go).
+//  1. In some runs a lock is held while the nodes restart one by one without data (service.go).
 //  2. Actors acquire, renew, hand on, release and forget locks (actor.go). Meanwhile faults come
 //     and go (fault.go), and operators make mistakes (mistakes.go).
 //  3. The faults end. After a while no key may be left over (run.go).
@@ -13,6 +13,18 @@
 //     for dozens of keys at once, and all of them must get their turn in time (finale.go).
 //
 // plan.go draws the size of the world, the settings of the lockers and the kinds of faults.
+//
+// The second part is an episode (episode.go): one staged event in a new world without other faults.
+//
+//	power cut         all nodes restart under a live holder, with rivals and calls in flight
+//	busy power cuts   they do so again and again among actors
+//	slow vote         … while the deciding vote for a renewal is on its way
+//	absent holder     … while the holder is cut off, so that it restores too late
+//	rolling restart   the nodes restart one by one, as in the first part
+//	new deployment    new processes ask nodes that have just started
+//	corrected clocks  the clock of the holder, or of some nodes, runs 8 % fast or slow
+//	paused machine    the holder's machine stands still with its clock
+//	heirs             two lockers resume one token, and other resumptions are cancelled
 //
 // # The world
 //
@@ -41,8 +53,8 @@
 //     quorums without a common node.
 //   - A quorum loses its fence numbers. Then the next fence need not be larger.
 //
-// With GuardAuto no two nodes restart at about the same time, because it takes them for a new
-// deployment.
+// Among random faults no two nodes restart at about the same time under GuardAuto, because a holder
+// may be cut off then and unable to restore its keys. Common restarts are left to the episodes.
 //
 // # Same seed, same run
 //
@@ -56,13 +68,15 @@
 //
 // # Running it
 //
-//	go test ./internal/sim                                   150 seeds
+//	go test ./internal/sim                                   100 seeds
 //	SIM_FROM=1000 SIM_SEEDS=5000 go test -count=1 -v -run TestSeeds ./internal/sim
 //	SIM_FROM=319 SIM_SEEDS=1 SIM_LOG=1 go test …             one run and its log
+//	SIM_PART='power cut' SIM_SEEDS=1000 go test …            only this episode, or only 'faults'
 //	SIM_CONTROL='drift 0' SIM_FROM=6 SIM_SEEDS=1 go test …   one run with a negative control
 //	SIM_CONTROLS=all go test -timeout 20m -run Broken …      all negative controls
 //
 // SIM_AMNESIA=0 keeps the data of restarted nodes, and SIM_GUARD=0 turns the restart guard off.
+// Both leave out the episode.
 //
 // A violation prints the log of its run and the command that repeats it. A negative control is the
 // library with one line broken (controls_test.go). The simulator must notice each of them within

@@ -205,6 +205,7 @@ func (w *world) restart(i int, memory bool) {
 		w.nodes[i].drop()
 		w.check.forgets(i)
 	}
+	w.check.starts()
 	w.nodes[i].restart()
 }
 

@@ -85,12 +85,8 @@ func (c *checker) numbers(o *operation) {
 	}
 }
 
-// refutes reports whether b's number is too small beside a's. A resumption may have the same number
-// as its lock.
+// refutes reports whether b's number is too small beside a's.
 func (a *numbered) refutes(b numbered) bool {
-	if a.name == b.name {
-		return b.fence < a.fence
-	}
 	return b.begun.After(a.at) && b.fence <= a.fence
 }
 

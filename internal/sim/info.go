@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	words "github.com/redlock-go/redlock/internal/wire"
@@ -18,9 +19,12 @@ const (
 	reports
 )
 
-// info answers INFO server, which miniredis does not know. Like a real server it reads its clock
+// info answers INFO, which miniredis does not know. Like a real server it reads its clock
 // every 100 ms, and counts its uptime in whole seconds.
-func (n *node) info() any {
+func (n *node) info(sections []string) any {
+	if slices.Equal(sections, []string{"persistence"}) && n.report != refused {
+		return n.persistence()
+	}
 	started := n.started
 	now := started.Add(n.clock.now().Sub(started).Truncate(100 * time.Millisecond))
 	if n.report == longUptime {
@@ -38,6 +42,15 @@ func (n *node) info() any {
 		return words.Error("NOPERM this user has no permissions to run the 'info' command")
 	}
 	return text + fmt.Sprintf("run_id:%020x%020x\r\n", n.id+1, n.restarts+1)
+}
+
+// persistence is that section of INFO. Loading takes no time here.
+func (n *node) persistence() string {
+	text := "# Persistence\r\nloading:0\r\n"
+	if n.modern {
+		text += fmt.Sprintf("rdb_last_load_keys_expired:0\r\nrdb_last_load_keys_loaded:%d\r\n", n.loaded)
+	}
+	return text + "aof_enabled:0\r\n"
 }
 
 // reports sets what the node tells from now on.

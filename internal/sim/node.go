@@ -40,6 +40,7 @@ type node struct {
 	labour   time.Duration // the time for one command
 	free     time.Time     // when the node has executed all that has arrived
 	restarts int
+	loaded   int       // keys that survived the last restart
 	started  time.Time // of the process, by the node's clock
 	modern   bool      // it tells server_time_usec
 	report   report
@@ -169,6 +170,9 @@ func (n *node) process(p parcel) {
 
 func (n *node) execute(s *session, args []string, late bool) execution {
 	n.data.SetTime(n.clock.now())
+	if strings.EqualFold(args[0], "eval") { // it leaves the script in the cache
+		args = append([]string{"evalsha", n.load(args[1]).Text}, args[2:]...)
+	}
 	e := execution{node: n, client: s.conn.client, args: args, late: late, locks: n.scripts.locksOf(args)}
 	e.before = n.stored(e.keys)
 	n.published, n.executing = nil, e.list
@@ -181,7 +185,7 @@ func (n *node) execute(s *session, args []string, late bool) execution {
 func (n *node) run(s *session, args []string) words.Value {
 	switch strings.ToUpper(args[0]) {
 	case "INFO":
-		return s.reply(valueOf(n.info()))
+		return s.reply(valueOf(n.info(args[1:])))
 	case "SCRIPT":
 		if strings.EqualFold(args[1], "load") {
 			return s.reply(n.load(args[2]))
@@ -219,6 +223,23 @@ func (n *node) value(key string) string {
 	n.data.SetTime(n.clock.now())
 	v, _ := n.data.Get(key)
 	return v
+}
+
+// keeps returns for how much true time a key still has this token.
+func (n *node) keeps(key, token string) time.Duration {
+	if n.value(key) != token {
+		return 0
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return stretched(n.data.TTL(key), n.clock.ppm)
+}
+
+// skip lets d pass at once.
+func (n *node) skip(d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.clock.shift += atRate(d, n.clock.ppm)
 }
 
 // waitingLists returns the keys of all waiting lists.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -12,7 +13,8 @@ type operation struct {
 	keys     []string
 	nodes    []int         // that its locker was told of
 	lock     *redlock.Lock // nil until granted
-	resumed  bool          // lock is not the first handle; those before it are left alone, whatever they say
+	resumed  bool          // lock is not the first handle
+	offered  []string      // the tokens that Resume was called with
 	fence    int64
 	returned bool          // the acquire has come back
 	released time.Time     // when Release was called
@@ -31,6 +33,8 @@ func (o *operation) ended(token string) bool {
 }
 
 func (o *operation) granted(token string) bool { return o.lock != nil && o.lock.Token() == token }
+
+func (o *operation) wasOffered(token string) bool { return slices.Contains(o.offered, token) }
 
 // isOver reports whether the lock was released, or the holder knows that it is lost.
 func (o *operation) isOver() bool { return !o.released.IsZero() || isDone(o.lock) }

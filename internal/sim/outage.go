@@ -52,7 +52,7 @@ func (n *node) restart() {
 		return
 	}
 	n.restarts++
-	n.started = n.clock.now()
+	n.started, n.loaded = n.clock.now(), len(n.data.Keys())
 	n.forgetScripts()
 }
 

@@ -23,8 +23,9 @@ const (
 
 // Settings are the parameters of a run beside its seed.
 type Settings struct {
-	Amnesia bool // nodes may also restart without their data
-	Guard   bool // lockers use the restart guard
+	Amnesia bool   // nodes may also restart without their data
+	Guard   bool   // lockers use the restart guard
+	Part    string // the only part to run: "faults" or the name of an episode; "" for a whole run
 }
 
 // plan is drawn from the seed. The parts of a run draw the rest on the way.
@@ -51,6 +52,7 @@ type plan struct {
 	young       bool  // the nodes have only just been started
 	strict      bool  // GuardStrict instead of GuardAuto
 	modern      bool  // the nodes tell server_time_usec, as from Redis 7 on
+	nearby      bool  // no locker is far from the nodes
 	delay       time.Duration
 	delaySpread time.Duration
 	jitter      time.Duration

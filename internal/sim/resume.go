@@ -1,13 +1,12 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock"
 )
 
-// handOn makes another locker resume the lock. The old handle is not used any more. Nobody has
+// handOn makes another locker resume the lock. The former handle is then released. Nobody has
 // renewed the lock before: the other locker could not know of a late renewal with another TTL. If
 // the call fails, the actor keeps its handle and goes on.
 func (a *actor) handOn(o *operation, ttl time.Duration) (done bool) {
@@ -25,7 +24,8 @@ func (a *actor) handOn(o *operation, ttl time.Duration) (done bool) {
 		options = append(options, redlock.AutoRenew())
 	}
 	a.log.add(o.name, "is handed on to %s, ttl %v, ctx ends after %v", name, ttl, ends)
-	begin, before := time.Now(), o.lock.Validity()
+	a.check.offers(o)
+	begin, former, before := time.Now(), o.lock, o.lock.Validity()
 	var lock *redlock.Lock
 	var err error
 	a.calls.bounded(o.name, "resume", min(a.attempt(timeout, timeout), ends), func() {
@@ -39,6 +39,8 @@ func (a *actor) handOn(o *operation, ttl time.Duration) (done bool) {
 	a.check.resumes(o, lock, begin)
 	a.log.add(o.name, "goes on in %s for %v, on %d nodes, fence %d", name, lock.Validity(), lock.Nodes(), lock.Fence())
 	a.watch(o.name, lock)
+	a.pause(timeout / 10)
+	a.calls.discard(o.name, former)
 	if heir != a.locker && chance(a.rng, 0.3) { // as in a restart of the process
 		a.pause(ttl / 10)
 		a.closeLocker(o.name, time.Duration(1+a.rng.Int64N(int64(ttl/4))))
@@ -46,27 +48,36 @@ func (a *actor) handOn(o *operation, ttl time.Duration) (done bool) {
 	return true
 }
 
+// offers notes that Resume is about to be called with the token of o.
+func (c *checker) offers(o *operation) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	o.offered = append(o.offered, o.lock.Token())
+}
+
 // resumes notes that another locker has resumed the lock of o. It checks that a quorum of nodes had
 // the token, and that nobody else has the lock. From now on only the new handle counts.
 func (c *checker) resumes(o *operation, lock *redlock.Lock, begin time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if lock.Token() != o.lock.Token() {
-		c.violate(RenewalHolds, "%s was resumed with another token", o.name)
+	if o.wasOffered(lock.Token()) || owner(lock.Token()) != o.name {
+		c.violate(RenewalHolds, "%s was resumed without a fresh token of its owner", o.name)
 	}
 	o.resumed, o.lock = true, lock
 	c.held(o, begin)
-	for _, key := range o.keys {
-		c.holders[key] = slices.DeleteFunc(c.holders[key], func(h *operation) bool { return h == o })
-	}
+	c.unlist(o)
 	c.isGranted(o)
 }
 
-// deleted checks that a command has not deleted the token of a lock that is held. c.mu is held.
+// deleted checks that a command has not deleted the token of a lock that is held. Only Resume may
+// replace it. c.mu is held.
 func (c *checker) deleted(e execution) {
 	for i, token := range e.before {
 		o := c.operations[owner(token)]
-		if o != nil && e.after[i] != token && o.granted(token) && !o.isOver() {
+		if o == nil || o.wasOffered(token) && owner(e.after[i]) == o.name {
+			continue
+		}
+		if e.after[i] != token && o.granted(token) && !o.isOver() {
 			c.violate(HeldIsKept, "%s was told by client %d to delete the token of %s, which still holds it",
 				e.node.name, e.client, o.name)
 		}

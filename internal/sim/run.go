@@ -26,10 +26,26 @@ func Run(seed uint64, s Settings) *Result {
 	// The library's jitter depends on the time of day (package jitter). So each seed begins at
 	// another time.
 	time.Sleep(time.Duration(stream(seed, "dawn").Int64N(int64(time.Hour))))
-	w := newWorld(p, s)
-	w.log.add("seed", "%d: %+v", seed, p)
-	c := &calls{check: w.check, open: make(map[string]string)}
-	weather := &weather{world: w, rng: stream(seed, "weather")}
+	r := &Result{log: &eventLog{begin: time.Now()}}
+	if s.Part == "" || s.Part == randomFaults {
+		r.add(runFaults(p, s, r.log))
+	}
+	if s.Part != randomFaults && s.Amnesia && s.Guard {
+		r.add(runEpisode(p, s, r.log))
+	}
+	r.Lasted = time.Since(r.log.begin)
+	return r
+}
+
+// randomFaults names the first part of a run.
+const randomFaults = "faults"
+
+// runFaults plays the first part of a run, and returns its world.
+func runFaults(p plan, s Settings, log *eventLog) *world {
+	log.add("seed", "%d: %+v", p.seed, p)
+	w := newWorld(p, s, log)
+	c := newCalls(w.check)
+	weather := &weather{world: w, rng: stream(p.seed, "weather")}
 	for _, l := range w.lockers {
 		l.open()
 	}
@@ -43,12 +59,8 @@ func Run(seed uint64, s Settings) *Result {
 	f := w.finale(c)
 	f.age()
 	w.end(c, f.play())
-	for _, n := range w.nodes {
-		n.close()
-	}
-	c.watchers.Wait()
 	background.Wait()
-	return w.result()
+	return w
 }
 
 // act runs the actors until all are done.
@@ -87,7 +99,7 @@ func (w *world) settle() {
 	}
 }
 
-// end closes all lockers. A minute later all waiting lists must be gone.
+// end closes all lockers, and a minute later the nodes. By then all waiting lists must be gone.
 func (w *world) end(c *calls, dead *locker) {
 	for _, l := range w.lockers {
 		if l != dead {
@@ -105,14 +117,17 @@ func (w *world) end(c *calls, dead *locker) {
 		c.bounded(dead.name(), "close", 4*w.plan.timeout(), dead.close)
 		time.Sleep(time.Second + w.plan.clientTimeout()) // its clients end their last calls
 	}
+	for _, n := range w.nodes {
+		n.close()
+	}
+	c.watchers.Wait()
 }
 
-func (w *world) result() *Result {
-	r := &Result{Violations: w.check.violations, Lasted: time.Since(w.log.begin), log: w.log}
+func (r *Result) add(w *world) {
+	r.Violations = append(r.Violations, w.check.violations...)
 	for _, o := range w.check.operations {
 		if o.lock != nil {
 			r.Grants++
 		}
 	}
-	return r
 }

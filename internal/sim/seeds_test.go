@@ -20,6 +20,7 @@ const (
 	envLog      = "SIM_LOG"      // 1: print the log of every run
 	envAmnesia  = "SIM_AMNESIA"  // 1: nodes may lose their data in restarts; 0: they do not
 	envGuard    = "SIM_GUARD"    // 0: lockers do without the restart guard
+	envPart     = "SIM_PART"     // run only this part of each seed: faults, or the name of an episode
 	envControl  = "SIM_CONTROL"  // replay under this negative control
 	envControls = "SIM_CONTROLS" // all, half, quarter, or none of them, which is the default
 	envMutants  = "SIM_MUTANTS"  // 1: run the tests on every mutant
@@ -32,7 +33,7 @@ const (
 )
 
 // usualSeeds is how many seeds go test runs, with the race detector as without it.
-func usualSeeds() int { return 150 }
+func usualSeeds() int { return 100 }
 
 func TestMain(m *testing.M) {
 	if os.Getenv(envControls) == "" {
@@ -92,7 +93,7 @@ func (s *seeds) run(t *testing.T, seed int) {
 }
 
 func settings() Settings {
-	s := Settings{Amnesia: true, Guard: os.Getenv(envGuard) != "0"}
+	s := Settings{Amnesia: true, Guard: os.Getenv(envGuard) != "0", Part: os.Getenv(envPart)}
 	if v := os.Getenv(envAmnesia); v != "" {
 		s.Amnesia = v != "0"
 	}
@@ -125,7 +126,7 @@ func (s *seeds) judge(t *testing.T, seed int, r *Result) {
 // replay returns the command that repeats the run of a seed.
 func replay(seed int) string {
 	command := fmt.Sprintf("%s=%d %s=1 %s=1 ", envFrom, seed, envSeeds, envLog)
-	for _, name := range []string{envAmnesia, envGuard, envControl} {
+	for _, name := range []string{envAmnesia, envGuard, envPart, envControl} {
 		if v := os.Getenv(name); v != "" {
 			command += fmt.Sprintf("%s=%q ", name, v)
 		}

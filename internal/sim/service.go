@@ -24,6 +24,12 @@ type service struct {
 	asked  int
 }
 
+// roll adds rolling maintenance to a quiet plan.
+func (p *plan) roll(rng *rand.Rand) {
+	p.service, p.strict = true, p.nodes == 1 || chance(rng, 0.5)
+	p.longTTL = max(2*p.ttl, time.Duration(p.nodes)*p.gap()*5/4)
+}
+
 // maintain ends when the restart guard trusts all nodes again. It returns the time of the last
 // restart.
 func (w *world) maintain(c *calls) (last time.Time) {
@@ -40,8 +46,16 @@ func (w *world) maintain(c *calls) (last time.Time) {
 	}
 	s.enters = choose(s.rng, -1, -1, s.rng.IntN(w.plan.nodes), w.plan.nodes)
 	held, ends := s.hold()
+	absent := chance(s.rng, 0.8) // otherwise it restores its key, and the guard has nothing to do
+	if absent {
+		s.log.add("service", "client %d is cut off", s.holder.id)
+		s.eachLink(s.holder.id, anyone, (*link).block)
+	}
 	last = s.restartAll(last)
 	s.hope(ends)
+	if absent {
+		s.eachLink(s.holder.id, anyone, func(l *link) { l.unblock(s.plan.timeout() / 2) })
+	}
 	if held != nil {
 		s.calls.release(held)
 	}

@@ -22,9 +22,11 @@ type world struct {
 	lockers  []*locker
 }
 
-func newWorld(p plan, s Settings) *world {
-	log := &eventLog{begin: time.Now()}
+func newWorld(p plan, s Settings, log *eventLog) *world {
 	w := &world{plan: p, settings: s, log: log, check: newChecker(p, log)}
+	if p.young {
+		w.check.starts()
+	}
 	rng := stream(p.seed, "nodes")
 	for i := range p.rates {
 		age := 24 * time.Hour
@@ -40,7 +42,7 @@ func newWorld(p plan, s Settings) *world {
 	for c := range p.lockers {
 		wires := make([]*wire, len(p.rates))
 		distance := time.Duration(0)
-		if chance(rng, 0.4) {
+		if !p.nearby && chance(rng, 0.4) {
 			distance = between(rng, 100*time.Microsecond, p.timeout()/4)
 		}
 		for i := range wires {

@@ -1,0 +1,192 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock"
+)
+
+// episode is the second part of a run: a new world in which one event is staged and nothing else
+// goes wrong. So the checker can demand that locks survive and free keys are granted, which it
+// cannot among random faults.
+type episode struct {
+	*world
+	calls *calls
+	rng   *rand.Rand
+	ttl   time.Duration
+	way   time.Duration // the longest time that a message takes
+
+	holder, rival, newcomer, bystander *locker
+
+	asked  atomic.Int64
+	over   atomic.Bool
+	extras sync.WaitGroup // rivals and calls in flight
+}
+
+// plot is a kind of episode.
+type plot struct {
+	name    string
+	weight  int
+	prepare func(*plan, *rand.Rand) // nil if the quiet plan will do
+	play    func(*episode)
+}
+
+var plots = []plot{
+	{"power cut", 6, nil, (*episode).powerCut},
+	{"busy power cuts", 1, (*plan).bustle, (*episode).busyPowerCuts},
+	{"slow vote", 1, nil, (*episode).slowVote},
+	{"absent holder", 2, nil, (*episode).absentHolder},
+	{"rolling restart", 1, (*plan).roll, func(e *episode) { e.maintain(e.calls) }},
+	{"new deployment", 1, (*plan).deploy, (*episode).newDeployment},
+	{"corrected clocks", 2, (*plan).correctClocks, (*episode).correctedClocks},
+	{"paused machine", 3, nil, (*episode).pausedMachine},
+	{"heirs", 3, nil, (*episode).heirs},
+}
+
+// drawPlot draws the plot of a seed, unless part names one.
+func drawPlot(seed uint64, part string) plot {
+	var lots []plot
+	for _, p := range plots {
+		if part == "" || part == p.name {
+			lots = append(lots, slices.Repeat([]plot{p}, p.weight)...)
+		}
+	}
+	if len(lots) == 0 {
+		panic(fmt.Sprintf("a run has no part %q; episode.go has the names", part))
+	}
+	return choose(stream(seed, "plot"), lots...)
+}
+
+// quiet returns a plan with the same kinds of nodes and clients, short links and no faults.
+func (p plan) quiet(rng *rand.Rand) plan {
+	q := plan{
+		seed: p.seed, nodes: p.nodes, modern: p.modern, hidden: p.hidden, lazy: p.lazy, fenced: p.fenced,
+		lockers: 4, speller: -1, stray: -1, nearby: true,
+		nodeTimeout: p.nodeTimeout, ttl: between(rng, 6*time.Second, 30*time.Second),
+	}
+	span := func() time.Duration { return between(rng, 20*time.Microsecond, q.timeout()/60) }
+	q.delay, q.delaySpread, q.jitter = span(), span(), span()
+	for range q.nodes {
+		q.rates = append(q.rates, choose(rng, 0, maxRate, maxRate, -maxRate))
+	}
+	for range q.lockers {
+		q.lists = append(q.lists, rng.Perm(q.nodes))
+		q.skews = append(q.skews, time.Duration(rng.Int64N(int64(time.Second))))
+	}
+	q.drift(rng)
+	return q
+}
+
+// runEpisode plays the episode of a seed, and returns its world.
+func runEpisode(p plan, s Settings, log *eventLog) *world {
+	plot, rng := drawPlot(p.seed, s.Part), stream(p.seed, "episode")
+	if p = p.quiet(rng); plot.prepare != nil {
+		plot.prepare(&p, rng)
+	}
+	log.add("episode", "%s: %+v", plot.name, p)
+	w := newWorld(p, s, log)
+	e := &episode{
+		world: w, calls: newCalls(w.check), rng: rng, ttl: p.ttl,
+		holder: w.lockers[0], rival: w.lockers[1], newcomer: w.lockers[2], bystander: w.lockers[3],
+	}
+	for _, l := range w.lockers {
+		l.open()
+		e.way = max(e.way, l.way())
+	}
+	e.breathe()
+	plot.play(e)
+	e.dismiss()
+	w.end(e.calls, nil)
+	return w
+}
+
+// upTo draws a duration above 0 and up to d.
+func upTo(rng *rand.Rand, d time.Duration) time.Duration {
+	return time.Duration(1 + rng.Int64N(int64(d)))
+}
+
+// breathe waits until the messages under way have been answered.
+func (e *episode) breathe() { time.Sleep(e.plan.timeout() + upTo(e.rng, e.way)) }
+
+// dismiss stops the rivals, and waits for them and for the calls in flight.
+func (e *episode) dismiss() {
+	e.over.Store(true)
+	e.extras.Wait()
+}
+
+// try makes one attempt. It returns nil if that fails.
+func (e *episode) try(l *locker, keys []string, ttl time.Duration, options ...redlock.AcquireOption) *operation {
+	return e.calls.tryAll(l, fmt.Sprintf("%s%d", keys[0], e.asked.Add(1)), keys, ttl, options...)
+}
+
+// take acquires free keys, which must succeed at the first call. It returns nil after a violation.
+func (e *episode) take(l *locker, keys []string, ttl time.Duration, options ...redlock.AcquireOption) *operation {
+	o := e.try(l, keys, ttl, options...)
+	e.check.expect(o != nil, FreeIsGranted, "client %d was refused %q", l.id, keys)
+	time.Sleep(4*e.way + upTo(e.rng, e.way)) // for the other nodes to answer too
+	return o
+}
+
+// cycle acquires and releases a key that has never been used.
+func (e *episode) cycle(l *locker) {
+	if o := e.take(l, []string{fmt.Sprintf("free%d.", e.asked.Add(1))}, e.ttl); o != nil {
+		e.calls.release(o)
+	}
+	time.Sleep(upTo(e.rng, e.way))
+}
+
+// renew renews a lock, and reports whether that succeeded.
+func (e *episode) renew(o *operation, ttl time.Duration) bool {
+	return e.calls.renew(context.Background(), o, ttl, 4*e.plan.timeout())
+}
+
+// restartProcess replaces a Locker by one that knows nothing about the nodes.
+func (e *episode) restartProcess(l *locker) {
+	e.calls.bounded(l.name(), "close", 4*e.plan.timeout(), l.close)
+	time.Sleep(time.Millisecond)
+	l.reopen()
+	time.Sleep(time.Microsecond)
+}
+
+// contend makes a locker ask for the keys of these locks until the episode is over. The newcomer
+// often does so as a new process.
+func (e *episode) contend(l *locker, held []*operation, pause time.Duration) {
+	rng := stream(e.plan.seed, "rival "+l.owner())
+	e.extras.Go(func() {
+		for time.Sleep(upTo(rng, pause)); !e.over.Load(); time.Sleep(upTo(rng, pause)) {
+			if l == e.newcomer && chance(rng, 0.3) {
+				e.restartProcess(l)
+			}
+			key := choose(rng, choose(rng, held...).keys...)
+			if o := e.try(l, []string{key}, e.ttl); o != nil {
+				time.Sleep(upTo(rng, e.way))
+				e.calls.release(o)
+			}
+		}
+	})
+}
+
+// backed checks that a quorum of nodes keeps the holder's keys for as long as it trusts its lock. A
+// rival would find such a gap only by asking at the right moment.
+func (e *episode) backed(o *operation, holder *locker) {
+	left := o.lock.Validity()
+	if left <= 0 {
+		return
+	}
+	left = stretched(left, holder.machine.ppm)
+	for _, key := range o.keys {
+		var lives []time.Duration
+		for _, n := range e.nodes {
+			lives = append(lives, n.keeps(key, o.lock.Token()))
+		}
+		slices.Sort(lives)
+		e.check.expect(lives[len(lives)-e.check.quorum] >= left, KeysOutlast,
+			"%s holds %q for %v, but the nodes keep it for %v", o.name, key, left, lives)
+	}
+}
