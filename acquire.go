@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
@@ -218,26 +217,4 @@ func (k *Lock) undo(wakes bool) {
 	if r.sendAll(); wakesAll {
 		k.wakeNext(k.keys, nil)
 	}
-}
-
-// breakTie follows an attempt that has shared the votes with other callers. It does what Acquire does,
-// for one node timeout: all of them go through the gate, so one is first. The refusals may also come
-// from a holder that lacks some nodes, so it looks for one before each attempt.
-func (l *Locker) breakTie(ctx context.Context, q *request, failure *QuorumError) (k *Lock, _ *QuorumError) {
-	timeout, trip := l.nodeTimeout(q.ttl), failure.trip
-	end := l.clock().Add(timeout)
-	for n := 0; failure != nil && failure.cause == nil && (failure.class == ErrHeld || failure.isTied()); n++ {
-		if l.isHeld(ctx, failure.blocked, min(max(trip+trip/2, time.Millisecond), end.Left(l.clock()))) {
-			return nil, failure.as(ErrHeld)
-		}
-		if n > 0 {
-			_ = l.pause(ctx, waiting.Backoff(max(trip, time.Millisecond)/2, timeout/8, n-1, rand.Float64()))
-		}
-		if cause := l.endOf(ctx); cause != nil || n > 0 && end.Over(l.clock()) {
-			return nil, failure.after(0, cause)
-		}
-		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
-		k, failure = l.attempt(ctx, q, route{gate: l.gateAmong(failure.blocked, l.clock(), true), atOnce: n%4 == 3})
-	}
-	return k, failure
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Lock is the handle of one grant. It starts held and ends once, as lost or as released. A new
@@ -249,6 +250,27 @@ func (k *Lock) checkTime(now clock.Instant) {
 		why = fmt.Sprintf("its MaxHold of %v is over", k.maxHold)
 	}
 	k.end(dropped, &endedError{lock: k, class: ErrLost, why: why, cause: k.renewal.failed})
+}
+
+// checkGaps ends the lock if a quorum may have granted its key meanwhile. A renewal cannot wait for
+// all nodes to be met, so its verdict is final. The caller holds k.mu.
+func (k *Lock) checkGaps(final bool) {
+	gaps, sound := 0, 0
+	for i, s := range k.on {
+		if k.hasGap(i, final) {
+			gaps++
+		} else if s.place == present && !k.forgot(i) {
+			sound++
+		}
+	}
+	switch {
+	case gaps >= k.quorum:
+		k.lose("the nodes restarted, and its key was not restored in time")
+	case final && sound >= k.quorum:
+		for i := range k.on {
+			k.on[i].gap = wire.Unknown
+		}
+	}
 }
 
 // holdEnd is the end of MaxHold.

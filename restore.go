@@ -4,8 +4,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const (
@@ -63,25 +61,4 @@ func restoreAll(n *node, locks []*Lock) (owed []*Lock) {
 		}
 	}
 	return owed
-}
-
-// checkGaps ends the lock if a quorum may have granted its key meanwhile. A renewal cannot wait for
-// all nodes to be met, so its verdict is final. The caller holds k.mu.
-func (k *Lock) checkGaps(final bool) {
-	gaps, sound := 0, 0
-	for i, s := range k.on {
-		if k.hasGap(i, final) {
-			gaps++
-		} else if s.place == present && !k.forgot(i) {
-			sound++
-		}
-	}
-	switch {
-	case gaps >= k.quorum:
-		k.lose("the nodes restarted, and its key was not restored in time")
-	case final && sound >= k.quorum:
-		for i := range k.on {
-			k.on[i].gap = wire.Unknown
-		}
-	}
 }
