@@ -33,7 +33,6 @@ var seeding = []mutation{
 	{"redlock.go", "import (\n", "import (\n	rand \"" + module + "/internal/sim/jitter\"\n"},
 	{"redlock.go", "today: time.Now,", "today: rand.Today(cfg.owner),"},
 	{"redlock.go", "clock.Now", "rand.Clock(cfg.owner)"},
-	{"redlock.go", "type Locker struct {", "var _ clock.Instant\n\ntype Locker struct {"}, // the import is used still
 
 	// The pulse finds out that this process was stopped, which does not happen here. Fewer beats will
 	// do: they took a quarter of the time.
