@@ -32,7 +32,7 @@
 //
 // # Words
 //
-// A node is one independent server. An attempt is one round over all nodes. The TTL is how long the
+// A node is one independent server. A round is one command to all nodes. The TTL is how long the
 // nodes are asked to keep a key. Until is the last instant at which the holder may act, and the
 // validity is the time left to it. The drift is the allowance for clocks that run at different
 // rates. It is taken off the TTL: the validity is TTL − elapsed time − drift.

@@ -76,7 +76,9 @@ func (h *healing) Answer(_ *remote.Call, from remote.Answer) {
 	if e.outcome != wire.Unknown && t.forgot(h.node) {
 		t.found(h.node, e.outcome)
 	}
-	t.learn(h.node, e, remote.Debt{})
+	if owed := t.learn(h.node, &e); owed != noDebt {
+		t.owe(h.node, owed, remote.Debt{})
+	}
 	h.stored = (e.outcome == wire.Done || e.outcome == wire.Healed) && t.stage == h.stage
 	t.mu.Unlock()
 	if h.plain && from.Err == nil && from.Reply.Kind == wire.Nil {

@@ -61,7 +61,7 @@ type event struct {
 }
 
 // after returns what is known after an event.
-func (p presence) after(e event) presence {
+func (p presence) after(e *event) presence {
 	if e.open {
 		p.open--
 	}
@@ -114,7 +114,7 @@ const (
 
 // owed returns what the node is owed after an event that has led to p. freed means that the token was
 // released or undone.
-func (p presence) owed(e event, freed bool) debt {
+func (p presence) owed(e *event, freed bool) debt {
 	switch {
 	case e.effect == keeps && p.place != present && p.mayHold():
 		return releaseAfterMinHold

@@ -46,9 +46,9 @@ func TestTransitionsOfPresence(t *testing.T) {
 		"not kept, a SET late":  {p{late: true}, event{effect: keeps, outcome: wire.Missing}, false, p{late: true}, releaseAfterMinHold},
 		"nothing there to keep": {p{place: maybe}, event{effect: keeps, outcome: wire.Missing}, false, p{}, noDebt},
 	} {
-		after := c.before.after(c.event)
+		after := c.before.after(&c.event)
 		require.Equal(t, c.after, after, name)
-		require.Equal(t, c.owed, after.owed(c.event, c.freed), name)
+		require.Equal(t, c.owed, after.owed(&c.event, c.freed), name)
 	}
 }
 

@@ -44,18 +44,18 @@ const (
 	freed         // released or undone: the nodes must delete it
 )
 
-// learn records the end of a command on node i, and owes the node what follows from it. If a release
-// must also serve a waiting list, the debt begins as wake.
-func (t *token) learn(i int, e event, wake remote.Debt) {
-	n := t.nodes[i]
+// learn records the end of a command on node i, and returns what the node is owed for it.
+func (t *token) learn(i int, e *event) debt {
 	e.several, e.run = len(t.keys) > 1, t.guard.Identity(i).Runs
 	t.on[i] = t.on[i].after(e)
-	owed := t.on[i].owed(e, t.stage == freed)
-	if owed == noDebt {
-		return
-	}
+	return t.on[i].owed(e, t.stage == freed)
+}
+
+// owe enters a debt for each key in the ledger of node i. If the release must also serve a waiting
+// list, d says so.
+func (t *token) owe(i int, owed debt, d remote.Debt) {
+	n := t.nodes[i]
 	for _, key := range t.keys {
-		d := wake
 		d.Key, d.Token, d.Expires, d.Late = key, t.value, t.expiry(), t.on[i].late
 		switch owed {
 		case releaseNow:
@@ -65,7 +65,7 @@ func (t *token) learn(i int, e event, wake remote.Debt) {
 		case releaseAfterMinHold:
 			for _, d.Token = range []any{t.value, t.releasedValue()} {
 				d.Late = true
-				n.OweLater(d, t.begun.Add(e.set+e.ttl))
+				n.OweLater(d, t.begun.Add(t.minHold+t.drift.allowance(t.minHold)))
 			}
 		}
 	}

@@ -111,10 +111,13 @@ func (r *round) hear(i int, a *answer) {
 		r.afterRestart(i, a)
 	}
 	loss, complete := r.countLoss(i, a), r.isComplete()
-	t.learn(i, event{
+	owed := t.learn(i, &event{
 		effect: r.cmd.effect, delivery: a.delivery, outcome: a.Outcome, open: r.calls[i].sent,
 		set: r.start.Since(t.begun), ttl: r.ttl,
-	}, remote.Debt{Listed: i == r.gate && r.cmd == releaseCmd, Channel: r.handover.leaves()})
+	})
+	if owed != noDebt {
+		t.owe(i, owed, remote.Debt{Listed: i == r.gate && r.cmd == releaseCmd, Channel: r.handover.leaves()})
+	}
 	if !r.closed {
 		r.count(i, a)
 		r.wake()
