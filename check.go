@@ -97,24 +97,30 @@ func (l *Locker) isNewDeployment() bool {
 
 func (l *Locker) examinees() (nodes []check.Node) {
 	for _, n := range l.nodes {
-		nodes = append(nodes, examinee{n})
+		nodes = append(nodes, examinee{n, &l.nodeSet})
 	}
 	return nodes
 }
 
 // examinee is a node for package check. Its commands use the same queue as the commands of locks.
-type examinee struct{ node *node }
+type examinee struct {
+	node *node
+	set  *nodeSet
+}
 
 func (e examinee) Name() string           { return e.node.name }
 func (e examinee) DownFor() time.Duration { return e.node.Stats().DownFor }
 
 func (e examinee) Meet(ctx context.Context) bool {
-	limit := e.node.pulse.Timer(2 * e.node.timeout)
+	limit := e.node.Pulse.Timer(2 * e.node.Timeout)
 	defer limit.Stop()
 	for {
-		select {
-		case <-e.node.Introduced():
+		contact := *e.set.contact.Load()
+		if e.node.Introduced() {
 			return true
+		}
+		select {
+		case <-contact:
 		case <-limit.C:
 			if limit.Over() {
 				return true
@@ -127,9 +133,9 @@ func (e examinee) Meet(ctx context.Context) bool {
 
 func (e examinee) Put(ctx context.Context, args ...any) (hear func() check.Answer) {
 	answered := make(chan check.Answer, 1)
-	sent := e.node.clock()
+	sent := e.node.Clock()
 	taken := e.node.ask(args, sent, func(reply wire.Value, err error) {
-		answered <- check.Answer{Reply: reply.Any(), Err: err, Sent: sent, Heard: e.node.clock()}
+		answered <- check.Answer{Reply: reply.Any(), Err: err, Sent: sent, Heard: e.node.Clock()}
 	})
 	return func() check.Answer {
 		a := e.hear(ctx, answered)
@@ -139,7 +145,7 @@ func (e examinee) Put(ctx context.Context, args ...any) (hear func() check.Answe
 }
 
 func (e examinee) hear(ctx context.Context, answered <-chan check.Answer) check.Answer {
-	limit := e.node.pulse.Timer(e.node.timeout)
+	limit := e.node.Pulse.Timer(e.node.Timeout)
 	defer limit.Stop()
 	for {
 		select {
@@ -147,20 +153,20 @@ func (e examinee) hear(ctx context.Context, answered <-chan check.Answer) check.
 			return a
 		case <-limit.C:
 			if limit.Over() {
-				return check.Answer{Err: fmt.Errorf("no answer within %v", e.node.timeout), Heard: e.node.clock()}
+				return check.Answer{Err: fmt.Errorf("no answer within %v", e.node.Timeout), Heard: e.node.Clock()}
 			}
 		case <-ctx.Done():
-			return check.Answer{Err: check.ErrSlow, Heard: e.node.clock()}
+			return check.Answer{Err: check.ErrSlow, Heard: e.node.Clock()}
 		}
 	}
 }
 
 func (e examinee) Owe(key, token string, life time.Duration) {
-	e.node.Owe(remote.Debt{Key: key, Token: token, Expires: e.node.clock().Add(life), Late: true})
+	e.node.Owe(remote.Debt{Key: key, Token: token, Expires: e.node.Clock().Add(life), Late: true})
 }
 
 func (e examinee) Suspicions() check.Suspicions {
-	now, id := e.node.clock(), e.node.guard.Identity(e.node.index)
+	now, id := e.node.Clock(), e.node.guard.Identity(e.node.Index)
 	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0}
 	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))

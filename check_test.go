@@ -280,7 +280,7 @@ func TestANodeThatHangsAtTheProbeKeyLosesItWhenItIsBack(t *testing.T) {
 // triesKey sets Check's key on a node, and owes it where no answer comes.
 func triesKey(t *testing.T, n *node) error {
 	const key, token, ttl = "redlock-check:x", "me/x", 4567 * time.Millisecond
-	e := examinee{n}
+	e := examinee{node: n}
 	a := e.Put(t.Context(), wire.Set{Key: key, Token: token, TTL: ttl}.Args()...)()
 	e.Owe(key, token, ttl)
 	return a.Err

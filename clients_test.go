@@ -40,8 +40,8 @@ func (w *world) openGiven(hides bool, change func(*redis.Options), opts ...Optio
 	return l
 }
 
-// onBothCarriers runs a test with one node, for clients that show and that hide their settings.
-func onBothCarriers(t *testing.T, name string, test func(t *testing.T, w *world, hides bool)) {
+// onBothClients runs a test with one node, for clients that show and that hide their settings.
+func onBothClients(t *testing.T, name string, test func(t *testing.T, w *world, hides bool)) {
 	for _, hides := range []bool{false, true} {
 		t.Run(fmt.Sprint(name, ", hidden ", hides), func(t *testing.T) {
 			inWorld(t, 1, func(t *testing.T, w *world) { test(t, w, hides) })
@@ -187,7 +187,7 @@ func TestPanicsOfAClientAreErrorsOfItsNode(t *testing.T) {
 		}
 	}
 	for name, plant := range places {
-		onBothCarriers(t, name, func(t *testing.T, w *world, hides bool) {
+		onBothClients(t, name, func(t *testing.T, w *world, hides bool) {
 			var broken atomic.Bool
 			l := w.openGiven(hides, func(o *redis.Options) {
 				plant(o, func() {
@@ -285,7 +285,7 @@ func slowDials(o *redis.Options, open *atomic.Int32, delay func() time.Duration)
 }
 
 func TestASlowNameServerKeepsNoNodeOut(t *testing.T) {
-	onBothCarriers(t, "3s", func(t *testing.T, w *world, hides bool) {
+	onBothClients(t, "3s", func(t *testing.T, w *world, hides bool) {
 		l := w.openGiven(hides, func(o *redis.Options) {
 			slowDials(o, new(atomic.Int32), func() time.Duration { return 3 * time.Second })
 		})
@@ -301,7 +301,7 @@ func TestAHolderMeetsANodeSoonAfterAPowerCut(t *testing.T) {
 	for _, hangs := range []string{"dial", "greeting"} {
 		for _, timeout := range []time.Duration{200 * ms, 5000 * ms} {
 			for _, outage := range []time.Duration{0, 900 * ms, 1600 * ms, 3100 * ms, 30_000 * ms} {
-				onBothCarriers(t, fmt.Sprint(hangs, " ", timeout, outage), func(t *testing.T, w *world, hides bool) {
+				onBothClients(t, fmt.Sprint(hangs, " ", timeout, outage), func(t *testing.T, w *world, hides bool) {
 					var off atomic.Bool
 					var open atomic.Int32
 					l := w.openGiven(hides, func(o *redis.Options) {
@@ -348,7 +348,7 @@ func (f *fakeNode) forbid(names ...string) {
 
 func TestLocksNeedOnlyOneWayToCallScripts(t *testing.T) {
 	for _, forbidden := range []string{"SCRIPT", "EVAL", "EVALSHA", "SCRIPT EVALSHA"} {
-		onBothCarriers(t, "no "+forbidden, func(t *testing.T, w *world, hides bool) {
+		onBothClients(t, "no "+forbidden, func(t *testing.T, w *world, hides bool) {
 			f := w.nodes[0]
 			f.forbid(strings.Fields(forbidden)...)
 			k := w.hold(w.openGiven(hides, func(*redis.Options) {}), "orders", time.Minute)
@@ -372,7 +372,7 @@ func TestLocksNeedOnlyOneWayToCallScripts(t *testing.T) {
 
 // A proxy may load scripts on another server than that of the key.
 func TestEvalFollowsWhenLoadingDoesNotHelp(t *testing.T) {
-	onBothCarriers(t, "proxy", func(t *testing.T, w *world, hides bool) {
+	onBothClients(t, "proxy", func(t *testing.T, w *world, hides bool) {
 		w.nodes[0].Fail(func(command string) string {
 			if strings.HasPrefix(command, "EVALSHA") && strings.Contains(command, "orders") {
 				return "NOSCRIPT No matching script"
@@ -385,7 +385,7 @@ func TestEvalFollowsWhenLoadingDoesNotHelp(t *testing.T) {
 }
 
 func TestANodeThatLosesAllWaysToCallScriptsGoesDown(t *testing.T) {
-	onBothCarriers(t, "flushed", func(t *testing.T, w *world, hides bool) {
+	onBothClients(t, "flushed", func(t *testing.T, w *world, hides bool) {
 		l := w.openGiven(hides, func(*redis.Options) {})
 		k := w.hold(l, "orders", time.Minute)
 		w.nodes[0].FlushScripts()
@@ -398,7 +398,7 @@ func TestANodeThatLosesAllWaysToCallScriptsGoesDown(t *testing.T) {
 
 func TestPollingIsToldOnceWithItsCause(t *testing.T) {
 	for _, forbidden := range []string{"SUBSCRIBE", "PUBLISH", "ZADD", "ZPOPMIN"} {
-		onBothCarriers(t, "no "+forbidden, func(t *testing.T, w *world, hides bool) {
+		onBothClients(t, "no "+forbidden, func(t *testing.T, w *world, hides bool) {
 			var book logbook
 			holder, l := w.open(), w.openGiven(hides, func(*redis.Options) {}, WithLogger(book.logger()))
 			w.nodes[0].forbid(forbidden)
@@ -427,7 +427,7 @@ func TestAnOutageIsNotToldAsPolling(t *testing.T) {
 }
 
 func TestWaitersBehindConnectionsWithoutDeadlinesAreWokenOrTold(t *testing.T) {
-	onBothCarriers(t, "ssh", func(t *testing.T, w *world, hides bool) {
+	onBothClients(t, "ssh", func(t *testing.T, w *world, hides bool) {
 		l := w.openGiven(hides, func(o *redis.Options) {
 			o.ReadTimeout, o.WriteTimeout = -2, -2
 			wrapConns(o, func(c net.Conn) net.Conn { return timeless{c} })
@@ -440,5 +440,60 @@ func TestWaitersBehindConnectionsWithoutDeadlinesAreWokenOrTold(t *testing.T) {
 		require.Less(t, took, handoverTime)
 		w.nodes[0].Deafen()
 		w.hold(l, "stock", time.Minute)
+	})
+}
+
+func TestBusyHolderRestoresBehindAProxyThatKeepsItsConnections(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		k := w.hold(l, "orders", time.Minute)
+		time.Sleep(5 * time.Second)
+		w.all(func(f *fakeNode) { f.Server().FlushAll(); f.SetRunID("behind " + f.Addr); f.StartedAgo(0) })
+		for range 7 {
+			_, _ = l.Inspect(t.Context(), "stock")
+			time.Sleep(100 * time.Millisecond)
+		}
+		require.NoError(t, k.Err())
+		require.Equal(t, 3, w.count("orders", k.Token()))
+	})
+}
+
+func TestPowerCutThatSwallowsDialsGrantsNoLockTwice(t *testing.T) {
+	for _, timeout := range []time.Duration{200 * time.Millisecond, time.Second, 5 * time.Second} {
+		for outage := 5 * time.Second; outage < 12*time.Second; outage += 1300 * time.Millisecond {
+			inWorld(t, 1, func(t *testing.T, w *world) {
+				var dialTime atomic.Int64
+				k := w.hold(w.openGiven(false, func(o *redis.Options) {
+					slowDials(o, new(atomic.Int32), func() time.Duration { return time.Duration(dialTime.Load()) })
+				}, WithNodeTimeout(timeout)), "orders", time.Minute)
+				dialTime.Store(int64(time.Hour))
+				w.nodes[0].Deafen()
+				time.Sleep(outage)
+				w.nodes[0].Move()
+				dialTime.Store(0)
+				_, err := w.open().TryAcquire(t.Context(), "orders", time.Minute)
+				require.ErrorIs(t, err, ErrHeld, "timeout %v, outage %v", timeout, outage)
+				require.NoError(t, k.Err())
+			})
+		}
+	}
+}
+
+// The server has the release script, but lacks the one that heals.
+func TestHealingThatTheReleaseOvertakesIsTakenBack(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		k := w.hold(w.open(), "orders", time.Minute)
+		var missed atomic.Bool
+		w.nodes[0].Fail(func(command string) string {
+			if strings.HasPrefix(command, "EVALSHA "+renewScript.SHA) && !missed.Swap(true) {
+				return "NOSCRIPT No matching script"
+			}
+			return ""
+		})
+		k.heal(0)
+		time.Sleep(time.Microsecond)
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(10 * time.Millisecond)
+		w.keyless("orders")
 	})
 }

@@ -118,7 +118,7 @@ func TestAnInstantFromBeforeAStallBlamesNoNode(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 			for _, n := range l.nodes {
 				require.True(t, n.Answers(begin))
-				require.Less(t, n.pulse.Now()-n.pulse.At(begin), 25*time.Millisecond)
+				require.Less(t, n.Pulse.Now()-n.Pulse.At(begin), 25*time.Millisecond)
 			}
 			require.NoError(t, k.Release(t.Context()))
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/fakenode"
+	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -76,11 +77,7 @@ func (w *world) openNow(opts ...Option) *Locker {
 func (w *world) openBy(now func() clock.Instant, opts ...Option) *Locker {
 	w.t.Helper()
 	cfg := w.configured(opts)
-	nodes, clients := w.makeNodes(cfg)
-	for _, n := range nodes {
-		n.clock = now
-	}
-	l := start(cfg, nodes, clients, now)
+	l := start(cfg, w.endpoints(cfg), now)
 	w.closeAtEnd(l)
 	return l
 }
@@ -102,14 +99,21 @@ func (w *world) configured(opts []Option) config {
 	return cfg
 }
 
-func (w *world) makeNodes(cfg config) ([]*node, []*redis.Client) {
-	nodes := make([]*node, len(w.nodes))
-	clients := make([]*redis.Client, len(w.nodes))
-	for i, f := range w.nodes {
-		o := address.Tuned(&redis.Options{Addr: f.Addr, Dialer: f.Dial}, cfg.nodeTimeout)
-		nodes[i], clients[i] = openNode(o.Addr, o, cfg.nodeTimeout, virtualNow)
+func (w *world) endpoints(cfg config) (endpoints []endpoint) {
+	for _, f := range w.nodes {
+		endpoints = append(endpoints, dialedBy(f.Dial, f.Addr, cfg))
 	}
-	return nodes, clients
+	return endpoints
+}
+
+func dialedBy(dial remote.DialFunc, addr string, cfg config) endpoint {
+	return endpoint{name: addr, settings: address.Tuned(&redis.Options{Addr: addr, Dialer: dial}, cfg.nodeTimeout)}
+}
+
+// deafNode has no worker, so calls stay in its queue.
+func deafNode(name string, timeout time.Duration, now func() clock.Instant) *node {
+	o := remote.Options{Timeout: timeout, Clock: now, Pulse: remote.NewPulse(now, timeout)}
+	return &node{Node: remote.Open(o, nil), name: name, hash: hashOf(address.Canonical(name))}
 }
 
 func (w *world) closeAtEnd(l *Locker) {

@@ -32,7 +32,7 @@ func (s *nodeSet) gateAmong(key any, now clock.Instant, met bool) int {
 		switch {
 		case best == noGate: // all are down: the attempt will say so
 			return 0
-		case s.nodes[best].Answers(now) && (!met || s.nodes[best].met.Load()):
+		case s.nodes[best].Answers(now) && (!met || s.nodes[best].Introduced()):
 			return best
 		}
 		below = bestScore
@@ -111,7 +111,7 @@ func (h *handover) passBy(by deadline) {
 	}
 	now, limit := h.clock(), h.left(by)
 	for _, ln := range h.places {
-		if !h.nodes[h.gate(ln.Key, now)].met.Load() {
+		if !h.nodes[h.gate(ln.Key, now)].Introduced() {
 			limit = min(limit, now.Since(h.released))
 		}
 	}

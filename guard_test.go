@@ -397,7 +397,7 @@ func TestAClosedLockerIsForgottenByItsClients(t *testing.T) {
 		func() {
 			l, err := New([]redis.UniversalClient{client})
 			require.NoError(t, err)
-			<-l.nodes[0].Introduced()
+			require.Eventually(t, l.nodes[0].Introduced, time.Minute, time.Millisecond)
 			gone = weak.Make(l.nodes[0])
 			require.NoError(t, l.Close())
 		}()

@@ -49,9 +49,7 @@ func (h *healing) Take(*remote.Call) (cmd wire.Command, wanted bool) {
 		h.end()
 		return cmd, false
 	}
-	if !h.event.open { // a server that lacked the script is given the call again
-		t.on[h.node].open++
-	}
+	t.on[h.node].open++
 	h.stage, h.event = t.stage, event{effect: takes, open: true, set: now.Since(t.begun), ttl: t.drift.ttlFor(left)}
 	if h.plain {
 		return wire.Command{Set: wire.Set{Key: t.keys[0], Token: value, TTL: h.event.ttl}}, true
@@ -75,6 +73,9 @@ func (h *healing) Answer(_ *remote.Call, from remote.Answer) {
 	t.mu.Lock()
 	if e.outcome != wire.Unknown && t.forgot(h.node) {
 		t.found(h.node, e.outcome)
+	}
+	if e.outcome == wire.Healed && t.stage == freed && !h.plain {
+		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken it
 	}
 	t.learn(h.node, e, remote.Debt{})
 	h.stored = (e.outcome == wire.Done || e.outcome == wire.Healed) && t.stage == h.stage

@@ -48,7 +48,7 @@ func (s *nodeSet) meet(ctx context.Context, lease guard.Lease, enough int, by de
 func (s *nodeSet) contacts(lease guard.Lease) (voters, down int, unmet []int) {
 	for i, n := range s.nodes {
 		switch {
-		case !n.met.Load():
+		case !n.Introduced():
 			unmet = append(unmet, i)
 		case n.isDown():
 			down++
@@ -62,7 +62,7 @@ func (s *nodeSet) contacts(lease guard.Lease) (voters, down int, unmet []int) {
 // votes reports whether node i can vote on an acquire now.
 func (s *nodeSet) votes(i int, lease guard.Lease) bool {
 	n := s.nodes[i]
-	return n.met.Load() && !n.isDown() && s.guard.SameServer(i) == nil && s.guard.Withheld(i, lease, s.clock()) == nil
+	return n.Introduced() && !n.isDown() && s.guard.SameServer(i) == nil && s.guard.Withheld(i, lease, s.clock()) == nil
 }
 
 // awaitVotes follows a round that failed for lack of votes. It waits for the nodes that were not met

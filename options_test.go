@@ -141,7 +141,7 @@ func deafLocker(t *testing.T, opts ...Option) *Locker {
 	cfg, err := newConfig(opts)
 	require.NoError(t, err)
 	l := &Locker{nodeSet: nodeSet{cfg: cfg, clock: virtualNow, quorum: 1, observer: &observer{}}, held: make(map[any]*Lock)}
-	l.nodes = []*node{newNode("a:1", nil, cfg.nodeTimeout, virtualNow)}
+	l.nodes = []*node{deafNode("a:1", cfg.nodeTimeout, virtualNow)}
 	t.Cleanup(func() { require.Zero(t, l.nodes[0].Stats().Queued, "something was sent") })
 	return l
 }

@@ -228,9 +228,9 @@ func deafLock(nodes int, now func() clock.Instant, ttl time.Duration) *Lock {
 		cfg: cfg, drift: cfg.drift, quorum: majority(nodes), observer: &observer{}, life: context.Background(), clock: now,
 	}}
 	for i := range nodes {
-		l.nodes = append(l.nodes, newNode(fmt.Sprintf("n%d:1", i), nil, time.Second, now))
+		l.nodes = append(l.nodes, deafNode(fmt.Sprintf("n%d:1", i), time.Second, now))
 	}
-	l.guard, l.pulse = cfg.newGuard(l.nodes, now()), l.nodes[0].pulse
+	l.guard, l.pulse = cfg.newGuard(make([]endpoint, nodes), now()), l.nodes[0].Pulse
 	return l.newLock(context.Background(), &request{keys: []string{"orders"}, ttl: ttl}, now())
 }
 

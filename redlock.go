@@ -42,12 +42,11 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 	if err := address.WithTLS(clientOptions, cfg.tls); err != nil {
 		return nil, err
 	}
-	clients := make([]*redis.Client, len(clientOptions))
-	nodes := make([]*node, len(clientOptions))
+	endpoints := make([]endpoint, len(clientOptions))
 	for i, o := range clientOptions {
-		nodes[i], clients[i] = openNode(o.Addr, o, cfg.nodeTimeout, clock.Now)
+		endpoints[i] = endpoint{name: o.Addr, settings: o}
 	}
-	return start(cfg, nodes, clients, clock.Now), nil
+	return start(cfg, endpoints, clock.Now), nil
 }
 
 // New makes a Locker over clients that you own, and never closes them. Each client must lead to one
@@ -82,44 +81,34 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	var own []*redis.Client
-	nodes := make([]*node, len(clients))
+	endpoints := make([]endpoint, len(clients))
 	for i, c := range clients {
-		var client *redis.Client
-		if nodes[i], client = lendNode(names[i], c, cfg.nodeTimeout, clock.Now); client != nil {
-			own = append(own, client)
-		}
+		endpoints[i] = endpointOf(names[i], c, cfg.nodeTimeout)
 	}
-	return start(cfg, nodes, own, clock.Now), nil
+	return start(cfg, endpoints, clock.Now), nil
 }
 
-func start(cfg config, nodes []*node, own []*redis.Client, now func() clock.Instant) *Locker {
+func start(cfg config, endpoints []endpoint, now func() clock.Instant) *Locker {
 	l := &Locker{
 		nodeSet: nodeSet{
 			cfg: cfg, channel: newToken("redlock"),
-			nodes: nodes, quorum: majority(len(nodes)), clock: now, today: time.Now,
-			pulse: remote.NewPulse(now, cfg.nodeTimeout), drift: cfg.drift, guard: cfg.newGuard(nodes, now()),
+			quorum: majority(len(endpoints)), clock: now, today: time.Now,
+			pulse: remote.NewPulse(now, cfg.nodeTimeout), drift: cfg.drift, guard: cfg.newGuard(endpoints, now()),
 			observer: newObserver(cfg.trace, cfg.logger),
 		},
-		own: own, held: make(map[any]*Lock), quiet: make(chan struct{}),
+		held: make(map[any]*Lock), quiet: make(chan struct{}),
 	}
 	l.timeLost = l.judgeTime
 	l.contact.Store(new(make(chan struct{})))
-	l.unmet.Store(int32(len(nodes)))
+	l.unmet.Store(int32(len(endpoints)))
 	l.life, l.end = context.WithCancel(context.Background())
-	l.lines = waiting.New(now, cfg.backoffMax, func(key string, gate int) { nodes[gate].Withdraw(key, l.channel) })
+	l.lines = waiting.New(now, cfg.backoffMax, func(key string, gate int) { l.nodes[gate].Withdraw(key, l.channel) })
 	l.renewals = pacer.NewRenewals(now,
 		func(k *Lock) *int32 { return &k.renewal.place }, func(k *Lock) { go k.renewItself() })
-	for i, n := range nodes {
-		missed := func() { l.lines.WakeAll(i) }
-		n.guard, n.observer, n.index, n.left = l.guard, l.observer, i, missed
-		n.known = l.introduced
-		n.started = func(run int32) { l.spawn(func() error { l.restore(n, run); return nil }) }
-		n.attach(l.pulse)
-		l.listeners = append(l.listeners, &remote.Listener{
-			Client: n.client, Channel: l.channel, Wake: l.lines.Wake, Missed: missed,
-			Ctx: remote.Subscribing(l.life), Node: n.Node, Polls: n.polls,
-		})
+	for _, e := range endpoints {
+		l.addNode(e)
+	}
+	for _, n := range l.nodes {
 		l.workers.Go(n.Run)
 	}
 	return l

@@ -16,12 +16,12 @@ const (
 // first. It goes on until each lock is restored or over, the node starts again, or the Locker is
 // closed. A restore is not a renewal: it moves no until, and is no vote.
 func (l *Locker) restore(n *node, run int32) {
-	owed := slices.DeleteFunc(l.locks(), func(k *Lock) bool { return !l.guard.StartedSince(n.index, k.begun) })
+	owed := slices.DeleteFunc(l.locks(), func(k *Lock) bool { return !l.guard.StartedSince(n.Index, k.begun) })
 	if locks := slices.Clone(owed); len(locks) > 0 {
 		l.spawn(func() error { l.findHandedOn(n, locks); return nil })
 	}
 	for pause := restorePauseMin; len(owed) > 0; pause = min(2*pause, restorePauseMax) {
-		if l.life.Err() != nil || l.guard.Identity(n.index).Runs != run {
+		if l.life.Err() != nil || l.guard.Identity(n.Index).Runs != run {
 			return
 		}
 		if !n.isDown() {
@@ -35,7 +35,7 @@ func (l *Locker) restore(n *node, run int32) {
 // that was resumed or released elsewhere would win its key back node by node in a rolling restart.
 func (l *Locker) findHandedOn(n *node, locks []*Lock) {
 	_ = l.pause(l.life, 2*watchPeriod) // by then we know which nodes have restarted
-	if !l.guard.Identity(n.index).Together {
+	if !l.guard.Identity(n.Index).Together {
 		l.verify(locks, 0)
 	}
 }
@@ -47,7 +47,7 @@ func restoreAll(n *node, locks []*Lock) (owed []*Lock) {
 		group.Add(len(batch))
 		tries := make([]healing, len(batch))
 		for i, k := range batch {
-			tries[i] = healing{token: &k.token, node: n.index, plain: len(k.keys) == 1 && k.fence == 0, group: &group}
+			tries[i] = healing{token: &k.token, node: n.Index, plain: len(k.keys) == 1 && k.fence == 0, group: &group}
 			tries[i].submit()
 		}
 		group.Wait()

@@ -227,7 +227,7 @@ func (r *round) stands(now clock.Instant) bool {
 	long := r.cmd.effect == takes && now.Since(r.start) > restartTime && !r.token.guard.Off
 	count := 0
 	for i, n := range r.token.nodes {
-		if c := &r.calls[i]; c.vote == granted && c.epoch == n.epoch() && (!long || !n.opaque) {
+		if c := &r.calls[i]; c.vote == granted && c.epoch == n.epoch() && (!long || !n.Opaque()) {
 			count++
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/address"
 	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -138,13 +137,11 @@ func TestAFirstContactHoldsUpAnAcquireForHalfOfItsTTLAtMost(t *testing.T) {
 func (w *world) openNamed(servers []int, opts ...Option) *Locker {
 	w.t.Helper()
 	cfg := w.configured(opts)
-	nodes := make([]*node, len(servers))
-	clients := make([]*redis.Client, len(servers))
+	endpoints := make([]endpoint, len(servers))
 	for i, server := range servers {
-		o := address.Tuned(&redis.Options{Addr: fmt.Sprintf("name%d:6379", i), Dialer: w.nodes[server].Dial}, cfg.nodeTimeout)
-		nodes[i], clients[i] = openNode(o.Addr, o, cfg.nodeTimeout, virtualNow)
+		endpoints[i] = dialedBy(w.nodes[server].Dial, fmt.Sprintf("name%d:6379", i), cfg)
 	}
-	l := start(cfg, nodes, clients, virtualNow)
+	l := start(cfg, endpoints, virtualNow)
 	w.closeAtEnd(l)
 	return l
 }

@@ -79,11 +79,11 @@ func (l *Locker) Stats() Stats {
 
 func (n *node) stats() NodeStats {
 	s := n.Stats()
-	bad := cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.index))
+	bad := cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
 	lost := cmp.Or(n.lostTime.Load(), &clockStep{})
 	return NodeStats{
 		Node: n.name, Up: bad == nil, Err: bad, RoundTrip: s.RoundTrip,
-		Queued: s.Queued, Debts: s.Debts, Restarts: max(0, int(n.guard.Identity(n.index).Runs)-1),
+		Queued: s.Queued, Debts: s.Debts, Restarts: max(0, int(n.guard.Identity(n.Index).Runs)-1),
 		LostTime: lost.size,
 	}
 }

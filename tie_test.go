@@ -14,10 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/fakenode"
 )
 
@@ -25,14 +23,14 @@ import (
 func (w *world) openAway(links func(node int) (up, down time.Duration), opts ...Option) *Locker {
 	w.t.Helper()
 	cfg := w.configured(opts)
-	nodes, clients := make([]*node, len(w.nodes)), make([]*redis.Client, len(w.nodes))
+	endpoints := make([]endpoint, len(w.nodes))
 	for i, f := range w.nodes {
 		up, down := links(i)
 		upLink, downLink := fakenode.NewLink(up), fakenode.NewLink(down)
 		dial := func(context.Context, string, string) (net.Conn, error) { return f.DialOver(upLink, downLink) }
-		nodes[i], clients[i] = openNode(f.Addr, address.Tuned(&redis.Options{Addr: f.Addr, Dialer: dial}, cfg.nodeTimeout), cfg.nodeTimeout, virtualNow)
+		endpoints[i] = dialedBy(dial, f.Addr, cfg)
 	}
-	l := start(cfg, nodes, clients, virtualNow)
+	l := start(cfg, endpoints, virtualNow)
 	w.closeAtEnd(l)
 	return l
 }

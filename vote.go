@@ -42,9 +42,7 @@ func (r *round) sends(i int) bool {
 	if t.latest != r {
 		return false
 	}
-	if !c.sent { // a server that lacked the script is given the call again
-		t.on[i].open++
-	}
+	t.on[i].open++
 	c.sent, c.epoch = true, t.nodes[i].epoch()
 	return true
 }

@@ -437,7 +437,7 @@ func TestCancelledWaitersForSeveralKeysLeaveNothingInAnyLine(t *testing.T) {
 func nodeSetOf(names ...string) *nodeSet {
 	p := &nodeSet{clock: virtualNow}
 	for _, name := range names {
-		p.nodes = append(p.nodes, newNode(name, nil, time.Second, virtualNow))
+		p.nodes = append(p.nodes, deafNode(name, time.Second, virtualNow))
 	}
 	return p
 }

@@ -11,45 +11,135 @@ const (
 	probeBase    = 50 * time.Millisecond // delay before the second probe of a down node
 	probeMax     = 900 * time.Millisecond
 	steadyPeriod = 200 * time.Millisecond // a node that fails again within this time was not really up
-	trialPeriod  = 2 * time.Second        // between two connections made beside a silent one
+
+	// contactTimeouts limits the first contact, in node timeouts. A dial, a greeting and a first answer
+	// take five round trips.
+	contactTimeouts = 5
 )
 
-// breakWith opens the breaker: the node is down, and all calls fail.
-func (n *Node) breakWith(why error, now time.Duration) {
+// down needs no lock, because only the worker writes fault.
+func (w *worker) down() bool { return w.fault != nil }
+
+// goDown opens the breaker: all calls fail until there is a new connection.
+func (w *worker) goDown(why error, now moment) {
 	why = wire.Explain(why)
-	if !n.down() && now-n.upSince >= steadyPeriod {
-		n.failures = 0
+	wasUp := !w.down()
+	if wasUp && now.pulse-w.upSince >= steadyPeriod {
+		w.failures = 0
 	}
-	n.probeAt = now + probeDelay(n.failures, rand.Float64())
-	n.failures++
-	was := n.fault
-	n.mu.Lock()
-	n.fault = why
-	if was == nil {
-		n.downAt = n.Clock()
+	w.backOff(now)
+	w.mu.Lock()
+	if w.fault = why; wasUp {
+		w.downAt = now.clock
 	}
-	n.mu.Unlock()
-	n.introduce()
-	n.rejectAll(why)
-	if was == nil {
-		n.Hooks.Down(why)
+	w.mu.Unlock()
+	w.introduce()
+	w.rejectQueued(why)
+	if wasUp {
+		w.Hooks.Down(why)
 	}
 }
 
-// mend closes the breaker.
-func (n *Node) mend(now time.Duration) {
-	n.upSince = now
-	if !n.down() {
+// goUp closes the breaker.
+func (w *worker) goUp() {
+	if w.upSince = w.Pulse.Now(); w.down() {
+		w.mu.Lock()
+		w.fault = nil
+		w.mu.Unlock()
+		w.Hooks.Up(w.Clock().Since(w.downAt))
+	}
+}
+
+// introduce ends the first contact, once.
+func (w *worker) introduce() {
+	if w.contact.CompareAndSwap(0, int64(max(1, w.Pulse.Now()))) {
+		w.Hooks.Introduced()
+	}
+}
+
+func (w *worker) rejectQueued(why error) {
+	w.mu.Lock()
+	calls := w.queue.take(nil, w.queue.len())
+	w.mu.Unlock()
+	for _, c := range calls {
+		c.reject(why)
+	}
+}
+
+// connectionLost plans the next dial. The end of a connection that was good for a while says little
+// about the node, so the next one is made at once. If connections keep breaking, the delays grow, and
+// the node is down when a delay is too long for the calls that wait.
+func (w *worker) connectionLost(why error, now moment) {
+	if now.pulse-w.upSince >= steadyPeriod || w.failures == 0 {
+		w.failures, w.lastDial = 0, true // after Stop, the releases that were cut off need that dial
+	}
+	if probeDelay(w.failures, 0) >= w.Timeout/2 {
+		w.goDown(why, now)
 		return
 	}
-	n.mu.Lock()
-	n.fault = nil
-	n.mu.Unlock()
-	n.Hooks.Up(n.Clock().Since(n.downAt))
+	w.backOff(now)
+	w.connectBy = w.dialAt + w.Timeout
 }
 
-// down is for the worker. Only the worker writes fault, so it may read it without the lock.
-func (n *Node) down() bool { return n.fault != nil }
+// dialFailed takes the node down, unless a later dial may still succeed, or this process stood still
+// meanwhile: the time limits of the client library do not allow for that.
+func (w *worker) dialFailed(why error, now moment) {
+	took := now.pulse - w.dialer.began.pulse
+	stoodStill := now.clock.Since(w.dialer.began.clock)-took >= w.Timeout
+	if w.down() || !w.dialer.busy && !stoodStill {
+		w.goDown(w.advised(why), now)
+		w.dialAt -= took
+	}
+}
+
+// checkConnectBy takes the node down if connecting takes too long, or else returns the time left.
+func (w *worker) checkConnectBy(now moment) (left time.Duration) {
+	switch {
+	case w.down():
+	case now.pulse < w.connectBy:
+		return w.connectBy - now.pulse
+	case w.Introduced():
+		w.goDown(lateError{w.Timeout}, now)
+	default:
+		w.goDown(w.advised(lateError{contactTimeouts * w.Timeout}), now)
+	}
+	return never
+}
+
+// advised adds advice to an error of a node that was never reached.
+func (w *worker) advised(err error) error {
+	if w.Ended() > 0 || w.Opaque() {
+		return err
+	}
+	return mismatch(err, w.settings.TLSConfig != nil)
+}
+
+// untilDial returns the time until a node without a connection should dial.
+func (w *worker) untilDial(now moment) time.Duration {
+	if w.dialer.full() || w.stopped() && !w.lastDial {
+		return never
+	}
+	wait, began := w.dialAt-now.pulse, w.dialer.began
+	if w.dialer.busy {
+		wait = began.pulse + probeMax - now.pulse
+	}
+	if w.watched.Load() {
+		wait = min(wait, watchedProbe-now.clock.Since(began.clock))
+	}
+	return wait
+}
+
+func (w *worker) dial(now moment) {
+	if !w.down() { // otherwise the node has been blamed already
+		w.Pulse.touch(now.clock)
+	}
+	w.dialer.start(now)
+}
+
+func (w *worker) backOff(now moment) {
+	w.dialAt = now.pulse + probeDelay(w.failures, rand.Float64())
+	w.failures++
+}
 
 // probeDelay returns how long to wait before the next probe. The first probe comes at once: one cut
 // connection does not make a node bad. Then the delay doubles from 50 ms to 0.9 s. Jitter takes off
@@ -65,26 +155,24 @@ func probeDelay(failures int, random float64) time.Duration {
 // maxErrors is the number of errors in a row after which a node counts as refusing everything.
 const maxErrors = 3
 
-// judge notes whether the server answers every acquire and renewal with an error. It is called only
-// on the goroutine that hands out the answers.
-func (n *Node) judge(c *Call, reply wire.Value) {
-	if c.Class != Acquire && c.Class != Renew || reply.Kind != wire.Failure && n.errors == 0 {
+// countRefusal notes whether the server answers every acquire and renewal with an error. err is that
+// of the latest reply to one of them, or nil.
+func (n *Node) countRefusal(err error) {
+	refused := n.refusals >= maxErrors
+	if n.refusals = min(n.refusals+1, maxErrors); err == nil {
+		n.refusals = 0
+	}
+	switch {
+	case refused && err == nil:
+		n.refusing.Store(nil)
+	case !refused && n.refusals == maxErrors:
+		err = wire.Explain(err)
+		n.refusing.Store(new(err))
+		n.rouse()
+	default:
 		return
 	}
-	refusing := n.refusing
-	if err := reply.Err(); err == nil {
-		n.errors, refusing = 0, nil
-	} else if n.errors++; n.errors == maxErrors {
-		refusing = wire.Explain(err)
-	}
-	if (refusing == nil) == (n.refusing == nil) {
-		return
-	}
-	n.mu.Lock()
-	n.refusing = refusing
-	n.refuses.Store(refusing != nil)
-	n.mu.Unlock()
 	if n.Hooks.Refusing != nil {
-		n.Hooks.Refusing(refusing)
+		n.Hooks.Refusing(err)
 	}
 }

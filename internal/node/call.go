@@ -18,31 +18,26 @@ const (
 	Release                   // first; it is sent even if nobody waits for it any more
 )
 
-func (c Class) urgent() bool { return c == Renew || c == Release }
-
 // Call is one command for one node. Its exported fields are set once, before it is submitted.
 type Call struct {
-	Owner Owner
-	at    time.Duration // when it was submitted
-	gone  atomic.Bool   // nobody wants it any more
-	Index int32         // for the owner
-	Class Class
-
-	misses uint8 // how often the server lacked its script
-	wide   bool  // releases several keys; its reply is a list
+	Owner   Owner
+	at      time.Duration // when it was submitted, by the pulse
+	dropped atomic.Bool
+	Index   int32 // for the owner
+	Class   Class
 }
 
-// Drop takes a call out of the queue. The call may then get no answer. Drop has no effect on a call
-// already sent. It never blocks.
-func (c *Call) Drop() { c.gone.Store(true) }
+// Drop withdraws a call: it is not written after any call that is submitted later. Drop never blocks.
+func (c *Call) Drop() { c.dropped.Store(true) }
 
 // Owner makes the command of a call and takes its answer. The node holds no lock meanwhile.
 type Owner interface {
-	// Take returns the command to send now. It returns false if the command is no longer wanted.
+	// Take returns the command to send now, or false if it is no longer wanted. It is called at most
+	// once for a call. The command must not change until the call is answered.
 	Take(c *Call) (cmd wire.Command, wanted bool)
 
-	// Answer is called once for each call accepted by Submit. A call may get no answer if it was
-	// dropped, or no longer wanted, before it was sent. Answer must not block.
+	// Answer is called once for each call that Submit accepted, unless the call was dropped in the
+	// queue or Take returned false. It must not block.
 	Answer(c *Call, a Answer)
 }
 
@@ -50,7 +45,7 @@ type Owner interface {
 type Answer struct {
 	Reply  wire.Value // valid until Answer returns
 	Err    error      // why there is no reply; nil if there is one, even an error of the server
-	Unsent bool       // the command never left
+	Unsent bool       // the command has not run, and never will
 	Known  bool       // Met has accepted the server's reply to INFO; with Over, Trusted is enough
 }
 
@@ -58,15 +53,8 @@ type Answer struct {
 // about the key or the server: the command may have run, or may still run, and asking again may help.
 var ErrBroken = errors.New("connection broken")
 
-// fail answers a call that was sent but got no reply.
-func (c *Call) fail(err error) {
-	c.Owner.Answer(c, Answer{Err: err})
-}
-
-// reject answers a queued call with an error.
-func (c *Call) reject(err error) {
-	c.Owner.Answer(c, Answer{Err: err, Unsent: true})
-}
+// reject answers a call whose command will never run.
+func (c *Call) reject(err error) { c.Owner.Answer(c, Answer{Err: err, Unsent: true}) }
 
 // question is a command outside any lock, for example TIME.
 type question struct {
@@ -75,24 +63,11 @@ type question struct {
 	heed func(Answer)
 }
 
-func newQuestion(args []any, heed func(Answer)) *question {
+func newQuestion(args []any, heed func(Answer)) *Call {
 	q := &question{args: args, heed: heed}
 	q.Owner, q.Class = q, Question
-	return q
+	return &q.Call
 }
 
 func (q *question) Take(*Call) (wire.Command, bool) { return wire.Command{Args: q.args}, true }
 func (q *question) Answer(_ *Call, a Answer)        { q.heed(a) }
-
-// own is a question from the node itself. It is never queued and never sent again.
-type own func(Answer)
-
-func (own) Take(*Call) (wire.Command, bool) { return wire.Command{}, false }
-func (f own) Answer(_ *Call, a Answer)      { f(a) }
-
-func ownCall(heed own) *Call { return &Call{Owner: heed, Class: Question, misses: maxMisses} }
-
-func (c *Call) isOwn() bool {
-	_, is := c.Owner.(own)
-	return is
-}

@@ -1,11 +1,59 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
+
+// Client is all a node needs of a client given to it.
+type Client interface{ Pipeline() redis.Pipeliner }
+
+// command is a command that the client library sends only once.
+type command struct{ *redis.Cmd }
+
+// NoRetry keeps the client library from sending a command again after a lost reply. The second SET
+// NX would find the key of the first, and look like a refusal by another holder.
+func (*command) NoRetry() bool { return true }
+
+// pipeline sends commands through a client. It returns the replies up to the first that is missing, and
+// why that one is.
+func pipeline(ctx context.Context, client Client, commands [][]any) (replies []wire.Value, err error) {
+	defer rescue("the client", &err)
+	pipe, cmds := client.Pipeline(), make([]command, len(commands))
+	for i, args := range commands {
+		cmds[i].Cmd = redis.NewCmd(ctx, args...)
+		_ = pipe.Process(ctx, &cmds[i]) // only queues
+	}
+	_, execErr := pipe.Exec(ctx)
+	replies = make([]wire.Value, 0, len(cmds))
+	for _, cmd := range cmds {
+		reply, err := cmd.Result()
+		switch {
+		case err == nil && reply == nil:
+			// If the server refuses the new connection, for a wrong password for instance, the client
+			// leaves the commands of a pipeline without a reply and without an error.
+			return replies, &wire.Unreached{Err: cmp.Or(execErr, errors.New("no reply"))}
+		case err == nil, errors.Is(err, redis.Nil):
+		case wire.IsReply(err):
+			reply = err
+		default:
+			return replies, err
+		}
+		v, ok := wire.Of(reply)
+		if !ok {
+			v = wire.Value{Kind: wire.Failure, Text: fmt.Sprintf("unexpected reply of type %T", reply)}
+		}
+		replies = append(replies, v)
+	}
+	return replies, nil
+}
 
 // safeClient returns a client with the settings of o. It gets its connections from dial and its
 // credentials from credentials, and calls greeted before the first command on a connection.

@@ -2,6 +2,8 @@ package node
 
 import (
 	"errors"
+	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,110 +11,164 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// conn is a connection in use. It keeps the unanswered commands in order. The worker writes, and
-// the connection's own goroutine reads.
+// conn is a connection to the server. The worker writes batches, and a goroutine of the connection, the
+// reader, delivers the replies.
 type conn struct {
-	node   *Node
-	link   link
-	reader *wire.Reader
-	since  time.Duration
-	exited chan struct{} // closed when the reading goroutine has exited
+	node      *Node
+	socket    net.Conn
+	login     login
+	identity  identity      // as told in the greeting
+	greetedIn time.Duration // the round trip of the greeting
+	exited    chan struct{} // closed by the reader as its last act
 
-	arrived atomic.Int64 // when something last arrived
-	oldest  atomic.Int64 // when the oldest command without an answer was sent, or never
-	told    atomic.Bool  // the server has said who it is
+	known  atomic.Bool  // Met has accepted the latest identity
+	asking atomic.Int32 // open questions for the identity
 
-	mu     sync.Mutex
-	open   fifo[slot] // unanswered commands
-	broken error
-	asking bool // INFO has been sent and not answered yet
+	// These belong to the worker.
+	out         encoder
+	asked       moment // for the identity, the last time
+	deadlineSet time.Time
 
-	wrote   time.Duration // last write; this and the next three fields belong to the worker
-	asked   time.Duration // when INFO was last sent
-	idle    bool          // the connection was idle: send INFO
-	limited time.Time     // when the deadline for writes was set
-	group   []*Call       // belongs to the reading goroutine
+	mu         sync.Mutex
+	batches    fifo[*batch] // written, and not fully answered
+	handedBack []request
+	connState
 }
 
-func newConn(n *Node, l link, now time.Duration) *conn {
-	c := &conn{node: n, link: l, since: now, exited: make(chan struct{}), wrote: now, asked: now}
-	c.arrived.Store(int64(now))
-	c.oldest.Store(int64(never))
-	c.reader = wire.NewReader(c)
-	return c
+// connState is what the worker needs to know of the reader.
+type connState struct {
+	err         error  // why the connection has ended
+	open        int    // requests in the batches that are not fully answered
+	silentSince moment // the last arrival, or the first write after all had been answered
+	answered    bool   // something has arrived since the greeting
+	rewrites    bool   // there are requests that were handed back
 }
 
-// Read feeds the reader, and notes when data arrived.
+func newConn(n *Node, socket net.Conn) *conn {
+	return &conn{
+		node: n, socket: socket, login: login{rotated: n.rouse}, exited: make(chan struct{}),
+		out: encoder{node: n, batch: new(batch), evaled: map[string]bool{}},
+	}
+}
+
+func (c *conn) state() connState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rewrites = len(c.handedBack) > 0
+	return c.connState
+}
+
+// prepare begins a batch with what must come before these calls.
+func (c *conn) prepare(calls []*Call, rewrites bool, now moment) {
+	if c.login.fresh.Load() != nil {
+		c.out.addOwn(*c.login.fresh.Swap(nil), func(Answer) {}) // if it fails, so do the calls that need it
+	}
+	if c.needsInfo(calls, rewrites, now) {
+		c.askInfo(now)
+	}
+	if rewrites {
+		c.rewrite()
+	}
+}
+
+// flush writes the batch, unless it is empty.
+func (c *conn) flush(now moment) (sent bool) {
+	if len(c.out.bytes) == 0 {
+		return false
+	}
+	b, bytes := c.out.take()
+	c.push(b, now)
+	// A write blocks when a hung server takes no more bytes. Setting a deadline costs more than a
+	// small write, so one deadline serves for many.
+	if t := time.Now(); t.Sub(c.deadlineSet) > c.node.Timeout/2 {
+		c.deadlineSet = t
+		_ = c.socket.SetWriteDeadline(t.Add(c.node.Timeout))
+	}
+	if _, err := c.socket.Write(bytes); err != nil {
+		c.drain() // the server may have said why
+	}
+	return true
+}
+
+// push adds an open batch. The pulse beats for as long as there is one.
+func (c *conn) push(b *batch, now moment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if b.sent = now.pulse; c.open == 0 {
+		c.silentSince = now
+		c.node.oldest.Store(int64(b.sent))
+		c.node.Pulse.hold()
+	}
+	c.open += len(b.requests)
+	c.batches.push(b)
+}
+
+// first returns the oldest open batch, or nil.
+func (c *conn) first() *batch {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open == 0 {
+		return nil
+	}
+	return c.batches.first()
+}
+
+// pop removes the oldest open batch, and reports it as answered, or as failed with err.
+func (c *conn) pop(err error) {
+	n := c.node
+	c.mu.Lock()
+	b := c.batches.pop()
+	elapsed := c.silentSince.pulse - b.sent
+	if c.open -= len(b.requests); c.open > 0 {
+		n.oldest.Store(int64(c.batches.first().sent))
+	} else {
+		n.oldest.Store(int64(never))
+		n.Pulse.letGo()
+	}
+	c.mu.Unlock()
+	if err == nil {
+		n.measured(elapsed)
+	} else {
+		elapsed = n.Pulse.Now() - b.sent
+	}
+	if calls := len(b.requests) - b.own; calls > 0 && n.Hooks.Sent != nil {
+		n.Hooks.Sent(calls, elapsed, err)
+	}
+}
+
+// Read reads from the socket, and notes when data arrived.
 func (c *conn) Read(p []byte) (int, error) {
-	n, err := c.link.Read(p)
+	n, err := c.socket.Read(p)
 	if n > 0 {
-		c.arrived.Store(int64(c.node.now()))
+		now := c.node.Pulse.moment()
+		c.mu.Lock()
+		c.silentSince, c.answered = now, true
+		c.mu.Unlock()
 	}
 	return n, err
 }
 
-func (c *conn) failure() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.broken
-}
-
-// end marks the connection as broken. Only the first reason counts.
-func (c *conn) end(err error) {
-	c.mu.Lock()
-	if c.broken == nil {
-		c.broken = err
-		c.node.ended.Add(1)
-	}
-	c.mu.Unlock()
-}
-
-// write sends a batch. It stores the slots first, so they are there when the first reply arrives.
-func (c *conn) write(b []byte, slots []slot, now time.Duration) {
-	for i := range slots {
-		slots[i].sent = now
-	}
-	c.mu.Lock()
-	c.open.push(slots...)
-	c.note()
-	c.mu.Unlock()
-	c.wrote = now
-	// A write blocks when a hung server takes no more bytes. Setting a deadline costs more than a
-	// small write, so one deadline serves for many.
-	if t := time.Now(); t.Sub(c.limited) > c.node.Timeout/2 {
-		c.limited = t
-		_ = c.link.SetWriteDeadline(t.Add(c.node.Timeout))
-	}
-	if _, err := c.link.Write(b); err != nil {
-		c.drain() // the server may have said why
-		c.end(err)
-	}
-}
-
-// drain gives the reader a last moment for data already received, and waits until it has exited.
-func (c *conn) drain() {
-	_ = c.link.SetReadDeadline(time.Now().Add(beatPeriod))
-	<-c.exited
-}
-
-// read hands out replies until the connection ends.
+// read is the reader. It delivers replies until the connection ends.
 func (c *conn) read() {
-	defer func() {
-		c.node.stir()
-		close(c.exited)
-	}()
-	for {
-		v, err := c.reader.Read()
+	defer close(c.exited)
+	var b *batch
+	for replies := wire.NewReader(c); ; {
+		v, err := replies.Read()
+		if err == nil && b == nil {
+			if b = c.first(); b == nil {
+				err = unasked(v)
+			}
+		}
 		if err != nil {
-			c.end(err)
+			c.fail(err)
 			return
 		}
-		s, ok := c.pop()
-		if !ok {
-			c.end(unasked(v))
-			return
+		if last := c.hear(b, v); last {
+			b.recycle()
+			if b = nil; c.node.Opaque() || c.node.stopping.Load() {
+				c.node.rouse() // only in these cases does the worker wait for replies
+			}
 		}
-		c.hear(s, v)
 	}
 }
 
@@ -125,75 +181,67 @@ func unasked(v wire.Value) error {
 	return errors.New("a reply to no command")
 }
 
-// pop moves the calls of the oldest command into the group, and returns its last slot.
-func (c *conn) pop() (last slot, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.open.len() == 0 {
-		return slot{}, false
+// hear gives the calls of the next command in a batch their parts of its reply.
+func (c *conn) hear(b *batch, v wire.Value) (last bool) {
+	requests := b.requests[b.answered:][:1+b.requests[b.answered].shared]
+	b.answered += len(requests)
+	handedBack := v.Kind == wire.Failure && c.handBack(requests, v)
+	if last = b.answered == len(b.requests); last {
+		c.pop(nil) // before the answers, so that the time their owners take is not the server's silence
 	}
-	last = c.open.pop()
-	c.group = append(c.group[:0], last.call)
-	for range last.more {
-		last = c.open.pop()
-		c.group = append(c.group, last.call)
+	if handedBack {
+		return last
 	}
-	c.note()
-	return last, true
-}
-
-func (c *conn) takeAll() []slot {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	slots := c.open.takeAll()
-	c.note()
-	return slots
-}
-
-// note updates the time when the oldest unanswered command was sent. The caller holds c.mu.
-func (c *conn) note() {
-	oldest := never
-	if c.open.len() > 0 {
-		oldest = c.open.items[c.open.head].sent
-	}
-	c.oldest.Store(int64(oldest))
-}
-
-// hear gives each call of the group its part of a reply.
-func (c *conn) hear(last slot, v wire.Value) {
-	n := c.node
-	if last.batch != 0 {
-		n.measured(int(last.batch), time.Duration(c.arrived.Load())-last.sent)
-	}
-	if n.repeat(c.group, v) {
-		return
-	}
-	if first := c.group[0]; first.misses > 0 && !first.isOwn() && wire.Barred(v.Err()) {
-		c.end(v.Err()) // the next greeting finds out whether any way to call scripts is left
-		n.stir()
-	}
-	n.deliver(c.group, v, c.told.Load())
-	clear(c.group)
-	if n.stopping.Load() && c.oldest.Load() == int64(never) {
-		n.stir()
-	}
-}
-
-// deliver gives each call of a command its part of the reply.
-func (n *Node) deliver(calls []*Call, v wire.Value, known bool) {
-	if len(calls) > 1 && wire.RefusedTogether(v) {
-		n.mu.Lock()
-		n.single = true
-		n.mu.Unlock()
-		n.requeue(calls)
-		return
-	}
-	for i, call := range calls {
-		reply := v
-		if part, ok := wire.ReplyToRelease(v, i, len(calls)); ok && call.Class == Release && !call.wide {
-			reply = part
+	for i := range requests {
+		call, a := requests[i].call, Answer{Reply: v, Known: c.known.Load()}
+		if call.Class == Acquire || call.Class == Renew {
+			c.node.countRefusal(v.Err())
+		} else if part, ok := wire.ReplyToRelease(v, i, len(requests)); ok && !requests[i].cmd.Own() {
+			a.Reply = part
 		}
-		n.judge(call, reply)
-		call.Owner.Answer(call, Answer{Reply: reply, Known: known})
+		call.Owner.Answer(call, a)
+	}
+	return last
+}
+
+// fail marks the connection as ended. Only the first reason counts.
+func (c *conn) fail(why error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil {
+		c.err = why
+		c.node.ended.Add(1)
+		c.node.rouse()
 	}
 }
+
+// drain gives the reader a last moment for data that has arrived, and waits until it has failed.
+func (c *conn) drain() {
+	if c.socket.SetReadDeadline(time.Now().Add(beatPeriod)) != nil {
+		_ = c.socket.Close()
+	}
+	<-c.exited
+}
+
+// close ends a connection that is in use, and fails its open calls.
+func (c *conn) close(why error) {
+	c.fail(why)
+	c.hangUp()
+	<-c.exited
+	for _, r := range c.handedBack {
+		r.call.Owner.Answer(r.call, Answer{Err: why})
+	}
+	for b := c.first(); b != nil; b = c.first() {
+		c.pop(why)
+		for _, r := range b.requests[b.answered:] {
+			r.call.Owner.Answer(r.call, Answer{Err: why})
+		}
+	}
+}
+
+func (c *conn) hangUp() {
+	_ = c.socket.Close()
+	c.login.end()
+}
+
+func broken(why error) error { return fmt.Errorf("%w: %w", ErrBroken, wire.Explain(why)) }

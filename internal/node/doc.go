@@ -1,33 +1,33 @@
-// Package node sends calls to one Redis server and brings back the answers. It keeps the queue, the
-// connection, the breaker, and the releases still owed to the server.
+// Package node sends calls to one Redis server and brings back the answers. It knows no vote, no
+// lock and no other node.
 //
-// [Open] makes a node over one connection. Writing and reading do not wait for each other. So a
-// call costs one round trip, at any distance and with any number of other calls under way. [Over]
-// makes a node over a client that hides its connections. It sends one pipeline at a time.
+// [Open] makes a node with a connection of its own. Writing and reading do not wait for each other,
+// so a call costs one round trip however many others are under way. [Over] makes a node over a
+// client that hides its connections, which carries one batch at a time.
 //
 // # Promises
 //
-//   - Calls about one key reach the server in the order in which they left the queue. Renewals and
-//     releases leave it first. Only a release may overtake other calls of its batch.
-//   - A call leaves the queue unsent if nobody wants it any more. A node refuses acquires while an
-//     older call has had no answer for a node timeout.
-//   - When a connection breaks, its calls are sent once more on the next one. The [Answer] to a
-//     second copy says so (Twice), because the server may have executed the first copy too.
-//   - A server is blamed only for its own silence. A [Pulse] measures all limits, and it stands
-//     still while this process does.
-//   - A [Debt] is sent until the server has paid it, or until the key has expired and no delayed
-//     command can set it again. It is paid once more two node timeouts later.
-//   - On every new connection the server is asked for its identity. Only then do answers count as
-//     Known.
-//   - A call whose script the server lacks is sent again, in the end by EVAL.
+//   - Calls reach the server in the order in which they left the queue, except that releases go
+//     first within a batch. Renewals and releases leave the queue before other calls.
+//   - A command runs at most once. When a connection ends, its open calls fail, with [ErrBroken]
+//     unless the node has timed out or was stopped. They may still reach the server later.
+//   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take
+//     together) is rewritten on the same connection, unless its call was dropped. Only then can later
+//     calls overtake it.
+//   - A reply is Known only after Hooks.Met has accepted the server behind its connection. With Over
+//     that is checked for every batch of lock calls.
+//   - A node refuses acquires while an older call has had no answer for a node timeout.
+//   - A server is blamed only for its own silence: timeouts count by a [Pulse], which stands still
+//     while this process does. The periods of [Node.Watch] blame no server, and count by the clock.
+//   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
+//     command can set it again. It is sent once more two node timeouts later.
 //   - A panic in a dialer, connection, provider or client is an error of the node.
-//   - Submit, Owe and Stop never wait for the server.
+//   - Submit, Owe, Watch and Stop never wait for the server.
 //
-// The package knows no vote, no lock and no other node.
+// # Reading order
 //
-//	n := node.Open(options, settings)
-//	group.Go(n.Run)
-//	err := n.Ask([]any{"time"}, clock.Now(), func(reply wire.Value, err error) { … })
-//	n.Stop()
-//	<-n.Exited()
+// A call (call.go) waits in the queue (queue.go) until the worker (worker.go) puts it into a batch
+// (batch.go) and writes that to the connection, whose reader delivers the answer (conn.go).
+// dialer.go and connect.go make connections, and bridge.go makes a client look like one. silence.go
+// and breaker.go decide when a connection or the node is given up.
 package node

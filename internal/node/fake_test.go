@@ -29,14 +29,17 @@ type fakeServer struct {
 	seen  []string                   // without the greeting
 	conns []net.Conn
 	dials int
+	off   bool // dials fail
 }
 
 func (f *fakeServer) dial(context.Context, string, string) (net.Conn, error) {
-	near, far := net.Pipe()
 	f.mu.Lock()
-	f.dials++
+	defer f.mu.Unlock()
+	if f.dials++; f.off {
+		return nil, net.ErrClosed
+	}
+	near, far := net.Pipe()
 	f.conns = append(f.conns, far)
-	f.mu.Unlock()
 	go f.serve(far)
 	return near, nil
 }
@@ -137,7 +140,7 @@ type told struct {
 	mu      sync.Mutex
 	args    []any
 	dead    bool
-	copies  []bool // of the commands sent: which were second copies
+	taken   int
 	answers []Answer
 }
 
@@ -147,7 +150,7 @@ func (o *told) Take(*Call) (wire.Command, bool) {
 	if o.dead {
 		return wire.Command{}, false
 	}
-	o.copies = append(o.copies, again)
+	o.taken++
 	return wire.Command{Args: o.args}, true
 }
 
@@ -163,10 +166,10 @@ func (o *told) all() []Answer {
 	return o.answers
 }
 
-func (o *told) sent() []bool {
+func (o *told) sent() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.copies
+	return o.taken
 }
 
 // bench is a node before a fake server, in virtual time.
@@ -203,11 +206,16 @@ func (b *bench) submit(class Class, args ...any) *told {
 
 func inBubble(t *testing.T, pooled bool, test func(t *testing.T, b *bench)) {
 	t.Helper()
+	withTimeout(t, pooled, nodeTimeout, test)
+}
+
+func withTimeout(t *testing.T, pooled bool, timeout time.Duration, test func(t *testing.T, b *bench)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{fakeServer: &fakeServer{delay: time.Millisecond}}
 		now := func() clock.Instant { return clock.At(time.Now(), time.Duration(b.stopped.Load())) }
 		o := Options{
-			Timeout: nodeTimeout, Clock: now, Pulse: NewPulse(now, nodeTimeout),
+			Timeout: timeout, Clock: now, Pulse: NewPulse(now, timeout),
 			Scripts: []wire.Script{wire.ScriptOf("release")}, Release: wire.ScriptOf("release"), Closed: net.ErrClosed,
 			Hooks: Hooks{
 				Met:        func(string, error, clock.Instant) bool { b.note(func() { b.met++ }); return true },
@@ -226,7 +234,7 @@ func inBubble(t *testing.T, pooled bool, test func(t *testing.T, b *bench)) {
 		if pooled {
 			options.ContextTimeoutEnabled = false // as by default: it sits out its own timeout of 5 s
 			client := redis.NewClient(options)
-			defer client.Close()
+			defer func() { _ = client.Close() }()
 			b.node = Over(o, client)
 		} else {
 			b.node = Open(o, options)

@@ -95,5 +95,6 @@ func wasClosed(err error) bool {
 		return false
 	}
 	code, system := errors.AsType[syscall.Errno](err)
-	return system && !code.Timeout() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return system && !code.Timeout() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, io.ErrClosedPipe)
 }

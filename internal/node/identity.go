@@ -1,16 +1,21 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
+// A server is asked who it is again and again, whatever the traffic: a proxy or an opaque client hides
+// the end of its connections, and a middlebox forgets idle ones.
 const (
-	watchedProbe   = 250 * time.Millisecond // between two tries of a watched node that is down or not Known
-	watchedSilence = 500 * time.Millisecond // a watched node is asked after this much silence
-	unknownPeriod  = time.Second            // between two questions to any other node that is not Known
+	watchedProbe  = 250 * time.Millisecond // for a watched node that is not Known; also between its dials
+	watchedPeriod = 500 * time.Millisecond // for any other watched node
+	unknownPeriod = time.Second            // for any other node that is not Known
+	opaquePeriod  = 5 * time.Second        // for any other node over an opaque client
+	idlePeriod    = 10 * time.Second
 )
 
 // These are two commands, because INFO takes only one section before Redis 7.
@@ -21,67 +26,75 @@ var (
 
 // identity is what a server has said about itself.
 type identity struct {
-	server, persistence string
-	err                 error // the server's error in reply to INFO server
-	sent                clock.Instant
+	server, persistence wire.Value
+	asked               clock.Instant
 }
 
-// read takes the replies from a pipeline, or returns why one is missing. persistence may be nil.
-func (id *identity) read(server, persistence *command, execErr error) error {
-	reply, err := replyOf(server.Cmd, execErr)
-	id.server, _ = reply.(string)
-	id.err = err
-	if persistence != nil && (err == nil || wire.IsReply(err)) {
-		reply, err = replyOf(persistence.Cmd, execErr)
-		id.persistence, _ = reply.(string)
-	}
-	if wire.IsReply(err) {
-		return nil
-	}
-	return err
-}
-
-// meet gives an identity to the hook Met, and returns whether it was accepted.
-func (n *Node) meet(id identity) (told bool) {
-	if id.err != nil {
-		return n.Hooks.Met("", id.err, id.sent)
-	}
-	return n.Hooks.Met(id.server+id.persistence, nil, id.sent)
-}
-
-// Watch says whether a restart of the server must be noticed at once. While it is on, a node that
-// is down is tried every 250 ms, and one that was silent for 500 ms is asked who it is. Watch never
-// waits for the server and calls no hook.
+// Watch says whether a restart of the server must be noticed at once. While it is on, the server is
+// asked who it is every 500 ms, and dialed every 250 ms if it is down or silent. Watch calls no hook.
 func (n *Node) Watch(on bool) {
-	if was := n.watched.Swap(on); was || !on {
-		return
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	// Each lock may turn watching on and off, so a worker that wakes up soon anyway is left asleep.
-	if n.fault != nil || n.timerAt-n.now() > watchedSilence {
+	if was := n.watched.Swap(on); on && !was {
 		n.rouse()
 	}
 }
 
-// askAt returns when to ask the server who it is. It was last asked that at asked, and has been
-// silent since heard. idle is how long a node that is Known and not watched may be silent.
-func (n *Node) askAt(told bool, asked, heard, idle time.Duration) time.Duration {
-	switch watched := n.watched.Load(); {
-	case !told && watched:
-		return asked + watchedProbe
-	case !told:
-		return asked + unknownPeriod
+// untilInfo returns the time until the server should be asked who it is.
+func (c *conn) untilInfo(now moment) time.Duration {
+	period := idlePeriod
+	switch watched, known := c.node.watched.Load(), c.known.Load(); {
+	case c.asking.Load() > 0, c.node.stopping.Load():
+		return never
+	case watched && !known:
+		period = watchedProbe
 	case watched:
-		return heard + watchedSilence
+		period = watchedPeriod
+	case !known:
+		period = unknownPeriod
+	case c.node.Opaque():
+		period = opaquePeriod
 	}
-	return heard + idle
+	return period - now.clock.Since(c.asked.clock)
 }
 
-// nextProbe returns when to try to connect again, after a try that began at last.
-func (n *Node) nextProbe(last time.Duration) time.Duration {
-	if n.watched.Load() {
-		return min(n.probeAt, last+watchedProbe)
+// needsInfo reports whether a batch that begins with these calls must ask who the server is. A server
+// that has turned commands away may have lost its scripts in a restart.
+func (c *conn) needsInfo(calls []*Call, rewrites bool, now moment) bool {
+	if c.node.Opaque() && !c.node.Trusted {
+		isLockCall := func(c *Call) bool { return c.Class != Question }
+		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, isLockCall) { // a full chunk may not be the last
+			return true
+		}
 	}
-	return n.probeAt
+	doubted := rewrites || len(calls) > 0 && !c.known.Load()
+	return doubted && c.asking.Load() == 0 || c.untilInfo(now) <= 0
+}
+
+// askInfo adds the question who the server is to the batch.
+func (c *conn) askInfo(now moment) {
+	c.asked = now
+	c.asking.Add(1)
+	id := &identity{asked: now.clock}
+	last, reply := infoServer, &id.server
+	if !c.known.Load() {
+		c.out.addOwn(infoServer, func(a Answer) { id.server = a.Reply })
+		last, reply = infoPersistence, &id.persistence
+	}
+	c.out.addOwn(last, func(a Answer) {
+		if *reply = a.Reply; a.Err == nil {
+			c.meet(*id)
+		}
+		c.asking.Add(-1)
+		c.node.rouse() // to plan the next question
+	})
+}
+
+// meet gives an identity to the hook Met, which decides whether the replies from now on are Known.
+func (c *conn) meet(id identity) {
+	n, info, err := c.node, "", id.server.Err()
+	if err == nil {
+		if info = id.server.Text; id.persistence.Err() == nil {
+			info += id.persistence.Text
+		}
+	}
+	c.known.Store(n.Hooks.Met(info, err, id.asked) || n.Opaque() && n.Trusted)
 }

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -33,7 +35,7 @@ type Hooks struct {
 	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
 	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
-	// With Open, Met comes after all answers of the former connection, and before any Take for the
+	// Met comes after all answers of the former connection, and before any Take for the
 	// new one. The node is up by then.
 	Met func(info string, err error, sent clock.Instant) (told bool)
 
@@ -47,76 +49,50 @@ type Hooks struct {
 	Sent func(calls int, elapsed time.Duration, err error)
 }
 
-// carrier brings calls to the server and answers back. Only the worker calls its methods, except
-// oldest and inClient.
-type carrier interface {
-	turn(now time.Duration)                            // does what is due, and sends what is queued
-	next(now time.Duration, queued bool) time.Duration // when turn is due; the node is locked
-	oldest() time.Duration                             // when the oldest open command was sent, or never
-	connected() bool                                   // commands can be sent now
-	pending() bool                                     // answers are still to come
-	connecting() bool                                  // a connection is being made
-	inClient() bool                                    // a call of the client has not come back
-	close(err error)                                   // ends all
-}
-
-// Node is one Redis server: a queue of calls, and one worker. Only the worker sends, so calls reach
-// the server in the order of the queue, and many calls share one write.
+// Node is one Redis server: a queue of calls, and one worker that sends them. Its methods are safe
+// for concurrent use.
 type Node struct {
 	Options
-	carrier carrier
+	settings *redis.Options // with Open
+	client   *opaqueClient  // with Over
 
-	wake       chan struct{} // 1 place; filled when an idle worker gets something to do
-	exited     chan struct{} // closed by the worker as its last act
-	introduced chan struct{} // closed when the first contact is over
-	contact    atomic.Int64  // when the first contact ended; 0 before
-	roundTrip  atomic.Int64  // smoothed
-	ended      atomic.Uint32 // connections ended so far, as far as is known
-	stopping   atomic.Bool   // Stop was called
-	watched    atomic.Bool   // see Watch
-	forgot     atomic.Bool   // the server has lost its scripts, and the carrier has yet to act on it
-	refuses    atomic.Bool   // refusing is not nil
+	wake   chan struct{} // 1 place; see rouse
+	exited chan struct{} // closed by the worker as its last act
 
-	errors int // in a row, in answer to acquires and renewals
+	contact   atomic.Int64  // when the first contact ended, by the pulse; 0 before
+	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
+	roundTrip atomic.Int64  // smoothed
+	ended     atomic.Uint32 // connections that have ended
+	stopping  atomic.Bool
+	watched   atomic.Bool
+	refusing  atomic.Pointer[error] // why the server refuses every acquire and renewal
+	refusals  int                   // such errors in a row; belongs to the reader of the connection
 
-	mu       sync.Mutex
-	idle     bool          // the worker waits for wake
-	timerAt  time.Duration // when the timer of the worker fires; 0: it is not set
-	missed   calls         // the server lacked their script
-	urgent   calls
-	others   calls
-	purgeAt  int           // length of the queue at which purge drops unwanted calls
-	fault    error         // why the node is down; nil if it is not. Written by the worker
-	downAt   clock.Instant // since when
-	ledger   ledger
-	single   bool  // the server refuses commands with several keys
-	refusing error // why the server refuses every acquire and renewal; nil if it does not
-
-	// The fields below belong to the worker.
-	timer    *time.Timer
-	failures int           // probes and connections in a row that failed soon
-	probeAt  time.Duration // when to connect to a down node next
-	lastTry  bool          // the node may connect once more after Stop
-	upSince  time.Duration
-	batch    []*Call
-	plan     plan
-
-	scripting wire.Scripting
-	evaled    map[string]bool // the scripts sent by EVAL since the greeting, by SHA-1
+	mu     sync.Mutex
+	queue  queue
+	ledger ledger
+	fault  error         // why the node is down; nil if it is up. Only the worker writes it
+	downAt clock.Instant // since when
 }
 
-func newNode(o Options) *Node {
+// Open makes a node that dials and greets as a client with these settings would, and then writes and
+// reads the connection directly. It does nothing before Run.
+func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe)
-	return &Node{
-		Options: o, purgeAt: minPurge,
-		wake: make(chan struct{}, 1), exited: make(chan struct{}), introduced: make(chan struct{}),
-	}
+	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
+	n.oldest.Store(int64(never))
+	return n
 }
 
-const minPurge = 64
+// Over makes a node over a client that hides its connections. It does nothing before Run.
+func Over(o Options, client Client) *Node {
+	n := Open(o, nil)
+	n.client = &opaqueClient{Client: client, node: n}
+	return n
+}
 
-// now returns the time by the Pulse. All limits for the server use it.
-func (n *Node) now() time.Duration { return n.Pulse.Now() }
+// Opaque reports whether the node was made by Over, so that connections may end unnoticed.
+func (n *Node) Opaque() bool { return n.client != nil }
 
 // Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is
 // down, and no acquires while it is overdue.
@@ -135,70 +111,38 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 			return fmt.Errorf("no answer for %v", age.Round(time.Millisecond))
 		}
 	}
-	if n.queuedCalls() >= n.purgeAt {
-		n.urgent.purge()
-		n.others.purge()
-		n.purgeAt = max(minPurge, 2*n.queuedCalls())
-	}
-	if c.Class.urgent() {
-		n.urgent.push(c)
-	} else {
-		n.others.push(c)
-	}
+	n.queue.push(c)
 	n.rouse()
 	return nil
-}
-
-func (n *Node) queuedCalls() int { return n.missed.len() + n.urgent.len() + n.others.len() }
-
-// requeue puts calls back to the front, to be sent again.
-func (n *Node) requeue(back []*Call) {
-	var urgent, others []*Call
-	for _, c := range back {
-		if c.Class.urgent() {
-			urgent = append(urgent, c)
-		} else {
-			others = append(others, c)
-		}
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.urgent.pushFront(urgent)
-	n.others.pushFront(others)
-	n.rouse()
 }
 
 // Ask queues a command outside any lock. heed is called once, with the reply or the reason why
 // there is none. If Ask returns an error, the node did not take the command, and heed is not
 // called.
 func (n *Node) Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error {
-	return n.Submit(&newQuestion(args, func(a Answer) { heed(a.Reply, a.Err) }).Call, now)
+	return n.Submit(newQuestion(args, func(a Answer) { heed(a.Reply, a.Err) }), now)
 }
 
-// age returns for how long the oldest call, queued or sent, has had no answer. It is 0 during the
-// first contact, because this takes longer. The caller holds n.mu.
+// age returns for how long the oldest call, queued or sent, has had no answer. The first contact
+// does not count, because it may take longer. The caller holds n.mu.
 func (n *Node) age(now time.Duration) time.Duration {
 	contact := time.Duration(n.contact.Load())
 	if contact == 0 {
 		return 0
 	}
-	oldest := n.carrier.oldest()
-	for _, q := range []*calls{&n.missed, &n.urgent, &n.others} {
-		if c := q.live(); c != nil {
-			oldest = min(oldest, max(c.at, contact))
-		}
-	}
-	return max(0, now-oldest)
+	oldest := min(time.Duration(n.oldest.Load()), n.queue.oldest())
+	return max(0, now-max(oldest, contact))
 }
 
 // Answers reports whether the node takes acquires, and does not refuse them all.
 func (n *Node) Answers(now clock.Instant) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.fault == nil && !n.refuses.Load() && n.age(n.Pulse.At(now)) < n.Timeout
+	return n.fault == nil && n.refusing.Load() == nil && n.age(n.Pulse.At(now)) < n.Timeout
 }
 
-// Stop makes the worker send all queued calls and debts, and exit. Stop does not wait.
+// Stop makes the worker send all queued calls and debts, and exit when they are answered, or after
+// two node timeouts. If there is no connection, it tries once more to make one. Stop does not wait.
 func (n *Node) Stop() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -212,8 +156,38 @@ func (n *Node) Exited() <-chan struct{} { return n.exited }
 
 // InClient reports whether a call of the client has not come back. If all have, and the worker
 // still does not exit, it is in one of the hooks.
-func (n *Node) InClient() bool { return n.carrier.inClient() }
+func (n *Node) InClient() bool { return n.Opaque() && n.client.busy.Load() > 0 }
 
 // Ended returns how many connections to the server have ended. After a change the server may have
 // restarted.
 func (n *Node) Ended() uint32 { return n.ended.Load() }
+
+// Introduced reports whether the first contact is over, successful or not.
+func (n *Node) Introduced() bool { return n.contact.Load() != 0 }
+
+// RoundTrip returns the smoothed round trip of the latest batches, 0 before the first.
+func (n *Node) RoundTrip() time.Duration { return time.Duration(n.roundTrip.Load()) }
+
+// Stats is a snapshot of a node.
+type Stats struct {
+	Fault     error // why the node is down; nil if it is not
+	Refusing  error // the error in answer to every acquire and renewal; nil if there is none
+	DownFor   time.Duration
+	RoundTrip time.Duration
+	Queued    int
+	Debts     int
+}
+
+// Stats returns the state of the node.
+func (n *Node) Stats() Stats {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	s := Stats{Fault: n.fault, RoundTrip: n.RoundTrip(), Queued: n.queue.len(), Debts: n.ledger.len() + n.ledger.out}
+	if why := n.refusing.Load(); why != nil {
+		s.Refusing = *why
+	}
+	if n.fault != nil {
+		s.DownFor = n.Clock().Since(n.downAt)
+	}
+	return s
+}

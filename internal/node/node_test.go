@@ -21,7 +21,7 @@ func both(t *testing.T, test func(t *testing.T, b *bench)) {
 }
 
 func TestNoCommandIsSentAgainByTheClient(t *testing.T) {
-	require.True(t, newCommand([]any{"ping"}).NoRetry())
+	require.True(t, new(command).NoRetry())
 }
 
 func TestACallTakesOneRoundTripWhateverElseIsUnderWay(t *testing.T) {
@@ -48,7 +48,7 @@ func TestACallTakesOneRoundTripWhateverElseIsUnderWay(t *testing.T) {
 	})
 }
 
-func TestACallWhoseConnectionBreaksIsSentOnceMore(t *testing.T) {
+func TestACallWhoseConnectionBreaksFailsAsBroken(t *testing.T) {
 	both(t, func(t *testing.T, b *bench) {
 		time.Sleep(3 * time.Second)
 		cuts := 0
@@ -63,12 +63,11 @@ func TestACallWhoseConnectionBreaksIsSentOnceMore(t *testing.T) {
 		o := b.submit(Acquire, "set", "k")
 		time.Sleep(150 * time.Millisecond)
 		synctest.Wait()
-		require.Equal(t, []bool{false, true}, o.sent())
+		require.Equal(t, []string{"set k"}, b.commands())
 		require.Len(t, o.all(), 1)
 		a := o.all()[0]
-		require.NoError(t, a.Err)
-		require.True(t, a.Twice)
-		require.True(t, a.Known)
+		require.ErrorIs(t, a.Err, ErrBroken)
+		require.False(t, a.Unsent)
 		require.Empty(t, b.faults(), "the node has not failed")
 	})
 }
@@ -89,7 +88,7 @@ func TestACallThatWasSentIsAnsweredThoughNobodyWantsItAnyMore(t *testing.T) {
 		require.NoError(t, b.node.Submit(c, clock.Now()))
 		require.NoError(t, b.node.Submit(&Call{Owner: refused, Class: Acquire}, clock.Now()))
 		time.Sleep(100 * time.Microsecond)
-		require.Len(t, dropped.sent(), 1)
+		require.Equal(t, 1, dropped.sent())
 		c.Drop()
 		refused.mu.Lock()
 		refused.dead = true
@@ -97,41 +96,19 @@ func TestACallThatWasSentIsAnsweredThoughNobodyWantsItAnyMore(t *testing.T) {
 		time.Sleep(150 * time.Millisecond)
 		synctest.Wait()
 		require.Len(t, dropped.all(), 1)
-		require.Len(t, refused.all(), len(refused.sent()), "it may have missed the first pipeline")
-	})
-}
-
-func TestACallIsNotSentAThirdTime(t *testing.T) {
-	both(t, func(t *testing.T, b *bench) {
-		time.Sleep(3 * time.Second)
-		b.set(func(args []string) []byte {
-			if args[0] == "set" {
-				go b.cut()
-				return []byte{}
-			}
-			return nil
-		})
-		o := b.submit(Acquire, "set", "k")
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
-		require.Equal(t, []bool{false, true}, o.sent())
-		require.Len(t, o.all(), 1)
-		require.Error(t, o.all()[0].Err)
-		require.False(t, o.all()[0].Unsent)
-		require.True(t, o.all()[0].Twice)
+		require.Len(t, refused.all(), refused.sent(), "it may have missed the first pipeline")
 	})
 }
 
 func TestASilentConnectionIsReplacedWhereTheServerStillGreets(t *testing.T) {
-	inBubble(t, false, func(t *testing.T, b *bench) {
+	both(t, func(t *testing.T, b *bench) {
 		b.mu.Lock()
 		b.deaf = b.conns[:1]
 		b.mu.Unlock()
 		o := b.submit(Renew, "renew", "k")
 		time.Sleep(90 * time.Millisecond)
 		require.Len(t, o.all(), 1)
-		require.NoError(t, o.all()[0].Err)
-		require.True(t, o.all()[0].Twice)
+		require.ErrorIs(t, o.all()[0].Err, ErrBroken)
 		synctest.Wait()
 		require.Equal(t, 2, b.dialled())
 		require.Empty(t, b.faults())
@@ -141,18 +118,17 @@ func TestASilentConnectionIsReplacedWhereTheServerStillGreets(t *testing.T) {
 // The pulse may stand still during a round trip, if the machine is busy. The next silent connection is still
 // replaced before the node timeout.
 func TestARoundTripThatSeemedToTakeNoTimeCounts(t *testing.T) {
-	n := newNode(Options{Timeout: time.Second})
-	d := duplex{node: n}
-	n.measured(1, 0)
+	n := Open(Options{Timeout: time.Second}, nil)
+	n.measured(0)
 	require.Positive(t, n.RoundTrip())
-	require.Equal(t, n.Timeout/4, d.patience())
+	require.Equal(t, n.Timeout/4, n.patience())
 }
 
 func TestAClientThatSitsOnAPipelineHoldsUpTheOthersForAMoment(t *testing.T) {
 	inBubble(t, true, func(t *testing.T, b *bench) {
 		b.note(func() { b.deaf = b.conns[:1] })
 		b.submit(Acquire, "set", "k")
-		time.Sleep(2 * stuckFor)
+		time.Sleep(time.Second)
 		require.True(t, b.node.InClient())
 		require.NoError(t, b.node.Stats().Fault)
 		for range 10 {
@@ -168,9 +144,8 @@ func TestAClientThatSitsOnAPipelineHoldsUpTheOthersForAMoment(t *testing.T) {
 // The client hands out one after the other, and waits for 5 s on each.
 func TestTheDeadConnectionsOfAClientAreUsedUpTogether(t *testing.T) {
 	inBubble(t, true, func(t *testing.T, b *bench) {
-		client := b.node.carrier.(*pool)
 		for range 8 {
-			go func() { _ = client.exchange([]*command{newCommand([]any{"ping"})}) }()
+			go func() { _, _ = b.node.client.send(t.Context(), []any{"ping"}) }()
 		}
 		time.Sleep(100 * time.Millisecond)
 		b.note(func() {
@@ -229,7 +204,7 @@ func TestASlowConnectionIsHeardBeforeItIsGivenUp(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 2, b.dialled())
 		require.Len(t, o.all(), 1)
-		require.False(t, o.all()[0].Twice)
+		require.NoError(t, o.all()[0].Err)
 	})
 }
 
@@ -252,14 +227,14 @@ func TestAnIdleNodeIsNotBlamedForAStopOfThisProcess(t *testing.T) {
 	})
 }
 
-// The server greets after 2.1 s, of which this process was stopped for 1.9.
+// The server greets after 2 s, of which this process was stopped for 1.9.
 func TestAServerIsNotBlamedForAStopOfThisProcessDuringItsGreeting(t *testing.T) {
 	inBubble(t, false, func(t *testing.T, b *bench) {
 		greeted := false
 		b.set(func(args []string) []byte {
-			if args[0] == "ping" && !greeted {
+			if args[0] == "hello" && !greeted {
 				greeted = true
-				b.delay = 2100 * time.Millisecond
+				b.delay = 2000 * time.Millisecond
 				time.AfterFunc(25*time.Millisecond, func() { b.stopped.Store(int64(1900 * time.Millisecond)) })
 				time.AfterFunc(36*time.Millisecond, func() { b.stopped.Store(0) })
 				time.AfterFunc(time.Second, func() { b.note(func() { b.delay = time.Millisecond }) })
@@ -267,6 +242,7 @@ func TestAServerIsNotBlamedForAStopOfThisProcessDuringItsGreeting(t *testing.T) 
 			return nil
 		})
 		b.cut()
+		synctest.Wait()
 		o := b.submit(Renew, "get", "k")
 		time.Sleep(5 * time.Second)
 		require.Empty(t, b.faults())
@@ -322,18 +298,11 @@ func TestAServerThatRefusesEveryPaymentIsAskedForOneBatchAtATime(t *testing.T) {
 
 func TestAnOverdueNodeRefusesAcquiresAlone(t *testing.T) {
 	inBubble(t, false, func(t *testing.T, b *bench) {
-		silent := true
-		b.set(func(args []string) []byte {
-			if args[0] == "slow" && silent {
-				return []byte{}
-			}
-			return nil
-		})
+		b.set(func([]string) []byte { return []byte{} })
 		b.submit(Question, "slow", "k")
-		for range 25 { // other connections' worth of traffic keeps it from being down
+		for range 25 { // a reply that trickles in keeps the node from being down
 			time.Sleep(10 * time.Millisecond)
-			synctest.Wait()
-			b.node.carrier.(*duplex).conn.arrived.Store(int64(b.node.now()))
+			b.note(func() { _, _ = b.conns[0].Write([]byte("+")) })
 		}
 		require.False(t, b.node.Answers(clock.Now()))
 		o := b.submit(Acquire, "set", "k")
@@ -353,9 +322,7 @@ func TestADroppedCallLeavesTheQueueUnsentAndUnanswered(t *testing.T) {
 			c.Drop()
 		}
 		require.LessOrEqual(t, n.Stats().Queued, minPurge+1, "dead calls do not pile up")
-		n.mu.Lock()
-		require.False(t, n.queued(n.now()))
-		n.mu.Unlock()
+		require.Empty(t, n.queue.take(nil, maxChunk))
 		require.Empty(t, o.sent())
 		require.Empty(t, o.all())
 	})
@@ -370,10 +337,11 @@ func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 		for i := range maxChunk {
 			n.Owe(Debt{Key: fmt.Sprint(i), Late: true})
 		}
-		require.True(t, n.collect(n.now()))
-		require.Len(t, n.batch, maxChunk/2+5, "debts take half of a batch")
+		w := worker{Node: n}
+		w.collect(n.Pulse.moment())
+		require.Len(t, w.calls, maxChunk/2+5, "debts take half of a batch")
 		var order []int32
-		for _, c := range n.batch[maxChunk/2:] {
+		for _, c := range w.calls[maxChunk/2:] {
 			order = append(order, c.Index)
 		}
 		require.Equal(t, []int32{2, 4, 0, 1, 3}, order)
@@ -386,9 +354,9 @@ func TestReleasesComeFirstInABatch(t *testing.T) {
 		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
 		require.NoError(t, n.Submit(&Call{Owner: &told{args: []any{"set"}}, Class: Acquire}, clock.Now()))
 		n.Withdraw("orders", "channel")
-		require.True(t, n.collect(n.now()))
-		n.plan.make(n.batch)
-		sent, _ := n.plan.encode(nil, nil, n, false)
+		c := newConn(n, nil)
+		c.out.addCalls(n.queue.take(nil, maxChunk))
+		_, sent := c.out.take()
 		require.Regexp(t, `(?s)evalsha.*set`, string(sent))
 	})
 }
@@ -417,7 +385,7 @@ func TestAServerThatOnlyGreetsIsDownAndSeldomDialled(t *testing.T) {
 		})
 		time.Sleep(time.Minute)
 		require.Len(t, b.faults(), 1)
-		require.Less(t, b.dialled(), 60)
+		require.Less(t, b.dialled(), 60+maxStuck)
 		b.set(nil)
 		time.Sleep(5 * time.Second)
 		require.NoError(t, b.node.Stats().Fault)

@@ -51,6 +51,17 @@ func (p *Pulse) At(now clock.Instant) time.Duration {
 	return max(b.at, elapsed-b.lost-b.late(elapsed))
 }
 
+// moment is one reading of both the clock and the pulse.
+type moment struct {
+	clock clock.Instant
+	pulse time.Duration
+}
+
+func (p *Pulse) moment() moment {
+	now := p.clock()
+	return moment{now, p.At(now)}
+}
+
 // late returns the time lost since the beat.
 func (b *beat) late(elapsed time.Duration) time.Duration {
 	if b.due == 0 || elapsed-b.due < beatSlack {
@@ -68,7 +79,7 @@ func (p *Pulse) touch(now clock.Instant) {
 	p.start()
 }
 
-// hold keeps the pulse beating until letGo. That is cheaper than touch for a single question.
+// hold keeps the pulse beating until letGo.
 func (p *Pulse) hold() {
 	p.holds.Add(1)
 	p.start()

@@ -1,5 +1,62 @@
 package node
 
+import (
+	"slices"
+	"time"
+)
+
+// minPurge is the length below which a queue is not searched for dropped calls.
+const minPurge = 64
+
+// queue holds the calls that wait for the worker.
+type queue struct {
+	urgent, others fifo[*Call]
+	purgeAt        int // the length at which dropped calls are removed
+}
+
+func (q *queue) len() int { return q.urgent.len() + q.others.len() }
+
+func (q *queue) push(c *Call) {
+	if q.len() >= max(minPurge, q.purgeAt) {
+		q.urgent.remove(isDropped)
+		q.others.remove(isDropped)
+		q.purgeAt = 2 * q.len()
+	}
+	if c.Class == Renew || c.Class == Release {
+		q.urgent.push(c)
+	} else {
+		q.others.push(c)
+	}
+}
+
+// take moves calls to the end of a list, urgent ones first, until its length is limit.
+func (q *queue) take(calls []*Call, limit int) []*Call {
+	for _, f := range [...]*fifo[*Call]{&q.urgent, &q.others} {
+		for len(calls) < limit && f.len() > 0 {
+			if c := f.pop(); !isDropped(c) {
+				calls = append(calls, c)
+			}
+		}
+	}
+	return calls
+}
+
+// oldest returns when the oldest call was submitted, or never if all have been dropped.
+func (q *queue) oldest() time.Duration {
+	oldest := never
+	for _, f := range [...]*fifo[*Call]{&q.urgent, &q.others} {
+		for f.len() > 0 && isDropped(f.first()) {
+			f.pop()
+		}
+		if f.len() > 0 {
+			oldest = min(oldest, f.first().at)
+		}
+	}
+	return oldest
+}
+
+func isDropped(c *Call) bool { return c.dropped.Load() }
+
 // fifo is a queue. It reuses its memory.
 type fifo[T any] struct {
 	items []T // the queue begins at head
@@ -7,14 +64,15 @@ type fifo[T any] struct {
 }
 
 func (f *fifo[T]) len() int { return len(f.items) - f.head }
+func (f *fifo[T]) first() T { return f.items[f.head] }
 
-func (f *fifo[T]) push(items ...T) {
+func (f *fifo[T]) push(item T) {
 	if f.head > 32 && f.head > len(f.items)/2 {
 		n := copy(f.items, f.items[f.head:])
 		clear(f.items[n:])
 		f.items, f.head = f.items[:n], 0
 	}
-	f.items = append(f.items, items...)
+	f.items = append(f.items, item)
 }
 
 func (f *fifo[T]) pop() T {
@@ -27,43 +85,6 @@ func (f *fifo[T]) pop() T {
 	return item
 }
 
-func (f *fifo[T]) takeAll() []T {
-	items := f.items[f.head:]
-	*f = fifo[T]{}
-	return items
+func (f *fifo[T]) remove(unwanted func(T) bool) {
+	f.items = f.items[:f.head+len(slices.DeleteFunc(f.items[f.head:], unwanted))]
 }
-
-// calls is a queue of calls.
-type calls struct{ fifo[*Call] }
-
-// pushFront puts calls back at the front, in their order.
-func (q *calls) pushFront(back []*Call) {
-	if len(back) > 0 {
-		q.items, q.head = append(append(make([]*Call, 0, len(back)+q.len()), back...), q.items[q.head:]...), 0
-	}
-}
-
-// live drops unwanted calls from the front. It returns the first wanted call, nil for none.
-func (q *calls) live() *Call {
-	for q.len() > 0 {
-		if c := q.items[q.head]; c.wanted() {
-			return c
-		}
-		q.pop()
-	}
-	return nil
-}
-
-// purge drops all unwanted calls.
-func (q *calls) purge() {
-	kept := q.items[:0]
-	for _, c := range q.items[q.head:] {
-		if c.wanted() {
-			kept = append(kept, c)
-		}
-	}
-	clear(q.items[len(kept):])
-	q.items, q.head = kept, 0
-}
-
-func (c *Call) wanted() bool { return !c.gone.Load() }

@@ -30,3 +30,25 @@ func TestCallsKeepTheirOrderAfterNoscript(t *testing.T) {
 		})
 	}
 }
+
+func TestNoscriptTakesNoCallTwiceAndRewritesNoDroppedOne(t *testing.T) {
+	both(t, func(t *testing.T, b *bench) {
+		b.set(func(args []string) []byte {
+			if args[0] == "evalsha" {
+				return []byte("-NOSCRIPT No matching script\r\n")
+			}
+			return nil
+		})
+		dropped := &told{args: []any{"evalsha", b.node.Release.SHA, 1, "dropped"}}
+		c := &Call{Owner: dropped, Class: Renew}
+		require.NoError(t, b.node.Submit(c, b.node.Clock()))
+		kept := b.submit(Renew, "evalsha", b.node.Release.SHA, 1, "kept")
+		time.Sleep(time.Microsecond)
+		c.Drop()
+		time.Sleep(nodeTimeout)
+		require.Equal(t, 1, kept.sent())
+		require.Equal(t, "OK", kept.all()[0].Reply.Text)
+		require.Equal(t, []Answer{{Err: errDropped, Unsent: true}}, dropped.all())
+		require.Len(t, b.commands(), 2+maxMisses)
+	})
+}

@@ -1,191 +1,204 @@
 package node
 
 import (
+	"fmt"
 	"runtime"
-	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
-// Run is the worker. It connects before the first call, and exits after Stop.
+// worker is the state of the goroutine that connects and sends. Its times are by the pulse.
+type worker struct {
+	*Node
+	dialer dialer
+	calls  []*Call // on their way from the queue into a batch
+
+	failures  int           // dials and connections in a row that failed soon
+	upSince   time.Duration // when the latest connection was made
+	dialAt    time.Duration // without a connection: when to dial next …
+	connectBy time.Duration // … and when the node is down
+	besideAt  time.Duration // with a connection: the earliest time to dial beside it
+	exitBy    time.Duration // never until the worker has noticed Stop
+	lastDial  bool          // one more dial is allowed after Stop
+
+	timer    *time.Timer
+	timerAt  clock.Instant
+	timerSet atomic.Bool
+}
+
+// Run is the worker. It connects before the first call, and returns nil after Stop.
 func (n *Node) Run() error {
 	defer close(n.exited)
-	n.timer = time.NewTimer(never)
-	defer n.timer.Stop()
-	n.carrier.turn(n.now())
-	for n.await(never) {
-		// Meanwhile other callers, and other calls of the same round, queue up. The larger batches
-		// gave a third more throughput.
-		runtime.Gosched()
-		n.carrier.turn(n.now())
+	w := &worker{Node: n, dialer: newDialer(n), connectBy: contactTimeouts * n.Timeout, exitBy: never}
+	w.timer = time.AfterFunc(never, func() { w.timerSet.Store(false); n.rouse() })
+	defer w.timer.Stop()
+	for c := w.open(); c != nil; {
+		w.begin(c)
+		if c = w.serve(c); c == nil {
+			c = w.open()
+		}
 	}
-	n.settleUp()
-	n.introduce()
+	w.end()
 	return nil
 }
 
-// await waits until there is something to do. It returns false if the worker should exit. At the
-// end it has a limit, and also returns when there is nothing left to wait for.
-func (n *Node) await(limit time.Duration) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// open dials until it has a connection. It returns nil if the worker should exit.
+func (w *worker) open() *conn {
 	for {
-		if n.stopping.Load() && limit == never {
-			return false
+		now := w.look()
+		if w.stopped() && (now.pulse >= w.exitBy || !w.hasWork() || !w.lastDial && !w.dialer.busy) {
+			return nil
 		}
-		now := n.now()
-		queued := n.queued(now)
-		due := min(limit, n.carrier.next(now, queued))
-		over := limit != never && !queued && !n.carrier.pending()
-		if due <= now || over {
-			return true
+		if d, ok := w.dialer.result(); ok {
+			if d.err == nil {
+				return d.conn
+			}
+			w.dialFailed(d.err, now)
+			continue
 		}
-		n.sleep(now, due)
+		patience := w.checkConnectBy(now)
+		if w.untilDial(now) <= 0 {
+			w.lastDial = false
+			w.dial(now)
+		}
+		w.sleep(now, min(patience, w.untilDial(now)))
 	}
 }
 
-// sleep waits for rouse, until due at the latest. The caller holds n.mu. The timer may fire too
-// early. This does no harm, so it is seldom set again.
-func (n *Node) sleep(now, due time.Duration) {
-	if n.timerAt <= now || n.timerAt > due {
-		n.timer.Reset(due - now)
-		n.timerAt = due
+// begin puts a new connection to use.
+func (w *worker) begin(c *conn) {
+	w.measured(c.greetedIn)
+	w.goUp()
+	c.meet(c.identity)
+	w.Pulse.touch(w.Clock())
+	w.introduce()
+	go c.read()
+}
+
+// serve sends batches until the connection is of no more use, and closes it. If a second connection
+// has proved better, serve returns that one.
+func (w *worker) serve(c *conn) (next *conn) {
+	for {
+		now, s := w.look(), c.state()
+		switch next = w.replacement(s); {
+		case next != nil:
+			c.drain() // its replies may have arrived, although the reader has not run yet
+			c.close(broken(errSilent))
+			return next
+		case s.err != nil:
+			c.close(broken(s.err))
+			w.connectionLost(s.err, now)
+			return nil
+		case w.untilTimeout(s, now) <= 0:
+			why := fmt.Errorf("no answer within %v", w.Timeout)
+			c.close(why)
+			w.goDown(why, now)
+			return nil
+		case w.stopped() && (now.pulse >= w.exitBy || s.open == 0 && !s.rewrites && !w.hasWork()):
+			c.close(w.Closed)
+			return nil
+		}
+		wait := never
+		if s.open == 0 || !w.Opaque() { // the pipelines of a client could overtake each other
+			wait = w.send(c, s, now)
+		}
+		w.sleep(now, min(wait, w.watchSilence(c.state(), now)))
 	}
-	n.idle = true
-	n.mu.Unlock()
-	fired := false
+}
+
+// send writes what is due as one batch, and returns the time until more is due.
+func (w *worker) send(c *conn, s connState, now moment) (wait time.Duration) {
+	wait = w.collect(now)
+	c.prepare(w.calls, s.rewrites, now)
+	for {
+		c.out.addCalls(w.calls)
+		clear(w.calls)
+		if len(w.calls) < maxChunk || c.out.full() {
+			break
+		}
+		wait = w.collect(now)
+	}
+	if sent := c.flush(now); !sent && s.open == 0 && w.stopped() {
+		return 0 // the last calls were not wanted, so no reply will wake the worker
+	}
+	return min(wait, c.untilInfo(now))
+}
+
+// collect fills w.calls with due debts and queued calls, and returns the time until there are more.
+// Debts leave half of the room to calls.
+func (w *worker) collect(now moment) (wait time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	room := maxChunk
+	if w.queue.len() > 0 {
+		room /= 2
+	}
+	w.calls = w.queue.take(w.takeDebts(w.calls[:0], room, now.clock), maxChunk)
+	if w.queue.len() > 0 {
+		return 0
+	}
+	return w.untilDebt(now.clock)
+}
+
+func (w *worker) hasWork() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.queue.oldest() != never || w.ledger.len() > 0
+}
+
+// end gives up what is left, and waits for the goroutines of the node.
+func (w *worker) end() {
+	w.rejectQueued(w.Closed)
+	w.mu.Lock()
+	w.ledger = ledger{}
+	w.mu.Unlock()
+	w.introduce()
+	w.dialer.stop()
+	if w.Opaque() {
+		w.client.group.Wait()
+	}
+}
+
+// look begins a turn of the worker: it reads the time, and notices Stop.
+func (w *worker) look() moment {
+	now := w.Pulse.moment()
+	if !w.stopped() && w.stopping.Load() {
+		w.exitBy, w.dialAt, w.lastDial = now.pulse+2*w.Timeout, now.pulse, true
+	}
+	return now
+}
+
+func (w *worker) stopped() bool { return w.exitBy != never }
+
+// sleep waits for rouse, at most until wait has passed since now. Waking too early does no harm, so
+// a running timer is only ever brought forward, which most batches need not do.
+func (w *worker) sleep(now moment, wait time.Duration) {
+	if wait = min(wait, w.exitBy-now.pulse, time.Hour); wait > 0 {
+		if !w.timerSet.Load() || w.timerAt.Ago(now.clock) > wait {
+			w.timerAt = now.clock.Add(wait)
+			w.timerSet.Store(true)
+			w.timer.Reset(w.timerAt.Ago(w.Clock()))
+		}
+		<-w.wake
+	}
+	w.yield()
+}
+
+// yield lets other callers queue up. The larger batches give a third more throughput.
+func (n *Node) yield() {
+	runtime.Gosched()
 	select {
-	case <-n.wake:
-	case <-n.timer.C:
-		fired = true
+	case <-n.wake: // the turn that follows serves them, too
+	default:
 	}
-	n.mu.Lock()
-	if fired {
-		n.timerAt = 0
-	}
-	if !n.idle { // roused, perhaps only just now: empty wake again
-		select {
-		case <-n.wake:
-		default:
-		}
-	}
-	n.idle = false
 }
 
-// rouse wakes the worker if it sleeps. The caller holds n.mu.
+// rouse makes the worker take another turn. It never blocks.
 func (n *Node) rouse() {
-	if n.idle {
-		n.idle = false
-		n.wake <- struct{}{}
+	select {
+	case n.wake <- struct{}{}:
+	default:
 	}
-}
-
-func (n *Node) stir() {
-	n.mu.Lock()
-	n.rouse()
-	n.mu.Unlock()
-}
-
-// queued reports whether there is something to send. The caller holds n.mu.
-func (n *Node) queued(now time.Duration) bool {
-	return n.missed.live() != nil || n.urgent.live() != nil || n.others.live() != nil || n.nextDebt(now) <= now
-}
-
-// nextDebt returns when the next debt is due, or never. Until Stop only one batch of debts is under
-// way at a time. The caller holds n.mu.
-func (n *Node) nextDebt(now time.Duration) time.Duration {
-	left, owes := n.ledger.nextDue(n.Clock())
-	switch {
-	case !owes:
-		return never
-	case n.stopping.Load():
-		return now
-	case n.ledger.out > 0:
-		return never
-	}
-	return now + max(0, left)
-}
-
-// collect fills the batch with due debts and queued calls, the urgent ones first. If there are
-// calls, debts take at most half of the batch.
-func (n *Node) collect(now time.Duration) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.batch = n.batch[:0]
-	if n.forgot.Load() { // the scripts must go first
-		return false
-	}
-	limit := maxChunk
-	if n.queuedCalls() > 0 {
-		limit /= 2
-	}
-	if n.nextDebt(now) <= now {
-		for _, d := range n.ledger.take(limit, n.Clock(), n.stopping.Load()) {
-			n.ledger.out++
-			n.batch = append(n.batch, newPayment(n, d))
-		}
-	}
-	for _, q := range []*calls{&n.missed, &n.urgent, &n.others} {
-		for len(n.batch) < maxChunk && q.live() != nil {
-			n.batch = append(n.batch, q.pop())
-		}
-	}
-	return len(n.batch) > 0
-}
-
-// settleUp is the worker's last act. It sends the queued calls and the debts, and waits for the
-// answers, two node timeouts at most. If the server is down and has debts to get, it has one more
-// chance.
-func (n *Node) settleUp() {
-	now := n.now()
-	limit := now + 2*n.Timeout
-	if !n.ready() && (n.owes() || n.carrier.pending()) {
-		n.lastTry, n.probeAt = true, now
-	}
-	for ; now < limit && n.unsettled(now); now = n.now() {
-		n.carrier.turn(now)
-		n.await(limit)
-	}
-	n.carrier.close(n.Closed)
-	n.mu.Lock()
-	n.ledger = ledger{}
-	n.mu.Unlock()
-	n.rejectAll(n.Closed)
-}
-
-// rejectAll answers all queued calls with an error.
-func (n *Node) rejectAll(why error) {
-	n.mu.Lock()
-	rejected := slices.Concat(n.missed.takeAll(), n.urgent.takeAll(), n.others.takeAll())
-	n.mu.Unlock()
-	for _, c := range rejected {
-		c.reject(why)
-	}
-}
-
-// ready reports whether calls can be sent now.
-func (n *Node) ready() bool { return n.carrier.connected() && !n.down() }
-
-func (n *Node) owes() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.ledger.len() > 0
-}
-
-// unsettled reports whether there is still something to send or to hear at the end, and a chance to
-// do so.
-func (n *Node) unsettled(now time.Duration) bool {
-	if !n.ready() && !n.lastTry && !n.carrier.connecting() && !n.carrier.pending() {
-		return false
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.queued(now) || n.carrier.pending()
-}
-
-// mayConnect reports whether the node may connect. After Stop it may do so once, and once more if a
-// good connection breaks.
-func (n *Node) mayConnect() bool {
-	may := !n.stopping.Load() || n.lastTry
-	n.lastTry = false
-	return may
 }

@@ -2,8 +2,6 @@ package redistest
 
 import (
 	"sync"
-
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // cut is the moment to cut a connection that is about to pass on a request.
@@ -22,8 +20,8 @@ const (
 // the rest was executed. Meanwhile no further request passes, or the wait might never end.
 type ledger struct {
 	mu       sync.Mutex
-	requests wire.Scanner
-	replies  wire.Scanner
+	requests scanner
+	replies  scanner
 	sent     int  // requests passed on
 	answered int  // replies received
 	cutting  bool // a cut after a request is under way

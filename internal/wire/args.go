@@ -37,23 +37,7 @@ type Command struct {
 
 // Own reports whether the command is sent by itself. A Release is not: it may share a command with
 // others.
-func (c Command) Own() bool { return c.Args != nil || c.Set.Key != nil }
-
-// Arguments returns the arguments of a command sent by itself.
-func (c Command) Arguments() []any {
-	if c.Set.Key != nil {
-		return c.Set.Args()
-	}
-	return c.Args
-}
-
-// Append appends a command to b. It must be one sent by itself.
-func (c Command) Append(b []byte) []byte {
-	if c.Set.Key != nil {
-		return c.Set.Append(b)
-	}
-	return AppendCommand(b, c.Args)
-}
+func (c *Command) Own() bool { return c.Args != nil || c.Set.Key != nil }
 
 // Set takes one key if it is free.
 type Set struct {

@@ -2,7 +2,7 @@
 // command, and the meaning of each reply. It is pure: it keeps no connection, no time and no lock.
 //
 //   - Codec: [AppendCommand] and [AppendReply] write. [Reader] reads the replies of a server, and
-//     [ParseCommand] the commands of a client. [Scanner] finds the end of either.
+//     [ParseCommand] the commands of a client.
 //   - Commands: [Set], [AcquireArgs], [RenewArgs], [ReleaseArgs] and others make the arguments.
 //     Many releases become one command; [ReplyToRelease] is the part of one.
 //   - Replies: [ReadSet], [ReadAcquire], [ReadRenewal] and [ReadRelease] return the effect of a

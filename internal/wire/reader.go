@@ -48,9 +48,6 @@ func (r *Reader) Read() (Value, error) {
 	return v, err
 }
 
-// Buffered reports whether there is data after the latest reply.
-func (r *Reader) Buffered() bool { return r.w > r.r }
-
 func (r *Reader) value(depth int) (Value, error) {
 	line, err := r.line()
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// maxArgs is the largest number of arguments in a command to a test server.
+// maxArgs is the largest number of arguments in a command.
 const maxArgs = 1 << 20
 
 // ParseCommand takes one command off the front of data, as a server does. ok is false while the

@@ -1,4 +1,4 @@
-package wire
+package redistest
 
 import (
 	"bytes"
@@ -11,10 +11,10 @@ const (
 	scanCount = 1 << 30 // of a length; the protocol ends at 512 MB
 )
 
-// Scanner finds the ends of requests and replies in a stream of RESP2 or RESP3. The stream may be
-// cut into pieces anywhere. Scanner keeps only the start of an unfinished line. An unknown line
+// scanner finds the ends of requests and replies in a stream of RESP2 or RESP3. The stream may be
+// cut into pieces anywhere. scanner keeps only the start of an unfinished line. An unknown line
 // counts as a complete value, like an inline command. The zero value is ready.
-type Scanner struct {
+type scanner struct {
 	head []byte // of the line under way
 	body int    // bytes to come of a bulk string, its line end included
 	open []int  // values to come in each open aggregate, the outermost first
@@ -22,12 +22,12 @@ type Scanner struct {
 }
 
 // Idle reports whether the stream is between two values.
-func (s *Scanner) Idle() bool { return len(s.head) == 0 && s.body == 0 && len(s.open) == 0 }
+func (s *scanner) Idle() bool { return len(s.head) == 0 && s.body == 0 && len(s.open) == 0 }
 
 // Next reads up to the end of the next value, and no further. It returns the number of bytes read,
 // and whether a request or a reply has ended there. If ended is false, the piece is used up, or the
 // value was a push or an empty line.
-func (s *Scanner) Next(piece []byte) (n int, ended bool) {
+func (s *scanner) Next(piece []byte) (n int, ended bool) {
 	for n < len(piece) {
 		if s.body > 0 {
 			taken := min(s.body, len(piece)-n)
@@ -66,7 +66,7 @@ func upToLineEnd(piece []byte) (line []byte, whole bool) {
 }
 
 // parseHead takes the line under way. count is -1 if the line has no valid count.
-func (s *Scanner) parseHead() (kind byte, count int, empty bool) {
+func (s *scanner) parseHead() (kind byte, count int, empty bool) {
 	line := bytes.TrimRight(s.head, "\r\n")
 	s.head = s.head[:0]
 	if len(line) == 0 {
@@ -80,7 +80,7 @@ func (s *Scanner) parseHead() (kind byte, count int, empty bool) {
 }
 
 // begin starts a value. It reports whether the first line is the whole value.
-func (s *Scanner) begin(kind byte, count int) bool {
+func (s *scanner) begin(kind byte, count int) bool {
 	values := 0
 	switch kind {
 	case '$', '=', '!':
@@ -104,7 +104,7 @@ func (s *Scanner) begin(kind byte, count int) bool {
 
 // close ends a value, and each aggregate complete with it. It reports whether no aggregate is left
 // open.
-func (s *Scanner) close() bool {
+func (s *scanner) close() bool {
 	for last := len(s.open) - 1; last >= 0; last-- {
 		if s.open[last]--; s.open[last] > 0 {
 			return false

@@ -1,4 +1,4 @@
-package wire
+package redistest
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 
 // scan counts the values in the pieces and reports whether the stream then stands between two.
 func scan(pieces ...string) (values int, idle bool) {
-	var s Scanner
+	var s scanner
 	for _, text := range pieces {
 		for piece := []byte(text); len(piece) > 0; {
 			n, ended := s.Next(piece)
@@ -52,7 +52,7 @@ func TestScannerFindsTheEndsOfValues(t *testing.T) {
 }
 
 func TestScannerBoundsWhatItKeeps(t *testing.T) {
-	var s Scanner
+	var s scanner
 	for _, text := range []string{strings.Repeat("*1\r\n", 1000), strings.Repeat("x", 100_000)} {
 		_, _ = s.Next([]byte(text))
 		require.LessOrEqual(t, len(s.open), scanDepth)

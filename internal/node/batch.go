@@ -1,0 +1,152 @@
+package node
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+const (
+	maxChunk = 512     // calls taken from the queue at a time, and releases in one command
+	maxBatch = 4096    // calls in one write, about
+	maxBytes = 1 << 20 // of one write, about
+)
+
+// request is a call and its command.
+type request struct {
+	call   *Call
+	cmd    wire.Command
+	shared int32 // so many following requests are releases within the same command
+	misses uint8 // how often the server lacked the script
+}
+
+// batch is the requests of one write, in the order of their replies.
+type batch struct {
+	requests []request
+	own      int // how many of them the node itself has made
+	answered int
+	sent     time.Duration // by the pulse
+}
+
+var batches = sync.Pool{New: func() any { return new(batch) }}
+
+func (b *batch) recycle() {
+	clear(b.requests)
+	*b = batch{requests: b.requests[:0]}
+	batches.Put(b)
+}
+
+// The order of commands within a chunk. Releases may safely overtake other calls: a command for a
+// released token is dropped, and other tokens only gain. Those that wake a waiter come after the
+// others, which may free the key.
+const (
+	releasesSeveralKeys = iota
+	releases
+	releasesAndWakes
+	otherCommand
+)
+
+func (r *request) rank() int {
+	switch {
+	case r.cmd.Args != nil && r.call.Class == Release:
+		return releasesSeveralKeys
+	case r.cmd.Own():
+		return otherCommand
+	case r.cmd.Release.Listed:
+		return releasesAndWakes
+	}
+	return releases
+}
+
+// encoder builds the next batch of a connection. It belongs to the worker.
+type encoder struct {
+	node  *Node
+	batch *batch
+	bytes []byte
+
+	scripting wire.Scripting
+	evaled    map[string]bool // the scripts that were sent by EVAL, by SHA-1
+	single    atomic.Bool     // the server refuses joined releases; set by the reader
+
+	ranked [otherCommand + 1][]request // these two only save allocations
+	joined []wire.Release
+}
+
+func (e *encoder) full() bool { return len(e.bytes) >= maxBytes || len(e.batch.requests) >= maxBatch }
+
+// take returns the batch, and its bytes, which are valid until the next batch is begun.
+func (e *encoder) take() (*batch, []byte) {
+	b, bytes := e.batch, e.bytes
+	if e.batch, e.bytes = batches.Get().(*batch), bytes[:0]; cap(bytes) > 2*maxBytes {
+		e.bytes = nil
+	}
+	return b, bytes
+}
+
+// addOwn adds a command of the node itself.
+func (e *encoder) addOwn(args []any, heed func(Answer)) {
+	e.batch.own++
+	e.batch.requests = append(e.batch.requests, request{call: newQuestion(args, heed), cmd: wire.Command{Args: args}})
+	e.bytes = wire.AppendCommand(e.bytes, args)
+}
+
+// addCalls adds the commands of the calls that are still wanted, releases first.
+func (e *encoder) addCalls(calls []*Call) {
+	for _, c := range calls {
+		r, wanted := request{call: c}, false
+		if r.cmd, wanted = c.Owner.Take(c); wanted {
+			rank := r.rank()
+			e.ranked[rank] = append(e.ranked[rank], r)
+		}
+	}
+	e.add(e.ranked[:]...)
+	for i, requests := range e.ranked {
+		clear(requests)
+		e.ranked[i] = requests[:0]
+	}
+}
+
+// add adds requests in their order.
+func (e *encoder) add(lists ...[]request) {
+	b, next := e.batch, len(e.batch.requests)
+	for _, requests := range lists {
+		b.requests = append(b.requests, requests...)
+	}
+	for next < len(b.requests) {
+		r := &b.requests[next]
+		switch {
+		case r.cmd.Args != nil:
+			e.bytes = wire.AppendCommand(e.bytes, e.spell(r.cmd.Args, r.misses))
+		case r.cmd.Own():
+			e.bytes = r.cmd.Set.Append(e.bytes)
+		default:
+			r.shared = int32(e.joinReleases(b.requests[next:]) - 1)
+		}
+		next += 1 + int(r.shared)
+	}
+}
+
+// joinReleases encodes the releases at the start of requests as one command, and returns their number.
+func (e *encoder) joinReleases(requests []request) int {
+	limit, misses := min(len(requests), maxChunk), requests[0].misses
+	if e.single.Load() {
+		limit = 1
+	}
+	e.joined = e.joined[:0]
+	for i := range limit {
+		r := &requests[i]
+		if r.cmd.Own() || r.misses != misses || i > 0 && e.joined[i-1].Listed && !r.cmd.Release.Listed {
+			break // the script expects those with a waiting list last
+		}
+		e.joined = append(e.joined, r.cmd.Release)
+	}
+	if e.mayEval(misses) {
+		e.bytes = wire.AppendCommand(e.bytes, e.spell(wire.ReleaseArgs(nil, e.node.Release, e.joined), misses))
+	} else {
+		e.bytes = wire.AppendReleases(e.bytes, e.node.Release, e.joined)
+	}
+	clear(e.joined)
+	return len(e.joined)
+}
