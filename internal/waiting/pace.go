@@ -14,6 +14,7 @@ type Pace struct {
 	base, most time.Duration // of the back-off
 
 	bounded bool
+	begin   clock.Instant
 	end     clock.Instant
 	limit   time.Duration // from the begin to end, unless that is the deadline of ctx
 	slack   time.Duration // added to the last sleep, because ctx will end it
@@ -26,7 +27,7 @@ type Pace struct {
 // no longer than limit; 0 is no limit. If nobody asked for the limit, it applies only to a ctx
 // without a deadline. base and most are those of Backoff.
 func NewPace(ctx context.Context, begin clock.Instant, limit time.Duration, asked bool, base, most time.Duration) Pace {
-	p := Pace{base: base, most: most}
+	p := Pace{base: base, most: most, begin: begin}
 	deadline, hasDeadline := ctx.Deadline()
 	if limit > 0 && (asked || !hasDeadline) {
 		p.bounded, p.end, p.limit = true, begin.Add(limit), limit
@@ -40,13 +41,16 @@ func NewPace(ctx context.Context, begin clock.Instant, limit time.Duration, aske
 	return p
 }
 
-// CountFrom lets the limit count from a later begin. It reports whether the end has moved.
-func (p *Pace) CountFrom(begin clock.Instant) bool {
-	if p.limit == 0 || begin.Add(p.limit).Over(p.end) {
+// CountFrom lets the limit count from then, if that is after the begin of the call. It replaces what an
+// earlier CountFrom has said, and reports whether the end has moved later.
+func (p *Pace) CountFrom(then clock.Instant) (later bool) {
+	if p.limit == 0 {
 		return false
 	}
-	p.end, p.final = begin.Add(p.limit), false
-	return true
+	end := clock.Later(p.begin, then).Add(p.limit)
+	later = !end.Over(p.end)
+	p.end, p.final = end, p.final && !later
+	return later
 }
 
 // IsBounded reports whether the waiting ends by itself.

@@ -316,3 +316,12 @@ func checkPaceEnds(t *rapid.T) {
 func TestTheWaitingEndsByItsLimitWhateverANodeAnswers(t *testing.T) { rapid.Check(t, checkPaceEnds) }
 
 func FuzzTheWaitingEndsByItsLimit(f *testing.F) { f.Fuzz(rapid.MakeFuzz(checkPaceEnds)) }
+
+func TestLimitMovesBackWhenALaterBeginIsTakenBack(t *testing.T) {
+	begin := clock.At(time.Now(), 0)
+	p := NewPace(context.Background(), begin, time.Second, true, time.Millisecond, time.Second)
+	require.True(t, p.CountFrom(begin.Add(2*time.Second)))
+	require.Equal(t, 3*time.Second, p.Rest(begin))
+	require.False(t, p.CountFrom(clock.Instant{}))
+	require.Equal(t, time.Second, p.Rest(begin))
+}
