@@ -69,6 +69,7 @@ type checker struct {
 	hands      map[string]*handOvers // by key: that lockers wait for in the finale
 	reserved   map[string]time.Time  // by key: the end of its MinHold
 	started    time.Time             // the latest start of a node
+	met        [maxLockers]time.Time // by client: when it last greeted a node
 	violations []Violation
 	mistakes   mistakes
 }
@@ -230,6 +231,9 @@ func (c *checker) executed(e execution) {
 		if o := c.operations[owner(token)]; o != nil && slices.Index(e.after, token) == i {
 			c.meets(e, o, token)
 		}
+	}
+	if slices.Equal(e.args, []string{"info", "persistence"}) {
+		c.met[e.client] = time.Now()
 	}
 	c.deleted(e)
 	c.mistakes.executed(e)

@@ -55,6 +55,10 @@ func (l *locker) client(i int) redis.UniversalClient {
 		o.ContextTimeoutEnabled = false
 		o.MaxRetries, o.MinRetryBackoff, o.MaxRetryBackoff = 1, -1, -1 // at once: a delay would be random
 	}
+	if l.plan.clientTimeout() > grace/2 {
+		// Dials to a silent machine hang for this long, and must not hold up the restores.
+		o.PoolSize, o.MaxConcurrentDials = 256, 256
+	}
 	c := redis.NewClient(o)
 	if l.plan.hidden {
 		return wrapper{c}

@@ -70,6 +70,9 @@ func (p plan) quiet(rng *rand.Rand) plan {
 		lockers: 4, speller: -1, stray: -1, nearby: true,
 		nodeTimeout: p.nodeTimeout, ttl: between(rng, 6*time.Second, 30*time.Second),
 	}
+	if q.hidden && chance(rng, 0.3) {
+		q.lazy = int(5 * time.Second / q.timeout()) // as a client with the default timeouts of go-redis
+	}
 	span := func() time.Duration { return between(rng, 20*time.Microsecond, q.timeout()/60) }
 	q.delay, q.delaySpread, q.jitter = span(), span(), span()
 	for range q.nodes {

@@ -30,14 +30,17 @@ func (c *checker) starts() {
 // graceLeft returns how much longer than usual a call from begin on may take while a node is young. It
 // waits if the votes of a common start are due within the grace period, and its wait limit then
 // begins anew. The guard counts no time that the machine has slept.
-func (c *checker) graceLeft(begin time.Time, wait, slept time.Duration) time.Duration {
+func (c *checker) graceLeft(l *locker, begin time.Time, wait time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.plan.strict || c.plan.unguarded {
 		return 0
 	}
-	started := c.started.Add(uptimeGrain + stretched(slept, c.plan.lag()))
+	started := c.started.Add(uptimeGrain + stretched(l.machine.missed(), c.plan.lag()))
 	young := started.Add(stretched(c.plan.window(), c.plan.lag())).Sub(begin)
+	if met := c.met[l.id]; !c.plan.modern && met.After(started) { // old servers may have been loading until then
+		started = met
+	}
 	return max(0, min(young, max(wait, started.Sub(begin))+grace))
 }
 
