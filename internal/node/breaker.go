@@ -166,8 +166,9 @@ func (n *Node) countRefusal(err error) {
 	case refused && err == nil:
 		n.refusing.Store(nil)
 	case !refused && n.refusals == maxErrors:
-		err = wire.Explain(err)
-		n.refusing.Store(new(err))
+		why := wire.Explain(err)
+		n.refusing.Store(&why)
+		err = why
 		n.rouse()
 	default:
 		return

@@ -44,7 +44,7 @@ var basicControls = []control{
 		"	return nothing\n	r := k.prepare(&round{op: releaseOp",
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
-		"internal/node/ledger.go",
+		"internal/node/debt.go",
 		"n.ledger.owe(",
 		"func(Debt) {}(",
 	}}},
@@ -79,9 +79,9 @@ var basicControls = []control{
 		"if m.Runs > 0 && now.Ago(m.Started) > time.Hour {",
 	}}},
 	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
-		"internal/node/pool.go",
-		"known = f.identify(p)",
-		"known = true",
+		"internal/node/identity.go",
+		"c.node.Opaque() && !c.node.Trusted",
+		"false",
 	}}},
 	{name: "guard that does not heed new connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
@@ -89,11 +89,11 @@ var basicControls = []control{
 		"s.RunID != \"\" && n.Runs == 0",
 	}}},
 	{name: "a node that stops telling its run_id counts", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
-		"node.go",
+		"clients.go",
 		"if err != nil && (known || notNow(err)) {",
 		"if err != nil && notNow(err) {",
 	}, {
-		"node.go",
+		"clients.go",
 		"(s.RunID != \"\" || !known)",
 		"true",
 	}, {
@@ -228,8 +228,8 @@ var basicControls = []control{
 		"if false {",
 	}, {
 		"internal/node/queue.go",
-		"func (c *Call) wanted() bool { return c.again || !c.gone.Load() }",
-		"func (c *Call) wanted() bool { return true }",
+		"return c.dropped.Load()",
+		"return false",
 	}}},
 	{name: "ties are not settled", rule: TieIsSettled, mutations: []mutation{{
 		"redlock.go",

@@ -12,7 +12,7 @@ import (
 // hidden pool at the same instant. Their order is random. Once in a hundred seeds two other events
 // share an instant, so a few seeds may differ. A new source of chance changes most of them.
 func TestTheSameSeedIsTheSameRun(t *testing.T) {
-	c := build(t, false, mutation{"internal/node/flight.go", "if f.knocks {", "if false {"})
+	c := build(t, false, mutation{"internal/node/bridge.go", "o.useUpIdle(ctx)", ""})
 	var dirs [2]string
 	for i := range dirs {
 		dirs[i] = t.TempDir()
