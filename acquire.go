@@ -57,7 +57,8 @@ func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *Quorum
 			return k, nil
 		}
 		k.undo(via.list == nil)
-		if !r.repeats(by) {
+		unconfirmed := r.cmd == confirmCmd && r.cause == nil && !r.tally.blocked() // other nodes may vote now
+		if !r.repeats(by) && (!unconfirmed || l.left(by) <= 0) {
 			failure := r.failure(k.Keys())
 			failure.blocked, failure.trip = k.keys[r.blocked].(string), failure.Elapsed
 			return nil, failure
@@ -100,7 +101,7 @@ func (r *round) runAcquire(ctx context.Context, via route, by deadline) deadline
 	}
 	if passed {
 		r.sendAll()
-		r.await(ctx, by, (*round).isExplained)
+		r.awaitVerdict(ctx, by, (*round).isExplained)
 		if wait := r.voteDueIn(); wait > 0 {
 			r.await(ctx, t.deadline(t.clock(), min(wait, t.left(by))), (*round).hasGrantOrAll)
 		}
@@ -157,7 +158,8 @@ func (k *Lock) confirm(ctx context.Context, r *round, cmd *command) *round {
 		return r
 	}
 	if k.chooseFence(r.fences) {
-		if k.begin(r); r.cause != errVotesEnded {
+		k.begin(r)
+		if r.cause != errVotesEnded {
 			return r
 		}
 	}
@@ -165,7 +167,8 @@ func (k *Lock) confirm(ctx context.Context, r *round, cmd *command) *round {
 		k.mu.Lock()
 		r = k.newRound(cmd, k.script(k.value, k.former, r.ttl, wire.Extends), k.clock(), r.ttl)
 		k.mu.Unlock()
-		if r.run(ctx, by); r.won() {
+		r.run(ctx, by)
+		if r.won() {
 			k.begin(r)
 		}
 		if !r.repeats(by) {
@@ -190,7 +193,8 @@ func (k *Lock) begin(r *round) {
 		r.cause = errVotesEnded
 	default:
 		k.planRenewal(k.begun, r.ttl)
-		if k.hold(now); r.cmd != resumeCmd {
+		k.hold(now)
+		if r.cmd != resumeCmd {
 			r.healMissing()
 		}
 	}
@@ -212,9 +216,10 @@ func (k *Lock) undo(wakes bool) {
 		}
 	}
 	wakesAll := wakes && len(k.keys) > 1 && k.holders() > 0
-	r := k.newRelease(now, gate)
+	r := k.newRelease(now, gate, releaseCmd)
 	k.mu.Unlock()
-	if r.sendAll(); wakesAll {
+	r.sendAll()
+	if wakesAll {
 		k.wakeNext(k.keys, nil)
 	}
 }

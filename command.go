@@ -24,7 +24,8 @@ var (
 	renewCmd   = &command{opRenew, remote.Renew, extends, ErrLost, readRenewal}
 	shortenCmd = &command{opRenew, remote.Renew, shortens, ErrLost, readRenewal} // a renewal with a shorter TTL
 	releaseCmd = &command{opRelease, remote.Release, deletes, ErrLost, wire.ReadReleases}
-	keepCmd    = &command{opRelease, remote.Renew, keeps, ErrLost, readRenewal} // a release within MinHold
+	recheckCmd = &command{opRelease, remote.Release, deletes, ErrLost, wire.ReadReleases} // a release that is repeated
+	keepCmd    = &command{opRelease, remote.Renew, keeps, ErrLost, readRenewal}           // a release within MinHold
 )
 
 func readSet(v wire.Value, _ int) wire.Result     { return wire.ReadSet(v) }
@@ -54,18 +55,24 @@ func (c *command) answerTo(from *remote.Answer, keys int) answer {
 	case from.Reply.Kind == wire.Failure:
 		return answer{vote: failed, err: wire.Explain(from.Reply.Err())}
 	}
-	a := answer{Result: c.read(from.Reply, keys)}
-	switch a.Outcome {
-	case wire.Done:
-		a.vote = granted
-	case wire.OtherToken:
-		a.vote, a.err = refused, errOtherToken
-	case wire.Missing:
-		if a.vote, a.err = refused, errMissing; c == confirmCmd {
-			a.vote = failed // a refusal would say that another client holds the key
-		}
-	default:
-		a = answer{vote: failed, err: wire.Unexpected(from.Reply, c.op)}
+	result := c.read(from.Reply, keys)
+	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // no round heals
+		return answer{vote: failed, err: wire.Unexpected(from.Reply, c.op)}
 	}
-	return a
+	return c.vote(result)
+}
+
+// vote returns how a result counts.
+func (c *command) vote(result wire.Result) answer {
+	switch {
+	case result.Outcome == wire.Done:
+		return answer{Result: result, vote: granted}
+	case c == recheckCmd: // the first release may have freed the key, and the next holder may have it
+		return answer{Result: result, vote: granted}
+	case result.Outcome == wire.OtherToken:
+		return answer{Result: result, vote: refused, err: errOtherToken}
+	case c == confirmCmd: // a refusal would say that another client holds the key
+		return answer{Result: result, vote: failed, err: errMissing}
+	}
+	return answer{Result: result, vote: refused, err: errMissing}
 }

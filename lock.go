@@ -279,6 +279,14 @@ func (k *Lock) holdEnd() clock.Instant { return k.begun.Add(k.maxHold) }
 // lose ends a held lock as lost. The caller holds k.mu.
 func (k *Lock) lose(why string) { k.end(dropped, &endedError{lock: k, class: ErrLost, why: why}) }
 
+// endByClose ends a lock of a closed Locker, or its MinHold. The caller holds k.mu.
+func (k *Lock) endByClose() {
+	if k.stage == kept {
+		k.timer.Stop()
+	}
+	k.end(dropped, fmt.Errorf("redlock: %s: %w: %w", keyname.List(k.Keys()), ErrLost, ErrClosed))
+}
+
 // end ends the lock if it is held. It sends nothing: Release frees the keys, or they expire. The caller
 // holds k.mu.
 func (k *Lock) end(next stage, cause error) {

@@ -72,7 +72,7 @@ func (s *nodeSet) awaitVotes(ctx context.Context, lease guard.Lease, unmet []int
 	var late []int
 	for i, n := range f.Nodes {
 		_, young := n.Err.(withheldError)
-		if _, silent := n.Err.(timeoutError); young || silent && slices.Contains(unmet, i) {
+		if _, silent := n.Err.(timeoutError); young || silent && slices.Contains(unmet, i) && s.left(by) > 0 {
 			late = append(late, i)
 		}
 	}

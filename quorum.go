@@ -58,12 +58,6 @@ func (t tally) verdict() verdict {
 // blocked reports whether refusals alone prevent a quorum.
 func (t tally) blocked() bool { return t.refused > t.nodes-t.quorum }
 
-// replies returns the tally in which refusals count as grants.
-func (t tally) replies() tally {
-	t.granted, t.refused = t.granted+t.refused, 0
-	return t
-}
-
 // mayTie reports whether the open votes of a lost acquire can still show that callers have shared a
 // quorum of the votes.
 func (t tally) mayTie() bool {

@@ -340,7 +340,7 @@ func TestAReleaseGoesOnlyWhereTheTokenMayBe(t *testing.T) {
 	r := deafRound(t, releaseCmd, 3)
 	c := r.token
 	c.on[0].place, c.on[1].place, c.on[2].place = absent, maybe, present
-	r = c.newRelease(virtualNow(), noGate)
+	r = c.newRelease(virtualNow(), noGate, releaseCmd)
 	r.sendAll()
 	require.Equal(t, tally{nodes: 3, quorum: 2, refused: 1}, r.tally)
 	require.Equal(t, []int{0, 1, 1}, []int{c.nodes[0].Stats().Queued, c.nodes[1].Stats().Queued, c.nodes[2].Stats().Queued})

@@ -12,7 +12,6 @@ import (
 
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/keyname"
 	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/pacer"
 	"github.com/redlock-go/redlock/internal/waiting"
@@ -224,10 +223,7 @@ func (l *Locker) Close() error {
 	l.end()
 	for _, k := range held {
 		k.mu.Lock()
-		if k.stage == kept {
-			k.timer.Stop()
-		}
-		k.end(dropped, fmt.Errorf("redlock: %s: %w: %w", keyname.List(k.Keys()), ErrLost, ErrClosed))
+		k.endByClose()
 		k.mu.Unlock()
 	}
 	l.awaitCalls(l.cfg.nodeTimeout)

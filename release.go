@@ -54,7 +54,8 @@ func (k *Lock) release(now clock.Instant) error {
 	by, overrun := k.deadline(now, k.nodeTimeout(k.ttl)), now.Since(k.until)
 	k.mu.Unlock()
 
-	if r.sendAll(); r.cmd == releaseCmd && len(k.keys) > 1 {
+	r.sendAll()
+	if r.cmd == releaseCmd && len(k.keys) > 1 {
 		k.wakeNext(k.keys, h)
 	}
 	failure := k.awaitRelease(r, by)
@@ -83,7 +84,7 @@ func (k *Lock) endByRelease(now clock.Instant) (r *round, h *handover) {
 	if rest := k.begun.Add(k.minHold).Left(now); rest > 0 && k.stage == holding {
 		k.end(kept, cause)
 		k.keep(rest)
-		return k.newRelease(now, noGate), nil
+		return k.newRelease(now, noGate, releaseCmd), nil
 	}
 	k.end(freed, cause)
 	k.stage = freed
@@ -92,63 +93,55 @@ func (k *Lock) endByRelease(now clock.Instant) (r *round, h *handover) {
 		k.places = nil
 	}
 	if len(k.keys) > 1 { // each has a gate of its own
-		return k.newRelease(now, noGate), h
+		return k.newRelease(now, noGate, releaseCmd), h
 	}
-	if r = k.newRelease(now, k.gate(k.keys[0], now)); h != nil {
+	if r = k.newRelease(now, k.gate(k.keys[0], now), releaseCmd); h != nil {
 		r.handover, h.listed = h, h.places[0].Release(r.gate)
 	}
 	return r, h
 }
 
-// newRelease makes a round that deletes the token, or replaces it for the rest of MinHold. It goes to
+// newRelease makes a round that deletes the token by cmd, or replaces it for the rest of MinHold. It goes to
 // the gate, and to the nodes that may hold the token. The caller holds t.mu.
-func (t *token) newRelease(now clock.Instant, gate int) (r *round) {
+func (t *token) newRelease(now clock.Instant, gate int, cmd *command) (r *round) {
 	switch {
 	case t.stage == kept:
 		rest := max(0, t.begun.Add(t.minHold).Left(now))
 		ttl := wholeMillis(rest + t.drift.allowance(rest) + time.Millisecond)
 		r = t.newRound(keepCmd, t.script(t.releasedValue(), t.value, ttl, wire.Resets), now, ttl)
 	case len(t.keys) > 1:
-		r = t.newRound(releaseCmd, wire.ReleaseAllArgs(releaseScript, t.keys, t.value), now, 0)
+		r = t.newRound(cmd, wire.ReleaseAllArgs(releaseScript, t.keys, t.value), now, 0)
 	default:
-		r = t.newRound(releaseCmd, nil, now, 0)
+		r = t.newRound(cmd, nil, now, 0)
 	}
 	r.gate = gate
 	for i, p := range t.on {
 		if !p.mayHold() && i != gate && !t.forgot(i) {
 			r.calls[i].asked, r.open = true, r.open-1
-			r.count(i, &answer{vote: refused, err: errMissing})
+			r.count(i, new(r.cmd.vote(wire.Result{Outcome: wire.Missing})))
 		}
 	}
 	return r
 }
 
-// awaitRelease waits until a quorum has confirmed a release, and repeats it if connections broke. Then
-// every reply but an error confirms it: the first one may have freed the key, and the next holder may
-// have it already.
+// awaitRelease waits until a quorum has confirmed a release, and repeats it while connections break.
 func (k *Lock) awaitRelease(r *round, by deadline) error {
-	if r.run(context.Background(), by); r.won() {
-		if r.cmd == keepCmd {
-			k.mu.Lock()
-			r.healMissing()
-			k.mu.Unlock()
-		}
-		return nil
+	r.run(context.Background(), by)
+	for r.repeats(by) {
+		k.mu.Lock()
+		r = k.newRelease(k.clock(), noGate, recheckCmd) // a gate that has not answered is owed the wake-up
+		k.mu.Unlock()
+		r.run(context.Background(), by)
 	}
-	if !r.repeats(by) {
+	if !r.won() {
 		return r.failure(k.Keys())
 	}
-	for again := true; again; again = r.broke() && k.left(by) > 0 {
+	if r.cmd == keepCmd {
 		k.mu.Lock()
-		r = k.newRelease(k.clock(), noGate) // a gate that has not answered is owed the wake-up
-		k.mu.Unlock()
-		r.sendAll()
-		r.await(context.Background(), by, func(r *round) bool { return r.tally.replies().verdict() != pending })
-		if r.close(by); r.tally.replies().verdict() == won {
-			return nil
-		}
+		defer k.mu.Unlock()
+		r.healMissing()
 	}
-	return r.failure(k.Keys()).as(ErrNoQuorum)
+	return nil
 }
 
 // releaseFormer deletes the former token on the nodes that may have missed the swap of Resume. The

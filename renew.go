@@ -85,7 +85,7 @@ func (k *Lock) renew(ctx context.Context, ttl time.Duration) RenewalInfo {
 	begin := k.clock()
 	by := k.deadline(begin, k.nodeTimeout(ttl))
 	var r *round
-	for r == nil || r.repeats(by) {
+	for n := 0; n == 0 || r.repeats(by) && n <= 2*len(k.nodes); n++ { // a node may refuse to be healed
 		r = k.newRenewal(ttl)
 		r.run(ctx, by)
 		k.conclude(r)
@@ -143,6 +143,10 @@ func (k *Lock) conclude(r *round) {
 	now := k.clock()
 	k.checkTime(now) // a verdict after until is too late
 	k.checkGaps(r.won())
+	if r.cause == ErrClosed { // Close has not come to this lock yet
+		k.endByClose()
+		r.cause = nil
+	}
 	switch {
 	case k.stage != holding:
 		r.cause = cmp.Or(r.cause, context.Cause(k.ctx))
@@ -205,6 +209,9 @@ func (k *Lock) tick() {
 // renewItself is an automatic renewal that the pacer has admitted. After a longer renewal by hand, it
 // keeps what is left of that.
 func (k *Lock) renewItself() {
+	if k.locker.enter() { // so that Close waits for it
+		defer k.locker.leave()
+	}
 	k.mu.Lock()
 	now := k.clock()
 	k.leaveQueue()

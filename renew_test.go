@@ -2,9 +2,11 @@ package redlock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -750,5 +752,25 @@ func TestARenewalThatEndsWithTheLockNamesTheSilentNodes(t *testing.T) {
 		for _, f := range w.nodes {
 			require.ErrorContains(t, err, f.Addr)
 		}
+	})
+}
+
+func TestCloseEndsRunningRenewalsAsLostAndWaitsForThem(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		var lost atomic.Int32
+		l := w.open(WithTrace(&Trace{Renewed: func(_ context.Context, info RenewalInfo) {
+			time.Sleep(190 * time.Millisecond)
+			if errors.Is(info.Err, ErrLost) {
+				lost.Add(1)
+			}
+		}}))
+		for i := range 50 {
+			w.hold(l, fmt.Sprint(i), time.Second, AutoRenew())
+		}
+		w.all((*fakeNode).Mute)
+		time.Sleep(510 * time.Millisecond)
+		time.AfterFunc(time.Millisecond, func() { w.all((*fakeNode).Resume) })
+		require.NoError(t, l.Close())
+		require.EqualValues(t, 50, lost.Load())
 	})
 }

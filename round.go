@@ -27,7 +27,7 @@ type round struct {
 	handover *handover    // of the release of a lock that was waited for
 
 	// Guarded by token.mu. Once the round is closed, later answers only tell where the token is, and
-	// the fields from tally on do not change.
+	// the fields from tally on belong to the caller. It may still overrule a won round by setting cause.
 	calls   []call
 	open    int32 // calls without an answer
 	closed  bool
@@ -81,8 +81,24 @@ func (t *token) withdraw() {
 // run is the usual course of a round: it ends at the verdict, at the deadline, or with ctx.
 func (r *round) run(ctx context.Context, by deadline) {
 	r.sendAll()
-	r.await(ctx, by, (*round).isDecided)
+	r.awaitVerdict(ctx, by, (*round).isDecided)
 	r.close(by)
+}
+
+// awaitVerdict is await for a round that can be repeated. Once it is stuck, the silent nodes get only a
+// part of the time, because a hung one would leave none for the repetition.
+func (r *round) awaitVerdict(ctx context.Context, by deadline, ready func(*round) bool) {
+	r.await(ctx, by, (*round).isDecidedOrStuck)
+	r.token.mu.Lock()
+	over, stuck := r.closed || ready(r), !r.isDecided()
+	r.token.mu.Unlock()
+	if over {
+		return
+	}
+	if stuck {
+		by.at -= max(0, r.token.left(by)) * 3 / 4
+	}
+	r.await(ctx, by, ready)
 }
 
 // send queues the call to node i, once. It never blocks.
@@ -128,7 +144,8 @@ func (r *round) await(ctx context.Context, by deadline, ready func(*round) bool)
 		if r.signal == nil { // woken meanwhile
 			<-s.c
 		}
-		if r.signal = nil; cause != nil {
+		r.signal = nil
+		if cause != nil {
 			r.cancel(cause)
 		}
 		t.mu.Unlock()
@@ -189,7 +206,8 @@ func (r *round) close(by deadline) {
 			}
 		}
 	}
-	if r.closed = true; !r.won() && t.latest == r {
+	r.closed = true
+	if !r.won() && t.latest == r {
 		t.withdraw()
 	}
 }
@@ -198,6 +216,20 @@ func (r *round) isDecided() bool    { return r.tally.verdict() != pending }
 func (r *round) isComplete() bool   { return r.open == 0 }
 func (r *round) gateAnswered() bool { return r.calls[r.gate].vote != unheard }
 
+// isDecidedOrStuck also holds if nodes that may answer another round complete a quorum of replies.
+func (r *round) isDecidedOrStuck() bool {
+	again := 0
+	for _, err := range r.errs {
+		if isPassing(err) {
+			again++
+		}
+	}
+	return r.isDecided() || again > 0 && r.tally.granted+r.tally.refused+again >= r.tally.quorum
+}
+
+// isPassing reports whether a node that failed for this reason is worth asking again at once.
+func isPassing(err error) bool { return err == errForgot || errors.Is(err, remote.ErrBroken) }
+
 // won reports whether a closed round has a quorum.
 func (r *round) won() bool { return r.cause == nil && r.tally.verdict() == won }
 
@@ -205,7 +237,7 @@ func (r *round) won() bool { return r.cause == nil && r.tally.verdict() == won }
 // time is left for that.
 func (r *round) repeats(by deadline) bool {
 	undecided := r.cause == nil && !r.won() && !r.tally.blocked()
-	ours := r.cause == errVotesEnded || undecided && (r.broke() || slices.Contains(r.errs, errForgot))
+	ours := r.cause == errVotesEnded || undecided && slices.ContainsFunc(r.errs, isPassing)
 	return ours && r.token.left(by) > 0
 }
 

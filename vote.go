@@ -15,7 +15,7 @@ func (r *round) Take(c *remote.Call) (cmd wire.Command, wanted bool) {
 	i, t := int(c.Index), r.token
 	why := r.withheld(i)
 	switch gated := i == r.gate && r.atGate != nil; {
-	case r.cmd == releaseCmd && len(t.keys) == 1:
+	case r.cmd.effect == deletes && len(t.keys) == 1:
 		cmd.Release = wire.Release{Key: t.keys[0], Token: t.value, Listed: i == r.gate, Channel: r.handover.leaves()}
 	case why != nil && gated && r.atGate.listing.Name != "": // it keeps the waiting list all the same
 		r.atGate.withheld = why
@@ -119,7 +119,7 @@ func (r *round) hear(i int, a *answer) {
 	if !r.closed {
 		r.count(i, a)
 		r.wake()
-	} else if r.heals && r.mayLack(a.err) {
+	} else if r.heals && (a.err == errForgot || r.won() && r.mayLack(a.err)) {
 		t.heal(i)
 	}
 	t.mu.Unlock()
@@ -177,13 +177,14 @@ func (r *round) healMissing() {
 	}
 }
 
-// mayLack reports whether a node that failed for this reason should be healed. If the round was lost
-// with broken connections, the next one must still be able to see that a quorum has lost the key.
+// mayLack reports whether a node that failed for this reason should be healed. After a lost round that
+// could hide the loss of the lock, so it takes a grant, and replies from all nodes that can give one.
 func (r *round) mayLack(err error) bool {
 	if r.won() {
-		return err == errForgot || err == errMissing || errors.Is(err, remote.ErrBroken)
+		return err == errMissing || isPassing(err)
 	}
-	return err == errForgot || err == errMissing && !r.broke()
+	heard := r.cause == nil && !r.broke() && r.tally.granted+r.tally.refused >= r.tally.quorum
+	return err == errForgot || err == errMissing && heard
 }
 
 // countLoss notes if a renewal finds less of the TTL on node i than the drift allowance explains. It

@@ -73,8 +73,8 @@ func (s *Renewals[L]) rouse() {
 	s.running = true
 }
 
-// run launches all renewals allowed now. It has its own goroutine, because most renewals end on the
-// goroutine that reads a node's answers, and some end during their own launch.
+// run launches all renewals allowed now. It has its own goroutine, because callers of Enter hold locks
+// that launch needs.
 func (s *Renewals[L]) run() {
 	var none L
 	for {
