@@ -321,11 +321,12 @@ func TestAHolderMeetsANodeSoonAfterAPowerCut(t *testing.T) {
 					}, WithNodeTimeout(timeout))
 					w.hold(l, "orders", time.Hour)
 					off.Store(true)
-					w.nodes[0].Move()
+					w.nodes[0].Deafen()
+					w.nodes[0].SetRunID("after the power cut")
 					time.Sleep(outage)
 					require.Less(t, open.Load(), int32(60))
 					off.Store(false)
-					time.Sleep(max(0, 500*ms-outage) + 260*ms)
+					time.Sleep(max(0, 500*ms-outage) + 270*ms) // a probe period, a greeting, and a last look at the old connection
 					require.Equal(t, 1, l.Stats().Nodes[0].Restarts)
 					if !hides {
 						require.Zero(t, open.Load(), "the other dials are cancelled")
