@@ -57,7 +57,7 @@ func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *Quorum
 			return k, nil
 		}
 		k.undo(via.list == nil)
-		unconfirmed := r.cmd == confirmCmd && r.cause == nil && !r.tally.blocked() // other nodes may vote now
+		unconfirmed := r.cmd == confirmCmd && r.cause == nil && slices.Contains(r.errs, errMissing) // they may vote now
 		if !r.repeats(by) && (!unconfirmed || l.left(by) <= 0) {
 			failure := r.failure(k.Keys())
 			failure.blocked, failure.trip = k.keys[r.blocked].(string), failure.Elapsed
