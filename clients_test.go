@@ -498,3 +498,13 @@ func TestHealingThatTheReleaseOvertakesIsTakenBack(t *testing.T) {
 		w.keyless("orders")
 	})
 }
+
+// The uptime in a reply that has waited for seconds says too little about when the server started.
+func TestLateReplyDoesNotIdentifyANewServer(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		const info = "run_id:new\r\nuptime_in_seconds:0\r\n"
+		l := w.open()
+		require.False(t, l.identify(l.nodes[0], info, nil, l.clock().Add(-3*time.Second)))
+		require.True(t, l.identify(l.nodes[0], info, nil, l.clock()))
+	})
+}

@@ -68,6 +68,7 @@ func TestACallWhoseConnectionBreaksFailsAsBroken(t *testing.T) {
 		a := o.all()[0]
 		require.ErrorIs(t, a.Err, ErrBroken)
 		require.False(t, a.Unsent)
+		require.EqualValues(t, 1, b.node.Ended())
 		require.Empty(t, b.faults(), "the node has not failed")
 	})
 }
