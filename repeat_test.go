@@ -11,6 +11,9 @@ import (
 
 func TestHungNodeLeavesTimeToRepeatARound(t *testing.T) {
 	for name, call := range lockCalls {
+		if name == "inspect" { // it wants an answer from every node
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 3, func(t *testing.T, w *world) {
 				l := w.open()

@@ -14,6 +14,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
+        with: {fetch-depth: 0} # the linter compares with the released commit
       - uses: actions/setup-go@v6
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends prometheus redis-server spin
