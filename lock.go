@@ -23,7 +23,6 @@ type Lock struct {
 	given   *[]string     // the keys in the order of the call, if they were not sorted
 	ttl     time.Duration // of the acquire
 	maxHold time.Duration // 0 without MaxHold
-	shared  bool          // with KeepToken: other handles may have this token too
 
 	// ctx ends with the lock, and its cause is the result of Err. Before the lock begins, it only has
 	// the caller's values.

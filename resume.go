@@ -96,7 +96,7 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 		r := k.confirm(ctx, first, resumeCmd)
 		if r.won() {
 			l.endFormer(k.former)
-			if first.longest > q.ttl {
+			if first.outlasts {
 				// This may shorten the TTL, so the lock was taken over even if it ends meanwhile: after an
 				// error the former holder would go on.
 				_ = k.Renew(ctx, q.ttl)

@@ -28,18 +28,18 @@ type round struct {
 
 	// Guarded by token.mu. Once the round is closed, later answers only tell where the token is, and
 	// the fields from tally on belong to the caller. It may still overrule a won round by setting cause.
-	calls   []call
-	open    int32 // calls without an answer
-	closed  bool
-	heals   bool      // a node that lacks the token gets it back
-	signal  *signal   // of the caller, while it waits
-	loss    *timeLoss // nil while all nodes have kept time
-	tally   tally
-	errs    []error // by node: why it did not grant; nil while all did
-	cause   error   // what ended the round before its votes did, or overruled them
-	blocked int32   // index of the key that was not free
-	fences  fenceTally
-	longest time.Duration // of the TTLs that a renewal found
+	calls    []call
+	open     int32 // calls without an answer
+	closed   bool
+	heals    bool      // a node that lacks the token gets it back
+	signal   *signal   // of the caller, while it waits
+	loss     *timeLoss // nil while all nodes have kept time
+	tally    tally
+	errs     []error // by node: why it did not grant; nil while all did
+	cause    error   // what ended the round before its votes did, or overruled them
+	blocked  int32   // index of the key that was not free
+	outlasts bool    // a key had more than ttl left
+	fences   fenceTally
 }
 
 // call is the command of a round on its way to one node.
@@ -59,7 +59,7 @@ func (t *token) newRound(cmd *command, args []any, start clock.Instant, ttl time
 		calls: make([]call, len(t.nodes)), open: int32(len(t.nodes)), tally: tally{nodes: len(t.nodes), quorum: t.quorum},
 	}
 	for i := range r.calls {
-		r.calls[i].Owner, r.calls[i].Index, r.calls[i].Class = r, int32(i), cmd.class
+		r.calls[i].Owner, r.calls[i].Index, r.calls[i].Class = r, uint16(i), cmd.class
 	}
 	t.withdraw()
 	if cmd.op != opRelease {

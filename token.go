@@ -27,6 +27,7 @@ type token struct {
 
 	mu      sync.Mutex
 	stage   stage
+	shared  bool // with KeepToken, other handles may have this value too; it does not change
 	until   clock.Instant
 	longest time.Duration // of the TTLs that the keys may have been given
 	on      []presence    // by node

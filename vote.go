@@ -141,7 +141,7 @@ func (r *round) count(i int, a *answer) {
 	}
 	if a.vote == granted {
 		r.fences.count(a.Fence)
-		r.longest, r.closed = max(r.longest, a.Left), r.won()
+		r.outlasts, r.closed = r.outlasts || a.Left > r.ttl, r.tally.granted >= r.tally.quorum
 		return
 	}
 	if r.errs == nil {

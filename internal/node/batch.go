@@ -1,7 +1,6 @@
 package node
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ const (
 	maxChunk = 512     // calls taken from the queue at a time, and releases in one command
 	maxBatch = 4096    // calls in one write, about
 	maxBytes = 1 << 20 // of one write, about
+	maxSpare = 32      // answered batches that are kept for reuse
 )
 
 // request is a call and its command.
@@ -28,14 +28,6 @@ type batch struct {
 	own      int // how many of them the node itself has made
 	answered int
 	sent     time.Duration // by the pulse
-}
-
-var batches = sync.Pool{New: func() any { return new(batch) }}
-
-func (b *batch) recycle() {
-	clear(b.requests)
-	*b = batch{requests: b.requests[:0]}
-	batches.Put(b)
 }
 
 // The order of commands within a chunk. Releases may safely overtake other calls: a command for a
@@ -70,7 +62,8 @@ type encoder struct {
 	evaled    map[string]bool // the scripts that were sent by EVAL, by SHA-1
 	single    atomic.Bool     // the server refuses joined releases; set by the reader
 
-	ranked [otherCommand + 1][]request // these two only save allocations
+	spare  chan *batch                 // answered ones; a sync.Pool would lose them at each collection
+	ranked [otherCommand + 1][]request // these too only save allocations
 	joined []wire.Release
 }
 
@@ -79,10 +72,25 @@ func (e *encoder) full() bool { return len(e.bytes) >= maxBytes || len(e.batch.r
 // take returns the batch, and its bytes, which are valid until the next batch is begun.
 func (e *encoder) take() (*batch, []byte) {
 	b, bytes := e.batch, e.bytes
-	if e.batch, e.bytes = batches.Get().(*batch), bytes[:0]; cap(bytes) > 2*maxBytes {
+	select {
+	case e.batch = <-e.spare:
+	default:
+		e.batch = new(batch)
+	}
+	if e.bytes = bytes[:0]; cap(bytes) > 2*maxBytes {
 		e.bytes = nil
 	}
 	return b, bytes
+}
+
+// recycle keeps an answered batch for reuse. The reader calls it.
+func (e *encoder) recycle(b *batch) {
+	clear(b.requests)
+	*b = batch{requests: b.requests[:0]}
+	select {
+	case e.spare <- b:
+	default:
+	}
 }
 
 // addOwn adds a command of the node itself.

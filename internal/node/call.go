@@ -23,7 +23,7 @@ type Call struct {
 	Owner   Owner
 	at      time.Duration // when it was submitted, by the pulse
 	dropped atomic.Bool
-	Index   int32 // for the owner
+	Index   uint16 // for the owner
 	Class   Class
 }
 

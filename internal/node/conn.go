@@ -47,7 +47,7 @@ type connState struct {
 func newConn(n *Node, socket net.Conn) *conn {
 	return &conn{
 		node: n, socket: socket, login: login{rotated: n.rouse}, exited: make(chan struct{}),
-		out: encoder{node: n, batch: new(batch), evaled: map[string]bool{}},
+		out: encoder{node: n, batch: new(batch), spare: make(chan *batch, maxSpare), evaled: map[string]bool{}},
 	}
 }
 
@@ -164,7 +164,7 @@ func (c *conn) read() {
 			return
 		}
 		if last := c.hear(b, v); last {
-			b.recycle()
+			c.out.recycle(b)
 			if b = nil; c.node.Opaque() || c.node.stopping.Load() {
 				c.node.rouse() // only in these cases does the worker wait for replies
 			}

@@ -333,7 +333,7 @@ func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
 		for i, class := range []Class{Acquire, Question, Renew, Acquire, Release} {
-			require.NoError(t, n.Submit(&Call{Owner: &told{}, Class: class, Index: int32(i)}, clock.Now()))
+			require.NoError(t, n.Submit(&Call{Owner: &told{}, Class: class, Index: uint16(i)}, clock.Now()))
 		}
 		for i := range maxChunk {
 			n.Owe(Debt{Key: fmt.Sprint(i), Late: true})
@@ -343,7 +343,7 @@ func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 		require.Len(t, w.calls, maxChunk/2+5, "debts take half of a batch")
 		var order []int32
 		for _, c := range w.calls[maxChunk/2:] {
-			order = append(order, c.Index)
+			order = append(order, int32(c.Index))
 		}
 		require.Equal(t, []int32{2, 4, 0, 1, 3}, order)
 	})
