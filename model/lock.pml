@@ -55,7 +55,7 @@
 #define CONFIRM 4 /* a further round of an attempt */
 
 /* What a client knows of its command to a node. */
-#define NO_VOTE 0 /* refused, failed, withheld or healed */
+#define NO_VOTE 0 /* refused, failed or withheld */
 #define SENT    1
 #define GRANTED 2
 
@@ -282,11 +282,8 @@ active [2] proctype Clients() {
 #define WITHHELD(c) (GUARDED && TRIES(c))
 #endif
 
-#ifdef LEFT_OUT_HEALED_DO_NOT_COUNT
-#define HEALED(c) false
-#else
-#define HEALED(c) (client[c].round == RENEW || client[c].round == CONFIRM)
-#endif
+/* An acquire needs a free key. All other rounds only extend a token that is there. */
+#define NEEDED(c) (client[c].round == ACQUIRE -> FREE : TOKEN(c))
 
 /* A node without a vote gets no SET, because that token would block the holder's restore. */
 inline withhold(c) {
@@ -317,19 +314,11 @@ inline serve(c) {
 	if
 	:: WITHHELD(c) -> withhold(c)
 	:: client[c].round == RESUME && node[n].token == OVER -> swap(c)
-	:: !WITHHELD(c) && (node[n].token == TOKEN(c) || node[n].token == FREE && client[c].round != RESUME) ->
-		if
-		:: node[n].token == FREE && HEALED(c) ->
-			printf("node %d had lost the token of %c, and stores it again: no vote\n", n + 1, NAME(c))
-		:: else ->
-			node[n].vote[c] = GRANTED;
-			printf("node %d grants the key to %c\n", n + 1, NAME(c))
-		fi;
-		if
-		:: node[n].token == FREE || client[c].round != ACQUIRE -> node[n].life = TTL
-		:: else -> skip
-		fi;
-		node[n].token = TOKEN(c)
+	:: !WITHHELD(c) && node[n].token == NEEDED(c) ->
+		node[n].token = TOKEN(c);
+		node[n].life = TTL;
+		node[n].vote[c] = GRANTED;
+		printf("node %d grants the key to %c\n", n + 1, NAME(c))
 	:: else ->
 		printf("node %d refuses %c\n", n + 1, NAME(c))
 	fi;
@@ -337,9 +326,9 @@ inline serve(c) {
 }
 
 /* Commands do not survive a power cut, and only holders send new ones to a young node. */
-#define MAY_SET(c) (client[c].validity > 0 || TRIES(c) && !node[n].young)
+#define MAY_SET(c) (client[c].validity > 0 || client[c].round == CONFIRM && !node[n].young)
 
-/* A command of a live attempt or lock arrives late, or a second time. */
+/* An acquire arrives after its round, or a healing command is late. Neither is a vote. */
 inline late(c) {
 	node[n].token = TOKEN(c);
 	node[n].life = TTL;
@@ -373,7 +362,7 @@ inline restart(m) {
 	forget(m, 1)
 }
 
-/* A holder puts its key back, and never overwrites another. */
+/* Healing: a holder puts its key back for the time that its lock has left, and never overwrites another. */
 inline restore(c) {
 	if
 	:: client[c].validity > 0 && node[n].token == FREE ->
@@ -385,6 +374,9 @@ inline restore(c) {
 	:: else -> skip
 	fi
 }
+
+/* A holder may heal a node at any time. With a whole TTL, late has the same effect. */
+#define MAY_HEAL(c) (client[c].validity > 0 && RESTORED_LIFE(c) < TTL)
 
 inline late_release(c) { /* only with LEFT_OUT_FRESH_TOKENS */
 	node[n].token = FREE;
@@ -405,6 +397,8 @@ active [NODES] proctype Nodes() {
 	:: d_step { node[n].vote[1] == SENT -> serve(1) }
 	:: d_step { node[n].token == FREE && MAY_SET(0) -> late(0) }
 	:: d_step { node[n].token == FREE && MAY_SET(1) -> late(1) }
+	:: d_step { node[n].token == FREE && MAY_HEAL(0) -> restore(0); same() }
+	:: d_step { node[n].token == FREE && MAY_HEAL(1) -> restore(1); same() }
 	:: d_step { /* A command of an attempt that is over arrives late. */
 		node[n].token == FREE && !node[n].young && (client[0].before || client[1].before) ->
 		node[n].token = OVER;
