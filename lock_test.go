@@ -617,6 +617,7 @@ func TestMinHoldEndsWithTheLoss(t *testing.T) {
 		k := w.hold(w.open(), "orders", 10*time.Second, MinHold(time.Hour))
 		<-k.Done() // the nodes keep the key for a moment more
 		require.ErrorIs(t, k.Release(t.Context()), ErrLost)
+		require.ErrorIs(t, k.Release(t.Context()), ErrReleased)
 		time.Sleep(time.Second)
 		w.keyless("orders")
 	})

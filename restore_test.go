@@ -155,6 +155,7 @@ func TestRestoreIsNoRenewalAndCarriesFencesAndMinHold(t *testing.T) {
 				w.keyless("over")
 				w.all(func(f *fakeNode) {
 					require.Equal(t, k.Fence(), f.number("b"))
+					require.Equal(t, job.Fence(), f.number("job"))
 					require.InDelta(t, k.Validity()*101/100, f.TTL("b"), float64(50*time.Millisecond))
 				})
 				time.Sleep(10 * time.Second)

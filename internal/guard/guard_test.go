@@ -162,7 +162,7 @@ func TestAWallClockThatIsSetForwardEndsNoWindow(t *testing.T) {
 	g = newGuard(3, now)
 	g.Met(0, young("a"), now, now)
 	g.Met(1, young("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Hour}, slept), "may have forgotten keys", "the third node is still awaited")
+	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Hour}, slept.Add(Grace)), "may have forgotten keys", "the third node is still awaited")
 }
 
 func TestANodeThatAnswersAndDoesNotTellItsAgeMayBeOld(t *testing.T) {

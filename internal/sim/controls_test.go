@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
@@ -16,6 +15,7 @@ type control struct {
 	name        string
 	rule        Rule
 	episode     string // that notices it; "" for the part with random faults
+	from        int    // the first seed to try, if the first finding comes late
 	mutations   []mutation
 	environment []string
 }
@@ -33,22 +33,26 @@ var basicControls = []control{
 		"return nodes/2 + 1",
 		"return max(1, nodes/2)",
 	}}},
-	{name: "start read after the answers", rule: OneHolder, mutations: []mutation{{
-		"attempt.go",
+	{name: "start read after the answers", rule: OneHolder, from: 58, mutations: []mutation{{
+		"acquire.go",
 		"k.drift.until(k.begun, r.ttl)",
 		"k.drift.until(now, r.ttl)",
 	}}},
-	{name: "undo skipped", rule: KeysEnd, mutations: []mutation{{
-		"attempt.go",
-		"	r := k.prepare(&round{op: releaseOp",
-		"	return nothing\n	r := k.prepare(&round{op: releaseOp",
+	{name: "undo skipped", rule: KeysEnd, from: 13, mutations: []mutation{{
+		"acquire.go",
+		"k.undo(via.list == nil)",
+		"",
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
 		"internal/node/debt.go",
 		"n.ledger.owe(",
 		"func(Debt) {}(",
 	}}},
-	{name: "renewals count healed nodes", rule: RenewalHolds, mutations: []mutation{{
+	{name: "renewals count healed nodes", rule: RenewalHolds, from: 24, mutations: []mutation{{
+		"renew.go",
+		"renewCmd, wire.Extends",
+		"renewCmd, wire.Heals",
+	}, {
 		"internal/wire/results.go",
 		"return Result{Outcome: Healed}",
 		"return Result{Outcome: Done}",
@@ -59,14 +63,14 @@ var basicControls = []control{
 		"return time.Minute",
 	}}},
 	{name: "release waits for all it asked", rule: CallsReturn, mutations: []mutation{{
-		"lock.go",
-		"r.await(context.Background(), timeout)",
-		"r.await(context.Background(), 100*timeout)",
+		"release.go",
+		"k.deadline(now, k.nodeTimeout(k.ttl))",
+		"k.deadline(now, 100*k.nodeTimeout(k.ttl))",
 	}}},
-	{name: "guard window of a short ttl", rule: OneHolder, mutations: []mutation{{
+	{name: "guard window of a short ttl", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
 		"max(l.TTL, l.MinHold, s.MaxTTL)",
-		"max(l.TTL, l.MinHold)",
+		"max(l.TTL/2, l.MinHold)",
 	}}},
 	{name: "window without drift", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
@@ -79,9 +83,9 @@ var basicControls = []control{
 		"if m.Runs > 0 && now.Ago(m.Started) > time.Hour {",
 	}}},
 	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
-		"internal/node/identity.go",
-		"c.node.Opaque() && !c.node.Trusted",
-		"false",
+		"clients.go",
+		"	s := guard.ParseInfo(info)",
+		"	if known && n.Opaque() {\n		return true\n	}\n	s := guard.ParseInfo(info)",
 	}}},
 	{name: "guard that does not heed new connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
@@ -102,9 +106,9 @@ var basicControls = []control{
 		"	if false {",
 	}}},
 	{name: "a failed resumption shortens a life", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
-		"call.go",
-		"mode: wire.Extends",
-		"mode: wire.Resets",
+		"resume.go",
+		"k.ttl, wire.Extends)",
+		"k.ttl, wire.Resets)",
 	}}},
 	{name: "release wakes nobody", rule: WakingWorks, mutations: []mutation{{
 		"scripts.lua",
@@ -123,8 +127,8 @@ var basicControls = []control{
 	}}},
 	{name: "lost locks keep their place", rule: KeyIsTaken, mutations: []mutation{{
 		"lock.go",
-		"k.locker.lines.Abandon(places)",
-		"_ = places",
+		"k.lines.Abandon(k.places)",
+		"",
 	}}},
 	{name: "list without expiry", rule: WaitersLeave, mutations: []mutation{{
 		"scripts.lua",
@@ -141,7 +145,7 @@ var basicControls = []control{
 		"('ZREM', list, channel)",
 		"('ZSCORE', list, channel)",
 	}}},
-	{name: "who gives up stays in the list", rule: InOrder, mutations: []mutation{{
+	{name: "who gives up stays in the list", rule: InOrder, from: 19, mutations: []mutation{{
 		"internal/waiting/lists.go",
 		"	if gate != NoGate {\n		ln.lines.leave(",
 		"	if gate < NoGate {\n		ln.lines.leave(",
@@ -151,15 +155,15 @@ var basicControls = []control{
 		"ln.since = since",
 		"ln.since = 0",
 	}}},
-	{name: "numbers are not raised", rule: FencesGrow, mutations: []mutation{{
+	{name: "numbers are not raised", rule: FencesGrow, from: 164, mutations: []mutation{{
 		"fence.go",
-		"return stored >= k.quorum",
+		"return grants.stored >= k.quorum",
 		"return true",
 	}}},
 	{name: "some number instead of the largest", rule: FencesGrow, mutations: []mutation{{
-		"fence.go",
-		"case fence > largest:",
-		"case largest == 0:",
+		"vote.go",
+		"r.fences.count(a.Fence)",
+		"if r.fences.largest == 0 || a.Fence <= r.fences.largest { r.fences.count(a.Fence) }",
 	}}},
 	{name: "the proposal instead of a larger number", rule: FencesGrow, mutations: []mutation{{
 		"scripts.lua",
@@ -171,12 +175,12 @@ var basicControls = []control{
 		"for i = n + 1, #keys do\n		writeFence(",
 		"for i = n + 1, n do\n		writeFence(",
 	}}},
-	{name: "only the first of several keys is fenced", rule: FencesGrow, mutations: []mutation{{
+	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 41, mutations: []mutation{{
 		"scripts.lua",
 		"for i = n + 1, #keys do\n		writeFence(",
 		"for i = n + 1, n + 1 do\n		writeFence(",
 	}}},
-	{name: "a fence life without the clock's lead", rule: FencesGrow, mutations: []mutation{{
+	{name: "a fence life without the clock's lead", rule: FencesGrow, from: 148, mutations: []mutation{{
 		"scripts.lua",
 		"lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)",
 		"lead = 0",
@@ -186,67 +190,64 @@ var basicControls = []control{
 		"for i = n, 1, -1 do",
 		"for i = 1, 1 do",
 	}}},
-	{name: "renewals pass over keys that are missing", rule: RenewalHolds, mutations: []mutation{{
+	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 47, mutations: []mutation{{
 		"scripts.lua",
-		"if missing then\n	return {2}",
-		"if missing and not left then\n	return {2}",
+		"missing = missing or not value",
+		"missing = (missing or i == 1) and not value",
 	}}},
 	{name: "a resumption that fails is undone", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
-		"attempt.go",
-		"k.swapBack(now)\n		return nothing",
-		"return k.undo(r, now)",
+		"resume.go",
+		"k.swapBack()",
+		"k.undo(false)",
 	}}},
 	{name: "resumption where the token is missing", rule: RenewalHolds, mutations: []mutation{{
 		"internal/wire/results.go",
 		"	case numbers[0] == 3:\n		return Result{Outcome: Missing}",
 		"	case numbers[0] == 3:\n		return Result{Outcome: Done}",
 	}}},
-	{name: "a resend takes a refusal for a grant of its own", rule: OneHolder, mutations: []mutation{{
-		"call.go",
-		"	out.twice = a.Twice\n",
-		"	if out.twice = a.Twice; out.twice && out.vote == refused {\n" +
-			"		out.vote, out.err, out.place = granted, nil, present\n	}\n",
-	}}},
-	{name: "a resend counts twice", rule: OneHolder, mutations: []mutation{{
-		"call.go",
-		"	out.twice = a.Twice\n",
-		"	if out.twice = a.Twice; out.twice && out.vote == granted && r.op.acquires() {\n" +
-			"		r.claim.mu.Lock()\n		r.tally.count(granted)\n		r.claim.mu.Unlock()\n	}\n",
+	{name: "a command that was cut off is a grant", rule: OneHolder, mutations: []mutation{{
+		"command.go",
+		"delivery: cutOff, vote: failed, err: from.Err",
+		"delivery: cutOff, vote: granted",
 	}, {
-		"attempt.go", // or its second count would notice
-		"	return count >= r.tally.quorum\n",
-		"	return r.tally.granted >= r.tally.quorum\n",
+		"vote.go",
+		"a.vote == granted && cmd.class == remote.Acquire",
+		"a.Outcome == wire.Done && cmd.class == remote.Acquire",
+	}, {
+		"round.go",
+		"c.epoch == n.epoch() && ",
+		"",
 	}}},
-	{name: "an undo misses the first copy", rule: KeysEnd, mutations: []mutation{{
-		"call.go",
-		"return a.unanswered || a.twice",
-		"return a.unanswered",
+	{name: "an undo misses a command that was cut off", rule: KeysEnd, from: 53, mutations: []mutation{{
+		"presence.go",
+		"p.late = true",
+		"p.place = absent",
 	}}},
 	{name: "queued calls outlive their rounds", rule: KeysEnd, mutations: []mutation{{
-		"call.go",
-		"if c.ended || c.newest != r {",
+		"vote.go",
+		"if t.latest != r {",
 		"if false {",
 	}, {
 		"internal/node/queue.go",
 		"return c.dropped.Load()",
 		"return false",
 	}}},
-	{name: "ties are not settled", rule: TieIsSettled, mutations: []mutation{{
+	{name: "ties are not settled", rule: TieIsSettled, from: 56, mutations: []mutation{{
 		"redlock.go",
 		"failure != nil && failure.isTied()",
 		"failure != nil && len(keys) == 0",
 	}}},
-	{name: "renewals restore no keys", rule: LocksLive, episode: "heirs", mutations: []mutation{{
-		"scripts.lua",
-		"if not ours[i] or not keeps and",
-		"if ends[i] == -2 then\n	elseif not ours[i] or not keeps and",
+	{name: "renewals heal no nodes", rule: LocksLive, episode: "heirs", mutations: []mutation{{
+		"heal.go",
+		"(&healing{token: t, node: i}).submit()",
+		"",
 	}}},
-	{name: "half of an even number is a quorum", rule: OneHolder, mutations: []mutation{{
+	{name: "half of an even number is a quorum", rule: OneHolder, from: 14, mutations: []mutation{{
 		"quorum.go",
 		"return nodes/2 + 1",
 		"return (nodes + 1) / 2",
 	}}},
-	{name: "another server is dated by its uptime", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
+	{name: "another server is dated by its uptime", rule: OneHolder, episode: "rolling restart", from: 42, mutations: []mutation{{
 		"internal/guard/age.go",
 		"n.Runs > 1 && !heard.Over(n.Started)",
 		"false",
@@ -256,7 +257,7 @@ var basicControls = []control{
 		"return ttl + 2*s.Allowance(ttl)",
 		"return 2*ttl + time.Hour",
 	}}},
-	{name: "renewals come too late", rule: LocksLive, mutations: []mutation{{
+	{name: "renewals come too late", rule: LocksLive, from: 18, mutations: []mutation{{
 		"drift.go",
 		"return validity/2 - time.Duration(random*float64(validity/10))",
 		"return validity - time.Duration(random*float64(validity/100))",
@@ -285,15 +286,17 @@ const controlSeeds = "1000"
 
 // TestEveryControlStillFitsTheCode keeps the list from falling behind the library.
 func TestEveryControlStillFitsTheCode(t *testing.T) {
-	for _, c := range controls {
-		texts := make(map[string]string)
+	checkFit(t, controlMutants())
+}
+
+// controlMutants returns the mutations of all controls, so that one build has them all.
+func controlMutants() (mutants []mutant) {
+	for i, c := range controls {
 		for _, m := range c.mutations {
-			if texts[m.file] == "" {
-				texts[m.file] = read(t, filepath.Join(root, m.file))
-			}
-			texts[m.file] = m.apply(t, texts[m.file])
+			mutants = append(mutants, mutant{mutation: m, number: fmt.Sprint(i + 1)})
 		}
 	}
+	return mutants
 }
 
 // TestBrokenLibrariesAreFoundOut proves that the simulator can fail. Each control breaks its rule
@@ -306,27 +309,26 @@ func TestBrokenLibrariesAreFoundOut(t *testing.T) {
 	case chosen == "half":
 		sample = 2
 	case chosen == "none" || testing.Short():
-		t.Skip("builds the library once for each control")
+		t.Skip("takes long: make controls")
 	}
+	simulator := buildWithMutants(t, controlMutants())
 	for i, c := range controls {
 		if i%sample != 0 {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel() // a build uses one core most of the time
 			begin := time.Now()
-			child := build(t, false, c.mutations...)
-			built := time.Since(begin)
 			environment := append([]string{
-				envSeeds + "=" + controlSeeds, envFrom + "=1", envPart + "=" + cmp.Or(c.episode, randomFaults),
+				envSeeds + "=" + controlSeeds, envFrom + "=" + fmt.Sprint(max(1, c.from)),
+				envMutant + "=" + fmt.Sprint(i+1), envPart + "=" + cmp.Or(c.episode, randomFaults),
 				envWant + "=" + string(c.rule), envControl + "=" + c.name,
 			}, c.environment...)
-			output, failed := child.run(environment...)
+			output, failed := simulator.run(environment...)
 			seed := regexp.MustCompile(`seed \d+: ` + string(c.rule) + `.*`).FindString(output)
 			if !failed || seed == "" {
 				t.Fatalf("no violation of %s in %s seeds\n%s", c.rule, controlSeeds, output)
 			}
-			t.Logf("%s (built in %.1fs, found in %.1fs)", seed, built.Seconds(), (time.Since(begin) - built).Seconds())
+			t.Logf("%s (found in %.1fs)", seed, time.Since(begin).Seconds())
 		})
 	}
 }

@@ -13,9 +13,9 @@ var episodeControls = []control{
 		"max(0, ",
 	}}},
 	{name: "a restored key has no allowance", rule: KeysOutlast, episode: "power cut", mutations: []mutation{{
-		"restore.go",
-		"k.drift.ttlFor(left)",
-		"wholeMillis(left)+time.Millisecond",
+		"heal.go",
+		"t.drift.ttlFor(left)",
+		"wholeMillis(left)+1e6",
 	}}},
 	{name: "holders do not watch silent nodes", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"held.go",
@@ -23,29 +23,37 @@ var episodeControls = []control{
 		"l.watchNodes(false)",
 	}}},
 	{name: "nodes without a vote get the token", rule: NoVoteNoKey, episode: "power cut", mutations: []mutation{{
-		"call.go",
-		"case why == nil:",
-		"case why == nil || r.op != resumeOp:",
+		"vote.go",
+		"case why != nil: //",
+		"case why != nil && r.cmd == resumeCmd: //",
+	}, {
+		"vote.go",
+		"case r.calls[i].epoch != t.nodes[i].epoch():",
+		"default:",
 	}}},
 	{name: "the rest of MinHold is not restored", rule: MinHoldLasts, episode: "power cut", mutations: []mutation{{
-		"restore.go",
-		"k.ended && !k.kept {",
-		"k.ended {",
+		"heal.go",
+		" && t.stage != kept",
+		"",
 	}}},
 	{name: "a key lost in a restart is a refusal", rule: LocksLive, episode: "power cut", mutations: []mutation{{
-		"restore.go",
-		"a.vote, a.err = failed, errRestored",
-		"_ = errRestored",
+		"vote.go",
+		"a.vote, a.err = failed, errForgot",
+		"",
 	}}},
 	{name: "votes for a renewal outlive their nodes", rule: KeysOutlast, episode: "slow vote", mutations: []mutation{{
 		"renew.go",
-		"r.verdict == won && !r.stands()",
+		"r.won() && !r.stands(now)",
 		"false",
+	}, {
+		"renew.go", // or the nodes that missed the renewal would make up the quorum
+		"r.healMissing()",
+		"",
 	}}},
 	{name: "a late restore keeps the lock", rule: LossIsTold, episode: "absent holder", mutations: []mutation{{
-		"restore.go",
+		"lock.go",
 		"gaps >= k.quorum",
-		"gaps > len(k.spots)",
+		"gaps > len(k.on)",
 	}}},
 	{name: "a common start cuts MinHold short", rule: MinHoldLasts, episode: "absent holder", mutations: []mutation{{
 		"internal/guard/age.go",
@@ -53,7 +61,7 @@ var episodeControls = []control{
 		")",
 	}}},
 	{name: "calls do not wait for a new deployment", rule: FreeIsGranted, episode: "new deployment", mutations: []mutation{{
-		"attempt.go",
+		"acquire.go",
 		"failure != nil && l.awaitVotes(",
 		"false && l.awaitVotes(",
 	}}},
@@ -62,9 +70,9 @@ var episodeControls = []control{
 		"complete && len(loss.nodes) < max(2, l.quorum)",
 		"complete",
 	}, {
-		"node.go",
-		"	case !r.op.guarded:\n",
-		"	case !r.op.guarded:\n	case n.lostTime.Load() != nil:\n		why = errAnew\n",
+		"vote.go",
+		"	case r.cmd == resumeCmd &&",
+		"	case r.cmd.op == opAcquire && t.nodes[i].lostTime.Load() != nil:\n		why = errUnidentified\n	case r.cmd == resumeCmd &&",
 	}}},
 	{name: "time lost on a quorum is ignored", rule: KeysOutlast, episode: "paused machine", mutations: []mutation{{
 		"losttime.go",
@@ -87,18 +95,18 @@ var episodeControls = []control{
 		"largest == 0",
 	}}},
 	{name: "a failed resumption keeps its token", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
-		"attempt.go",
-		"k.swapBack(now)",
-		"k.ended = true",
+		"resume.go",
+		"k.former != nil && p.mayHold()",
+		"false && p.mayHold()",
 	}}},
 	{name: "the heir leaves the former token behind", rule: KeysEnd, episode: "heirs", mutations: []mutation{{
-		"lock.go",
-		"	k.releaseFormer(now)\n",
+		"release.go",
+		"	k.releaseFormer()\n",
 		"",
 	}, {
-		"restore.go",
-		"k.token, k.former, k.until",
-		"k.token, any(nil), k.until",
+		"heal.go",
+		"t.value, t.former, t.until",
+		"t.value, any(nil), t.until",
 	}}},
 	{name: "the former handle goes on", rule: LossIsTold, episode: "heirs", mutations: []mutation{{
 		"resume.go",
@@ -106,8 +114,8 @@ var episodeControls = []control{
 		"",
 	}}},
 	{name: "a released lock can be resumed", rule: MinHoldLasts, episode: "heirs", mutations: []mutation{{
-		"lock.go",
-		"k.script(k.releasedToken(), ",
-		"k.script(k.token, ",
+		"release.go",
+		"t.script(t.releasedValue(), ",
+		"t.script(t.value, ",
 	}}},
 }

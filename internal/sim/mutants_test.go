@@ -8,6 +8,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -77,6 +78,9 @@ func (m mutation) inGo() mutation {
 // begins with a changed copy of its body. The copy runs if the environment names the mutant.
 func withMutants(t *testing.T, mutants []mutant, file, text string) string {
 	t.Helper()
+	if !slices.ContainsFunc(mutants, func(m mutant) bool { return m.inGo().file == file }) {
+		return text
+	}
 	set := token.NewFileSet()
 	parsed, err := parser.ParseFile(set, file, text, parser.SkipObjectResolution)
 	if err != nil {
@@ -89,17 +93,18 @@ func withMutants(t *testing.T, mutants []mutant, file, text string) string {
 			continue
 		}
 		begin, end := set.Position(f.Body.Lbrace).Offset+1, set.Position(f.Body.Rbrace).Offset
-		copies := ""
+		copies, bodies := "", make(map[string]string) // by number: a control may change a function twice
 		for _, m := range mutants {
-			change := m.inGo()
-			if change.file != file || !strings.Contains(text[begin:end], change.old) {
-				continue
+			if change := m.inGo(); change.file == file && strings.Contains(text[begin:end], change.old) {
+				bodies[m.number] = change.apply(t, cmp.Or(bodies[m.number], text[begin:end]))
 			}
-			body := change.apply(t, text[begin:end])
+		}
+		for _, number := range slices.Sorted(maps.Keys(bodies)) {
+			body := bodies[number]
 			if f.Type.Results == nil {
 				body += "\nreturn"
 			}
-			copies += fmt.Sprintf("\nif %s == %q {\n//line mutant-%s:1\n%s\n}", chosen, m.number, m.number, body)
+			copies += fmt.Sprintf("\nif %s == %q {\n//line mutant-%s:1\n%s\n}", chosen, number, number, body)
 		}
 		if copies != "" {
 			changed = fmt.Sprintf("%s%s\n//line %s:%d\n%s", changed[:begin], copies, path.Base(file),
@@ -113,9 +118,17 @@ func withMutants(t *testing.T, mutants []mutant, file, text string) string {
 	return fmt.Sprintf("%s; import mutants \"os\"%s\nvar %s = mutants.Getenv(%q)\n", changed[:name], changed[name:], chosen, envMutant)
 }
 
+// buildWithMutants compiles the simulator with all mutants.
+func buildWithMutants(t *testing.T, mutants []mutant) *child {
+	t.Helper()
+	return &child{t, compile(t, "internal/sim", false, func(t *testing.T, file, text string) string {
+		return seeded(t, file, withMutants(t, mutants, file, text))
+	})}
+}
+
 // TestEveryMutantStillFitsTheCode keeps the list from falling behind the library.
 func TestEveryMutantStillFitsTheCode(t *testing.T) {
-	mutants, texts, tests := readMutants(t), make(map[string]string), ""
+	mutants, tests := readMutants(t), ""
 	files, _ := filepath.Glob(filepath.Join(root, "*_test.go"))
 	for _, file := range files {
 		tests += read(t, file)
@@ -124,6 +137,15 @@ func TestEveryMutantStillFitsTheCode(t *testing.T) {
 		if m.by != "" && m.by != bySeeds && !strings.Contains(tests, "func "+m.by+"(") {
 			t.Errorf("mutant %s: there is no %s any more", m.number, m.by)
 		}
+	}
+	checkFit(t, mutants)
+}
+
+// checkFit fails unless each mutant changes one place inside a function or a script, and the result parses.
+func checkFit(t *testing.T, mutants []mutant) {
+	t.Helper()
+	texts := make(map[string]string)
+	for _, m := range mutants {
 		after := m.apply(t, read(t, filepath.Join(root, m.file)))
 		for _, script := range strings.Split(after, "-- script: ")[1:] {
 			if _, err := luaparse.Parse(strings.NewReader("--"+script), m.file); err != nil {
@@ -150,21 +172,14 @@ func TestMutants(t *testing.T) {
 		t.Skip("takes long: make mutants")
 	}
 	mutants := readMutants(t)
-	change := func(t *testing.T, file, text string) string {
-		if !strings.HasSuffix(file, ".go") {
-			return text
-		}
-		return withMutants(t, mutants, file, text)
-	}
+	change := func(t *testing.T, file, text string) string { return withMutants(t, mutants, file, text) }
 	suites := make(map[string]suite)
 	for _, m := range append(mutants, mutant{}) { // the last one stands for the root package
 		if room := path.Dir(m.file); suites[room].command == nil {
 			suites[room] = newSuite(room, compile(t, room, false, change))
 		}
 	}
-	simulator := &child{t, compile(t, "internal/sim", false, func(t *testing.T, file, text string) string {
-		return seeded(t, file, change(t, file, text))
-	})}
+	simulator := buildWithMutants(t, mutants)
 	for _, m := range mutants {
 		t.Run(m.number+" "+strings.ReplaceAll(m.file, "/", "."), func(t *testing.T) { // go test -run splits names at a slash
 			t.Parallel()
@@ -214,7 +229,7 @@ type suite struct {
 func newSuite(room, binary string) suite {
 	s := suite{filepath.Join(root, room), []string{binary, "-test.short", "-test.failfast"}}
 	if data, err := os.ReadFile(binary); err == nil && bytes.Contains(data, []byte("rapid.nofailfile")) {
-		s.command = append(s.command, "-rapid.nofailfile") // leave nothing in the tree
+		s.command = append(s.command, "-rapid.shrinktime=1ms", "-rapid.nofailfile") // leave nothing in the tree
 	}
 	return s
 }
@@ -241,9 +256,9 @@ func (s suite) firstToFail(m mutant, pattern string) string {
 }
 
 // run reports whether the tests that match a pattern pass. All tests of the root package get ten minutes, others
-// one: a mutant may loop for ever.
+// 20 s: a mutant may loop for ever.
 func (s suite) run(number, pattern, leftOut string) (output string, passes bool) {
-	limit := "1m"
+	limit := "20s"
 	if pattern == "." && s.dir == root {
 		limit = "10m"
 	}

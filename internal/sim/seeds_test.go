@@ -37,7 +37,7 @@ func usualSeeds() int { return 100 }
 
 func TestMain(m *testing.M) {
 	if os.Getenv(envControls) == "" {
-		_ = os.Setenv(envControls, "none") // each is a build of the library: .ci/run controls, make controls
+		_ = os.Setenv(envControls, "none") // they take long: .ci/run controls, make controls
 	}
 	redis.SetLogger(&logging.VoidLogger{})
 	os.Exit(m.Run())
