@@ -53,7 +53,7 @@ func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *Quorum
 		k.places = via.places
 		r := k.newAcquire(q.ttl, via)
 		by = r.runAcquire(ctx, via, by)
-		if r = k.confirm(ctx, r, confirmCmd); r.won() {
+		if r = k.establish(ctx, r, confirmCmd); r.won() {
 			return k, nil
 		}
 		k.undo(via.list == nil)
@@ -149,27 +149,32 @@ func (r *round) voteDueIn() time.Duration {
 	return 0
 }
 
-// confirm begins the lock if its first round is won. That round may not stand: a connection that
-// carried a vote has ended, or the fences differ. Undoing it would give the key away, so renewals that
-// carry the fence go out until one stands. confirm returns the last round; the lock has begun if and
-// only if that is won.
-func (k *Lock) confirm(ctx context.Context, r *round, cmd *command) *round {
+// establish begins the lock if its first round is won, after confirming that if need be. It returns the
+// last round; the lock has begun if and only if that is won.
+func (k *Lock) establish(ctx context.Context, r *round, cmd *command) *round {
 	if !r.won() {
 		return r
 	}
 	if k.chooseFence(r.fences) {
-		k.begin(r)
+		k.accept(r)
 		if r.cause != errVotesEnded {
 			return r
 		}
 	}
+	return k.confirm(ctx, r, cmd)
+}
+
+// confirm follows a won round that does not stand: a connection that carried a vote has ended, or the
+// fences differ. Undoing it would give the key away, so renewals that carry the fence go out until one
+// stands. It returns the last one.
+func (k *Lock) confirm(ctx context.Context, r *round, cmd *command) *round {
 	for by := k.deadline(k.clock(), k.nodeTimeout(r.ttl)); ; {
 		k.mu.Lock()
 		r = k.newRound(cmd, k.script(k.value, k.former, r.ttl, wire.Extends), k.clock(), r.ttl)
 		k.mu.Unlock()
 		r.run(ctx, by)
 		if r.won() {
-			k.begin(r)
+			k.accept(r)
 		}
 		if !r.repeats(by) {
 			return r
@@ -177,8 +182,8 @@ func (k *Lock) confirm(ctx context.Context, r *round, cmd *command) *round {
 	}
 }
 
-// begin makes the token a lock after a won round, or gives the round the cause why not.
-func (k *Lock) begin(r *round) {
+// accept makes the token a lock after a won round, or gives the round the cause why not.
+func (k *Lock) accept(r *round) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := k.clock()
@@ -186,10 +191,10 @@ func (k *Lock) begin(r *round) {
 	switch {
 	case k.until.Over(now):
 		r.cause = &tooLateError{now.Since(k.begun), r.ttl}
-	case !k.locker.remember(k): // first, so that a restart is either seen by stands or finds the lock to restore
+	case !k.locker.track(k): // first, so that a restart is either seen by stands or finds the lock to restore
 		r.cause = ErrClosed
 	case !r.stands(now):
-		k.locker.forget(k)
+		k.locker.untrack(k)
 		r.cause = errVotesEnded
 	default:
 		k.planRenewal(k.begun, r.ttl)

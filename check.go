@@ -134,7 +134,7 @@ func (e examinee) Meet(ctx context.Context) bool {
 func (e examinee) Put(ctx context.Context, args ...any) (hear func() check.Answer) {
 	answered := make(chan check.Answer, 1)
 	sent := e.node.Clock()
-	taken := e.node.ask(args, sent, func(reply wire.Value, err error) {
+	taken := e.node.query(args, sent, func(reply wire.Value, err error) {
 		answered <- check.Answer{Reply: reply.Any(), Err: err, Sent: sent, Heard: e.node.Clock()}
 	})
 	return func() check.Answer {

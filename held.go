@@ -21,9 +21,9 @@ func (k *Lock) id() any {
 	return k.value
 }
 
-// remember records a held lock, so that it is restored, and ended by Close. It returns false once
+// track records a held lock, so that it is restored, and ended by Close. It returns false once
 // the Locker is closed.
-func (l *Locker) remember(k *Lock) bool {
+func (l *Locker) track(k *Lock) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -37,7 +37,7 @@ func (l *Locker) remember(k *Lock) bool {
 	return true
 }
 
-func (l *Locker) forget(k *Lock) {
+func (l *Locker) untrack(k *Lock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.held, k.id())
@@ -83,7 +83,7 @@ func (k *Lock) stopKeeping() {
 	if k.stage == kept {
 		k.stage = freed
 		k.timer.Stop()
-		k.locker.forget(k)
+		k.locker.untrack(k)
 		k.locker.kept.Add(-1)
 	}
 }

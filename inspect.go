@@ -94,7 +94,7 @@ func (s *nodeSet) look(
 	answered, args := make(chan int, len(s.nodes)), wire.InspectArgs(inspectScript, key)
 	for i, n := range s.nodes {
 		readings[i].Err = timeoutError(timeout)
-		n.ask(args, s.clock(), func(reply wire.Value, err error) {
+		n.query(args, s.clock(), func(reply wire.Value, err error) {
 			arrived[i] = wire.ReadInspection(reply, err)
 			answered <- i
 		})

@@ -51,7 +51,7 @@ func (l *Locker) Lead(
 		if err != nil {
 			return err
 		}
-		if lost, err := lock.run(ctx, fn); lost == nil {
+		if lost, err := lock.work(ctx, fn); lost == nil {
 			if ended := ctx.Err(); ended != nil && !errors.Is(err, ended) {
 				return errors.Join(ended, err)
 			}

@@ -301,7 +301,7 @@ func (k *Lock) end(next stage, cause error) {
 		k.withdraw()
 	}
 	if next != kept {
-		k.locker.forget(k)
+		k.locker.untrack(k)
 	}
 	if next != freed && len(k.places) > 0 { // the next caller finds the keys taken, so there is nobody to wake
 		k.lines.Abandon(k.places)

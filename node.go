@@ -24,15 +24,15 @@ type node struct {
 
 func (n *node) isDown() bool { return n.Stats().Fault != nil }
 
-// ask queues a question, and repeats it for a node timeout while connections break. It calls heed once,
+// query queues a question, and repeats it for a node timeout while connections break. It calls heed once,
 // with the reply or an error, and reports whether the node took the question.
-func (n *node) ask(args []any, since clock.Instant, heed func(reply wire.Value, err error)) (taken bool) {
+func (n *node) query(args []any, since clock.Instant, heed func(reply wire.Value, err error)) (taken bool) {
 	err := n.Ask(args, n.Clock(), func(reply wire.Value, err error) {
 		switch err = cmp.Or(err, reply.Err()); {
 		case err == nil:
 			heed(reply, nil)
 		case errors.Is(err, remote.ErrBroken) && n.Clock().Since(since) < n.Timeout:
-			n.ask(args, since, heed)
+			n.query(args, since, heed)
 		default:
 			heed(wire.Value{}, wire.Explain(err))
 		}

@@ -188,15 +188,15 @@ func (l *Locker) Do(
 	if err != nil {
 		return err
 	}
-	lost, err := k.run(ctx, fn)
+	lost, err := k.work(ctx, fn)
 	if lost != nil && !errors.Is(err, lost) {
 		return errors.Join(err, lost)
 	}
 	return err
 }
 
-// run calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.
-func (k *Lock) run(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (lost, err error) {
+// work calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.
+func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (lost, err error) {
 	defer func() { _ = k.Release(ctx) }()
 	inner, cancel := k.Context(ctx)
 	defer cancel()

@@ -93,7 +93,7 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 	for n, end := 0, l.deadline(l.clock(), timeout); ; n++ {
 		k := l.newHeir(ctx, q, token, begin)
 		first := k.swap(ctx, n == 0 && !q.keepToken)
-		r := k.confirm(ctx, first, resumeCmd)
+		r := k.establish(ctx, first, resumeCmd)
 		if r.won() {
 			l.endFormer(k.former)
 			if first.outlasts {

@@ -201,7 +201,7 @@ func TestVoteForAResumptionEndsWithItsConnection(t *testing.T) {
 		r.cmd = resumeCmd
 		w.nodes[0].Cut()
 		time.Sleep(10 * time.Millisecond)
-		k.begin(r)
+		k.accept(r)
 		require.Equal(t, errVotesEnded, r.cause)
 	})
 }

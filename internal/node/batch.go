@@ -63,7 +63,7 @@ type encoder struct {
 	single    atomic.Bool     // the server refuses joined releases; set by the reader
 
 	spare  chan *batch                 // answered ones; a sync.Pool would lose them at each collection
-	ranked [otherCommand + 1][]request // these too only save allocations
+	ranked [otherCommand + 1][]request // like spare, these two only save allocations
 	joined []wire.Release
 }
 
