@@ -16,7 +16,7 @@ import (
 )
 
 // Renew resets the TTL of the lock to ttl, counted from now, on every node that holds the token. It
-// restores the token on nodes that lost the key. It returns nil if a quorum still held the token.
+// returns nil if a quorum still held it. Nodes that lost the key get it back one round trip later.
 //
 // Until is then start + ttl − drift, where start is the first send of this renewal. Until is
 // earlier if a previous renewal with a shorter TTL was cut off and may still arrive. Renew first

@@ -166,7 +166,7 @@ func (q *acquire) take(ctx context.Context, l *redlock.Locker, opts []redlock.Ac
 }
 
 func (q *acquire) renew() error {
-	return q.app.WithNodes(func(ctx context.Context, _ cli.Settings, l *redlock.Locker) error {
+	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 		lock, err := l.Resume(ctx, q.keys[0], q.token, q.ttl, redlock.KeepToken())
 		if err == nil { // store the key again on nodes that have lost it
 			if failure := lock.Renew(ctx, q.ttl); errors.Is(failure, redlock.ErrLost) {
@@ -179,6 +179,7 @@ func (q *acquire) renew() error {
 		case err != nil:
 			return cli.Refused(err)
 		}
+		awaitAllNodes(ctx, lock, s)
 		return q.print(lock)
 	})
 }
