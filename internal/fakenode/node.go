@@ -85,7 +85,8 @@ func (n *Node) newServer() *miniredis.Miniredis {
 		if cmd == "SCRIPT" && len(args) > 0 && args[0] == exists {
 			return false
 		}
-		return n.hook(c, cmd, args...) || cmd == "EVALSHA" && n.evalsha(m, s, c, args)
+		return n.hook(c, cmd, args...) || cmd == "EVALSHA" && n.evalsha(m, s, c, args) ||
+			cmd == "SCRIPT" && reload(s, c, args)
 	})
 	return m
 }

@@ -31,7 +31,7 @@ var nested = sync.OnceValue(func() (state reflect.Value) {
 	return state
 })
 
-// exists is a subcommand of SCRIPT. Only evalsha sends it, and the hook does not see it.
+// exists is a subcommand of SCRIPT. Only knows sends it, and the hook does not see it.
 const exists = "EXISTS"
 
 // evalsha runs a quick script. It returns false if miniredis has to answer: the server does not know
@@ -45,8 +45,7 @@ func (n *Node) evalsha(m *miniredis.Miniredis, s *server.Server, c *server.Peer,
 	if !quick || c.Resp3 || c.Ctx != nil && !reflect.ValueOf(c.Ctx).Elem().IsZero() {
 		return false
 	}
-	known := luascript.Dispatch(s, nil, "SCRIPT", exists, args[0]).List
-	if len(known) == 0 || known[0].Int == 0 {
+	if !knows(s, args[0]) {
 		return false
 	}
 	state := reflect.New(nested().Type()) // a copy, because commands may change it
@@ -57,5 +56,24 @@ func (n *Node) evalsha(m *miniredis.Miniredis, s *server.Server, c *server.Peer,
 	})
 	m.Unlock()
 	c.WriteRaw(string(wire.AppendReply(nil, reply)))
+	return true
+}
+
+func knows(s *server.Server, sha string) bool {
+	known := luascript.Dispatch(s, nil, "SCRIPT", exists, sha).List
+	return len(known) > 0 && known[0].Int != 0
+}
+
+// reload answers SCRIPT LOAD for a script that the server has. miniredis would parse it again, which
+// takes half of the time of a test with many Lockers.
+func reload(s *server.Server, c *server.Peer, args []string) bool {
+	if len(args) != 2 || args[0] != "load" {
+		return false
+	}
+	sha := wire.ScriptOf(args[1]).SHA
+	if !knows(s, sha) {
+		return false
+	}
+	c.WriteBulk(sha)
 	return true
 }

@@ -201,6 +201,9 @@ func (s *Server) launch(args, environment []string) (*process, error) {
 	return startProcess(s.binary, args, environment)
 }
 
+// given has the ports that this process has used: a server that was killed needs its port again.
+var given sync.Map
+
 // freePort returns a port without a listener. It is below the range that the system uses for
 // outgoing connections. A port in that range could be given to a client after Kill, and the client
 // could then connect to itself.
@@ -208,6 +211,9 @@ func freePort() (int, error) {
 	var last error
 	for range portTries {
 		port := firstPort + rand.IntN(lastPort-firstPort+1)
+		if _, taken := given.LoadOrStore(port, true); taken {
+			continue
+		}
 		listener, err := net.Listen("tcp", address(port))
 		if err == nil {
 			return port, listener.Close()
