@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
 func TestSingleNodeThatLosesTimeIsReportedAndKeepsItsVote(t *testing.T) {
@@ -126,5 +128,17 @@ func TestLocksAreVerifiedWhenTheNetworkIsBackAfterAPause(t *testing.T) {
 		w.hold(w.open(), "orders", time.Minute)
 		time.Sleep(15 * time.Second)
 		require.Error(t, k.Err(), "two holders")
+	})
+}
+
+// Timers of virtual time cannot stand still, so the pause sets the clock back.
+func TestHolderLearnsOfItsLossAfterAPauseLongerThanItsLockerHasRun(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		var paused atomic.Int64
+		l := w.openBy(func() clock.Instant { return virtualNow().Add(-time.Duration(paused.Load())) })
+		k := w.hold(l, "orders", 10*time.Second)
+		paused.Store(int64(time.Minute))
+		time.Sleep(11 * time.Second)
+		require.ErrorIs(t, k.Err(), ErrLost)
 	})
 }

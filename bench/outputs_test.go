@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -29,7 +30,7 @@ func TestFilesThatCannotBeWrittenAreRefusedBeforeTheMeasurement(t *testing.T) {
 
 func TestAMeasurementIsPrintedEvenIfItsFilesCannotBeWritten(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := os.Stat("/dev/full"); err == nil {
+	if _, err := os.Stat("/dev/full"); err == nil && runtime.GOOS != "windows" { // wine has one, with another text
 		status, stdout, stderr := runFor(t, t.Context(), "-embed", "-d", "50ms", "-report", "/dev/full")
 		require.Equal(t, exitNothing, status)
 		require.Contains(t, stdout, "rate/s")

@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -408,6 +409,9 @@ func TestRealServersOverTLSWithClientCertificates(t *testing.T) {
 }
 
 func TestRealServersOverAUnixSocket(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("servers for Windows have no Unix sockets")
+	}
 	socket := filepath.Join(t.TempDir(), "redis.sock")
 	r := startReal(t, 1, "--unixsocket", socket)
 	l := openURLs(t, []string{"unix://" + socket + "?db=2"})

@@ -114,7 +114,7 @@ func (r *realNodes) survivesPowerCut(k *redlock.Lock, ttl, down time.Duration) {
 	require.ErrorIs(t, asNewProcess(t.Context(), redistest.URLs(r.servers), k.Key(), ttl), redlock.ErrHeld)
 	t.Logf("a free key after %v; %d new processes refused", served.Round(time.Millisecond), endSiege())
 	require.NoError(t, k.Err())
-	require.Equal(t, len(r.servers), r.storing(k))
+	eventually(t, func() bool { return r.storing(k) == len(r.servers) }) // our clients may hold dead connections
 	require.NoError(t, k.Renew(t.Context(), ttl))
 }
 

@@ -28,7 +28,7 @@ type Pulse struct {
 
 // beat is one beat. due counts from base.
 type beat struct {
-	at   time.Duration // by the pulse
+	at   time.Duration // by the pulse; never negative, so that never minus it cannot overflow
 	due  time.Duration // when the next one is; 0: there is none
 	lost time.Duration // time that this process has lost so far
 }
@@ -99,7 +99,7 @@ func (p *Pulse) start() {
 
 func (p *Pulse) arm(lost time.Duration) {
 	elapsed := p.clock().Since(p.base)
-	p.state.Store(&beat{at: elapsed - lost, due: elapsed + beatPeriod, lost: lost})
+	p.state.Store(&beat{at: max(0, elapsed-lost), due: elapsed + beatPeriod, lost: lost})
 	time.AfterFunc(beatPeriod, p.beat)
 }
 
@@ -110,7 +110,7 @@ func (p *Pulse) beat() {
 		p.arm(lost)
 		return
 	}
-	p.state.Store(&beat{at: elapsed - lost, lost: lost})
+	p.state.Store(&beat{at: max(0, elapsed-lost), lost: lost})
 	p.armed.Store(false)
 	if p.needed(elapsed) && p.armed.CompareAndSwap(false, true) {
 		p.arm(lost) // touched just now
