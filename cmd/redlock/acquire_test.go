@@ -112,7 +112,7 @@ func TestAKeyWithAValueThatIsNoLockIsNotCalledHeld(t *testing.T) {
 	}
 	text := `"cart" cannot be locked: ` + servers[2].Addr() + " holds a hash, not a lock; choose another key\n"
 	for _, args := range [][]string{
-		{"acquire", "cart", "--ttl", "30s"}, {"run", "cart", "--", os.Args[0]}, {"run", "--exit-held", "0", "cart", "--", "true"},
+		{"acquire", "cart", "--ttl", "30s"}, {"run", "cart", "--", os.Args[0]}, {"run", "--exit-held", "0", "cart", "--", os.Args[0]},
 	} {
 		assert.Equal(t, outcome{cli.ExitUsage, "", "redlock: " + text}, i.run(t, args...))
 	}

@@ -44,6 +44,11 @@ func (c *checker) loses(node int, tokens map[string]string) {
 	defer c.mu.Unlock()
 	for key, token := range tokens {
 		c.mistakes[loss{node, key, token}] = time.Now()
+		if o := c.operations[owner(token)]; o != nil {
+			for _, former := range o.offered { // a Resume that fails cannot put it back there
+				c.mistakes[loss{node, key, former}] = time.Now()
+			}
+		}
 	}
 }
 
