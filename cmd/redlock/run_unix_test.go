@@ -83,9 +83,9 @@ func TestTheCommandAnswersTheWatchdogOfSystemd(t *testing.T) {
 }
 
 func TestASignalEndsTheWaitingForTheLock(t *testing.T) {
-	servers, i := embedded(t, 3)
-	put(t, "job", token, time.Minute, servers...)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
+		servers, i := embedded(t, 3) // new ones, or late commands of the former process would count
+		put(t, "job", token, time.Minute, servers...)
 		var errText bytes.Buffer
 		before := servers[0].CommandCount()
 		c := redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "--wait", "forever", "job", "--", roletest.Program(), "0")
