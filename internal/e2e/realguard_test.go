@@ -2,9 +2,11 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -55,16 +57,21 @@ func startFor(t *testing.T, n int, cluster bool) []*redistest.Server {
 		return redistest.ForTest(t, n)
 	}
 	servers := redistest.ForTest(t, n, "--cluster-enabled", "yes")
-	takeAllSlots(t, servers)
+	for _, s := range servers {
+		require.NoError(t, plainClient(t, s).ClusterAddSlotsRange(t.Context(), 0, 16383).Err())
+	}
+	awaitClusters(t, servers)
 	return servers
 }
 
-func takeAllSlots(t *testing.T, servers []*redistest.Server) {
+// awaitClusters waits until servers in cluster mode accept writes, which is two seconds after their start at least.
+func awaitClusters(t *testing.T, servers []*redistest.Server) {
 	t.Helper()
 	for _, s := range servers {
 		c := plainClient(t, s)
-		_ = c.ClusterAddSlotsRange(t.Context(), 0, 16383).Err() // some may be known from before
-		eventually(t, func() bool { return c.ClusterInfo(t.Context()).Val()[:16] == "cluster_state:ok" })
+		require.Eventually(t, func() bool {
+			return strings.HasPrefix(c.ClusterInfo(t.Context()).Val(), "cluster_state:ok")
+		}, soon, 50*time.Millisecond)
 	}
 }
 
@@ -85,30 +92,27 @@ func TestRealServersThatRestartAreNoticedThroughEveryKindOfClient(t *testing.T) 
 				}
 				return overClients(t, clients)
 			}
-			const ttl = 20 * time.Second
-			a, b := open(), open()
-			for i, l := range []*redlock.Locker{a, b} {
-				k, err := l.Acquire(t.Context(), fmt.Sprint("warm", i), ttl, redlock.Wait(2*ttl))
-				require.NoError(t, err)
-				require.NoError(t, k.Release(t.Context()))
+			const ttl = 2 * time.Minute
+			r, holder, other := &realNodes{t: t, servers: servers}, open(), open()
+			// A grant needs only two nodes. To a locker that has not met the third, that one is new, not restarted.
+			require.NoError(t, r.hold(other, "warm", ttl, false).Release(t.Context()))
+			r.hold(holder, "orders", ttl, false)
+			require.NoError(t, holder.Close()) // it restores nothing, so only the guard protects its lock
+			for _, s := range servers[1:] {
+				// The keys go and the slots stay: a ClusterClient would remember an empty map of slots for long.
+				require.NoError(t, errors.Join(s.Kill(), s.Restart()))
 			}
-			k, err := a.TryAcquire(t.Context(), "orders", ttl)
-			require.NoError(t, err)
-			restartEmpty(t, servers[1:]...)
-			if kind.cluster {
-				takeAllSlots(t, servers[1:])
-			}
-			for begin := time.Now(); time.Since(begin) < 5*time.Second; time.Sleep(50 * time.Millisecond) {
-				twin, err := b.TryAcquire(t.Context(), "orders", ttl)
-				if err == nil {
-					t.Fatalf("granted on %d nodes while the first lock is valid for %v", twin.Nodes(), k.Validity())
+			for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+				_, err := other.TryAcquire(t.Context(), "orders", ttl)
+				require.ErrorIs(t, err, redlock.ErrNotAcquired)
+				if strings.Count(err.Error(), "vote withheld") == 2 {
+					break
 				}
+				require.Less(t, time.Since(begin), soon, err)
 			}
-			restarts := 0
-			for _, n := range b.Stats().Nodes {
-				restarts += n.Restarts
+			for i, restarts := range []int{0, 1, 1} {
+				require.Equal(t, restarts, other.Stats().Nodes[i].Restarts, "node %d", i)
 			}
-			require.Equal(t, 2, restarts)
 		})
 	}
 }
