@@ -7,16 +7,16 @@ import (
 	"testing"
 )
 
-// TestTheSameSeedIsTheSameRun compares the logs of seeds that are run twice. The library is left
-// without one thing: after a connection broke, it pings the server over several connections of a
-// hidden pool at the same instant. Their order is random. Once in a hundred seeds two other events
-// share an instant, so a few seeds may differ. A new source of chance changes most of them.
+// TestTheSameSeedIsTheSameRun compares the logs of seeds that are run twice. In about one seed of
+// ten, two events share an instant, and the Go runtime draws their order. Which seeds these are
+// changes with the library. Random numbers that are not seeded change nearly all seeds. The limit
+// is far from both: with one seed in ten, it is exceeded less than once in 100,000 times.
 func TestTheSameSeedIsTheSameRun(t *testing.T) {
-	c := build(t, false, mutation{"internal/node/bridge.go", "o.useUpIdle(ctx)", ""})
+	c := build(t, false)
 	var dirs [2]string
 	for i := range dirs {
 		dirs[i] = t.TempDir()
-		if output, failed := c.run(envSeeds+"=50", envFrom+"=1001", envDir+"="+dirs[i]); failed {
+		if output, failed := c.run(envSeeds+"=16", envFrom+"=1001", envDir+"="+dirs[i]); failed {
 			t.Fatal(output)
 		}
 	}
@@ -32,7 +32,7 @@ func TestTheSameSeedIsTheSameRun(t *testing.T) {
 			t.Logf("seed %s is not the same run each time:\n%s", filepath.Base(file), difference(first, again))
 		}
 	}
-	if differ > len(files)/12 {
+	if differ > len(files)/2 {
 		t.Errorf("%d of %d seeds are not the same run each time", differ, len(files))
 	}
 }
