@@ -12,10 +12,11 @@ import (
 
 // route is the way of an attempt: to all nodes at once, or through the gate of one of its keys.
 type route struct {
-	gate   int             // or noGate
-	atOnce bool            // the key is probably free: ask the others without waiting for the gate
-	list   *waiting.Line   // the caller enters this key's waiting list at the gate; nil for none
-	places []*waiting.Line // in this process's lines; the lock keeps them
+	gate   int              // or noGate
+	atOnce bool             // the key is probably free: ask the others without waiting for the gate
+	list   *waiting.Place   // the caller enters this key's waiting list at the gate; nil for none
+	places []*waiting.Place // in this process's lines; the lock keeps them
+	choice []int            // the permits that the gate chooses from; nil for a key with one
 }
 
 // attempt finds out whether the keys are free, and takes them if so. It meets the nodes and asks them.
@@ -32,9 +33,9 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *Qu
 	begin := l.clock()
 	contact := l.contactDeadline(begin, q.ttl)
 	unmet := l.meet(ctx, q.lease(), l.quorum, contact)
-	k, failure := l.ask(ctx, q, via)
+	k, failure := l.askAny(ctx, q, via)
 	if failure != nil && l.awaitVotes(ctx, q.lease(), unmet, contact, failure) {
-		k, failure = l.ask(ctx, q, via)
+		k, failure = l.askAny(ctx, q, via)
 	}
 	elapsed := l.clock().Since(begin)
 	if failure != nil {
@@ -49,7 +50,7 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *Qu
 func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *QuorumError) {
 	start := l.clock() // before the first send: validity counts from here
 	for by := l.deadline(start, l.nodeTimeout(q.ttl)); ; start = l.clock() {
-		k := l.newLock(ctx, q, start)
+		k := l.newLock(ctx, q, via.choice, start)
 		k.places = via.places
 		r := k.newAcquire(q.ttl, via)
 		by = r.runAcquire(ctx, via, by)
@@ -59,7 +60,7 @@ func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *Quorum
 		k.undo(via.list == nil)
 		unconfirmed := r.cmd == confirmCmd && r.cause == nil && slices.Contains(r.errs, errMissing) // they may vote now
 		if !r.repeats(by) && (!unconfirmed || l.left(by) <= 0) {
-			failure := r.failure(k.Keys())
+			failure := r.failure(slices.Clone(q.keys))
 			failure.blocked, failure.trip = k.keys[r.blocked].(string), failure.Elapsed
 			return nil, failure
 		}
@@ -73,21 +74,27 @@ func (k *Lock) newAcquire(ttl time.Duration, via route) *round {
 	if k.cfg.fencing {
 		proposal = strconv.FormatInt(k.proposal(), 10)
 	}
-	script := func(at wire.Listing) []any {
-		return wire.AcquireArgs(acquireScript, k.keys, k.value, ttl, proposal, k.cfg.fenceLife, at)
-	}
 	r := k.newRound(setCmd, nil, k.begun, ttl) // no other goroutine knows the token yet
-	if len(k.keys) > 1 || k.cfg.fencing {
-		r.cmd, r.args = acquireCmd, script(wire.Listing{})
+	var at wire.Listing
+	if via.choice != nil {
+		at.Name, at.Width = wire.ListName(k.keys[0].(string)), len(k.keys)/len(via.choice)
+	} else {
+		r.propose(proposal)
+	}
+	if via.list != nil {
+		at.Name, at.Channel, at.Since = wire.ListName(via.list.Key), via.list.Entry, via.list.Enter(via.gate)
 	}
 	if via.gate != noGate {
-		var at wire.Listing
-		if via.list != nil {
-			at = wire.Listing{Name: wire.ListName(via.list.Key), Channel: k.channel, Since: via.list.Enter(via.gate)}
-		}
-		r.gate, r.atGate = via.gate, &gateRequest{args: script(at), listing: at}
+		r.gate, r.atGate = via.gate, &gateRequest{proposal: proposal, listing: at}
 	}
 	return r
+}
+
+// propose makes the round use the script, unless SET NX is enough for its keys.
+func (r *round) propose(fence string) {
+	if t := r.token; len(t.keys) > 1 || fence != "" {
+		r.cmd, r.args = acquireCmd, wire.AcquireArgs(acquireScript, t.keys, t.value, r.ttl, fence, t.cfg.fenceLife, wire.Listing{})
+	}
 }
 
 // runAcquire runs the first round of a lock. The other nodes are asked only if the gate does not
@@ -95,8 +102,14 @@ func (k *Lock) newAcquire(ttl time.Duration, via route) *round {
 // their own then; runAcquire returns the deadline that applied last.
 func (r *round) runAcquire(ctx context.Context, via route, by deadline) deadline {
 	t, passed := r.token, true
-	if via.gate != noGate && !via.atOnce {
+	gateFirst := via.gate != noGate && !via.atOnce
+	if gateFirst || via.choice != nil {
 		passed = r.askGate(ctx, by)
+	}
+	if via.choice != nil {
+		passed = r.takeChosen(by)
+	}
+	if gateFirst {
 		by = t.deadline(t.clock(), by.timeout)
 	}
 	if passed {
@@ -120,6 +133,26 @@ func (r *round) askGate(ctx context.Context, by deadline) bool {
 	r.token.mu.Lock()
 	defer r.token.mu.Unlock()
 	return !r.closed && r.calls[r.gate].vote != refused
+}
+
+// takeChosen narrows the keys of the token to the permit that the gate has granted. Without a grant it
+// closes the round, and the keys stay for the undo: a silent gate may have taken any of them.
+func (r *round) takeChosen(by deadline) bool {
+	t := r.token
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !r.gateAnswered() && !r.closed {
+		r.count(r.gate, &answer{vote: failed, err: timeoutError(by.timeout)})
+	}
+	if r.calls[r.gate].vote != granted {
+		r.closed = true
+		return false
+	}
+	width := r.atGate.listing.Width
+	first := r.atGate.result.Chosen / width * width
+	t.keys = slices.Clone(t.keys[first : first+width]) // the only call has ended, so no node reads them
+	r.propose(r.atGate.proposal)
+	return !r.closed
 }
 
 // isExplained reports whether an acquire is decided, and a caller that lost knows what to do next: the

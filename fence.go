@@ -13,7 +13,7 @@ import (
 // than the time since the last grant.
 //
 // Send it to the guarded resource with every write. The resource must refuse a fence below the
-// largest it has seen.
+// largest it has seen. With Permits, each permit has fences of its own, so compare them by Permit.
 func (k *Lock) Fence() int64 {
 	if k.isZero() {
 		return 0

@@ -16,12 +16,20 @@ const noGate = waiting.NoGate
 // gate returns the node with the waiting list of a key. Rendezvous hashing of key and address
 // chooses it, so all lockers find the same node without asking. If a node is down, only its own
 // keys move. If lockers disagree, waiting is slower but locks stay safe.
-func (s *nodeSet) gate(key any, now clock.Instant) int { return s.gateAmong(key, now, false) }
+func (s *nodeSet) gate(key any, now clock.Instant) int {
+	return s.gateAmong(key, func(n *node) bool { return n.Answers(now) })
+}
 
-// gateAmong is gate. With met, it passes over nodes whose first contact is still under way, because
-// such a node may hang, and that shows only at the end of the contact.
-func (s *nodeSet) gateAmong(key any, now clock.Instant, met bool) int {
-	h := hashOf(key.(string))
+// metGate is gate, but passes over nodes whose first contact is still under way, because such a node
+// may hang, and that shows only at the end of the contact.
+func (s *nodeSet) metGate(key any, now clock.Instant) int {
+	return s.gateAmong(key, func(n *node) bool { return n.Answers(now) && n.Introduced() })
+}
+
+// gateAmong returns the first node in the key's order that fits, or 0 if none does: the attempt will
+// tell why.
+func (s *nodeSet) gateAmong(key any, fits func(*node) bool) int {
+	h := hashOf(wire.KeyOf(key.(string)))
 	for below := uint64(math.MaxUint64); ; {
 		best, bestScore := noGate, uint64(0)
 		for i, n := range s.nodes {
@@ -30,9 +38,9 @@ func (s *nodeSet) gateAmong(key any, now clock.Instant, met bool) int {
 			}
 		}
 		switch {
-		case best == noGate: // all are down: the attempt will say so
+		case best == noGate:
 			return 0
-		case s.nodes[best].Answers(now) && (!met || s.nodes[best].Introduced()):
+		case fits(s.nodes[best]):
 			return best
 		}
 		below = bestScore
@@ -49,7 +57,7 @@ func mix(h uint64) uint64 {
 // gateRequest is what an acquire asks the gate instead of the command for the other nodes. The gate
 // has one vote like them, and also tells who holds the key and for how long.
 type gateRequest struct {
-	args     []any
+	proposal string       // for the fence
 	listing  wire.Listing // the place in the waiting list, if the caller waits
 	withheld error        // the gate has no vote, and only keeps the list; set when the call is sent
 	result   wire.Result  // guarded by token.mu until the round is closed
@@ -61,30 +69,28 @@ type gateRequest struct {
 type handover struct {
 	*nodeSet
 	released clock.Instant
-	listed   bool // the release of a single key takes this process off the waiting list
+	entry    string // what the release of a single key takes off the waiting list
 
 	mu     sync.Mutex
-	places []*waiting.Line // nil once they are passed on
-	open   int             // gates that have not answered
+	places []*waiting.Place // nil once they are passed on
+	open   int              // gates that have not answered
 	woke   bool
 }
 
-// leaves returns the channel to take off the waiting list, or "". h may be nil.
+// leaves returns the entry to take off the waiting list, or "". h may be nil.
 func (h *handover) leaves() string {
-	if h == nil || !h.listed {
+	if h == nil {
 		return ""
 	}
-	return h.channel
+	return h.entry
 }
 
-// heard takes the answer of a key's gate. If a waiter was woken, the places are kept for one more round
+// heard takes the answer of the gate of key i. If a waiter was woken, the places are kept for one more round
 // trip: that of the waiter, which may be as far from the gate as we are from our furthest node.
-func (h *handover) heard(key string, woke bool) {
+func (h *handover) heard(i int, woke bool) {
 	h.mu.Lock()
-	for _, ln := range h.places {
-		if woke && ln.Key == key {
-			ln.Crowd()
-		}
+	if woke && h.places != nil {
+		h.places[i].Crowd()
 	}
 	h.open, h.woke = h.open-1, h.woke || woke
 	last, waits := h.open == 0, h.woke
@@ -129,23 +135,22 @@ func (h *handover) pass() {
 // wakeNext wakes the next waiter of each of several keys that were freed together. With a handover this
 // process also leaves their lists. Without one, a caller of this process may be the one to wake.
 func (s *nodeSet) wakeNext(keys []any, h *handover) {
-	for _, key := range keys {
+	for i, key := range keys {
 		name, now := key.(string), s.clock()
 		gate := s.gate(name, now)
 		if h == nil {
 			s.nodes[gate].WakeNext(name, s.channel)
 			continue
 		}
-		var refused error
-		s.lines.Depart(name, gate, func() {
-			leave := []wire.Release{{Key: name, Token: s.channel, Listed: true, Channel: s.channel}}
-			refused = s.nodes[gate].Ask(wire.ReleaseArgs(nil, releaseScript, leave), now, func(reply wire.Value, _ error) {
-				part, _ := wire.ReplyToRelease(reply, 0, 1)
-				h.heard(name, wire.ReadRelease(part).Woke)
-			})
+		place := h.places[i] // they are passed on only after the last gate was asked
+		place.Release(gate)
+		leave := []wire.Release{{Key: name, Token: s.channel, Listed: true, Channel: place.Entry}}
+		refused := s.nodes[gate].Ask(wire.ReleaseArgs(nil, releaseScript, leave), now, func(reply wire.Value, _ error) {
+			part, _ := wire.ReplyToRelease(reply, 0, 1)
+			h.heard(i, wire.ReadRelease(part).Woke)
 		})
 		if refused != nil {
-			h.heard(name, false)
+			h.heard(i, false)
 		}
 	}
 }

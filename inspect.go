@@ -58,7 +58,20 @@ type NodeState struct {
 // the others. With every other error the State is nil. That is ctx's error if ctx ended first, or
 // ErrClosed. Keys that no lock can have are refused, and nothing is sent.
 func (l *Locker) Inspect(ctx context.Context, key string) (*State, error) {
+	states, err := l.InspectPermits(ctx, key, 1)
+	if states == nil {
+		return nil, err
+	}
+	return states[0], err
+}
+
+// InspectPermits is Inspect for a key with n permits (see Permits). It returns a State for each, in the
+// order of their numbers. Inspect shows permit 0 alone.
+func (l *Locker) InspectPermits(ctx context.Context, key string, n int) ([]*State, error) {
 	if err := keyname.Check([]string{key}, l.cfg.prefix); err != nil {
+		return nil, err
+	}
+	if err := keyname.CheckPermits([]string{key}, l.cfg.prefix, n); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -70,62 +83,96 @@ func (l *Locker) Inspect(ctx context.Context, key string) (*State, error) {
 	defer l.leave()
 
 	start := l.clock()
-	readings, err := l.look(ctx, l.cfg.prefix+key, l.cfg.nodeTimeout, nil)
+	seen, err := l.look(ctx, permitNames(l.cfg.prefix+key, n), l.cfg.nodeTimeout, nil)
 	if err != nil {
 		return nil, fmt.Errorf("redlock: inspect %s: %w", keyname.Quote(key), err)
 	}
-	state := stateOf(key, l.quorum, readings)
-	for i, n := range l.nodes {
-		state.Nodes[i].Node = n.name
+	states := make([]*State, n)
+	for permit, s := range seen {
+		states[permit] = stateOf(key, l.quorum, s.readings)
+		for i, n := range l.nodes {
+			states[permit].Nodes[i].Node = n.name
+		}
+		if e := l.shortfall(key, s.readings); e != nil {
+			e.Elapsed, err = l.clock().Since(start), e
+		}
 	}
-	if e := shortfall(state, l.quorum, readings); e != nil {
-		e.Elapsed = l.clock().Since(start)
-		return state, e
-	}
-	return state, nil
+	return states, err
 }
 
-// look asks all nodes who holds a key. It waits for them until the timeout, or until enough says so.
-// The error is that of ctx.
+// permitNames returns the names of the first n permits of a stored key.
+func permitNames(key string, n int) []string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = wire.PermitName(key, i)
+	}
+	return names
+}
+
+// sighting is what the nodes have said about one key.
+type sighting struct {
+	readings []wire.Reading // by node
+	open     int
+}
+
+// look asks all nodes who holds the keys. It waits for them until the timeout. If enough is not nil, it
+// is asked after each answer whether to stop, and Close ends the wait too. The error is that of ctx, or
+// ErrClosed.
 func (s *nodeSet) look(
-	ctx context.Context, key string, timeout time.Duration, enough func(readings []wire.Reading, open int) bool,
-) ([]wire.Reading, error) {
-	readings, arrived := make([]wire.Reading, len(s.nodes)), make([]wire.Reading, len(s.nodes))
-	answered, args := make(chan int, len(s.nodes)), wire.InspectArgs(inspectScript, key)
-	for i, n := range s.nodes {
-		readings[i].Err = timeoutError(timeout)
-		n.query(args, s.clock(), func(reply wire.Value, err error) {
-			arrived[i] = wire.ReadInspection(reply, err)
-			answered <- i
-		})
+	ctx context.Context, keys []string, timeout time.Duration, enough func(seen []sighting, latest int) bool,
+) ([]sighting, error) {
+	type arrival struct {
+		key, node int
+		reading   wire.Reading
+	}
+	seen, arrivals := make([]sighting, len(keys)), make(chan arrival, len(keys)*len(s.nodes))
+	for k, key := range keys {
+		seen[k] = sighting{slices.Repeat([]wire.Reading{{Err: timeoutError(timeout)}}, len(s.nodes)), len(s.nodes)}
+		args := wire.InspectArgs(inspectScript, key)
+		for i, n := range s.nodes {
+			n.query(args, s.clock(), func(reply wire.Value, err error) {
+				arrivals <- arrival{k, i, wire.ReadInspection(reply, err)}
+			})
+		}
+	}
+	var closed <-chan struct{}
+	if enough != nil {
+		closed = s.life.Done()
 	}
 	limit := s.pulse.Timer(timeout)
 	defer limit.Stop()
-	for open := len(s.nodes); open > 0 && (enough == nil || !enough(readings, open)); {
+	for open := cap(arrivals); open > 0; {
 		select {
-		case i := <-answered:
-			readings[i], open = arrived[i], open-1
+		case a := <-arrivals:
+			seen[a.key].readings[a.node] = a.reading
+			seen[a.key].open--
+			if open--; enough != nil && enough(seen, a.key) {
+				return seen, nil
+			}
 		case <-limit.C:
 			if limit.Over() {
-				return readings, nil
+				return seen, nil
 			}
 		case <-ctx.Done():
 			return nil, ctx.Err()
+		case <-closed:
+			return nil, ErrClosed
 		}
 	}
-	return readings, nil
+	return seen, nil
 }
 
-// isHeld reports whether a quorum is seen to hold one token within the timeout.
-func (s *nodeSet) isHeld(ctx context.Context, key string, timeout time.Duration) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
-	readings, _ := s.look(ctx, key, timeout, func(readings []wire.Reading, open int) bool {
-		most := len(agreeing(readings))
-		return most >= s.quorum || most+open < s.quorum
+// areHeld reports whether each key is seen to have one token on a quorum within the timeout.
+func (s *nodeSet) areHeld(ctx context.Context, keys []string, timeout time.Duration) bool {
+	held := make(map[int]bool)
+	_, _ = s.look(ctx, keys, timeout, func(seen []sighting, k int) bool {
+		most := len(agreeing(seen[k].readings))
+		if most >= s.quorum {
+			held[k] = true
+		}
+		return len(held) == len(keys) || most+seen[k].open < s.quorum
 	})
-	return len(agreeing(readings)) >= s.quorum
+	return len(held) == len(keys)
 }
 
 // agreeing returns the readings with the most common token.
@@ -163,13 +210,13 @@ func stateOf(key string, quorum int, readings []wire.Reading) *State {
 
 // shortfall returns the error of an Inspect with answers from fewer than a quorum of nodes, else
 // nil. Every answer counts as a grant, whatever the node holds.
-func shortfall(s *State, quorum int, readings []wire.Reading) *QuorumError {
+func (s *nodeSet) shortfall(key string, readings []wire.Reading) *QuorumError {
 	e := &QuorumError{
-		Op: opInspect, Keys: []string{s.Key}, Quorum: quorum,
-		Nodes: make([]NodeError, len(s.Nodes)), class: ErrNoQuorum,
+		Op: opInspect, Keys: []string{key}, Quorum: s.quorum,
+		Nodes: make([]NodeError, len(s.nodes)), class: ErrNoQuorum,
 	}
 	for i, r := range readings {
-		e.Nodes[i].Node = s.Nodes[i].Node
+		e.Nodes[i].Node = s.nodes[i].name
 		if r.Answered {
 			e.Granted++
 			continue
@@ -177,7 +224,7 @@ func shortfall(s *State, quorum int, readings []wire.Reading) *QuorumError {
 		e.Failed++
 		e.Nodes[i].Err = r.Err
 	}
-	if e.Granted >= quorum {
+	if e.Granted >= s.quorum {
 		return nil
 	}
 	return e

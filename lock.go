@@ -31,7 +31,7 @@ type Lock struct {
 
 	// Guarded by token.mu.
 	timer   *time.Timer
-	places  []*waiting.Line // at the heads of this process's lines, so that it does not compete with itself
+	places  []*waiting.Place // at the heads of this process's lines, so that it does not compete with itself
 	renewal renewalState
 }
 
@@ -48,21 +48,28 @@ type renewalState struct {
 	over     chan struct{} // closed when the running one ends; nil if no caller waits for that
 }
 
-// newLock makes a lock with a fresh token. It has not begun.
-func (l *Locker) newLock(ctx context.Context, q *request, start clock.Instant) *Lock {
+// newLock makes a lock with a fresh token. It has not begun. Its keys are those of all the given
+// permits, until the gate has chosen one; nil stands for permit 0.
+func (l *Locker) newLock(ctx context.Context, q *request, permits []int, start clock.Instant) *Lock {
 	k := &Lock{
 		token: token{
-			nodeSet: &l.nodeSet, on: make([]presence, len(l.nodes)), keys: make([]any, len(q.keys)),
+			nodeSet: &l.nodeSet, on: make([]presence, len(l.nodes)),
 			value: newToken(q.owner), begun: start, longest: q.ttl, minHold: q.minHold,
 		},
 		locker: l, ctx: l.observer.lifeFor(ctx), ttl: q.ttl, maxHold: q.maxHold, renewal: renewalState{auto: q.autoRenew},
 	}
-	if len(q.keys) == 1 {
-		k.keys[0] = l.cfg.prefix + q.keys[0]
+	if len(q.keys) == 1 && permits == nil {
+		k.keys = []any{l.cfg.prefix + q.keys[0]}
 		return k
 	}
-	for i, key := range l.stored(q.keys) {
-		k.keys[i] = key
+	if permits == nil {
+		permits = []int{0}
+	}
+	stored := l.stored(q.keys)
+	for _, permit := range permits {
+		for _, key := range stored {
+			k.keys = append(k.keys, wire.PermitName(key, permit))
+		}
 	}
 	if !slices.IsSorted(q.keys) {
 		given := slices.Clone(q.keys)
@@ -83,7 +90,7 @@ func (k *Lock) Key() string {
 }
 
 // nameOf returns a key without the prefix.
-func (k *Lock) nameOf(i int) string { return k.keys[i].(string)[len(k.cfg.prefix):] }
+func (k *Lock) nameOf(i int) string { return wire.KeyOf(k.keys[i].(string))[len(k.cfg.prefix):] }
 
 // Keys returns all keys of the lock, in the order given.
 func (k *Lock) Keys() []string {

@@ -280,6 +280,7 @@ type acquireConfig struct {
 	minSet    bool
 	resumes   bool // the call is Resume
 	keepToken bool
+	permits   int
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }
@@ -332,9 +333,9 @@ func MinHold(d time.Duration) AcquireOption {
 
 func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireConfig, error) {
 	if len(opts) == 0 { // nothing to check; this path allocates nothing
-		return acquireConfig{owner: c.owner}, nil
+		return acquireConfig{owner: c.owner, permits: 1}, nil
 	}
-	a := acquireConfig{owner: c.owner}
+	a := acquireConfig{owner: c.owner, permits: 1}
 	for i, opt := range opts {
 		if opt == nil {
 			return a, fmt.Errorf("redlock: opts[%d]: the option is nil", i)

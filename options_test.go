@@ -204,7 +204,7 @@ func TestTryAcquireRefusesToWait(t *testing.T) {
 
 func TestABadTTLOfARenewalIsNamedAndNothingIsSent(t *testing.T) {
 	l := deafLocker(t, WithNodeTimeout(50*time.Millisecond))
-	k := l.newLock(t.Context(), &request{keys: []string{"k"}, ttl: time.Second}, clock.Instant{})
+	k := l.newLock(t.Context(), &request{keys: []string{"k"}, ttl: time.Second}, nil, clock.Instant{})
 	for ttl, part := range map[time.Duration]string{
 		0: "10ms … 8784h0m0s", maxTTL + 1: "10ms … 8784h0m0s", minTTL: "node timeout of 50ms",
 	} {
@@ -248,10 +248,10 @@ func TestTheOptionsOfAnAcquireOverrideThoseOfTheLocker(t *testing.T) {
 	require.NoError(t, err)
 	a, err := c.forAcquire(time.Second, nil)
 	require.NoError(t, err)
-	require.Equal(t, acquireConfig{owner: "locker"}, a)
+	require.Equal(t, acquireConfig{permits: 1, owner: "locker"}, a)
 	a, err = c.forAcquire(time.Second, []AcquireOption{Owner("call"), Wait(0), MaxHold(time.Second), AutoRenew()})
 	require.NoError(t, err)
-	require.Equal(t, acquireConfig{owner: "call", ownerSet: true, waitSet: true, maxHold: time.Second, holdSet: true, autoRenew: true}, a)
+	require.Equal(t, acquireConfig{permits: 1, owner: "call", ownerSet: true, waitSet: true, maxHold: time.Second, holdSet: true, autoRenew: true}, a)
 }
 
 func TestOpenAndNewRefuseToBeWithoutNodes(t *testing.T) {

@@ -231,7 +231,7 @@ func deafLock(nodes int, now func() clock.Instant, ttl time.Duration) *Lock {
 		l.nodes = append(l.nodes, deafNode(fmt.Sprintf("n%d:1", i), time.Second, now))
 	}
 	l.guard, l.pulse = cfg.newGuard(make([]endpoint, nodes), now()), l.nodes[0].Pulse
-	return l.newLock(context.Background(), &request{keys: []string{"orders"}, ttl: ttl}, now())
+	return l.newLock(context.Background(), &request{keys: []string{"orders"}, ttl: ttl}, nil, now())
 }
 
 // deafRound is a round that gets the answers that a test gives.

@@ -101,7 +101,8 @@ func start(cfg config, endpoints []endpoint, now func() clock.Instant) *Locker {
 	l.contact.Store(new(make(chan struct{})))
 	l.unmet.Store(int32(len(endpoints)))
 	l.life, l.end = context.WithCancel(context.Background())
-	l.lines = waiting.New(now, cfg.backoffMax, func(key string, gate int) { l.nodes[gate].Withdraw(key, l.channel) })
+	l.lines = waiting.New(now, cfg.backoffMax, l.channel,
+		func(key, entry string, gate int) { l.nodes[gate].Withdraw(key, entry) })
 	l.renewals = pacer.NewRenewals(now,
 		func(k *Lock) *int32 { return &k.renewal.place }, func(k *Lock) { go k.renewItself() })
 	for _, e := range endpoints {

@@ -96,7 +96,9 @@ func (k *Lock) endByRelease(now clock.Instant) (r *round, h *handover) {
 		return k.newRelease(now, noGate, releaseCmd), h
 	}
 	if r = k.newRelease(now, k.gate(k.keys[0], now), releaseCmd); h != nil {
-		r.handover, h.listed = h, h.places[0].Release(r.gate)
+		if r.handover = h; h.places[0].Release(r.gate) {
+			h.entry = h.places[0].Entry
+		}
 	}
 	return r, h
 }

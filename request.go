@@ -27,6 +27,9 @@ func (s *nodeSet) newRequest(keys []string, ttl time.Duration, opts []AcquireOpt
 		return request{}, err
 	}
 	a, err := s.cfg.forAcquire(ttl, opts)
+	if err == nil {
+		err = keyname.CheckPermits(keys, s.cfg.prefix, a.permits)
+	}
 	return request{acquireConfig: a, keys: keys, ttl: ttl}, err
 }
 

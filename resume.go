@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -25,6 +26,7 @@ import (
 // Like TryAcquire, Resume waits for the nodes and not for a holder: normally for two round trips,
 // and one more each for a fence and for a key with more than ttl left. It takes the same arguments
 // and options, except Wait and Owner. If the lock has several keys, call Resume for each of them.
+// A permit needs the option Permits again, and one more round trip to find its number.
 // A node that restarts during the call does not count, because it may have forgotten another holder.
 // A Locker that meets a node during the call cannot tell this from a start up to two seconds before.
 //
@@ -80,7 +82,7 @@ func (l *Locker) Resume(
 	return k, nil
 }
 
-func (l *Locker) notResumed(q request, cause error) error {
+func (l *Locker) notResumed(q request, cause error) *QuorumError {
 	e := l.notAsked(&q, ErrNoQuorum, cause)
 	e.Op = opResume
 	return e
@@ -90,8 +92,12 @@ func (l *Locker) notResumed(q request, cause error) error {
 // connections break, or other callers with this token may have shared the votes.
 func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin clock.Instant) (*Lock, *QuorumError) {
 	timeout := l.nodeTimeout(q.ttl)
+	permit, failure := l.findPermit(ctx, q, token)
+	if failure != nil {
+		return nil, failure
+	}
 	for n, end := 0, l.deadline(l.clock(), timeout); ; n++ {
-		k := l.newHeir(ctx, q, token, begin)
+		k := l.newHeir(ctx, q, permit, token, begin)
 		first := k.swap(ctx, n == 0 && !q.keepToken)
 		r := k.establish(ctx, first, resumeCmd)
 		if r.won() {
@@ -117,10 +123,36 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 	}
 }
 
+// findPermit returns the number of the permit that has the token. If a quorum answers and none has, it
+// returns 0, and the swap finds the lock lost.
+func (l *Locker) findPermit(ctx context.Context, q *request, token string) (int, *QuorumError) {
+	if q.permits == 1 {
+		return 0, nil
+	}
+	has := func(s sighting) bool {
+		return slices.ContainsFunc(s.readings, func(r wire.Reading) bool { return r.Token == token })
+	}
+	seen, err := l.look(ctx, permitNames(l.cfg.prefix+q.keys[0], q.permits), l.nodeTimeout(q.ttl),
+		func(seen []sighting, latest int) bool { return has(seen[latest]) })
+	if err != nil {
+		return 0, l.notResumed(*q, err)
+	}
+	if i := slices.IndexFunc(seen, has); i >= 0 {
+		return i, nil
+	}
+	for _, s := range seen {
+		if failure := l.shortfall(q.keys[0], s.readings); failure != nil {
+			failure.Op, failure.TTL = opResume, q.ttl
+			return 0, failure
+		}
+	}
+	return 0, nil
+}
+
 // newHeir makes the lock that will follow the one with this token.
-func (l *Locker) newHeir(ctx context.Context, q *request, token string, begin clock.Instant) *Lock {
+func (l *Locker) newHeir(ctx context.Context, q *request, permit int, token string, begin clock.Instant) *Lock {
 	q.owner = cmp.Or(ownerOf(token), q.owner)
-	k := l.newLock(ctx, q, begin)
+	k := l.newLock(ctx, q, []int{permit}, begin)
 	k.longest = cmp.Or(l.cfg.maxTTL, maxTTL) // the TTL of the former holder is unknown
 	if !q.keepToken {
 		k.former = token
@@ -139,7 +171,7 @@ func (k *Lock) swap(ctx context.Context, gated bool) *round {
 	timeout := k.nodeTimeout(k.ttl)
 	r := k.newRound(resumeCmd, k.script(k.value, k.former, k.ttl, wire.Extends), k.clock(), k.ttl)
 	if gated && len(k.nodes) > 1 {
-		r.gate = k.gateAmong(k.keys[0], r.start, true)
+		r.gate = k.metGate(k.keys[0], r.start)
 		if !r.askGate(ctx, k.deadline(r.start, timeout/4)) {
 			_ = k.pause(ctx, 2*k.clock().Since(r.start)) // the round notices an end
 		}

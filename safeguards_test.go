@@ -149,7 +149,7 @@ func TestQueuedCallsEndWithATimeoutOrTheNextRound(t *testing.T) {
 func sentAcquire(t *testing.T, l *Locker) (*Lock, *round) {
 	q, err := l.newRequest([]string{"stock"}, time.Minute, nil)
 	require.NoError(t, err)
-	k := l.newLock(t.Context(), &q, l.clock())
+	k := l.newLock(t.Context(), &q, nil, l.clock())
 	r := k.newAcquire(q.ttl, route{gate: noGate})
 	for i := range r.calls {
 		require.True(t, r.sends(i))

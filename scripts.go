@@ -12,8 +12,8 @@ var scriptsLua string
 
 var (
 	renewScript   = script("fences", "renew")
-	releaseScript = script("release")
-	acquireScript = script("fences", "acquire")
+	releaseScript = script("permits", "release")
+	acquireScript = script("fences", "permits", "acquire")
 	inspectScript = script("inspect")
 
 	allScripts = []wire.Script{renewScript, releaseScript, acquireScript, inspectScript}

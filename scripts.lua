@@ -37,6 +37,19 @@ local function writeFence(key, number, now, life, ttl)
 	end
 end
 
+-- script: permits
+-- This section is put before release and acquire.
+--
+-- A caller that takes any of n permits has the entry "channel n id" in a waiting list. With several
+-- holders there is nearly always a hand-over under way, and newcomers would overtake the list all the
+-- time. So the gate promises a released permit to the waiter that it wakes, for a moment.
+local function permitOf(key)
+	return string.match(key, ':redlock%-permit%-(%d+)$') or '0'
+end
+local function promiseOf(list, permit)
+	return string.sub(list, 1, -8) .. 'permit-' .. permit .. ':redlock-waiters'
+end
+
 -- script: renew
 -- ARGV[2] = ttl in ms
 -- ARGV[3] = 'extend' shortens no TTL; 'heal' also sets missing keys again; 'reset' may shorten a TTL
@@ -95,7 +108,7 @@ return {1, left, largest}
 
 -- script: release
 -- KEYS are any number of keys, each a separate lock. ARGV has one token per key. Then it has the
--- names of the waiting lists of the last m keys, and m channels to take off these lists ('' for
+-- names of the waiting lists of the last m keys, and m entries to take off these lists ('' for
 -- none).
 --
 -- Returns OK if every key was deleted and nobody waits. That is the usual case. Else returns for each
@@ -105,9 +118,10 @@ return {1, left, largest}
 -- 0: the key holds another token
 -- the text of the error, if the key cannot be read
 --
--- If the key is free now, the script wakes the first waiter in its list and adds 4 to the result.
--- It skips waiters that no longer listen. The lists are not in KEYS, and errors about them are
--- ignored: a release must work even without rights to the lists.
+-- If the key is free now, the script wakes the first waiter in its list that can use this permit, and
+-- adds 4 to the result. It drops waiters that no longer listen. A waiter that leaves passes on what it
+-- was promised. The lists are not in KEYS, and errors about them are ignored:
+-- a release must work even without rights to the lists.
 local keys, args, try = KEYS, ARGV, redis.pcall
 local n = #keys
 local m = (#args - n) / 2
@@ -145,25 +159,48 @@ end
 if #ours > 0 then
 	redis.call('DEL', unpack(ours))
 end
-if quiet then
-	return results
+local function wake(list, key, permit)
+	local woke, skipped = false, {}
+	local first = try('ZPOPMIN', list)
+	while first[1] do
+		local channel, permits = string.match(first[1], '^(%S+) (%d+) ')
+		if tonumber(permit) >= tonumber(permits or 1) then
+			skipped[#skipped + 1] = first
+		elseif try('PUBLISH', channel or first[1], channel and first[1] or key) ~= 0 then
+			woke = true
+			if channel then
+				try('SET', promiseOf(list, permit), first[1], 'PX', '250')
+			end
+			break
+		end
+		first = try('ZPOPMIN', list)
+	end
+	for i = 1, #skipped do
+		try('ZADD', list, skipped[i][2], skipped[i][1])
+	end
+	if skipped[1] and try('PTTL', list) == -1 then -- the list was empty for a moment
+		try('PEXPIRE', list, '30000')
+	end
+	return woke
 end
 for i = 1, m do
-	local k, list, channel = n - m + i, args[n + i], args[n + m + i]
-	if channel ~= '' then
-		try('ZREM', list, channel)
+	local k, list, entry = n - m + i, args[n + i], args[n + m + i]
+	if entry ~= '' and not quiet then
+		try('ZREM', list, entry)
 	end
-	if results[k] == 0 and deleted[keys[k]] then
+	if results[k] == 0 and deleted[keys[k]] and not quiet then
 		results[k] = 2
 	end
-	local free = results[k] == 1 or results[k] == 2
-	while free do
-		local first = try('ZPOPMIN', list)
-		free = first[1] ~= nil
-		if free and try('PUBLISH', first[1], keys[k]) ~= 0 then
-			results[k] = results[k] + 4
-			free = false
+	local permits = entry == args[k] and string.match(entry, ' (%d+) ')
+	for permit = 0, tonumber(permits or 0) - 1 do
+		if try('GET', promiseOf(list, permit)) == entry then
+			try('DEL', promiseOf(list, permit))
+			wake(list, keys[k], permit)
 		end
+	end
+	local free = results[k] == 1 or results[k] == 2
+	if free and not quiet and not permits and wake(list, keys[k], permitOf(keys[k])) then
+		results[k] = results[k] + 4
 	end
 end
 return results
@@ -172,11 +209,12 @@ return results
 -- ARGV[2] = ttl in ms; '0' to take nothing, at a gate that has no vote
 -- ARGV[3] = the proposal for the fence; '' for none
 -- ARGV[4] = how long the numbers live, in ms
--- For a waiting caller also:
+-- At a gate also:
 -- ARGV[5] = the name of the waiting list
--- ARGV[6] = its channel
+-- ARGV[6] = the caller's entry; '' if it does not wait
 -- ARGV[7] = when it first entered the list, in µs; '' if it enters now
 -- ARGV[8] = how long a new list lives, in ms
+-- ARGV[9] = if given, KEYS are a choice of permits with so many keys each
 --
 -- Takes all keys if they are free, or none. Stores the same number for each key: the proposal, or a
 -- larger one if a stored number is not below it. The number lives as long as in renew. A number of
@@ -185,6 +223,10 @@ return results
 -- Returns {1, number, when entered}, or {0, index of the first key that is not free, its PTTL, when
 -- entered, its token}. The token is cut to 1,024 bytes, and is '' if the key holds no string.
 --
+-- Of several permits it takes the one promised to the caller, or else the first free one, and returns
+-- {1, number, how many keys stand before it, when entered} if any do. It refuses with the permit that
+-- is free soonest. A caller that gets one leaves the list, where it would swallow the next wake-up.
+--
 -- A waiting caller enters the list even if it took the keys here, because other nodes may still
 -- refuse it. A release takes its channel off the list. Entering does not extend the life of the
 -- list, so no entry outlives it. Callers that still wait then enter again, with their old place.
@@ -192,6 +234,33 @@ local keys, args, call = KEYS, ARGV, redis.call
 local proposal = tonumber(args[3])
 local n = proposal and #keys / 2 or #keys
 local effects = proposal and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
+local width, offset, promised = tonumber(args[9] or ''), 0, nil
+if width then
+	local soonest
+	for at = 0, n - 1, width do
+		local left = -2
+		for i = at + 1, at + width do
+			local ends = call('PTTL', keys[i])
+			left = math.max(left, ends == -1 and 2 ^ 53 or ends)
+		end
+		local promise = promiseOf(args[5], permitOf(keys[at + 1]))
+		local heir = redis.pcall('GET', promise)
+		if heir == args[6] then
+			redis.pcall('DEL', promise)
+			left = left == -2 and -3 or left
+		elseif left == -2 and type(heir) == 'string' then
+			left = -1
+		end
+		if not soonest or left < soonest then
+			soonest, offset, promised = left, at, left == -1 and promise
+		end
+	end
+	keys = {unpack(KEYS, offset + 1, offset + width)}
+	for i = 1, proposal and width or 0 do
+		keys[width + i] = KEYS[n + offset + i]
+	end
+	n = width
+end
 local number = proposal or 0
 for i = n + 1, #keys do
 	local stored = readFence(keys[i])
@@ -203,7 +272,9 @@ for i = n + 1, #keys do
 	end
 end
 local blocked, takes = nil, args[2] ~= '0'
-if n == 1 and takes then
+if promised then
+	blocked = 1
+elseif n == 1 and takes then
 	blocked = not call('SET', keys[1], args[1], 'NX', 'PX', args[2]) and 1 or nil
 else
 	for i = n, 1, -1 do
@@ -222,19 +293,25 @@ if proposal and not blocked then
 	end
 end
 local since = args[7] or ''
-if args[5] then
+if args[6] and args[6] ~= '' then
 	if since == '' then
 		local now = redis.pcall('TIME')
 		since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or '0'
 	end
-	if redis.pcall('ZADD', args[5], 'NX', since, args[6]) == 1 and redis.pcall('PTTL', args[5]) == -1 then
+	if width and not blocked then
+		redis.pcall('ZREM', args[5], args[6])
+	elseif redis.pcall('ZADD', args[5], 'NX', since, args[6]) == 1 and redis.pcall('PTTL', args[5]) == -1 then
 		redis.pcall('PEXPIRE', args[5], args[8])
 	end
 end
-if blocked then
+if promised then
+	return {0, offset + 1, call('PTTL', promised), since, 'redlock/promised-to-the-waiter'}
+elseif blocked then
 	local holder = redis.pcall('GET', keys[blocked])
 	holder = type(holder) == 'string' and string.sub(holder, 1, 1024) or ''
-	return {0, blocked, call('PTTL', keys[blocked]), since, holder}
+	return {0, offset + blocked, call('PTTL', keys[blocked]), since, holder}
+elseif offset > 0 then
+	return {1, number, offset, since}
 end
 return {1, number, since}
 

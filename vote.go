@@ -17,14 +17,14 @@ func (r *round) Take(c *remote.Call) (cmd wire.Command, wanted bool) {
 	switch gated := i == r.gate && r.atGate != nil; {
 	case r.cmd.effect == deletes && len(t.keys) == 1:
 		cmd.Release = wire.Release{Key: t.keys[0], Token: t.value, Listed: i == r.gate, Channel: r.handover.leaves()}
-	case why != nil && gated && r.atGate.listing.Name != "": // it keeps the waiting list all the same
+	case why != nil && gated && r.atGate.listing.Channel != "": // it keeps the waiting list all the same
 		r.atGate.withheld = why
 		cmd.Args = wire.AcquireArgs(acquireScript, t.keys, t.value, 0, "", 0, r.atGate.listing)
 	case why != nil: // a token without a vote would only be in the way of a holder that restores its own
 		r.hear(i, &answer{delivery: unsent, vote: failed, err: why})
 		return cmd, false
 	case gated:
-		cmd.Args = r.atGate.args
+		cmd.Args = wire.AcquireArgs(acquireScript, t.keys, t.value, r.ttl, r.atGate.proposal, t.cfg.fenceLife, r.atGate.listing)
 	case r.cmd == setCmd:
 		cmd.Set = wire.Set{Key: t.keys[0], Token: t.value, TTL: r.ttl}
 	default:
@@ -66,7 +66,7 @@ func (r *round) withheld(i int) (why error) {
 		return t.guard.SameServer(i)
 	}
 	if trace := t.observer.trace.VoteWithheld; trace != nil {
-		trace(t.nodes[i].name, t.keys[0].(string), why)
+		trace(t.nodes[i].name, wire.KeyOf(t.keys[0].(string)), why)
 	}
 	return why
 }
@@ -125,7 +125,7 @@ func (r *round) hear(i int, a *answer) {
 	t.mu.Unlock()
 
 	if i == r.gate && r.handover != nil {
-		r.handover.heard(t.keys[0].(string), a.Woke)
+		r.handover.heard(0, a.Woke)
 	}
 	if loss != nil {
 		t.timeLost(*loss, complete)

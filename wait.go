@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Acquire locks key for ttl like TryAcquire, but waits while somebody else holds it.
@@ -59,7 +60,7 @@ func (l *Locker) AcquireAll(
 		limit = q.wait
 	}
 	w := &waiter{
-		Caller: waiting.NewCaller(l.stored(keys)), Locker: l, ctx: ctx, request: q, begin: begin, gate: noGate,
+		Caller: waiting.NewCaller(l.stored(keys), q.permits), Locker: l, ctx: ctx, request: q, begin: begin, gate: noGate,
 		pace: waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
 	}
 	k, failure := w.acquire()
@@ -184,16 +185,16 @@ func (w *waiter) announce(d time.Duration, gate int) {
 func (w *waiter) try() (*Lock, *QuorumError) {
 	now := w.clock()
 	queues := w.attempts > 0 || w.findsQueue(now)
-	ln := w.List
+	p := w.List
 	via := route{gate: noGate, places: w.Places}
 	if queues {
-		via.gate, via.atOnce, via.list = w.nodeSet.gate(ln.Key, now), w.freed, ln
+		via.gate, via.atOnce, via.list = w.nodeSet.gate(p.Key, now), w.freed, p
 	}
 	w.freed = false
 	w.attempts++
 	w.listenAt(via.gate)
 	select {
-	case <-ln.Notice: // an old wake-up; this attempt asks the gate anyway
+	case <-p.Notice: // an old wake-up; this attempt asks the gate anyway
 	default:
 	}
 	return w.attempt(w.ctx, &w.request, via)
@@ -202,7 +203,7 @@ func (w *waiter) try() (*Lock, *QuorumError) {
 // findsQueue reports whether others wait for one of the keys at its gate. If so, it chooses the
 // line of that key.
 func (w *waiter) findsQueue(now clock.Instant) bool {
-	i := slices.IndexFunc(w.Places, func(ln *waiting.Line) bool { return ln.IsQueue(now) })
+	i := slices.IndexFunc(w.Places, func(p *waiting.Place) bool { return p.IsQueue(now) })
 	if i >= 0 {
 		w.List = w.Places[i]
 	}
@@ -232,16 +233,16 @@ func (w *waiter) moveTo(failure *QuorumError) (moved bool) {
 	if len(w.Places) == 1 || failure.class != ErrHeld {
 		return false
 	}
-	ln := w.Places[slices.IndexFunc(w.Places, func(ln *waiting.Line) bool { return ln.Key == failure.blocked })]
-	moved = ln != w.List
-	w.List = ln
+	p := w.Places[slices.IndexFunc(w.Places, func(p *waiting.Place) bool { return p.Key == wire.KeyOf(failure.blocked) })]
+	moved = p != w.List
+	w.List = p
 	return moved
 }
 
 // lossOf returns why an attempt was lost, in the terms needed to plan the next one.
 func (w *waiter) lossOf(f *QuorumError, moved bool, now clock.Instant) waiting.Loss {
-	l := waiting.Loss{Held: f.class == ErrHeld, Gated: f.gate != nil, Foreign: waiting.NotForeign, Elapsed: f.Elapsed}
-	if !f.refusedAtGate() {
+	l := waiting.Loss{Held: f.class == ErrHeld, Gated: f.gate != nil && w.gate != noGate, Foreign: waiting.NotForeign, Elapsed: f.Elapsed}
+	if !l.Gated || !f.refusedAtGate() {
 		return l
 	}
 	a := f.gate
@@ -300,7 +301,8 @@ func (l *Locker) breakTie(ctx context.Context, q *request, failure *QuorumError)
 	timeout, trip := l.nodeTimeout(q.ttl), failure.trip
 	end := l.clock().Add(timeout)
 	for n := 0; failure != nil && failure.cause == nil && (failure.class == ErrHeld || failure.isTied()); n++ {
-		if l.isHeld(ctx, failure.blocked, min(max(trip+trip/2, time.Millisecond), end.Left(l.clock()))) {
+		permits := permitNames(wire.KeyOf(failure.blocked), q.permits)
+		if l.areHeld(ctx, permits, min(max(trip+trip/2, time.Millisecond), end.Left(l.clock()))) {
 			return nil, failure.as(ErrHeld)
 		}
 		if n > 0 {
@@ -310,7 +312,7 @@ func (l *Locker) breakTie(ctx context.Context, q *request, failure *QuorumError)
 			return nil, failure.after(0, cause)
 		}
 		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
-		k, failure = l.attempt(ctx, q, route{gate: l.gateAmong(failure.blocked, l.clock(), true), atOnce: n%4 == 3})
+		k, failure = l.attempt(ctx, q, route{gate: l.metGate(failure.blocked, l.clock()), atOnce: n%4 == 3})
 	}
 	return k, failure
 }

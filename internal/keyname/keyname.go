@@ -34,16 +34,35 @@ func Check(keys []string, prefix string) error {
 			return fmt.Errorf("redlock: %s %s: %s bytes long; a key has at most %s",
 				argument(keys, i), Quote(key), Grouped(len(stored)), Grouped(MaxBytes))
 		}
+		if before, _, found := wire.CutPermit(stored); found {
+			return reserved(keys, i, stored[len(before):])
+		}
 		for _, suffix := range []string{wire.ListSuffix, wire.FenceSuffix} {
 			if strings.HasSuffix(stored, suffix) {
-				return fmt.Errorf("redlock: %s %s: redlock keeps names that end in %q for itself",
-					argument(keys, i), Quote(key), suffix)
+				return reserved(keys, i, suffix)
 			}
 		}
 	}
 	if all > maxAllBytes {
 		return fmt.Errorf("redlock: keys: %s bytes together; the keys of a lock have at most %s",
 			Grouped(all), Grouped(maxAllBytes))
+	}
+	return nil
+}
+
+func reserved(keys []string, i int, suffix string) error {
+	return fmt.Errorf("redlock: %s %s: redlock keeps names that end in %q for itself",
+		argument(keys, i), Quote(keys[i]), suffix)
+}
+
+// CheckPermits refuses more permits than fit into one command, because the gate is sent all of them.
+func CheckPermits(keys []string, prefix string, permits int) error {
+	all := 0
+	for _, key := range keys {
+		all += len(prefix) + len(key)
+	}
+	if most := min(maxKeys/len(keys), maxAllBytes/all); permits < 1 || permits > most {
+		return fmt.Errorf("redlock: Permits: %d is outside 1 … %s", permits, Grouped(most))
 	}
 	return nil
 }

@@ -1,7 +1,7 @@
 // Package waiting decides which caller of this process may ask the nodes for a key next, and when
 // it tries again.
 //
-// Each key has one line. Callers stand in it in the order of their arrival. A caller makes an
+// Each key has a line. Callers stand in it in the order of their arrival. A caller makes an
 // attempt when it is at the head of the lines of all its keys. The other callers of the process
 // cost the nodes nothing.
 //

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // NoGate means that there is no gate. It is used in place of a node's number.
@@ -14,60 +15,82 @@ const NoGate = -1
 
 // Lines are the lines of one process. Its methods are safe for concurrent use and never block.
 type Lines struct {
-	now    func() clock.Instant
-	memory time.Duration
-	leave  func(key string, gate int)
+	now     func() clock.Instant
+	memory  time.Duration
+	channel string
+	leave   func(key, entry string, gate int)
 
 	mu      sync.Mutex
-	byKey   map[string]*Line
-	arrived uint64 // callers so far
+	byKey   map[lineID]*line
+	byEntry map[string]*Place // of the lines with several permits
+	serial  uint64            // numbers arrivals and entries
 }
 
-// New makes the lines of a process. If somebody else was seen waiting for a key, the key counts as
-// crowded for the duration memory. leave takes this process off the waiting list of a key at a
-// node. It must not block. The calls of leave come in the order in which the process enters and
-// leaves the lists.
-func New(now func() clock.Instant, memory time.Duration, leave func(key string, gate int)) *Lines {
-	return &Lines{now: now, memory: memory, leave: leave, byKey: make(map[string]*Line)}
+// New makes the lines of a process that is woken on channel. If somebody else was seen waiting for a
+// key, the key counts as crowded for the duration memory. leave takes an entry off the waiting list of
+// a key at a node. It must not block. The calls of leave come in the order in which the process enters
+// and leaves the lists.
+func New(now func() clock.Instant, memory time.Duration, channel string, leave func(key, entry string, gate int)) *Lines {
+	return &Lines{
+		now: now, memory: memory, channel: channel, leave: leave,
+		byKey: make(map[lineID]*line), byEntry: make(map[string]*Place),
+	}
 }
 
-// Line is the line for one key. Only the caller at its head may ask the nodes for the key. A lock
-// keeps the places of its caller, so a process never competes with itself.
-type Line struct {
-	Key    string
-	Notice chan bool // 1 place: the caller at the head should try again; true: a release has woken it
+type lineID struct {
+	Key     string
+	permits int
+}
 
+// line has the callers of one key with one number of permits. It has a place at its head for each
+// permit, and only a caller with a place may ask the nodes. A lock keeps the places of its caller, so a
+// process never competes with itself.
+type line struct {
+	lineID
 	lines *Lines
 
 	// Guarded by Lines.mu.
-	taken   bool          // the place at the head; if it is free, the queue is empty
-	queue   []*Caller     // for that place, by arrival
+	places  []*Place      // made when they are needed
+	queue   []*Caller     // by arrival; empty unless all places are taken
 	crowded clock.Instant // when others were last seen waiting for the key
 	fading  bool          // a timer will check whether they still wait
-	gate    int           // the process may be in the waiting list of this node; or NoGate
-	since   int64         // when it entered that list, as told by the node; 0: not known
 
 	holder string        // the token that callers met at the gate last …
 	seen   clock.Instant // … when they met it there first; zero after a lock of this process …
 	asked  clock.Instant // … and when they last asked all nodes because of it
 }
 
+// Place is a place at the head of a line.
+type Place struct {
+	*line
+	Entry  string    // its name in the waiting list at the gate
+	Notice chan bool // 1 place: its caller should try again; true: a release has woken it
+
+	// Guarded by Lines.mu.
+	taken bool
+	gate  int   // it may be in the waiting list of this node; or NoGate
+	since int64 // when it entered that list, as told by the node; 0: not known
+}
+
 // Caller is one call waiting for keys. While it is queued, its fields belong to the Lines.
 type Caller struct {
 	Keys   []string      // as stored, in order
-	Places []*Line       // at the heads of lines: none, one or all, in the order of Keys
-	List   *Line         // where it waits: in the queue, or at the head
+	Places []*Place      // none, one or all, in the order of Keys
+	List   *Place        // the one that it waits with
 	Turn   chan struct{} // 1 place: it has been given all places
 
+	permits int
 	arrival uint64
-	queued  bool
+	queued  *line
 }
 
 // NewCaller returns a caller that has no place yet. The keys must be sorted.
-func NewCaller(keys []string) Caller { return Caller{Keys: keys, Turn: make(chan struct{}, 1)} }
+func NewCaller(keys []string, permits int) Caller {
+	return Caller{Keys: keys, Turn: make(chan struct{}, 1), permits: permits}
+}
 
-// Seat gives a caller the places at the heads of all its lines, and reports whether it could. If a
-// place is taken, the caller gives up any place it has, and joins the queue of that line. It gets
+// Seat gives a caller a place at the head of each of its lines, and reports whether it could. If a
+// line is full, the caller gives up any place it has, and joins the queue of that line. It gets
 // its Turn when it has all places.
 //
 // A queued caller has no place in another line. So callers do not deadlock, and keep nobody from a
@@ -81,8 +104,8 @@ func (s *Lines) Seat(c *Caller) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.arrival == 0 {
-		s.arrived++
-		c.arrival = s.arrived
+		s.serial++
+		c.arrival = s.serial
 	}
 	by := s.blocks(c)
 	if by == nil {
@@ -103,8 +126,8 @@ func (s *Lines) Keep(c *Caller) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	others := slices.DeleteFunc(c.Places, func(ln *Line) bool { return ln == c.List })
-	c.Places = []*Line{c.List}
+	others := slices.DeleteFunc(c.Places, func(p *Place) bool { return p == c.List })
+	c.Places = []*Place{c.List}
 	s.free(others)
 }
 
@@ -112,93 +135,126 @@ func (s *Lines) Keep(c *Caller) {
 func (s *Lines) Quit(c *Caller) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.queued {
-		i, _ := c.List.find(c)
-		c.List.queue = slices.Delete(c.List.queue, i, i+1)
-		c.queued = false
+	if ln := c.queued; ln != nil {
+		i, _ := ln.find(c)
+		ln.queue, c.queued = slices.Delete(ln.queue, i, i+1), nil
 	}
 	s.free(c.Places)
 	c.Places = nil
 }
 
 // Pass gives up the places of a released lock.
-func (s *Lines) Pass(places []*Line) {
+func (s *Lines) Pass(places []*Place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, ln := range places {
-		ln.seen = clock.Instant{} // a foreign holder was there before the lock
+	for _, p := range places {
+		p.seen = clock.Instant{} // a foreign holder was there before the lock
 	}
 	s.free(places)
 }
 
 // Abandon gives up the places of a lock after its loss, or if its keys stay on the nodes. It also
 // takes the process off the waiting lists, because no release does so.
-func (s *Lines) Abandon(places []*Line) {
+func (s *Lines) Abandon(places []*Place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, ln := range places {
-		ln.leaveList()
+	for _, p := range places {
+		p.leaveList()
 	}
 	s.free(places)
 }
 
-// blocks returns the caller's first line with its place taken by somebody else. mu is held.
-func (s *Lines) blocks(c *Caller) *Line {
+// blocks returns the caller's first line in which others have all places. mu is held.
+func (s *Lines) blocks(c *Caller) *line {
 	for _, key := range c.Keys {
-		if ln := s.byKey[key]; ln != nil && ln.taken && !slices.Contains(c.Places, ln) {
+		if ln := s.byKey[lineID{key, c.permits}]; ln != nil && !c.sitsIn(ln) && ln.used() == ln.permits {
 			return ln
 		}
 	}
 	return nil
 }
 
-// sit takes all places. Each must be free, or the caller's already. mu is held.
-func (s *Lines) sit(c *Caller) {
-	c.Places = make([]*Line, len(c.Keys))
-	for i, key := range c.Keys {
-		ln := s.byKey[key]
-		if ln == nil {
-			ln = &Line{lines: s, Key: key, Notice: make(chan bool, 1), gate: NoGate}
-			s.byKey[key] = ln
+// sitsIn reports whether a caller that is not seated has kept a place in the line.
+func (c *Caller) sitsIn(ln *line) bool { return len(c.Places) == 1 && c.Places[0].line == ln }
+
+func (ln *line) used() (n int) {
+	for _, p := range ln.places {
+		if p.taken {
+			n++
 		}
-		ln.taken = true
-		c.Places[i] = ln
 	}
-	if c.List == nil {
-		c.List = c.Places[0]
+	return n
+}
+
+// sit gives a place in each line to a caller that nothing blocks. mu is held.
+func (s *Lines) sit(c *Caller) {
+	places := make([]*Place, len(c.Keys))
+	for i, key := range c.Keys {
+		id := lineID{key, c.permits}
+		ln := s.byKey[id]
+		if ln == nil {
+			ln = &line{lineID: id, lines: s}
+			s.byKey[id] = ln
+		}
+		if c.sitsIn(ln) {
+			places[i] = c.Places[0]
+			continue
+		}
+		places[i] = ln.vacancy()
+		places[i].taken = true
+		if c.List == nil || c.queued == ln {
+			c.List = places[i]
+		}
 	}
+	c.Places, c.queued = places, nil
+}
+
+// vacancy returns a free place of a line that is not full.
+func (ln *line) vacancy() *Place {
+	if i := slices.IndexFunc(ln.places, func(p *Place) bool { return !p.taken }); i >= 0 {
+		return ln.places[i]
+	}
+	s := ln.lines
+	p := &Place{line: ln, Entry: s.channel, Notice: make(chan bool, 1), gate: NoGate}
+	if ln.permits > 1 {
+		s.serial++
+		p.Entry = wire.PermitEntry(s.channel, ln.permits, s.serial)
+		s.byEntry[p.Entry] = p
+	}
+	ln.places = append(ln.places, p)
+	return p
 }
 
 // enqueue keeps the order of arrival. A caller from another line loses nothing by the change.
-func (ln *Line) enqueue(c *Caller) {
+func (ln *line) enqueue(c *Caller) {
 	i, _ := ln.find(c)
 	ln.queue = slices.Insert(ln.queue, i, c)
-	c.List, c.queued = ln, true
+	c.queued = ln
 }
 
-func (ln *Line) find(c *Caller) (i int, found bool) {
+func (ln *line) find(c *Caller) (i int, found bool) {
 	return slices.BinarySearchFunc(ln.queue, c, func(a, b *Caller) int { return cmp.Compare(a.arrival, b.arrival) })
 }
 
 // free gives up places. It frees all of them before another caller gets one. mu is held.
-func (s *Lines) free(places []*Line) {
-	for _, ln := range places {
-		ln.taken = false
+func (s *Lines) free(places []*Place) {
+	for _, p := range places {
+		p.taken = false
 	}
-	for _, ln := range places {
-		s.serve(ln)
+	for _, p := range places {
+		s.serve(p)
 	}
 }
 
 // serve gives a free place to the first caller in the queue, if its other places are free too. If
 // not, the caller moves to the line blocking it now, and the next one has its chance. If nobody
-// uses the line any more, the process leaves the waiting list. mu is held.
-func (s *Lines) serve(ln *Line) {
-	for !ln.taken && len(ln.queue) > 0 {
+// takes the place, it leaves the waiting list. mu is held.
+func (s *Lines) serve(p *Place) {
+	ln := p.line
+	for !p.taken && len(ln.queue) > 0 {
 		c := ln.queue[0]
 		ln.queue[0] = nil
 		ln.queue = ln.queue[1:]
-		c.queued = false
 		if by := s.blocks(c); by != nil {
 			by.enqueue(c)
 			continue
@@ -206,32 +262,34 @@ func (s *Lines) serve(ln *Line) {
 		s.sit(c)
 		c.Turn <- struct{}{}
 	}
-	if !ln.taken {
-		ln.leaveList()
+	if !p.taken {
+		p.leaveList()
 		s.drop(ln)
 	}
 }
 
 // drop forgets an unused line as soon as its key is no longer crowded. mu is held.
-func (s *Lines) drop(ln *Line) {
+func (s *Lines) drop(ln *line) {
 	switch {
-	case s.byKey[ln.Key] != ln: // forgotten before; the key may have a new line
+	case ln.used() > 0:
+	case s.byKey[ln.lineID] != ln: // forgotten before; the key may have a new line
 	case !ln.isCrowded(s.now()):
-		delete(s.byKey, ln.Key)
+		delete(s.byKey, ln.lineID)
+		for _, p := range ln.places {
+			delete(s.byEntry, p.Entry)
+		}
 	case !ln.fading:
 		ln.fading = true
 		time.AfterFunc(s.memory, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			ln.fading = false
-			if !ln.taken {
-				s.drop(ln)
-			}
+			s.drop(ln)
 		})
 	}
 }
 
-// Len returns how many keys have a line.
+// Len returns how many lines there are.
 func (s *Lines) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
-func newLines() *Lines { return New(clock.Now, 0, func(string, int) {}) }
+func newLines() *Lines { return New(clock.Now, 0, "me", func(string, string, int) {}) }
 
 // crew is callers of one process that come, sleep at a gate, get locks and go, in any order.
 type crew struct {
@@ -22,13 +22,13 @@ type crew struct {
 }
 
 func (c *crew) check(t require.TestingT) {
-	owner := make(map[*Line]*Caller)
+	owner := make(map[*Place]*Caller)
 	for _, w := range c.callers {
-		if w.queued {
+		if w.queued != nil {
 			require.Empty(t, w.Places, "in a queue with a place in another line")
-			require.True(t, w.List.taken, "in the queue of a free line")
-			require.Contains(t, w.List.queue, w)
-			require.Contains(t, w.Keys, w.List.Key)
+			require.Equal(t, w.permits, w.queued.used(), "in the queue of a free line")
+			require.Contains(t, w.queued.queue, w)
+			require.Contains(t, w.Keys, w.queued.Key)
 			continue
 		}
 		select {
@@ -44,7 +44,8 @@ func (c *crew) check(t require.TestingT) {
 		}
 	}
 	for key, ln := range c.lines.byKey {
-		require.NotNil(t, owner[ln], "the line of %s is forgotten with its last user", key)
+		require.LessOrEqual(t, len(ln.places), ln.permits)
+		require.True(t, slices.ContainsFunc(ln.places, func(p *Place) bool { return owner[p] != nil }), "the line of %v is forgotten with its last user", key)
 		require.True(t, slices.IsSortedFunc(ln.queue, func(a, b *Caller) int { return int(a.arrival) - int(b.arrival) }))
 	}
 }
@@ -68,21 +69,21 @@ func TestCallersHaveAllTheirPlacesOrWaitWithOneAtMost(t *testing.T) {
 			"comes": func(t *rapid.T) {
 				keys := rapid.SliceOfNDistinct(rapid.SampledFrom(strings.Split("abcde", "")), 1, 4, rapid.ID).Draw(t, "keys")
 				slices.Sort(keys)
-				w := NewCaller(keys)
+				w := NewCaller(keys, rapid.IntRange(1, 2).Draw(t, "permits"))
 				c.callers = append(c.callers, &w)
-				require.Equal(t, c.lines.Seat(&w), !w.queued)
+				require.Equal(t, c.lines.Seat(&w), w.queued == nil)
 			},
 			"sleeps": func(t *rapid.T) {
-				w := pick(func(w *Caller) bool { return !w.queued && len(w.Places) == len(w.Keys) })
+				w := pick(func(w *Caller) bool { return w.queued == nil && len(w.Places) == len(w.Keys) })
 				w.List = rapid.SampledFrom(w.Places).Draw(t, "blocked")
 				c.lines.Keep(w)
 			},
-			"wakes": func(t *rapid.T) { c.lines.Seat(pick(func(w *Caller) bool { return !w.queued })) },
+			"wakes": func(t *rapid.T) { c.lines.Seat(pick(func(w *Caller) bool { return w.queued == nil })) },
 			"goes":  func(t *rapid.T) { c.goes(pick(func(*Caller) bool { return true })) },
 			"":      func(t *rapid.T) { c.check(t) },
 		})
 		for served := 0; len(c.callers) > 0; served++ { // each attempt or sleep ends, and all get their turn
-			i := slices.IndexFunc(c.callers, func(w *Caller) bool { return !w.queued })
+			i := slices.IndexFunc(c.callers, func(w *Caller) bool { return w.queued == nil })
 			require.GreaterOrEqual(t, i, 0, "everybody waits for somebody")
 			if w := c.callers[i]; c.lines.Seat(w) {
 				c.goes(w)
@@ -91,6 +92,7 @@ func TestCallersHaveAllTheirPlacesOrWaitWithOneAtMost(t *testing.T) {
 			require.Less(t, served, 10_000, "the callers chase each other")
 		}
 		require.Zero(t, c.lines.Len())
+		require.Empty(t, c.lines.byEntry)
 	})
 }
 
@@ -98,33 +100,34 @@ func TestCallersHaveAllTheirPlacesOrWaitWithOneAtMost(t *testing.T) {
 // callers and later ones would have a place each.
 func TestALineThatWasForgottenDoesNotTakeTheNextOneWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := New(clock.Now, time.Second, func(string, int) {})
-		first := &Line{lines: s, Key: "orders", gate: NoGate, crowded: s.now()}
-		next := &Line{lines: s, Key: "orders", gate: NoGate, taken: true}
+		s := New(clock.Now, time.Second, "me", func(string, string, int) {})
+		id := lineID{"orders", 1}
+		first := &line{lines: s, lineID: id, crowded: s.now()}
+		next := &line{lines: s, lineID: id}
 		s.mu.Lock()
-		s.byKey["orders"] = first
+		s.byKey[id] = first
 		s.drop(first) // crowded: a timer will look again
 		first.crowded = clock.Instant{}
 		s.drop(first)
-		s.byKey["orders"] = next
+		s.byKey[id] = next
 		s.mu.Unlock()
 		time.Sleep(2 * s.memory)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		require.Same(t, next, s.byKey["orders"])
+		require.Same(t, next, s.byKey[id])
 	})
 }
 
 func TestAKeyIsCrowdedForAWhileAfterOthersWereSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := New(clock.Now, time.Second, func(string, int) {})
-		w := NewCaller([]string{"orders"})
+		s := New(clock.Now, time.Second, "me", func(string, string, int) {})
+		w := NewCaller([]string{"orders"}, 1)
 		require.True(t, s.Seat(&w))
 		require.False(t, w.List.IsQueue(s.now()))
 		w.List.Crowd()
 		s.Quit(&w)
 		time.Sleep(time.Second - 1)
-		again := NewCaller([]string{"orders"})
+		again := NewCaller([]string{"orders"}, 1)
 		require.True(t, s.Seat(&again))
 		require.True(t, again.List.IsQueue(s.now()), "the line is remembered")
 		time.Sleep(time.Nanosecond)
@@ -142,8 +145,8 @@ func TestAListIsLeftWhenAnotherIsEnteredAndAtTheEnd(t *testing.T) {
 		gate int
 	}
 	var all []left
-	s := New(clock.Now, 0, func(key string, gate int) { all = append(all, left{key, gate}) })
-	w := NewCaller([]string{"orders"})
+	s := New(clock.Now, 0, "me", func(key, _ string, gate int) { all = append(all, left{key, gate}) })
+	w := NewCaller([]string{"orders"}, 1)
 	require.True(t, s.Seat(&w))
 	require.Zero(t, w.List.Enter(1))
 	w.List.Entered(17)
@@ -163,7 +166,7 @@ func TestAListIsLeftWhenAnotherIsEnteredAndAtTheEnd(t *testing.T) {
 }
 
 func TestTheTimeOfAHolderIsCountedAnewForEachToken(t *testing.T) {
-	ln := &Line{lines: newLines()}
+	ln := &Place{line: &line{lines: newLines()}}
 	for _, c := range []struct {
 		at     time.Duration
 		token  string
@@ -181,7 +184,7 @@ func TestTheTimeOfAHolderIsCountedAnewForEachToken(t *testing.T) {
 		require.Equal(t, c.long*time.Second, long, "at %d", c.at)
 		require.Equal(t, c.askAll, askAll, "at %d", c.at)
 	}
-	ln.lines.Pass([]*Line{ln})
+	ln.lines.Pass([]*Place{ln})
 	long, askAll := ln.Sighted("theirs", after(23*time.Second), 10*time.Second)
 	require.Zero(t, long, "a lock was there in between")
 	require.True(t, askAll)

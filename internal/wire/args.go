@@ -86,17 +86,19 @@ const (
 // live waiter enters again within a back-off step.
 const ListLife = 30 * time.Second
 
-// Listing is a place in a waiting list.
+// Listing is what an acquire asks of a gate.
 type Listing struct {
-	Name, Channel string
-	Since         int64 // 0: now
+	Name    string // of the waiting list
+	Channel string // the caller's entry there; "" if it does not wait
+	Since   int64  // 0: now
+	Width   int    // if not 0, the keys are a choice of permits with so many keys each
 }
 
 // AcquireArgs returns the arguments to acquire by script. A script is needed for several keys, for
 // a fence, and to go through the gate of a key. With a ttl of 0 it only enters the list.
 func AcquireArgs(s Script, keys []any, token any, ttl time.Duration, proposal string, fenceLife time.Duration,
 	at Listing) []any {
-	args := scriptArgs(s, keys, proposal != "", 8)
+	args := scriptArgs(s, keys, proposal != "", 9)
 	args = append(args, token, ttl.Milliseconds(), proposal, fenceLife.Milliseconds())
 	if at.Name == "" {
 		return args
@@ -105,7 +107,11 @@ func AcquireArgs(s Script, keys []any, token any, ttl time.Duration, proposal st
 	if at.Since > 0 {
 		first = strconv.FormatInt(at.Since, 10)
 	}
-	return append(args, at.Name, at.Channel, first, ListLife.Milliseconds())
+	args = append(args, at.Name, at.Channel, first, ListLife.Milliseconds())
+	if at.Width > 0 {
+		args = append(args, at.Width)
+	}
+	return args
 }
 
 // scriptArgs begins the call of a script with the keys of one lock. If fenced, the keys of their
@@ -163,7 +169,7 @@ func AppendReleases(b []byte, s Script, releases []Release) []byte {
 		b = appendArg(b, releases[i].Token)
 	}
 	for _, r := range releases[n-listed:] {
-		b = appendBeside(b, r.Key.(string), ListSuffix)
+		b = appendBeside(b, KeyOf(r.Key.(string)), ListSuffix)
 	}
 	for _, r := range releases[n-listed:] {
 		b = appendText(b, r.Channel)
@@ -213,8 +219,8 @@ const (
 	FenceSuffix = ":redlock-fence"
 )
 
-// ListName returns the name of the waiting list of a key.
-func ListName(key string) string { return beside(key, ListSuffix) }
+// ListName returns the name of the waiting list of a key, which all its permits share.
+func ListName(key string) string { return beside(KeyOf(key), ListSuffix) }
 
 // FenceName returns the name under which the latest fence of a key is stored.
 func FenceName(key string) string { return beside(key, FenceSuffix) }

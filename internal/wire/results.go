@@ -25,6 +25,7 @@ type Result struct {
 	Since   int64         // when this process entered the gate's list, in µs by the node's clock; 0: it is not there
 	Blocked int           // index of the first key that is not free …
 	Holder  string        // … and the token there, "" if it is not known
+	Chosen  int           // index of the first key of the permit that a gate has taken
 	Fence   int64         // the number of a grant
 }
 
@@ -50,6 +51,10 @@ func ReadAcquire(v Value, keys int) Result {
 	case len(v.List) == 3 && n == 2 && numbers[0] == 1 && isFence(numbers[1]):
 		if since, ok := sinceOf(v.List[2]); ok {
 			return Result{Outcome: Done, Fence: numbers[1], Since: since}
+		}
+	case len(v.List) == 4 && n == 3 && numbers[0] == 1 && isFence(numbers[1]):
+		if since, ok := sinceOf(v.List[3]); ok && numbers[2] > 0 && numbers[2] < int64(keys) {
+			return Result{Outcome: Done, Fence: numbers[1], Chosen: int(numbers[2]), Since: since}
 		}
 	case len(v.List) != 5 || n != 3 || numbers[0] != 0:
 	case numbers[1] > 0 && numbers[1] <= int64(keys) && numbers[2] >= Gone:

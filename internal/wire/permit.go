@@ -1,0 +1,64 @@
+package wire
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// PermitInfix stands before the number at the end of a permit's name.
+const PermitInfix = ":redlock-permit-"
+
+// PermitName returns the key under which permit i of a key is locked. Permit 0 is the key itself. A
+// key with a hash tag gets one more colon, so that the permits of x and {x} differ.
+func PermitName(key string, i int) string {
+	if i == 0 {
+		return key
+	}
+	if tagged(key) {
+		key += ":"
+	}
+	return beside(key, PermitInfix+strconv.Itoa(i))
+}
+
+// SplitPermit is the reverse of PermitName.
+func SplitPermit(name string) (key string, i int) {
+	key, number, found := CutPermit(name)
+	if !found || len(key) < 3 {
+		return name, 0
+	}
+	if key[len(key)-1] == '}' {
+		key = key[1:]
+	}
+	key = key[:len(key)-1]
+	if i, _ = strconv.Atoi(number); PermitName(key, i) != name {
+		return name, 0
+	}
+	return key, i
+}
+
+// CutPermit cuts PermitInfix and a number off the end of a name.
+func CutPermit(name string) (before, number string, found bool) {
+	end := len(name)
+	for end > 0 && '0' <= name[end-1] && name[end-1] <= '9' {
+		end--
+	}
+	before, found = strings.CutSuffix(name[:end], PermitInfix)
+	return before, name[end:], found && end < len(name)
+}
+
+// KeyOf returns the key that a permit belongs to.
+func KeyOf(name string) string {
+	key, _ := SplitPermit(name)
+	return key
+}
+
+// PermitEntry returns the entry in a waiting list of a caller that takes any of several permits. A
+// process may have several in one list, which differ by id. Other callers enter with their channel alone.
+func PermitEntry(channel string, permits int, id uint64) string {
+	return fmt.Sprintf("%s %d %d", channel, permits, id)
+}
+
+// Promised is the Holder of a free permit that the gate keeps for a waiter it has just woken. It has the
+// shape of a token.
+const Promised = "redlock/promised-to-the-waiter"
