@@ -91,10 +91,11 @@ func (k *Lock) verify(lost time.Duration) (done bool) {
 	if ended {
 		return true
 	}
-	state, err := k.locker.Inspect(k.life, k.Key())
-	if state == nil { // closed
+	seen, err := k.look(k.life, []string{k.keys[0].(string)}, k.cfg.nodeTimeout, nil)
+	if err != nil { // closed
 		return true
 	}
+	state := stateOf(k.Key(), k.quorum, seen[0].readings)
 	until := start.Add(k.keptFor(state, start, believed.Left(start), lost))
 
 	k.mu.Lock()
@@ -106,7 +107,7 @@ func (k *Lock) verify(lost time.Duration) (done bool) {
 			k.lose("a quorum no longer holds its token")
 		}
 	}
-	return err == nil
+	return k.shortfall(state.Key, seen[0].readings) == nil
 }
 
 // keptFor returns for how much of the believed validity a quorum keeps the token, counted from start.

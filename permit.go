@@ -109,7 +109,8 @@ func (s *search) gateFailed(gate int, f *QuorumError, trusted bool) (over bool) 
 	if all.Refused > spare || f.refusedAtGate() && (trusted || f.gate.Holder == wire.Promised) {
 		all.class = ErrHeld
 	}
-	return all.class == ErrHeld || all.Failed > spare || !all.has(errUnasked)
+	_, young := f.Nodes[gate].Err.(withheldError) // only the others can show that all have started together
+	return all.class == ErrHeld || all.Failed > spare && !young || !all.has(errUnasked)
 }
 
 // failure prefers a lost round, because its permit may have been tied, or about to be free.

@@ -260,8 +260,8 @@ func TestEveryScriptIsCutOutOfItsSectionAloneWithoutComments(t *testing.T) {
 		first, has, lacks string
 	}{
 		{renewScript, "local first", "PEXPIRE", "'DEL'"},
-		{releaseScript, "local keys, args", "'DEL'", "PEXPIRE"},
-		{acquireScript, "local first", "ZADD", "'DEL'"},
+		{releaseScript, "local function permitOf", "'DEL'", "FENCEFULL"},
+		{acquireScript, "local first", "ZADD", "PUBLISH"},
 	} {
 		require.Contains(t, c.script.Body, c.has)
 		require.NotContains(t, c.script.Body, c.lacks)

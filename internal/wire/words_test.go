@@ -37,7 +37,7 @@ func TestTheCommandsOnTheWire(t *testing.T) {
 		AcquireArgs(acquires, []any{"a", "b"}, "me/x", ttl, "", week, Listing{}))
 	require.Equal(t, []any{"evalsha", acquires.SHA, 2, "a", "{a}:redlock-fence", "me/x", int64(1500), "17",
 		int64(604800000), "{a}:redlock-waiters", "redlock/me", "23", int64(30000)},
-		AcquireArgs(acquires, []any{"a"}, "me/x", ttl, "17", week, Listing{"{a, 0}:redlock-waiters", "redlock/me", 23}))
+		AcquireArgs(acquires, []any{"a"}, "me/x", ttl, "17", week, Listing{"{a}:redlock-waiters", "redlock/me", 23, 0}))
 	require.Equal(t, []any{"evalsha", releases.SHA, 2, "a", "b", "me/x", "me/x"}, ReleaseAllArgs(releases, []any{"a",
 		"b"}, "me/x"))
 }
