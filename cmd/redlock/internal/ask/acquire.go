@@ -28,6 +28,8 @@ type acquire struct {
 	owner string
 	fence bool
 	json  bool
+
+	holders cli.Holders
 }
 
 // AcquireCommand is `redlock acquire`.
@@ -44,6 +46,9 @@ It prints REDLOCK_KEY, REDLOCK_TOKEN, REDLOCK_UNTIL and, with --fence, REDLOCK_F
 for a shell. With --json it prints one document. Several keys are locked together or not at all;
 release each of them.
 
+With --holders 3, up to three clients hold the key at a time, and REDLOCK_PERMIT is 0, 1 or 2.
+renew and release need only the key and the token.
+
 Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few nodes answered.`,
 		Example: `  sh:          lock=$(redlock acquire deploy --ttl 5m) || exit; eval "$lock"
                ./deploy.sh
@@ -51,13 +56,17 @@ Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few n
   PowerShell:  $lock = redlock acquire deploy --ttl 5m --json | ConvertFrom-Json
                redlock release deploy --token $lock.token`,
 		Args: q.needTTL(cli.NeedKeys(1, 0)),
-		RunE: func(_ *cobra.Command, keys []string) error {
+		RunE: func(c *cobra.Command, keys []string) error {
+			if err := q.holders.Check(c, keys); err != nil {
+				return err
+			}
 			q.keys = keys
 			return q.acquire()
 		},
 	}
 	flags := c.Flags()
 	q.flags(c)
+	q.holders.Register(c)
 	flags.Var(&q.wait, "wait", "how long to wait for the lock: a `time`, or forever (default: not at all)")
 	flags.StringVar(&q.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
 	flags.BoolVar(&q.fence, "fence", false, "get a fencing token: a number that grows with each lock on the key")
@@ -71,7 +80,7 @@ func RenewCommand(a *cli.App) *cobra.Command {
 		Use:   "renew KEY --token T --ttl TIME",
 		Short: "Renew a lock that acquire took",
 		Long: `Renew a lock that "redlock acquire" took. It then lasts for --ttl from now. It prints what acquire
-prints, but no fence: that stays the same.
+prints, except the fence and the permit, which stay the same.
 
 Exit status: 0 if it was renewed; 1 if this token does not hold the key any more; 69 if too few
 nodes answered. In that case the lock lasts at least until the time that was printed last.`,
@@ -113,7 +122,7 @@ func (q *acquire) needTTL(next cobra.PositionalArgs) cobra.PositionalArgs {
 
 func (q *acquire) acquire() error {
 	signal.Ignore(syscall.SIGPIPE) // without a reader we still have to release the lock
-	var opts []redlock.AcquireOption
+	opts := []redlock.AcquireOption{q.holders.Option()}
 	if q.owner != "" {
 		opts = append(opts, redlock.Owner(q.owner))
 	}
@@ -127,7 +136,7 @@ func (q *acquire) acquire() error {
 	}
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 		lock, err := q.take(ctx, l, opts)
-		switch err = cli.NameHolder(l, q.keys, err); {
+		switch err = cli.NameHolder(l, q.keys, q.holders, err); {
 		case errors.Is(err, redlock.ErrHeld):
 			return cli.Exit(cli.ExitHeld, err)
 		case err != nil:
@@ -167,7 +176,7 @@ func (q *acquire) take(ctx context.Context, l *redlock.Locker, opts []redlock.Ac
 
 func (q *acquire) renew() error {
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-		lock, err := l.Resume(ctx, q.keys[0], q.token, q.ttl, redlock.KeepToken())
+		lock, err := resume(ctx, s, l, q.keys[0], q.token, q.ttl)
 		if err == nil { // store the key again on nodes that have lost it
 			if failure := lock.Renew(ctx, q.ttl); errors.Is(failure, redlock.ErrLost) {
 				err = failure
@@ -191,6 +200,8 @@ type grant struct {
 	Fence int64     `json:"fence,omitempty"`
 	Until time.Time `json:"until"`
 	Nodes int       `json:"nodes"`
+
+	Permit *int `json:"permit,omitempty"` // with --holders
 }
 
 // print tells of a lock.
@@ -198,6 +209,9 @@ func (q *acquire) print(lock *redlock.Lock) error {
 	g := grant{
 		Key: lock.Key(), Token: lock.Token(), Fence: lock.Fence(), Nodes: lock.Nodes(),
 		Until: lock.Until().UTC().Truncate(time.Millisecond),
+	}
+	if q.holders != 0 {
+		g.Permit = new(lock.Permit())
 	}
 	if q.json {
 		return writeJSON(q.app.Out, g)
@@ -208,6 +222,9 @@ func (q *acquire) print(lock *redlock.Lock) error {
 	assign("REDLOCK_TOKEN", g.Token)
 	if g.Fence != 0 {
 		assign("REDLOCK_FENCE", strconv.FormatInt(g.Fence, 10))
+	}
+	if g.Permit != nil {
+		assign("REDLOCK_PERMIT", strconv.Itoa(*g.Permit))
 	}
 	assign("REDLOCK_UNTIL", g.Until.Format("2006-01-02T15:04:05.000Z"))
 	_, err := io.WriteString(q.app.Out, b.String())

@@ -1,36 +1,94 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
-// inspect is Locker.Inspect, but a key is not free as long as nodes that did not answer could
-// complete a quorum for its token. Then there is an error with the State.
-func inspect(ctx context.Context, l *redlock.Locker, key string) (*redlock.State, error) {
-	state, err := l.Inspect(ctx, key)
-	if err != nil || state.Held {
-		return state, err
+// view is the state of one permit of a key, with the reason if it is not certain. A plain lock is
+// permit 0.
+type view struct {
+	state  *redlock.State
+	permit int
+	err    error
+}
+
+// permits are the views of one key in ascending order. There is at least one.
+type permits []view
+
+// inspectPermits returns those of a key's n permits that are stored on any node, or else permit 0.
+// If too few nodes answered, the views have the error.
+func inspectPermits(ctx context.Context, l *redlock.Locker, key string, n int) (permits, error) {
+	states, err := l.InspectPermits(ctx, key, n)
+	if states == nil {
+		return nil, cli.Refused(err)
+	}
+	var found permits
+	for i, state := range states {
+		if slices.ContainsFunc(state.Nodes, func(n redlock.NodeState) bool { return n.Token != "" || n.TTL != 0 }) {
+			found = append(found, view{state, i, cmp.Or(err, doubt(state))})
+		}
+	}
+	if found == nil {
+		found = permits{{states[0], 0, err}}
+	}
+	return found, nil
+}
+
+// err returns the error of the first uncertain permit.
+func (p permits) err() error {
+	for _, v := range p {
+		if v.err != nil {
+			return v.err
+		}
+	}
+	return nil
+}
+
+// summary returns the view that stands for the whole key: an uncertain one if there is any, or else
+// that of the holder with the longest TTL.
+func (p permits) summary() view {
+	best := p[0]
+	for _, v := range p {
+		if v.err != nil {
+			return v
+		}
+		if v.state.Held && (!best.state.Held || uint64(v.state.TTL) > uint64(best.state.TTL)) { // -1 is the longest
+			best = v
+		}
+	}
+	return best
+}
+
+// doubt returns an error if a key seems free, but the nodes that did not answer could complete a
+// quorum for a token.
+func doubt(state *redlock.State) error {
+	if state.Held {
+		return nil
 	}
 	silent := 0
 	for _, n := range state.Nodes {
-		if n.Err != nil && n.TTL == 0 {
+		if isSilent(n) {
 			silent++
 		}
 	}
 	for _, h := range holdings(state) {
 		if len(h.nodes)+silent > len(state.Nodes)/2 {
-			return state, cli.Exit(cli.ExitNoQuorum, fmt.Errorf(
+			return cli.Exit(cli.ExitNoQuorum, fmt.Errorf(
 				"%q may be held with %s: %d of %d nodes have this token, and %d did not answer",
-				key, cli.Printable(h.token), len(h.nodes), len(state.Nodes), silent))
+				state.Key, cli.Printable(h.token), len(h.nodes), len(state.Nodes), silent))
 		}
 	}
-	return state, nil
+	return nil
 }
+
+func isSilent(n redlock.NodeState) bool { return n.Err != nil && n.TTL == 0 }
 
 // ours matches the tokens of this library: owner/random.
 var ours = regexp.MustCompile(`/[A-Za-z0-9_-]{22}$`)

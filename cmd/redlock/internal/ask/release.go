@@ -40,6 +40,8 @@ whoever holds it, also on nodes that disagree. The holder may still be at work: 
 loss only at its next renewal, and until then somebody else may work too. --force asks for
 confirmation; where nobody can answer, add --yes.
 
+If the key has several holders (--holders), --token releases one of them and --force all of them.
+
 Exit status: 0 if the lock was released; 1 if the key or this token does not hold a lock, or if
 you said no; 69 if too few nodes answered. In that case the lock may be gone on some nodes.`,
 		Example: `  sh:          redlock release lock:jobprocessor --token "$REDLOCK_TOKEN"
@@ -70,22 +72,26 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 		r.ttl = min(r.ttl, s.MaxTTL)
 	}
 	if !r.force {
-		return r.releaseToken(ctx, l, r.token)
+		lock, err := resume(ctx, s, l, r.key, r.token, r.ttl)
+		return r.releaseAdopted(ctx, r.token, lock, err)
 	}
-	state, err := l.Inspect(ctx, r.key)
-	if err != nil {
-		return cli.Refused(err)
+	found, err := findPermits(ctx, s, l, r.key)
+	switch {
+	case err != nil:
+		return err
+	case errors.Is(found.err(), redlock.ErrNoQuorum):
+		return found.err()
+	case !slices.ContainsFunc(found, func(v view) bool { return holdings(v.state) != nil }):
+		return r.nothing(found[0].state)
 	}
-	found := holdings(state)
-	if len(found) == 0 {
-		return r.nothing(state)
-	}
-	if err := r.confirm(ctx, state); err != nil {
+	if err := r.confirm(ctx, found); err != nil {
 		return err
 	}
 	var failed []error
-	for _, h := range found { // if one has gone meanwhile, the others are released
-		failed = append(failed, r.releaseHolding(ctx, s, l, h))
+	for _, v := range found {
+		for _, h := range holdings(v.state) { // if one has gone meanwhile, the others are released
+			failed = append(failed, r.releaseHolding(ctx, s, l, h, v.permit))
+		}
 	}
 	return errors.Join(failed...)
 }
@@ -114,26 +120,25 @@ func holdings(state *redlock.State) (found []holding) {
 
 // releaseHolding releases a token from its nodes. If they are no quorum of all nodes, it uses a
 // Locker on them alone: the library adopts a lock only from a quorum of its nodes.
-func (r *release) releaseHolding(ctx context.Context, s cli.Settings, l *redlock.Locker, h holding) error {
-	if len(h.nodes) > len(s.Nodes)/2 {
-		return r.releaseToken(ctx, l, h.token)
+func (r *release) releaseHolding(ctx context.Context, s cli.Settings, l *redlock.Locker, h holding, permit int) error {
+	if all := s.Nodes; len(h.nodes) <= len(all)/2 {
+		s.Nodes = nil
+		for _, i := range h.nodes {
+			s.Nodes = append(s.Nodes, all[i])
+		}
+		few, err := s.Open()
+		if err != nil {
+			return err
+		}
+		defer func() { _ = few.Close() }()
+		l = few
 	}
-	all := s.Nodes
-	s.Nodes = nil
-	for _, i := range h.nodes {
-		s.Nodes = append(s.Nodes, all[i])
-	}
-	few, err := s.Open()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = few.Close() }()
-	return r.releaseToken(ctx, few, h.token)
+	lock, err := l.Resume(ctx, r.key, h.token, r.ttl, redlock.KeepToken(), redlock.Permits(permit+1))
+	return r.releaseAdopted(ctx, h.token, lock, err)
 }
 
-// releaseToken adopts a lock and releases it. This wakes the next waiter.
-func (r *release) releaseToken(ctx context.Context, l *redlock.Locker, token string) error {
-	lock, err := l.Resume(ctx, r.key, token, r.ttl, redlock.KeepToken())
+// releaseAdopted takes the results of a Resume, and releases the lock. This wakes the next waiter.
+func (r *release) releaseAdopted(ctx context.Context, token string, lock *redlock.Lock, err error) error {
 	if err == nil {
 		err = lock.Release(ctx)
 	}
@@ -161,17 +166,21 @@ func (r *release) nothing(state *redlock.State) error {
 }
 
 // confirm asks a person; an error means no, as ctx's end does.
-func (r *release) confirm(ctx context.Context, state *redlock.State) error {
+func (r *release) confirm(ctx context.Context, found permits) error {
 	if r.yes {
 		return nil
 	}
 	if !r.app.Asks {
 		return cli.WrongSettings(errors.New("this is no terminal; --force --yes releases without confirmation"))
 	}
-	if err := writeViews(r.app.Err, []view{{state: state}}, true); err != nil {
+	if err := writeViews(r.app.Err, found, true); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.app.Err, "Release %s? Its holder may still be at work. [y/N] ", cli.Printable(r.key))
+	question := "Release %s? Its holder may still be at work. [y/N] "
+	if len(found) > 1 {
+		question = "Release all permits of %s? Their holders may still be at work. [y/N] "
+	}
+	fmt.Fprintf(r.app.Err, question, cli.Printable(r.key))
 	answer := make(chan string, 1)
 	go func() { // it ends with the program, where nobody answers
 		line, _ := bufio.NewReader(r.app.In).ReadString('\n')

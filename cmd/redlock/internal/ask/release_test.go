@@ -25,5 +25,5 @@ func TestAnInterruptEndsTheQuestion(t *testing.T) {
 		<-over
 		return "y\n"
 	})}}
-	assert.ErrorIs(t, r.confirm(ctx, &redlock.State{Key: "job"}), context.Canceled)
+	assert.ErrorIs(t, r.confirm(ctx, permits{{state: &redlock.State{Key: "job"}}}), context.Canceled)
 }

@@ -3,6 +3,7 @@ package ask
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -42,6 +43,9 @@ other programs are not listed. It changes nothing.
 A key is held if a majority of the nodes has the same token. TTL is how long they will keep it
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that
 disagree are listed below the key; --all-nodes lists every node.
+
+A key with several holders (--holders) has a line for each, with its number under PERMIT. With
+--json, "holders" lists them all, and the other fields describe the one with the longest TTL.
 
 Exit status: 0, or 69 if too few nodes answered.`,
 		Example: `  sh:          redlock status lock:jobprocessor lock:invoices
@@ -85,23 +89,26 @@ func (s *status) execute(ctx context.Context, l *redlock.Locker, keys []string) 
 	if err := s.print(views); err != nil {
 		return err
 	}
-	return unknownIn(views)
+	return slices.Concat(views...).err()
 }
 
 // look asks about the keys. Without keys it asks about all locks under the prefix.
-func (s *status) look(ctx context.Context, l *redlock.Locker, keys []string) ([]view, error) {
+func (s *status) look(ctx context.Context, l *redlock.Locker, keys []string) ([]permits, error) {
 	if len(keys) > 0 {
-		return inspectAll(ctx, l, keys)
+		return inspectAll(keys, func(key string) (permits, error) { return findPermits(ctx, s.settings, l, key) })
 	}
-	keys, cut, err := listKeys(ctx, s.settings)
+	listed, cut, err := listKeys(ctx, s.settings)
 	if err != nil {
 		return nil, err
 	}
-	views, err := inspectAll(ctx, l, keys)
+	views, err := inspectAll(slices.Sorted(maps.Keys(listed)), func(key string) (permits, error) {
+		found, err := inspectPermits(ctx, l, key, listed[key])
+		return slices.DeleteFunc(found, isForeign), err
+	})
 	if err != nil {
 		return nil, err
 	}
-	if views = slices.DeleteFunc(views, isForeign); len(views) > maxListed {
+	if views = slices.DeleteFunc(views, func(p permits) bool { return len(p) == 0 }); len(views) > maxListed {
 		views, cut = views[:maxListed], true
 	}
 	if cut {
@@ -110,11 +117,11 @@ func (s *status) look(ctx context.Context, l *redlock.Locker, keys []string) ([]
 	return views, nil
 }
 
-func (s *status) print(views []view) error {
+func (s *status) print(views []permits) error {
 	if s.json {
 		return writeJSON(s.app.Out, s.documents(views))
 	}
-	return writeViews(s.app.Out, views, s.nodes)
+	return writeViews(s.app.Out, slices.Concat(views...), s.nodes)
 }
 
 // follow shows the keys until ctx ends. It goes on through outages, unless the first look failed.
@@ -142,36 +149,16 @@ func (s *status) follow(ctx context.Context, l *redlock.Locker, keys []string) e
 	}
 }
 
-// view is the state of a key, with the reason if it is not certain.
-type view struct {
-	state *redlock.State
-	err   error
-}
-
-// inspectAll asks about all keys. It returns an error only if the error concerns all keys.
-func inspectAll(ctx context.Context, l *redlock.Locker, keys []string) ([]view, error) {
-	views := make([]view, len(keys))
+// inspectAll calls inspect for all keys, several at a time.
+func inspectAll(keys []string, inspect func(key string) (permits, error)) ([]permits, error) {
+	views := make([]permits, len(keys))
 	var group errgroup.Group
 	group.SetLimit(inspectsAtOnce)
 	for i, key := range keys {
-		group.Go(func() error {
-			state, err := inspect(ctx, l, key)
-			views[i] = view{state, err}
-			if state == nil {
-				return cli.Refused(err)
-			}
-			return nil
+		group.Go(func() (err error) {
+			views[i], err = inspect(key)
+			return err
 		})
 	}
 	return views, group.Wait()
-}
-
-// unknownIn returns the error of the first uncertain key.
-func unknownIn(views []view) error {
-	for _, v := range views {
-		if v.err != nil {
-			return v.err
-		}
-	}
-	return nil
 }

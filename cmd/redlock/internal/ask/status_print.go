@@ -19,9 +19,16 @@ import (
 func writeViews(w io.Writer, views []view, allNodes bool) error {
 	var text bytes.Buffer
 	t := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "KEY\tHELD\tTTL\tNODES\tFENCE\tTOKEN")
+	numbered := slices.ContainsFunc(views, func(v view) bool { return v.permit > 0 })
+	line := func(key, permit, rest string) {
+		if numbered {
+			key += "\t" + permit
+		}
+		fmt.Fprintln(t, key+"\t"+rest)
+	}
+	line("KEY", "PERMIT", "HELD\tTTL\tNODES\tFENCE\tTOKEN")
 	for _, v := range views {
-		fmt.Fprintln(t, v.row())
+		line(cli.Printable(v.state.Key), strconv.Itoa(v.permit), v.row())
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -49,7 +56,7 @@ func (v view) row() string {
 		}
 	}
 	return strings.Join([]string{
-		cli.Printable(v.state.Key), v.held(), v.ttl(),
+		v.held(), v.ttl(),
 		orDash(v.state.Held, fmt.Sprintf("%d of %d", holders, len(v.state.Nodes))),
 		orDash(v.state.Fence != 0, strconv.FormatInt(v.state.Fence, 10)),
 		orDash(v.state.Held, cli.Printable(v.state.Token)),
@@ -115,6 +122,16 @@ type keyJSON struct {
 	Quorum int        `json:"quorum"` // so many nodes have to agree
 	Nodes  []nodeJSON `json:"nodes"`
 	Error  string     `json:"error,omitempty"`
+
+	Holders []holderJSON `json:"holders"`
+}
+
+type holderJSON struct {
+	Permit int    `json:"permit"`
+	Token  string `json:"token"`
+	Owner  string `json:"owner,omitempty"`
+	TTL    int64  `json:"ttl_ms"`
+	Fence  int64  `json:"fence,omitempty"`
 }
 
 type nodeJSON struct {
@@ -124,7 +141,7 @@ type nodeJSON struct {
 	Error string `json:"error,omitempty"`
 }
 
-func (s *status) documents(views []view) []keyJSON {
+func (s *status) documents(views []permits) []keyJSON {
 	documents := viewsJSON(views)
 	now := time.Now().Truncate(time.Millisecond)
 	for i := range documents {
@@ -133,11 +150,12 @@ func (s *status) documents(views []view) []keyJSON {
 	return documents
 }
 
-func viewsJSON(views []view) []keyJSON {
+func viewsJSON(views []permits) []keyJSON {
 	keys := make([]keyJSON, len(views))
-	for i, v := range views {
+	for i, p := range views {
+		v := p.summary()
 		s := v.state
-		k := keyJSON{Key: s.Key, Token: s.Token, Owner: s.Owner, Fence: s.Fence}
+		k := keyJSON{Key: s.Key, Token: s.Token, Owner: s.Owner, Fence: s.Fence, Holders: holdersJSON(p)}
 		if v.err != nil {
 			k.Error = cli.Words(v.err.Error())
 		} else {
@@ -152,6 +170,16 @@ func viewsJSON(views []view) []keyJSON {
 		keys[i] = k
 	}
 	return keys
+}
+
+func holdersJSON(p permits) []holderJSON {
+	holders := []holderJSON{}
+	for _, v := range p {
+		if s := v.state; s.Held {
+			holders = append(holders, holderJSON{v.permit, s.Token, s.Owner, *millis(s.TTL), s.Fence})
+		}
+	}
+	return holders
 }
 
 func nodeStateJSON(n redlock.NodeState) nodeJSON {

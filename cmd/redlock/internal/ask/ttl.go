@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -18,7 +19,8 @@ func TTLCommand(a *cli.App) *cobra.Command {
 		Use:   "ttl KEY",
 		Short: "Print how long a key will be held",
 		Long: `Print for how many seconds the key stays held without a renewal, rounded up. Like redis-cli TTL,
-it prints -1 for a lock that does not expire and -2 for a key that is not held.
+it prints -1 for a lock that does not expire and -2 for a key that is not held. If the key has
+several holders (--holders), it prints the longest of their times.
 
 Exit status: 0 if the key is held, 1 if it is not, 69 if too few nodes answered.`,
 		Example: `  sh:          redlock ttl lock:jobprocessor
@@ -27,11 +29,12 @@ Exit status: 0 if the key is held, 1 if it is not, 69 if too few nodes answered.
                if ($LASTEXITCODE -eq 0) { "busy" }`,
 		Args: cli.NeedKeys(1, 1),
 		RunE: func(_ *cobra.Command, keys []string) error {
-			return a.WithLocker(func(ctx context.Context, l *redlock.Locker) error {
-				state, err := inspect(ctx, l, keys[0])
-				if err != nil {
-					return cli.Refused(err)
+			return a.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
+				found, err := findPermits(ctx, s, l, keys[0])
+				if err := cmp.Or(err, found.err()); err != nil {
+					return err
 				}
+				state := found.summary().state
 				if _, err := fmt.Fprintln(a.Out, ttlNumber(state, inMillis)); err != nil {
 					return err
 				}

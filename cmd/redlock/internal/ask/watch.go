@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
 
 // redraw shows the views in place of the ones before. If the output cannot be redrawn, it shows
 // them below.
-func (s *status) redraw(views []view) error {
+func (s *status) redraw(views []permits) error {
 	if s.json {
 		return s.printLines(views)
 	}
@@ -23,7 +24,7 @@ func (s *status) redraw(views []view) error {
 	}
 	var frame bytes.Buffer
 	fmt.Fprintf(&frame, "%s, every %v; Ctrl-C ends it\n\n", time.Now().Format(time.DateTime), s.every)
-	if err := writeViews(&frame, views, s.nodes); err != nil {
+	if err := writeViews(&frame, slices.Concat(views...), s.nodes); err != nil {
 		return err
 	}
 	_, err := fmt.Fprint(s.app.Out, inPlace(frame.String()))
@@ -31,7 +32,7 @@ func (s *status) redraw(views []view) error {
 }
 
 // printLines prints a JSON document in a line for each key, for programs.
-func (s *status) printLines(views []view) error {
+func (s *status) printLines(views []permits) error {
 	var lines bytes.Buffer
 	encoder := json.NewEncoder(&lines)
 	encoder.SetEscapeHTML(false)

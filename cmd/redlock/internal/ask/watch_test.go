@@ -30,6 +30,7 @@ func TestWatchShowsTheKeysAnewUntilItIsInterrupted(t *testing.T) {
 		}
 	}
 	s := status{app: &cli.App{Out: &out, Redraws: true}, watch: true, every: 10 * time.Millisecond}
+	s.settings.Nodes = []string{"redis://" + server.Addr()}
 	require.NoError(t, s.execute(ctx, l, []string{"job"}))
 	require.NoError(t, s.execute(ctx, l, []string{"job"}), "the end is no failure while the nodes are asked either")
 	frames := strings.Split(out.String(), home)[1:]
@@ -39,10 +40,11 @@ func TestWatchShowsTheKeysAnewUntilItIsInterrupted(t *testing.T) {
 }
 
 func TestWatchThatCannotRedrawWritesNoEscapesAndEndsAtOnce(t *testing.T) {
-	_, l := lockerOnOne(t)
+	server, l := lockerOnOne(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	out := watched{seen: func(int) { cancel() }}
 	s := status{app: &cli.App{Out: &out}, watch: true, every: time.Hour}
+	s.settings.Nodes = []string{"redis://" + server.Addr()}
 	require.NoError(t, s.execute(ctx, l, []string{"job"}))
 	assert.Regexp(t, `^KEY [^\x1b]*\n\n$`, out.String())
 }

@@ -56,16 +56,11 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 	return nil
 }
 
-// WithLocker runs f with a Locker on the configured nodes. Ctrl-C ends f's ctx. If f then returns
-// the error of ctx, nothing is printed.
-func (a *App) WithLocker(f func(ctx context.Context, l *redlock.Locker) error) error {
-	return a.WithNodes(func(ctx context.Context, _ Settings, l *redlock.Locker) error { return f(ctx, l) })
-}
-
 // WithNodesFunc does the work of a command.
 type WithNodesFunc func(ctx context.Context, s Settings, l *redlock.Locker) error
 
-// WithNodes is WithLocker with the settings of the nodes.
+// WithNodes runs f with a Locker on the configured nodes. Ctrl-C ends f's ctx. If f then returns
+// the error of ctx, nothing is printed.
 func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
 	s, err := a.Settings()
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -14,21 +16,21 @@ const askHolder = 2 * time.Second
 
 // NameHolder adds the holder of the lock to a refusal. If the key has a value that is no lock, it
 // returns an error that says so: waiting would not help. Other errors stay as they are.
-func NameHolder(l *redlock.Locker, keys []string, err error) error {
+func NameHolder(l *redlock.Locker, keys []string, h Holders, err error) error {
 	if !errors.Is(err, redlock.ErrHeld) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askHolder)
 	defer cancel()
 	for _, key := range keys {
-		state, failed := l.Inspect(ctx, key)
+		states, failed := l.InspectPermits(ctx, key, h.Permits())
 		if failed != nil {
 			continue
 		}
-		if state.Held {
-			return &heldError{state, err}
+		if who := HeldBy(states); who != "" {
+			return &heldError{key, who, err}
 		}
-		if blocked := Blocked(state); blocked != nil {
+		if blocked := Blocked(states[0]); blocked != nil && len(states) == 1 {
 			return blocked
 		}
 	}
@@ -53,24 +55,39 @@ func Blocked(s *redlock.State) (err error) {
 
 // heldError is a refusal with the name of the holder.
 type heldError struct {
-	state *redlock.State
-	err   error
+	key, who string
+	err      error
 }
 
 func (e *heldError) Unwrap() error { return e.err }
 
 func (e *heldError) Error() string {
-	return fmt.Sprintf("%q is held by %s", e.state.Key, Holder(e.state))
+	return fmt.Sprintf("%q is held by %s", e.key, e.who)
 }
 
-// Holder says who holds a key, and how long it will be held without a renewal.
-func Holder(s *redlock.State) string {
-	who := Printable(s.Owner)
-	if s.Owner == "" {
-		who = "another program, token " + Printable(s.Token)
+// maxNamed is how many holders a message names.
+const maxNamed = 5
+
+// HeldBy says who holds the permits of a key, and for a single holder how long it will hold the key
+// without a renewal. It returns "" if none is held.
+func HeldBy(permits []*redlock.State) string {
+	held := slices.DeleteFunc(slices.Clone(permits), func(s *redlock.State) bool { return !s.Held })
+	var names []string
+	for _, s := range held[:min(len(held), maxNamed)] {
+		if s.Owner == "" {
+			names = append(names, "another program, token "+Printable(s.Token))
+		} else {
+			names = append(names, Printable(s.Owner))
+		}
 	}
-	if s.TTL < 0 {
+	switch who := strings.Join(names, ", "); {
+	case len(held) > maxNamed:
+		return fmt.Sprintf("%s and %d more", who, len(held)-maxNamed)
+	case len(held) != 1:
+		return who
+	case held[0].TTL < 0:
 		return who + ", without an end"
+	default:
+		return fmt.Sprintf("%s for another %.1fs, longer if it is renewed", who, held[0].TTL.Seconds())
 	}
-	return fmt.Sprintf("%s for another %.1fs, longer if it is renewed", who, s.TTL.Seconds())
 }

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,6 +30,7 @@ type run struct {
 
 	ttl       time.Duration
 	wait      cli.Wait
+	holders   cli.Holders
 	maxHold   time.Duration
 	minHold   time.Duration
 	scheduled bool // minHold is shortHold because nobody chose it
@@ -55,6 +57,7 @@ func Command(a *cli.App) *cobra.Command {
 	flags := c.Flags()
 	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
 	flags.Var(&r.wait, "wait", "how long to wait for the lock: a `time`, or forever (default: not at all)")
+	r.holders.Register(c)
 	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key at least this `time` from the start, even if the "+
 		"command ends sooner; nodes that have run for less have no vote")
 	flags.DurationVar(&r.maxHold, "max-hold", 0, "end the lock after this `time`; the command is "+
@@ -92,7 +95,7 @@ func (r *run) arguments(c *cobra.Command, args []string) error {
 	if problem != nil {
 		return cli.UsageError(c, problem.Error())
 	}
-	return cli.CheckKeys(c, r.keys)
+	return cmp.Or(cli.CheckKeys(c, r.keys), r.holders.Check(c, r.keys))
 }
 
 func (r *run) settings(given func(flag string) bool) error {
@@ -127,7 +130,7 @@ func (r *run) settings(given func(flag string) bool) error {
 
 // options returns the options for the library.
 func (r *run) options() []redlock.AcquireOption {
-	options := []redlock.AcquireOption{redlock.AutoRenew()}
+	options := []redlock.AcquireOption{redlock.AutoRenew(), r.holders.Option()}
 	if r.maxHold != 0 {
 		options = append(options, redlock.MaxHold(r.maxHold))
 	}

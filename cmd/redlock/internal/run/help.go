@@ -19,6 +19,9 @@ has the lock. Such a job keeps the key for at least 1s, unless it fails, or --wa
 says otherwise. A node that has run for less than --min-hold has no vote, even in a new deployment:
 it may have forgotten such a key. So choose --min-hold no longer than needed.
 
+With --holders 3, up to three commands run at a time. Each finds a number that it has alone, 0, 1
+or 2, in REDLOCK_PERMIT. Use the same --holders everywhere, because the largest is the limit.
+
 The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
 and the password, unless you give --pass-nodes.
@@ -39,6 +42,7 @@ command has ended is reported, but does not change the status.`
 	examples = `  sh:          redlock run nightly-report -- ./report.sh --all
                redlock run --exit-held 0 --min-hold 1m nightly-report -- ./report.sh    # for cron
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
+               redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --wait 30s deploy -- sh -c './build && ./install'
   PowerShell:  redlock run --wait 30s nightly-report -- powershell -File report.ps1`
 )

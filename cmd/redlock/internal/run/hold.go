@@ -81,7 +81,8 @@ func (r *run) free(lock *redlock.Lock) error {
 	}
 	token := wire.Released(lock.Owner(), lock.Token())
 	for _, key := range lock.Keys() {
-		if again, err := r.locker.Resume(ctx, key, token, r.ttl, redlock.KeepToken()); err == nil { // or its time is over
+		again, err := r.locker.Resume(ctx, key, token, r.ttl, redlock.KeepToken(), r.holders.Option())
+		if err == nil { // or its time is over
 			_ = again.Release(ctx)
 		}
 	}
@@ -89,9 +90,10 @@ func (r *run) free(lock *redlock.Lock) error {
 }
 
 const (
-	keyVariable   = "REDLOCK_KEY"
-	tokenVariable = "REDLOCK_TOKEN"
-	fenceVariable = "REDLOCK_FENCE"
+	keyVariable    = "REDLOCK_KEY"
+	tokenVariable  = "REDLOCK_TOKEN"
+	fenceVariable  = "REDLOCK_FENCE"
+	permitVariable = "REDLOCK_PERMIT"
 )
 
 // environment is ours, with the lock and without the settings of redlock.
@@ -99,7 +101,7 @@ func (r *run) environment(lock *redlock.Lock) (env []string) {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		switch strings.ToUpper(name) {
-		case keyVariable, tokenVariable, fenceVariable: // of an outer lock
+		case keyVariable, tokenVariable, fenceVariable, permitVariable: // of an outer lock
 			continue
 		case "REDLOCK_NODES", "REDLOCK_USERNAME", "REDLOCK_PASSWORD", "REDLOCK_PASSWORD_FILE":
 			if !r.passNodes {
@@ -115,6 +117,9 @@ func (r *run) environment(lock *redlock.Lock) (env []string) {
 	env = append(env, keyVariable+"="+lock.Key(), tokenVariable+"="+lock.Token())
 	if r.fence {
 		env = append(env, fenceVariable+"="+strconv.FormatInt(lock.Fence(), 10))
+	}
+	if r.holders != 0 {
+		env = append(env, permitVariable+"="+strconv.Itoa(lock.Permit()))
 	}
 	return env
 }

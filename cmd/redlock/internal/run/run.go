@@ -47,9 +47,12 @@ func (r *run) execute() error {
 	defer cli.Close(r.locker)
 	lock, err := r.acquire(signals)
 	if err != nil {
-		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, err)))
+		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, err)))
 	}
 	r.note("%s: locked on %d of %d nodes so far", strings.Join(r.keys, ", "), lock.Nodes(), len(s.Nodes))
+	if r.holders != 0 {
+		r.note("%s: got permit %d", lock.Key(), lock.Permit())
+	}
 	return r.hold(lock, signals)
 }
 

@@ -85,12 +85,12 @@ func (r *run) waiting() func(context.Context, redlock.WaitInfo) {
 			return
 		}
 		told = time.Now()
-		state, err := r.locker.Inspect(ctx, info.Key)
+		states, err := r.locker.InspectPermits(ctx, info.Key, r.holders.Permits())
 		if err != nil {
 			r.note("%s: waiting", info.Key)
-		} else if state.Held {
-			r.note("%s: waiting; it is held by %s", info.Key, cli.Holder(state))
-		} else if blocked := cli.Blocked(state); blocked != nil {
+		} else if who := cli.HeldBy(states); who != "" {
+			r.note("%s: waiting; it is held by %s", info.Key, who)
+		} else if blocked := cli.Blocked(states[0]); blocked != nil {
 			r.note("%s: waiting; %v", info.Key, blocked)
 		} else {
 			r.note("%s: waiting", info.Key)

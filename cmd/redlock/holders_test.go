@@ -1,0 +1,141 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+const otherToken = "web2:4712/BBBBBBBBBBBBBBBBBBBBBB"
+
+func init() {
+	roletest.Roles["permit"] = func([]string) { fmt.Print(os.Getenv("REDLOCK_PERMIT")) }
+}
+
+// patiently runs a command line with a long node timeout.
+func (i invocation) patiently(t *testing.T, line string) outcome {
+	t.Helper()
+	return i.run(t, append(strings.Fields(line), "--node-timeout", "5s")...)
+}
+
+func TestRunGivesTheCommandAFreePermit(t *testing.T) {
+	t.Setenv("REDLOCK_PERMIT", "of an outer lock")
+	servers, i := embedded(t, 1)
+	run := func(role, line string) outcome {
+		return runRedlock(t, i.env["REDLOCK_NODES"], role, append(strings.Fields(line), "--", roletest.Program(), "7")...)
+	}
+	put(t, "job", token, time.Minute, servers...)
+	put(t, wire.PermitName("job", 1), otherToken, time.Minute, servers...)
+	assert.Equal(t, outcome{out: "2"}, run("permit", "run --holders 3 job"))
+	assert.Equal(t, outcome{out: "0"}, run("permit", "run --holders 1 free"))
+	assert.Equal(t, outcome{}, run("permit", "run free"))
+
+	got := run("permit", "run --holders 2 job")
+	assert.Equal(t, cli.ExitHeld, got.status)
+	assert.Contains(t, got.err, `"job" is held by web1:4711, web2:4712 (`)
+
+	assert.Equal(t, 7, run("exit", "run --holders 3 --exit-held 0 job").status)
+	assert.Zero(t, holders(wire.PermitName("job", 2), servers), "a scheduled job that fails frees its permit")
+}
+
+func TestWrongHoldersAreRefused(t *testing.T) {
+	for line, text := range map[string]string{
+		"run --holders 0 a -- true":         "--holders 0 is outside 1 … 1000",
+		"acquire --ttl 5s --holders 1001 a": "--holders 1001 is outside 1 … 1000",
+		"run --holders 501 a b -- true":     "--holders 501 times 2 keys is above 1000",
+	} {
+		got := invocation{}.run(t, strings.Fields(line)...)
+		assert.Equal(t, cli.ExitUsage, got.status, line)
+		assert.Contains(t, got.err, text)
+	}
+}
+
+func TestStatusAndTTLFindAllHolders(t *testing.T) {
+	for _, test := range []struct{ prefix, key string }{{"", "job"}, {"app:", "job"}, {"app:", "{job}"}, {"{app}:", "job"}} {
+		servers, i := embedded(t, 3)
+		put(t, wire.PermitName(test.prefix+test.key, 1), token, time.Minute, servers...)
+		put(t, wire.PermitName(test.prefix+test.key, 4), otherToken, time.Hour, servers...)
+		servers[0].Close()
+		run := func(line string) string {
+			got := i.patiently(t, line+" --prefix="+test.prefix)
+			require.Zero(t, got.status, got.err)
+			return got.out
+		}
+		for _, status := range []string{"status", "status " + test.key} {
+			assert.Regexp(t, fmt.Sprintf(`^KEY +PERMIT +HELD .*\n%[1]s +1 +yes .*%s\n  .*\n%[1]s +4 +yes .*%[3]s\n  .*\n$`,
+				test.key, token, otherToken), run(status))
+		}
+		type holder struct {
+			Permit int
+			Token  string
+		}
+		type key struct {
+			Key, Token string
+			Held       bool
+			Holders    []holder
+		}
+		var keys []key
+		require.NoError(t, json.Unmarshal([]byte(run("status --json free "+test.key)), &keys))
+		assert.Equal(t, []key{{"free", "", false, []holder{}}, {test.key, otherToken, true, []holder{{1, token}, {4, otherToken}}}}, keys)
+		assert.Regexp(t, `^3\d{3}\n$`, run("ttl "+test.key))
+	}
+}
+
+func TestAPermitIsRenewedAndReleasedByItsToken(t *testing.T) {
+	servers, i := embedded(t, 1)
+	put(t, "job", token, time.Minute, servers...)
+	got := i.patiently(t, "acquire job --holders 2 --ttl 1m")
+	require.Contains(t, got.out, "REDLOCK_PERMIT='1'\n", got.err)
+	name := wire.PermitName("job", 1)
+	mine, err := servers[0].Get(name)
+	require.NoError(t, err)
+	assert.Contains(t, i.patiently(t, "acquire free --holders 1 --ttl 1m --json").out, `"permit": 0`)
+
+	assert.Equal(t, cli.ExitNo, i.patiently(t, "renew job --ttl 1h --token wrong").status)
+	assert.Zero(t, i.patiently(t, "renew job --ttl 1h --token "+mine).status)
+	assert.Greater(t, servers[0].TTL(name), time.Minute)
+	assert.Zero(t, i.patiently(t, "release job --token "+mine).status)
+	unlocked(t, name, servers)
+	servers[0].CheckGet(t, "job", token)
+}
+
+func TestForceReleasesAllPermits(t *testing.T) {
+	servers, i := embedded(t, 3)
+	put(t, wire.PermitName("job", 1), token, time.Hour, servers...)
+	put(t, wire.PermitName("job", 3), otherToken, time.Hour, servers[2])
+	i.asks, i.input = true, "y\n"
+	got := i.patiently(t, "release job --force")
+	assert.Zero(t, got.status, got.err)
+	assert.Contains(t, got.err, "Release all permits of job?")
+	assert.LessOrEqual(t, holders(wire.PermitName("job", 1), servers), 1)
+	assert.Zero(t, holders(wire.PermitName("job", 3), servers))
+}
+
+func TestTheSearchForHoldersCopesWithRefusals(t *testing.T) {
+	for refusal, status := range map[string]int{
+		"NOPERM this user has no permissions to run the 'mget' command": 0,
+		"NOPERM No permissions to access a key":                         cli.ExitNo,
+		"BUSY Redis is busy running a script":                           cli.ExitNoQuorum,
+	} {
+		servers, i := embedded(t, 1)
+		put(t, wire.PermitName("job", 2), token, time.Hour, servers...)
+		servers[0].Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
+			if command == "MGET" {
+				peer.WriteError(refusal)
+			}
+			return command == "MGET"
+		})
+		assert.Equal(t, status, i.patiently(t, "ttl job").status, refusal)
+	}
+}

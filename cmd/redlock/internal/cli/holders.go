@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redlock-go/redlock"
+)
+
+// MaxHolders is the library's limit for Permits.
+const MaxHolders = 1000
+
+// Holders is the value of --holders, or 0 without the flag.
+type Holders int
+
+// Register adds the flag to a command.
+func (h *Holders) Register(c *cobra.Command) {
+	c.Flags().IntVar((*int)(h), "holders", 0, "let up to `n` clients hold the key at a time, each with its own "+
+		"number from 0 to n-1 in REDLOCK_PERMIT")
+}
+
+// Check refuses a number out of range.
+func (h Holders) Check(c *cobra.Command, keys []string) error {
+	switch {
+	case c.Flags().Changed("holders") && (h < 1 || h > MaxHolders):
+		return UsageError(c, fmt.Sprintf("--holders %d is outside 1 … %d", h, MaxHolders))
+	case int(h)*len(keys) > MaxHolders:
+		return UsageError(c, fmt.Sprintf("--holders %d times %d keys is above %d", h, len(keys), MaxHolders))
+	}
+	return nil
+}
+
+// Permits returns how many clients may hold the key.
+func (h Holders) Permits() int { return max(1, int(h)) }
+
+// Option returns the option for the library.
+func (h Holders) Option() redlock.AcquireOption { return redlock.Permits(h.Permits()) }
