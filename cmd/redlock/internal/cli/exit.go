@@ -162,8 +162,9 @@ func ErrorLine(err error) string {
 		text = "--owner: " + about
 	}
 	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
+	round, _ := errors.AsType[*redlock.QuorumError](err) // only this tells that an outage caused a loss
 	for _, a := range advice {
-		if errors.Is(err, a.class) {
+		if errors.Is(err, a.class) || round != nil && errors.Is(round, a.class) {
 			text += " (" + a.text + ")"
 			break
 		}
