@@ -14,6 +14,30 @@
 // the TTL. Callers waiting in Acquire get the key in order of arrival, about one round trip after
 // it is free.
 //
+// # Results
+//
+// Do acquires a lock, renews it while a function runs, and releases it. Each outcome has one class
+// of error, so these cases may stand in any order:
+//
+//	func handle(ctx context.Context, locker *redlock.Locker, order string) (status int, text string) {
+//		err := locker.Do(ctx, "order:"+order, 20*time.Second,
+//			func(ctx context.Context, _ *redlock.Lock) error {
+//				return charge(ctx) // ctx ends as soon as the lock is lost
+//			})
+//		switch {
+//		case err == nil:
+//			return 200, "charged"
+//		case errors.Is(err, redlock.ErrHeld): // charge did not run
+//			return 409, "another request has this order"
+//		case errors.Is(err, redlock.ErrNoQuorum): // charge did not run
+//			return 503, "not charged: try again"
+//		case errors.Is(err, redlock.ErrLost): // charge ran, at least in part
+//			return 500, "may have been charged: check before you retry"
+//		default: // the error of charge, or the call ended before it asked the nodes
+//			return 500, "failed"
+//		}
+//	}
+//
 // # Promise
 //
 // At most one client holds a lock at a time, even while a minority of the nodes is down, hung, slow

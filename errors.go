@@ -14,6 +14,9 @@ import (
 
 // Classes of errors, for errors.Is. If the error came from a round over the nodes, errors.As finds
 // a *QuorumError with the answer of each node.
+//
+// ErrHeld, ErrNoQuorum, ErrLost and ErrReleased exclude each other, so a switch may test them in any
+// order. ErrClosed, like the error of a ctx, is a cause, and may accompany a class.
 var (
 	// ErrNotAcquired is the class of every acquire that ended without the lock. That is ErrHeld,
 	// ErrNoQuorum, or an end before any node was asked: ctx had ended, or the Locker was closed.
@@ -29,7 +32,8 @@ var (
 
 	// ErrLost means that the lock is no longer held, or may no longer be held. Its validity ran
 	// out, a quorum no longer holds the token, or the Locker was closed. Your work may overlap with
-	// the work of another holder.
+	// the work of another holder. If an outage caused the loss, the error is not an ErrNoQuorum, but
+	// the *QuorumError in it is.
 	ErrLost = errors.New("lock lost")
 
 	// ErrReleased means that Release was called before. A Lock that was never acquired returns it
@@ -57,6 +61,26 @@ type unconfirmed struct{}
 
 func (unconfirmed) Error() string        { return ErrNoQuorum.Error() }
 func (unconfirmed) Is(target error) bool { return target == ErrNoQuorum }
+
+// hide returns err with its text and all that it wraps, except that errors.Is does not find these
+// classes. If err has none of them, it is returned as it is.
+func hide(err error, classes ...error) error {
+	if !slices.ContainsFunc(classes, func(class error) bool { return errors.Is(err, class) }) {
+		return err
+	}
+	return &hidingError{err, slices.Clone(classes)} // the copy keeps the arguments on the stack
+}
+
+// hidingError has no Unwrap, because errors.Is would follow it to the hidden classes.
+type hidingError struct {
+	error
+	hidden []error
+}
+
+func (e *hidingError) As(target any) bool { return errors.As(e.error, target) }
+func (e *hidingError) Is(target error) bool {
+	return !slices.Contains(e.hidden, target) && errors.Is(e.error, target)
+}
 
 // errAwaited is the class of an acquire that asked no node, because other callers came first.
 var errAwaited error = &kind{"the key is held or awaited by this process", ErrHeld}

@@ -2,6 +2,7 @@ package redlock_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"os/signal"
@@ -74,11 +75,11 @@ func ExampleLocker_TryAcquire() {
 //
 // MinHold keeps the key for longer than the instances' clocks and schedulers differ: an instance that is late finds it held,
 // also where the job was done in a moment. The ttl is short. It is the time for which a crash keeps the key, and no limit
-// to the job, since Do renews the lock. A job that failed is not tried again by another instance before MinHold is over.
+// to the job, since TryDo renews the lock. A job that failed is not tried again by another instance before MinHold is over.
 //
 // The instances come at the same moment, and may split the votes so that none of them has a
 // quorum. Such a tie is settled: one of them gets the lock.
-func ExampleLocker_Do_scheduledJob() {
+func ExampleLocker_TryDo() {
 	nodes := startNodes(3)
 	defer nodes.stop()
 
@@ -88,7 +89,7 @@ func ExampleLocker_Do_scheduledJob() {
 			return err
 		}
 		defer locker.Close()
-		err = locker.Do(ctx, "daily-report", 20*time.Second, func(context.Context, *redlock.Lock) error { return job() },
+		err = locker.TryDo(ctx, "daily-report", 20*time.Second, func(context.Context, *redlock.Lock) error { return job() },
 			redlock.MinHold(time.Minute))
 		if errors.Is(err, redlock.ErrHeld) {
 			return nil // another instance has it
@@ -187,6 +188,38 @@ func ExampleLocker_Do_lost() {
 	// Output:
 	// stopped because of the loss: true
 	// Do says so too: true
+}
+
+// A database transaction begins and commits inside Do, with the context that Do provides. If the
+// lock is lost before the commit, database/sql rolls back. Never commit after Do has returned:
+// the lock is released by then, and the next holder would read the old rows.
+//
+// A commit that is already under way can succeed after a loss, so ErrLost does not prove a
+// rollback. Lock.Fence shows how the database can refuse a late holder.
+func ExampleLocker_Do_transaction() {
+	var ( // opened when your service starts
+		db     *sql.DB
+		locker *redlock.Locker
+	)
+	err := locker.Do(context.Background(), "invoices", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+		tx, err := db.BeginTx(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = tx.Rollback() }() // does nothing after the commit
+
+		var last int
+		if err := tx.QueryRowContext(ctx, "SELECT COALESCE(MAX(number), 0) FROM invoices").Scan(&last); err != nil {
+			return err
+		}
+		if _, err := tx.ExecContext(ctx, "INSERT INTO invoices (number) VALUES ($1)", last+1); err != nil {
+			return err
+		}
+		return tx.Commit()
+	})
+	if err != nil {
+		fmt.Println(err)
+	}
 }
 
 // A lease that its holder renews by hand. Every renewal sets the ttl anew, and is true or false
@@ -457,7 +490,7 @@ func ExampleLocker_Lead() {
 		}
 		return ctx.Err()
 	})
-	fmt.Println("shut down:", errors.Is(err, context.Canceled))
+	fmt.Println("shut down:", err == nil)
 
 	next, err := locker.TryAcquire(context.Background(), "dispatcher", 15*time.Second)
 	fmt.Println("free for the next leader:", err == nil)

@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -22,10 +23,10 @@ import (
 // default back-off, and answers from a quorum of nodes.
 //
 // Lead returns when
-//   - ctx ends. The error wraps ctx's error, and fn's error if that is a different one. The lock has
-//     been released;
-//   - fn returns while ctx goes on and the lock is not lost: fn's error, or nil;
-//   - the Locker is closed: ErrClosed;
+//   - ctx ends: nil, because that is the normal shutdown. The lock has been released. If fn then
+//     fails with anything but ctx's error or cause, Lead returns that error;
+//   - fn returns while ctx goes on and the lock is not lost: fn's result, as from Do;
+//   - the Locker is closed: ErrClosed, with ErrLost if fn was running;
 //   - an argument is out of range. Wait is refused, because Lead waits until ctx ends.
 //
 // As with Do, a failed release is not an error of the call. If fn panics, the lock is released and
@@ -45,17 +46,22 @@ func (l *Locker) Lead(
 	if given.waitSet {
 		return errors.New("redlock: Wait: Lead waits until its ctx ends")
 	}
-	opts = append([]AcquireOption{AutoRenew(), Wait(0)}, opts...)
+	opts = append([]AcquireOption{AutoRenew(), WaitForever()}, opts...)
 	for {
 		lock, err := l.Acquire(endless{ctx}, key, ttl, opts...)
 		if err != nil {
-			return err
-		}
-		if lost, err := lock.work(ctx, fn); lost == nil {
-			if ended := ctx.Err(); ended != nil && !errors.Is(err, ended) {
-				return errors.Join(ended, err)
+			if ctx.Err() != nil && errors.Is(err, ErrNotAcquired) {
+				return nil
 			}
 			return err
+		}
+		switch lost, err := lock.work(ctx, fn); {
+		case ctx.Err() != nil && (lost != nil || isShutdown(ctx, err)):
+			return nil
+		case lost == nil:
+			return outcome(nil, err)
+		case errors.Is(lost, ErrClosed):
+			return lost
 		}
 		select {
 		case <-time.After(l.cfg.backoffBase): // the release has woken others, and they go first
@@ -63,6 +69,20 @@ func (l *Locker) Lead(
 		case <-l.life.Done():
 		}
 	}
+}
+
+// isShutdown reports whether err says only that ctx has ended. errors.Is alone would also accept a
+// real failure that is joined with ctx's error.
+func isShutdown(ctx context.Context, err error) bool {
+	cause := context.Cause(ctx)
+	for e := err; e != nil && !errors.Is(cause, e); e = errors.Unwrap(e) {
+		switch e := e.(type) {
+		case *QuorumError: // its class is a result of its cause
+		case interface{ Unwrap() []error }:
+			return !slices.ContainsFunc(e.Unwrap(), func(part error) bool { return !isShutdown(ctx, part) })
+		}
+	}
+	return errors.Is(err, ctx.Err()) || errors.Is(err, cause)
 }
 
 // endless hides the deadline of a ctx, so Acquire waits until ctx ends. If the machine was

@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -69,10 +70,10 @@ func TestLeadHandsOverARoundTripAfterShutdown(t *testing.T) {
 		c.lead(next, w.open(), 10*time.Second)
 		time.Sleep(time.Minute)
 		shutDown()
-		require.ErrorIs(w.t, <-c.ended, context.Canceled)
+		require.NoError(w.t, <-c.ended)
 		time.Sleep(time.Minute)
 		cancel()
-		require.ErrorIs(w.t, <-c.ended, context.Canceled)
+		require.NoError(w.t, <-c.ended)
 		require.Len(w.t, c.reigns, 2)
 		require.Less(w.t, c.reigns[1].from.Sub(c.reigns[0].to), 2*time.Millisecond)
 	})
@@ -118,7 +119,7 @@ func TestLeadRunsAgainAfterALoss(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		cancel()
-		require.ErrorIs(w.t, <-c.ended, context.Canceled)
+		require.NoError(w.t, <-c.ended)
 		require.Len(w.t, c.reigns, 2)
 		require.ErrorIs(w.t, c.reigns[0].cause, ErrLost)
 		require.ErrorIs(w.t, c.reigns[1].cause, context.Canceled)
@@ -175,10 +176,35 @@ func TestLeadReturnsWhatItsFunctionReturns(t *testing.T) {
 			return failure
 		})
 		require.ErrorIs(t, err, failure)
-		require.ErrorIs(t, err, context.Canceled)
+		require.NotErrorIs(t, err, context.Canceled)
 		w.keyless("leader")
 		err = l.Lead(t.Context(), "leader", 10*time.Second, func(ctx context.Context, lock *Lock) error { return lock.Release(ctx) })
 		require.NoError(t, err)
+	})
+}
+
+func TestLeadReturnsOnlyRealFailuresAfterAShutdown(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		cause := errors.Join(errors.New("terminated"), errors.New("by the operator"))
+		shutDownWith := func(result error) error {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			defer cancel(nil)
+			return l.Lead(ctx, "leader", 10*time.Second, func(context.Context, *Lock) error {
+				cancel(cause)
+				return result
+			})
+		}
+		for _, result := range []error{
+			nil, context.Canceled, cause, fmt.Errorf("step 2: %w", cause), errors.Join(context.Canceled, cause),
+			&QuorumError{Op: opAcquire, class: ErrHeld, cause: context.Canceled},
+		} {
+			require.NoError(t, shutDownWith(result))
+		}
+		unsaved := errors.Join(context.Canceled, errors.New("disk full"))
+		for _, result := range []error{context.DeadlineExceeded, unsaved, fmt.Errorf("flush: %w", unsaved)} {
+			require.Equal(t, result, shutDownWith(result))
+		}
 	})
 }
 
@@ -202,7 +228,8 @@ func TestLeadRefusesBadArguments(t *testing.T) {
 		require.ErrorContains(t, l.Lead(t.Context(), "", time.Second, never), "key")
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		require.ErrorIs(t, l.Lead(ended, "leader", time.Second, never), context.Canceled)
+		require.NoError(t, l.Lead(ended, "leader", time.Second, never))
+		require.ErrorContains(t, l.Lead(ended, "leader", 0, never), "ttl")
 		require.NoError(t, l.Close())
 		require.ErrorIs(t, l.Lead(t.Context(), "leader", time.Second, never), ErrClosed)
 		require.ErrorIs(t, new(Locker).Lead(t.Context(), "leader", time.Second, never, AutoRenew()), ErrClosed)
@@ -228,7 +255,7 @@ func TestLeadGoesOnAfterASuspension(t *testing.T) {
 		require.NoError(t, ctx.Err())
 		require.Empty(t, done)
 		cancel()
-		require.ErrorIs(t, <-done, context.Canceled)
+		require.NoError(t, <-done)
 	})
 }
 
@@ -245,7 +272,7 @@ func TestLeadEndsWithTheLocker(t *testing.T) {
 		time.Sleep(time.Second)
 		begin := time.Now()
 		require.NoError(t, l.Close())
-		require.ErrorIs(t, <-done, ErrClosed)
+		requireClasses(t, <-done, ErrLost, ErrClosed)
 		require.Less(t, time.Since(begin), 2*time.Second)
 	})
 }

@@ -176,8 +176,8 @@ func (k *Lock) Done() <-chan struct{} {
 }
 
 // Err returns nil while the lock is held. Then it returns an error that wraps ErrLost or
-// ErrReleased and gives the reason. If the lock was lost because its renewals failed, the error
-// also wraps the *QuorumError of the last one. After Until, Err never returns nil, even if Done is
+// ErrReleased and gives the reason. If the lock was lost because its renewals failed, errors.As
+// finds the *QuorumError of the last one. After Until, Err never returns nil, even if Done is
 // a moment late.
 func (k *Lock) Err() error {
 	if k.isZero() {
@@ -346,9 +346,8 @@ func (e *endedError) Error() string {
 	return text
 }
 
-func (e *endedError) Unwrap() error {
-	if e.cause == nil {
-		return e.class
-	}
-	return errors.Join(e.class, e.cause)
-}
+func (e *endedError) Unwrap() error { return e.class }
+
+// As finds the last renewal. Unwrap leaves it out, because its class and the error of its ctx are not
+// those of the lock.
+func (e *endedError) As(target any) bool { return e.cause != nil && errors.As(e.cause, target) }

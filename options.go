@@ -292,10 +292,17 @@ func resuming(c *acquireConfig) { c.resumes = true }
 func KeepToken() AcquireOption { return func(c *acquireConfig) { c.keepToken = true } }
 
 // Wait limits how long this call of Acquire or Do waits. If ctx has a deadline, the earlier of the
-// two ends the waiting. With 0, only ctx limits it. TryAcquire, Lead and Resume refuse this option.
+// two ends the waiting. TryAcquire, TryDo, Lead and Resume refuse this option.
+//
+// Wait(0) is WaitForever. That is the opposite of the command's --wait 0, which does not wait at all:
+// for that, use TryAcquire or TryDo.
 func Wait(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.wait, c.waitSet = d, true }
 }
+
+// WaitForever makes this call of Acquire or Do wait until it has the lock, ctx ends or the Locker is
+// closed. It is the same as Wait(0), and as the command's --wait forever.
+func WaitForever() AcquireOption { return Wait(0) }
 
 // Owner overrides WithOwner for this lock.
 func Owner(s string) AcquireOption { return func(c *acquireConfig) { c.owner, c.ownerSet = s, true } }

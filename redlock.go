@@ -157,7 +157,7 @@ func (l *Locker) TryAcquireAll(
 		return nil, err
 	}
 	if q.waitSet {
-		return nil, errors.New("redlock: Wait: TryAcquire does not wait; use Acquire")
+		return nil, errors.New("redlock: Wait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
 	}
 	k, failure := l.attempt(ctx, &q, route{gate: noGate})
 	if failure != nil && failure.isTied() {
@@ -170,42 +170,6 @@ func (l *Locker) TryAcquireAll(
 		return nil, failure
 	}
 	return k, nil
-}
-
-// Do acquires key like Acquire, and runs fn with a context that ends with the lock. It renews the
-// lock in the background while fn runs, and releases it afterwards. When its context ends, fn
-// should stop: the lock may belong to somebody else by then.
-//
-// The result tells what happened to the work. If the acquire fails, Do returns its error and does
-// not run fn. If the lock was lost before fn returned, the error is ErrLost, joined with fn's
-// error. Otherwise it is fn's result, whatever the release meets: Trace, Stats and the log report a
-// failed release, and the nodes get it later. fn may release the lock itself. If fn panics, the
-// lock is released and the panic continues.
-func (l *Locker) Do(
-	ctx context.Context, key string, ttl time.Duration,
-	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
-) error {
-	k, err := l.Acquire(ctx, key, ttl, append([]AcquireOption{AutoRenew()}, opts...)...)
-	if err != nil {
-		return err
-	}
-	lost, err := k.work(ctx, fn)
-	if lost != nil && !errors.Is(err, lost) {
-		return errors.Join(err, lost)
-	}
-	return err
-}
-
-// work calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.
-func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (lost, err error) {
-	defer func() { _ = k.Release(ctx) }()
-	inner, cancel := k.Context(ctx)
-	defer cancel()
-	err = fn(inner, k)
-	if ended := k.Err(); errors.Is(ended, ErrLost) {
-		lost = ended
-	}
-	return lost, err
 }
 
 // Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held

@@ -41,7 +41,7 @@ func (s shop) charge(ctx context.Context) error {
 		defer s.bank.mu.Unlock()
 		s.bank.paid = true
 		return nil
-	}, redlock.Wait(0))
+	}, redlock.WaitForever())
 }
 
 func (b *bank) add(n int) {

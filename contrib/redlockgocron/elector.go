@@ -71,8 +71,5 @@ func (e *Elector) Task(fn func(ctx context.Context) error) gocron.Task {
 func (e *Elector) Close() error {
 	e.end()
 	<-e.done
-	if errors.Is(e.err, context.Canceled) {
-		return nil
-	}
 	return e.err
 }
