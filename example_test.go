@@ -222,6 +222,81 @@ func ExampleLocker_Do_transaction() {
 	}
 }
 
+// At most five exports run at a time, however many pods there are. Here the sixth is turned away.
+// With Acquire or Do, it would wait for a free permit.
+func ExamplePermits() {
+	nodes := startNodes(3)
+	defer nodes.stop()
+	locker, err := redlock.Open(nodes.urls, redlock.WithNodeTimeout(2*time.Second))
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = locker.Close() }()
+
+	ctx := context.Background()
+	for export := 1; export <= 6; export++ {
+		lock, err := locker.TryAcquire(ctx, "exports", 20*time.Second, redlock.Permits(5), redlock.AutoRenew())
+		switch {
+		case errors.Is(err, redlock.ErrHeld):
+			fmt.Println("export", export, "is turned away")
+		case err != nil:
+			fmt.Println(err)
+		default:
+			defer func() { _ = lock.Release(ctx) }()
+			fmt.Println("export", export, "runs")
+		}
+	}
+
+	// Output:
+	// export 1 runs
+	// export 2 runs
+	// export 3 runs
+	// export 4 runs
+	// export 5 runs
+	// export 6 is turned away
+}
+
+// Identical workers divide three shards among themselves: each serves the shard with the number of
+// its permit. A fourth worker would wait, and take over the shard of the first one that stops.
+func ExampleLock_Permit() {
+	nodes := startNodes(3)
+	defer nodes.stop()
+	locker, err := redlock.Open(nodes.urls)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = locker.Close() }()
+
+	const shards = 3
+	served := make(chan int, shards)
+	serve := func(ctx context.Context, lock *redlock.Lock) error {
+		served <- lock.Permit()
+		<-ctx.Done() // until then, process the rows with id % shards == lock.Permit()
+		return nil
+	}
+	ctx, shutDown := context.WithCancel(context.Background())
+	var workers sync.WaitGroup
+	for range shards {
+		workers.Go(func() {
+			if err := locker.Lead(ctx, "shards", 20*time.Second, serve, redlock.Permits(shards)); err != nil {
+				fmt.Println(err)
+			}
+		})
+	}
+	for range shards {
+		fmt.Println("serving shard", <-served)
+	}
+	shutDown()
+	workers.Wait()
+
+	// Unordered output:
+	// serving shard 0
+	// serving shard 1
+	// serving shard 2
+}
+
 // A lease that its holder renews by hand. Every renewal sets the ttl anew, and is true or false
 // for the caller; after a false one, Err tells a loss from an outage.
 func ExampleLock_Renew() {

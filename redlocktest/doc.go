@@ -28,6 +28,13 @@
 // network; Fail, Forget and FastForward on its answers, keys and clock. Call them on one node or on
 // several: nodes[0].Stop(), nodes[:2].Stop(), nodes.Stop().
 //
+// # Permits
+//
+// Faults act on all permits of a key (redlock.Permits), and Locker.InspectPermits reports their
+// holders. Value and TTL read one key as the node stores it: permit 0 of "exports" is "exports", and
+// permit 1 is "{exports}:redlock-permit-1". Permits are chosen at random, so do not expect the first
+// caller to get permit 0.
+//
 // # What is real
 //
 // The lock is the real one. A node is a miniredis, a Redis server written in Go, behind connections
