@@ -99,7 +99,7 @@ func TestNoOrderIsChargedTwiceWithoutAWarning(t *testing.T) {
 		charges           int
 	}{
 		{"at the acquire", s, s / 2, 3 * s, 503, 1},
-		{"for less than the TTL", 21 * s, 2 * s, 9*s + s/2, 200, 1}, // renewals are due from 9 s on
+		{"for less than the TTL", 8*s + s/2, 2 * s, 9*s + s/4, 200, 1}, // the first renewals fail
 		{"for longer than the TTL", 21 * s, 2 * s, 25 * s, 500, 2},
 		{"at the release", 2 * s, 2 * s, 5 * s, 200, 1},
 	} {
