@@ -53,7 +53,7 @@ func search(
 	keys = make(map[string]int)
 	for node, c := range clients {
 		group.Go(func() {
-			defer c.Close()
+			defer func() { _ = c.Close() }()
 			defer context.AfterFunc(ctx, func() { _ = c.Close() })() // ctx alone does not end a read
 			found, partial, err := find(node)
 			mu.Lock()

@@ -180,7 +180,7 @@ func (r *release) confirm(ctx context.Context, found permits) error {
 	if len(found) > 1 {
 		question = "Release all permits of %s? Their holders may still be at work. [y/N] "
 	}
-	fmt.Fprintf(r.app.Err, question, cli.Printable(r.key))
+	_, _ = fmt.Fprintf(r.app.Err, question, cli.Printable(r.key))
 	answer := make(chan string, 1)
 	go func() { // it ends with the program, where nobody answers
 		line, _ := bufio.NewReader(r.app.In).ReadString('\n')

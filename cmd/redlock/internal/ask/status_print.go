@@ -24,7 +24,7 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 		if numbered {
 			key += "\t" + permit
 		}
-		fmt.Fprintln(t, key+"\t"+rest)
+		_, _ = fmt.Fprintln(t, key+"\t"+rest)
 	}
 	line("KEY", "PERMIT", "HELD\tTTL\tNODES\tFENCE\tTOKEN")
 	for _, v := range views {
