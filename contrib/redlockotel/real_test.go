@@ -18,7 +18,7 @@ import (
 func TestSpansAndMetricsOfRealServersOneOfWhichIsKilled(t *testing.T) {
 	servers := redistest.ForTest(t, 3)
 	b := newLab(t)
-	l, err := redlock.Open(redistest.URLs(servers), redlock.WithTrace(b.Trace()))
+	l, err := redlock.Open(redistest.URLs(servers), redlock.WithTrace(b.Trace()), redlock.WithNodeTimeout(5*time.Second))
 	require.NoError(t, err)
 	defer l.Close()
 	require.NoError(t, b.Watch(l))

@@ -36,6 +36,7 @@ func TestALockThatIsHeldIsTaken(t *testing.T) {
 	inBubble(t, func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync) {
 		m := rs.NewMutex("orders")
 		require.NoError(t, m.Lock())
+		synctest.Wait() // for the node behind the quorum
 		require.Equal(t, m.Value(), nodes[0].Client().Get(t.Context(), "orders").Val())
 		require.WithinDuration(t, time.Now().Add(8*time.Second), m.Until(), 100*time.Millisecond)
 

@@ -38,18 +38,18 @@ func again(t *testing.T, servers []*redistest.Server, during func(p *os.Process,
 }
 
 // lockerAgain is the locker of the process that again started; nil in the test that started it.
-func lockerAgain(t *testing.T) *redlock.Locker {
+func lockerAgain(t *testing.T, timeout redlock.Option) *redlock.Locker {
 	t.Helper()
 	urls := os.Getenv("LIMITS_URLS")
 	if urls == "" {
 		return nil
 	}
-	return openURLs(t, strings.Fields(urls), usual)
+	return openURLs(t, strings.Fields(urls), timeout)
 }
 
 func TestLimitsAProcessThatIsStoppedNowAndThenBlamesNoNode(t *testing.T) {
 	needsQuiet(t)
-	if l := lockerAgain(t); l != nil {
+	if l := lockerAgain(t, usual); l != nil {
 		k, err := l.TryAcquire(t.Context(), "held", 5*time.Second, redlock.AutoRenew())
 		require.NoError(t, err)
 		o := load{callers: 16, lasts: 10 * time.Second}.on(t.Context(), l)
@@ -149,7 +149,7 @@ func TestRealServersServeAProcessThatWasFrozen(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if l := lockerAgain(t); l != nil {
+			if l := lockerAgain(t, patient); l != nil {
 				thawed := make(chan os.Signal, 1)
 				signal.Notify(thawed, syscall.SIGUSR1)
 				k, err := l.TryAcquire(t.Context(), "before", ttl)

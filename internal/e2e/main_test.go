@@ -4,7 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,31 +25,49 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redlock-go/redlock/internal/e2e.watchTheMachine"), goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
 }
 
-// waited is the time for which this process has waited for a processor, since it began.
-var waited atomic.Int64
+// naps tell for how long this process has waited for a processor.
+var naps struct {
+	sync.Mutex
+	late time.Duration // of those that are over
+	due  time.Time     // the end of the present one
+}
 
 // watchTheMachine sleeps again and again, and counts by how much it wakes up too late.
 func watchTheMachine() {
 	const nap = 5 * time.Millisecond
 	for {
-		begin := time.Now()
+		naps.Lock()
+		naps.late += overdue(naps.due)
+		naps.due = time.Now().Add(nap)
+		naps.Unlock()
 		time.Sleep(nap)
-		if late := time.Since(begin) - nap; late > time.Millisecond {
-			waited.Add(int64(late))
-		}
 	}
+}
+
+func overdue(due time.Time) time.Duration {
+	if late := time.Since(due); !due.IsZero() && late > time.Millisecond {
+		return late
+	}
+	return 0
+}
+
+// waited includes the present nap, because after a stall the caller may run before watchTheMachine does.
+func waited() time.Duration {
+	naps.Lock()
+	defer naps.Unlock()
+	return naps.late + overdue(naps.due)
 }
 
 // stopwatch measures how long something takes on a machine that has time for it.
 type stopwatch struct {
 	begin  time.Time
-	waited int64
+	waited time.Duration
 }
 
-func startWatch() stopwatch { return stopwatch{time.Now(), waited.Load()} }
+func startWatch() stopwatch { return stopwatch{time.Now(), waited()} }
 
 // lost returns for how long this process has waited for a processor meanwhile.
-func (s stopwatch) lost() time.Duration { return time.Duration(waited.Load() - s.waited) }
+func (s stopwatch) lost() time.Duration { return waited() - s.waited }
 
 // took returns the time since the start. A process that got a processor for half of that time was twice as slow, and
 // so were the servers that it asked: then a quarter of the time counts.

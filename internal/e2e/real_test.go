@@ -218,7 +218,7 @@ func TestRealServersAllStoppedLossIsToldAndNothingHangs(t *testing.T) {
 	r := startReal(t, 5)
 	l := r.open(usual)
 	for _, opts := range [][]redlock.AcquireOption{nil, {redlock.AutoRenew()}} {
-		opts = append(opts, redlock.Wait(5*time.Second)) // nodes that are just old enough not to be a fresh deployment
+		opts = append(opts, redlock.Wait(soon)) // nodes that are just old enough not to be a fresh deployment
 		k, err := l.Acquire(t.Context(), "orders", 2*time.Second, opts...)
 		require.NoError(t, err)
 		resume := r.pause(t, r.servers...)
@@ -314,13 +314,12 @@ func TestRealServersScriptFlushGoesUnnoticed(t *testing.T) {
 func TestRealServersAKeyOfAnotherTypeIsRefusedAndNamed(t *testing.T) {
 	r := startReal(t, 3)
 	l := r.open()
-	k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-	require.NoError(t, err)
+	k := r.hold(l, "orders", time.Minute, false)
 	for _, c := range r.clients {
 		require.NoError(t, c.Del(t.Context(), "orders").Err())
 		require.NoError(t, c.LPush(t.Context(), "orders", "x").Err())
 	}
-	_, err = l.TryAcquire(t.Context(), "orders", 10*time.Second)
+	_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 	require.ErrorIs(t, err, redlock.ErrHeld)
 	err = k.Renew(t.Context(), 10*time.Second)
 	require.ErrorIs(t, err, redlock.ErrNoQuorum)
@@ -339,6 +338,7 @@ func TestRealServersPasswordUserAndDatabaseComeFromTheURL(t *testing.T) {
 	l := openURLs(t, good)
 	k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 	require.NoError(t, err)
+	everywhere(t, k, 3)
 	c := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr(), Password: "s3cret/word", DB: 2})
 	defer c.Close()
 	require.Equal(t, k.Token(), c.Get(t.Context(), "orders").Val())

@@ -70,9 +70,10 @@ func TestTwoOfThreeNodesRestartedEmptyGrantNoHeldKey(t *testing.T) {
 		require.Positivef(t, at.Sub(k.Until()), "%s locker was granted a key that is held", name)
 	}
 
-	k = acquiredAfterRestarts(t, unguarded[0], "orders", ttl)
+	k = acquiredAfterRestarts(t, unguarded[0], "invoices", time.Minute)
+	everywhere(t, k, 3) // or its SET comes after the restart
 	restartEmpty(t, servers[:2]...)
-	twin := acquiredAfterRestarts(t, unguarded[1], "orders", ttl)
+	twin := acquiredAfterRestarts(t, unguarded[1], "invoices", time.Minute)
 	require.Positive(t, k.Validity(), "without the guard two hold the key at once: the test above can fail")
 	require.Positive(t, twin.Validity())
 }
@@ -86,7 +87,7 @@ func acquiredAfterRestarts(t *testing.T, l *redlock.Locker, key string, ttl time
 		if err == nil {
 			return k
 		}
-		require.Less(t, time.Since(begin), ttl-time.Second, "%v", err)
+		require.Less(t, time.Since(begin), soon, "%v", err)
 	}
 }
 

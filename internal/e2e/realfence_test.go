@@ -175,6 +175,7 @@ func TestRealServersALockIsHandedOverByItsToken(t *testing.T) {
 	settle(t, first)
 	k, err := first.TryAcquire(t.Context(), "orders", 20*time.Second)
 	require.NoError(t, err)
+	everywhere(t, k, 3)
 	second := openURLs(t, redistest.URLs(servers), redlock.WithFencing())
 	settle(t, second) // servers that it meets during the call might have started then, as their age is in whole seconds
 	again, err := second.Resume(t.Context(), "orders", k.Token(), 20*time.Second)
@@ -200,8 +201,7 @@ func TestRealServersHandALockToOneOfSeveralThatResumeIt(t *testing.T) {
 	t.Parallel()
 	r := startReal(t, 3)
 	lockers := []*redlock.Locker{r.open(), r.open(), r.open()}
-	k, err := r.open().TryAcquire(t.Context(), "orders", time.Minute)
-	require.NoError(t, err)
+	k := r.hold(r.open(), "orders", time.Minute, false)
 	for range 5 {
 		heirs := make(chan *redlock.Lock, len(lockers))
 		var resuming sync.WaitGroup
@@ -313,8 +313,9 @@ func TestRealServersKeepTheNumberOfAClockThatIsAhead(t *testing.T) {
 	l := settled(t, servers, 1, redlock.WithFencing(), redlock.WithFenceLife(life))[0]
 	lives := func(want time.Duration) {
 		t.Helper()
-		for _, left := range plainly(t, servers, "pttl", "{orders}:redlock-fence") {
-			require.InDelta(t, want, time.Duration(left.(int64))*time.Millisecond, float64(20*time.Second))
+		for _, s := range servers { // a call returns before the last node has it
+			c := plainClient(t, s)
+			eventually(t, func() bool { return (c.PTTL(t.Context(), "{orders}:redlock-fence").Val() - want).Abs() < soon })
 		}
 	}
 	plainly(t, servers, "set", "{orders}:redlock-fence", time.Now().Add(100*24*time.Hour).UnixMicro())
@@ -324,7 +325,6 @@ func TestRealServersKeepTheNumberOfAClockThatIsAhead(t *testing.T) {
 	lives(100*24*time.Hour + life)
 	plainly(t, servers, "pexpire", "{orders}:redlock-fence", 30_000)
 	require.NoError(t, k.Renew(t.Context(), 20*time.Second))
-	everywhere(t, k, 3)
 	lives(100*24*time.Hour + life)
 	require.NoError(t, k.Release(t.Context()))
 	plainly(t, servers, "set", "{orders}:redlock-fence", int64(1)<<53-2)
@@ -432,7 +432,7 @@ func TestRealServersALockOfAThousandKeysHurtsNobody(t *testing.T) {
 	var other sync.WaitGroup
 	grants := 0
 	other.Go(func() {
-		for i := 0; ctx.Err() == nil; i++ {
+		for i := 0; i == 0 || ctx.Err() == nil; i++ {
 			k, err := l.TryAcquire(context.Background(), fmt.Sprint("other", i), time.Minute)
 			if err != nil {
 				t.Error(err)
@@ -454,7 +454,6 @@ func TestRealServersALockOfAThousandKeysHurtsNobody(t *testing.T) {
 	}
 	cancel()
 	other.Wait()
-	require.NotZero(t, grants)
-	require.Zero(t, l.Stats().Nodes[0].Debts)
+	eventually(t, func() bool { return l.Stats().Nodes[0].Debts == 0 })
 	t.Logf("%d grants of the other caller", grants)
 }

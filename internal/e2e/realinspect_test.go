@@ -85,7 +85,7 @@ func TestRealServersLocksOfOtherLibrariesExcludeThisOneAndAreShown(t *testing.T)
 		s = inspected(t, l, "orders")
 		require.Equal(t, []string{k.Token(), "me"}, []string{s.Token, s.Owner})
 		require.NoError(t, k.Release(t.Context()))
-		eventually(t, func() bool { return inspected(t, l, "orders").Nodes[2].Token == "" })
+		eventually(t, func() bool { return slices.Equal(plainly(t, servers, "get", "orders"), []any{nil, nil, nil}) })
 		require.False(t, inspected(t, l, "orders").Held)
 	}
 }

@@ -77,8 +77,9 @@ func TestRealServersHandTheKeyOverInTheOrderOfArrival(t *testing.T) {
 	servers := redistest.ForTest(t, 5)
 	// An attempt after a back-off may be lucky: there should be none.
 	lockers := settled(t, servers, 6, redlock.WithBackoff(time.Hour, time.Hour))
-	k, err := lockers[0].TryAcquire(t.Context(), "orders", 20*time.Second)
+	k, err := lockers[0].TryAcquire(t.Context(), "orders", time.Minute)
 	require.NoError(t, err)
+	everywhere(t, k, 5) // or the first waiter finds the gate free
 	type grant struct {
 		locker int
 		lock   *redlock.Lock
@@ -133,7 +134,7 @@ func TestRealServersAKeyHeldForCenturiesEndsTheWaitingByItsLimit(t *testing.T) {
 		before, begin := l.Stats().Attempts, time.Now()
 		_, err := l.Acquire(t.Context(), key, time.Minute, redlock.Wait(2*time.Second))
 		require.ErrorIs(t, err, redlock.ErrHeld)
-		require.InDelta(t, 2, time.Since(begin).Seconds(), 1)
+		require.WithinRange(t, time.Now(), begin.Add(time.Second), begin.Add(soon))
 		require.Less(t, l.Stats().Attempts-before, uint64(50))
 		t.Logf("held for %s s: %d attempts in %v", seconds, l.Stats().Attempts-before, time.Since(begin))
 	}
@@ -244,11 +245,14 @@ func TestRealServersGrantsGoOnWhenTheGateIsStoppedAndKilled(t *testing.T) {
 	lockers := settled(t, servers, 8, usual)
 	c := contend(t, lockers, "orders")
 	for round := range 2 {
-		time.Sleep(500 * time.Millisecond)
-		gate := servers[slices.IndexFunc(servers, func(s *redistest.Server) bool {
-			n, err := plainClient(t, s).Exists(context.Background(), "{orders}:redlock-waiters").Result()
-			return err == nil && n == 1
-		})]
+		var i int
+		eventually(t, func() bool { // the list is gone whenever nobody waits
+			i = slices.IndexFunc(servers, func(s *redistest.Server) bool {
+				return s.PID() != 0 && inLine(t, []*redistest.Server{s}, "orders") > 0
+			})
+			return i >= 0
+		})
+		gate := servers[i]
 		gate.PauseForTest(t)
 		c.goOn(t, fmt.Sprintf("gate %d is stopped", round+1))
 		require.NoError(t, gate.Kill())
@@ -294,5 +298,5 @@ func TestRealServersWithoutRightsToWaitingListsStillWork(t *testing.T) {
 		require.NoError(t, k.Release(t.Context()))
 		group.Wait()
 	}
-	require.Zero(t, holder.Stats().Nodes[0].Debts)
+	eventually(t, func() bool { return holder.Stats().Nodes[0].Debts == 0 })
 }

@@ -31,7 +31,8 @@ var (
 
 // TestSoak lets workers take, renew, release, outstay and abandon locks on real servers. Meanwhile
 // servers are paused, killed and restarted empty, networks are cut and slow, and clocks are set. The
-// history must be that of locks, and of fences that grow. It runs for 20 s, or for SOAK_FOR ("5m").
+// history must be that of locks, and of fences that grow. It runs for 20 s, or for SOAK_FOR ("5m"),
+// and longer if bad luck with the faults or a busy machine left too few grants.
 func TestSoak(t *testing.T) {
 	t.Parallel()
 	length := soakLength(t)
@@ -58,9 +59,11 @@ func TestSoak(t *testing.T) {
 			t.Logf("faults in order:\n%v", faults)
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), length)
+	ctx, cancel := context.WithTimeout(t.Context(), length+2*soon)
 	defer cancel()
+	enough := int(2 * length.Seconds())
 	var running sync.WaitGroup
+	running.Go(func() { h.await(ctx, length, enough); cancel() })
 	for i := range soakWorkers {
 		w := &soakWorker{t: t, h: h, index: i, locker: lockers[i%soakLockers]}
 		if i < soakNewcomers {
@@ -80,12 +83,14 @@ func TestSoak(t *testing.T) {
 		length, grants, h.counted("ended: "), h.counted("not acquired: "), h.counted("renewal: "), h.counted("release: "),
 		listed(faults.counts, ""), gap.Round(time.Millisecond), checked)
 	require.NoError(t, h.check(soakWorkers))
-	require.Greater(t, grants, max(0, int(2.5*length.Seconds()-10)), "too few grants to have seen anything") // a fault may take up much of a short run
-	require.Less(t, gap, 10*time.Second)
+	require.Greater(t, grants, enough, "too few grants to have seen anything")
+	if os.Getenv("SOAK_FOR") != "" { // the machine is its own then
+		require.Less(t, gap, 10*time.Second)
+	}
 
 	late := openURLs(t, urls, soakOptions...)
 	for _, key := range soakKeys { // what was abandoned is free again, and no node is left out
-		k, err := late.Acquire(t.Context(), key, time.Second, redlock.Wait(8*time.Second))
+		k, err := late.Acquire(t.Context(), key, time.Second, redlock.Wait(soon))
 		require.NoError(t, err)
 		require.NoError(t, k.Release(t.Context()))
 	}

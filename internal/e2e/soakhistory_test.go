@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -45,6 +46,15 @@ func (h *history) add(g grant) {
 	defer h.mu.Unlock()
 	h.grants = append(h.grants, g)
 	h.counts["ended: "+g.how]++
+}
+
+// await returns when the history is so long and has more than so many grants, or when ctx ends.
+func (h *history) await(ctx context.Context, length time.Duration, grants int) {
+	for done := false; !done && sleep(ctx, 100*time.Millisecond); {
+		h.mu.Lock()
+		done = h.now() >= length && len(h.grants) > grants
+		h.mu.Unlock()
+	}
 }
 
 func (h *history) count(what string) {
