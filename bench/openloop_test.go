@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -29,15 +30,17 @@ func TestBacklogCountsFromTheSchedule(t *testing.T) {
 		t.Skip("needs delays that are right to the millisecond, and timers of Windows are not")
 	}
 	redistest.ForTest(t, 1) // skips where there is none
-	// One caller, three round trips of 5 ms each: some 60 cycles a second, of 90.
-	status, r, stderr := runJSON(t, t.Context(), "-rtt", "5ms,5ms,5ms", "-rate", "90", "-d", "3s", "-c", "1")
-	require.Equal(t, exitMeasured, status, stderr)
-	require.EqualValues(t, 270, r.Schedule.Scheduled)
-	require.Positive(t, r.Schedule.NotStarted)
-	require.Positive(t, r.Schedule.Late)
-	require.Greater(t, r.Results[result.Acquire].P50, 50e3, "most of it the time before it was begun")
-	require.Less(t, r.Results[result.Release].P50, 50e3, "from its own start")
-	require.Greater(t, r.Timeline[29].Failed+r.Timeline[28].Failed, int64(10), "not started")
+	undisturbed(t, func(try *assert.CollectT) {
+		// One caller, three round trips of 5 ms each: some 60 cycles a second, of 90.
+		status, r, stderr := runJSON(t, t.Context(), "-rtt", "5ms,5ms,5ms", "-rate", "90", "-d", "3s", "-c", "1")
+		require.Equal(try, exitMeasured, status, stderr)
+		require.EqualValues(try, 270, r.Schedule.Scheduled)
+		require.Positive(try, r.Schedule.NotStarted)
+		require.Positive(try, r.Schedule.Late)
+		require.Greater(try, r.Results[result.Acquire].P50, 50e3, "most of it the time before it was begun")
+		require.Less(try, r.Results[result.Release].P50, 50e3, "from its own start")
+		require.Greater(try, r.Timeline[29].Failed+r.Timeline[28].Failed, int64(10), "not started")
+	})
 }
 
 func TestWhatNoCallerWasFreeForIsNotStarted(t *testing.T) {
