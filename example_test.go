@@ -358,7 +358,7 @@ func ExampleLocker_Acquire() {
 		return
 	}
 
-	impatient, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	impatient, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
 	_, err = locker.Acquire(impatient, "migration", 30*time.Second)
 	fmt.Println("held:", errors.Is(err, redlock.ErrHeld))
@@ -612,7 +612,7 @@ func ExampleLock_Fence() {
 		return 'written'`)
 
 	ctx := context.Background()
-	late, err := locker.TryAcquire(ctx, "account:1", 300*time.Millisecond)
+	late, err := locker.Acquire(ctx, "account:1", 300*time.Millisecond)
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -36,7 +36,7 @@ type outcome struct {
 
 func (i invocation) run(t *testing.T, args ...string) outcome {
 	t.Helper()
-	env := map[string]string{"REDLOCK_CONFIG": os.DevNull} // not the one of whoever runs the tests
+	env := map[string]string{"REDLOCK_CONFIG": filepath.Join("testdata", "patient.yaml")} // not the one of whoever runs the tests
 	for name, value := range i.env {
 		env[name] = value
 	}
@@ -172,7 +172,7 @@ func TestExitStatusesAreWhatScriptsRelyOn(t *testing.T) {
 func TestNodesComeFromTheFlagTheEnvironmentOrTheFile(t *testing.T) {
 	servers, _ := embedded(t, 3)
 	config := filepath.Join(t.TempDir(), "config.yaml")
-	require.NoError(t, os.WriteFile(config, []byte("nodes:\n  - redis://"+servers[2].Addr()+"\nprefix: 'app:'\nnode-timeout: 300ms\n"), 0o600))
+	require.NoError(t, os.WriteFile(config, []byte("nodes:\n  - redis://"+servers[2].Addr()+"\nprefix: 'app:'\nnode-timeout: 3s\n"), 0o600))
 	i := invocation{env: map[string]string{"REDLOCK_CONFIG": config}}
 
 	nodes := func(args ...string) string {

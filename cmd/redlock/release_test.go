@@ -49,7 +49,7 @@ func TestReleaseWorksWithALongNodeTimeout(t *testing.T) {
 
 func TestReleaseWorksBelowTheLongestTTL(t *testing.T) {
 	servers, i := embedded(t, 3)
-	put(t, "job", token, time.Second, servers...)
+	put(t, "job", token, 2*time.Second, servers...)
 	got := i.run(t, "release", "job", "--token", token, "--max-ttl", "2s")
 	assert.Zero(t, got.status, got.err)
 	unlocked(t, "job", servers)
@@ -162,7 +162,7 @@ func TestAReleaseByTheCommandWakesWhoWaits(t *testing.T) {
 	}
 	open := func() *redlock.Locker {
 		// With this back-off, only a wake-up brings the lock in time.
-		l, err := redlock.Open(urls, redlock.WithBackoff(time.Hour, time.Hour))
+		l, err := redlock.Open(urls, redlock.WithBackoff(time.Hour, time.Hour), redlock.WithNodeTimeout(5*time.Second))
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = l.Close() })
 		return l
@@ -170,6 +170,7 @@ func TestAReleaseByTheCommandWakesWhoWaits(t *testing.T) {
 	holder, waiter := open(), open()
 	lock, err := holder.TryAcquire(t.Context(), "job", time.Minute)
 	require.NoError(t, err)
+	require.Eventually(t, func() bool { return lock.Nodes() == 3 }, roletest.Patience, time.Millisecond)
 	got := make(chan error, 1)
 	go func() {
 		_, err := waiter.Acquire(t.Context(), "job", time.Minute, redlock.Wait(time.Minute))

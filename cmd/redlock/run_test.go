@@ -158,12 +158,12 @@ func TestAShortJobThatTwoMachinesStartRunsOnce(t *testing.T) {
 	}
 	assert.Equal(t, outcome{3, "", ""}, run("3"))
 	assert.Equal(t, outcome{4, "", ""}, run("4"), "a job that failed can be tried again")
+	for _, s := range servers {
+		s.ClockTTL(false) // a busy machine may need more than the second
+	}
 	assert.Zero(t, run("0").status)
 	require.GreaterOrEqual(t, holders("job", servers), 2)
 	assert.Less(t, servers[0].TTL("job"), 2*time.Second)
-	for _, s := range servers {
-		s.SetTTL("job", time.Minute) // a busy machine may need more than the second
-	}
 	assert.Equal(t, outcome{}, run("5"), "the second machine is late")
 	for _, s := range servers {
 		s.FlushAll()

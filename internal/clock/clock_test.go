@@ -80,10 +80,11 @@ func TestTheClockIsVirtualInABubble(t *testing.T) {
 }
 
 func TestTheClockGoesOnWithTheMonotonicOne(t *testing.T) {
-	begin, mono := Now(), time.Now()
+	before, begin, after := time.Now(), Now(), time.Now()
 	time.Sleep(20 * time.Millisecond)
-	elapsed, want := Now().Since(begin), time.Since(mono)
-	require.InDelta(t, want.Seconds(), elapsed.Seconds(), 0.005)
+	least, elapsed, most := time.Since(after), Now().Since(begin), time.Since(before)
+	require.Greater(t, elapsed, least-5*time.Millisecond)
+	require.Less(t, elapsed, most+5*time.Millisecond)
 	if runtime.GOOS == "linux" {
 		require.Less(t, sleepOfMachineNow()-begin.slept, 2*grain)
 	}

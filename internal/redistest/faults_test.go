@@ -30,7 +30,7 @@ func TestDelayHoldsEachDirectionBack(t *testing.T) {
 	p.Delay(time.Hour, 0)
 	hear(t, conn, "+OK\r\n")
 	say(t, conn, "SET asked 1")
-	requireTimeout(t, c.Ping(ctx).Err()) // leaves the other one time to arrive
+	requireTimeout(t, impatient(c).Ping(ctx).Err()) // leaves the other one time to arrive
 	require.False(t, m.Exists("asked"))
 	p.Delay(0, 0)
 	hear(t, conn, "+OK\r\n")
@@ -44,7 +44,7 @@ func TestHangKeepsEverythingUntilResume(t *testing.T) {
 	say(t, old, "PING")
 	hear(t, old, "+PONG\r\n")
 	p.Hang()
-	requireTimeout(t, c.Set(ctx, "timed out", 1, 0).Err())
+	requireTimeout(t, impatient(c).Set(ctx, "timed out", 1, 0).Err())
 	fresh := raw(t, p.Addr())
 	say(t, fresh, "SET fresh 1", "GET fresh")
 	say(t, old, "SET old 1")
@@ -133,8 +133,8 @@ func TestDroppedRepliesLeaveNoConnectionOutOfStep(t *testing.T) {
 	m, p, c := proxied(t)
 	conn := raw(t, p.Addr())
 	p.DropReplies()
-	requireTimeout(t, c.Set(ctx, "k", 1, 0).Err())
-	require.True(t, m.Exists("k"))
+	requireTimeout(t, impatient(c).Set(ctx, "k", 1, 0).Err())
+	eventually(t, func() bool { return m.Exists("k") }, "the request arrives")
 	say(t, conn, "SET k 2")
 	eventually(t, func() bool { return len(p.open()) == 1 && p.spoilt() == 1 }, "its reply was dropped, and the other one is gone")
 	p.Heal()
@@ -241,7 +241,7 @@ func TestFaultsMaySwitchUnderTraffic(t *testing.T) {
 	for range 4 {
 		running.Go(func() {
 			for ctx.Err() == nil {
-				_ = c.Incr(ctx, "n").Err()
+				_ = impatient(c).Incr(ctx, "n").Err()
 			}
 		})
 	}

@@ -39,7 +39,7 @@ func TestAKeptServerDoesWhatOneOfOurOwnDoes(t *testing.T) {
 	require.NotZero(t, s.PID())
 
 	s.PauseForTest(t)
-	requireTimeout(t, c.Ping(ctx).Err())
+	requireTimeout(t, impatient(c).Ping(ctx).Err())
 	require.NoError(t, s.Resume())
 	require.Equal(t, "1", c.Get(ctx, "kept").Val())
 

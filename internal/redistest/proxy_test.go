@@ -15,7 +15,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-const soon = 3 * time.Second // a limit to wait for what comes in milliseconds
+const soon = 30 * time.Second // a limit to wait for what comes in milliseconds
 
 // proxied starts a server in this process, a proxy to it and a client with one open connection through that.
 func proxied(t *testing.T) (*miniredis.Miniredis, *Proxy, *redis.Client) {

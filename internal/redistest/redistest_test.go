@@ -30,14 +30,17 @@ func dial(t *testing.T, url string) *redis.Client {
 	require.NoError(t, err)
 	options.MaxRetries = -1
 	options.DialerRetries = 1
-	options.DialTimeout = 300 * time.Millisecond
-	options.ReadTimeout = 300 * time.Millisecond
+	options.DialTimeout = soon
+	options.ReadTimeout = soon
 	options.DisableIdentity = true
 	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	c := redis.NewClient(options)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
+
+// impatient is c for commands that are meant to get no answer.
+func impatient(c *redis.Client) *redis.Client { return c.WithTimeout(300 * time.Millisecond) }
 
 func TestServersAnswerAreDistinctAndGoneAfterStop(t *testing.T) {
 	ctx := context.Background()
@@ -73,7 +76,7 @@ func TestPausedServerHangsAndGoesOnAfterResume(t *testing.T) {
 	require.NoError(t, c.Set(ctx, "kept", "1", 0).Err())
 	s.PauseForTest(t)
 	var timeout interface{ Timeout() bool }
-	require.ErrorAs(t, c.Ping(ctx).Err(), &timeout)
+	require.ErrorAs(t, impatient(c).Ping(ctx).Err(), &timeout)
 	require.True(t, timeout.Timeout())
 	require.NoError(t, s.Resume())
 	require.Equal(t, "1", c.Get(ctx, "kept").Val())
