@@ -49,7 +49,7 @@ func (a *actor) once() {
 	a.locker.mu.Unlock()
 	a.counter++
 	ttl := a.drawTTL()
-	o := a.check.asks(a.locker, name, a.drawKeys()...)
+	o := a.check.asks(a.locker, name, a.drawPermits(), a.drawKeys()...)
 	lock := a.acquire(l, o, ttl)
 	a.check.gets(o, lock)
 	if lock == nil {
@@ -96,7 +96,7 @@ func (a *actor) drawTTL() time.Duration {
 
 // acquire calls TryAcquireAll or AcquireAll, and checks how long the call took.
 func (a *actor) acquire(l *redlock.Locker, o *operation, ttl time.Duration) (lock *redlock.Lock) {
-	options := []redlock.AcquireOption{redlock.Owner(o.name)}
+	options := o.with(redlock.Owner(o.name))
 	if o.renewed = chance(a.rng, 0.3); o.renewed {
 		options = append(options, redlock.AutoRenew())
 	}
@@ -122,9 +122,10 @@ func (a *actor) acquire(l *redlock.Locker, o *operation, ttl time.Duration) (loc
 			bound = stretched(defaultWait, a.machine.ppm) + a.attempt(2*timeout, timeout)
 		}
 	}
-	a.log.add(o.name, "asks for %v: %s, ttl %v, ctx ends after %v", o.keys, what, ttl, ends)
+	bound += a.plan.choosing(o.permits, timeout)
+	a.log.add(o.name, "asks for %v, 1 of %d: %s, ttl %v, ctx ends after %v", o.asked, o.permits, what, ttl, ends)
 	var err error
-	a.calls.acquiring(a.locker, o.name, what, bound, wait, ends, func() { lock, err = call(ctx, o.keys, ttl, options...) })
+	a.calls.acquiring(a.locker, o.name, what, bound, wait, ends, func() { lock, err = call(ctx, o.asked, ttl, options...) })
 	if err != nil {
 		a.log.add(o.name, "gets nothing: %v", err)
 	}

@@ -91,11 +91,13 @@ func (c *calls) try(l *locker, name, key string, ttl time.Duration, options ...r
 func (c *calls) tryAll(
 	l *locker, name string, keys []string, ttl time.Duration, options ...redlock.AcquireOption,
 ) *operation {
-	o := c.check.asks(l, fmt.Sprintf("%s-%s", l.name(), name), keys...)
+	o := c.check.asks(l, fmt.Sprintf("%s-%s", l.name(), name), l.plan.permits, keys...)
+	options = o.with(options...)
 	bound := 10 * l.plan.timeout() // six for a first contact, three for a tie
 	if l.plan.fenced {             // for another round
 		bound += l.plan.timeout()
 	}
+	bound += l.plan.choosing(o.permits, l.plan.timeout())
 	l.log.add(o.name, "asks for %s", keys)
 	var lock *redlock.Lock
 	var err error
@@ -107,7 +109,7 @@ func (c *calls) tryAll(
 		l.log.add(o.name, "gets nothing: %v", err)
 		return nil
 	}
-	l.log.add(o.name, "holds %s for %v, on %d nodes, fence %d", keys, lock.Validity(), lock.Nodes(), lock.Fence())
+	l.log.add(o.name, "holds %s for %v, on %d nodes, fence %d", o.keys, lock.Validity(), lock.Nodes(), lock.Fence())
 	return o
 }
 

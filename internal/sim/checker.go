@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	words "github.com/redlock-go/redlock/internal/wire"
 )
 
 // Rule is a promise of the library that a run can break.
@@ -15,21 +16,23 @@ type Rule string
 
 // The rules.
 const (
-	OneHolder    Rule = "OneHolder"    // a key has at most one holder at a time
+	OneHolder    Rule = "OneHolder"    // a key, or a permit of it, has at most one holder at a time
+	AtMostN      Rule = "AtMostN"      // a key with n permits has at most n holders at a time
+	PermitFits   Rule = "PermitFits"   // the number of a permit is below the caller's n, and Resume keeps it
 	LossIsTold   Rule = "LossIsTold"   // a holder is told of its loss before anyone else gets the key
 	KeysEnd      Rule = "KeysEnd"      // a key that was undone or released is gone after plan.settling
 	CallsReturn  Rule = "CallsReturn"  // every call returns within its documented bound
 	RenewalHolds Rule = "RenewalHolds" // a renewal succeeds only if a quorum still held the token
 	HeldIsKept   Rule = "HeldIsKept"   // nobody deletes the token of a lock that is held
 	FencesGrow   Rule = "FencesGrow"   // a fence is larger than those of earlier locks
-	WaitersLeave Rule = "WaitersLeave" // a minute after the end no node has a waiting list
+	WaitersLeave Rule = "WaitersLeave" // a minute after the end no node has a waiting list or a promise
 	TieIsSettled Rule = "TieIsSettled" // without faults, one of several callers that ask together gets a free key
 	LocksLive    Rule = "LocksLive"    // … a lock that renews itself is not lost
 	KeyIsTaken   Rule = "KeyIsTaken"   // … a free key is taken within finale.limit if somebody waits for it
 	WakingWorks  Rule = "WakingWorks"  // … and usually within finale.usual
 	InOrder      Rule = "InOrder"      // … and a release wakes the first in line
 
-	FreeIsGranted Rule = "FreeIsGranted" // in an episode, a free key is granted at once, or in time after a start
+	FreeIsGranted Rule = "FreeIsGranted" // without faults, a free key or permit is granted at once, or in time after a start
 	KeysOutlast   Rule = "KeysOutlast"   // … a quorum keeps the keys of a lock for as long as it is valid
 	NoVoteNoKey   Rule = "NoVoteNoKey"   // … only holders set keys on a node in the grace period after its restart
 	MinHoldLasts  Rule = "MinHoldLasts"  // … a released key is not granted before the end of its MinHold
@@ -66,7 +69,7 @@ type checker struct {
 	aliases    map[string]string       // by token
 	excused    map[string]bool         // by node and token: stored too late to be undone
 	fences     *fences
-	hands      map[string]*handOvers // by key: that lockers wait for in the finale
+	hands      map[string]*handOvers // by waiting list, in the finale
 	reserved   map[string]time.Time  // by key: the end of its MinHold
 	started    time.Time             // the latest start of a node
 	met        [maxLockers]time.Time // by client: when it last greeted a node
@@ -102,10 +105,10 @@ func (c *checker) expect(ok bool, rule Rule, format string, args ...any) {
 }
 
 // asks notes that an acquire begins.
-func (c *checker) asks(l *locker, name string, keys ...string) *operation {
+func (c *checker) asks(l *locker, name string, permits int, keys ...string) *operation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	o := &operation{name: name, keys: keys, nodes: c.plan.lists[l.id], patience: 2 * c.plan.timeout()}
+	o := &operation{name: name, asked: keys, permits: permits, nodes: c.plan.lists[l.id], patience: 2 * c.plan.timeout()}
 	c.operations[name] = o
 	return o
 }
@@ -124,12 +127,16 @@ func (c *checker) gets(o *operation, lock *redlock.Lock) {
 
 // isGranted checks a grant or a resumption; c.mu is held.
 func (c *checker) isGranted(o *operation) {
+	c.permitted(o)
 	c.alone(o)
 	for _, key := range o.keys {
 		if left := time.Until(c.reserved[key]); left > 0 {
 			c.violate(MinHoldLasts, "%s was granted %q %v before the end of its MinHold", o.name, key, left)
 		}
 		c.holders[key] = append(c.holders[key], o)
+	}
+	for _, key := range o.asked {
+		c.few(key)
 	}
 	c.numbers(o)
 }
@@ -139,6 +146,7 @@ func (c *checker) isGranted(o *operation) {
 func (c *checker) alone(o *operation) {
 	for _, h := range c.others(o) {
 		if c.mistakes.explain(h, o, o.lock.Token()) {
+			o.surplus = true
 			c.log.add("CHECKER", "%s and %s both hold the key, by mistakes of operators", h.name, o.name)
 		} else if left := h.lock.Validity(); left > 0 {
 			c.violate(OneHolder, "%s was granted %q while %s had %q, for %v more",
@@ -223,7 +231,7 @@ func (c *checker) executed(e execution) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range e.wakes {
-		if h := c.hands[m.text]; h != nil {
+		if h := c.hands[m.list]; h != nil {
 			h.wakes(e.node, m)
 		}
 	}
@@ -242,13 +250,14 @@ func (c *checker) executed(e execution) {
 
 // meets notes that a node has the token under some keys of o after a command. c.mu is held.
 func (c *checker) meets(e execution, o *operation, token string) {
-	switch all := len(o.keys); {
+	switch all := len(o.asked); {
 	case has(e.before, token) == all, o.wasOffered(e.before[0]):
 		c.holdings[token] = append(c.holdings[token], holding{e.node.id, time.Now()})
 	case has(e.before, token) < has(e.after, token):
 		c.excused[excuse(e.node.id, token)] = e.late && c.tooLate(o, token)
 		if has(e.after, token) == all {
-			c.grants(o, token)
+			_, permit := words.SplitPermit(e.keys[slices.Index(e.after, token)])
+			c.grants(o, token, permit)
 		}
 	}
 }
@@ -261,13 +270,14 @@ func (c *checker) tooLate(o *operation, token string) bool {
 
 // grants notes that a node has stored a token. If that makes a quorum, nobody else may hold the key
 // any more, even if the caller hears of it later.
-func (c *checker) grants(o *operation, token string) {
+func (c *checker) grants(o *operation, token string, permit int) {
 	c.stored[token]++
 	if c.stored[token] != o.quorum() || o.granted(token) {
 		return
 	}
-	for _, h := range c.others(o) {
-		if h == o || c.mistakes.explain(h, o, token) {
+	attempt := &operation{keys: o.names(permit), nodes: o.nodes, renewals: o.renewals, patience: o.patience}
+	for _, h := range c.others(attempt) {
+		if h == o || c.mistakes.explain(h, attempt, token) {
 			continue
 		}
 		c.early[token] = fmt.Sprintf("%s was valid for %v more", h.name, h.lock.Validity())

@@ -14,6 +14,10 @@
 //
 // plan.go draws the size of the world, the settings of the lockers and the kinds of faults.
 //
+// In two runs of five each key has several permits, in both parts (permits.go). In some of these the
+// actors disagree on their number, and plain locks compete with them. The checker treats each permit as
+// a key of its own, and also counts the holders.
+//
 // The second part is an episode (episode.go): one staged event in a new world without other faults.
 //
 //	power cut         all nodes restart under a live holder, with rivals and calls in flight

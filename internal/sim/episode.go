@@ -67,7 +67,7 @@ func drawPlot(seed uint64, part string) plot {
 func (p plan) quiet(rng *rand.Rand) plan {
 	q := plan{
 		seed: p.seed, nodes: p.nodes, modern: p.modern, hidden: p.hidden, lazy: p.lazy, fenced: p.fenced,
-		lockers: 4, speller: -1, stray: -1, nearby: true,
+		lockers: 4, speller: -1, stray: -1, nearby: true, permits: min(p.permits, 3),
 		nodeTimeout: p.nodeTimeout, ttl: between(rng, 6*time.Second, 30*time.Second),
 	}
 	if q.hidden && chance(rng, 0.3) {
@@ -166,7 +166,7 @@ func (e *episode) contend(l *locker, held []*operation, pause time.Duration) {
 			if l == e.newcomer && chance(rng, 0.3) {
 				e.restartProcess(l)
 			}
-			key := choose(rng, choose(rng, held...).keys...)
+			key := choose(rng, choose(rng, held...).asked...)
 			if o := e.try(l, []string{key}, e.ttl); o != nil {
 				time.Sleep(upTo(rng, e.way))
 				e.calls.release(o)

@@ -95,6 +95,9 @@ func (f *finale) play() (dead *locker) {
 		return nil
 	}
 	f.atOnce()
+	if f.plan.permits > 1 {
+		f.fill()
+	}
 	f.inLine()
 	f.inACrowd()
 	if chance(f.rng, 0.05) {
@@ -119,7 +122,7 @@ func (f *finale) agreeing() []*locker {
 	return slices.DeleteFunc(slices.Clone(f.cast), func(l *locker) bool { return l.id == f.plan.speller })
 }
 
-// atOnce makes lockers ask for a free key together. One of them must get it.
+// atOnce makes lockers ask for a free key together. One of them must get it, or one for each permit.
 func (f *finale) atOnce() {
 	cast := f.agreeing()
 	if len(cast) < 2 {
@@ -142,8 +145,9 @@ func (f *finale) atOnce() {
 			f.calls.release(o)
 		}
 	}
-	if granted == 0 {
-		f.check.violate(TieIsSettled, "%d lockers asked together for a free key, and none of them got it", len(cast))
+	if granted < min(len(cast), f.plan.permits) {
+		f.check.violate(TieIsSettled, "%d lockers asked together for %d free permits, and got %d",
+			len(cast), f.plan.permits, granted)
 	}
 	time.Sleep(f.lineUp())
 }
@@ -207,7 +211,7 @@ func (f *finale) onManyKeys() {
 	}
 	var scenes []*scene
 	var firsts []*operation
-	for i := range 24 + f.rng.IntN(13) {
+	for i := range (24 + f.rng.IntN(13)) / f.plan.permits {
 		s := f.scene(fmt.Sprintf("many%d", i))
 		scenes, firsts = append(scenes, s), append(firsts, s.hold(cast[i%len(cast)]))
 		s.waits(cast[(i+1)%len(cast)], 1, time.Millisecond, false)

@@ -3,6 +3,8 @@ package sim
 import (
 	"slices"
 	"time"
+
+	words "github.com/redlock-go/redlock/internal/wire"
 )
 
 // handOvers checks how one key goes from holder to holder in the finale.
@@ -23,7 +25,7 @@ type handOvers struct {
 func (c *checker) plays(h *handOvers) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hands[h.key] = h
+	c.hands[words.ListName(h.key)] = h
 }
 
 // frees notes that the key is free from t on, because it was released or expires.

@@ -40,7 +40,7 @@ func (e *episode) resume(ctx context.Context, l *locker, o *operation, ttl time.
 	e.log.add(l.name(), "resumes %s, ttl %v", o.name, ttl)
 	var err error
 	e.calls.bounded(l.name(), "resume", 5*e.plan.timeout(), func() {
-		lock, err = l.current.Resume(ctx, o.keys[0], o.lock.Token(), ttl)
+		lock, err = l.current.Resume(ctx, o.asked[0], o.lock.Token(), ttl, o.with()...)
 	})
 	e.log.add(l.name(), "resumed %s: %v", o.name, err)
 	return lock

@@ -16,7 +16,7 @@ type loss struct {
 
 // mistake deletes a key on one node, a key on every node, or all keys of a node.
 func (w *weather) mistake(node int) *fault {
-	key := fmt.Sprintf("key%d", w.rng.IntN(w.plan.keys))
+	key := choose(w.rng, w.plan.lockKeys()...)
 	switch w.rng.IntN(6) {
 	case 0:
 		return &fault{text: fmt.Sprintf("FLUSHALL on node %d", node), begin: func() { w.lose(node) }}

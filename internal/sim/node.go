@@ -48,6 +48,7 @@ type node struct {
 	subscribers map[string][]*session // by channel
 	published   []wakeUp              // by the present command
 	executing   string                // the waiting list of the present command
+	popped      string                // the waiting list that a waiter was last taken from
 	told        map[string]int64      // by waiting list: the last answer to TIME, in µs
 }
 
@@ -206,6 +207,8 @@ func (n *node) run(s *session, args []string) words.Value {
 // direct runs one command of a script.
 func (n *node) direct(args []string) words.Value {
 	switch strings.ToUpper(args[0]) {
+	case "ZPOPMIN":
+		n.popped = args[1]
 	case "PUBLISH":
 		return valueOf(int64(n.publish(args[1], args[2])))
 	case "TIME": // never the same twice for a list, or the channels' random names would decide the order in it
@@ -242,7 +245,7 @@ func (n *node) skip(d time.Duration) {
 	n.clock.shift += atRate(d, n.clock.ppm)
 }
 
-// waitingLists returns the keys of all waiting lists.
+// waitingLists returns the keys of all waiting lists and promises.
 func (n *node) waitingLists() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -10,7 +10,9 @@ import (
 // operation is one acquire and its lock. Its name is the owner in all its tokens.
 type operation struct {
 	name     string
-	keys     []string
+	asked    []string      // the keys of the call
+	permits  int           // how many holders it allows
+	keys     []string      // under which the nodes store its permit; nil until granted
 	nodes    []int         // that its locker was told of
 	lock     *redlock.Lock // nil until granted
 	resumed  bool          // lock is not the first handle
@@ -21,6 +23,7 @@ type operation struct {
 	renewals []time.Time   // when those that succeeded began
 	patience time.Duration // after which all nodes have answered a renewal, or are not counted
 	orphaned bool          // its locker was closed: nobody pays what it owes
+	surplus  bool          // mistakes of operators made it a second holder
 
 	// The actor's own.
 	renewed bool // automatically

@@ -66,6 +66,9 @@ type plan struct {
 	lists    [][]int // by locker: its list of nodes
 	stray    int     // the locker with a wrong list; nobody: -1
 
+	permits int  // of each key; 1 for plain locks
+	mixed   bool // actors also ask for fewer
+
 	pairs     float64         // the chance that an acquire is for two keys
 	handsOn   float64         // the chance that another locker resumes a lock
 	fenced    bool            // all lockers use fences
@@ -152,6 +155,7 @@ func newPlan(seed uint64) plan {
 	p.hidden = chance(stream(seed, "clients"), 0.25)
 	p.maintain(stream(seed, "service"))
 	p.err(stream(seed, "operators"))
+	p.share(stream(seed, "permits"))
 	return p
 }
 

@@ -36,6 +36,9 @@ func (e *episode) powerCut() {
 		e.take(e.holder, []string{"renewed"}, choose(e.rng, e.ttl, e.ttl/2), redlock.AutoRenew()),
 		e.take(e.holder, []string{"left", "right"}, e.ttl),
 	}
+	for range e.plan.permits - 1 { // this key has no permit left
+		held = append(held, e.take(e.holder, []string{"plain"}, e.ttl))
+	}
 	job := e.runJob()
 	if job == nil || slices.Contains(held, nil) {
 		return
@@ -197,7 +200,7 @@ func (e *episode) absentHolder() {
 	e.cutPower(upTo(e.rng, time.Second))
 	time.Sleep(grace + uptimeGrain + upTo(e.rng, time.Second))
 	e.restartProcess(e.newcomer)
-	if rival := e.take(e.newcomer, o.keys, e.ttl); rival != nil && chance(e.rng, 0.5) {
+	if rival := e.take(e.newcomer, o.asked, e.ttl); rival != nil && chance(e.rng, 0.5) {
 		e.calls.release(rival)
 	}
 	e.breathe()

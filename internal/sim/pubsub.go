@@ -28,7 +28,7 @@ func (s *session) unsubscribe() {
 // wakeUp is a message from a node to a client. It may get lost.
 type wakeUp struct {
 	client int
-	text   string
+	list   string // that the client was taken from
 }
 
 // publish is PUBLISH. A client that went away silently still counts as a subscriber.
@@ -38,7 +38,7 @@ func (n *node) publish(channel, text string) (subscribers int) {
 		s.mu.Lock()
 		s.flush()
 		s.mu.Unlock()
-		n.published = append(n.published, wakeUp{s.conn.client, text})
+		n.published = append(n.published, wakeUp{s.conn.client, n.popped})
 	}
 	return len(n.subscribers[channel])
 }

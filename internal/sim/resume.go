@@ -19,7 +19,7 @@ func (a *actor) handOn(o *operation, ttl time.Duration) (done bool) {
 	timeout := a.roundTimeout(ttl)
 	ctx, cancel, ends := a.context(2 * timeout)
 	defer cancel()
-	var options []redlock.AcquireOption
+	options := o.with()
 	if o.renewed = chance(a.rng, 0.3); o.renewed {
 		options = append(options, redlock.AutoRenew())
 	}
@@ -29,7 +29,7 @@ func (a *actor) handOn(o *operation, ttl time.Duration) (done bool) {
 	var lock *redlock.Lock
 	var err error
 	a.calls.bounded(o.name, "resume", min(a.attempt(timeout, timeout), ends), func() {
-		lock, err = l.Resume(ctx, o.keys[0], o.lock.Token(), ttl, options...)
+		lock, err = l.Resume(ctx, o.asked[0], o.lock.Token(), ttl, options...)
 	})
 	if err != nil {
 		a.log.add(o.name, "is not resumed, valid for %v: %v", before, err)

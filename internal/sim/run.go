@@ -89,8 +89,7 @@ func (w *world) act(c *calls, weather *weather) {
 func (w *world) settle() {
 	time.Sleep(w.plan.settling())
 	for _, n := range w.nodes {
-		for i := range w.plan.keys {
-			key := fmt.Sprintf("key%d", i)
+		for _, key := range w.plan.lockKeys() {
 			if token := n.value(key); token != "" {
 				w.log.add(n.name, "still has %q for %s", key, owner(token))
 				w.check.leftover(n, key, token)

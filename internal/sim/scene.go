@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	words "github.com/redlock-go/redlock/internal/wire"
 )
 
-// scene is one key of the finale and its waiters.
+// scene is one key of the finale and its waiters. All its permits but one are held throughout.
 type scene struct {
 	*finale
 	hands   *handOvers
 	asked   int
+	staying []*operation  // the holders of the other permits
 	longest time.Duration // how long the scene may take
 	waiting sync.WaitGroup
 	ctx     context.Context
@@ -30,13 +32,22 @@ func (f *finale) scene(key string) *scene {
 }
 
 func (s *scene) asks(l *locker) *operation {
-	o := s.check.asks(l, fmt.Sprintf("%s-%s%d", l.name(), s.hands.key, s.asked), s.hands.key)
+	o := s.check.asks(l, fmt.Sprintf("%s-%s%d", l.name(), s.hands.key, s.asked), s.plan.permits, s.hands.key)
 	s.asked++
 	return o
 }
 
-// hold acquires the free key for a locker.
+// hold acquires all permits of the free key for a locker, and returns the one to pass on.
 func (s *scene) hold(l *locker) *operation {
+	for range s.plan.permits - 1 {
+		if o := s.take(l); o.lock != nil {
+			s.staying = append(s.staying, o)
+		}
+	}
+	return s.take(l)
+}
+
+func (s *scene) take(l *locker) *operation {
 	o := s.asks(l)
 	s.hands.frees(time.Now(), false)
 	if !s.get(s.ctx, l, o, redlock.AutoRenew()) {
@@ -81,14 +92,14 @@ func (s *scene) waits(l *locker, times int, hold time.Duration, forgets bool) (g
 
 func (s *scene) get(ctx context.Context, l *locker, o *operation, options ...redlock.AcquireOption) bool {
 	s.log.add(o.name, "waits for %s", s.hands.key)
-	lock, err := l.current.Acquire(ctx, s.hands.key, s.ttl, append(options, redlock.Owner(o.name))...)
+	lock, err := l.current.Acquire(ctx, s.hands.key, s.ttl, append(o.with(options...), redlock.Owner(o.name))...)
 	s.check.gets(o, lock)
 	if err != nil {
 		s.log.add(o.name, "gets nothing: %v", err)
 		return false
 	}
 	s.hands.takes(o, l.id)
-	s.log.add(o.name, "holds %s, on %d nodes, fence %d", s.hands.key, lock.Nodes(), lock.Fence())
+	s.log.add(o.name, "holds %s, on %d nodes, fence %d", o.keys, lock.Nodes(), lock.Fence())
 	return true
 }
 
@@ -122,13 +133,23 @@ func (s *scene) finish() {
 	s.cancel()
 	<-finished
 	s.hands.judge()
+	s.releaseAll(s.staying)
 }
 
 // mourns allows for a locker that was cut off during an attempt. It cannot undo that, so the key
 // may stay on a node for the rest of its TTL.
 func (s *scene) mourns(dead *locker) {
+	if s.plan.permits > 1 { // the permit is promised to it
+		s.hands.limit += stretched(promise, -maxRate)
+		s.longest += stretched(promise, -maxRate)
+	}
 	if slices.ContainsFunc(s.nodes, func(n *node) bool {
-		return strings.HasPrefix(owner(n.value(s.hands.key)), fmt.Sprintf("c%d.", dead.id))
+		for permit := range s.plan.permits {
+			if strings.HasPrefix(owner(n.value(words.PermitName(s.hands.key, permit))), dead.owner()+".") {
+				return true
+			}
+		}
+		return false
 	}) {
 		s.hands.limit += 2 * s.ttl
 		s.longest += 2 * s.ttl

@@ -12,7 +12,7 @@ type scripts map[string]script
 
 type script struct {
 	luascript.Script
-	deletes bool // it deletes locks
+	deletes bool // it deletes locks, and wakes their waiters
 	sets    bool // it sets locks or their TTLs
 	enters  bool // it enters waiting lists
 }
@@ -25,7 +25,7 @@ func (n *node) load(text string) words.Value {
 	}
 	calls := func(command string) bool { return strings.Contains(text, "'"+command+"'") }
 	sha := words.ScriptOf(text).SHA
-	n.scripts[sha] = script{compiled, calls("DEL"), calls("PEXPIRE"), calls("ZADD")}
+	n.scripts[sha] = script{compiled, calls("PUBLISH"), calls("PEXPIRE"), calls("ZADD")}
 	return valueOf(sha)
 }
 

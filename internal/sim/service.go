@@ -73,6 +73,10 @@ func (s *service) hold() (held *operation, ends time.Time) {
 	if chance(s.rng, 0.2) {
 		options = append(options, redlock.AutoRenew())
 	}
+	for range s.plan.permits - 1 { // none is left for the rival
+		s.try(s.holder, "service")
+		time.Sleep(4 * s.holder.way())
+	}
 	begin := time.Now()
 	for range 3 {
 		if held = s.try(s.holder, "service", options...); held != nil {

@@ -66,7 +66,7 @@ func (w *world) executed(e execution) {
 		w.log.add(e.node.name, "%s from client %d", e.args[0], e.client)
 	}
 	for _, m := range e.wakes {
-		w.log.add(e.node.name, "wakes client %d for %s", m.client, m.text)
+		w.log.add(e.node.name, "wakes client %d from %s", m.client, m.list)
 	}
 	for i, key := range e.keys {
 		token := w.check.alias(e.tokens[i])

@@ -4,6 +4,7 @@ package jitter
 
 import (
 	"hash/fnv"
+	"math/rand/v2"
 	"time"
 )
 
@@ -17,6 +18,9 @@ func Float64For(name string) float64 {
 	_, _ = h.Write([]byte(name))
 	return float64(mix(h.Sum64()^mix(uint64(time.Now().UnixNano())))>>11) / (1 << 53)
 }
+
+// Perm returns an order of 0 … n−1 for the current instant.
+func Perm(n int) []int { return rand.New(rand.NewPCG(mix(uint64(time.Now().UnixNano())), 0)).Perm(n) }
 
 // Yield replaces runtime.Gosched. It sleeps for some ns, so that all other goroutines finish their
 // work of this instant. Then the workers of the nodes go on one after the other.
