@@ -20,7 +20,7 @@ type control struct {
 	environment []string
 }
 
-var controls = slices.Concat(basicControls, episodeControls)
+var controls = slices.Concat(basicControls, episodeControls, permitControls)
 
 var basicControls = []control{
 	{name: "drift 0", rule: OneHolder, mutations: []mutation{{
@@ -112,8 +112,8 @@ var basicControls = []control{
 	}}},
 	{name: "release wakes nobody", rule: WakingWorks, mutations: []mutation{{
 		"scripts.lua",
-		"('ZPOPMIN', list)",
-		"('ZCARD', list) and {}",
+		"local first = try('ZPOPMIN', list)",
+		"local first = {}",
 	}}},
 	{name: "wake-ups are not heard", rule: WakingWorks, mutations: []mutation{{
 		"internal/node/listener.go",
@@ -142,18 +142,18 @@ var basicControls = []control{
 	}}},
 	{name: "who releases stays in the list", rule: InOrder, mutations: []mutation{{
 		"scripts.lua",
-		"('ZREM', list, channel)",
-		"('ZSCORE', list, channel)",
+		"('ZREM', list, entry)",
+		"('ZSCORE', list, entry)",
 	}}},
 	{name: "who gives up stays in the list", rule: InOrder, from: 19, mutations: []mutation{{
 		"internal/waiting/lists.go",
-		"	if gate != NoGate {\n		ln.lines.leave(",
-		"	if gate < NoGate {\n		ln.lines.leave(",
+		"	if gate != NoGate {\n		p.lines.leave(",
+		"	if gate < NoGate {\n		p.lines.leave(",
 	}}},
 	{name: "place not kept", rule: InOrder, mutations: []mutation{{
 		"internal/waiting/lists.go",
-		"ln.since = since",
-		"ln.since = 0",
+		"p.since = since",
+		"p.since = 0",
 	}}},
 	{name: "numbers are not raised", rule: FencesGrow, from: 164, mutations: []mutation{{
 		"fence.go",

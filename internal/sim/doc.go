@@ -67,8 +67,8 @@
 // its own random numbers. The tests build the library with go test -overlay, which replaces its
 // random numbers and clocks by those of package jitter. Three things are still random: the order of
 // callers that are woken together, each for its own key, that of the pings over a hidden pool after
-// a connection broke, and now and then two events that share an instant all the same. So a few seeds
-// in a hundred do not repeat exactly.
+// a connection broke, and now and then two events that share an instant all the same. So about one
+// seed in ten does not repeat exactly.
 //
 // # Running it
 //

@@ -87,7 +87,9 @@ func (f *finale) asking() time.Duration {
 }
 
 // lineUp is more than a waiter needs to ask all nodes, to subscribe and to enter the list.
-func (f *finale) lineUp() time.Duration { return (16+2*f.asking())*f.way + 60*time.Millisecond }
+func (f *finale) lineUp() time.Duration {
+	return (16+2*f.asking())*f.way + f.searching() + 60*time.Millisecond
+}
 
 // play returns the locker that was cut off for good, nil for none.
 func (f *finale) play() (dead *locker) {
@@ -167,7 +169,7 @@ func (f *finale) inLine() {
 		s.hands.arrives(l.id)
 		hold := 8*f.way + time.Millisecond // a locker that was woken in vain is in the list again by then
 		cancels = append(cancels, s.waits(l, 1, hold, false))
-		time.Sleep(6*f.way + time.Millisecond)
+		time.Sleep(6*f.way + f.searching() + time.Millisecond)
 	}
 	time.Sleep(f.lineUp())
 	if chance(f.rng, 0.1) {

@@ -109,6 +109,9 @@ func (e *episode) missHeir(o *operation) {
 	e.log.add("episode", "%s is down, and keeps its data", n.name)
 	n.crash(false)
 	e.breathe()
+	if e.plan.permits > 1 { // it may be the node that chooses them
+		e.cycle(e.bystander)
+	}
 	begin := time.Now()
 	lock := e.resume(context.Background(), choose(e.rng, e.lockers...), o, 2*e.ttl)
 	e.check.expect(lock != nil, LocksLive, "%s cannot be resumed while one node is down", o.name)

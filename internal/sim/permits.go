@@ -32,6 +32,14 @@ func (p plan) choosing(permits int, round time.Duration) time.Duration {
 	return time.Duration(len(p.rates)+2*permits) * round
 }
 
+// searching is how much longer a refusal takes with permits: a quorum is asked node by node.
+func (f *finale) searching() time.Duration {
+	if f.plan.permits == 1 {
+		return 0
+	}
+	return time.Duration(f.check.quorum-1) * (2 + f.asking()/2) * f.way
+}
+
 // lockKeys returns the names of all permits that actors may hold.
 func (p plan) lockKeys() (names []string) {
 	for key := range p.keys {
