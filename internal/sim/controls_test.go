@@ -175,12 +175,12 @@ var basicControls = []control{
 		"for i = n + 1, #keys do\n		writeFence(",
 		"for i = n + 1, n do\n		writeFence(",
 	}}},
-	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 41, mutations: []mutation{{
+	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 164, mutations: []mutation{{
 		"scripts.lua",
 		"for i = n + 1, #keys do\n		writeFence(",
 		"for i = n + 1, n + 1 do\n		writeFence(",
 	}}},
-	{name: "a fence life without the clock's lead", rule: FencesGrow, from: 148, mutations: []mutation{{
+	{name: "a fence life without the clock's lead", rule: FencesGrow, from: 235, mutations: []mutation{{
 		"scripts.lua",
 		"lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)",
 		"lead = 0",
@@ -190,7 +190,7 @@ var basicControls = []control{
 		"for i = n, 1, -1 do",
 		"for i = 1, 1 do",
 	}}},
-	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 47, mutations: []mutation{{
+	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 58, mutations: []mutation{{
 		"scripts.lua",
 		"missing = missing or not value",
 		"missing = (missing or i == 1) and not value",

@@ -36,7 +36,7 @@ var episodeControls = []control{
 		" && t.stage != kept",
 		"",
 	}}},
-	{name: "a key lost in a restart is a refusal", rule: LocksLive, episode: "power cut", mutations: []mutation{{
+	{name: "a key lost in a restart is a refusal", rule: LocksLive, episode: "power cut", from: 136, mutations: []mutation{{
 		"vote.go",
 		"a.vote, a.err = failed, errForgot",
 		"",
