@@ -158,6 +158,23 @@ func TestFreePermitIsGrantedWhateverTheGateDoes(t *testing.T) {
 	}
 }
 
+func TestGateWithoutAVoteKeepsWaitersForPermitsInOrder(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.gateOf(w.open(), "exports").RestartEmpty()
+		k := w.holdPermits(w.open(), 2)[1]
+		var waiters []*acquiring
+		for range 4 {
+			waiters = append(waiters, w.waits(w.open(patient), "exports", Permits(2)))
+		}
+		for i, next := range waiters {
+			require.NoError(t, k.Release(t.Context()))
+			time.Sleep(handoverTime)
+			require.True(t, next.over(), "waiter %d", i)
+			k = next.granted(t)
+		}
+	})
+}
+
 func TestSilentGatesKeepNoPermit(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		inWorld(t, nodes, func(t *testing.T, w *world) {

@@ -298,7 +298,7 @@ if args[6] and args[6] ~= '' then
 		local now = redis.pcall('TIME')
 		since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or '0'
 	end
-	if width and not blocked then
+	if width and takes and not blocked then
 		redis.pcall('ZREM', args[5], args[6])
 	elseif redis.pcall('ZADD', args[5], 'NX', since, args[6]) == 1 and redis.pcall('PTTL', args[5]) == -1 then
 		redis.pcall('PEXPIRE', args[5], args[8])
