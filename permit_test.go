@@ -158,6 +158,20 @@ func TestFreePermitIsGrantedWhateverTheGateDoes(t *testing.T) {
 	}
 }
 
+func TestGateThatForgotTheHoldersChoosesAgainInTheSameAttempt(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l, k := w.open(), w.holdPermits(w.open(), 5)[3]
+		w.gateOf(l, "exports").Server().FlushAll()
+		const times = 6 // its first choice may be right by chance
+		for range times {
+			require.NoError(t, k.Release(t.Context()))
+			time.Sleep(handoverTime)
+			k = w.hold(l, "exports", time.Minute, Permits(5))
+		}
+		require.EqualValues(t, times, l.Stats().Attempts)
+	})
+}
+
 func TestGateWithoutAVoteKeepsWaitersForPermitsInOrder(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		w.gateOf(w.open(), "exports").RestartEmpty()
