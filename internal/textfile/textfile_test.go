@@ -1,0 +1,38 @@
+package textfile
+
+import (
+	"encoding/binary"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"github.com/stretchr/testify/require"
+)
+
+func FuzzEveryEncodingGivesTheSameText(f *testing.F) {
+	f.Add("")
+	f.Add("pä€🔒\uFFFD\r\n")
+	f.Fuzz(func(t *testing.T, rest string) {
+		Decode([]byte(rest)) // must not panic
+		want := "ab" + strings.ToValidUTF8(rest, "?")
+		for _, text := range []string{want, mark + want} {
+			for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+				for _, units := range []any{[]byte(text), utf16.Encode([]rune(text)), []rune(text)} {
+					data, err := binary.Append(nil, order, units)
+					require.NoError(t, err)
+					require.Equal(t, want, string(UTF8(data)), "% x", data)
+				}
+			}
+		}
+	})
+}
+
+func TestOtherBytesAreLeftAlone(t *testing.T) {
+	for _, data := range []string{"", "a", "a\x00", "p\xe4ss", "\xff\xfea\x00b", "\xff\xfe\x00\xd8a\x00"} {
+		require.Equal(t, data, string(UTF8([]byte(data))))
+	}
+}
+
+func TestAllLinesEndAlike(t *testing.T) {
+	require.Equal(t, "a\nb\nc\nd\n", string(Decode([]byte(mark+"a\r\nb\rc\r\n"+mark+"d\n"))))
+}
