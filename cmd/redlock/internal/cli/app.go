@@ -3,16 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/redlock-go/redlock"
 )
@@ -26,34 +22,8 @@ type App struct {
 	Redraws  bool             // out is a terminal that can be drawn anew
 	Keeper   func() *exec.Cmd // makes the keeper: it ends the command if redlock is killed; nil: none
 	Nodes    nodeFlags
-}
 
-// NeedKeys accepts keys as arguments, from least to most of them; most 0 means any number.
-func NeedKeys(least, most int) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error {
-		switch {
-		case c.ArgsLenAtDash() > 0: // without keys before it, -- only allows keys that begin with a dash
-			return UsageError(c, c.Name()+" takes no command after --; redlock run does")
-		case len(args) < least:
-			return UsageError(c, "a key is missing: "+c.UseLine())
-		case most > 0 && len(args) > most:
-			return UsageError(c, "too many arguments: "+c.UseLine())
-		}
-		return CheckKeys(c, args)
-	}
-}
-
-// CheckKeys refuses empty keys and duplicates.
-func CheckKeys(c *cobra.Command, keys []string) error {
-	for i, key := range keys {
-		switch {
-		case key == "":
-			return UsageError(c, "a key is empty")
-		case slices.Contains(keys[:i], key):
-			return UsageError(c, fmt.Sprintf("the key %q is given twice", key))
-		}
-	}
-	return nil
+	used Settings // the last result of Settings, for errors
 }
 
 // WithNodesFunc does the work of a command.

@@ -58,7 +58,7 @@ func (a *App) configOf(path string, text []byte) (Settings, error) {
 	if err != nil {
 		return Settings{}, WrongSettings(fmt.Errorf("config file %s: %w", path, err))
 	}
-	s.source = path
+	s.file, s.source, s.prefixSource = path, path, path
 	if holdsPassword(s) && isReadByAll(path) {
 		fmt.Fprintf(a.Err, "redlock: warning: every user of this machine can read the password in %s; "+
 			"run chmod o-r on it\n", path)

@@ -15,7 +15,7 @@ func Printable(text string) string {
 		text = string(runes[:printableRunes]) + "…"
 	}
 	control := func(r rune) bool { return !unicode.IsPrint(r) }
-	if text == "" || !utf8.ValidString(text) || strings.ContainsFunc(text, control) {
+	if text == "" || hasInvisible(text) || !utf8.ValidString(text) || strings.ContainsFunc(text, control) {
 		return strconv.Quote(text)
 	}
 	return text

@@ -31,7 +31,9 @@ type Settings struct {
 	Guard       string        `yaml:"restart-guard"`
 	TLS         `yaml:",inline"`
 
-	source string // of the nodes, for errors
+	file         string // the config file, if one was read
+	source       string // where the nodes were set: file, a variable or a flag
+	prefixSource string // the same for the prefix
 }
 
 // nodeFlags are the common flags of all commands.
@@ -84,6 +86,7 @@ func (a *App) Settings() (Settings, error) {
 			return s, WrongSettings(fmt.Errorf("%s: number %d: %w", s.source, i+1, err))
 		}
 	}
+	a.used = s
 	return s, nil
 }
 
@@ -117,7 +120,7 @@ func (a *App) password(s *Settings) error {
 func (a *App) override(s *Settings) {
 	given := &a.Nodes.given
 	if a.Nodes.set.Changed("prefix") { // to nothing, too
-		s.Prefix = given.Prefix
+		s.Prefix, s.prefixSource = given.Prefix, "--prefix"
 	}
 	s.NodeTimeout = cmp.Or(given.NodeTimeout, s.NodeTimeout)
 	s.MaxTTL = cmp.Or(given.MaxTTL, s.MaxTTL)
