@@ -11,9 +11,9 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -38,12 +38,18 @@ func TestRunOfAFileThatCannotBeExecutedSaysSo(t *testing.T) {
 	assert.Contains(t, got.err, "permission denied")
 }
 
+// heedSignals keeps new processes from inheriting that signals are ignored, as they are under nohup
+// or in the background of a script.
+func heedSignals(t *testing.T) {
+	caught := make(chan os.Signal, 1)
+	signal.Notify(caught, syscall.SIGINT, syscall.SIGHUP)
+	t.Cleanup(func() { signal.Stop(caught) })
+}
+
 func TestRunForwardsSignalsAndTellsWhichEndedTheCommand(t *testing.T) {
+	heedSignals(t)
 	servers, i := embedded(t, 3)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
-		if !slices.Contains(child.Forwarded(), os.Signal(s)) {
-			continue // ignored from the start: the tests run under nohup
-		}
 		c := redlockCommand(i.env["REDLOCK_NODES"], "hang", "run", "job", "--", roletest.Program())
 		output := startWithOutput(t, c)
 		assert.Equal(t, "ready\n", roletest.ReadLine(t, output))
@@ -83,6 +89,7 @@ func TestTheCommandAnswersTheWatchdogOfSystemd(t *testing.T) {
 }
 
 func TestASignalEndsTheWaitingForTheLock(t *testing.T) {
+	heedSignals(t)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		servers, i := embedded(t, 3) // new ones, or late commands of the former process would count
 		put(t, "job", token, time.Minute, servers...)
