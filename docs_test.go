@@ -70,7 +70,7 @@ func TestTheProgramInTheWindowsPageBuilds(t *testing.T) {
 
 func TestImportsRunDownwards(t *testing.T) {
 	rooms.Check(t, ".", "github.com/redlock-go/redlock",
-		"internal/inturns", "internal/address", "internal/clock", "internal/wire", "internal/luascript", "internal/fakenode", "internal/keyname", "check", "internal/guard", "internal/pacer", "internal/waiting", "internal/node", ".", "redlocktest",
+		"internal/inturns", "internal/textfile", "internal/address", "internal/clock", "internal/wire", "internal/luascript", "internal/fakenode", "internal/keyname", "check", "internal/guard", "internal/pacer", "internal/waiting", "internal/node", ".", "redlocktest",
 		"internal/redistest", "internal/redistest/keeper", "internal/sim/jitter", "internal/sim", "internal/e2e", "internal/rooms",
 		"bench/internal/units", "bench/internal/result", "bench/internal/result/resulttest", "bench/internal/nodes", "bench/internal/faults",
 		"bench/internal/settings", "bench/internal/load", "bench/internal/show", "bench",
