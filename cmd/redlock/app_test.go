@@ -73,7 +73,7 @@ func put(t *testing.T, key, token string, ttl time.Duration, servers ...*minired
 func TestEveryCommandShowsExamplesForBothShells(t *testing.T) {
 	root := command((&cli.App{Getenv: os.Getenv}))
 	for _, c := range append([]*cobra.Command{root}, root.Commands()...) {
-		if c.Name() == "completion" || c.Name() == "help" || c.Hidden { // cobra's own
+		if c.Name() == "completion" || c.Name() == "help" || c.Name() == "version" || c.Hidden {
 			continue
 		}
 		args := []string{c.Name(), "--help"}
@@ -110,6 +110,13 @@ func TestNoFileNamesAreOfferedForKeys(t *testing.T) {
 func TestWrongArgumentsAreOneLineWithWhereToRead(t *testing.T) {
 	for _, test := range []struct{ args, text string }{
 		{"statu", "redlock: no such command; did you mean status? (see redlock --help)\n"},
+		{"chek", "redlock: no such command; did you mean check? (see redlock --help)\n"},
+		{"stauts --json", "redlock: no such command; did you mean status? (see redlock --help)\n"},
+		{"rnu --ttl 5s a -- true", "redlock: no such command; did you mean run? (see redlock --help)\n"},
+		{"REL", "redlock: no such command; did you mean release? (see redlock --help)\n"},
+		{"unlock a", "redlock: no such command; did you mean release? (see redlock --help)\n"},
+		{"status --timeout 1s", "redlock: unknown flag --timeout; did you mean --node-timeout? (see redlock status --help)\n"},
+		{"status --node_timeout 1s", "redlock: unknown flag --node_timeout; did you mean --node-timeout? (see redlock status --help)\n"},
 		{"completion tcsh", "redlock: no such command (see redlock completion --help)\n"},
 		{"redis://:secret@10.0.0.1:6379", "redlock: no such command (see redlock --help)\n"},
 		{"status --watch --every 1ms a", "redlock: --every 1ms is below 100ms (see redlock status --help)\n"},
@@ -266,7 +273,7 @@ func TestPasswordsAreTakenFromEverywhereButTheCommandLineAndNeverShown(t *testin
 	refused(invocation{env: map[string]string{"REDLOCK_PASSWORD": "wrong secret"}}, "--nodes", addrs)
 	refused(invocation{env: map[string]string{"REDLOCK_NODES": "redis://:s#ecret@10.0.0.1"}})
 	refused(invocation{}, "--nodess", "redis://:secret@10.0.0.1")
-	for _, text := range []string{"nodes: redis://:secret@10.0.0.1\n", "nodes:\n  - a:1\npasswort: secret\n", "password: [secret]\n", "password: 'secret\n", "node-timeout: secret\n"} {
+	for _, text := range []string{"nodes: redis://:secret@" + servers[0].Addr() + "\n", "nodes:\n  - a:1\npasswort: secret\n", "password: [secret]\n", "password: 'secret\n", "node-timeout: secret\n"} {
 		require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 		refused(invocation{}, "--config", config)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime/debug"
 	"strings"
@@ -18,6 +19,9 @@ func execute(a *cli.App, args []string) int {
 	root.SetArgs(args)
 	err := root.Execute()
 	if text := cli.ErrorLine(err); text != "" {
+		if origin := a.Origin(); origin != "" && cli.StatusOf(err) != cli.ExitUsage {
+			text += "; " + origin
+		}
 		fmt.Fprintln(a.Err, text)
 	}
 	return cli.StatusOf(err)
@@ -38,13 +42,14 @@ them by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
     nodes: [10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379]
     # All others are optional:
     username: locks
-    password: …                 # then only you should be able to read the file: chmod 600
+    password: '…'               # then only you should be able to read the file: chmod 600
     cacert: /etc/redlock/ca.pem # TLS; also cert, key, sni, insecure and tls, like the flags
     prefix: "app1:"             # like --prefix; also node-timeout, max-ttl and restart-guard
 
 The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
 /etc/redlock/config.yaml, in that order (on Windows %AppData%\redlock\config.yaml, then
 %ProgramData%\redlock\config.yaml). A flag comes before the environment, and that before the file.
+Files may be in UTF-8 or UTF-16, with any line endings.
 
 The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
 REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command
@@ -68,7 +73,8 @@ func command(a *cli.App) *cobra.Command {
 		Args:          cobra.ArbitraryArgs,
 		RunE:          unknownCommand,
 	}
-	root.SetFlagErrorFunc(cli.FlagError)
+	root.PersistentPreRun = func(c *cobra.Command, _ []string) { a.Command = c }
+	root.SetFlagErrorFunc(flagError)
 	root.SetUsageFunc(func(c *cobra.Command) error { return cli.WriteUsage(c.OutOrStdout(), c) })
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
@@ -76,7 +82,7 @@ func command(a *cli.App) *cobra.Command {
 	root.Flags().Bool("version", false, "print the version") // cobra's own would take -v, which is verbose to others
 	a.Nodes.Register(root.PersistentFlags())
 	root.AddCommand(run.Command(a), ask.StatusCommand(a), ask.TTLCommand(a), ask.CheckCommand(a), ask.AcquireCommand(a),
-		ask.RenewCommand(a), ask.ReleaseCommand(a), run.KeeperCommand())
+		ask.RenewCommand(a), ask.ReleaseCommand(a), run.KeeperCommand(), versionCommand())
 	completeWords(root)
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
@@ -105,10 +111,38 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return c.Help()
 	}
-	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
-		return cli.UsageError(c, "no such command; did you mean "+like[0]+"?")
+	var names []string
+	for _, sub := range c.Commands() {
+		if !sub.Hidden {
+			names = append(names, sub.Name())
+		}
 	}
-	return cli.UsageError(c, "no such command")
+	typed := cmp.Or(synonyms[args[0]], args[0])
+	return cli.UsageError(c, "no such command"+cli.DidYouMean(typed, names))
+}
+
+// synonyms maps the words of other tools to our commands, for suggestions only.
+var synonyms = map[string]string{
+	"lock": "acquire", "unlock": "release", "extend": "renew", "exec": "run", "list": "status", "ls": "status",
+}
+
+// flagError blames a misspelled command first, since that is why its flags are unknown.
+func flagError(c *cobra.Command, err error) error {
+	if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 {
+		return unknownCommand(c, args)
+	}
+	return cli.FlagError(c, err)
+}
+
+func versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version",
+		RunE: func(c *cobra.Command, _ []string) error {
+			_, err := fmt.Fprintln(c.OutOrStdout(), "redlock version", version())
+			return err
+		},
+	}
 }
 
 func version() string {

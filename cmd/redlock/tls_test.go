@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,6 +55,10 @@ func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
 	plain := redistest.ForTest(t, 1, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
 	config := filepath.Join(t.TempDir(), "config.yaml")
 	require.NoError(t, os.WriteFile(config, []byte("nodes: ["+node+"]\ncacert: "+cert+"\ncert: "+cert+"\nkey: "+key+"\nsni: nodes.example\n"), 0o600))
+	certPEM, err := os.ReadFile(cert)
+	require.NoError(t, err)
+	block, _ := pem.Decode(certPEM)
+	der, pasted := fileWith(t, string(block.Bytes)), fileWith(t, "\uFEFF"+strings.ReplaceAll(string(certPEM), "\n", "\r\n  "))
 
 	for name, test := range map[string]struct {
 		args   []string
@@ -62,6 +67,7 @@ func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
 	}{
 		"all by flags":       {[]string{"--nodes", node, "--cacert", cert, "--cert", cert, "--key", key, "--sni", "nodes.example"}, 0, ""},
 		"all by the file":    {[]string{"--config", config}, 0, ""},
+		"saved on Windows":   {[]string{"--config", config, "--cacert", der, "--cert", pasted}, 0, ""},
 		"not verified":       {[]string{"--nodes", node, "--insecure", "--cert", cert, "--key", key}, 0, ""},
 		"no certificate":     {[]string{"--nodes", node, "--cacert", cert, "--sni", "nodes.example"}, cli.ExitNoQuorum, "--cert and --key give a client certificate"},
 		"another name":       {[]string{"--nodes", node, "--cacert", cert, "--cert", cert, "--key", key}, cli.ExitNoQuorum, "--sni gives the name in the certificates"},

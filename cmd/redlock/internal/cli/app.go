@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/redlock-go/redlock"
 )
 
@@ -22,6 +24,8 @@ type App struct {
 	Redraws  bool             // out is a terminal that can be drawn anew
 	Keeper   func() *exec.Cmd // makes the keeper: it ends the command if redlock is killed; nil: none
 	Nodes    nodeFlags
+
+	Command *cobra.Command // the command that runs, once its arguments are parsed
 
 	used Settings // the last result of Settings, for errors
 }

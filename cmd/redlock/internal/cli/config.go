@@ -1,22 +1,17 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"syscall"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // readConfig reads the named config file, else that of the user, else that of the machine. Only a
@@ -58,7 +53,7 @@ func (a *App) configOf(path string, text []byte) (Settings, error) {
 	if err != nil {
 		return Settings{}, WrongSettings(fmt.Errorf("config file %s: %w", path, err))
 	}
-	s.file, s.source, s.prefixSource = path, path, path
+	s.file, s.source, s.prefixSource, s.passwordSource = path, path, path, path
 	if holdsPassword(s) && isReadByAll(path) {
 		fmt.Fprintf(a.Err, "redlock: warning: every user of this machine can read the password in %s; "+
 			"run chmod o-r on it\n", path)
@@ -72,7 +67,7 @@ func isReadByAll(path string) bool {
 }
 
 func holdsPassword(s Settings) bool {
-	return s.Password != "" || slices.ContainsFunc(s.Nodes, func(node string) bool {
+	return s.Password != "" || slices.ContainsFunc(elementsOf(strings.Join(s.Nodes, ",")), func(node string) bool {
 		if !strings.Contains(node, "://") {
 			node = "redis://" + node
 		}
@@ -85,27 +80,13 @@ func holdsPassword(s Settings) bool {
 	})
 }
 
-func parseConfig(text []byte) (s Settings, err error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&s); err != nil && !errors.Is(err, io.EOF) {
-		return Settings{}, fmt.Errorf("there is a mistake%s; these settings exist: nodes (a list), username, "+
-			"password, prefix, node-timeout and max-ttl (like 200ms), restart-guard, tls, cacert, cert, key, sni, "+
-			"insecure", position(err))
+// where names the place in which a setting was given: a line of the config file, or else its flag.
+func (s Settings) where(setting string) string {
+	if line, ok := s.lines[setting]; ok {
+		return fmt.Sprintf("config file %s: line %d: %s", s.file, line, setting)
 	}
-	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
-		return Settings{}, errors.New("it has more than one document")
+	if setting == "nodes" {
+		return s.source
 	}
-	return s, nil
-}
-
-var linePattern = regexp.MustCompile(`line (\d+)`)
-
-// position says where the reading of a file failed. The error itself quotes the text there, which
-// may be a password.
-func position(err error) string {
-	if match := linePattern.FindStringSubmatch(err.Error()); match != nil {
-		return " at line " + match[1]
-	}
-	return ""
+	return "--" + setting
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -55,8 +54,8 @@ func FlagError(c *cobra.Command, err error) error {
 		switch name := unknown.GetSpecifiedName(); {
 		case unknown.GetSpecifiedShortnames() != "":
 			what = fmt.Sprintf("unknown flag -%s; longer ones begin with two dashes", name)
-		case !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && r != '-' }):
-			what = "unknown flag --" + name + meant(c, name)
+		case isName(name):
+			what = "unknown flag --" + name + DidYouMean(name, flagNames(c))
 		}
 	} else if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
 		what = fmt.Sprintf("--%s needs a value", missing.GetFlag().Name)
@@ -66,44 +65,13 @@ func FlagError(c *cobra.Command, err error) error {
 	return UsageError(c, what)
 }
 
-// meant proposes the flags with the most similar names.
-func meant(c *cobra.Command, name string) string {
-	best, like := 3, []string(nil)
+func flagNames(c *cobra.Command) (names []string) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		d := distance(f.Name, name)
-		if d > len(f.Name)/3 || d > best || f.Hidden {
-			return
+		if !f.Hidden {
+			names = append(names, "--"+f.Name)
 		}
-		if d < best {
-			best, like = d, nil
-		}
-		like = append(like, "--"+f.Name)
 	})
-	if like == nil {
-		return ""
-	}
-	return "; did you mean " + strings.Join(like, " or ") + "?"
-}
-
-// distance is how many letters to add, remove or change to get from a to b (Levenshtein).
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		before := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			changed := before
-			if a[i] != b[j] {
-				changed++
-			}
-			before = row[j+1]
-			row[j+1] = min(changed, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
+	return names
 }
 
 // takenBy describes the values of flags by type.

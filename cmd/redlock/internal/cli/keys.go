@@ -32,10 +32,22 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 		switch {
 		case key == "":
 			return UsageError(c, "a key is empty")
-		case hasInvisible(key) && (c.Name() == "run" || c.Name() == "acquire"):
+		case hasInvisible(key) && takesLock(c):
 			return UsageError(c, invisibleIn(key))
 		case slices.Contains(keys[:i], key):
 			return UsageError(c, fmt.Sprintf("the key %q is given twice", key))
+		}
+	}
+	return nil
+}
+
+func takesLock(c *cobra.Command) bool { return c.Name() == "run" || c.Name() == "acquire" }
+
+// checkFullKeys refuses to lock keys to which the prefix adds invisible parts.
+func (a *App) checkFullKeys(s Settings) error {
+	for _, key := range a.keys() {
+		if takesLock(a.Command) && hasInvisible(s.Prefix+key) {
+			return WrongSettings(fmt.Errorf("%s: %s", s.where("prefix"), invisibleIn(s.Prefix+key)))
 		}
 	}
 	return nil
@@ -92,11 +104,16 @@ func (s Settings) Origin(keys ...string) string {
 	return PrintableLine(text + "nodes from " + s.source)
 }
 
-// Origin is [Settings.Origin] for the keys of a command that has run.
-func (a *App) Origin(c *cobra.Command) string {
-	keys := c.Flags().Args()
-	if n := c.ArgsLenAtDash(); n > 0 {
-		keys = keys[:n]
+// Origin is [Settings.Origin] for the settings and keys of the command that has run.
+func (a *App) Origin() string { return a.used.Origin(a.keys()...) }
+
+func (a *App) keys() []string {
+	if a.Command == nil {
+		return nil
 	}
-	return a.used.Origin(keys...)
+	args := a.Command.Flags().Args()
+	if n := a.Command.ArgsLenAtDash(); n > 0 {
+		return args[:n]
+	}
+	return args
 }

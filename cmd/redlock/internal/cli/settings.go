@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -22,18 +22,20 @@ import (
 // Settings name the nodes and say how to speak to them. A flag comes before the environment, and
 // that before the config file.
 type Settings struct {
-	Nodes       []string      `yaml:"nodes"`
-	Username    string        `yaml:"username"`
-	Password    string        `yaml:"password"`
-	Prefix      string        `yaml:"prefix"`
-	NodeTimeout time.Duration `yaml:"node-timeout"`
-	MaxTTL      time.Duration `yaml:"max-ttl"`
-	Guard       string        `yaml:"restart-guard"`
-	TLS         `yaml:",inline"`
+	Nodes       []string
+	Username    string
+	Password    string
+	Prefix      string
+	NodeTimeout time.Duration
+	MaxTTL      time.Duration
+	Guard       string
+	TLS
 
-	file         string // the config file, if one was read
-	source       string // where the nodes were set: file, a variable or a flag
-	prefixSource string // the same for the prefix
+	file           string         // the config file, if one was read
+	source         string         // where the nodes were set: file, a variable or a flag
+	prefixSource   string         // the same for the prefix
+	passwordSource string         // and for the password
+	lines          map[string]int // the line of each setting that comes from file
 }
 
 // nodeFlags are the common flags of all commands.
@@ -50,7 +52,7 @@ func (f *nodeFlags) Register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.nodes, "nodes", "", "the `nodes`: host:port or URLs, separated by commas "+
 		"(default $REDLOCK_NODES)")
 	flags.StringVar(&f.config, "config", "", "the config `file` (default $REDLOCK_CONFIG)")
-	flags.StringVar(&f.given.Prefix, "prefix", "", "`text` that the nodes have before every key")
+	flags.StringVar(&f.given.Prefix, "prefix", "", "`text` to put before every key")
 	flags.DurationVar(&f.given.NodeTimeout, "node-timeout", 0, "how long to wait for a node's answer (default 200ms)")
 	flags.DurationVar(&f.given.MaxTTL, "max-ttl", 0, "the longest ttl that anybody uses on these nodes, if ttls differ")
 	flags.StringVar(&f.given.Guard, "restart-guard", "", "what to do with nodes that may have lost keys in a "+
@@ -67,6 +69,7 @@ func (a *App) Settings() (Settings, error) {
 	list := strings.Join(s.Nodes, ",")
 	if text := a.Getenv("REDLOCK_NODES"); text != "" {
 		list, s.source = text, "REDLOCK_NODES"
+		delete(s.lines, "nodes")
 	}
 	if a.Nodes.nodes != "" {
 		list, s.source = a.Nodes.nodes, "--nodes"
@@ -76,44 +79,28 @@ func (a *App) Settings() (Settings, error) {
 	}
 	a.override(&s)
 	if s.Nodes, err = split(list); err != nil {
-		return s, WrongSettings(fmt.Errorf("%s: %w", s.source, err))
+		return s, WrongSettings(fmt.Errorf("%s: %w", s.where("nodes"), err))
 	}
 	if len(s.Nodes) == 0 {
-		return s, WrongSettings(errors.New(a.noNodes()))
+		return s, WrongSettings(errors.New(a.noNodes(s.file)))
 	}
 	for i, node := range s.Nodes {
 		if s.Nodes[i], err = s.url(node); err != nil {
-			return s, WrongSettings(fmt.Errorf("%s: number %d: %w", s.source, i+1, err))
+			return s, WrongSettings(fmt.Errorf("%s: number %d: %w", s.where("nodes"), i+1, err))
 		}
 	}
 	a.used = s
-	return s, nil
+	return s, a.checkFullKeys(s)
 }
 
-func (a *App) noNodes() string {
+func (a *App) noNodes(file string) string {
 	if a.Getenv("REDLOCK_TOKEN") != "" {
 		return "no nodes given; redlock run hides REDLOCK_NODES from its command, unless it has --pass-nodes"
 	}
+	if file != "" {
+		return "no nodes given; add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
+	}
 	return "no nodes given; set REDLOCK_NODES=host:port,host:port,host:port, or see redlock --help"
-}
-
-// password takes the password from the environment, or from a file named there, as containers give
-// secrets.
-func (a *App) password(s *Settings) error {
-	text, file := a.Getenv("REDLOCK_PASSWORD"), a.Getenv("REDLOCK_PASSWORD_FILE")
-	if text == "" && file != "" {
-		content, err := os.ReadFile(file)
-		if err != nil {
-			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err))
-		}
-		if text = strings.TrimRight(string(content), "\r\n"); text == "" {
-			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %s is empty", file))
-		}
-	}
-	if text != "" {
-		s.Username, s.Password = cmp.Or(a.Getenv("REDLOCK_USERNAME"), s.Username), text
-	}
-	return nil
 }
 
 // override replaces settings of the config file by flags.
@@ -126,13 +113,14 @@ func (a *App) override(s *Settings) {
 	s.MaxTTL = cmp.Or(given.MaxTTL, s.MaxTTL)
 	s.Guard = cmp.Or(given.Guard, s.Guard)
 	s.TLS.override(given.TLS)
+	maps.DeleteFunc(s.lines, func(name string, _ int) bool { return a.Nodes.set.Changed(name) })
 }
 
 // split takes a list apart. It may come from a file of variables: commas, spaces and line ends
 // separate elements, and some are empty. Errors give an element's number and not its text, which
 // may hold a password.
 func split(list string) ([]string, error) {
-	elements := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	elements := elementsOf(list)
 	for i, e := range elements {
 		if problem := misspelt(e); problem != "" {
 			return nil, fmt.Errorf("number %d %s", i+1, problem)
@@ -141,10 +129,15 @@ func split(list string) ([]string, error) {
 	return elements, nil
 }
 
+func elementsOf(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+const quotes = "\"'`“”‘’"
+
 // misspelt says how the name of a node is wrong; "" if nothing is, or if the library has to
 // judge a URL.
 func misspelt(node string) string {
-	const quotes = "\"'`“”‘’"
 	first, _ := utf8.DecodeRuneInString(node)
 	last, _ := utf8.DecodeLastRuneInString(node)
 	switch {
@@ -152,6 +145,10 @@ func misspelt(node string) string {
 		return "begins with a quotation mark; give the list without quotes"
 	case strings.ContainsRune(quotes, last):
 		return "ends with a quotation mark; give the list without quotes"
+	case first == '-':
+		return "begins with a dash; in a YAML list, put a space after it"
+	case strings.Trim(node, "0123456789") == "":
+		return "is a bare number; write host:port, without a space after the colon"
 	case strings.Contains(node, "://"):
 		return ""
 	case strings.Contains(node, ";"):
@@ -202,9 +199,9 @@ var guards = map[string]redlock.GuardMode{
 
 // Open opens a Locker on the nodes.
 func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
-	guard, known := guards[s.Guard]
+	guard, known := guards[strings.ToLower(s.Guard)]
 	if !known {
-		return nil, WrongSettings(fmt.Errorf("--restart-guard is %q; it can be auto, strict or off", s.Guard))
+		return nil, WrongSettings(fmt.Errorf("%s: takes auto, strict or off", s.where("restart-guard")))
 	}
 	opts = append(opts, redlock.WithKeyPrefix(s.Prefix), redlock.WithRestartGuard(guard))
 	if s.NodeTimeout != 0 {
@@ -214,7 +211,7 @@ func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
 		opts = append(opts, redlock.WithMaxTTL(s.MaxTTL))
 	}
 	if s.wanted() {
-		settings, err := s.TLS.config()
+		settings, err := s.tlsConfig()
 		if err != nil {
 			return nil, WrongSettings(err)
 		}
@@ -233,10 +230,13 @@ func (s Settings) inWords(err error) string {
 	for i := range s.Nodes {
 		text = strings.ReplaceAll(text, fmt.Sprintf("urls[%d]", i), fmt.Sprintf("number %d", i+1))
 	}
-	about := s.source
+	about := s.where("nodes")
 	for option, flag := range flagOf {
 		if rest, found := strings.CutPrefix(text, option+": "); found {
 			about, text = flag, rest
+			if setting, ok := strings.CutPrefix(flag, "--"); ok {
+				about = s.where(setting)
+			}
 		}
 	}
 	return fmt.Sprintf("%s: %s", about, text)
@@ -256,7 +256,7 @@ func (s Settings) Clients() ([]*redis.Client, error) {
 		return nil, WrongSettings(errors.New(s.inWords(err)))
 	}
 	if s.wanted() {
-		settings, err := s.TLS.config()
+		settings, err := s.tlsConfig()
 		if err == nil {
 			err = address.WithTLS(options, settings)
 		}

@@ -1,26 +1,32 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // TLS says how to reach nodes by TLS. The names are those of redis-cli. If any of them is set,
 // nodes given as host:port are reached by TLS.
 type TLS struct {
-	On       bool   `yaml:"tls"`
-	CACert   string `yaml:"cacert"`
-	Cert     string `yaml:"cert"`
-	Key      string `yaml:"key"`
-	SNI      string `yaml:"sni"`
-	Insecure bool   `yaml:"insecure"`
+	On       bool
+	CACert   string
+	Cert     string
+	Key      string
+	SNI      string
+	Insecure bool
 }
 
 func (t *TLS) register(flags *pflag.FlagSet) {
@@ -53,12 +59,12 @@ var tlsHints = []struct{ part, hint string }{
 	{"certificate required", "--cert and --key give a client certificate"},
 }
 
-// Explain adds a hint to an error of TLS, or of nodes that may not speak it.
+// Explain adds a hint to an error about the password, TLS, or nodes that may not speak TLS.
 func (s Settings) Explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	if hint := s.tlsHint(err.Error()); hint != "" {
+	if hint := s.hint(err.Error()); hint != "" {
 		return fmt.Errorf("%w; %s", err, hint)
 	}
 	return err
@@ -66,13 +72,16 @@ func (s Settings) Explain(err error) error {
 
 // ExplainText is Explain for a finding of a check.
 func (s Settings) ExplainText(text string) string {
-	if hint := s.tlsHint(text); hint != "" {
+	if hint := s.hint(text); hint != "" {
 		return text + "; " + hint
 	}
 	return text
 }
 
-func (s Settings) tlsHint(text string) string {
+func (s Settings) hint(text string) string {
+	if strings.Contains(Words(text), Words(wire.CheckPassword)) {
+		return s.passwordHint()
+	}
 	for _, h := range tlsHints {
 		if strings.Contains(text, h.part) {
 			return h.hint
@@ -90,27 +99,54 @@ func (s Settings) mayLackTLS(text string) bool {
 		(s.wanted() || strings.Contains(strings.Join(s.Nodes, ","), "rediss://"))
 }
 
-func (t TLS) config() (*tls.Config, error) {
-	c := &tls.Config{ServerName: t.SNI, InsecureSkipVerify: t.Insecure, MinVersion: tls.VersionTLS12}
-	if t.CACert != "" {
-		text, err := os.ReadFile(t.CACert)
+func (s Settings) tlsConfig() (*tls.Config, error) {
+	c := &tls.Config{ServerName: s.SNI, InsecureSkipVerify: s.Insecure, MinVersion: tls.VersionTLS12}
+	if s.CACert != "" {
+		text, err := s.readPEM("cacert", s.CACert)
 		if err != nil {
-			return nil, fmt.Errorf("--cacert: %w", err)
+			return nil, err
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--cacert: %s holds no certificate in PEM", t.CACert)
+			return nil, fmt.Errorf("%s: %s holds no certificate in PEM", s.where("cacert"), s.CACert)
 		}
 	}
-	if (t.Cert == "") != (t.Key == "") {
+	if (s.Cert == "") != (s.Key == "") {
 		return nil, errors.New("--cert and --key belong together; one is missing")
 	}
-	if t.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.Cert, t.Key)
-		if err != nil {
-			return nil, fmt.Errorf("--cert, --key: %w", err)
+	if s.Cert != "" {
+		cert, certErr := s.readPEM("cert", s.Cert)
+		key, keyErr := s.readPEM("key", s.Key)
+		if err := cmp.Or(certErr, keyErr); err != nil {
+			return nil, err
+		}
+		pair, err := tls.X509KeyPair(cert, key)
+		switch {
+		case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
+			return nil, fmt.Errorf("%s: %s has a passphrase; remove it with openssl pkey", s.where("key"), s.Key)
+		case err != nil:
+			return nil, fmt.Errorf("%s, %s: %w", s.where("cert"), s.where("key"), err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
 	return c, nil
+}
+
+// margins matches the blanks that lines keep when they are copied from a manifest or a web page.
+var margins = regexp.MustCompile(`(?m)^[\t\pZ]+|[\t\pZ\x1a]+$`)
+
+// readPEM reads the file that a setting names. It also accepts a certificate in DER, the format that
+// Windows exports by default.
+func (s Settings) readPEM(setting, path string) ([]byte, error) {
+	if strings.Contains(path, "-----BEGIN") { // the error of ReadFile would show a private key
+		return nil, fmt.Errorf("%s: takes the name of a file, not its content", s.where(setting))
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.where(setting), err)
+	}
+	if _, err := x509.ParseCertificate(data); err == nil {
+		return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: data}), nil
+	}
+	return margins.ReplaceAll(textfile.Decode(data), nil), nil
 }

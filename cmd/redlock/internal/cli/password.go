@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/redlock-go/redlock/internal/textfile"
+)
+
+// password takes the password from the environment, or from a file named there, which is how
+// containers provide secrets.
+func (a *App) password(s *Settings) error {
+	s.Username = cmp.Or(a.Getenv("REDLOCK_USERNAME"), s.Username)
+	switch text, file := a.Getenv("REDLOCK_PASSWORD"), a.Getenv("REDLOCK_PASSWORD_FILE"); {
+	case text != "":
+		s.Password, s.passwordSource = text, "REDLOCK_PASSWORD"
+	case file != "":
+		content, err := os.ReadFile(file)
+		if err != nil {
+			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err))
+		}
+		s.Password, s.passwordSource = strings.TrimRight(string(textfile.UTF8(content)), "\r\n"), file
+		if s.Password == "" {
+			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %s is empty", file))
+		}
+	}
+	return nil
+}
+
+// passwordHint says what is suspicious about a password that the nodes have refused, or returns "".
+// Any of these can be part of a real password, so they are neither removed nor refused beforehand.
+func (s Settings) passwordHint() string {
+	var what string
+	switch p := s.Password; {
+	case !utf8.ValidString(p):
+		what = "is not valid UTF-8"
+	case strings.ContainsAny(p, "\r\n"):
+		what = "contains a line break"
+	case hasInvisible(p): // cmd.exe writes the space of "echo secret > file"
+		what = "has a blank at one end, or a control character"
+	case strings.TrimLeft(p, quotes) != p && strings.TrimRight(p, quotes) != p:
+		what = "includes the quotes around it"
+	default:
+		return ""
+	}
+	return "the password in " + s.passwordSource + " " + what
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+)
+
+func fileWith(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+func TestVersionCommandMatchesTheFlag(t *testing.T) {
+	assert.Equal(t, invocation{}.run(t, "--version"), invocation{}.run(t, "version"))
+}
+
+func TestPasswordFilesAreReadOrExplained(t *testing.T) {
+	servers, i := embedded(t, 1)
+	servers[0].RequireAuth("pw")
+	put(t, "job", "me", time.Hour, servers...)
+	for content, want := range map[string]string{
+		"\uFEFFpw\r\n": "^$", "\xff\xfep\x00w\x00\r\x00\n\x00": "^$",
+		"pw \r\n": "has a blank", `"pw"`: "includes the quotes", "# a\npw": "line break", "p\xe4": "not valid UTF-8",
+	} {
+		i.env["REDLOCK_PASSWORD_FILE"] = fileWith(t, content)
+		assert.Regexp(t, want, i.run(t, "ttl", "job").err, "%q", content)
+	}
+}
+
+func TestUsernameOfTheEnvironmentGoesWithPasswordOfTheFile(t *testing.T) {
+	servers, i := embedded(t, 1)
+	servers[0].RequireUserAuth("locks", "pw")
+	i.env["REDLOCK_USERNAME"] = "locks"
+	got := i.run(t, "status", "job", "--config", fileWith(t, "password: pw\nnode-timeout: 3s"))
+	assert.Zero(t, got.status, got.err)
+}
+
+func TestUnusableSettingsAreTracedToTheirLine(t *testing.T) {
+	for content, want := range map[string]string{
+		"nodes: [127.0.0.1:1, 6379]":             "line 1: nodes: number 2 is a bare number",
+		"nodes: 127.0.0.1:1\nnode-timeout: 1us":  "line 2: node-timeout: 1µs is outside",
+		"nodes: 127.0.0.1:1\nrestart-guard: on":  "line 2: restart-guard: takes auto",
+		"nodes: 127.0.0.1:1\ncacert: -----BEGIN": "line 2: cacert: takes the name of a file",
+		"nodes: 127.0.0.1:1\nprefix: |\n  a\n":   `line 2: prefix: the key "a\njob" contains a control`,
+	} {
+		got := invocation{}.run(t, "acquire", "job", "--ttl", "1m", "--config", fileWith(t, content))
+		assert.Equal(t, cli.ExitUsage, got.status)
+		assert.Contains(t, got.err, want)
+	}
+}
+
+func TestErrorsShowTheFullKeyAndItsOrigin(t *testing.T) {
+	servers, i := embedded(t, 2)
+	put(t, "a:job", "other", time.Hour, servers...)
+	file := fileWith(t, "prefix: 'a:'\nnode-timeout: 3s\nnodes: "+i.env["REDLOCK_NODES"])
+	args := []string{"release", "job", "--token", "me", "--config", file}
+	assert.Contains(t, invocation{}.run(t, args...).err, `; full key "a:job", prefix and nodes from `+file)
+	assert.Contains(t, i.run(t, append(args, "--prefix=a:")...).err, "prefix from --prefix, nodes from REDLOCK_NODES")
+}
+
+func TestKeysWithInvisiblePartsCanBeReleasedButNotLocked(t *testing.T) {
+	servers, i := embedded(t, 1)
+	for key, want := range map[string]string{"a\r": `"a\r" ends with`, "a ": `"a " begins or`, "a\tb": `"a\tb" contains`} {
+		assert.Contains(t, i.run(t, "acquire", key, "--ttl", "1m").err, want)
+		assert.Contains(t, i.run(t, "run", key, "--", "true").err, want)
+		put(t, key, "me", time.Hour, servers...)
+		assert.Zero(t, i.run(t, "release", key, "--token", "me").status)
+		assert.False(t, servers[0].Exists(key))
+	}
+}
