@@ -97,6 +97,9 @@ func completeWords(root *cobra.Command) {
 	_ = root.RegisterFlagCompletionFunc("restart-guard", // it fails only if there is no such flag
 		cobra.FixedCompletions([]string{"auto", "strict", "off"}, cobra.ShellCompDirectiveNoFileComp))
 	for _, c := range root.Commands() {
+		if c.ValidArgsFunction != nil {
+			continue
+		}
 		c.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			if c.Name() == "run" && len(args) > 0 { // the command that it runs
 				return nil, cobra.ShellCompDirectiveDefault
