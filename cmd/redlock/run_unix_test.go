@@ -291,3 +291,15 @@ func fullPipe(t *testing.T) *os.File {
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	return w
 }
+
+func TestCommandInheritsOpenDescriptors(t *testing.T) {
+	_, i := embedded(t, 3)
+	r, w, err := os.Pipe()
+	require.NoError(t, err)
+	defer func() { _ = r.Close() }()
+	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", "echo three >&3")
+	c.ExtraFiles = []*os.File{w}
+	require.NoError(t, c.Run())
+	require.NoError(t, w.Close())
+	assert.Equal(t, "three\n", roletest.ReadLine(t, bufio.NewReader(r)))
+}

@@ -111,10 +111,10 @@ func (c *Child) start(cmd *exec.Cmd) error {
 		c.terminal.lent = true
 		cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = true, c.terminal.fd
 	}
-	err := startOwn(cmd)
+	err := c.keeper.start(cmd)
 	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) { // a script without "#!" is run by sh, as shells do
-		cmd = asScript(cmd)
-		err = startOwn(cmd)
+		cmd = through(cmd, "/bin/sh", append([]string{"/bin/sh", cmd.Path}, cmd.Args[1:]...))
+		err = c.keeper.start(cmd)
 	}
 	if err != nil {
 		return err
@@ -123,7 +123,6 @@ func (c *Child) start(cmd *exec.Cmd) error {
 	c.pgid = cmd.Process.Pid
 	unkept := c.unkept
 	c.mu.Unlock()
-	c.keeper.tell("group %d", c.pgid)
 	if unkept {
 		_ = c.Kill()
 	}
@@ -143,11 +142,12 @@ func isText(path string) bool {
 	return bytes.IndexByte(begin[:n], 0) < 0
 }
 
-// asScript returns the command as sh would run it.
-func asScript(cmd *exec.Cmd) *exec.Cmd {
-	sh := exec.Command("/bin/sh", append([]string{cmd.Path}, cmd.Args[1:]...)...)
-	sh.Env, sh.Stdin, sh.Stdout, sh.Stderr, sh.SysProcAttr = cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr
-	return sh
+// through returns another program with the environment, files and attributes of cmd.
+func through(cmd *exec.Cmd, path string, argv []string) *exec.Cmd {
+	return &exec.Cmd{
+		Path: path, Args: argv, Env: cmd.Env,
+		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, SysProcAttr: cmd.SysProcAttr,
+	}
 }
 
 // watch returns when the command has ended. If somebody wanted that, it also waits for all

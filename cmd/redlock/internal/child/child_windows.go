@@ -179,3 +179,6 @@ func (c *Child) Status() int { return c.cmd.ProcessState.ExitCode() }
 // Forwarded returns the signals for the command. Ctrl-C and Ctrl-Break arrive as the first one; the
 // end of the console, of the session and of the system as the second.
 func Forwarded() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM} }
+
+// InBackground reports false: a console has no background jobs.
+func InBackground() bool { return false }

@@ -57,14 +57,26 @@ func startKeeper(cmd *exec.Cmd, lost func()) (*keeper, error) {
 	return k, nil
 }
 
-const patienceWithKeeper = 20 * time.Millisecond // the pipe is full if the keeper was stopped
+// start starts the command, which does not run until its group is in the keeper's pipe.
+func (k *keeper) start(cmd *exec.Cmd) error {
+	if k == nil {
+		return startOwn(cmd)
+	}
+	return startAnnounced(cmd, k.cmd.Path, func(pid int) { k.tell("group %d", pid) })
+}
 
+// tell never blocks, and drops a line only if the keeper has let the pipe fill up. A write deadline
+// would also drop it whenever a busy machine delays us just before the write.
 func (k *keeper) tell(format string, args ...any) {
 	if k == nil {
 		return
 	}
-	_ = k.pipe.SetWriteDeadline(time.Now().Add(patienceWithKeeper))
-	_, _ = fmt.Fprintf(k.pipe, format+"\n", args...) // if it is gone, lost is called
+	if pipe, err := k.pipe.SyscallConn(); err == nil {
+		_ = pipe.Write(func(fd uintptr) bool {
+			_, _ = syscall.Write(int(fd), fmt.Appendf(nil, format+"\n", args...)) // if it is gone, lost is called
+			return true
+		})
+	}
 }
 
 func (k *keeper) goOn(d time.Duration) { k.tell("on %d", d.Milliseconds()) }

@@ -27,6 +27,13 @@ func openTerminal() *terminal {
 	return &terminal{fd: fd}
 }
 
+// InBackground reports whether another process group has our terminal.
+func InBackground() bool {
+	t := openTerminal()
+	defer t.close()
+	return t.fd >= 0 && !t.isOurs()
+}
+
 func (t *terminal) close() {
 	if t.fd >= 0 {
 		_ = syscall.Close(t.fd)
