@@ -191,7 +191,7 @@ func TestRunSaysByItsStatusWhyTheCommandDidNotRun(t *testing.T) {
 	put(t, "job", token, time.Minute, servers...)
 	got := runRedlock(t, nodes, "exit", "run", "job", "--", roletest.Program(), "0")
 	assert.Equal(t, cli.ExitHeld, got.status)
-	assert.Regexp(t, `^redlock: "job" is held by web1:4711 for another \d\d\.\ds, longer if it is renewed \(--wait forever waits until it is free\)\n$`, got.err)
+	assert.Regexp(t, `^redlock: "job" is held by web1:4711 for another (1m|\d\d(\.\d)?s), longer if it is renewed \(--wait forever waits until it is free\)\n$`, got.err)
 	got = runRedlock(t, nodes, "exit", "run", "--wait", "50ms", "job", "--", roletest.Program(), "0")
 	assert.Contains(t, got.err, "(--wait forever waits until it is free)", "true also after a wait")
 	got = runRedlock(t, nodes, "exit", "run", "--wait", "50ms", "--exit-held", "0", "job", "--", roletest.Program(), "3")
@@ -311,4 +311,16 @@ func TestRealServersOfTwoRunsThatDoNotWaitOneIsRefused(t *testing.T) {
 	assert.NoError(t, first.Wait())
 	got = runRedlock(t, nodeList(servers), "exit", "run", "job", "--", roletest.Program(), "0")
 	assert.Zero(t, got.status, got.err)
+}
+
+func TestRunAcceptsShortFlagsOfFlock(t *testing.T) {
+	servers, i := embedded(t, 3)
+	put(t, "job", token, time.Hour, servers...)
+	for flags, want := range map[string]int{
+		"-xn -E 9": 9, "-w .05 -E 9": 9, "-n -w 5": cli.ExitUsage, "-x --holders 2": cli.ExitUsage,
+	} {
+		args := append(strings.Fields("run "+flags), "job", "--", roletest.Program(), "0")
+		got := runRedlock(t, i.env["REDLOCK_NODES"], "exit", args...)
+		assert.Equal(t, want, got.status, "%s: %s", flags, got.err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -16,8 +17,11 @@ type Wait struct {
 
 const forever = "forever"
 
-// Set reads the value.
+// Set reads the value. A bare number means seconds, as it does for flock -w.
 func (w *Wait) Set(text string) error {
+	if strings.Trim(text, "0123456789.") == "" {
+		text += "s"
+	}
 	d, err := time.ParseDuration(text)
 	switch {
 	case text == forever:

@@ -71,7 +71,23 @@ const maxNamed = 5
 // HeldBy says who holds the permits of a key, and for a single holder how long it will hold the key
 // without a renewal. It returns "" if none is held.
 func HeldBy(permits []*redlock.State) string {
-	held := slices.DeleteFunc(slices.Clone(permits), func(s *redlock.State) bool { return !s.Held })
+	who, held := HolderNames(permits), heldOnly(permits)
+	switch {
+	case len(held) != 1:
+		return who
+	case held[0].TTL < 0:
+		return who + ", without an end"
+	}
+	return fmt.Sprintf("%s for another %v, longer if it is renewed", who, Rounded(held[0].TTL))
+}
+
+func heldOnly(permits []*redlock.State) []*redlock.State {
+	return slices.DeleteFunc(slices.Clone(permits), func(s *redlock.State) bool { return !s.Held })
+}
+
+// HolderNames is HeldBy without the time.
+func HolderNames(permits []*redlock.State) string {
+	held := heldOnly(permits)
 	var names []string
 	for _, s := range held[:min(len(held), maxNamed)] {
 		if s.Owner == "" {
@@ -80,14 +96,9 @@ func HeldBy(permits []*redlock.State) string {
 			names = append(names, Printable(s.Owner))
 		}
 	}
-	switch who := strings.Join(names, ", "); {
-	case len(held) > maxNamed:
+	who := strings.Join(names, ", ")
+	if len(held) > maxNamed {
 		return fmt.Sprintf("%s and %d more", who, len(held)-maxNamed)
-	case len(held) != 1:
-		return who
-	case held[0].TTL < 0:
-		return who + ", without an end"
-	default:
-		return fmt.Sprintf("%s for another %.1fs, longer if it is renewed", who, held[0].TTL.Seconds())
 	}
+	return who
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -24,7 +25,10 @@ func TellOutages(tell func(error)) *redlock.Trace {
 			begun = time.Now()
 		case !told && time.Since(begun) >= outagePatience:
 			told = true
-			tell(info.Err)
+			tell(StillTrying(info.Err))
 		}
 	}}
 }
+
+// StillTrying marks an error as one that does not end the waiting.
+func StillTrying(err error) error { return fmt.Errorf("%w; still trying", err) }

@@ -3,6 +3,7 @@ package cli
 import (
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -27,4 +28,15 @@ var optionCall = regexp.MustCompile(`\b(With\w+)\(([^()]*)\)`)
 func Words(text string) string {
 	text = roundTime.ReplaceAllString(text, "$1")
 	return inOurWords.Replace(optionCall.ReplaceAllString(text, "$1 $2"))
+}
+
+// Rounded rounds a duration for people: 250ms, 19.5s, 1h0m36s.
+func Rounded(d time.Duration) time.Duration {
+	switch {
+	case d < time.Second:
+		return d.Round(time.Millisecond)
+	case d < time.Minute:
+		return d.Round(100 * time.Millisecond)
+	}
+	return d.Round(time.Second)
 }

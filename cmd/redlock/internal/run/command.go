@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,11 +23,13 @@ const (
 // run is one `redlock run`.
 type run struct {
 	app     *cli.App
+	nodes   cli.Settings
 	locker  *redlock.Locker
 	keys    []string
 	command []string
 
-	messages *printer // for people
+	messages *printer                            // for people
+	attempt  atomic.Pointer[redlock.AttemptInfo] // the last one
 
 	ttl       time.Duration
 	wait      cli.Wait
@@ -39,6 +42,8 @@ type run struct {
 	owner     string
 	verbose   bool
 	passNodes bool
+	nonblock  bool
+	exclusive bool
 
 	exitHeld, exitNoQuorum, exitLost int
 }
@@ -56,7 +61,9 @@ func Command(a *cli.App) *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
-	flags.Var(&r.wait, "wait", "how long to wait for the lock: a `time`, or forever (default: not at all)")
+	flags.VarP(&r.wait, "wait", "w", "how long to wait for the lock: a `time`, or forever (default: not at all)")
+	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for the lock (the default; as in flock)")
+	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "one holder at a time (the default; as in flock)")
 	r.holders.Register(c)
 	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key at least this `time` from the start, even if the "+
 		"command ends sooner; nodes that have run for less have no vote")
@@ -71,7 +78,7 @@ func Command(a *cli.App) *cobra.Command {
 		"leave REDLOCK_NODES and the password in the command's environment")
 	flags.BoolVarP(&r.verbose, "verbose", "v", false,
 		"say what is waited for, who holds it, and what becomes of the lock")
-	flags.IntVar(&r.exitHeld, "exit-held", cli.ExitHeld, "exit `status` when somebody else has the lock")
+	flags.IntVarP(&r.exitHeld, "exit-held", "E", cli.ExitHeld, "exit `status` when somebody else has the lock")
 	flags.IntVar(&r.exitNoQuorum, "exit-no-quorum", cli.ExitNoQuorum, "exit `status` when too few nodes answered")
 	flags.IntVar(&r.exitLost, "exit-lost", cli.ExitLost, "exit `status` when the lock was lost while the command ran")
 	return c
@@ -109,6 +116,10 @@ func (r *run) settings(given func(flag string) bool) error {
 		r.minHold, r.scheduled = shortHold, true
 	}
 	switch {
+	case r.nonblock && r.wait.Option() != nil:
+		return errors.New("give either --nonblock or --wait")
+	case r.exclusive && r.holders.Permits() > 1:
+		return errors.New("give either --exclusive or --holders")
 	case r.maxHold < 0 || r.maxHold != 0 && r.maxHold < minTTL:
 		return fmt.Errorf("--max-hold %v is below %v", r.maxHold, minTTL)
 	case r.ttl < minTTL:

@@ -12,12 +12,15 @@ killed before anybody else can get the lock. If somebody deletes the key, the co
 in the same way, but another one may start meanwhile; --grace 0s kills at once.
 
 Scheduled jobs: a lock is not a calendar. Machines start a job at slightly different times, and a
-short job may be over when the last machine starts it. --min-hold 1m keeps the key for a minute
-from the start, so the job runs once. Keep --ttl short: it does not limit the job, it says how
-long a crashed machine blocks the others. With --exit-held 0 it is no failure when another machine
-has the lock. Such a job keeps the key for at least 1s, unless it fails, or --wait or --min-hold
-says otherwise. A node that has run for less than --min-hold has no vote, even in a new deployment:
-it may have forgotten such a key. So choose --min-hold no longer than needed.
+short job may be over when the last machine starts it. --min-hold 30s keeps the key for 30s from
+the start, so the job runs once. Choose more than the clocks differ, and less than the time
+between two runs. A start in the last second of a hold (the last fifth, below 5s) waits for its
+end. A node that has run for less than --min-hold has no vote, even in a new deployment, because
+it may have forgotten such a key.
+
+Keep --ttl short: it does not limit the job, it says how long a crashed machine blocks the others.
+With --exit-held 0 it is not a failure when another machine has the lock. Such a job keeps the key
+for at least 1s, unless it fails, or --wait or --min-hold says otherwise.
 
 With --holders 3, up to three commands run at a time. Each finds a number that it has alone, 0, 1
 or 2, in REDLOCK_PERMIT. Use the same --holders everywhere, because the largest is the limit.
@@ -40,7 +43,7 @@ was lost while the command ran. 64: wrong arguments or settings. A release that 
 command has ended is reported, but does not change the status.`
 
 	examples = `  sh:          redlock run nightly-report -- ./report.sh --all
-               redlock run --exit-held 0 --min-hold 1m nightly-report -- ./report.sh    # for cron
+               redlock run --exit-held 0 --min-hold 30s sync -- ./sync.sh    # cron, every minute
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --wait 30s deploy -- sh -c './build && ./install'

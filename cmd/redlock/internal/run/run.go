@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -28,6 +27,10 @@ func (r *run) execute() error {
 	if err != nil {
 		return err
 	}
+	r.nodes = s
+	if origin := s.Origin(r.keys...); origin != "" {
+		r.note("%s", origin)
+	}
 	if err := child.Find(r.command[0]); err != nil { // another machine may have it, so leave it the key
 		return cli.Exit(child.NotStartedStatus(err), r.withHint(err))
 	}
@@ -36,7 +39,7 @@ func (r *run) execute() error {
 		options = append(options, redlock.WithFencing())
 	}
 	switch {
-	case r.verbose:
+	case r.verbose || r.app.Asks:
 		options = append(options, redlock.WithTrace(r.trace()))
 	case r.wait.Option() != nil:
 		options = append(options, redlock.WithTrace(cli.TellOutages(func(err error) { r.tell("%w", s.Explain(err)) })))
@@ -49,10 +52,7 @@ func (r *run) execute() error {
 	if err != nil {
 		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, err)))
 	}
-	r.note("%s: locked on %d of %d nodes so far", strings.Join(r.keys, ", "), lock.Nodes(), len(s.Nodes))
-	if r.holders != 0 {
-		r.note("%s: got permit %d", lock.Key(), lock.Permit())
-	}
+	defer r.noteLock(lock).Stop()
 	return r.hold(lock, signals)
 }
 
@@ -78,6 +78,9 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 		case <-ctx.Done():
 		}
 	})
+	if r.wait.Option() != nil && (r.verbose || r.app.Asks) {
+		listening.Go(func() { r.showWaiting(ctx, r.obstacle) })
+	}
 	lock, err := r.ask(ctx)
 	cancel()
 	listening.Wait() // from here on signals are for the command
@@ -92,7 +95,7 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 
 func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 	if r.wait.Option() == nil {
-		return cli.TryAcquire(ctx, r.locker, r.keys, r.ttl, r.options()...)
+		return r.try(ctx)
 	}
 	return r.locker.AcquireAll(ctx, r.keys, r.ttl, r.options()...)
 }

@@ -1,12 +1,14 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -41,59 +43,57 @@ func (r *run) note(format string, args ...any) {
 	}
 }
 
-// tellAgain is the time between two messages of --verbose about waiting.
-const tellAgain = 10 * time.Second
+// named returns keys as the nodes have them.
+func (r *run) named(keys ...string) string {
+	return r.nodes.Prefix + strings.Join(keys, ", "+r.nodes.Prefix)
+}
 
-// trace tells what happens, for --verbose.
-func (r *run) trace() *redlock.Trace {
-	var told sync.Map // failures: none is repeated with each attempt
-	failed := func(err error) {
-		text := strings.TrimPrefix(err.Error(), "redlock: ")
-		if _, known := told.LoadOrStore(text, true); !known {
-			r.note("%s", text)
-		}
+// noteLock tells of the grant. A lock is granted at the quorum, so the other nodes count as missing
+// only after a node timeout. The caller stops the timer.
+func (r *run) noteLock(lock *redlock.Lock) *time.Timer {
+	keys := r.named(r.keys...)
+	r.note("%s: locked", keys)
+	if r.holders != 0 {
+		r.note("%s: got permit %d", keys, lock.Permit())
 	}
+	return time.AfterFunc(cmp.Or(r.nodes.NodeTimeout, cli.DefaultNodeTimeout), func() {
+		if n := lock.Nodes(); n < len(r.nodes.Nodes) && lock.Err() == nil {
+			r.note("%s: locked on %d of %d nodes so far", keys, n, len(r.nodes.Nodes))
+		}
+	})
+}
+
+// trace records the last attempt, and gives --verbose one line for each change of state.
+func (r *run) trace() *redlock.Trace {
+	var down sync.Map // by node
+	var unrenewed atomic.Bool
 	return &redlock.Trace{
-		AttemptDone: func(_ context.Context, info redlock.AttemptInfo) {
-			if info.Err != nil && !errors.Is(info.Err, redlock.ErrHeld) { // waiting tells who holds it
-				failed(info.Err)
-			}
-		},
-		Waiting: r.waiting(),
+		AttemptDone: func(_ context.Context, info redlock.AttemptInfo) { r.attempt.Store(&info) },
 		Renewed: func(_ context.Context, info redlock.RenewalInfo) {
-			if info.Err != nil && !errors.Is(info.Err, redlock.ErrLost) { // a loss is told by the guardian
-				r.note("%s; the lock lasts until %s", strings.TrimPrefix(info.Err.Error(), "redlock: "),
+			switch failed := info.Err != nil; {
+			case errors.Is(info.Err, redlock.ErrLost): // the guardian tells
+			case unrenewed.Swap(failed) == failed:
+			case failed:
+				r.note("%s; still trying, the lock lasts until %s", strings.TrimPrefix(info.Err.Error(), "redlock: "),
 					info.Until.Format(time.TimeOnly))
+			default:
+				r.note("%s: renewed again", r.named(r.keys...))
 			}
 		},
 		Released: func(_ context.Context, info redlock.ReleaseInfo) {
 			if info.Err == nil {
-				r.note("%s: released after %v", info.Key, round(info.Held))
+				r.note("%s: released after %v", r.named(info.Key), cli.Rounded(info.Held))
 			}
 		},
-		NodeDown: func(node string, err error) { failed(fmt.Errorf("%s: %w", node, err)) },
-		NodeUp:   func(node string, _ time.Duration) { r.note("%s is well again", node) },
-	}
-}
-
-// waiting names the holder of the key: at once, and again from time to time. It is
-// called from one goroutine.
-func (r *run) waiting() func(context.Context, redlock.WaitInfo) {
-	var told time.Time
-	return func(ctx context.Context, info redlock.WaitInfo) {
-		if time.Since(told) < tellAgain {
-			return
-		}
-		told = time.Now()
-		states, err := r.locker.InspectPermits(ctx, info.Key, r.holders.Permits())
-		if err != nil {
-			r.note("%s: waiting", info.Key)
-		} else if who := cli.HeldBy(states); who != "" {
-			r.note("%s: waiting; it is held by %s", info.Key, who)
-		} else if blocked := cli.Blocked(states[0]); blocked != nil {
-			r.note("%s: waiting; %v", info.Key, blocked)
-		} else {
-			r.note("%s: waiting", info.Key)
-		}
+		NodeDown: func(node string, err error) {
+			if _, known := down.LoadOrStore(node, true); !known {
+				r.note("%s: %v", node, err)
+			}
+		},
+		NodeUp: func(node string, _ time.Duration) {
+			if _, known := down.LoadAndDelete(node); known {
+				r.note("%s is up again", node)
+			}
+		},
 	}
 }

@@ -1,0 +1,110 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+)
+
+// quietWait is how long a wait lasts before it is shown. A free lock is usually granted sooner.
+const quietWait = 250 * time.Millisecond
+
+// obstacle is what keeps a waiting run from its lock.
+type obstacle struct {
+	key   string
+	state string // has no times or error texts, so it changes only when the situation does; "": unknown
+	cause error  // nil if the key is merely held
+}
+
+// showWaiting reports what look finds each second, until ctx ends. A terminal gets one line that is
+// redrawn; --verbose elsewhere gets a line for each change.
+func (r *run) showWaiting(ctx context.Context, look func(context.Context) obstacle) {
+	defer r.messages.clear()
+	begun := time.Now()
+	last := obstacle{key: r.keys[0]}
+	for pause := quietWait; ; pause = time.Second {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		now := look(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		columns := r.columns()
+		if now.state != "" && (now.state != last.state || now.key != last.key) {
+			last = now
+			if now.cause != nil {
+				r.tell("%w", cli.StillTrying(r.nodes.Explain(now.cause)))
+			} else if columns == 0 {
+				r.note("%s: waiting; %s", r.named(now.key), now.state)
+			}
+		}
+		if columns > 0 {
+			r.messages.draw(cli.PrintableLine(fmt.Sprintf("redlock: waiting since %s (%v) for %q: %s",
+				begun.Format(time.TimeOnly), time.Since(begun).Truncate(time.Second), r.named(now.key),
+				cmp.Or(now.state, "asking the nodes"))), columns)
+		}
+	}
+}
+
+// obstacle asks the nodes why the lock is not granted.
+func (r *run) obstacle(ctx context.Context) obstacle {
+	const outage = "no quorum, still trying"
+	found := obstacle{key: r.keys[0]}
+	for _, key := range r.keys {
+		states, err := r.locker.InspectPermits(ctx, key, r.holders.Permits())
+		if len(states) == 1 {
+			if blocked := cli.Blocked(states[0]); blocked != nil {
+				return obstacle{key, "not a lock, still trying", blocked}
+			}
+		}
+		if err != nil {
+			return obstacle{key, outage, cmp.Or(r.lastOutage(), err)}
+		}
+		if who := cli.HolderNames(states); who != "" {
+			found = obstacle{key: key, state: "held by " + who}
+		}
+		if !slices.ContainsFunc(states, func(s *redlock.State) bool { return !s.Held }) {
+			return found
+		}
+	}
+	if err := r.lastOutage(); err != nil { // nodes that have just restarted answer, but have no vote
+		return obstacle{r.keys[0], outage, err}
+	}
+	return found
+}
+
+// lastOutage returns the error of the last attempt if it found no quorum.
+func (r *run) lastOutage() error {
+	if last := r.attempt.Load(); last != nil && errors.Is(last.Err, redlock.ErrNoQuorum) {
+		return last.Err
+	}
+	return nil
+}
+
+// columns returns the width of the terminal, or 0 if no line should be drawn. A job in the
+// background would draw over the shell's prompt.
+func (r *run) columns() int {
+	file, isFile := r.app.Err.(*os.File)
+	switch {
+	case !r.app.Asks || isFile && child.InBackground():
+		return 0
+	case isFile:
+		if columns, _, _ := term.GetSize(int(file.Fd())); columns > 0 {
+			return columns
+		}
+	}
+	return 80
+}

@@ -1,0 +1,120 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/redlocktest"
+)
+
+// printed returns the messages of a verbose run during f, in virtual time.
+func printed(t *testing.T, f func(*testing.T, *run)) string {
+	var out strings.Builder
+	synctest.Test(t, func(t *testing.T) {
+		r := &run{app: &cli.App{}, keys: []string{"job"}, ttl: time.Minute, verbose: true, messages: newPrinter(&out)}
+		defer r.messages.close()
+		f(t, r)
+	})
+	return out.String()
+}
+
+func TestTerminalShowsHolderInOneLineThatIsErased(t *testing.T) {
+	out := printed(t, func(t *testing.T, r *run) {
+		r.app.Asks, r.verbose, r.locker = true, false, redlocktest.Nodes(t, 3).Locker()
+		_, err := r.locker.TryAcquire(t.Context(), "job", 3*time.Second, redlock.Owner("web1"))
+		require.NoError(t, err)
+		require.NoError(t, r.wait.Set("10"))
+		_, err = r.acquire(nil)
+		require.NoError(t, err)
+	})
+	assert.Regexp(t, `\rredlock: waiting since \d\d:\d\d:\d\d \(2s\) for "job": held by web1\r`, out)
+	assert.Regexp(t, `^[^\n]*\r +\r$`, out)
+}
+
+func TestDrawnLineNeverWraps(t *testing.T) {
+	assert.Equal(t, "abcdefg…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("abcdefghijkl", 10) }))
+	assert.Equal(t, "日日日日…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("日日日日日日", 10) }))
+}
+
+func TestVerboseWaitPrintsOneLinePerState(t *testing.T) {
+	out := printed(t, func(t *testing.T, r *run) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		looks := 0
+		r.showWaiting(ctx, func(context.Context) obstacle {
+			if looks++; looks/20 == 1 {
+				return obstacle{"job", "no quorum", fmt.Errorf("failure %d", looks)}
+			}
+			return obstacle{key: "job", state: "held by web1"}
+		})
+	})
+	const held = "redlock: job: waiting; held by web1\n"
+	assert.Equal(t, held+"redlock: failure 20; still trying\n"+held, out)
+}
+
+func TestVerboseReportsEachOutageOnce(t *testing.T) {
+	out := printed(t, func(t *testing.T, r *run) {
+		trace := r.trace()
+		for range 2 {
+			for _, text := range []string{"EOF", "refused"} {
+				trace.NodeDown("a", errors.New(text))
+				trace.Renewed(t.Context(), redlock.RenewalInfo{Err: errors.New(text)})
+			}
+			trace.NodeUp("a", 0)
+			trace.Renewed(t.Context(), redlock.RenewalInfo{})
+		}
+	})
+	assert.Regexp(t, `^(.*a: EOF\n.*EOF; still trying.*\n.*a is up again\n.*renewed again\n){2}$`, out)
+}
+
+func TestMissingNodesAreReportedAfterNodeTimeout(t *testing.T) {
+	after := func(d time.Duration, nodes int) string {
+		return printed(t, func(t *testing.T, r *run) {
+			r.nodes.Nodes = make([]string, nodes)
+			lock, err := redlocktest.Nodes(t, 3).Locker().TryAcquire(t.Context(), "job", time.Minute)
+			require.NoError(t, err)
+			defer r.noteLock(lock).Stop()
+			time.Sleep(d)
+		})
+	}
+	assert.Contains(t, after(time.Second, 4), "3 of 4 nodes so far")
+	assert.NotContains(t, after(cli.DefaultNodeTimeout/2, 4), "so far")
+	assert.NotContains(t, after(time.Second, 3), "so far")
+}
+
+func TestStartWaitsOnlyForLastMomentOfHold(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		hold, rest         time.Duration
+		running, scheduled bool
+		want               error
+	}{
+		"last second":  {hold: time.Minute, rest: 900 * ms},
+		"before it":    {hold: time.Minute, rest: 1100 * ms, want: redlock.ErrHeld},
+		"short hold":   {hold: time.Second, rest: 500 * ms, want: redlock.ErrHeld},
+		"default hold": {hold: time.Second, rest: 100 * ms, scheduled: true, want: redlock.ErrHeld},
+		"command runs": {hold: time.Minute, rest: 500 * ms, running: true, want: redlock.ErrHeld},
+	} {
+		printed(t, func(t *testing.T, r *run) {
+			r.locker, r.minHold, r.scheduled = redlocktest.Nodes(t, 3).Locker(), test.hold, test.scheduled
+			lock, err := r.locker.TryAcquire(t.Context(), "job", test.hold, redlock.MinHold(test.hold))
+			require.NoError(t, err)
+			if !test.running {
+				require.NoError(t, lock.Release(t.Context()))
+			}
+			time.Sleep(test.hold - test.rest)
+			_, err = r.try(t.Context())
+			assert.ErrorIs(t, err, test.want, name)
+		})
+	}
+}
