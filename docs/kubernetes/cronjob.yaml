@@ -1,0 +1,21 @@
+# A scheduled job that runs once, even if it is started twice within a minute. Needs nodes.yaml.
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: report}
+spec:
+  schedule: "0 2 * * *"
+  timeZone: Etc/UTC
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 0 # a second pod would find the key kept by --min-hold, and hide the failure
+      template:
+        spec:
+          restartPolicy: Never
+          containers:
+            - name: report
+              image: example.com/report # with redlock and report
+              command: [redlock, run, --exit-held, "0", --min-hold, 1m, report, --, report, --all]
+              envFrom: [{configMapRef: {name: redlock}}]
+              volumeMounts: [{name: secret, mountPath: /etc/redlock-secret, readOnly: true}]
+          volumes: [{name: secret, secret: {secretName: redlock}}]

@@ -1,0 +1,65 @@
+# Three independent Redis nodes, each on its own machine. They need a secret; see ../jobs.md.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: redlock}
+data:
+  # Name each pod. The address of a Service would lead to a different node each time.
+  REDLOCK_NODES: redlock-0.redlock:6379,redlock-1.redlock:6379,redlock-2.redlock:6379
+  REDLOCK_PASSWORD_FILE: /etc/redlock-secret/password
+---
+apiVersion: v1
+kind: Service
+metadata: {name: redlock}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # holders restore their keys as soon as they reach a restarted node
+  selector: {app: redlock}
+  ports: [{name: redis, port: 6379}]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: redlock}
+spec:
+  serviceName: redlock
+  replicas: 3
+  # A restarted node has no vote for the longest --ttl, --max-ttl or --min-hold in use (1m in
+  # cronjob.yaml). An update must wait longer than that before it restarts the next node.
+  minReadySeconds: 70
+  podManagementPolicy: OrderedReady # with Parallel, an update may ignore minReadySeconds
+  selector: {matchLabels: {app: redlock}}
+  template:
+    metadata: {labels: {app: redlock}}
+    spec:
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: redlock}}
+      securityContext: {runAsNonRoot: true, runAsUser: 999}
+      containers:
+        - name: redis
+          image: redis:8-alpine
+          command:
+            - sh
+            - -c
+            - >-
+              exec redis-server --port 6379 --requirepass "$REDISCLI_AUTH"
+              --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly no
+          env:
+            - name: REDISCLI_AUTH
+              valueFrom: {secretKeyRef: {name: redlock, key: password}}
+          ports: [{name: redis, containerPort: 6379}]
+          readinessProbe:
+            exec: {command: [sh, -c, "redis-cli -p 6379 PING | grep -q PONG"]}
+            periodSeconds: 5
+            timeoutSeconds: 3
+          resources:
+            requests: {cpu: 100m, memory: 128Mi}
+            limits: {memory: 128Mi}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: redlock}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: redlock}}
