@@ -14,9 +14,10 @@ import (
 // try acquires the lock without waiting for a running command. It does wait out the last moment of
 // an earlier --min-hold, because a schedule with that period starts the next job just then.
 func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
-	deadline := time.Now().Add(r.lastMoment())
+	begun, options := time.Now(), r.options()
+	deadline := begun.Add(r.lastMoment())
 	for {
-		lock, err := cli.TryAcquire(ctx, r.locker, r.keys, r.ttl, r.options()...)
+		lock, err := cli.TryAcquire(ctx, r.locker, r.keys, r.ttl, options...)
 		if !errors.Is(err, redlock.ErrHeld) || time.Until(deadline) <= 0 {
 			return lock, err
 		}
@@ -29,6 +30,8 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 			return nil, err
 		case <-time.After(rest + 2*time.Millisecond): // the nodes round down
 		}
+		// The new hold counts from our start, or the delays would add up from run to run.
+		options = append(r.options(), redlock.MinHold(max(time.Millisecond, r.minHold-time.Since(begun))))
 	}
 }
 
@@ -38,7 +41,7 @@ func (r *run) lastMoment() time.Duration {
 	if r.scheduled {
 		return 0
 	}
-	return min(time.Second, r.minHold/5)
+	return min(time.Second, r.minHold/5) + r.minHold/99 // 1% of the time on the nodes is for drift
 }
 
 const unknownRest = time.Duration(1<<63 - 1)

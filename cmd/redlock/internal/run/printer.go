@@ -60,7 +60,7 @@ func (p *printer) print(line string) { p.queue(func() { p.replace(line+"\n", 0) 
 func (p *printer) draw(line string, columns int) {
 	width := 0
 	for i, r := range line {
-		if width >= columns-3 {
+		if width >= columns-5 {
 			line, width = line[:i]+"…", width+1
 			break
 		}
@@ -70,7 +70,7 @@ func (p *printer) draw(line string, columns int) {
 	}
 	p.queue(func() {
 		p.drawn = min(p.drawn, columns-1) // the window may have shrunk
-		p.replace(line, width)
+		p.replace(line, width+len("^C"))  // which the terminal may echo behind it
 	})
 }
 

@@ -42,8 +42,8 @@ func TestTerminalShowsHolderInOneLineThatIsErased(t *testing.T) {
 }
 
 func TestDrawnLineNeverWraps(t *testing.T) {
-	assert.Equal(t, "abcdefg…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("abcdefghijkl", 10) }))
-	assert.Equal(t, "日日日日…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("日日日日日日", 10) }))
+	assert.Equal(t, "abcdefg…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("abcdefghijkl", 12) }))
+	assert.Equal(t, "日日日日…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("日日日日日日", 12) }))
 }
 
 func TestVerboseWaitPrintsOneLinePerState(t *testing.T) {
@@ -117,4 +117,19 @@ func TestStartWaitsOnlyForLastMomentOfHold(t *testing.T) {
 			assert.ErrorIs(t, err, test.want, name)
 		})
 	}
+}
+
+func TestHoldAsLongAsPeriodRunsEachJobOnce(t *testing.T) {
+	printed(t, func(t *testing.T, r *run) {
+		r.locker, r.minHold = redlocktest.Nodes(t, 3).Locker(), time.Minute
+		schedule := time.Tick(r.minHold)
+		for range 6 {
+			lock, err := r.try(t.Context())
+			require.NoError(t, err)
+			require.NoError(t, lock.Release(t.Context()))
+			_, err = r.try(t.Context())
+			require.ErrorIs(t, err, redlock.ErrHeld, "a machine that is late")
+			<-schedule
+		}
+	})
 }
