@@ -33,9 +33,10 @@ const checkTimeouts = 10
 //
 // On each node it writes one key with an expiry of some seconds, and deletes it again. The key is
 // the prefix of WithKeyPrefix, "redlock-check:" and a random part. Check also sends one message to
-// a channel without listeners.
+// a channel without listeners. For a moment it opens up to nine more connections to each node, to
+// try a subscription and to see whether they all reach the same server.
 //
-// It takes about twelve round trips to the slowest node, and waits for first contacts under way. A
+// It takes about sixteen round trips to the slowest node, and waits for first contacts under way. A
 // node that is down adds at most three node timeouts (WithNodeTimeout). The total never exceeds
 // ten. Time does not count while this process is stopped or starved. Close ends the call.
 //
@@ -96,16 +97,17 @@ func (l *Locker) isNewDeployment() bool {
 }
 
 func (l *Locker) examinees() (nodes []check.Node) {
-	for _, n := range l.nodes {
-		nodes = append(nodes, examinee{n, &l.nodeSet})
+	for i, n := range l.nodes {
+		nodes = append(nodes, examinee{n, &l.nodeSet, l.listeners[i]})
 	}
 	return nodes
 }
 
 // examinee is a node for package check. Its commands use the same queue as the commands of locks.
 type examinee struct {
-	node *node
-	set  *nodeSet
+	node     *node
+	set      *nodeSet
+	listener *remote.Listener
 }
 
 func (e examinee) Name() string           { return e.node.name }
@@ -159,6 +161,10 @@ func (e examinee) hear(ctx context.Context, answered <-chan check.Answer) check.
 			return check.Answer{Err: check.ErrSlow, Heard: e.node.Clock()}
 		}
 	}
+}
+
+func (e examinee) Connect(ctx context.Context, n int) (infos []string, subscribe error) {
+	return e.listener.Sample(ctx, n)
 }
 
 func (e examinee) Owe(key, token string, life time.Duration) {

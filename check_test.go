@@ -3,13 +3,17 @@ package redlock
 import (
 	"context"
 	"fmt"
+	"maps"
+	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/check"
@@ -94,7 +98,7 @@ func TestNodesThatTellNothingAreUnknownAndNoFailure(t *testing.T) {
 			})
 		}
 		r := w.checked(l)
-		require.Equal(t, []string{"warning no-run-id 0", "warning no-run-id 1", "warning no-run-id 2"}, w.found(r))
+		require.Equal(t, []string{"critical no-run-id 0", "critical no-run-id 1", "critical no-run-id 2"}, w.found(r))
 		trip := w.nodes[1].Up.Takes() + w.nodes[1].Down.Takes()
 		require.Equal(t, check.NodeReport{
 			Node: w.nodes[1].Addr, Version: "unknown", RunID: "unknown", Role: "unknown", Uptime: -1, RoundTrip: trip, ClockError: -1,
@@ -213,19 +217,18 @@ func TestCheckWritesOneKeyWithAnExpiryAndTakesItAway(t *testing.T) {
 		w.probeless()
 		keys := make(map[string]bool)
 		for _, f := range w.nodes {
-			var names []string
+			sent := make(map[string][]string)
 			for _, command := range f.Commands("") {
 				name, _, _ := strings.Cut(command, " ")
-				names = append(names, name)
+				sent[name] = append(sent[name], command)
 			}
-			slices.Sort(names)
-			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SET", "TIME", "ZADD", "ZCARD", "ZPOPMIN", "ZREM"}, slices.Compact(names))
-			require.Equal(t, 5, len(f.Commands("TIME")))
-			require.Len(t, f.Commands("SET "), 1)
-			require.Equal(t, []string{"CONFIG get max*", "CONFIG get append*"}, f.Commands("CONFIG "))
-			require.Regexp(t, `^SET app:redlock-check:[\w-]{22} me/[\w-]{22} nx px 4567$`, f.Commands("SET ")[0])
-			require.Regexp(t, `^PUBLISH redlock/[\w-]{22} $`, f.Commands("PUBLISH ")[0])
-			keys[f.Commands("SET ")[0]] = true
+			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZCARD", "ZPOPMIN", "ZREM"}, slices.Sorted(maps.Keys(sent)))
+			require.Equal(t, 5, len(sent["TIME"]))
+			require.Len(t, sent["SET"], 1)
+			require.Equal(t, []string{"CONFIG get max*", "CONFIG get append*", "CONFIG get no-appendfsync-on-rewrite"}, sent["CONFIG"])
+			require.Regexp(t, `^SET app:redlock-check:[\w-]{22} me/[\w-]{22} nx px 4567$`, sent["SET"][0])
+			require.Regexp(t, `^PUBLISH redlock/[\w-]{22} $`, sent["PUBLISH"][0])
+			keys[sent["SET"][0]] = true
 		}
 		require.Len(t, keys, 3, "each has a key of its own")
 	})
@@ -452,5 +455,59 @@ func TestCheckTellsOfVotesThatTheGuardWithholds(t *testing.T) {
 		w.nodes[2].Stop()
 		_, err := l.TryAcquire(t.Context(), "others", 10*time.Second)
 		require.ErrorContains(t, err, "told its run_id before")
+	})
+}
+
+func TestCheckFindsSeveralServersBehindOneAddress(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		for i, f := range w.nodes {
+			f.SetRunID(fmt.Sprint("server", i))
+		}
+		var dials atomic.Int32
+		client := redis.NewClient(&redis.Options{Addr: "service:6379", Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return w.nodes[dials.Add(1)%3].Dial(ctx, network, addr)
+		}})
+		defer func() { _ = client.Close() }()
+		l, err := New([]redis.UniversalClient{client})
+		require.NoError(t, err)
+		defer func() { _ = l.Close() }()
+		r, err := l.Check(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, Critical, r.Findings[0].Severity)
+		require.Contains(t, r.Findings[0].Text, "reached 3 different servers")
+	})
+}
+
+func TestCheckClosesItsConnectionsAndSparesCrowdedServers(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.nodes[1].telling("connected_clients:81", "maxclients:100")
+		w.checked(w.open())
+		time.Sleep(time.Second)
+		require.Equal(t, []int{10, 1}, []int{w.nodes[0].Dials(), w.nodes[1].Dials()})
+		require.Equal(t, 1, w.nodes[0].Server().CurrentConnectionCount())
+	})
+}
+
+func TestCheckReadsTheInfoOfKeyDBAndValkey(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.nodes[0].telling("role:active-replica")
+		w.nodes[1].telling("server_mode:cluster")
+		require.Equal(t, []string{"critical replica 0", "critical cluster-mode 1"}, w.found(w.checked(w.open()), "no-run-id"))
+	})
+}
+
+func TestCheckDoesNotTrustAnFsyncThatPauses(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		w.nodes[0].Answer(func(c *server.Peer, command string) bool {
+			reply, ok := map[string][]string{
+				"CONFIG get append*":                   {"appendonly", "yes", "appendfsync", "always"},
+				"CONFIG get no-appendfsync-on-rewrite": {"no-appendfsync-on-rewrite", "yes"},
+			}[command]
+			if ok {
+				c.WriteStrings(reply)
+			}
+			return ok
+		})
+		require.Contains(t, w.found(w.checked(w.open(WithRestartGuard(GuardOff)))), "critical forgets-on-restart 0")
 	})
 }

@@ -469,7 +469,7 @@ func ExampleLocker_Check() {
 			fmt.Println(finding.Severity, finding.Code+":", finding.Text)
 		}
 	}
-	fmt.Println("fit for locks:", !critical)
+	fmt.Println("fit for locks:", !critical) // these nodes report no run_id, so a restart would go unnoticed
 
 	// Output:
 	// a node of version unknown answers: true
@@ -477,7 +477,7 @@ func ExampleLocker_Check() {
 	// a node of version unknown answers: true
 	// a node of version unknown answers: true
 	// warning even-nodes: 4 nodes survive the failure of 1, just as 3 would; remove one or add one
-	// fit for locks: true
+	// fit for locks: false
 }
 
 // An operator asks who has a key and for how long, before anything is done about it. That changes

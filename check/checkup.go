@@ -6,12 +6,14 @@ import (
 	"errors"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const (
 	clockReadings = 5 // of a node's clock; the fastest counts
+
+	// newConnections miss one of two servers behind a random balancer once in 256 checks.
+	newConnections = 8
 
 	// probeTTL is the TTL of the probe key. It is not a whole number of seconds, so a node that
 	// counts in whole seconds gives itself away.
@@ -42,12 +44,19 @@ type Node interface {
 	Suspicions() Suspicions
 }
 
+// connector is a Node that can open further connections.
+type connector interface {
+	// Connect opens n connections and one subscription, and closes them again. It returns the replies
+	// to INFO server that came in time, and the error if the subscription was refused.
+	Connect(ctx context.Context, n int) (infos []string, subscribe error)
+}
+
 // Answer is the outcome of a command.
 type Answer struct {
 	Reply       any   // in go-redis types
 	Err         error // the node's answer, or why there is none
 	Unsent      bool  // the node was known to be down
-	Sent, Heard clock.Instant
+	Sent, Heard Instant
 }
 
 // Suspicions are the reasons to withhold a node's votes. Times say how long ago something happened;
@@ -74,7 +83,7 @@ var ErrSlow = errors.New("answers too slowly: not all questions were answered wi
 func examine(ctx context.Context, n Node, s *Settings) facts {
 	c := &checkup{Node: n, ctx: ctx, settings: s, facts: factsOf(nil, nil)}
 	c.facts.Node = n.Name()
-	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey} {
+	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.connect} {
 		if c.Err = step(); c.Err != nil {
 			break
 		}
@@ -133,7 +142,7 @@ func (c *checkup) sleep(d time.Duration) bool {
 func (c *checkup) describe() error {
 	asked := []func() Answer{
 		c.put("info"), c.put("config", "get", "max*"), c.put("config", "get", "append*"),
-		c.put("publish", c.settings.Token("redlock"), ""),
+		c.put("publish", c.settings.Token("redlock"), ""), c.put("config", "get", noFsyncOnRewrite),
 	}
 	answers := make([]Answer, len(asked))
 	for i, hear := range asked {
@@ -146,11 +155,12 @@ func (c *checkup) describe() error {
 	config := make(map[string]string)
 	readConfig(config, answers[1].Reply)
 	readConfig(config, answers[2].Reply)
+	readConfig(config, answers[4].Reply)
 	before := c.NodeReport
 	c.facts = factsOf(parseInfo(text), config)
 	c.facts.Node, c.RoundTrip = before.Node, before.RoundTrip
 	c.ClockOffset, c.ClockError = before.ClockOffset, before.ClockError
-	c.publish = answers[3].Err
+	c.info, c.publish = answers[0].Err, answers[3].Err
 	return nil
 }
 
@@ -231,4 +241,21 @@ func (c *checkup) tryKey() error {
 	del := c.ask("del", key)
 	gone = del.Err == nil
 	return del.lost()
+}
+
+// connect finds out whether new connections reach the same server, and whether they may subscribe.
+// It does not take the last connections of a crowded server.
+func (c *checkup) connect() error {
+	n, ok := c.Node.(connector)
+	if !ok || c.isCrowded(newConnections+1) {
+		return nil
+	}
+	infos, subscribe := n.Connect(c.ctx, newConnections)
+	ids := map[string]bool{c.RunID: true}
+	for _, text := range infos {
+		ids[cmp.Or(parseInfo(text)["run_id"], unknown)] = true
+	}
+	delete(ids, unknown)
+	c.servers, c.subscribe = len(ids), subscribe
+	return nil
 }

@@ -14,7 +14,10 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-const unknown = "unknown"
+const (
+	unknown          = "unknown"
+	noFsyncOnRewrite = "no-appendfsync-on-rewrite"
+)
 
 // facts has everything learned about one node.
 type facts struct {
@@ -22,9 +25,12 @@ type facts struct {
 	product, edition string // "redis", "memurai", … and the latter's edition; "" if unknown
 	redisVersion     string // of the compatible Redis, as the node says; "" if unknown
 	cluster          bool
+	pausesFsync      bool // while it saves in the background
+	servers          int  // how many run_ids were seen behind the address
 	seen             Suspicions
 
 	publish, waking       error // the error that the node answered; nil if there was none
+	info, subscribe       error // the same for INFO and SUBSCRIBE
 	fence, waiters        error // the same for reading the fence and the waiting list of the probe key
 	set, renewal, release error // of the probe key
 	expiry                expiry
@@ -45,7 +51,8 @@ var products = []string{"valkey", "memurai", "dragonfly", "kvrocks", "garnet"}
 func factsOf(info, config map[string]string) facts {
 	f := facts{seen: Suspicions{Restarted: -1, RanAhead: -1}}
 	f.redisVersion, f.edition = info["redis_version"], info["memurai_edition"]
-	f.cluster = info["cluster_enabled"] == "1" || info["redis_mode"] == "cluster"
+	f.cluster = info["cluster_enabled"] == "1" || info["redis_mode"] == "cluster" || info["server_mode"] == "cluster"
+	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
 	f.RunID = cmp.Or(info["run_id"], unknown)
 	f.Role = cmp.Or(info["role"], unknown)

@@ -31,6 +31,7 @@ var rules = []struct {
 }{
 	{code: "unreachable", each: (*survey).unreachable},
 	{code: "duplicate-server", each: (*survey).duplicateServer},
+	{code: "several-servers", each: (*survey).severalServers},
 	{code: "even-nodes", whole: (*survey).evenNodes},
 	{code: "single-node", whole: (*survey).singleNode},
 	{code: "same-host", each: (*survey).sameHost},

@@ -99,6 +99,10 @@ var findingCases = map[string][]findingCase{
 		{name: "both unknown", spoil: onAll(func(i int, f *facts) { f.RunID = unknown }),
 			want: []string{"warning no-run-id 0", "warning no-run-id 1", "warning no-run-id 2"}},
 	},
+	"several-servers": {
+		{name: "two", spoil: onNode(1, func(f *facts) { f.servers = 2 }), want: []string{"critical several-servers 1"}},
+		{name: "one", spoil: onNode(1, func(f *facts) { f.servers = 1 })},
+	},
 	"even-nodes": {{name: "4", nodes: 4, want: []string{"warning even-nodes -"}}, {name: "2", nodes: 2, want: []string{"warning even-nodes -"}}, {name: "5", nodes: 5}},
 	"single-node": {
 		{name: "1", nodes: 1, want: []string{"info single-node -"}}, {name: "3"},
@@ -220,6 +224,7 @@ var findingCases = map[string][]findingCase{
 		{name: "unknown", spoil: onNode(0, func(f *facts) { f.expiry = expiry{} })},
 	},
 	"no-run-id": {
+		{name: "persistence unknown", spoil: onNode(0, func(f *facts) { f.RunID, f.Persistence = unknown, unknown }), want: []string{"critical no-run-id 0"}},
 		{name: "not told", spoil: onNode(0, func(f *facts) { f.RunID = unknown }), want: []string{"warning no-run-id 0"}},
 		{name: "unreachable", spoil: onNode(0, func(f *facts) { f.RunID, f.Err = unknown, errors.New("refused") }), want: []string{"warning unreachable 0"}},
 	},
@@ -227,7 +232,7 @@ var findingCases = map[string][]findingCase{
 		{name: "no file", spoil: onNode(0, func(f *facts) { f.Persistence = "no append-only file" }), want: []string{"info forgets-on-restart 0"}},
 		{name: "the last second", spoil: onNode(0, func(f *facts) { f.Persistence = "appendfsync everysec" }), want: []string{"info forgets-on-restart 0"}},
 		{name: "without the guard", spoil: func(s *survey) { s.GuardOff, s.nodes[0].Persistence = true, "appendfsync everysec" }, want: []string{"critical forgets-on-restart 0"}},
-		{name: "unseen by the guard", spoil: onNode(0, func(f *facts) { f.Persistence, f.RunID = "appendfsync no", unknown }), want: []string{"critical forgets-on-restart 0", "warning no-run-id 0"}},
+		{name: "unseen by the guard", spoil: onNode(0, func(f *facts) { f.Persistence, f.RunID = "appendfsync no", unknown }), want: []string{"critical forgets-on-restart 0", "critical no-run-id 0"}},
 		{name: "always written, without the guard", spoil: func(s *survey) { s.GuardOff = true }},
 		{name: "unknown", spoil: func(s *survey) { s.GuardOff, s.nodes[0].Persistence = true, unknown }},
 	},
@@ -339,6 +344,8 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		want  string
 	}{
 		{"duplicate-server", 3, onNode(2, func(f *facts) { f.RunID = "run0" }), "the same server as redis0:6379: it has one vote"},
+		{"no-run-id", 3, onNode(0, func(f *facts) { f.RunID = unknown }), "use a server that reports one"},
+		{"no-run-id", 3, onNode(0, func(f *facts) { f.RunID, f.info = unknown, replied(noRun) }), "allow INFO"},
 		{"same-host", 3, onNode(2, func(f *facts) { f.Node = "redis0:7" }), "as redis0:7:"},
 		{"even-nodes", 4, nil, "4 nodes survive the failure of 1, just as 3 would"},
 		{"even-nodes", 6, nil, "6 nodes survive the failure of 2, just as 5 would"},

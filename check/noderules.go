@@ -35,6 +35,15 @@ func (s *survey) duplicateServer(f *facts) remark {
 		"use the address of another server", same[0])
 }
 
+func (s *survey) severalServers(f *facts) remark {
+	if f.servers < 2 {
+		return remark{}
+	}
+	return critical("connections to this address reached %d different servers, and each can grant the same lock; "+
+		"list every server as a node with its own address, without a load balancer "+
+		"(in Kubernetes: the pods of a StatefulSet, not their Service)", f.servers)
+}
+
 func (s *survey) evenNodes() remark {
 	n := len(s.nodes)
 	if n%2 == 1 {
@@ -74,6 +83,10 @@ func hostOf(addr string) string {
 }
 
 func (s *survey) replica(f *facts) remark {
+	if f.Role == "active-replica" {
+		return critical("is an active replica: writes on its peers overwrite its locks; " +
+			"use independent servers (active-replica no, REPLICAOF NO ONE)")
+	}
 	if f.Role != "slave" && !answered(f.set, "READONLY") {
 		return remark{}
 	}
@@ -161,9 +174,14 @@ func (s *survey) eviction(f *facts) remark {
 // developer reports whether a node runs an edition with special limits.
 func (f *facts) developer() bool { return f.edition == "Memurai Developer" }
 
+// isCrowded reports whether a node reaches 90 % of maxclients with so many more connections.
+func (f *facts) isCrowded(more int64) bool {
+	return f.MaxConnections > 0 && (int64(f.Connections)+more)*10 >= int64(f.MaxConnections)*9
+}
+
 func (s *survey) connectionsLimit(f *facts) remark {
 	switch {
-	case f.MaxConnections > 0 && int64(f.Connections)*10 >= int64(f.MaxConnections)*9:
+	case f.isCrowded(0):
 		return warning("%d of at most %d clients are connected: further ones are refused, "+
 			"and lose this node's vote; raise maxclients, "+
 			"or find out who is connected", f.Connections, f.MaxConnections)

@@ -24,7 +24,7 @@ type NodeReport struct {
 
 	Version string        // with the product: "redis 7.0.15", "valkey 8.0.1", "memurai 4.2.3 (redis 7.4.9), Developer"
 	RunID   string        // new after each start
-	Role    string        // "master" or "slave"
+	Role    string        // "master" or "slave"; on KeyDB also "active-replica"
 	Uptime  time.Duration // in whole seconds
 
 	RoundTrip   time.Duration // the fastest of a few, from this process's queue and back
@@ -84,9 +84,18 @@ type Settings struct {
 	Owner       string // in the tokens
 
 	Token  func(owner string) string // makes a random token
-	Now    func() clock.Instant
-	Script struct{ Renew, Release, Inspect wire.Script }
+	Now    func() Instant
+	Script struct{ Renew, Release, Inspect Script }
 }
+
+// Instant is a moment on a clock that also counts while the machine is suspended. Get one from [Now].
+type Instant = clock.Instant
+
+// Now returns the current Instant.
+func Now() Instant { return clock.Now() }
+
+// Script is a Lua script. Its field Body has the text, and SHA has the SHA-1 of the text in hex.
+type Script = wire.Script
 
 // Run examines all nodes at the same time. It writes one key on each, with an expiry, and deletes
 // it again. It returns when all nodes are examined, or soon after ctx has ended; the remaining

@@ -96,13 +96,17 @@ func (s *survey) noPermissionBeside(f *facts) remark {
 
 func (s *survey) noPublishPermission(f *facts) remark {
 	if f.waking != nil && f.publish == nil && f.set == nil && denialIn(f.waiters) != keyDenied {
-		return warning("waiting callers cannot be woken there, so they retry: %s", clean(f.waking.Error()))
+		return warning("waiting callers cannot be woken there, so they poll: %s", clean(f.waking.Error()))
 	}
-	if f.publish == nil || f.sameAnswer() != "" {
+	command, err := "PUBLISH", f.publish
+	if err == nil {
+		command, err = "SUBSCRIBE", f.subscribe
+	}
+	if err == nil || f.sameAnswer() != "" {
 		return remark{}
 	}
-	return warning("waiting callers cannot be woken there (PUBLISH: %s), so they retry; "+
-		"allow PUBLISH and SUBSCRIBE on the channels redlock/*", replyText(f.publish))
+	return warning("waiting callers cannot be woken there (%s: %s), so they poll; "+
+		"allow PUBLISH and SUBSCRIBE on the channels redlock/*", command, replyText(err))
 }
 
 // probeFailed is about failures that no other rule explains.
@@ -157,22 +161,37 @@ func (s *survey) noRunID(f *facts) remark {
 	if f.Err != nil || f.RunID != unknown || f.seen.Silent || f.sameAnswer() != "" {
 		return remark{}
 	}
-	return warning("does not tell its run_id (INFO is forbidden or unknown there), " +
-		"so restarts and duplicate addresses go unnoticed; allow INFO")
+	const fact = "does not report a run_id, so restarts and duplicate addresses go unnoticed"
+	advice := "use a server that reports one in INFO, such as Redis, Valkey or Memurai"
+	if f.info != nil {
+		advice = "allow INFO"
+	}
+	if f.isDurable() {
+		return warning(fact+"; %s", advice)
+	}
+	return critical(fact+", and it is not known to fsync every write: "+
+		"after a restart it may grant a lock that is still held; %s", advice)
 }
 
+// isDurable reports whether a node is known to keep every write through a power cut.
+func (f *facts) isDurable() bool { return f.Persistence == "appendfsync always" && !f.pausesFsync }
+
 func (s *survey) forgetsOnRestart(f *facts) remark {
-	const fact = "loses keys in a restart because it does not fsync every write"
+	fact := "loses keys in a restart because it does not fsync every write"
+	advice := "appendonly yes with appendfsync always"
+	if f.pausesFsync {
+		fact += " (" + noFsyncOnRewrite + " is on)"
+		advice += " and " + noFsyncOnRewrite + " no"
+	}
 	switch {
-	case f.Persistence == unknown || f.Persistence == "appendfsync always":
+	case f.Persistence == unknown || f.isDurable():
 		return remark{}
 	case s.GuardOff:
-		return critical(fact + ", and GuardOff ignores that: use GuardAuto, or appendonly yes with appendfsync always")
+		return critical("%s, and GuardOff ignores that: use GuardAuto, or %s", fact, advice)
 	case f.RunID == unknown:
-		return critical(fact + ", and the restart guard cannot notice it: allow INFO, " +
-			"or use appendonly yes with appendfsync always")
+		return critical("%s, and the restart guard cannot notice it without a run_id: use %s", fact, advice)
 	}
-	return info(fact + "; the restart guard handles this")
+	return info("%s; the restart guard handles this", fact)
 }
 
 // voteWithheld is about votes withheld by the restart guard, except those of young nodes.
@@ -262,8 +281,8 @@ func (s *survey) allOff() bool {
 	return known > 1 && most.ClockOffset-least.ClockOffset <= clockTolerance+most.ClockError+least.ClockError
 }
 
-const clockAdvice = "if it is corrected in one step, keys expire early or late; correct it slowly, " +
-	"and run a time service"
+const clockAdvice = "if it is corrected too quickly, locks end early or late; " +
+	"run a time service that corrects it slowly (chrony: maxslewrate 1000)"
 
 func (s *survey) clockOffsetOfAll() remark {
 	if !s.allOff() {

@@ -84,7 +84,8 @@ func mismatch(err error, speaksTLS bool) error {
 	case speaksTLS && (timed && late.Timeout() || alien):
 		return fmt.Errorf("%w (if the node does not speak TLS, use redis://)", err)
 	case !speaksTLS && wasClosed(err):
-		return fmt.Errorf("%w (if the node speaks TLS, use rediss://)", err)
+		return fmt.Errorf("%w (if the node speaks TLS, use rediss://; "+
+			"if it is a proxy such as twemproxy, use the servers behind it)", err)
 	}
 	return err
 }

@@ -130,15 +130,22 @@ func (s *Listener) isOver() bool {
 // listen passes on wake-ups until the subscription fails or nobody waits. It reports whether
 // anything arrived, and why it failed.
 func (s *Listener) listen() (heard bool, err error) {
+	return s.subscribe(s.Ctx, s.Channel, s.receive)
+}
+
+// subscribe calls receive with a new subscription, which ends when receive returns or ctx ends.
+func (s *Listener) subscribe(
+	ctx context.Context, channel string, receive func(*redis.PubSub) (bool, error),
+) (heard bool, err error) {
 	defer rescue("the client", &err)
-	sub := s.Client.Subscribe(s.Ctx, s.Channel)
+	sub := s.Client.Subscribe(ctx, channel)
 	end := func() { _ = safely("the client", sub.Close) }
 	// A read ignores its ctx, so only Close ends it. After a panic Close must run on another goroutine
 	// too, because the subscription may have kept its mutex.
-	ctx, cancel := context.WithCancel(s.Ctx)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(ctx, end)
-	heard, err = s.receive(sub)
+	heard, err = receive(sub)
 	stop()
 	end()
 	return heard, err

@@ -1,0 +1,74 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/address"
+)
+
+// sampleTimeouts is how long Sample waits, in node timeouts.
+const sampleTimeouts = 3
+
+// Sample finds out what new clients would meet. It opens n connections and one subscription, and
+// returns the replies to INFO server and the error of the subscription. It leaves out whatever has not
+// come within three node timeouts or by the end of ctx. Over an opaque client it only subscribes.
+//
+// The connections are closed in the background, because a dialer may ignore its ctx.
+func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if s.Node.Opaque() {
+		n = 0
+	}
+	told, subscribed := make(chan string, n), make(chan error, 1)
+	for range n {
+		go s.Node.visit(ctx, told)
+	}
+	go func() { subscribed <- s.trySubscription(ctx) }()
+	limit := s.Node.Pulse.Timer(sampleTimeouts * s.Node.Timeout)
+	defer limit.Stop()
+	for ctx.Err() == nil && (len(infos) < n || subscribed != nil) {
+		select {
+		case info := <-told:
+			infos = append(infos, info)
+		case subscribe = <-subscribed:
+			subscribed = nil
+		case <-limit.C:
+			if limit.Over() {
+				cancel()
+			}
+		case <-ctx.Done():
+		}
+	}
+	return infos, subscribe
+}
+
+// visit sends the reply to INFO server on a new connection, or "". The connection stays until ctx ends,
+// so that a balancer that counts connections chooses another server for the next.
+func (n *Node) visit(ctx context.Context, told chan<- string) {
+	c, err := n.connect(ctx, address.ConnectLimit)
+	if err != nil {
+		told <- ""
+		return
+	}
+	defer c.hangUp()
+	told <- c.identity.server.Text
+	<-ctx.Done()
+}
+
+// trySubscription returns why a subscription fails. A timeout proves nothing, so it is not an error.
+func (s *Listener) trySubscription(ctx context.Context) error {
+	ctx = Subscribing(ctx)
+	_, err := s.subscribe(ctx, s.Channel+"-check", func(sub *redis.PubSub) (bool, error) {
+		_, err := sub.ReceiveTimeout(ctx, ListenPeriod)
+		return err == nil, err
+	})
+	if wait, ok := errors.AsType[net.Error](err); ok && wait.Timeout() || ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
