@@ -86,6 +86,7 @@ Exit status: 0 if it was renewed; 1 if this token does not hold the key any more
 nodes answered. In that case the lock lasts at least until the time that was printed last.`,
 		Example: `  sh:          redlock renew deploy --token "$REDLOCK_TOKEN" --ttl 5m
   PowerShell:  redlock renew deploy --token $lock.token --ttl 5m`,
+		ValidArgsFunction: completeKey(a),
 		Args: q.needTTL(func(c *cobra.Command, args []string) error {
 			if q.token == "" {
 				return cli.UsageError(c, "--token is missing")

@@ -8,27 +8,21 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+	"unicode/utf8"
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
-// writeReport prints a check-up for people: a table of the nodes, then the findings.
+// writeReport prints a check-up for people: the facts of the nodes, then the findings.
 func writeReport(w io.Writer, r *check.Report) error {
 	var b strings.Builder
-	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tVERSION\tROLE\tUPTIME\tROUND TRIP\tCLOCK\tPERSISTENCE\tEVICTION\tCONNECTIONS")
-	for _, n := range r.Nodes {
-		fmt.Fprintln(t, nodeRow(n))
-	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	b.WriteString(nodesText(r.Nodes))
 	findings := grouped(r.Findings)
 	fmt.Fprintf(&b, "\n%s\n", findingCounts(findings))
 	for _, f := range findings {
-		head := fmt.Sprintf("%s  %s  %s", strings.ToUpper(f.Severity.String()), f.Code, f.Node)
-		fmt.Fprintf(&b, "\n%s\n%s", strings.TrimSpace(head), indented(cli.PrintableLine(f.Text)))
+		head := fmt.Sprintf("%s  %s  ", strings.ToUpper(f.Severity.String()), f.Code)
+		fmt.Fprintf(&b, "\n%s%s", wrapped(head, "  ", f.Node), wrapped(indent, indent, cli.PrintableLine(f.Text)))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -49,11 +43,48 @@ func grouped(all []check.Finding) (groups []check.Finding) {
 	return groups
 }
 
-func nodeRow(n check.NodeReport) string {
-	return strings.Join([]string{
-		n.Node, cli.Printable(n.Version), cli.Printable(n.Role), uptimeText(n.Uptime), millisText(n.RoundTrip),
+// factNames are the headings of nodeFacts. The first table ends before secondTable.
+var factNames = []string{"VERSION", "ROLE", "UPTIME", "ROUND TRIP", "CLOCK", "PERSISTENCE", "EVICTION", "CONNECTIONS"}
+
+const secondTable = 5
+
+// nodesText shows the nodes in two tables, or in a paragraph each if the tables are too wide.
+func nodesText(nodes []check.NodeReport) string {
+	tables := factTable(nodes, 0, secondTable) + "\n" + factTable(nodes, secondTable, len(factNames))
+	tooWide := func(line string) bool { return utf8.RuneCountInString(line) > textWidth }
+	if !slices.ContainsFunc(strings.Split(tables, "\n"), tooWide) {
+		return tables
+	}
+	var b strings.Builder
+	for _, n := range nodes {
+		facts := nodeFacts(n)
+		for i, name := range factNames {
+			facts[i] = strings.ToLower(name) + ": " + facts[i]
+		}
+		b.WriteString(wrapped("", "", n.Node))
+		for _, line := range [][]string{facts[:2], facts[2:secondTable], facts[secondTable:]} {
+			b.WriteString(wrapped(indent, indent, strings.Join(line, "; ")))
+		}
+	}
+	return b.String()
+}
+
+func factTable(nodes []check.NodeReport, from, to int) string {
+	var b strings.Builder // takes every write
+	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(t, "NODE\t"+strings.Join(factNames[from:to], "\t"))
+	for _, n := range nodes {
+		_, _ = fmt.Fprintln(t, n.Node+"\t"+strings.Join(nodeFacts(n)[from:to], "\t"))
+	}
+	_ = t.Flush()
+	return b.String()
+}
+
+func nodeFacts(n check.NodeReport) []string {
+	return []string{
+		cli.Printable(n.Version), cli.Printable(n.Role), uptimeText(n.Uptime), millisText(n.RoundTrip),
 		clockText(n), cli.Printable(n.Persistence), cli.Printable(n.Eviction), connectionsText(n),
-	}, "\t")
+	}
 }
 
 const unknown = "unknown"
@@ -84,8 +115,10 @@ func clockText(n check.NodeReport) string {
 		return "equal"
 	case n.ClockOffset.Abs() < time.Second:
 		return fmt.Sprintf("%+dms", n.ClockOffset.Milliseconds())
+	case n.ClockOffset < 0:
+		return "-" + ttlText(n.ClockOffset.Abs())
 	}
-	return fmt.Sprintf("%+.1fs", n.ClockOffset.Seconds())
+	return "+" + ttlText(n.ClockOffset)
 }
 
 func connectionsText(n check.NodeReport) string {
@@ -103,30 +136,24 @@ func connectionsText(n check.NodeReport) string {
 
 const (
 	indent    = "    "
-	textWidth = 100
+	textWidth = 80
 )
 
-// indented breaks a text into lines.
-func indented(text string) string {
+// wrapped breaks a text into lines of at most textWidth. The first begins with head, the others with
+// margin. A word is split only if it is longer than a line.
+func wrapped(head, margin, text string) string {
 	var b strings.Builder
-	width := 0
+	line := head
 	for word := range strings.FieldsSeq(text) {
-		length := len([]rune(word))
-		switch {
-		case width == 0:
-			b.WriteString(indent)
-			width = len(indent)
-		case width+1+length > textWidth:
-			b.WriteString("\n" + indent)
-			width = len(indent)
-		default:
-			b.WriteByte(' ')
-			width++
+		for part := range slices.Chunk([]rune(word), textWidth-len(margin)) {
+			if utf8.RuneCountInString(line)+len(part) > textWidth {
+				b.WriteString(strings.TrimRight(line, " ") + "\n")
+				line = margin
+			}
+			line += string(part) + " "
 		}
-		b.WriteString(word)
-		width += length
 	}
-	return b.String() + "\n"
+	return b.String() + strings.TrimRight(line, " ") + "\n"
 }
 
 // reportDocument is the output of --json. Times are in milliseconds; null means unknown.

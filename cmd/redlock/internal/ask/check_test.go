@@ -38,15 +38,19 @@ var sampleReport = &check.Report{
 func TestACheckUpForPeople(t *testing.T) {
 	var b strings.Builder
 	require.NoError(t, writeReport(&b, sampleReport))
-	assert.Equal(t, `NODE           VERSION       ROLE     UPTIME   ROUND TRIP  CLOCK    PERSISTENCE         EVICTION       CONNECTIONS
-10.0.0.1:6379  redis 7.0.15  master   2d2h     0.25ms      -5.2s    appendfsync always  noeviction     3 of 10000
-10.0.0.2:6379  unknown       unknown  unknown  unknown     unknown  unknown             "un\x1bknown"  unknown
+	assert.Equal(t, `NODE           VERSION       ROLE     UPTIME   ROUND TRIP  CLOCK
+10.0.0.1:6379  redis 7.0.15  master   2d2h     0.25ms      -5.2s
+10.0.0.2:6379  unknown       unknown  unknown  unknown     unknown
+
+NODE           PERSISTENCE         EVICTION       CONNECTIONS
+10.0.0.1:6379  appendfsync always  noeviction     3 of 10000
+10.0.0.2:6379  unknown             "un\x1bknown"  unknown
 
 1 critical, 1 warning, 1 for information
 
 CRITICAL  replica  10.0.0.1:6379
-    `+strings.TrimSpace(strings.Repeat("word ", 19))+`
-    `+strings.TrimSpace(strings.Repeat("word ", 11))+`
+    `+strings.TrimSpace(strings.Repeat("word ", 15))+`
+    `+strings.TrimSpace(strings.Repeat("word ", 15))+`
 
 WARNING  even-nodes
     add one
@@ -90,4 +94,17 @@ func TestTheWorstFindingIsTheExitStatus(t *testing.T) {
 		assert.Equal(t, status, cli.StatusOf(verdict(r)))
 	}
 	assert.Zero(t, cli.StatusOf(verdict(&check.Report{})))
+}
+
+func TestReportFits80ColumnsWithNamesOfAnyLength(t *testing.T) {
+	for length := 1; length < 200; length++ {
+		n := sampleReport.Nodes[0]
+		n.Node, n.ClockOffset = strings.Repeat("z", length), 3636*time.Second
+		f := check.Finding{Code: "same-host", Node: n.Node, Text: "as " + n.Node}
+		var b strings.Builder
+		require.NoError(t, writeReport(&b, &check.Report{Nodes: []check.NodeReport{n}, Findings: []check.Finding{f, f}}))
+		require.NotRegexp(t, ".{81}", b.String())
+		require.Contains(t, b.String(), "+1h0m36s")
+		require.GreaterOrEqual(t, strings.Count(b.String(), "z"), 4*length, "no name is shortened")
+	}
 }

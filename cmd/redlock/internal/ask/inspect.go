@@ -93,13 +93,21 @@ func isSilent(n redlock.NodeState) bool { return n.Err != nil && n.TTL == 0 }
 // ours matches the tokens of this library: owner/random.
 var ours = regexp.MustCompile(`/[A-Za-z0-9_-]{22}$`)
 
+// tokenEnd is the length of what ours matches.
+const tokenEnd = 23
+
+func isOurs(value string) bool {
+	at := len(value) - tokenEnd
+	return at >= 0 && value[at] == '/' && ours.MatchString(value[at:])
+}
+
 // isForeign reports whether a key belongs to another program.
 func isForeign(v view) bool {
 	if v.err == nil {
 		return v.state.Owner == ""
 	}
 	for _, n := range v.state.Nodes {
-		if n.TTL != 0 && !ours.MatchString(n.Token) {
+		if n.TTL != 0 && !isOurs(n.Token) {
 			return true
 		}
 	}

@@ -48,6 +48,7 @@ you said no; 69 if too few nodes answered. In that case the lock may be gone on 
                redlock release lock:jobprocessor --force
   PowerShell:  redlock release lock:jobprocessor --token $env:REDLOCK_TOKEN
                redlock release lock:jobprocessor --force --yes`,
+		ValidArgsFunction: completeKey(a),
 		Args: func(c *cobra.Command, args []string) error {
 			if r.force == (r.token != "") {
 				return cli.UsageError(c, "give either --token or --force")

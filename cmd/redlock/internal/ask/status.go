@@ -2,6 +2,7 @@ package ask
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,7 +39,8 @@ func StatusCommand(a *cli.App) *cobra.Command {
 		Use:   "status [KEY…]",
 		Short: "Show who holds keys, and for how long",
 		Long: `Show who holds keys, and for how long. Without a KEY it lists the locks under --prefix; locks of
-other programs are not listed. It changes nothing.
+other programs are not listed. The list ends after 1,000 locks or five million keys, and says so.
+The command changes nothing.
 
 A key is held if a majority of the nodes has the same token. TTL is how long they will keep it
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that
@@ -47,14 +49,15 @@ disagree are listed below the key; --all-nodes lists every node.
 A key with several holders (--holders) has a line for each, with its number under PERMIT. With
 --json, "holders" lists them all, and the other fields describe the one with the longest TTL.
 
-Exit status: 0, or 69 if too few nodes answered.`,
+Exit status: 0, or 69 if too few nodes answered or the list ended before any lock was found.`,
 		Example: `  sh:          redlock status lock:jobprocessor lock:invoices
                redlock status --watch lock:jobprocessor
                redlock status --prefix lock:        # all that is held there
                redlock status --json lock:jobprocessor | jq -r '.[0].token'
   PowerShell:  redlock status lock:jobprocessor lock:invoices
                (redlock status --json lock:jobprocessor | ConvertFrom-Json)[0].token`,
-		Args: cli.NeedKeys(0, 0),
+		ValidArgsFunction: completeKeys(a),
+		Args:              cli.NeedKeys(0, 0),
 		RunE: func(c *cobra.Command, keys []string) error {
 			if s.every < minWatch {
 				return cli.UsageError(c, fmt.Sprintf("--every %v is below %v", s.every, minWatch))
@@ -97,24 +100,36 @@ func (s *status) look(ctx context.Context, l *redlock.Locker, keys []string) ([]
 	if len(keys) > 0 {
 		return inspectAll(keys, func(key string) (permits, error) { return findPermits(ctx, s.settings, l, key) })
 	}
-	listed, cut, err := listKeys(ctx, s.settings)
-	if err != nil {
-		return nil, err
+	views, cut, err := listLocks(ctx, s.settings, l, "")
+	switch {
+	case cut && len(views) == 0:
+		return nil, cli.Exit(cli.ExitNoQuorum, errors.New(
+			"too many keys to tell whether any lock is held; name the keys, or narrow the search with --prefix"))
+	case cut:
+		fmt.Fprintln(s.app.Err, "redlock: too many keys, so some locks may be missing here; --prefix narrows the search")
 	}
-	views, err := inspectAll(slices.Sorted(maps.Keys(listed)), func(key string) (permits, error) {
+	return views, err
+}
+
+// listLocks returns the locks whose keys begin with start, sorted. With cut, some may be missing.
+func listLocks(
+	ctx context.Context, s cli.Settings, l *redlock.Locker, start string,
+) (views []permits, cut bool, err error) {
+	listed, cut, err := listKeys(ctx, s, start)
+	if err != nil {
+		return nil, false, err
+	}
+	views, err = inspectAll(slices.Sorted(maps.Keys(listed)), func(key string) (permits, error) {
 		found, err := inspectPermits(ctx, l, key, listed[key])
 		return slices.DeleteFunc(found, isForeign), err
 	})
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if views = slices.DeleteFunc(views, func(p permits) bool { return len(p) == 0 }); len(views) > maxListed {
 		views, cut = views[:maxListed], true
 	}
-	if cut {
-		fmt.Fprintln(s.app.Err, "redlock: too many keys, so some locks are missing here; --prefix narrows the search")
-	}
-	return views, nil
+	return views, cut, nil
 }
 
 func (s *status) print(views []permits) error {

@@ -27,7 +27,8 @@ Exit status: 0 if the key is held, 1 if it is not, 69 if too few nodes answered.
                if redlock ttl lock:jobprocessor >/dev/null; then echo busy; fi
   PowerShell:  redlock ttl lock:jobprocessor
                if ($LASTEXITCODE -eq 0) { "busy" }`,
-		Args: cli.NeedKeys(1, 1),
+		ValidArgsFunction: completeKey(a),
+		Args:              cli.NeedKeys(1, 1),
 		RunE: func(_ *cobra.Command, keys []string) error {
 			return a.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 				found, err := findPermits(ctx, s, l, keys[0])
