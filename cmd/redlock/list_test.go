@@ -17,10 +17,10 @@ const fill = `for i = 1, ARGV[1] do redis.call('SET', ARGV[2] .. i, ARGV[3]) end
 func TestRealServersStatusFindsLocksAmongOtherKeys(t *testing.T) {
 	servers := redistest.FreshForTest(t, 1)
 	i, c := invocation{env: map[string]string{"REDLOCK_NODES": nodeList(servers)}}, client(t, servers[0].Addr())
-	require.NoError(t, c.Eval(t.Context(), fill, nil, 10_000, "data", "x").Err())
+	require.NoError(t, c.Eval(t.Context(), fill, nil, 15_000, "data", "x").Err())
 	require.NoError(t, c.Eval(t.Context(), fill, nil, 50, "job", token).Err())
 	require.NoError(t, c.LPush(t.Context(), "jobs", "x").Err())
-	for _, rights := range [][]any{{"+@all"}, {"-getrange"}, {"resetkeys", "~job*"}} {
+	for _, rights := range [][]any{{"+@all"}, {"resetkeys", "~job*"}, {"-getrange"}} {
 		require.NoError(t, c.Do(t.Context(), append([]any{"acl", "setuser", "default"}, rights...)...).Err())
 		got := i.run(t, "status")
 		assert.Zero(t, got.status, got.err)
@@ -52,4 +52,12 @@ func TestCompletionOffersHeldKeys(t *testing.T) {
 	} {
 		assert.Equal(t, want+":4\n", i.run(t, strings.Split("__complete "+line, " ")...).out, line)
 	}
+}
+
+func TestStatusShowsTheFullKeyAndLongTimes(t *testing.T) {
+	servers, i := embedded(t, 1)
+	put(t, "app:job", token, 90*time.Minute, servers...)
+	got := i.run(t, "status", "--prefix", "app:", "job")
+	assert.Regexp(t, `job +yes +1h\d+m\d+s `, got.out)
+	assert.Contains(t, got.err, `full key "app:job"`)
 }

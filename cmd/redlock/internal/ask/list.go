@@ -2,7 +2,6 @@ package ask
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -20,7 +18,7 @@ const (
 	maxExamined = 5_000_000     // keys under the prefix, on each node
 	maxFound    = 2 * maxListed // keys with a token, on each node
 	maxListed   = 1_000         // locks shown
-	scanStep    = 4_000
+	scanStep    = 2_000
 )
 
 // listKeys returns the keys that begin with start and have one of our tokens on any node, each with a
@@ -82,89 +80,4 @@ func search(
 			"too few nodes listed their keys: %d of %d needed (failed: %s)", reached, quorum, strings.Join(failed, ", ")))
 	}
 	return keys, cut, nil
-}
-
-// scanner is listKeys for one node.
-type scanner struct {
-	prefix, start string
-	keys          map[string]int
-	whole         bool // the node refuses GETRANGE, so whole values are read
-}
-
-// scan fills s.keys. Each round trip reads the values of one page of names, and the next page.
-func (s *scanner) scan(ctx context.Context, c *redis.Client) (cut bool, err error) {
-	pattern := ""
-	if s.prefix+s.start != "" {
-		pattern = "*" + escaped(s.prefix+s.start) + "*" // the names of permits may begin with a brace
-	}
-	names, cursor, err := c.Scan(ctx, 0, pattern, scanStep).Result()
-	c = c.WithTimeout(max(c.Options().ReadTimeout, minSearchTimeout))
-	for examined := 0; err == nil; {
-		names = slices.DeleteFunc(names, func(name string) bool {
-			return !strings.HasPrefix(name, s.prefix+s.start) && !strings.HasPrefix(name, "{"+s.prefix+s.start)
-		})
-		next := redis.NewScanCmdResult(nil, 0, nil)
-		pipeline := c.Pipeline()
-		values := s.askValues(ctx, pipeline, names)
-		if cursor != 0 {
-			next = pipeline.Scan(ctx, cursor, pattern, scanStep)
-		}
-		if _, err = pipeline.Exec(ctx); err == nil || wire.IsReply(err) || errors.Is(err, redis.Nil) {
-			err = s.keepLocks(names, values)
-		}
-		if err != nil && !s.whole && wire.Barred(err) {
-			s.whole, err = true, nil
-			continue
-		}
-		if examined += len(names); err != nil || cursor == 0 || examined >= maxExamined || len(s.keys) >= maxFound {
-			break
-		}
-		names, cursor, err = next.Result()
-	}
-	return cursor != 0, err
-}
-
-// askValues asks only for the end of each value if it may, because other programs' values can be large.
-func (s *scanner) askValues(ctx context.Context, pipeline redis.Pipeliner, names []string) []*redis.StringCmd {
-	values := make([]*redis.StringCmd, len(names))
-	for i, name := range names {
-		if s.whole {
-			values[i] = pipeline.Get(ctx, name)
-		} else {
-			values[i] = pipeline.GetRange(ctx, name, -tokenEnd, -1)
-		}
-	}
-	return values
-}
-
-// keepLocks adds the names whose values are our tokens to s.keys.
-func (s *scanner) keepLocks(names []string, values []*redis.StringCmd) error {
-	for i, reply := range values {
-		value, err := reply.Result()
-		if err != nil && !isOtherData(err) {
-			return err
-		}
-		if !isOurs(value) {
-			continue
-		}
-		stored, permit := wire.SplitPermit(names[i])
-		key, under := strings.CutPrefix(stored, s.prefix)
-		if under && permit < cli.MaxHolders && keyname.Check([]string{key}, s.prefix) == nil {
-			s.keys[key] = max(s.keys[key], permit+1)
-		}
-	}
-	return nil
-}
-
-// isOtherData reports whether a read failed because the key is gone, is not a string, or is outside the
-// user's keys.
-func isOtherData(err error) bool {
-	text := err.Error()
-	return errors.Is(err, redis.Nil) || strings.HasPrefix(text, "WRONGTYPE") ||
-		strings.HasPrefix(text, "NOPERM") && strings.Contains(text, "to access")
-}
-
-// escaped makes a text stand for itself in a pattern.
-func escaped(text string) string {
-	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(text)
 }

@@ -30,6 +30,7 @@ type status struct {
 
 	settings cli.Settings
 	quorum   int
+	origin   string // the full keys and the config file, or ""
 }
 
 // StatusCommand is `redlock status`.
@@ -63,7 +64,7 @@ Exit status: 0, or 69 if too few nodes answered or the list ended before any loc
 				return cli.UsageError(c, fmt.Sprintf("--every %v is below %v", s.every, minWatch))
 			}
 			return a.WithNodes(func(ctx context.Context, nodes cli.Settings, l *redlock.Locker) error {
-				s.quorum, s.settings = len(nodes.Nodes)/2+1, nodes
+				s.quorum, s.settings, s.origin = len(nodes.Nodes)/2+1, nodes, nodes.Origin(keys...)
 				return s.execute(ctx, l, keys)
 			})
 		},
@@ -79,11 +80,16 @@ Exit status: 0, or 69 if too few nodes answered or the list ended before any loc
 
 func (s *status) execute(ctx context.Context, l *redlock.Locker, keys []string) error {
 	if s.watch {
+		s.printOrigin()
 		return s.follow(ctx, l, keys)
 	}
 	views, err := s.look(ctx, l, keys)
 	if err != nil {
 		return err
+	}
+	uncertain := slices.Concat(views...).err()
+	if uncertain == nil { // an error names the origin itself
+		s.printOrigin()
 	}
 	if len(views) == 0 && !s.json {
 		fmt.Fprintln(s.app.Err, "redlock: no locks are held here")
@@ -92,7 +98,14 @@ func (s *status) execute(ctx context.Context, l *redlock.Locker, keys []string) 
 	if err := s.print(views); err != nil {
 		return err
 	}
-	return slices.Concat(views...).err()
+	return uncertain
+}
+
+// printOrigin uses standard error, so that scripts read only the table.
+func (s *status) printOrigin() {
+	if s.origin != "" && !s.json {
+		_, _ = fmt.Fprintln(s.app.Err, "redlock:", s.origin)
+	}
 }
 
 // look asks about the keys. Without keys it asks about all locks under the prefix.
@@ -106,7 +119,7 @@ func (s *status) look(ctx context.Context, l *redlock.Locker, keys []string) ([]
 		return nil, cli.Exit(cli.ExitNoQuorum, errors.New(
 			"too many keys to tell whether any lock is held; name the keys, or narrow the search with --prefix"))
 	case cut:
-		fmt.Fprintln(s.app.Err, "redlock: too many keys, so some locks may be missing here; --prefix narrows the search")
+		_, _ = fmt.Fprintln(s.app.Err, "redlock: too many keys, so some locks may be missing here; --prefix narrows the search")
 	}
 	return views, err
 }

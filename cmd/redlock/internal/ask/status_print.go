@@ -84,6 +84,9 @@ func ttlText(ttl time.Duration) string {
 	if ttl < 0 {
 		return "none"
 	}
+	if ttl > time.Minute {
+		return ttl.Round(time.Second).String()
+	}
 	return fmt.Sprintf("%.1fs", ttl.Seconds())
 }
 

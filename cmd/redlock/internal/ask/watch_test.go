@@ -73,7 +73,7 @@ func TestWatchGoesOnThroughAnOutageUnlessItBeganInOne(t *testing.T) {
 
 func TestAListThatIsCutShortIsAnError(t *testing.T) {
 	server, l := lockerOnOne(t)
-	require.NoError(t, server.Set("job", "me"))
+	require.NoError(t, server.Set("job", "me/AAAAAAAAAAAAAAAAAAAAAA"))
 	require.NoError(t, l.Close())
 	s := status{app: &cli.App{}, settings: cli.Settings{Nodes: []string{"redis://" + server.Addr()}}}
 	_, err := s.look(t.Context(), l, nil)

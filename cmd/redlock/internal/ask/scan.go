@@ -1,0 +1,140 @@
+package ask
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// reading is a way to read values. If a node refuses one, the next is tried.
+type reading int
+
+const (
+	byMGet     reading = iota // the least work for the node, but only if its values are small
+	byGetRange                // reads only the end of each value
+	byGet                     // needs no more rights than a lock
+)
+
+// smallKey is the average memory per key, in bytes, up to which values are read whole.
+const smallKey = 256
+
+// scanner is listKeys for one node.
+type scanner struct {
+	prefix, start string
+	keys          map[string]int
+	reading       reading
+}
+
+// scan fills s.keys. Each round trip reads the values of one page of names, and the next page.
+func (s *scanner) scan(ctx context.Context, c *redis.Client) (cut bool, err error) {
+	pattern := ""
+	if s.prefix+s.start != "" {
+		pattern = "*" + escaped(s.prefix+s.start) + "*" // the names of permits may begin with a brace
+	}
+	names, cursor, err := c.Scan(ctx, 0, pattern, scanStep).Result()
+	if err != nil {
+		return false, err
+	}
+	c = c.WithTimeout(max(c.Options().ReadTimeout, minSearchTimeout))
+	if cursor == 0 || !hasSmallValues(ctx, c) {
+		s.reading = byGetRange
+	}
+	for examined := 0; err == nil; {
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return !strings.HasPrefix(name, s.prefix+s.start) && !strings.HasPrefix(name, "{"+s.prefix+s.start)
+		})
+		next := redis.NewScanCmdResult(nil, 0, nil)
+		pipeline := c.Pipeline()
+		values := s.askValues(ctx, pipeline, names)
+		if cursor != 0 {
+			next = pipeline.Scan(ctx, cursor, pattern, scanStep)
+		}
+		if _, err = pipeline.Exec(ctx); err == nil || wire.IsReply(err) || errors.Is(err, redis.Nil) {
+			err = s.keepLocks(names, values)
+		}
+		if err != nil && wire.IsReply(err) && s.reading < byGet {
+			s.reading, err = s.reading+1, nil
+			continue
+		}
+		if examined += len(names); err != nil || cursor == 0 || examined >= maxExamined || len(s.keys) >= maxFound {
+			break
+		}
+		names, cursor, err = next.Result()
+	}
+	return cursor != 0, err
+}
+
+func hasSmallValues(ctx context.Context, c *redis.Client) bool {
+	used, err := strconv.ParseInt(c.InfoMap(ctx, "memory").Item("Memory", "used_memory"), 10, 64)
+	return err == nil && used <= smallKey*c.DBSize(ctx).Val()
+}
+
+// valueFunc returns the value of the name at an index, or its end. It is "" for what cannot be a lock.
+type valueFunc func(i int) (string, error)
+
+// askValues queues the reads. Its result may be called once the pipeline has run.
+func (s *scanner) askValues(ctx context.Context, pipeline redis.Pipeliner, names []string) valueFunc {
+	if s.reading == byMGet && len(names) > 0 {
+		reply := pipeline.MGet(ctx, names...)
+		return func(i int) (value string, _ error) {
+			if values := reply.Val(); i < len(values) {
+				value, _ = values[i].(string)
+			}
+			return value, reply.Err()
+		}
+	}
+	replies := make([]*redis.StringCmd, len(names))
+	for i, name := range names {
+		if s.reading == byGet {
+			replies[i] = pipeline.Get(ctx, name)
+		} else {
+			replies[i] = pipeline.GetRange(ctx, name, -tokenEnd, -1)
+		}
+	}
+	return func(i int) (string, error) {
+		if err := replies[i].Err(); err != nil && !isOtherData(err) {
+			return "", err
+		}
+		return replies[i].Val(), nil
+	}
+}
+
+// keepLocks adds the names whose values are our tokens to s.keys.
+func (s *scanner) keepLocks(names []string, values valueFunc) error {
+	for i := range names {
+		value, err := values(i)
+		if err != nil {
+			return err
+		}
+		if !isOurs(value) {
+			continue
+		}
+		stored, permit := wire.SplitPermit(names[i])
+		key, under := strings.CutPrefix(stored, s.prefix)
+		if under && permit < cli.MaxHolders && keyname.Check([]string{key}, s.prefix) == nil {
+			s.keys[key] = max(s.keys[key], permit+1)
+		}
+	}
+	return nil
+}
+
+// isOtherData reports whether a read failed because the key is gone, is not a string, or is outside the
+// user's keys.
+func isOtherData(err error) bool {
+	text := err.Error()
+	return errors.Is(err, redis.Nil) || strings.HasPrefix(text, "WRONGTYPE") ||
+		strings.HasPrefix(text, "NOPERM") && strings.Contains(text, "to access")
+}
+
+// escaped makes a text stand for itself in a pattern.
+func escaped(text string) string {
+	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(text)
+}
