@@ -30,18 +30,22 @@ func TestWhatIsNoResultIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	with := func(old, new string) string { return strings.Replace(string(whole), old, new, 1) }
 	for text, want := range map[string]string{
-		"":                                    "no JSON document",
-		string(whole[:200]):                   "no JSON document",
-		string(whole) + "{}":                  "no JSON document",
-		"[1]":                                 "no JSON document",
-		"null":                                "no result of this tool",
-		`{"tool":"other"}`:                    "no result of this tool",
-		"\xff\xfe{\x00":                       "UTF-16",
+		"":                                    "not valid JSON",
+		string(whole[:200]):                   "not valid JSON",
+		string(whole) + "{}":                  "not valid JSON",
+		"[1]":                                 "unexpected array at the top level",
+		"null":                                "not a result of this tool",
+		`{"tool":"other"}`:                    "not a result of this tool",
+		"{\r\n\r\n,}":                         "line 3",
+		with(`"given"`, `null`):               "at inputs.nodes",
+		with(`3004.2`, `null`):                "unexpected null at measured_ms",
+		`{"ping":"@{count=1}"}`:               "-Depth 10",
+		with(`"quorum":3`, `"quorum":3.5`):    "unexpected number 3.5 at quorum",
 		with(`"format":2`, `"format":3`):      "format 3, and 1 and 2 are known",
 		with(`"format":2`, `"format":0`):      "format 0",
 		`{"tool":"redlock-bench","format":2}`: "figures of 0 operations",
 		with(`"operation":"renew"`, `"operation":"acquire"`): `"acquire" where bench -json writes "renew"`,
-		with(`"quorum":3`, `"quorum":"3"`):                   "not as bench -json writes it",
+		with(`"quorum":3`, `"quorum":"3"`):                   "unexpected string at quorum",
 	} {
 		path := filepath.Join(t.TempDir(), "x.json")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

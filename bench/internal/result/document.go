@@ -2,11 +2,17 @@ package result
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/redlock-go/redlock/internal/textfile"
 )
 
 // Read reads a document of -json. An error names the file and says what to do.
@@ -22,24 +28,23 @@ func Read(path string) (*Result, error) {
 	return r, nil
 }
 
-// Parse reads the text of a document of -json.
+// Parse reads the text of a document of -json, also after an editor, a shell or a JSON tool has rewritten it.
 func Parse(text []byte) (*Result, error) {
-	if bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff}) {
-		return nil, errors.New("it is UTF-16, as PowerShell's > writes it; " +
-			"make it with: bench -json | Out-File -Encoding utf8 result.json")
+	text, err := canonical(textfile.Decode(text))
+	if err != nil {
+		return nil, err
 	}
-	text = bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))
 	var head struct {
 		Tool   string `json:"tool"`
 		Format int    `json:"format"`
-		Sweep  *Sweep `json:"sweep"`
+		Sweep  any    `json:"sweep"`
 	}
 	if err := json.Unmarshal(text, &head); err != nil {
-		return nil, fmt.Errorf("it is no JSON document (%w); make one with bench -json", err)
+		return nil, wrongValue(err)
 	}
 	switch {
 	case head.Tool != "redlock-bench":
-		return nil, errors.New("it is no result of this tool; make one with bench -json")
+		return nil, errors.New("it is not a result of this tool; make one with bench -json")
 	case head.Format != 1 && head.Format != 2:
 		return nil, fmt.Errorf("it has format %d, and 1 and 2 are known here; "+
 			"compare with the version that wrote it", head.Format)
@@ -49,7 +54,7 @@ func Parse(text []byte) (*Result, error) {
 	}
 	r := new(Result)
 	if err := json.Unmarshal(text, r); err != nil {
-		return nil, fmt.Errorf("it is not as bench -json writes it: %w", err)
+		return nil, wrongValue(err)
 	}
 	if r.Format == 1 {
 		r.Inputs.Loop = ClosedLoop // there was no other
@@ -63,7 +68,44 @@ func Parse(text []byte) (*Result, error) {
 			return nil, fmt.Errorf("it has %q where bench -json writes %q; it was edited", r.Results[o].Operation, o)
 		}
 	}
+	if !slices.Contains([]string{"embedded", "spawned", "given"}, r.Inputs.Nodes) {
+		return nil, fmt.Errorf("it has %q at inputs.nodes, not embedded, spawned or given; it was edited", r.Inputs.Nodes)
+	}
 	return r, nil
+}
+
+// nullFigure finds a measurement that was replaced by null, which would otherwise be read as 0.
+var nullFigure = regexp.MustCompile(`"(\w+_[mu]s|count|per_second)"\s*:\s*null`)
+
+// canonical decodes and encodes a document, which turns 2.0 and 2e0 into the 2 that an integer field needs.
+func canonical(text []byte) ([]byte, error) {
+	var document map[string]any
+	err := json.Unmarshal(text, &document)
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		line := 1 + bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n"))
+		return nil, fmt.Errorf("it is not valid JSON (line %d: %w); save only the standard output of one bench -json",
+			line, err)
+	}
+	if err != nil {
+		return nil, wrongValue(err)
+	}
+	if bytes.Contains(text, []byte(`"@{`)) {
+		return nil, errors.New("it was cut by ConvertTo-Json; add -Depth 10 to that command")
+	}
+	if found := nullFigure.FindSubmatch(text); found != nil {
+		return nil, wrongValue(fmt.Errorf("unexpected null at %s", found[1]))
+	}
+	if started, ok := document["started"].(string); ok { // Python and databases put a space after the date
+		document["started"] = strings.Replace(started, " ", "T", 1)
+	}
+	return json.Marshal(document)
+}
+
+func wrongValue(err error) error {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = fmt.Errorf("unexpected %s at %s", wrong.Value, cmp.Or(wrong.Field, "the top level"))
+	}
+	return fmt.Errorf("it is not as bench -json writes it: %w", err)
 }
 
 // WriteJSON prints a result or a sweep as one document; the types result and sweepResult describe them.

@@ -1,7 +1,9 @@
 package result_test
 
 import (
+	"bytes"
 	"encoding/json"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,4 +29,19 @@ func TestBothFormatsAreRead(t *testing.T) {
 	current := resulttest.Sample()
 	current.Format = 1
 	require.Equal(t, current, r, "the loop was always closed")
+}
+
+func TestRewrittenDocumentsAreRead(t *testing.T) {
+	plain, err := json.Marshal(resulttest.Sample())
+	require.NoError(t, err)
+	utf16 := []byte{0xff, 0xfe}
+	for _, b := range plain {
+		utf16 = append(utf16, b, 0)
+	}
+	floats := regexp.MustCompile(`(":\d+),`).ReplaceAll(plain, []byte("$1.0,"))
+	for _, text := range [][]byte{utf16, floats, bytes.Replace(plain, []byte("01T00"), []byte("01 00"), 1)} {
+		r, err := result.Parse(text)
+		require.NoError(t, err)
+		require.Equal(t, resulttest.Sample(), r)
+	}
 }
