@@ -83,6 +83,7 @@ type command struct {
 	stdout, stderr io.Writer
 	nodes          atomic.Pointer[nodes.Set] // set while there are nodes to stop
 	total          *result.Recorder          // what all callers recorded, once measured
+	sweep          sweepProgress
 }
 
 // abandon stops the nodes without waiting for the callers.
@@ -176,7 +177,7 @@ func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes
 		return nil, err
 	}
 	probes := nodes.StartProbes(set, l.From, s.Duration)
-	line := load.StartProgress(c.stderr, l)
+	line := load.StartProgress(c.stderr, l, c.sweep.text)
 	faults := faults.Start(set.Spawned, s.Faults, l.From)
 	l.Run(ctx)
 	partial := ctx.Err() != nil

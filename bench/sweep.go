@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/bench/internal/show"
+	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
 // runSweep is the whole command with -sweep.
@@ -23,7 +25,7 @@ func (c *command) runSweep(ctx context.Context, s settings.Settings) int {
 	switch {
 	case err == nil && printErr == nil && swept.Partial: // as of a single run, where a missing file comes second
 		c.complain(fmt.Errorf("interrupted with %d of %d runs measured, at least in part: the sweep is partial",
-			len(swept.Sweep.Runs), s.Runs*len(result.Steps(s.Sweep))))
+			len(swept.Sweep.Runs), c.sweep.steps))
 		return exitInterrupted
 	case swept.Sweep.Locks() == 0:
 		c.complain(fmt.Errorf("no lock could be taken in any run: %s", swept.Sweep.Runs[0].FirstFailure()))
@@ -41,13 +43,16 @@ func (c *command) measureSweep(ctx context.Context, s settings.Settings) (*resul
 		Tool: "redlock-bench", Format: result.Format,
 		Sweep: result.Sweep{Over: s.Sweep, Runs: []*result.Result{}},
 	}
+	c.sweep = sweepProgress{steps: s.Runs * len(result.Steps(s.Sweep)), each: s.WarmUp() + s.Duration}
 	measure := func(set *nodes.Set, step result.Step) error {
 		if step.RTT > 0 {
 			set.SetRTT(step.RTT)
 		}
+		c.sweep.next(time.Now())
 		r, err := c.measureOn(ctx, s.At(step), set)
 		if err == nil && (!r.Partial || r.MeasuredMs > 0) { // an interrupted warm-up measured nothing
 			swept.Sweep.Runs = append(swept.Sweep.Runs, r)
+			_, _ = fmt.Fprintln(c.stderr, c.sweep.text(time.Now())+show.SweepRow(step, r))
 		}
 		return err
 	}
@@ -83,4 +88,28 @@ func (c *command) printSweep(s settings.Settings, swept *result.SweepResult) err
 		return result.WriteJSON(c.stdout, swept)
 	}
 	return show.WriteSweepTable(c.stdout, swept)
+}
+
+// sweepProgress is how far a sweep has come. The zero value stands for a single run, and has no text.
+type sweepProgress struct {
+	step, steps  int
+	each         time.Duration // as planned at first, then the mean of the steps so far
+	first, begun time.Time     // when the first and the current step began
+}
+
+func (p *sweepProgress) next(now time.Time) {
+	if p.step == 0 {
+		p.first = now
+	} else {
+		p.each = now.Sub(p.first) / time.Duration(p.step)
+	}
+	p.step, p.begun = p.step+1, now
+}
+
+func (p *sweepProgress) text(now time.Time) string {
+	if p.steps == 0 {
+		return ""
+	}
+	left := time.Duration(p.steps-p.step)*p.each + max(p.each-now.Sub(p.begun), 0)
+	return fmt.Sprintf("step %d of %d, %s left; ", p.step, p.steps, units.Short(left.Round(time.Second)))
 }

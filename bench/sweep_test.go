@@ -30,6 +30,7 @@ func TestSweepOverNodesMeasuresEachNumberOfThem(t *testing.T) {
 		status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "200ms", "-json", "-report", path)
 		require.Equal(try, exitMeasured, status, stderr)
 		swept := parseSweep(t, stdout)
+		require.Regexp(try, `(?m)^step 3 of 5, \w+ left; 5 nodes: [\d.,]+ cycles/s`, stderr)
 		require.False(try, swept.Partial)
 		require.Equal(try, result.Format, swept.Format)
 		require.Equal(try, "nodes", swept.Sweep.Over)
@@ -77,4 +78,14 @@ func TestSweepWithoutAnyLockTellsWhy(t *testing.T) {
 	require.Contains(t, stderr, "no lock could be taken in any run: ")
 	require.Contains(t, stderr, "refused")
 	require.NotContains(t, stderr, "s3cret")
+}
+
+func TestTimeLeftFollowsTheStepsSoFar(t *testing.T) {
+	require.Empty(t, new(sweepProgress).text(time.Now()))
+	p := sweepProgress{steps: 5, each: 2 * time.Second}
+	p.next(time.Unix(0, 0))
+	require.Equal(t, "step 1 of 5, 9s left; ", p.text(time.Unix(1, 0)))
+	require.Equal(t, "step 1 of 5, 8s left; ", p.text(time.Unix(20, 0)), "the step is overdue")
+	p.next(time.Unix(20, 0))
+	require.Equal(t, "step 2 of 5, 1m20s left; ", p.text(time.Unix(20, 0)))
 }

@@ -21,13 +21,13 @@ type Progress struct {
 	group sync.WaitGroup
 }
 
-// StartProgress draws the line on w if w is a terminal.
-func StartProgress(w io.Writer, l *Load) *Progress {
+// StartProgress draws the line on w if w is a terminal. The line begins with what prefix returns.
+func StartProgress(w io.Writer, l *Load, prefix func(now time.Time) string) *Progress {
 	p := &Progress{done: make(chan struct{})}
 	if file, ok := w.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
 		return p
 	}
-	p.group.Go(func() { p.draw(w, l) })
+	p.group.Go(func() { p.draw(w, l, prefix) })
 	return p
 }
 
@@ -37,7 +37,7 @@ func (p *Progress) Stop() {
 	p.group.Wait()
 }
 
-func (p *Progress) draw(w io.Writer, l *Load) {
+func (p *Progress) draw(w io.Writer, l *Load, prefix func(time.Time) string) {
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
 	width := 0
@@ -47,7 +47,7 @@ func (p *Progress) draw(w io.Writer, l *Load) {
 			fmt.Fprintf(w, "\r%s\r", strings.Repeat(" ", width))
 			return
 		case now := <-tick.C:
-			line := progressLine(l, now)
+			line := prefix(now) + progressLine(l, now)
 			fmt.Fprintf(w, "\r%-*s", width, line)
 			width = max(width, len([]rune(line)))
 		}

@@ -241,17 +241,6 @@ func (r *Result) Answering() int {
 	return n
 }
 
-// Serving is the number of nodes that answered pings and do not refuse locks.
-func (r *Result) Serving() int {
-	n := r.Answering()
-	for _, node := range r.Nodes {
-		if node.Refuses != "" {
-			n--
-		}
-	}
-	return n
-}
-
 // FloorOf takes the quorum-th smallest p50 among the answering nodes. The fastest nodes grant an acquire, and it
 // waits for the last node of the quorum.
 func FloorOf(nodes []Node, quorum int, acquired Latencies) *Floor {

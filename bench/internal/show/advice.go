@@ -30,13 +30,13 @@ type advice struct {
 // advise is pure: all it says follows from the result. Nodes on this machine say nothing of others.
 func advise(r *result.Result) []advice {
 	if r.Inputs.Nodes != "given" && !slices.ContainsFunc(r.Nodes, func(n result.Node) bool { return n.RTTMs > 0 }) {
-		return []advice{adviseFailures(r), {Subject: "settings",
+		return append(adviseSlow(r), adviseFailures(r), advice{Subject: "settings",
 			Text: "measure your own nodes before you choose a node timeout or a ttl: " +
-				"-nodes a:6379,b:6379,c:6379"}}
+				"-nodes a:6379,b:6379,c:6379"})
 	}
 	timeout, given := adviseNodeTimeout(r)
 	given = append(given, adviseTTL(r, timeout), adviseFailures(r))
-	return append(given, adviseHosts(r)...)
+	return slices.Concat(adviseSlow(r), given, adviseHosts(r))
 }
 
 // adviseNodeTimeout also returns the timeout, as a base for the other advice. It leaves out nodes with a fault:
@@ -46,10 +46,16 @@ func adviseNodeTimeout(r *result.Result) (time.Duration, []advice) {
 	for _, f := range r.Faults {
 		faulty[f.Node] = true
 	}
-	var slowest result.Node
+	var slowest, farthest result.Node
 	for _, n := range r.Nodes {
-		if n.Ping.Count > 0 && !faulty[n.Node] && n.Ping.P999 >= slowest.Ping.P999 {
+		if n.Ping.Count == 0 || faulty[n.Node] {
+			continue
+		}
+		if n.Ping.P999 >= slowest.Ping.P999 {
 			slowest = n
+		}
+		if n.Ping.P50 > farthest.Ping.P50 {
+			farthest = n
 		}
 	}
 	if slowest.Ping.Count == 0 {
@@ -58,12 +64,16 @@ func adviseNodeTimeout(r *result.Result) (time.Duration, []advice) {
 	}
 	asked := roundTripsToWait * asDuration(slowest.Ping.P999)
 	timeout := niceAbove(max(asked, leastNodeTimeout))
-	text := fmt.Sprintf("at least %s, %d times the p99.9 of the slowest node's pings (%s, %s)",
+	text := fmt.Sprintf("at least %s, %d times the highest p99.9 of the pings (%s, %s)",
 		millisText(timeout), roundTripsToWait, slowest.Node, units.Latency(slowest.Ping.P999))
 	if asked < leastNodeTimeout {
 		text = "at least " + millisText(timeout) + ": a process can be paused for as long"
 	}
 	switch few := slowest.Ping.Count < enoughPings; {
+	case asDuration(farthest.Ping.P50) >= libraryNodeTimeout: // a median, so not a stall
+		return timeout, []advice{{Subject: "node timeout", Warning: true,
+			Text: fmt.Sprintf("%s answers in %s, so the default, 200 ms, is too short: set WithNodeTimeout to %s",
+				farthest.Node, units.Latency(farthest.Ping.P50), millisText(timeout))}}
 	case r.IsBusy():
 		return libraryNodeTimeout, []advice{{Subject: "node timeout",
 			Text: "this machine was too busy to tell. Keep the default, 200 ms, until you have measured on a " +
@@ -117,7 +127,7 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 
 // adviseFailures counts how many nodes may fail before locks cannot be taken.
 func adviseFailures(r *result.Result) advice {
-	n, serving := len(r.Nodes), r.Serving()
+	n := len(r.Nodes)
 	a := advice{Subject: "failures", Text: fmt.Sprintf("%s, quorum %d: ", units.Counted(n, "node"), r.Quorum)}
 	if spare := n - r.Quorum; spare > 0 {
 		a.Text += "locking works with up to " + units.Counted(spare, "failed node")
@@ -127,16 +137,9 @@ func adviseFailures(r *result.Result) advice {
 	if n > 2 && n%2 == 0 {
 		a.Text += fmt.Sprintf(", as with %d", n-1)
 	}
-	switch {
-	case serving < r.Quorum:
+	if _, _, unusable := sortNodes(r); len(unusable) > 0 {
 		a.Warning = true
-		a.Text += fmt.Sprintf(". Only %d could serve locks: too few for any lock", serving)
-	case serving == r.Quorum && n > serving:
-		a.Warning = true
-		a.Text += fmt.Sprintf(". Only %d could serve locks: no further one may fail", serving)
-	case serving < n:
-		a.Warning = true
-		a.Text += fmt.Sprintf(". Only %d could serve locks: %d more may fail", serving, serving-r.Quorum)
+		a.Text += ". " + unusableText(r)
 	}
 	return a
 }

@@ -46,7 +46,7 @@ func TestNodeTimeoutFollowsTheSlowestNode(t *testing.T) {
 		want string
 	}{
 		{0.4, "at least 10 ms: a process can be paused for as long"},
-		{1_400, "at least 15 ms, 10 times the p99.9 of the slowest node's pings (a:1, 1.40 ms). The default, 200 ms, is enough"},
+		{1_400, "at least 15 ms, 10 times the highest p99.9 of the pings (a:1, 1.40 ms). The default, 200 ms, is enough"},
 		{20_000, "at least 200 ms, "},
 		{20_001, "WARNING at least 250 ms, "},
 		{900_000, "WARNING at least 10 s, "},
@@ -61,7 +61,7 @@ func TestNodesWithAFaultOrWithoutAnAnswerSayNothingOfTheNodeTimeout(t *testing.T
 	r.Nodes[1].Ping.P999 = 3_000
 	r.Nodes[2] = result.Node{Node: "c:1", Failures: 9}
 	r.Faults = []result.FaultSpan{{Node: "a:1"}}
-	require.Contains(t, advised(r, "node timeout"), "at least 30 ms, 10 times the p99.9 of the slowest node's pings (b:1")
+	require.Contains(t, advised(r, "node timeout"), "at least 30 ms, 10 times the highest p99.9 of the pings (b:1")
 	r.Faults = append(r.Faults, result.FaultSpan{Node: "b:1"})
 	require.Contains(t, advised(r, "node timeout"), "unknown")
 	r.Faults, r.Nodes[1].Ping.Count = nil, 40
@@ -111,9 +111,9 @@ func TestAdviceCountsTheFailuresThatAreSurvived(t *testing.T) {
 	}
 	r := quorumOf(100, names...)
 	r.Nodes[0].Ping.Count = 0
-	require.Contains(t, advised(r, "failures"), "Only 4 could serve locks: 1 more may fail")
+	require.Contains(t, advised(r, "failures"), "a:1 could not serve locks, so only 1 more may fail")
 	r.Nodes[1].Ping.Count, r.Nodes[2].Ping.Count = 0, 0
-	require.Contains(t, advised(r, "failures"), "Only 2 could serve locks: too few for any lock")
+	require.Contains(t, advised(r, "failures"), "a:1, b:1, c:1 could not serve locks, so no quorum is left")
 }
 
 func TestNodesThatFailTogetherAreNamed(t *testing.T) {

@@ -34,7 +34,7 @@ func WriteComparison(w io.Writer, beforeName, afterName string, before, after *r
 
 func setUp(r *result.Result) string {
 	return fmt.Sprintf("%s, %s, %s, ttl %s%s; %s; measured for %s", units.Counted(len(r.Nodes), r.Inputs.Nodes+" node"),
-		units.Counted(r.Inputs.Callers, "caller"), units.Counted(r.Inputs.Keys, "key"), units.Time(r.Inputs.TTLMs),
+		loadText(r.Inputs), units.Counted(r.Inputs.Keys, "key"), units.Time(r.Inputs.TTLMs),
 		lockText(r.Inputs), r.Started.UTC().Format(time.DateTime+" UTC"), units.Time(r.MeasuredMs))
 }
 

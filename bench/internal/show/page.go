@@ -48,15 +48,15 @@ type page struct {
 	Around []fact // the environment
 }
 
-// tile is a prominent figure.
-type tile struct{ Name, Value string }
+// tile is a prominent figure. One with a text is a finding, and takes a whole row.
+type tile struct{ Name, Value, Text string }
 
 type example struct{ Name, Text string }
 
 // grid is a table. On a narrow screen each row becomes a card, and its cells show the names of their
-// columns; a heat map stays a table.
+// columns; one with a class stays a table.
 type grid struct {
-	Title, Class string // Class: "" or "heat"
+	Title, Class string // Class: "", "heat" or "steps"
 	Head         []string
 	Rows         [][]cell
 }
@@ -79,7 +79,7 @@ func pageOf(r *result.Result) page {
 		Title:           pageTitle(r),
 		Headline:        pageHeadline(r),
 		Banner:          pageBanner(r),
-		Tiles:           pageTiles(r),
+		Tiles:           append(pageTiles(r), nodeTiles(r)...),
 		When:            r.Started.UTC().Format("2006-01-02 15:04:05 UTC"),
 		CycleText:       cycleText(r),
 		Operations:      both(func(s size) chart { return operationsChart(r, s) }),
@@ -101,7 +101,7 @@ func pageOf(r *result.Result) page {
 			p.Faulty = append(p.Faulty, example{n.Node + " left pings unanswered, the last with", n.Error})
 		}
 		if n.Refuses != "" {
-			p.Faulty = append(p.Faulty, example{n.Node + " refused locks", n.Refuses})
+			p.Faulty = append(p.Faulty, example{n.Node + " could not serve locks", n.Refuses})
 		}
 	}
 	if len(r.Nodes) > 0 {

@@ -85,7 +85,7 @@ func TestReportTellsTheFiguresInSentences(t *testing.T) {
 		"Failed: 3 of 12,348 (0.02 %) at acquire.", "redlock-bench, 2026-11-29 20:00:00 UTC",
 		"The floor is 300 µs: the p50 of pings to the 3rd fastest node, a:1.", "1.50 times the floor",
 		`acquire, held, for example: redlock: acquire "k": the key is held`, "c:1 left pings unanswered, the last with: dial tcp",
-		"F1 stop:2@3s+500ms on c:1, from 3.0 s to 3.5 s", "F2 cut:1@4s on b:1, at 4.0 s", "F3 kill:0@5s on a:1, from 5.0 s to 6.0 s",
+		"F1 c:1 was stopped for 500 ms (stop:2@3s+500ms)", "F2 b:1 lost its connections", "F3 a:1 was down for 1 s",
 		"F4 stop:9@5s+1s on x:1 could not be done: operation not permitted (not in the chart)",
 		"A caller starts its next cycle when the last one is over.", "failures: 5 nodes, quorum 3", "ttl 10 s", "warm up 300 ms", "go go1.26",
 	} {
@@ -126,7 +126,7 @@ func TestReportOfLessThanEverything(t *testing.T) {
 	}{
 		"no time line": {func(r *result.Result) { r.Timeline, r.Faults = nil, nil }, []string{"This result has no time line"}, 4},
 		"partial":      {func(r *result.Result) { r.Partial = true }, []string{"Partial: interrupted after 3.00 s of 1m30s."}, 6},
-		"no floor":     {func(r *result.Result) { r.Floor = nil }, []string{"These nodes are so near"}, 6},
+		"no floor":     {func(r *result.Result) { r.Floor = nil }, []string{"less time than a ping to the 3rd fastest node"}, 6},
 		"contention": {func(r *result.Result) { r.Floor, r.Inputs.Contend = nil, true },
 			[]string{"with the time they waited for other callers.", "A full cycle is acquire and release together.", "Each node was pinged"}, 6},
 		"no failures": {func(r *result.Result) { r.Failures = nil }, []string{"No call failed."}, 6},
@@ -140,7 +140,7 @@ func TestReportOfLessThanEverything(t *testing.T) {
 			for i := range r.Timeline {
 				r.Timeline[i] = result.Moment{FromMs: r.Timeline[i].FromMs, ToMs: r.Timeline[i].ToMs, Failed: 1}
 			}
-		}, []string{"No lock could be taken on 5 nodes by 16 callers in 3.00 s.", "No lock was taken: redlock: acquire", "no acquire was granted",
+		}, []string{"No lock could be taken on 5 nodes with 16 callers in 3.00 s.", "No lock was taken: redlock: acquire", "no acquire was granted",
 			"none went well", "3 of 3 (100 %) at acquire"}, 6},
 		"nothing at all": {func(r *result.Result) {
 			*r = result.Result{Results: []result.OperationResult{{Operation: "acquire"}, {Operation: "renew"}, {Operation: "release"}, {Operation: "full cycle"}}}
@@ -153,8 +153,8 @@ func TestReportOfLessThanEverything(t *testing.T) {
 		"open loop": {func(r *result.Result) {
 			r.Inputs.Loop, r.Inputs.Rate = result.OpenLoop, 5000
 			r.Schedule = &result.Starts{Scheduled: 15000, Late: 70, NotStarted: 8}
-		}, []string{"on a schedule of 5,000 starts a second, took 12,345 locks",
-			"Of 15,000 scheduled starts, 70 were late by more than 10 ms and 8 were never made.", "That counts from the schedule"}, 6},
+		}, []string{"On 5 nodes, a schedule of 5,000 starts a second took 12,345 locks",
+			"Of 15,000 scheduled starts, 70 came late by more than 10 ms and 8 never came.", "That counts from the schedule"}, 6},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := eventful()

@@ -10,7 +10,7 @@ import (
 
 func pageTitle(r *result.Result) string {
 	nodes := units.Counted(len(r.Nodes), strings.TrimPrefix(r.Inputs.Nodes, "given")+" node")
-	return fmt.Sprintf("%s, %s, %s: what a lock costs", nodes, units.Counted(r.Inputs.Callers, "caller"), started(r))
+	return fmt.Sprintf("%s, %s, %s: what a lock costs", nodes, loadText(r.Inputs), started(r))
 }
 
 // solid keeps a number and its unit on one line.
@@ -19,20 +19,16 @@ func solid(text string) string { return strings.ReplaceAll(text, " ", "\u00a0") 
 // pageHeadline is the summary, in sentences, for readers of nothing else.
 func pageHeadline(r *result.Result) []string {
 	on := describeNodes(r)
-	load := units.Counted(r.Inputs.Callers, "caller")
+	load := loadText(r.Inputs)
 	acquired := r.Results[result.Acquire]
 	if r.Locks() == 0 {
 		return []string{
-			fmt.Sprintf("No lock could be taken on %s by %s in %s.", on, load, units.Time(r.MeasuredMs)),
+			fmt.Sprintf("No lock could be taken on %s with %s in %s.", on, load, units.Time(r.MeasuredMs)),
 			failureSentence(r),
 		}
 	}
-	took := "took"
-	if r.Inputs.Loop == result.OpenLoop {
-		took = fmt.Sprintf("on a schedule of %s starts a second, took", units.Count(int64(r.Inputs.Rate)))
-	}
 	return []string{
-		fmt.Sprintf("On %s, %s %s %s in %s: %s a second.", on, load, took, units.Counted(int(r.Locks()), "lock"),
+		fmt.Sprintf("On %s, %s took %s in %s: %s a second.", on, load, units.Counted(int(r.Locks()), "lock"),
 			solid(units.Time(r.MeasuredMs)), units.Rate(acquired.PerSecond)),
 		fmt.Sprintf("Half of the acquires took no longer than %s (p50), 99 of 100 no longer than %s (p99)%s.",
 			solid(units.Latency(acquired.P50)), solid(units.Latency(acquired.P99)), waitText(r)),
@@ -61,7 +57,7 @@ func lateness(r *result.Result) string {
 	if r.Schedule == nil || r.Schedule.Late+r.Schedule.NotStarted == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" Of %s scheduled starts, %s were late by more than %s and %s were never made.",
+	return fmt.Sprintf(" Of %s scheduled starts, %s came late by more than %s and %s never came.",
 		units.Count(r.Schedule.Scheduled), units.Count(r.Schedule.Late),
 		solid(units.Time(units.Millis(result.LateAfter))), units.Count(r.Schedule.NotStarted))
 }
@@ -107,17 +103,17 @@ func pageTiles(r *result.Result) []tile {
 	acquired := r.Results[result.Acquire]
 	if c := r.Contention; c != nil {
 		return []tile{
-			{"locks a second", units.Rate(acquired.PerSecond)},
-			{"hand-over, p50", latencyText(c.HandOver, c.HandOver.P50)},
-			{"longest wait", units.Latency(c.LongestWaitUs)},
-			{"failed calls", units.Count(r.FailedCalls())},
+			{Name: "locks a second", Value: units.Rate(acquired.PerSecond)},
+			{Name: "hand-over, p50", Value: latencyText(c.HandOver, c.HandOver.P50)},
+			{Name: "longest wait", Value: units.Latency(c.LongestWaitUs)},
+			{Name: "failed calls", Value: units.Count(r.FailedCalls())},
 		}
 	}
 	return []tile{
-		{"locks a second", units.Rate(acquired.PerSecond)},
-		{"acquire, p50", latencyText(acquired.Latencies, acquired.P50)},
-		{"acquire, p99", latencyText(acquired.Latencies, acquired.P99)},
-		{"failed calls", units.Count(r.FailedCalls())},
+		{Name: "locks a second", Value: units.Rate(acquired.PerSecond)},
+		{Name: "acquire, p50", Value: latencyText(acquired.Latencies, acquired.P50)},
+		{Name: "acquire, p99", Value: latencyText(acquired.Latencies, acquired.P99)},
+		{Name: "failed calls", Value: units.Count(r.FailedCalls())},
 	}
 }
 
@@ -130,6 +126,10 @@ func nodesTitle(r *result.Result) string {
 
 // floorSentence says how near an acquire is to what the network allows, or why nobody can tell.
 func floorSentence(r *result.Result) string {
+	last := "the " + units.Ordinal(r.Quorum) + " fastest node"
+	if len(r.Nodes) == 1 {
+		last = "the only node"
+	}
 	switch {
 	case r.Floor != nil:
 	case r.Inputs.Nodes == "embedded":
@@ -139,14 +139,12 @@ func floorSentence(r *result.Result) string {
 	case r.Answering() < r.Quorum || r.Locks() == 0:
 		return "The floor is unknown: no quorum of nodes answered pings, or no lock was taken."
 	default:
-		return "These nodes are so near that a ping takes as long as an acquire. Both measure this machine, and not " +
-			"a network."
+		return "An acquire took less time than a ping to " + last + " (p50), so the pings give no floor."
 	}
 	f := r.Floor
-	sentence := fmt.Sprintf("The floor is %s: the p50 of pings to the %s fastest node, %s. No quorum can answer "+
-		"sooner. "+
+	sentence := fmt.Sprintf("The floor is %s: the p50 of pings to %s, %s. No quorum can answer sooner. "+
 		"An acquire took %s (p50), %.2f times the floor.",
-		units.Latency(f.P50), units.Ordinal(r.Quorum), f.Node, units.Latency(r.Results[result.Acquire].P50), f.Ratio)
+		units.Latency(f.P50), last, f.Node, units.Latency(r.Results[result.Acquire].P50), f.Ratio)
 	if r.Inputs.Loop == result.OpenLoop {
 		sentence += " That counts from the schedule, with the time before a late start."
 	}

@@ -95,7 +95,7 @@ func sweepGrids(s result.Sweep) []grid {
 			}),
 		}
 	}
-	g := grid{Head: []string{s.Over, "cycles a second", "acquire p50", "acquire p99", "failed calls"}}
+	g := grid{Class: "steps", Head: []string{s.Over, "cycles a second", "acquire p50", "acquire p99", "failed calls"}}
 	for _, p := range s.Points() {
 		var failed int64
 		for _, r := range p.Runs {
@@ -127,8 +127,13 @@ func spreadText(s result.Spread, runs int, text func(float64) string) string {
 	return fmt.Sprintf("%s (%s–%s)", text(s.Median), text(s.Low), text(s.High))
 }
 
-// growth says up to where more callers bring more, and whether too many do harm.
+// growth says up to where more callers bring more, and whether too many do harm. For a sweep over
+// nodes, which always runs on one machine, it warns of that instead.
 func growth(s result.Sweep) string {
+	if s.Over == result.OverNodes {
+		return "All nodes share this machine with the callers, so each added node takes CPU time from the others. " +
+			"These figures do not show how nodes on separate hosts scale."
+	}
 	points := s.Points()
 	if s.Over != result.OverCallers || len(points) < 3 {
 		return ""
@@ -146,7 +151,7 @@ func growth(s result.Sweep) string {
 			bend = points[i]
 		}
 	}
-	return fmt.Sprintf("%s reach 80 %% of the best throughput. With %s it is %.0f %% of the best.",
+	return fmt.Sprintf("Throughput reaches 80 %% of its best with %s. With %s it is %.0f %% of the best.",
 		units.Counted(bend.Callers, "caller"), units.Count(int64(last.Callers)), 100*last.Rate().Median/best)
 }
 
@@ -163,6 +168,12 @@ func sweepExamples(swept *result.SweepResult) []example {
 		}
 	}
 	return all
+}
+
+// SweepRow is the outcome of one run, short enough to share a line with the progress of its sweep.
+func SweepRow(step result.Step, r *result.Result) string {
+	return fmt.Sprintf("%s: %s cycles/s, %s failed", stepText(step), units.Rate(r.Results[result.Cycle].PerSecond),
+		units.Count(r.FailedCalls()))
 }
 
 func stepText(s result.Step) string {

@@ -60,6 +60,7 @@ func TestSweepPageShowsThroughputWithLabelledAxes(t *testing.T) {
 			require.Equal(t, len(result.Steps(over)), strings.Count(chart, `class="mark"`), "a point for each step")
 		}
 		text := words(page)
+		require.Equal(t, over == result.OverNodes, strings.Contains(text, "All nodes share this machine"))
 		require.Contains(t, text, over+" cycles a second acquire p50 acquire p99 failed calls 1 1,005 (1,000–1,010) 450 µs 1.23 ms 6")
 		require.Contains(t, text, "acquire, held, for example: redlock: acquire")
 		for _, outside := range []string{"<script", "src=", "href=", "http://", "https://"} {
@@ -96,5 +97,5 @@ func TestSweepOverCallersSaysWhereItBends(t *testing.T) {
 	for i, r := range swept.Sweep.Runs {
 		r.Results[result.Cycle].PerSecond = []float64{1, 4, 16, 50, 60, 58, 57}[i%7]
 	}
-	require.Equal(t, "64 callers reach 80 % of the best throughput. With 4,096 it is 95 % of the best.", growth(swept.Sweep))
+	require.Equal(t, "Throughput reaches 80 % of its best with 64 callers. With 4,096 it is 95 % of the best.", growth(swept.Sweep))
 }

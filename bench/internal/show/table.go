@@ -34,7 +34,7 @@ func writeHead(b *strings.Builder, r *result.Result) {
 	in, env := r.Inputs, r.Environment
 	b.WriteString(wrapped(fmt.Sprintf("%s; a quorum is %d", describeNodes(r), r.Quorum), "", lineWidth))
 	b.WriteString(wrapped(fmt.Sprintf("%s, %s, ttl %s%s; %s, %s/%s, %s",
-		units.Counted(in.Callers, "caller"), units.Counted(in.Keys, "key"), units.Time(in.TTLMs), lockText(in),
+		loadText(in), units.Counted(in.Keys, "key"), units.Time(in.TTLMs), lockText(in),
 		env.Go, env.OS, env.Arch, units.Counted(env.CPUs, "CPU")), "", lineWidth))
 	b.WriteString(wrapped(fmt.Sprintf("%s; measured for %s, after a warm-up of %s",
 		loopText(in), units.Time(r.MeasuredMs), units.Time(in.WarmUpMs)), "", lineWidth))
@@ -119,7 +119,7 @@ func writeNodes(b *strings.Builder, r *result.Result) {
 			b.WriteString(wrapped(fmt.Sprintf("%s left pings unanswered: %s", n.Node, n.Error), "  ", lineWidth))
 		}
 		if n.Refuses != "" {
-			b.WriteString(wrapped(fmt.Sprintf("%s refused locks: %s", n.Node, n.Refuses), "  ", lineWidth))
+			b.WriteString(wrapped(fmt.Sprintf("%s could not serve locks: %s", n.Node, n.Refuses), "  ", lineWidth))
 		}
 	}
 }

@@ -2,16 +2,26 @@ package show
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
+// loadText names what sets the load. In an open loop that is the rate, because callers only stand by for it.
+func loadText(in result.Inputs) string {
+	if in.Loop == result.OpenLoop {
+		return "a schedule of " + units.Counted(in.Rate, "start") + " a second"
+	}
+	return units.Counted(in.Callers, "caller")
+}
+
 // loopText names the loop: figures of different loops cannot be compared.
 func loopText(in result.Inputs) string {
 	if in.Loop == result.OpenLoop {
-		return fmt.Sprintf("%s a second, on schedule", units.Counted(in.Rate, "start"))
+		return "at most " + units.Counted(in.Callers, "cycle") + " at once (-c)"
 	}
 	if in.Contend {
 		return "callers of " + units.Counted(in.Lockers, "locker") + " wait for each other"
@@ -49,33 +59,56 @@ func writeSchedule(b *strings.Builder, r *result.Result) {
 	}
 }
 
-// writeFaults shows each fault beside the outcome of the acquires planned during it.
 func writeFaults(b *strings.Builder, r *result.Result) {
-	if len(r.Faults) == 0 {
-		return
+	if len(r.Faults) > 0 {
+		b.WriteString("\nfaults\n")
 	}
-	t := table{left: 2}
-	t.row("fault", "node", "from", "to", "acquired", "failed", "max")
-	for _, f := range r.Faults {
-		m := during(r, f)
-		t.row(f.Fault, f.Node, faultTimeText(f.FromMs), faultTimeText(f.ToMs), units.Count(m.Acquired),
-			units.Count(m.Failed),
-			latencyText(result.Latencies{Count: m.Acquired}, m.Max))
+	for _, f := range shadedFaults(r, r.MeasuredMs) {
+		b.WriteString(wrapped(f.Text, "  ", lineWidth))
 	}
-	t.write(b)
-	for _, f := range r.Faults {
-		if f.Error != "" {
-			b.WriteString(wrapped(fmt.Sprintf("%s could not be done: %s", f.Fault, f.Error), "  ", lineWidth))
-		}
+}
+
+// faultText says what happened to the node, and to the callers meanwhile.
+func faultText(r *result.Result, f result.FaultSpan) string {
+	if f.Error != "" {
+		return fmt.Sprintf("%s on %s could not be done: %s", f.Fault, f.Node, f.Error)
 	}
+	verb, _, _ := strings.Cut(f.Fault, ":")
+	long := " for " + units.Time(math.Round(f.ToMs-f.FromMs))
+	what := map[string]string{
+		"stop": "was stopped" + long, "kill": "was down" + long, "hang": "was unreachable" + long,
+		"delay": "was slowed" + long, "restart": "was restarted", "cut": "lost its connections",
+	}[verb]
+	name := f.Fault
+	if slices.ContainsFunc(r.Faults, func(other result.FaultSpan) bool {
+		return other.Node != f.Node && other.Error == "" && other.FromMs < f.ToMs && f.FromMs < other.ToMs
+	}) {
+		name += ", overlapping another fault"
+	}
+	text := fmt.Sprintf("%s %s (%s): ", f.Node, what, name)
+	m := during(r, f)
+	if m.Acquired+m.Failed == 0 {
+		return text + "no acquire began meanwhile"
+	}
+	failed := "none"
+	if m.Failed > 0 {
+		failed = units.Count(m.Failed)
+	}
+	text += fmt.Sprintf("of %s begun from %.1f s to %.1f s, %s failed",
+		units.Counted(int(m.Acquired+m.Failed), "acquire"), m.FromMs/1e3, m.ToMs/1e3, failed)
+	if m.Acquired > 0 {
+		text += "; the slowest grant took " + units.Latency(m.Max)
+	}
+	return text
 }
 
 // during sums up the pieces of the time line touched by a fault. It leaves out percentiles because they do not
 // add up.
 func during(r *result.Result, f result.FaultSpan) result.Moment {
-	sum := result.Moment{FromMs: f.FromMs, ToMs: f.ToMs}
+	sum := result.Moment{FromMs: f.FromMs}
 	for _, m := range r.Timeline {
 		if m.FromMs <= f.ToMs && m.ToMs > f.FromMs {
+			sum.FromMs, sum.ToMs = min(sum.FromMs, m.FromMs), m.ToMs
 			sum.Acquired += m.Acquired
 			sum.Failed += m.Failed
 			sum.Max = max(sum.Max, m.Max)
@@ -83,8 +116,6 @@ func during(r *result.Result, f result.FaultSpan) result.Moment {
 	}
 	return sum
 }
-
-func faultTimeText(millis float64) string { return fmt.Sprintf("%.2f s", millis/1e3) }
 
 // roundTripText tells which part of a node's round trip comes from -rtt.
 func roundTripText(r *result.Result, name string) string {

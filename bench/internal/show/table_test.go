@@ -85,7 +85,7 @@ func TestANodeThatRefusesLocksIsNamed(t *testing.T) {
 	r.Nodes[0].Refuses = "READONLY You can't write against a read only replica."
 	var b strings.Builder
 	require.NoError(t, WriteTable(&b, r))
-	require.Contains(t, b.String(), "a:1 refused locks: READONLY")
-	require.Contains(t, strings.Join(strings.Fields(b.String()), " "), "Only 3 could serve locks: no further one may fail")
-	require.Contains(t, words(reported(t, r)), "a:1 refused locks: READONLY")
+	require.Contains(t, b.String(), "a:1 could not serve locks: READONLY")
+	require.Contains(t, strings.Join(strings.Fields(b.String()), " "), "could not serve locks, so no other node may fail")
+	require.Contains(t, words(reported(t, r)), "a:1 could not serve locks: READONLY")
 }

@@ -53,20 +53,13 @@ type shaded struct {
 func shadedFaults(r *result.Result, end float64) []shaded {
 	var all []shaded
 	for i, f := range r.Faults {
-		s := shaded{Mark: fmt.Sprintf("F%d", i+1), From: f.FromMs, To: f.ToMs, Done: f.Error == ""}
-		s.Moment = s.To == s.From
-		if s.To < s.From {
-			s.To = end
+		if f.ToMs < f.FromMs {
+			f.ToMs = end
 		}
-		when := fmt.Sprintf("from %s to %s", secondsText(s.From), secondsText(s.To))
-		if s.Moment || secondsText(s.From) == secondsText(s.To) {
-			when = "at " + secondsText(s.From)
-		}
-		s.Text = fmt.Sprintf("%s on %s, %s", f.Fault, f.Node, when)
-		if !s.Done {
-			s.Text = fmt.Sprintf("%s on %s could not be done: %s", f.Fault, f.Node, f.Error)
-		}
-		all = append(all, s)
+		all = append(all, shaded{
+			Mark: fmt.Sprintf("F%d", i+1), From: f.FromMs, To: f.ToMs, Text: faultText(r, f),
+			Done: f.Error == "", Moment: f.ToMs == f.FromMs,
+		})
 	}
 	return all
 }
