@@ -10,13 +10,22 @@ import (
 // openCaller takes one scheduled start after the other, overdue ones first, until the time is over or ctx ends.
 // It never pauses after a failure: the schedule says when the next cycle begins.
 func (l *Load) openCaller(ctx context.Context, r *result.Recorder, keys []string) {
+	// Allocating a timer can wait for the garbage collector, and that wait would be added to the timer's duration.
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
 	for turn := 0; ctx.Err() == nil && time.Now().Before(l.until); turn++ {
 		n := l.next.Add(1) - 1
 		if n >= l.schedule.total {
 			return
 		}
 		due := l.schedule.at(n)
-		pause(ctx, time.Until(due))
+		if wait := time.Until(due); wait > 0 {
+			timer.Reset(wait)
+			select {
+			case <-ctx.Done():
+			case <-timer.C:
+			}
+		}
 		now := time.Now()
 		if late := now.Sub(due) > result.LateAfter; late && (ctx.Err() != nil || !now.Before(l.until)) {
 			l.skip(r, due, now)
