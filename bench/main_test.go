@@ -150,7 +150,7 @@ func TestHungNodeIsNamedThoughItNeverRefuses(t *testing.T) {
 		urls, _ := givenNodes(t, 2)
 		hung, err := net.Listen("tcp", "127.0.0.1:0") // the kernel connects, nobody answers
 		require.NoError(try, err)
-		defer hung.Close()
+		defer func() { _ = hung.Close() }()
 		nodes := strings.Join(append(urls, "redis://"+hung.Addr().String()), ",")
 		status, r, stderr := runJSON(t, t.Context(), "-nodes", nodes, "-d", "100ms", "-c", "2")
 		require.Equal(try, exitMeasured, status, stderr)

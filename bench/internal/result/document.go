@@ -69,7 +69,7 @@ func Parse(text []byte) (*Result, error) {
 		}
 	}
 	if !slices.Contains([]string{"embedded", "spawned", "given"}, r.Inputs.Nodes) {
-		return nil, fmt.Errorf("it has %q at inputs.nodes, not embedded, spawned or given; it was edited", r.Inputs.Nodes)
+		return nil, fmt.Errorf("it has %q at inputs.nodes, not embedded, spawned or given", r.Inputs.Nodes)
 	}
 	return r, nil
 }
