@@ -464,7 +464,7 @@ func TestCheckFindsSeveralServersBehindOneAddress(t *testing.T) {
 			f.SetRunID(fmt.Sprint("server", i))
 		}
 		var dials atomic.Int32
-		client := redis.NewClient(&redis.Options{Addr: "service:6379", Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		client := redis.NewClient(&redis.Options{Addr: w.nodes[0].Addr, Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return w.nodes[dials.Add(1)%3].Dial(ctx, network, addr)
 		}})
 		defer func() { _ = client.Close() }()
