@@ -125,14 +125,14 @@ func (p *stubProcess) Kill() error {
 // inWatch runs a guardian of a 20 s lock with a grace of 5 s and a reserve of 500 ms, and returns
 // what watch did.
 func inWatch(t *testing.T, act func(l *stubLock, p *stubProcess, g *guardian)) (told []string) {
-	return inWatchOf(t, run{ttl: 20 * time.Second, grace: 5 * time.Second}, 20*time.Second, act)
+	return inWatchOf(t, &run{ttl: 20 * time.Second, grace: 5 * time.Second}, 20*time.Second, act)
 }
 
-func inWatchOf(t *testing.T, r run, validity time.Duration, act func(l *stubLock, p *stubProcess, g *guardian)) (told []string) {
+func inWatchOf(t *testing.T, r *run, validity time.Duration, act func(l *stubLock, p *stubProcess, g *guardian)) (told []string) {
 	synctest.Test(t, func(t *testing.T) {
 		lock, p := newStubLock(validity), newStubProcess()
 		r.app = &cli.App{}
-		g := newGuardian(lock, &r)
+		g := newGuardian(lock, r)
 		var mu sync.Mutex
 		g.tell = func(format string, args ...any) {
 			mu.Lock()
@@ -293,7 +293,7 @@ func TestNodesThatDoNotRenewAreNotTakenForTheEndOfMaxHold(t *testing.T) {
 }
 
 // longRun is one where the allowance for drift is larger than the guardian's reserve.
-var longRun = run{ttl: time.Minute, grace: 15 * time.Second, maxHold: 90 * time.Second}
+var longRun = &run{ttl: time.Minute, grace: 15 * time.Second, maxHold: 90 * time.Second}
 
 const longValidity = time.Minute - time.Minute/100 - 2*time.Millisecond
 
