@@ -28,7 +28,7 @@ func TestPasswordFilesAreReadOrExplained(t *testing.T) {
 	servers[0].RequireAuth("pw")
 	put(t, "job", "me", time.Hour, servers...)
 	for content, want := range map[string]string{
-		"\uFEFFpw\r\n": "^$", "\xff\xfep\x00w\x00\r\x00\n\x00": "^$",
+		"\uFEFFpw\r\n": "^$", "\xff\xfep\x00w\x00\r\x00\n\x00": "^$", "\npw\n  \n": "^$",
 		"pw \r\n": "has a blank", `"pw"`: "includes the quotes", "# a\npw": "line break", "p\xe4": "not valid UTF-8",
 	} {
 		i.env["REDLOCK_PASSWORD_FILE"] = fileWith(t, content)

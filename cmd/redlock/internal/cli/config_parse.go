@@ -192,6 +192,8 @@ func (p *configParser) misread(name string, n *yaml.Node) string {
 		n.Value == "" && strings.ContainsRune("&|>", first) && n.Style&^blockStyles == 0,
 		n.Value == "" && freeText && hashedValue.MatchString(source):
 		return readAs(first)
+	case n.Style == 0 && !strings.Contains(source, n.Value) && n.Line < len(p.lines) && settingOn(p.lines[n.Line]) != "":
+		return "the next line is indented, so YAML reads it as part of this value"
 	case n.Style == 0 && curlyQuotes.MatchString(n.Value):
 		return "typographic quotes would become part of the value; use straight quotes"
 	case n.Style == 0 && freeText && strings.Trim(n.Value, "\u00A0") != n.Value:

@@ -83,6 +83,10 @@ func syntaxReason(line, problem string) string {
 		return "has control characters or a mix of encodings; save the file as plain text in UTF-8"
 	case strings.Contains(line, "\u00A0"):
 		return noBreakSpace
+	case strings.HasPrefix(line, "```"):
+		return "remove the Markdown fences around the settings"
+	case strings.HasPrefix(line, "//"), strings.HasPrefix(line, ";"):
+		return "comments begin with #"
 	case says("escape"), says("hexdecimal"), says("hexadecimal"):
 		return backslashes
 	case says("end of stream"):

@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/redlock-go/redlock/internal/textfile"
 )
+
+// outerLines matches the last line ending, and blank lines before and after the text.
+var outerLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
 
 // password takes the password from the environment, or from a file named there, which is how
 // containers provide secrets.
@@ -22,7 +26,7 @@ func (a *App) password(s *Settings) error {
 		if err != nil {
 			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err))
 		}
-		s.Password, s.passwordSource = strings.TrimRight(string(textfile.UTF8(content)), "\r\n"), file
+		s.Password, s.passwordSource = string(outerLines.ReplaceAll(textfile.UTF8(content), nil)), file
 		if s.Password == "" {
 			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %s is empty", file))
 		}

@@ -146,7 +146,7 @@ func misspelt(node string) string {
 	case strings.ContainsRune(quotes, last):
 		return "ends with a quotation mark; give the list without quotes"
 	case first == '-':
-		return "begins with a dash; in a YAML list, put a space after it"
+		return "begins with a dash; in a YAML list, align the dashes and put a space after each"
 	case strings.Trim(node, "0123456789") == "":
 		return "is a bare number; write host:port, without a space after the colon"
 	case strings.Contains(node, "://"):
