@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,40 +15,103 @@ import (
 	"github.com/redlock-go/redlock/internal/rooms"
 )
 
+const repositoryURL = "https://github.com/redlock-go/redlock/blob/main/"
+
 var (
 	namedTest   = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Z]\\w*)`")
 	definedTest = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)[A-Z]\w*)\(`)
+	codeBlock   = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	codeSpan    = regexp.MustCompile("`[^`]*`")
+	linkTarget  = regexp.MustCompile(`(?m)(?:\]\(|^\[[^]]+\]: +)([^)\s]+)`)
+	headingLine = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	notInAnchor = regexp.MustCompile(`[^\pL\pN_ -]`)
+	namedPage   = regexp.MustCompile(`\b(?:docs|model)/[\w/-]+\.md(?:#[\w-]+)?`)
 )
 
-func TestEveryTestNamedInTheDocsExists(t *testing.T) {
-	defined := make(map[string]bool)
-	require.NoError(t, filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
+// readFiles returns the text of the repository's files whose paths match the pattern, by path.
+func readFiles(t *testing.T, pattern string) map[string]string {
+	t.Helper()
+	wanted, texts := regexp.MustCompile(pattern), make(map[string]string)
+	require.NoError(t, fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && strings.HasPrefix(entry.Name(), ".") && path != ".":
-			return filepath.SkipDir
-		case !strings.HasSuffix(path, "_test.go"):
+		case entry.IsDir() && (name != "." && strings.HasPrefix(entry.Name(), ".") || name == "vendor" || name == "dist"):
+			return fs.SkipDir
+		case entry.IsDir() || !wanted.MatchString(name):
 			return nil
 		}
-		source, err := os.ReadFile(path)
-		for _, found := range definedTest.FindAllSubmatch(source, -1) {
-			defined[string(found[1])] = true
-		}
+		text, err := os.ReadFile(name)
+		texts[name] = strings.ReplaceAll(string(text), "\r\n", "\n")
 		return err
 	}))
-	pages, err := filepath.Glob("docs/*.md")
-	require.NoError(t, err)
-	named := 0
-	for _, page := range append(pages, "README.md", "CONTRIBUTING.md") {
-		text, err := os.ReadFile(page)
-		require.NoError(t, err)
-		for _, found := range namedTest.FindAllSubmatch(text, -1) {
-			named++
-			require.True(t, defined[string(found[1])], "%s names %s, which is in no test file", page, found[1])
+	require.NotEmpty(t, texts, pattern)
+	return texts
+}
+
+// resolves reports whether a file exists and has the heading, if any, that follows the # in target.
+func resolves(pages map[string]string, target string) bool {
+	file, anchor, _ := strings.Cut(target, "#")
+	if anchor == "" {
+		_, err := os.Stat(file)
+		return err == nil
+	}
+	text := pages[file] + pages[path.Join(file, "README.md")] // a folder shows its README
+	for _, heading := range headingLine.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+		if anchor == strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading[1]), ""), " ", "-") {
+			return true
 		}
 	}
-	require.Greater(t, named, 50, "of all the names in the tables")
+	return false
+}
+
+func TestDocsHaveNoBrokenLinks(t *testing.T) {
+	pages := readFiles(t, `\.md$`)
+	for page, text := range pages {
+		prose := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "code")
+		for _, link := range linkTarget.FindAllStringSubmatch(prose, -1) {
+			target, fromRoot := strings.CutPrefix(link[1], repositoryURL)
+			switch {
+			case strings.Contains(target, ":"):
+				continue
+			case strings.HasPrefix(target, "#"):
+				target = page + target
+			case !fromRoot:
+				target = path.Join(path.Dir(page), target)
+			}
+			if !resolves(pages, target) {
+				t.Errorf("%s links to %s, which does not exist", page, link[1])
+			}
+		}
+	}
+}
+
+func TestDocsNamedInTheCodeExist(t *testing.T) {
+	pages := readFiles(t, `\.md$`)
+	for file, text := range readFiles(t, `\.(go|lua|ya?ml)$|^(model|scripts)/|^(Make|Docker)file`) {
+		for _, target := range namedPage.FindAllString(text, -1) {
+			if !resolves(pages, target) {
+				t.Errorf("%s names %s, which does not exist", file, target)
+			}
+		}
+	}
+}
+
+func TestDocsNameOnlyTestsThatExist(t *testing.T) {
+	defined := make(map[string]bool)
+	for _, source := range readFiles(t, `_test\.go$`) {
+		for _, found := range definedTest.FindAllStringSubmatch(source, -1) {
+			defined[found[1]] = true
+		}
+	}
+	// The pages in contrib may name tests of other projects.
+	for page, text := range readFiles(t, `^(docs/.*|model/.*|\w+)\.md$`) {
+		for _, found := range namedTest.FindAllStringSubmatch(text, -1) {
+			if !defined[found[1]] {
+				t.Errorf("%s names %s, which is in no test file", page, found[1])
+			}
+		}
+	}
 }
 
 func TestTheProgramInTheWindowsPageBuilds(t *testing.T) {
