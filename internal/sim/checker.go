@@ -145,8 +145,8 @@ func (c *checker) isGranted(o *operation) {
 // held.
 func (c *checker) alone(o *operation) {
 	for _, h := range c.others(o) {
-		if c.mistakes.explain(h, o, o.lock.Token()) {
-			o.surplus = true
+		if c.mistakes.explain(h, o, o.lock.Token()) || slices.Contains(o.beside, h) {
+			o.surplus, o.beside, h.beside = true, append(o.beside, h), append(h.beside, o)
 			c.log.add("CHECKER", "%s and %s both hold the key, by mistakes of operators", h.name, o.name)
 		} else if left := h.lock.Validity(); left > 0 {
 			c.violate(OneHolder, "%s was granted %q while %s had %q, for %v more",

@@ -16,6 +16,7 @@ type operation struct {
 	nodes    []int         // that its locker was told of
 	lock     *redlock.Lock // nil until granted
 	resumed  bool          // lock is not the first handle
+	beside   []*operation  // the holders that it overlaps by mistakes; a Resume only continues that
 	offered  []string      // the tokens that Resume was called with
 	fence    int64
 	returned bool          // the acquire has come back
