@@ -20,6 +20,7 @@ import (
 
 // What keeps people waiting for such locks.
 
+// Contenders that each win a few nodes could split the votes forever.
 func TestFiftyContendersMakeProgress(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		var lockers []*Locker

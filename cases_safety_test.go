@@ -14,7 +14,7 @@ import (
 )
 
 // What goes wrong with the safety of such locks, one test for each kind of trouble that the other
-// files do not cover as a whole. docs/faults.md lists them all.
+// files do not cover as a whole.
 
 func (w *world) all(fault func(f *fakeNode)) {
 	for _, f := range w.nodes {
@@ -276,6 +276,7 @@ func TestAKeyThatWasStoredInSpiteOfAnErrorIsDeleted(t *testing.T) {
 	}
 }
 
+// A handle that is used after its end must not affect a later grant of the same key.
 func TestEveryGrantIsAHandleOfItsOwn(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open(WithOwner("one:1"))

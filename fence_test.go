@@ -425,6 +425,7 @@ func TestOnlyValuesThatCannotBeCountedOnFromFailAVote(t *testing.T) {
 	}
 }
 
+// Lua cannot count beyond 2⁵³, and a fence that started over would be rejected by the resource.
 func TestTheLargestNumberIsGivenAndNoneAfterIt(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open(WithFencing())

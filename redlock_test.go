@@ -271,6 +271,7 @@ func TestPlainSetNXOfAnotherClientExcludesOursAndTheReverse(t *testing.T) {
 	})
 }
 
+// With a shared token, the late undo of one attempt could delete the key of the next.
 func TestEveryAttemptHasAFreshToken(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open()
@@ -417,6 +418,7 @@ func TestClientsWithDefaultSettingsNeitherHangNorMisvote(t *testing.T) {
 	})
 }
 
+// A SET whose reply is lost may have run: the node is owed a release, and ErrHeld would be wrong.
 func TestALostReplyIsADebtNotARefusal(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open()

@@ -727,6 +727,7 @@ func TestADeadSubscriptionIsFoundAndMadeAnew(t *testing.T) {
 	})
 }
 
+// Operators must be able to see that callers are queueing for a key.
 func TestWaitingIsSeen(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		var mu sync.Mutex

@@ -223,6 +223,7 @@ func TestTLSIsForRedissAloneAndVerifiesUnlessToldOtherwise(t *testing.T) {
 	require.Error(t, err, "there is nothing to verify")
 }
 
+// The defaults of go-redis repeat commands and send greetings that old servers do not know.
 func TestClientsOfOpenAreTunedForLocks(t *testing.T) {
 	options, err := Parse([]string{"redis://h"}, 123*time.Millisecond)
 	require.NoError(t, err)

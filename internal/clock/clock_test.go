@@ -38,6 +38,7 @@ func TestEarlierIsTheOneThatIsReachedFirst(t *testing.T) {
 	require.Equal(t, awake, Earlier(slept, awake))
 }
 
+// The wall clock jumps both when it is set and after a suspension, but only the latter is elapsed time.
 func TestAStepOfTheWallClockMakesTheSensorLook(t *testing.T) {
 	slept, looks := 40*time.Second, 0
 	s := newSensor(func(time.Duration, time.Duration) time.Duration { looks++; return slept })

@@ -335,7 +335,7 @@ func TestRealServersKeepTheNumberOfAClockThatIsAhead(t *testing.T) {
 	require.NoError(t, k.Release(t.Context()))
 }
 
-// rightsOfLocks are those that docs/design.md names for locks, with fences.
+// rightsOfLocks are those that docs/nodes.md names for locks, with fences.
 const rightsOfLocks = "set get del exists pttl pexpire evalsha script|load info"
 
 func TestRealServersTheDocumentedRightsAreEnough(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/redistest"
 )
 
-// The model in docs/proof.md found this. A node votes in an attempt, and restarts without its keys before the
+// The model in model/README.md found this. A node votes in an attempt, and restarts without its keys before the
 // attempt is over. Meanwhile the holder renews on that node. So the node's vote must not count any more.
 func TestRealServersAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
 	t.Parallel()

@@ -20,6 +20,7 @@ func both(t *testing.T, test func(t *testing.T, b *bench)) {
 	t.Run("Over", func(t *testing.T) { inBubble(t, true, test) })
 }
 
+// A SET NX that go-redis retried would meet its own key and look like a refusal.
 func TestNoCommandIsSentAgainByTheClient(t *testing.T) {
 	require.True(t, new(command).NoRetry())
 }

@@ -199,6 +199,7 @@ func TestTheWaitIsBoundedByTheEarlierOfCtxAndWait(t *testing.T) {
 	}
 }
 
+// Retries after split votes must wait even if a coarse clock, as on Windows, shows no elapsed time.
 func TestTheDelayAfterALostAttemptFollowsItsReason(t *testing.T) {
 	const base, most = 50 * time.Millisecond, 500 * time.Millisecond
 	refused := Loss{Held: true, Gated: true, Refused: true}
