@@ -30,7 +30,7 @@ func (s *survey) noKeyPermission(f *facts) remark {
 	}
 	switch denialIn(f.set) {
 	case commandDenied:
-		return critical("%s (%s): no locks can be acquired there; docs/design.md lists the commands that locks need",
+		return critical("%s (%s): no locks can be acquired there; docs/nodes.md lists the commands that locks need",
 			barred("SET", f.set), replyText(f.set))
 	case keyDenied:
 		return warning("the node's user may not write the key that was tried, so the rest could not be checked; " +
