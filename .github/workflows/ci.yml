@@ -9,36 +9,28 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  linux:
+  check: # everything, with the oldest supported Go, which the pinned linters understand
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-        with: {fetch-depth: 0} # the linter compares with the released commit
+        with: {fetch-depth: 0} # some steps compare with the released commit
       - uses: actions/setup-go@v6
-        with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
+        with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends prometheus redis-server spin
       - run: sudo systemctl disable --now prometheus redis-server # tests start their own
       - run: .ci/run
 
-  others: # the tests that need no redis-server
+  test: # the tests that need no redis-server, with the latest Go
     strategy:
       fail-fast: false
-      matrix: {os: [windows-latest, macos-latest]}
+      matrix: {os: [ubuntu-latest, windows-latest, macos-latest]}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     env: {SIM_CONTROLS: none}
     steps:
+      - run: git config --global core.autocrlf false # tests read the docs and compare text files
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
-        with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
+        with: {go-version: stable, cache-dependency-path: "**/go.sum"}
       - run: go test ./...
-
-  analysis:
-    runs-on: ubuntu-latest
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
-        with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
-      - run: scripts/analysis
