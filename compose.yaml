@@ -4,7 +4,8 @@
 #
 # They fail together with this machine. In production run one of them on each of three hosts.
 x-node: &node
-  image: redis:8-alpine # valkey/valkey:8-alpine works too
+  image: redis:8-alpine # valkey/valkey:8-alpine works too, with the user valkey
+  user: redis # the image would run a shell command as root
   restart: unless-stopped
   environment:
     REDISCLI_AUTH: ${REDLOCK_PASSWORD:?set REDLOCK_PASSWORD}
