@@ -1,6 +1,9 @@
-# goreleaser release --clean; without a tag: goreleaser release --snapshot --clean --skip=docker
+# For GoReleaser 2.11.2. docs/releasing.md has the steps.
 version: 2
 project_name: redlock
+env:
+  - IMAGE={{ envOrDefault "REDLOCK_IMAGE" "redlock" }} # with the registry to push to
+git: {ignore_tags: ["contrib/*"]}
 before:
   hooks:
     - scripts/manpages dist-extra
@@ -14,9 +17,9 @@ builds:
     goos: [linux, darwin, windows]
     goarch: [amd64, arm64]
     mod_timestamp: "{{ .CommitTimestamp }}"
-  - id: redlock-bench
+  - id: bench
     main: ./bench
-    binary: redlock-bench
+    binary: bench # as go install names it
     env: [CGO_ENABLED=0, GOFLAGS=-buildvcs=true] # with the version for --version
     flags: [-trimpath]
     ldflags: [-s -w]
@@ -29,6 +32,7 @@ archives:
     files: [LICENSE, README.md, CHANGELOG.md, {src: "dist-extra/*", dst: extra}]
 nfpms:
   - formats: [deb, rpm]
+    ids: [redlock] # "bench" is too general a name for /usr/bin
     package_name: redlock
     maintainer: redlock-go <redlock-go@users.noreply.github.com>
     description: Locks on a quorum of Redis nodes, for the command line
@@ -41,12 +45,27 @@ nfpms:
       - {src: dist-extra/redlock.fish, dst: /usr/share/fish/vendor_completions.d/redlock.fish}
       - {src: "dist-extra/*.1.gz", dst: /usr/share/man/man1/}
       - {src: LICENSE, dst: /usr/share/doc/redlock/copyright}
-dockers_v2:
-  - images: ['{{ envOrDefault "REDLOCK_IMAGE" "redlock" }}'] # with the registry to push to
-    tags: ["v{{ .Version }}", latest]
-    dockerfile: Dockerfile.release
+dockers:
+  - image_templates: ["{{ .Env.IMAGE }}:v{{ .Version }}-amd64"]
+    goarch: amd64
     ids: [redlock]
-    platforms: [linux/amd64, linux/arm64]
+    dockerfile: Dockerfile.release
+    use: buildx
+    build_flag_templates: [--platform=linux/amd64, --provenance=false]
+  - image_templates: ["{{ .Env.IMAGE }}:v{{ .Version }}-arm64"]
+    goarch: arm64
+    ids: [redlock]
+    dockerfile: Dockerfile.release
+    use: buildx
+    build_flag_templates: [--platform=linux/arm64, --provenance=false]
+docker_manifests:
+  - name_template: "{{ .Env.IMAGE }}:v{{ .Version }}"
+    image_templates: &images
+      - "{{ .Env.IMAGE }}:v{{ .Version }}-amd64"
+      - "{{ .Env.IMAGE }}:v{{ .Version }}-arm64"
+  - name_template: "{{ .Env.IMAGE }}:latest"
+    image_templates: *images
+    skip_push: auto
 scoops:
   - repository: {owner: redlock-go, name: scoop-bucket}
     homepage: https://github.com/redlock-go/redlock
@@ -65,4 +84,5 @@ checksum: {name_template: checksums.txt}
 changelog: {disable: true} # CHANGELOG.md
 release:
   github: {owner: redlock-go, name: redlock}
-  draft: true
+  draft: false # the Scoop and winget manifests link to its files
+  prerelease: auto
