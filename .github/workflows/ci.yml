@@ -20,6 +20,7 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends prometheus redis-server spin
       - run: sudo systemctl disable --now prometheus redis-server # tests start their own
       - run: .ci/run
+      - run: scripts/test-install
 
   test: # the tests that need no redis-server, with the latest Go
     strategy:

@@ -6,7 +6,7 @@ require (
 	github.com/alicebob/miniredis/v2 v2.40.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
-	github.com/redlock-go/redlock v0.1.0
+	github.com/redlock-go/redlock v0.0.0-20261225044258-ab99c5e02465
 	github.com/stretchr/testify v1.12.1
 )
 
@@ -25,5 +25,3 @@ require (
 	golang.org/x/sys v0.50.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
-
-replace github.com/redlock-go/redlock => ../..
