@@ -3,7 +3,7 @@ version: 2
 project_name: redlock
 env:
   - IMAGE={{ envOrDefault "REDLOCK_IMAGE" "redlock" }} # with the registry to push to
-git: {ignore_tags: ["contrib/*"]}
+snapshot: {version_template: "0.0.0-snapshot-{{ .ShortCommit }}"} # the latest tag may be that of an adapter
 before:
   hooks:
     - scripts/manpages dist-extra
