@@ -29,6 +29,7 @@ type config struct {
 	cpuProfile string
 	memProfile string
 	rtts       []time.Duration // with nodes at these distances; none: on loopback
+	healthy    bool            // skip the measurements with stopped nodes
 	waiting    bool            // the workload is waiting, not cycles
 	trials     bool            // faults, and who fails how often
 	lockers    int             // in contention
@@ -121,6 +122,7 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 // flags sets c, but for two lists of names: their values depend on other flags.
 func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs := flag.NewFlagSet("peers", flag.ContinueOnError)
+	fs.BoolVar(&c.healthy, "healthy", false, "skip the measurements with stopped nodes")
 	fs.BoolVar(&c.trials, "trials", false, "do the same faults to every library, and count who fails how often")
 	fs.BoolVar(&c.waiting, "waiting", false, "let lockers wait for the same key")
 	const distances = "put the nodes at a distance: a list of `round trips`, such as 1ms,10ms,50ms"
@@ -151,6 +153,9 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 
 // checkWorkload refuses flags without effect.
 func (c config) checkWorkload(given map[string]bool) error {
+	if c.healthy && (c.waiting || c.trials || len(c.rtts) > 0) {
+		return errors.New("-healthy: not with -waiting, -trials or -rtt")
+	}
 	for _, name := range []string{"callers", "cpuprofile", "rtt"} {
 		if c.waiting && given[name] {
 			return fmt.Errorf("-%s: not with -waiting", name)

@@ -84,6 +84,7 @@ func TestBadFlagsAreNamed(t *testing.T) {
 		"-callers 0":        "-callers",
 		"-callers 4,4":      "-callers",
 		"-only redlock,foo": "-only",
+		"-healthy -trials":  "-healthy",
 		"-d 1ms":            "-d",
 		"-pool 7":           "-pool",
 		"-rounds 0":         "-rounds",

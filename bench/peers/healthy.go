@@ -15,7 +15,7 @@ const (
 	warmUpPerCaller = 3 * time.Millisecond
 )
 
-// runHealthy measures with every node up, one table per number of callers.
+// runHealthy measures with every node up, and prints a table per number of callers and one of CPU time.
 func (b *bench) runHealthy(ctx context.Context) (all results, err error) {
 	if b.probes, err = openProbes(ctx, b.urls); err != nil {
 		return nil, err
@@ -30,6 +30,8 @@ func (b *bench) runHealthy(ctx context.Context) (all results, err error) {
 			count(callers, "caller"), b.cfg.nodes, count(b.cfg.rounds, "round"), b.cfg.each)
 		b.printTable(all, healthyRows(b.libraries(), callers))
 	}
+	_, _ = fmt.Fprint(b.out, "\nCPU time of this process (client) and of all servers together: median (min–max)\n\n")
+	b.cpuTable(all).render(b.out)
 	return all, nil
 }
 
@@ -62,28 +64,14 @@ func (b *bench) turn(ctx context.Context, lib library, callers, round int) (m sa
 	if err != nil {
 		return samples{}, err
 	}
-	before, err := b.cpuSeconds(ctx)
+	before, err := b.usedCPU(ctx)
 	if err != nil {
 		return samples{}, err
 	}
 	m = b.measure(ctx, s, callers)
-	after, err := b.cpuSeconds(ctx)
-	m.cpu = after - before
+	after, err := b.usedCPU(ctx)
+	m.cpu = after.since(before)
 	return m, errors.Join(err, stopProfile())
-}
-
-// cpuSeconds is the CPU time of this process and of the servers. Other processes on the machine make
-// cycles slower, and change little here.
-func (b *bench) cpuSeconds(ctx context.Context) (float64, error) {
-	if len(b.probes) == 0 {
-		return 0, nil
-	}
-	own, err := processCPU()
-	if err != nil {
-		return 0, err
-	}
-	servers, err := b.probes.cpuSeconds(ctx)
-	return own.Seconds() + servers, err
 }
 
 // warmUp makes connections and loads scripts, and then clears the heap.

@@ -27,6 +27,7 @@ type library struct {
 	// The sections of -waiting in which it takes part; none for all.
 	sections []string
 	alone    bool // it serves one caller only
+	oneNode  bool // it uses only the first node
 }
 
 // A session is a library connected to its nodes. It is safe for concurrent use.
@@ -74,11 +75,11 @@ func libraries() []library {
 			waits: "the same with WithFailFast(true)",
 		},
 		{
-			name: nameRedislock, open: openRedislock,
+			name: nameRedislock, open: openRedislock, oneNode: true,
 			given: "bsm/redislock, Obtain with nil options (one attempt), the first node ALONE; " + clientGiven,
 		},
 		{
-			name: nameRueidislock, open: openRueidislock,
+			name: nameRueidislock, open: openRueidislock, oneNode: true,
 			given: "rueidis/rueidislock, TryWithContext (one attempt), the first node ALONE; " + rueidislockGiven,
 			waits: "rueidis/rueidislock for each locker, WithContext, the first node ALONE, woken by " +
 				"client-side caching; " + rueidislockGiven,

@@ -92,9 +92,11 @@ func (b *bench) runWorkload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	outage, err := b.runOutage(ctx)
-	if err != nil {
-		return err
+	var outage results
+	if !b.cfg.healthy {
+		if outage, err = b.runOutage(ctx); err != nil {
+			return err
+		}
 	}
 	printRatios(b.out, healthy, outage)
 	return nil

@@ -36,6 +36,7 @@ func TestEveryLibraryRunsItsCyclesOnRealServers(t *testing.T) {
 		for _, want := range []string{
 			"| rueidislock ", "| redlock, healthy just before ", "| redlock, 1 of 3 stopped ", "| redsync, 1 of 3 stopped ",
 			"rueidislock on ONE node", "rueidislock: rueidis/rueidislock, TryWithContext", "GOMAXPROCS", "redis-server",
+			"| client: floor ", "| servers: rueidislock, ONE node ",
 		} {
 			if !strings.Contains(out, want) {
 				t.Errorf("markdown %v: missing %q in\n%s", markdown, want, out)

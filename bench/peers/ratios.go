@@ -71,7 +71,7 @@ var (
 
 func printRatios(out output, healthy, outage results) {
 	printComparisons(out, slices.Concat(rateComparisons(healthy), latencyComparisons(healthy),
-		outageComparisons(outage)))
+		cpuComparisons(healthy), outageComparisons(outage)))
 }
 
 func printComparisons(out output, all []comparison) {

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"math"
-)
+import "fmt"
 
 // A series is one library at one number of callers in one condition of the nodes. Its slices have
 // one entry per round; NaN means no sample.
@@ -11,7 +8,7 @@ type series struct {
 	rate                                           []float64 // cycles per second
 	acquireP50, acquireP99, releaseP50, releaseP99 []float64 // seconds
 	allocated                                      []float64 // bytes per cycle; NaN where there was none
-	cpu                                            []float64 // seconds per cycle; NaN where nobody looked
+	clientCPU, serverCPU, cpu                      []float64 // seconds per cycle; cpu is the sum
 	acquireFailed, releaseFailed                   int       // over all rounds
 	stuck                                          int       // callers, over all rounds
 	failure                                        error     // one cause of the failed
@@ -24,10 +21,10 @@ func (s *series) add(m samples) {
 	s.releaseP50 = append(s.releaseP50, quantile(m.release, 0.50))
 	s.releaseP99 = append(s.releaseP99, quantile(m.release, 0.99))
 	s.allocated = append(s.allocated, ratio(float64(m.allocated), float64(m.cycles)))
-	s.cpu = append(s.cpu, ratio(m.cpu, float64(m.cycles)))
-	if m.cpu == 0 {
-		s.cpu[len(s.cpu)-1] = math.NaN()
-	}
+	cpu := m.cpu.per(len(m.release)) // the time includes the cycles that finished after the end
+	s.clientCPU = append(s.clientCPU, cpu.client)
+	s.serverCPU = append(s.serverCPU, cpu.servers)
+	s.cpu = append(s.cpu, cpu.client+cpu.servers)
 	s.acquireFailed += m.acquireFailed
 	s.releaseFailed += m.releaseFailed
 	s.stuck += m.stuck

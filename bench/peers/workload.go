@@ -42,7 +42,7 @@ type samples struct {
 	releaseFailed int
 	stuck         int
 	allocated     uint64          // bytes, by the whole process: the callers' own part is small and the same for all
-	cpu           float64         // seconds, of this process and the servers; 0 where nobody looked
+	cpu           cpuTime         // zero if it was not measured
 	acquire       []time.Duration // of the calls that succeeded
 	release       []time.Duration
 	failure       error // one of them, to name the cause
