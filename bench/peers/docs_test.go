@@ -40,6 +40,10 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	migration, err := filepath.Glob("../../docs/migration/*.md")
+	if err != nil || len(migration) == 0 {
+		t.Fatal("no pages in docs/migration:", err)
+	}
 	here, err := filepath.Abs(".")
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +61,7 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 			packages = append(packages, p)
 		}
 	}
-	for _, page := range append(pages, "../../README.md") {
+	for _, page := range slices.Concat(pages, migration, []string{"../../README.md"}) {
 		if filepath.Base(page) == "nodes.md" {
 			continue // one program in several files; a test of its own runs it
 		}
@@ -65,7 +69,7 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		dir := strings.TrimSuffix(filepath.Base(page), ".md")
+		dir := strings.NewReplacer("../", "", "/", "-", ".md", "").Replace(filepath.ToSlash(page))
 		for i, block := range goBlock.FindAllSubmatch(text, -1) {
 			source, name := string(block[1]), fmt.Sprintf("example%d.go", i)
 			if strings.HasPrefix(source, "package ") {
@@ -87,7 +91,8 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	if err := os.WriteFile(file, list, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	args := append([]string{"build", "-buildvcs=false", "-overlay", file, "-o", kept + string(filepath.Separator)}, packages...)
+	// With -o and a directory, go build would skip every package that is not a program.
+	args := append([]string{"build", "-buildvcs=false", "-overlay", file}, packages...)
 	if output, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
