@@ -98,8 +98,11 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	}
 }
 
-// withImports makes a file of functions.
+// withImports makes a file of functions, or of statements that use ctx and locker and set err.
 func withImports(source string) string {
+	if !strings.Contains("\n"+source, "\nfunc ") {
+		source = "func _(ctx context.Context, locker *redlock.Locker) (err error) {\n" + source + "return err\n}\n"
+	}
 	var imports strings.Builder
 	for name, path := range docsImports {
 		if regexp.MustCompile(`\b` + name + `\.`).MatchString(source) {
