@@ -15,7 +15,10 @@ import (
 	"github.com/redlock-go/redlock/internal/rooms"
 )
 
-const repositoryURL = "https://github.com/redlock-go/redlock/blob/main/"
+const (
+	repositoryURL = "https://github.com/redlock-go/redlock/blob/main/"
+	userPages     = `^(README|docs/.*)\.md$`
+)
 
 var (
 	namedTest   = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Z]\\w*)`")
@@ -92,6 +95,35 @@ func TestDocsNamedInTheCodeExist(t *testing.T) {
 		for _, target := range namedPage.FindAllString(text, -1) {
 			if !resolves(pages, target) {
 				t.Errorf("%s names %s, which does not exist", file, target)
+			}
+		}
+	}
+}
+
+func TestDocsForUsersNameNoTests(t *testing.T) {
+	testName := regexp.MustCompile(`(func )?\b(?:Test|Fuzz)[A-Z]\w*`)
+	for page, text := range readFiles(t, userPages) {
+		for _, found := range testName.FindAllStringSubmatch(text, -1) {
+			if found[1] == "" { // an example may declare a test
+				t.Errorf("%s names %s: describe the behaviour instead", page, found[0])
+			}
+		}
+	}
+}
+
+func TestDocsHaveNoDateButThatOfTheFigures(t *testing.T) {
+	date := regexp.MustCompile(`\b20\d\d-\d\d-\d\d\b|\b(\d\d? )?(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?, )?20\d\d\b`)
+	dates := func(text string) []string {
+		prose := strings.Fields(codeBlock.ReplaceAllString(text, ""))
+		return date.FindAllString(strings.Join(prose, " "), -1)
+	}
+	pages := readFiles(t, userPages)
+	measured := dates(pages["docs/benchmark.md"])
+	require.NotEmpty(t, measured, "the figures have a date")
+	for page, text := range pages {
+		for _, found := range dates(text) {
+			if found != measured[0] {
+				t.Errorf("%s has the date %s, but the figures are from %s", page, found, measured[0])
 			}
 		}
 	}
