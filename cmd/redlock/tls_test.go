@@ -47,11 +47,8 @@ func certificate(t *testing.T) (cert, key string) {
 func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
 	t.Parallel()
 	cert, key := certificate(t)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	node := listener.Addr().String()
-	_, port, _ := net.SplitHostPort(node)
-	require.NoError(t, listener.Close())
+	port := redistest.PortForTest(t)
+	node := net.JoinHostPort("127.0.0.1", port)
 	plain := redistest.ForTest(t, 1, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
 	config := filepath.Join(t.TempDir(), "config.yaml")
 	require.NoError(t, os.WriteFile(config, []byte("nodes: ["+node+"]\ncacert: "+cert+"\ncert: "+cert+"\nkey: "+key+"\nsni: nodes.example\n"), 0o600))

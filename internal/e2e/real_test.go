@@ -357,13 +357,9 @@ func TestRealServersPasswordUserAndDatabaseComeFromTheURL(t *testing.T) {
 // startTLS starts a server that speaks TLS at the address.
 func startTLS(t *testing.T, cert, key, clients string) (addr string) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	addr = listener.Addr().String()
-	require.NoError(t, listener.Close())
-	_, port, _ := net.SplitHostPort(addr)
+	port := redistest.PortForTest(t)
 	startReal(t, 1, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert, "--tls-auth-clients", clients)
-	return addr
+	return net.JoinHostPort("127.0.0.1", port)
 }
 
 func TestRealServersOverTLS(t *testing.T) {

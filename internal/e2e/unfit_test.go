@@ -108,12 +108,10 @@ func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
 
 func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 	startReal(t, 1) // skips without redis-server
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	addr := listener.Addr().(*net.TCPAddr)
-	require.NoError(t, listener.Close())
+	port := redistest.PortForTest(t)
+	addr := net.JoinHostPort("127.0.0.1", port)
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
-	text := fmt.Sprintf("port %d\nbind 127.0.0.1\ndir %s\nsentinel monitor main 127.0.0.1 1 1\n", addr.Port, filepath.Dir(config))
+	text := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %s\nsentinel monitor main 127.0.0.1 1 1\n", port, filepath.Dir(config))
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 	binary, err := redistest.Binary()
 	if err != nil {
@@ -123,7 +121,7 @@ func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 	require.NoError(t, sentinel.Start())
 	defer func() { _ = sentinel.Process.Kill(); _ = sentinel.Wait() }()
 	eventually(t, func() bool {
-		conn, err := net.Dial("tcp", addr.String())
+		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			return false
 		}
@@ -131,7 +129,7 @@ func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 	})
 	for name, open := range openers {
 		t.Run(name, func(t *testing.T) {
-			l := open(t, addr.String())
+			l := open(t, addr)
 			_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.ErrorContains(t, err, "if it is a Sentinel, give the address of an independent server")

@@ -3,6 +3,7 @@ package redistest
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -94,6 +95,8 @@ func TestKilledServerComesBackEmptyOnItsPort(t *testing.T) {
 	require.NoError(t, s.Kill())
 	require.NoError(t, s.Kill(), "a second Kill does nothing")
 	require.Error(t, c.Ping(ctx).Err())
+	_, err := claimPort(int(netip.MustParseAddrPort(addr).Port()))
+	require.Error(t, err, "another server could get the port meanwhile")
 	require.NoError(t, s.Restart())
 	require.Equal(t, addr, s.Addr())
 	require.ErrorIs(t, client(t, s).Get(ctx, "lost").Err(), redis.Nil)

@@ -3,18 +3,11 @@ package redistest
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"io"
 	"net"
 	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
-)
-
-const (
-	portTries = 20    // ports tried for one server
-	firstPort = 16384 // below every platform's ports for outgoing connections:
-	lastPort  = 32767 // see freePort
 )
 
 var errStopped = errors.New("it was stopped for good")
@@ -26,6 +19,7 @@ type Server struct {
 	binary string
 	args   []string
 	addr   string
+	claim  io.Closer // reserves the port until Stop
 	dir    string
 	clock  *clock // nil: it has the machine's time
 
@@ -101,7 +95,8 @@ func (s *Server) kill() error {
 	return nil
 }
 
-// Stop ends the process, paused or not, and removes its directory. Further calls do nothing.
+// Stop ends the process, paused or not, removes its directory and gives up its port. Further calls
+// do nothing.
 func (s *Server) Stop() error {
 	s.ops.Lock()
 	defer s.ops.Unlock()
@@ -112,7 +107,7 @@ func (s *Server) Stop() error {
 		return s.done("stop", err)
 	}
 	s.stopped = true
-	err := os.RemoveAll(s.dir)
+	err := errors.Join(os.RemoveAll(s.dir), s.claim.Close())
 	if s.clock != nil {
 		err = errors.Join(err, s.clock.close())
 	}
@@ -133,15 +128,15 @@ func (s *Server) done(operation string, err error) error {
 // another one.
 func startServer(binary string, k kind, args []string) (*Server, error) {
 	for try := 1; ; try++ {
-		port, err := freePort()
+		port, claim, err := freePort()
 		if err != nil {
 			return nil, err
 		}
 		dir, err := os.MkdirTemp("", "redistest-")
 		if err != nil {
-			return nil, fmt.Errorf("redistest: a directory for the server: %w", err)
+			return nil, fmt.Errorf("redistest: a directory for the server: %w", errors.Join(err, claim.Close()))
 		}
-		server := &Server{binary: binary, args: args, addr: address(port), dir: dir, backdate: !k.fresh}
+		server := &Server{binary: binary, args: args, addr: address(port), claim: claim, dir: dir, backdate: !k.fresh}
 		if k.skewable {
 			server.clock, err = newClock()
 		}
@@ -199,30 +194,4 @@ func (s *Server) launch(args, environment []string) (*process, error) {
 		environment = backdated(environment, s.dir)
 	}
 	return startProcess(s.binary, args, environment)
-}
-
-// given has the ports that this process has used: a server that was killed needs its port again.
-var given sync.Map
-
-// freePort returns a port without a listener. It is below the range that the system uses for
-// outgoing connections. A port in that range could be given to a client after Kill, and the client
-// could then connect to itself.
-func freePort() (int, error) {
-	var last error
-	for range portTries {
-		port := firstPort + rand.IntN(lastPort-firstPort+1)
-		if _, taken := given.LoadOrStore(port, true); taken {
-			continue
-		}
-		listener, err := net.Listen("tcp", address(port))
-		if err == nil {
-			return port, listener.Close()
-		}
-		last = err
-	}
-	return 0, fmt.Errorf("redistest: no free port in %d tries: %w", portTries, last)
-}
-
-func address(port int) string {
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 }
