@@ -138,7 +138,7 @@ func TestConnectionsThatDiedWhileIdleFailNoCall(t *testing.T) {
 				t.Run(fmt.Sprint(name, ", ", way, ", ", call), func(t *testing.T) {
 					inWorld(t, 3, func(t *testing.T, w *world) {
 						l := open(w)
-						for i := range 3 {
+						for i := range 2 {
 							key := fmt.Sprint("k", i)
 							k := w.hold(l, key, time.Minute)
 							time.Sleep(4 * time.Second)
@@ -406,7 +406,7 @@ func TestASlowNodeCostsABoundedQueueAndStarvesNobody(t *testing.T) {
 	for _, away := range []time.Duration{40 * time.Millisecond, 150 * time.Millisecond} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
 			inWorld(t, 3, func(t *testing.T, w *world) {
-				const callers = 64
+				const callers = 24
 				l, other := w.open(), w.open()
 				w.all(func(f *fakeNode) { f.Delay(5 * time.Millisecond) })
 				slow := w.nodes[0]

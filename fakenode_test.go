@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -168,6 +169,7 @@ func TestMain(m *testing.M) {
 		flag.Parse()
 		_ = flag.Set("test.skip", "^Example.*Fence") // see wide
 	}
+	debug.SetGCPercent(400)                // the heap is small, and each connection in memory leaves large buffers behind
 	redis.SetLogger(&logging.VoidLogger{}) // tests fail dials on purpose
 	// Clients given to New keep the client library's own way of dialling dead nodes, which ends up
 	// to a second after their Close.

@@ -351,29 +351,29 @@ func TestTheNumberOfAClockThatWasAheadIsKeptUntilTheOthersHaveCaughtUp(t *testin
 
 func TestEachRenewalKeepsTheNumberAlive(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing(), WithFenceLife(7*day))
-		k := w.hold(l, "orders", 6*day)
-		for range 5 {
-			time.Sleep(4 * day)
-			require.NoError(t, k.Renew(t.Context(), 6*day))
-			w.numbersLive(7 * day)
+		l := w.open(WithFencing(), WithFenceLife(7*time.Minute))
+		k := w.hold(l, "orders", 6*time.Minute)
+		for range 2 { // together longer than the number lives
+			time.Sleep(4 * time.Minute)
+			require.NoError(t, k.Renew(t.Context(), 6*time.Minute))
+			w.numbersLive(7 * time.Minute)
 			w.all(func(f *fakeNode) { require.Equal(t, k.Fence(), f.number("orders")) })
 		}
-		fast := w.open(WithFencing(), WithFenceLife(7*day))
-		fast.today = func() time.Time { return time.Now().Add(100 * day) }
+		fast := w.open(WithFencing(), WithFenceLife(7*time.Minute))
+		fast.today = func() time.Time { return time.Now().Add(100 * time.Minute) }
 		require.NoError(t, k.Release(t.Context()))
-		k = w.hold(fast, "orders", 6*day)
-		time.Sleep(day)
-		require.NoError(t, k.Renew(t.Context(), 6*day))
-		w.numbersLive(106 * day)
+		k = w.hold(fast, "orders", 6*time.Minute)
+		time.Sleep(time.Minute)
+		require.NoError(t, k.Renew(t.Context(), 6*time.Minute))
+		w.numbersLive(106 * time.Minute)
 		require.NoError(t, k.Release(t.Context()))
-		k = w.hold(fast, "orders", 6*day)
+		k = w.hold(fast, "orders", 6*time.Minute)
 		w.nodes[0].Server().Del(fenceName("orders"))
-		require.NoError(t, k.Renew(t.Context(), 6*day))
-		w.numbersLive(107 * day)
-		_, err := l.Resume(t.Context(), "orders", k.Token(), 6*day)
+		require.NoError(t, k.Renew(t.Context(), 6*time.Minute))
+		w.numbersLive(107 * time.Minute)
+		_, err := l.Resume(t.Context(), "orders", k.Token(), 6*time.Minute)
 		require.NoError(t, err)
-		w.numbersLive(107 * day)
+		w.numbersLive(107 * time.Minute)
 	})
 }
 

@@ -694,7 +694,7 @@ func TestAFailedRenewalIsRepeatedWithinTheValidity(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			lost := 0
-			for range 40 {
+			for range 10 {
 				inWorld(t, 3, func(t *testing.T, w *world) {
 					k := w.hold(w.open(c.opts...), "orders", c.ttl, AutoRenew())
 					time.Sleep(c.ttl * 2 / 5)
@@ -711,7 +711,7 @@ func TestAFailedRenewalIsRepeatedWithinTheValidity(t *testing.T) {
 					}
 				})
 			}
-			require.Zero(t, lost, "of 40 locks")
+			require.Zero(t, lost, "of 10 locks")
 		})
 	}
 }

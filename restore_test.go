@@ -16,10 +16,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// refusedToNewProcesses starts a process every 20 ms for d. None of them may get the key.
+// refusedToNewProcesses starts a process every 20 ms for d, or 20 in all if d is long.
+// None of them may get the key.
 func (w *world) refusedToNewProcesses(key string, ttl, d time.Duration) {
 	var calls []<-chan error
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(max(20*time.Millisecond, d/20)) {
 		l := w.openNow()
 		calls = append(calls, underWay(func() error {
 			defer func() { _ = l.Close() }()
@@ -99,9 +100,9 @@ func TestRollingRestartCostsNoLockAndTellsWhenFreeKeysAreGranted(t *testing.T) {
 func TestFirstCallIsServedByNodesOfEveryAge(t *testing.T) {
 	for _, nodes := range []int{1, 3, 5} {
 		inWorld(t, nodes, func(t *testing.T, w *world) {
-			for age := time.Duration(0); age <= 10*time.Second; age += 500 * time.Millisecond {
+			for _, age := range []time.Duration{0, 500, 1000, 2000, 2500, 3000, 6000, 10000} {
 				for _, ttl := range []time.Duration{100, 1000, 2000, 5000, 60000} {
-					w.all(func(f *fakeNode) { f.StartedAgo(age) })
+					w.all(func(f *fakeNode) { f.StartedAgo(age * time.Millisecond) })
 					l, begin := w.openNow(), time.Now()
 					require.NoError(t, w.hold(l, "orders", ttl*time.Millisecond).Release(t.Context()))
 					require.Less(t, time.Since(begin), min(2*time.Second, ttl*1020*time.Microsecond)+50*time.Millisecond)

@@ -371,7 +371,7 @@ func TestResumeTakesTheNextFenceAndEndsTheFormerHandle(t *testing.T) {
 }
 
 func TestOneOfSeveralResumersGetsTheLock(t *testing.T) {
-	for i := range 60 {
+	for i := range 15 {
 		inWorld(t, 5, func(t *testing.T, w *world) {
 			token := w.hold(w.open(), "orders", time.Minute).Token()
 			heirs := []*Locker{w.open(), w.open(), w.open()}

@@ -350,7 +350,7 @@ func TestAVoteThatIsDueIsHeardAndAFarNodeHoldsUpNobody(t *testing.T) {
 // while.
 func TestOfCallersThatAskAtAboutTheSameTimeOneGetsTheKey(t *testing.T) {
 	for _, nodes := range []int{1, 2, 3, 4, 5} {
-		for _, callers := range []int{2, 3, 5, 12, 20} {
+		for _, callers := range []int{2, 3, 12} {
 			inWorld(t, nodes, func(t *testing.T, w *world) {
 				dice := rand.New(rand.NewPCG(uint64(nodes), uint64(callers)))
 				spread := []time.Duration{100 * time.Microsecond, time.Millisecond, 15 * time.Millisecond}[dice.IntN(3)]

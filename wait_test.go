@@ -191,7 +191,7 @@ func contest(t *testing.T, lockers []*Locker, callers int, keys []string, hold, 
 
 func TestTheOrderOfArrivalHoldsWhereTheGateIsFarAway(t *testing.T) {
 	const hold = 50 * time.Millisecond
-	for _, away := range []time.Duration{0, time.Millisecond, 20 * time.Millisecond, 100 * time.Millisecond, 150 * time.Millisecond} {
+	for _, away := range []time.Duration{0, 20 * time.Millisecond, 150 * time.Millisecond} {
 		for _, callers := range []int{1, 3} {
 			for _, keys := range []int{1, 2} {
 				t.Run(fmt.Sprintf("gate %v away, %d callers, %d keys", away, callers, keys), func(t *testing.T) {

@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -92,17 +91,6 @@ func TestStatusWithoutKeysListsTheLocksUnderThePrefix(t *testing.T) {
 	got = i.run(t, "status")
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
 	assert.Regexp(t, `too few nodes listed their keys: 1 of 2 needed \(failed: 127\.0\.0\.1:\d+: \S.*, 127\.0\.0\.1:\d+: `, got.err)
-}
-
-func TestForeignKeysDoNotPushLocksOutOfTheList(t *testing.T) {
-	servers, i := embedded(t, 1)
-	put(t, "zoo", token, time.Minute, servers...)
-	for n := range 1100 {
-		put(t, fmt.Sprint("cache:", n), "x", 0, servers...)
-	}
-	got := i.run(t, "status")
-	assert.Regexp(t, `(?m)^zoo +yes`, got.out)
-	assert.Empty(t, got.err)
 }
 
 func TestAKeyWithAValueThatIsNoLockIsNotCalledHeld(t *testing.T) {

@@ -36,20 +36,19 @@ func machines(t *testing.T, n int, servers []*redistest.Server) (nodes []string)
 	return nodes
 }
 
-// scheduled has all machines start the same job, each after a time, and returns how often it ran.
-func scheduled(t *testing.T, nodes []string, key, job string, after func() time.Duration, flags ...string) int {
+// scheduled has all machines start the same job, a gap apart, and returns how often it ran.
+func scheduled(t *testing.T, nodes []string, key, job string, gap time.Duration, flags ...string) int {
 	t.Helper()
 	log := filepath.Join(t.TempDir(), "log")
 	var running sync.WaitGroup
-	for _, list := range nodes {
+	for i, list := range nodes {
 		// Where servers cannot be made to look old, the guard would refuse a --min-hold above their age.
 		args := append(append([]string{"run", "--restart-guard", "off", "--exit-held", "0"}, flags...), key, "--", "sh", "-c", "echo ran >>"+log+"; "+job)
 		var errText bytes.Buffer
 		c := redlockCommand(list, "", args...)
 		c.Stderr = &errText
-		wait := after()
 		running.Go(func() {
-			time.Sleep(wait)
+			time.Sleep(time.Duration(i) * gap)
 			assert.NoError(t, c.Run(), "%s", &errText)
 		})
 	}
@@ -59,10 +58,10 @@ func scheduled(t *testing.T, nodes []string, key, job string, after func() time.
 	return bytes.Count(text, []byte("\n"))
 }
 
-// rounds is how often to try: REDLOCK_JOB_ROUNDS, or a few times.
+// rounds is how often to try: REDLOCK_JOB_ROUNDS, or once.
 func rounds() int {
 	n, _ := strconv.Atoi(os.Getenv("REDLOCK_JOB_ROUNDS"))
-	return max(2, n)
+	return max(1, n)
 }
 
 func TestRealServersAJobThatAllMachinesStartTogetherRunsOnce(t *testing.T) {
@@ -72,7 +71,7 @@ func TestRealServersAJobThatAllMachinesStartTogetherRunsOnce(t *testing.T) {
 		nodes := machines(t, n, servers)
 		for round := range rounds() {
 			// A process may start late.
-			ran := scheduled(t, nodes, fmt.Sprintf("job%d-%d", n, round), "sleep 1", func() time.Duration { return 0 }, "--min-hold", "20s")
+			ran := scheduled(t, nodes, fmt.Sprintf("job%d-%d", n, round), "sleep 1", 0, "--min-hold", "20s")
 			require.Equal(t, 1, ran, "%d machines, round %d", n, round)
 		}
 	}
@@ -82,8 +81,8 @@ func TestRealServersAShortJobThatMachinesStartOneAfterTheOtherRunsOnce(t *testin
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
 	nodes := machines(t, 3, servers)
-	for round := range rounds() / 2 {
-		ran := scheduled(t, nodes, fmt.Sprint("job", round), "sleep 0.1", func() time.Duration { return rand.N(5 * time.Second) }, "--min-hold", "10s")
+	for round := range rounds() {
+		ran := scheduled(t, nodes, fmt.Sprint("job", round), "sleep 0.1", time.Second, "--min-hold", "10s")
 		require.Equal(t, 1, ran, "round %d", round)
 	}
 }

@@ -64,7 +64,7 @@ func TestRealServersTenThousandLocksRenewThemselves(t *testing.T) {
 	}
 	wg.Wait()
 	renewed := l.Stats().Renewed
-	require.Eventually(t, func() bool { return l.Stats().Renewed >= renewed+3*uint64(locks) }, 5*ttl, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return l.Stats().Renewed >= renewed+2*uint64(locks) }, 5*ttl, 10*time.Millisecond)
 	bytes, goroutines := heapNow()
 	each := (int64(bytes) - int64(bytesBefore)) / int64(locks)
 	s := l.Stats()

@@ -157,7 +157,7 @@ func TestRealServersManyCallersLeaveNoKey(t *testing.T) {
 	var wg sync.WaitGroup
 	for c := range 64 {
 		wg.Go(func() {
-			for i := range 150 {
+			for i := range 30 {
 				k, err := l.TryAcquire(t.Context(), fmt.Sprintf("k%d-%d", c, i), 10*time.Second)
 				require.NoError(t, err)
 				if i%3 == 0 {

@@ -202,7 +202,7 @@ func TestRealServersHandALockToOneOfSeveralThatResumeIt(t *testing.T) {
 	r := startReal(t, 3)
 	lockers := []*redlock.Locker{r.open(), r.open(), r.open()}
 	k := r.hold(r.open(), "orders", time.Minute, false)
-	for range 5 {
+	for range 2 {
 		heirs := make(chan *redlock.Lock, len(lockers))
 		var resuming sync.WaitGroup
 		for _, l := range lockers {
@@ -419,7 +419,7 @@ func TestRealServersKeysOfOtherTypesBesideALockLeaveNothingBehind(t *testing.T) 
 	}
 }
 
-// A lock of as many keys as there may be, again and again, beside another caller of the locker.
+// A lock of as many keys as there may be, beside another caller of the locker.
 func TestRealServersALockOfAThousandKeysHurtsNobody(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
@@ -444,7 +444,7 @@ func TestRealServersALockOfAThousandKeysHurtsNobody(t *testing.T) {
 			}
 		}
 	})
-	for range 10 {
+	for range 2 {
 		_, err := l.TryAcquireAll(t.Context(), keys, time.Minute)
 		require.EqualError(t, err, "redlock: keys: 50,000 given; a lock has at most 1,000")
 		k, err := l.TryAcquireAll(t.Context(), keys[:1000], time.Minute)

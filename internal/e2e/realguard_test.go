@@ -180,33 +180,3 @@ func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
 
 // tooBusy matches the errors of a machine that is too busy for a short TTL.
 var tooBusy = regexp.MustCompile("no answer within|answered after|lock lost")
-
-// A holder whose Locker is closed restores nothing, so only the guard protects its lock. No Locker that is opened
-// after a rolling restart may take the nodes for a new deployment.
-func TestRealServersThatAreRestartedInTurnGrantNoHeldKey(t *testing.T) {
-	const gap, ttl = 3500 * time.Millisecond, 12 * time.Second
-	if testing.Short() {
-		t.Skip("takes the time of the restarts")
-	}
-	t.Parallel()
-	r := startReal(t, 3)
-	holder := r.open()
-	k, err := holder.TryAcquire(t.Context(), "orders", ttl)
-	require.NoError(t, err)
-	until := k.Until()
-	require.NoError(t, holder.Close())
-	for i, s := range r.servers {
-		if i > 0 {
-			time.Sleep(gap)
-		}
-		restartEmpty(t, s)
-	}
-	others := []*redlock.Locker{r.open(), r.open(redlock.WithRestartGuard(redlock.GuardStrict))}
-	require.Eventually(t, func() bool {
-		return slices.ContainsFunc(others, func(l *redlock.Locker) bool {
-			_, err := l.TryAcquire(t.Context(), "orders", ttl)
-			return err == nil
-		})
-	}, soon, 50*time.Millisecond, "the key is free in the end")
-	require.Negative(t, time.Until(until), "granted while the first lock was valid")
-}

@@ -125,6 +125,9 @@ func TestRealServersConnectionsThatDiedWhileIdleFailNoCall(t *testing.T) {
 	t.Parallel()
 	for _, kind := range idleKinds {
 		for _, name := range slices.Sorted(maps.Keys(waysToDie)) {
+			if kind.opaque && name != "forgotten" { // the hardest way; the root package tries the others on such a client
+				continue
+			}
 			t.Run(kind.name+", "+name, func(t *testing.T) {
 				t.Parallel()
 				var proxies []*redistest.Proxy

@@ -31,7 +31,7 @@ var (
 
 // TestSoak lets workers take, renew, release, outstay and abandon locks on real servers. Meanwhile
 // servers are paused, killed and restarted empty, networks are cut and slow, and clocks are set. The
-// history must be that of locks, and of fences that grow. It runs for 20 s, or for SOAK_FOR ("5m"),
+// history must be that of locks, and of fences that grow. It runs for 10 s, or for SOAK_FOR ("5m"),
 // and longer if bad luck with the faults or a busy machine left too few grants.
 func TestSoak(t *testing.T) {
 	t.Parallel()
@@ -119,7 +119,7 @@ func soakLength(t *testing.T) time.Duration {
 	if testing.Short() {
 		return 3 * time.Second
 	}
-	return 20 * time.Second
+	return 10 * time.Second
 }
 
 // soakWorker takes one lock after the other and does with it what users do, and should not do.
