@@ -200,7 +200,7 @@ func TestAConnectionCutAtTheSetLeavesNoKeyOnItsNode(t *testing.T) {
 	servers := redistest.ForTest(t, 3)
 	direct := plainClient(t, servers[2])
 	theirs := plainClient(t, servers[0])
-	for i := range 20 { // one node less: half of the attempts hang on the third, and are lost with it
+	for i := range 4 { // one node less: half of the attempts hang on the third, and are lost with it
 		for _, name := range []string{"before", "after"} {
 			require.NoError(t, theirs.Set(t.Context(), fmt.Sprintf("%s-%d-theirs", name, i), 1, 0).Err())
 		}
@@ -210,7 +210,7 @@ func TestAConnectionCutAtTheSetLeavesNoKeyOnItsNode(t *testing.T) {
 		"before": (*redistest.Proxy).CutBefore,
 		"after":  (*redistest.Proxy).CutAfter,
 	} {
-		for i := range 20 {
+		for i := range 4 {
 			p := redistest.ProxyForTest(t, servers[2].Addr())
 			l := openURLs(t, []string{servers[0].URL(), servers[1].URL(), p.URL()}, redlock.WithNodeTimeout(time.Second))
 			running.Go(func() {

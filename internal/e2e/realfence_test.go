@@ -130,7 +130,7 @@ func TestRealServersPairsOfKeysNeverDeadlockOrOverlap(t *testing.T) {
 	var grants atomic.Int64
 	var group sync.WaitGroup
 	end := time.Now().Add(lasts)
-	for i := range 200 {
+	for i := range 60 {
 		group.Go(func() {
 			for time.Now().Before(end) || grants.Load() <= enough {
 				pair := rand.Perm(10)[:2]

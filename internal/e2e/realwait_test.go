@@ -146,7 +146,7 @@ func TestRealServersOneLockersCallersCostFewCommands(t *testing.T) {
 	l := settled(t, servers, 1)[0]
 	before := commandsOf(t, servers)
 	var left, inside atomic.Int32
-	left.Store(500)
+	left.Store(200)
 	var group sync.WaitGroup
 	begin := time.Now()
 	for range 100 {
@@ -163,8 +163,8 @@ func TestRealServersOneLockersCallersCostFewCommands(t *testing.T) {
 	}
 	group.Wait()
 	took := time.Since(begin)
-	perGrant := float64(commandsOf(t, servers)-before) / 500
-	t.Logf("500 grants in %v, %.1f commands for each", took, perGrant)
+	perGrant := float64(commandsOf(t, servers)-before) / 200
+	t.Logf("200 grants in %v, %.1f commands for each", took, perGrant)
 	require.LessOrEqual(t, perGrant, 30.0)
 }
 

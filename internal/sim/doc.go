@@ -72,7 +72,7 @@
 //
 // # Running it
 //
-//	go test ./internal/sim                                   100 seeds
+//	go test ./internal/sim                                   40 seeds
 //	SIM_FROM=1000 SIM_SEEDS=5000 go test -count=1 -v -run TestSeeds ./internal/sim
 //	SIM_FROM=319 SIM_SEEDS=1 SIM_LOG=1 go test …             one run and its log
 //	SIM_PART='power cut' SIM_SEEDS=1000 go test …            only this episode, or only 'faults'

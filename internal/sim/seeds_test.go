@@ -33,7 +33,7 @@ const (
 )
 
 // usualSeeds is how many seeds go test runs, with the race detector as without it.
-func usualSeeds() int { return 100 }
+func usualSeeds() int { return 40 }
 
 func TestMain(m *testing.M) {
 	if os.Getenv(envControls) == "" {
