@@ -22,7 +22,7 @@ func TestRealServersStatusFindsLocksAmongOtherKeys(t *testing.T) {
 	require.NoError(t, c.LPush(t.Context(), "jobs", "x").Err())
 	for _, rights := range [][]any{{"+@all"}, {"resetkeys", "~job*"}, {"-getrange"}} {
 		require.NoError(t, c.Do(t.Context(), append([]any{"acl", "setuser", "default"}, rights...)...).Err())
-		got := i.run(t, "status")
+		got := i.patiently(t, "status")
 		assert.Zero(t, got.status, got.err)
 		assert.NotContains(t, got.err, "too many keys")
 		assert.Equal(t, 50, strings.Count(got.out, token), rights)
@@ -33,7 +33,7 @@ func TestRealServersStatusDoesNotCallACutListEmpty(t *testing.T) {
 	servers := redistest.FreshForTest(t, 1)
 	const ownerless = "/AAAAAAAAAAAAAAAAAAAAAA" // ends like a token
 	require.NoError(t, client(t, servers[0].Addr()).Eval(t.Context(), fill, nil, 5_000, "data", ownerless).Err())
-	got := invocation{env: map[string]string{"REDLOCK_NODES": nodeList(servers)}}.run(t, "status", "--json")
+	got := invocation{env: map[string]string{"REDLOCK_NODES": nodeList(servers)}}.patiently(t, "status --json")
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
 	assert.Contains(t, got.err, "too many keys to tell")
 	assert.Empty(t, got.out)
