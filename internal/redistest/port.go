@@ -13,8 +13,9 @@ import (
 // From 32768 on, systems give ports to outgoing connections. A client could get the port of a killed
 // server there, and connect to itself. A server in cluster mode also listens 10,000 above its port.
 const (
-	firstPort = 12768
+	firstPort = 17768
 	lastPort  = 22767
+	ports     = lastPort - firstPort + 1
 	portTries = 20 // ports tried for one server
 )
 
@@ -33,7 +34,7 @@ func PortForTest(tb testing.TB) string {
 // is closed.
 func freePort() (port int, claim io.Closer, err error) {
 	for range portTries {
-		port = firstPort + rand.IntN(lastPort-firstPort+1)
+		port = firstPort + rand.IntN(ports)
 		if claim, err = claimPort(port); err == nil {
 			return port, claim, nil
 		}
@@ -41,10 +42,10 @@ func freePort() (port int, claim io.Closer, err error) {
 	return 0, nil, fmt.Errorf("redistest: no free port in %d tries: %w", portTries, err)
 }
 
-// claimPort reserves a TCP port by binding the UDP port of the same number. That is not in the
+// claimPort reserves a port by listening on its counterpart below firstPort. That is not in the
 // server's way, lasts while the server is down, and ends with this process.
 func claimPort(port int) (io.Closer, error) {
-	claim, err := net.ListenPacket("udp", address(port))
+	claim, err := net.Listen("tcp", address(port-ports))
 	if err != nil {
 		return nil, err
 	}
