@@ -89,7 +89,20 @@ func command(a *cli.App) *cobra.Command {
 		// Cobra would print its help for an unknown shell, and the caller's shell would run the help.
 		completion.Args, completion.RunE = cobra.ArbitraryArgs, unknownCommand
 	}
+	root.InitDefaultHelpCmd()
+	if help, _, err := root.Find([]string{"help"}); err == nil {
+		help.Args = knownTopic
+	}
 	return root
+}
+
+// knownTopic refuses help on a misspelled command, for which cobra would print the general help.
+func knownTopic(help *cobra.Command, args []string) error {
+	topic, rest, err := help.Root().Find(args)
+	if err == nil && topic.HasSubCommands() && len(rest) > 0 {
+		return unknownCommand(topic, rest)
+	}
+	return nil
 }
 
 // completeWords keeps shells from offering file names for keys.
