@@ -474,7 +474,7 @@ func TestAYoungNodeDoesNotVoteBeforeTheOthersHaveToldTheirAge(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			w.nodes[2].Delay(20 * time.Millisecond)
 			w.all(func(f *fakeNode) { f.Refuse(nil) })
-			for k.Validity() > 65*time.Second { // three seconds, in which all nodes are met
+			for k.Validity() > time.Minute {
 				_, err := other.TryAcquire(t.Context(), "orders", 2*time.Minute)
 				require.Error(t, err, "two holders: the first has %v left", k.Validity())
 				time.Sleep(5 * time.Millisecond)
