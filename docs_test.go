@@ -167,7 +167,7 @@ func TestTheProgramInTheWindowsPageBuilds(t *testing.T) {
 func TestImportsRunDownwards(t *testing.T) {
 	rooms.Check(t, ".", "github.com/redlock-go/redlock",
 		"internal/inturns", "internal/textfile", "internal/address", "internal/clock", "internal/wire", "internal/luascript", "internal/fakenode", "internal/keyname", "check", "internal/guard", "internal/pacer", "internal/waiting", "internal/node", ".", "redlocktest",
-		"internal/redistest", "internal/redistest/keeper", "internal/sim/jitter", "internal/sim", "internal/e2e", "internal/rooms",
+		"internal/redistest", "internal/redistest/keeper", "internal/sim/jitter", "internal/sim", "internal/e2e", "internal/promises/peer", "internal/rooms",
 		"bench/internal/units", "bench/internal/result", "bench/internal/result/resulttest", "bench/internal/nodes", "bench/internal/faults",
 		"bench/internal/settings", "bench/internal/load", "bench/internal/show", "bench",
 		"cmd/redlock/internal/cli", "cmd/redlock/internal/child", "cmd/redlock/internal/child/roletest",

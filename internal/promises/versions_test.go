@@ -1,0 +1,66 @@
+// Package promises checks docs/stability.md against the real code of the commits that the page names.
+// Its tests are skipped unless ".ci/run promises" has prepared those commits.
+package promises
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// version names a folder in $PROMISES, which has the source in src and the programs beside it.
+type version string
+
+const current version = "current"
+
+// formats returns the commits whose data must be understood, beginning with the released one.
+func formats(t *testing.T) (all []version) {
+	for commit := range strings.FieldsSeq(os.Getenv("PROMISES_COMMITS")) {
+		all = append(all, version(commit))
+	}
+	if all == nil {
+		t.Skip("run by .ci/run promises")
+	}
+	return all
+}
+
+func released(t *testing.T) version { return formats(t)[0] }
+
+func forEachFormat(t *testing.T, test func(t *testing.T, old version)) {
+	for _, old := range formats(t) {
+		t.Run(string(old), func(t *testing.T) { test(t, old) })
+	}
+}
+
+func (v version) path(name string) string {
+	return filepath.Join(os.Getenv("PROMISES"), string(v), name)
+}
+
+type outcome struct {
+	stdout, stderr string
+	status         int
+}
+
+// run runs a program of this version to its end, without the variables of the developer's shell.
+func (v version) run(t *testing.T, program string, args ...string) outcome {
+	t.Helper()
+	var stdout, stderr bytes.Buffer
+	cmd := exec.Command(v.path(program), args...)
+	cmd.Stdout, cmd.Stderr, cmd.Env = &stdout, &stderr, []string{"PATH=" + os.Getenv("PATH")}
+	err := cmd.Run()
+	require.NotNil(t, cmd.ProcessState, err)
+	return outcome{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+}
+
+// output is run for a program that must succeed.
+func (v version) output(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	o := v.run(t, program, args...)
+	require.Zero(t, o.status, "%s %s %v: %s", v, program, args, o.stderr)
+	return o.stdout
+}
