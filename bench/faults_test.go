@@ -58,7 +58,7 @@ func TestOutageAppearsInTheRightPiecesOfTheTimeLine(t *testing.T) {
 func TestFaultsOfEveryKindAreDoneAndOver(t *testing.T) {
 	redistest.ForTest(t, 1) // skips where there is none
 	undisturbed(t, func(try *assert.CollectT) {
-		status, r, stderr := runJSON(t, t.Context(), "-rtt", "0s,1ms,2ms", "-d", "3s", "-ttl", "200ms",
+		status, r, stderr := runJSON(t, t.Context(), "-rtt", "0s,1ms,2ms", "-d", "1500ms", "-ttl", "200ms",
 			"-fault", "kill:0@100ms,restart:0@200ms,delay:1=5ms@100ms+200ms,hang:2@300ms+200ms,cut:1@600ms,delay:2=3ms@700ms")
 		require.Equal(try, exitMeasured, status, stderr)
 		require.Len(try, r.Faults, 6)

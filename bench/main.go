@@ -32,7 +32,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/redlock-go/redlock/bench/internal/faults"
 	"github.com/redlock-go/redlock/bench/internal/load"
@@ -51,7 +51,7 @@ const (
 )
 
 func main() {
-	redis.SetLogger(silent{}) // go-redis prints every failed dial; here failures are counted and shown
+	logging.Disable() // go-redis prints every failed dial; here failures are counted and shown
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &command{stdout: os.Stdout, stderr: os.Stderr}
 	signals := make(chan os.Signal, 2)
@@ -68,10 +68,6 @@ func main() {
 	}()
 	os.Exit(c.run(ctx, os.Args[1:]))
 }
-
-type silent struct{}
-
-func (silent) Printf(context.Context, string, ...any) {}
 
 // run is the whole command: it measures until the duration or ctx ends, prints and returns the exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {

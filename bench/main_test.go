@@ -12,6 +12,7 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -22,13 +23,21 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	redis.SetLogger(silent{}) // as main does
+	logging.Disable() // as main does
 	// A client of go-redis that is closed while its dials fail sleeps off a second before it ends.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
 }
 
-// unreachable is where nothing listens; nobody is given the port of a retired protocol.
-const unreachable = "redis://:s3cret@127.0.0.1:1"
+// unreachable returns a URL, with a password, that refuses connections. Its port is the client's end of a
+// connection, so no server can take it during the test.
+func unreachable(t *testing.T) string {
+	t.Helper()
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}
+	conn, err := dialer.Dial("tcp", miniredis.RunT(t).Addr())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	return "redis://:s3cret@" + conn.LocalAddr().String()
+}
 
 func runFor(t *testing.T, ctx context.Context, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
@@ -132,11 +141,13 @@ func TestAbandonStopsSpawnedNodes(t *testing.T) {
 func TestUnreachableMinorityIsNamedAndTheRunGoesOn(t *testing.T) {
 	undisturbed(t, func(try *assert.CollectT) {
 		urls, servers := givenNodes(t, 2)
-		nodes := strings.Join(append(urls, unreachable), ",")
+		down := unreachable(t)
+		_, addr, _ := strings.Cut(down, "@")
+		nodes := strings.Join(append(urls, down), ",")
 		status, stdout, stderr := runFor(t, t.Context(), "-nodes", nodes, "-d", "100ms", "-c", "2")
 		require.Equal(try, exitMeasured, status, stderr)
 		require.Contains(try, stdout, "3 nodes; a quorum is 2")
-		require.Contains(try, stdout, "127.0.0.1:1 left pings unanswered: ")
+		require.Contains(try, stdout, addr+" left pings unanswered: ")
 		require.Contains(try, stdout, "refused")
 		require.NotContains(try, stdout+stderr, "s3cret")
 		for _, server := range servers {
@@ -163,7 +174,7 @@ func TestHungNodeIsNamedThoughItNeverRefuses(t *testing.T) {
 }
 
 func TestNoLockAtAllIsStatusOneWithTheReason(t *testing.T) {
-	nodes := unreachable + ",redis://127.0.0.1:2"
+	nodes := unreachable(t) + "," + unreachable(t)
 	status, r, stderr := runJSON(t, t.Context(), "-nodes", nodes, "-d", "50ms")
 	require.Equal(t, exitNothing, status)
 	require.Contains(t, stderr, "no lock could be taken; 0 of 2 nodes answered pings, 2 needed: ")

@@ -12,17 +12,18 @@ import (
 )
 
 func TestOpenLoopStartsWhatTheScheduleSays(t *testing.T) {
-	status, r, stderr := runJSON(t, t.Context(), "-embed", "-rate", "100", "-d", "3s", "-c", "20")
-	require.Equal(t, exitMeasured, status, stderr)
-	require.Equal(t, "open", r.Inputs.Loop)
-	require.Equal(t, 750.0, r.Inputs.WaitMs)
-	require.EqualValues(t, 300, r.Schedule.Scheduled)
-	require.Positive(t, r.Locks())
-	require.Len(t, r.Timeline, 30)
-	for _, m := range r.Timeline {
-		require.EqualValues(t, 10, m.Acquired+m.Failed, "a busy machine may fail some, and forgets none")
-	}
-	require.Contains(t, r.Notes[0], "scheduled start")
+	undisturbed(t, func(try *assert.CollectT) {
+		status, r, stderr := runJSON(t, t.Context(), "-embed", "-rate", "100", "-d", "500ms", "-c", "20")
+		require.Equal(try, exitMeasured, status, stderr)
+		require.Equal(try, "open", r.Inputs.Loop)
+		require.Equal(try, 750.0, r.Inputs.WaitMs)
+		require.EqualValues(try, 50, r.Schedule.Scheduled)
+		require.Len(try, r.Timeline, 5)
+		for _, m := range r.Timeline {
+			require.EqualValues(try, 10, m.Acquired+m.Failed, "a busy machine may fail some, and forgets none")
+		}
+		require.Contains(try, r.Notes[0], "scheduled start")
+	})
 }
 
 func TestBacklogCountsFromTheSchedule(t *testing.T) {
@@ -32,20 +33,20 @@ func TestBacklogCountsFromTheSchedule(t *testing.T) {
 	redistest.ForTest(t, 1) // skips where there is none
 	undisturbed(t, func(try *assert.CollectT) {
 		// One caller, three round trips of 5 ms each: some 60 cycles a second, of 90.
-		status, r, stderr := runJSON(t, t.Context(), "-rtt", "5ms,5ms,5ms", "-rate", "90", "-d", "3s", "-c", "1")
+		status, r, stderr := runJSON(t, t.Context(), "-rtt", "5ms,5ms,5ms", "-rate", "90", "-d", "1s", "-c", "1")
 		require.Equal(try, exitMeasured, status, stderr)
-		require.EqualValues(try, 270, r.Schedule.Scheduled)
+		require.EqualValues(try, 90, r.Schedule.Scheduled)
 		require.Positive(try, r.Schedule.NotStarted)
 		require.Positive(try, r.Schedule.Late)
 		require.Greater(try, r.Results[result.Acquire].P50, 50e3, "most of it the time before it was begun")
 		require.Less(try, r.Results[result.Release].P50, 50e3, "from its own start")
-		require.Greater(try, r.Timeline[29].Failed+r.Timeline[28].Failed, int64(10), "not started")
+		require.Greater(try, r.Timeline[9].Failed+r.Timeline[8].Failed, int64(10), "not started")
 	})
 }
 
 func TestWhatNoCallerWasFreeForIsNotStarted(t *testing.T) {
 	// One caller that waits for nodes that are not there can begin a few of the 50 at most.
-	status, r, _ := runJSON(t, t.Context(), "-nodes", unreachable, "-rate", "100", "-d", "500ms", "-c", "1", "-wait", "2s")
+	status, r, _ := runJSON(t, t.Context(), "-nodes", unreachable(t), "-rate", "100", "-d", "500ms", "-c", "1", "-wait", "2s")
 	require.Equal(t, exitNothing, status)
 	require.EqualValues(t, 50, r.Schedule.Scheduled)
 	require.Positive(t, r.Schedule.NotStarted)

@@ -73,7 +73,7 @@ func TestInterruptedSweepIsPartial(t *testing.T) {
 }
 
 func TestSweepWithoutAnyLockTellsWhy(t *testing.T) {
-	status, _, stderr := runFor(t, t.Context(), "-sweep", "callers", "-nodes", unreachable, "-d", "10ms")
+	status, _, stderr := runFor(t, t.Context(), "-sweep", "callers", "-nodes", unreachable(t), "-d", "10ms", "-runs", "1")
 	require.Equal(t, exitNothing, status)
 	require.Contains(t, stderr, "no lock could be taken in any run: ")
 	require.Contains(t, stderr, "refused")

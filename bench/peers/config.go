@@ -35,6 +35,7 @@ type config struct {
 	lockers    int             // in contention
 	sections   []string        // names of sections of -waiting; empty for all
 	markdown   bool            // the output is for a document
+	plan       plan            // of -waiting
 }
 
 // Values of -pool. More connections spare a caller the wait for one. They are not always faster: at
@@ -77,13 +78,7 @@ func (c config) wants(name string) bool {
 
 // outageCallers are the numbers of callers of the sections with stopped nodes.
 func (c config) outageCallers() []int {
-	var some []int
-	for _, n := range c.callers {
-		if n <= outageCallersMax {
-			some = append(some, n)
-		}
-	}
-	return some
+	return slices.DeleteFunc(slices.Clone(c.callers), func(n int) bool { return n > outageCallersMax })
 }
 
 func parseFlags(args []string, out io.Writer) (config, error) {
@@ -116,6 +111,7 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 	if len(c.rtts) > 0 && !given["callers"] {
 		c.callers = []int{1, 16, 64}
 	}
+	c.plan = planOf(c)
 	return c, errors.Join(c.check(), c.checkWorkload(given))
 }
 
@@ -176,18 +172,17 @@ func (c config) checkWorkload(given map[string]bool) error {
 	case !c.waiting && given["sections"]:
 		return errors.New("-sections: only with -waiting or -trials")
 	}
-	for _, name := range c.only {
-		if c.waiting && !slices.Contains(waitingNames(), name) {
-			return fmt.Errorf("-only: %s takes no part in -waiting", name)
-		}
-	}
 	return c.checkSections()
 }
 
 // checkSections refuses a library without any section.
 func (c config) checkSections() error {
 	for _, lib := range libraries() {
-		if len(c.sections) > 0 && slices.Contains(c.only, lib.name) && !slices.ContainsFunc(c.sections, lib.takesPart) {
+		switch {
+		case !c.waiting || !slices.Contains(c.only, lib.name):
+		case lib.waits == "":
+			return fmt.Errorf("-only: %s takes no part in -waiting", lib.name)
+		case len(c.sections) > 0 && !slices.ContainsFunc(c.sections, lib.takesPart):
 			return fmt.Errorf("-only: %s takes no part in -sections %s", lib.name, strings.Join(c.sections, ","))
 		}
 	}

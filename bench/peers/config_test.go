@@ -108,18 +108,6 @@ func TestBadFlagsAreNamed(t *testing.T) {
 	}
 }
 
-func TestVersionOfTheServerIsFound(t *testing.T) {
-	for info, want := range map[string]string{
-		"# Server\r\nredis_version:7.0.15\r\nos:Linux\r\n":                      "7.0.15",
-		"redis_version:7.2.4\r\nserver_name:valkey\r\nvalkey_version:8.0.1\r\n": "valkey 8.0.1",
-		"": "(unknown version)",
-	} {
-		if got := versionIn(info); got != want {
-			t.Errorf("versionIn(%q) = %q, want %q", info, got, want)
-		}
-	}
-}
-
 func TestPoolIsRaisedToTheCallersAndNeverBelowTheDefault(t *testing.T) {
 	raised, byDefault := config{pool: poolRaised}, config{pool: poolDefault}
 	if got := raised.poolSize(100_000); got != 100_000 {

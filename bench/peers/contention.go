@@ -2,9 +2,10 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"math"
+	"slices"
 	"time"
+
+	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
 // Contenders work for a short time and then pause, so the others can have the key.
@@ -13,31 +14,28 @@ const (
 	contendedPause = 5 * time.Millisecond
 )
 
+func modestly(w waiter) contender { return waits(w, contendedWork, contendedPause) }
+
 // runContention measures how well a key in demand is used, and how evenly it is shared.
-func (b *waitingBench) runContention(ctx context.Context) error {
-	const grants, longest = "grants", "longest wait"
-	r := newReport("library", shown(grants, formatWhole), shown(longest, formatSeconds), shown("least served",
-		formatWhole),
-		shown("most served", formatWhole), shown("least/most",
-			formatRatio), summed(columnViolations), summed(columnFailed))
-	err := b.turns(ctx, sectionContention, func(lib library) error {
-		return b.withLockers(ctx, lib, b.plan.lockers, 1, func(all lockers) error {
-			var contenders []contender
-			for _, w := range all {
-				contenders = append(contenders, waits(w, contendedWork, contendedPause))
-			}
-			c := contest{key: newKey(), length: b.plan.contest}
-			o := c.run(ctx, contenders)
+func (b *bench) runContention(ctx context.Context) error {
+	const longest = "longest wait"
+	r := newReport("library", shown(columnGrants, formatWhole), shown(longest, formatSeconds),
+		shown("least served", formatWhole), shown("most served", formatWhole), shown("least/most", units.ThreeDigits),
+		summed(columnViolations), summed(columnFailed))
+	err := b.turns(ctx, b.in(sectionContention), func(lib library, _ int) error {
+		return b.withLockers(ctx, lib, b.cfg.plan.lockers, 1, func(all lockers) error {
+			c := contest{key: newKey(), length: b.cfg.plan.contest}
+			o := c.run(ctx, mapped(all, modestly))
 			b.mustBeZero(lib, "contention", "violations", o.violations)
-			least, most := o.extremes()
-			r.add(lib.name, o.failure(), float64(o.grants()), o.longest().Seconds(), float64(least), float64(most),
-				ratio(float64(least), float64(most)), float64(o.violations), float64(o.failed()))
+			least, most := slices.Min(o.shares()), slices.Max(o.shares())
+			r.add(lib.name, o.failure, float64(o.grants), o.longest.Seconds(), least, most,
+				ratio(least, most), float64(o.violations), float64(o.failed))
 			return nil
 		})
 	})
-	b.print(r, fmt.Sprintf("Contention: %s on one key for %v, %v of work, then a pause of %v",
-		count(b.plan.lockers, "locker"), b.plan.contest, contendedWork, contendedPause))
-	b.comparisons = append(b.comparisons, r.oursOverTheirs("contention, grants", grants, math.Max)...)
-	b.comparisons = append(b.comparisons, r.oursOverTheirs("contention, longest wait", longest, math.Min)...)
+	b.print(r, "Contention: %s on one key for %v, %v of work, then a pause of %v",
+		count(b.cfg.plan.lockers, "locker"), b.cfg.plan.contest, contendedWork, contendedPause)
+	b.oursOverTheirs(r, "contention, grants", columnGrants, nil, rivalLibraries...)
+	b.oursOverTheirs(r, "contention, longest wait", longest, nil, rivalLibraries...)
 	return err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -49,9 +50,10 @@ type served struct {
 	failure error         // one of the failed
 }
 
-// outcome is that of all contenders, in their order.
+// outcome is that of all contenders.
 type outcome struct {
-	served     []served
+	served     // in total
+	each       []served
 	violations int
 	took       time.Duration
 }
@@ -63,7 +65,7 @@ func (c *contest) run(ctx context.Context, contenders []contender) outcome {
 	defer cancel()
 	var (
 		group sync.WaitGroup
-		o     = outcome{served: make([]served, len(contenders))}
+		o     = outcome{each: make([]served, len(contenders))}
 		start = time.Now()
 	)
 	c.ends = start.Add(c.length)
@@ -77,10 +79,11 @@ func (c *contest) run(ctx context.Context, contenders []contender) outcome {
 	timer := time.AfterFunc(c.length, end)
 	defer timer.Stop()
 	for i, one := range contenders {
-		group.Go(func() { c.contend(ctx, one, &o.served[i]) })
+		group.Go(func() { c.contend(ctx, one, &o.each[i]) })
 	}
 	group.Wait()
 	end()
+	o.served = total(o.each)
 	o.violations = int(c.violations.Load())
 	return o
 }
@@ -142,4 +145,21 @@ func (s *served) waited(d time.Duration) { s.longest = max(s.longest, d) }
 func (s *served) fail(err error) {
 	s.failed++
 	s.failure = err
+}
+
+// total adds up the counts of the contenders, and keeps the longest wait and one failure.
+func total(contenders []served) (all served) {
+	for _, s := range contenders {
+		all.grants += s.grants
+		all.refused += s.refused
+		all.failed += s.failed
+		all.waited(s.longest)
+		all.failure = cmp.Or(all.failure, s.failure)
+	}
+	return all
+}
+
+// shares are the grants of each contender.
+func (o outcome) shares() []float64 {
+	return mapped(o.each, func(s served) float64 { return float64(s.grants) })
 }

@@ -17,12 +17,10 @@ func TestContestCountsGrantsAndTheLongestWait(t *testing.T) {
 			waits(w, 9*time.Millisecond, time.Millisecond),
 		})
 		// One grant each 10 ms, in turn: who pauses 1 ms then waits for 9 ms, and 1 ms for the grant.
-		if o.grants() != 10 || o.longest() != 11*time.Millisecond || o.violations != 0 || o.failed() != 0 {
-			t.Errorf("%d grants, longest wait %v, %d violations, %d failed", o.grants(), o.longest(), o.violations, o.failed())
+		if o.grants != 10 || o.longest != 11*time.Millisecond || o.violations != 0 || o.failed != 0 {
+			t.Errorf("%d grants, longest wait %v, %d violations, %d failed", o.grants, o.longest, o.violations, o.failed)
 		}
-		if least, most := o.extremes(); least != 5 || most != 5 {
-			t.Errorf("from %d to %d grants", least, most)
-		}
+		same(t, o.shares(), []float64{5, 5})
 	})
 }
 
@@ -43,8 +41,8 @@ func TestWaitThatLastsToTheEndCounts(t *testing.T) {
 		<-w.free // held by somebody else
 		c := contest{length: time.Second}
 		o := c.run(t.Context(), []contender{waits(w, 0, 0)})
-		if o.grants() != 0 || o.longest() != time.Second || o.failed() != 0 {
-			t.Errorf("%d grants, longest wait %v, %d failed", o.grants(), o.longest(), o.failed())
+		if o.grants != 0 || o.longest != time.Second || o.failed != 0 {
+			t.Errorf("%d grants, longest wait %v, %d failed", o.grants, o.longest, o.failed)
 		}
 	})
 }
@@ -61,8 +59,8 @@ func TestFailuresDoNotCutAWaitShort(t *testing.T) {
 		}
 		c := contest{length: time.Minute, quota: 2}
 		o := c.run(t.Context(), []contender{{acquire: fails}})
-		if o.grants() != 2 || o.failed() != 18 || !errors.Is(o.failure(), errFake) || o.longest() != 990*time.Millisecond {
-			t.Errorf("%d grants, %d failed with %v, longest wait %v", o.grants(), o.failed(), o.failure(), o.longest())
+		if o.grants != 2 || o.failed != 18 || !errors.Is(o.failure, errFake) || o.longest != 990*time.Millisecond {
+			t.Errorf("%d grants, %d failed with %v, longest wait %v", o.grants, o.failed, o.failure, o.longest)
 		}
 	})
 }
@@ -73,8 +71,8 @@ func TestRefusedAttemptIsNoFailure(t *testing.T) {
 		<-w.free
 		c := contest{length: 100*time.Millisecond - time.Microsecond}
 		o := c.run(t.Context(), []contender{{acquire: w.acquire, attempts: true}})
-		if o.served[0].refused != 99 || o.failed() != 0 || o.grants() != 0 {
-			t.Errorf("%d refused, %d failed, %d grants", o.served[0].refused, o.failed(), o.grants())
+		if o.each[0].refused != 99 || o.failed != 0 || o.grants != 0 {
+			t.Errorf("%d refused, %d failed, %d grants", o.each[0].refused, o.failed, o.grants)
 		}
 	})
 }
@@ -107,8 +105,8 @@ func TestWaitersAreSentAwayAfterTheEndAndNotBefore(t *testing.T) {
 		if back != 1050*time.Millisecond {
 			t.Errorf("sent away after %v", back)
 		}
-		if o.longest() != time.Second || o.took != time.Second {
-			t.Errorf("what comes after the end is counted: longest wait %v, took %v", o.longest(), o.took)
+		if o.longest != time.Second || o.took != time.Second {
+			t.Errorf("what comes after the end is counted: longest wait %v, took %v", o.longest, o.took)
 		}
 	})
 }
@@ -123,4 +121,11 @@ func TestInterruptedContestEnds(t *testing.T) {
 			t.Errorf("ended after %v", o.took)
 		}
 	})
+}
+
+func TestOutcomeIsAddedUpOverTheContenders(t *testing.T) {
+	got := total([]served{{5, 1, 1, 3 * time.Second, errFake}, {2, 3, 2, time.Second, nil}})
+	if want := (served{7, 4, 3, 3 * time.Second, errFake}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }

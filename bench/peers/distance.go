@@ -34,42 +34,34 @@ func (b *bench) runDistance(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	far := *b
-	far.urls = proxyURLs(proxies)
-	var comparisons []comparison
+	b.urls = proxyURLs(proxies)
 	for _, rtt := range b.cfg.rtts {
 		for _, p := range proxies {
 			p.Delay(rtt/2, rtt-rtt/2)
 		}
-		compared, err := far.measureDistance(ctx, rtt)
-		if err != nil {
+		if err := b.measureDistance(ctx, rtt); err != nil {
 			return err
 		}
-		comparisons = append(comparisons, compared...)
 	}
-	printComparisons(b.out, comparisons)
 	return nil
 }
 
 // measureDistance prints a table for one round trip: a row for each number of callers.
-func (b *bench) measureDistance(ctx context.Context, rtt time.Duration) ([]comparison, error) {
+func (b *bench) measureDistance(ctx context.Context, rtt time.Duration) error {
 	libs := b.libraries()
-	var columns []column
-	for _, lib := range libs {
-		columns = append(columns, shown(lib.name, formatSeconds))
-	}
+	columns := mapped(libs, func(lib library) column { return shown(lib.name, formatSeconds) })
 	r := newReport("callers", append(columns, summed(columnFailed))...)
 	for range b.cfg.rounds {
 		for _, callers := range b.cfg.callers {
 			if err := b.distanceRound(ctx, libs, callers, r); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	fmt.Fprintf(b.out, "\n%v away, callers pause for %v to %v, %s of %v; acquire p50: median (min–max)\n\n",
-		rtt, distancePause/2, distancePause*3/2, count(b.cfg.rounds, "round"), b.cfg.each)
-	r.render(b.out)
-	return b.distanceComparisons(rtt, r), nil
+	b.print(r, "%v away for %v, callers pause for %v to %v; acquire p50",
+		rtt, b.cfg.each, distancePause/2, distancePause*3/2)
+	b.compareDistance(rtt, r)
+	return nil
 }
 
 func (b *bench) distanceRound(ctx context.Context, libs []library, callers int, r *report) error {
@@ -97,34 +89,19 @@ func (b *bench) distanceRound(ctx context.Context, libs []library, callers int, 
 	return nil
 }
 
-// distanceComparisons sets redlock beside the round trip, as one caller of the floor saw it, and
+// compareDistance sets redlock beside the round trip, as one caller of the floor saw it, and
 // beside the better redsync.
-func (b *bench) distanceComparisons(rtt time.Duration, r *report) []comparison {
-	var all []comparison
+func (b *bench) compareDistance(rtt time.Duration, r *report) {
 	trips := r.get("1", nameFloor)
 	for _, callers := range b.cfg.callers {
 		row := fmt.Sprint(callers)
 		ours := r.get(row, nameRedlock)
 		label := fmt.Sprintf("%v away, %s, acquire p50", rtt, count(callers, "caller"))
-		add := func(label string, ours, theirs []float64, against string, g goal) {
-			if len(ours) > 0 && len(theirs) > 0 {
-				all = append(all, comparison{label, ratios(ours, theirs), against, g, true})
-			}
-		}
-		add(label+" less "+distanceSlack.String(), less(ours, distanceSlack), trips, "the round trip",
-			goalOfTrip(callers))
-		add(label, ours, best(r.get(row, nameRedsync), r.get(row, nameRedsyncFailFast), math.Min),
-			"redsync's (best mode)", atMost(1))
+		net := mapped(ours, func(seconds float64) float64 { return seconds - distanceSlack.Seconds() })
+		b.compare(label+" less "+distanceSlack.String(), net, trips, "the round trip", goalOfTrip(callers), true)
+		theirs := best(r.get(row, nameRedsync), r.get(row, nameRedsyncFailFast), math.Min)
+		b.compare(label, ours, theirs, bestRedsync.name, atMost(1), true)
 	}
-	return all
-}
-
-func less(seconds []float64, d time.Duration) []float64 {
-	var all []float64
-	for _, s := range seconds {
-		all = append(all, s-d.Seconds())
-	}
-	return all
 }
 
 func goalOfTrip(callers int) goal {
@@ -147,18 +124,6 @@ func proxiesOf(servers []*redistest.Server) ([]*redistest.Proxy, error) {
 	return proxies, nil
 }
 
-func closeProxies(proxies []*redistest.Proxy) error {
-	var errs []error
-	for _, p := range proxies {
-		errs = append(errs, p.Close())
-	}
-	return errors.Join(errs...)
-}
+func closeProxies(proxies []*redistest.Proxy) error { return forAll(proxies, (*redistest.Proxy).Close) }
 
-func proxyURLs(proxies []*redistest.Proxy) []string {
-	var urls []string
-	for _, p := range proxies {
-		urls = append(urls, p.URL())
-	}
-	return urls
-}
+func proxyURLs(proxies []*redistest.Proxy) []string { return mapped(proxies, (*redistest.Proxy).URL) }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -91,8 +92,8 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	if err := os.WriteFile(file, list, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// With -o and a directory, go build would skip every package that is not a program.
-	args := append([]string{"build", "-buildvcs=false", "-overlay", file}, packages...)
+	// Unlike go build, this compiles the programs without linking them.
+	args := append([]string{"list", "-export", "-buildvcs=false", "-overlay", file}, packages...)
 	if output, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
@@ -104,9 +105,9 @@ func withImports(source string) string {
 		source = "func _(ctx context.Context, locker *redlock.Locker) (err error) {\n" + source + "return err\n}\n"
 	}
 	var imports strings.Builder
-	for name, path := range docsImports {
+	for _, name := range slices.Sorted(maps.Keys(docsImports)) { // in a fixed order, for the build cache
 		if regexp.MustCompile(`\b` + name + `\.`).MatchString(source) {
-			fmt.Fprintf(&imports, "import %q\n", path)
+			fmt.Fprintf(&imports, "import %q\n", docsImports[name])
 		}
 	}
 	return "package docs\n\n" + imports.String() + "\n" + source

@@ -1,114 +1,50 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/redlock-go/redlock/bench/internal/nodes"
 )
 
-// environment is the origin of the figures.
-type environment struct {
-	args     []string // of the command
-	when     time.Time
-	platform string
-	cpus     int
-	procs    int // GOMAXPROCS
-	load     string
-	versions []string // of Go and of the modules
-	server   string   // version
-	nodes    int
-}
-
-func (b *bench) environment(ctx context.Context) (environment, error) {
-	version, err := serverVersion(ctx, b.urls[0])
-	if err != nil {
-		return environment{}, err
-	}
-	return environment{
-		args: os.Args[1:], when: time.Now(),
-		platform: runtime.GOOS + "/" + runtime.GOARCH, cpus: runtime.NumCPU(), procs: runtime.GOMAXPROCS(0),
-		load:     loadAverage(),
-		versions: append([]string{runtime.Version()}, moduleVersions()...), server: version, nodes: b.cfg.nodes,
-	}, nil
-}
-
-// lines are for a terminal.
-func (e environment) lines() []string {
-	return []string{
-		"command: " + strings.Join(append([]string{"peers"}, e.args...), " "),
-		"date: " + e.when.Format(time.RFC3339),
-		fmt.Sprintf("machine: %s, %d CPUs (GOMAXPROCS %d), shared by the callers and the servers", e.platform,
-			e.cpus, e.procs),
-		"load average before the first measurement: " + e.load,
-		fmt.Sprintf("versions: %s; redis-server %s, %d of them on loopback, no persistence",
-			strings.Join(e.versions, ", "), e.server, e.nodes),
-	}
-}
-
-// paragraph is for a document: a reader repeats the run by it.
-func (e environment) paragraph() string {
-	command := strings.Join(append([]string{"cd bench/peers && go run ."}, e.args...), " ")
-	return fmt.Sprintf("Command %s, %s UTC; %s, %s (GOMAXPROCS %d) shared by the callers and the servers, "+
-		"load average %s before the run; %s, redis-server %s; %s on loopback without persistence.",
-		codeSpan(command), e.when.UTC().Format("2006-01-02, 15:04"), e.platform, count(e.cpus, "CPU"), e.procs, e.load,
-		strings.Join(e.versions, ", "), e.server, count(e.nodes, "node"))
-}
-
-// printEnvironment names the origin of the figures and the settings of every library.
+// printEnvironment says how to repeat the run, and what each library was given.
 func (b *bench) printEnvironment(ctx context.Context) error {
-	e, err := b.environment(ctx)
+	server, err := serverVersion(ctx, b.urls[0])
 	if err != nil {
 		return err
 	}
+	b.out.list(
+		"command: "+codeSpan("cd bench/peers && go run . "+strings.Join(os.Args[1:], " ")),
+		"date: "+time.Now().UTC().Format(time.RFC3339),
+		fmt.Sprintf("machine: %s/%s, %s (GOMAXPROCS %d, GOGC %s), shared by the callers and the servers", runtime.GOOS,
+			runtime.GOARCH, count(runtime.NumCPU(), "CPU"), runtime.GOMAXPROCS(0), cmp.Or(os.Getenv("GOGC"), "100")),
+		"load average before the first measurement: "+loadAverage(),
+		"versions: "+strings.Join(versions(), ", "),
+		fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", count(b.cfg.nodes, "redis-server"), server))
 	b.out.busy = othersShare(lookAround) > busyShare
-	explained := b.explain()
+	b.out.list(b.explain()...)
+	given := mapped(b.contestants, func(c contestant) string { return c.name + ": " + c.given })
 	if !b.cfg.trials {
-		explained = append(explained, "PoolSize of the go-redis clients: "+b.cfg.poolGiven(),
-			"medians of "+count(b.cfg.rounds, "round")+" (lowest–highest); the libraries take turns within each round")
+		b.out.list("PoolSize of the go-redis clients: "+b.cfg.poolGiven(),
+			"the libraries take turns within each round, and each is open only during its turn")
+		given = mapped(b.libraries(), func(lib library) string {
+			if b.cfg.waiting {
+				return lib.name + ": " + lib.waits
+			}
+			return lib.name + ": " + lib.given
+		})
 	}
-	if b.out.markdown {
-		fmt.Fprintln(b.out, e.paragraph()+" "+sentences(explained))
-		fmt.Fprint(b.out, "\nWhat each was given:\n\n")
-		b.printGiven("- ")
-		return nil
-	}
-	for _, line := range append(e.lines(), explained...) {
-		fmt.Fprintln(b.out, line)
-	}
-	fmt.Fprintln(b.out, "what each was given:")
-	b.printGiven("  ")
+	b.out.printf("\nWhat each was given:\n\n")
+	b.out.list(given...)
 	return nil
-}
-
-// sentences makes a part of a paragraph of lines.
-func sentences(lines []string) string {
-	var text strings.Builder
-	for i, line := range lines {
-		if i > 0 {
-			text.WriteByte(' ')
-		}
-		text.WriteString(strings.ToUpper(line[:1]) + line[1:] + ".")
-	}
-	return text.String()
-}
-
-func (b *bench) printGiven(mark string) {
-	for _, c := range b.contestants {
-		fmt.Fprintf(b.out, "%s%s: %s\n", mark, c.name, c.given)
-	}
-	if b.cfg.trials {
-		return
-	}
-	for _, lib := range b.libraries() {
-		given := lib.given
-		if b.cfg.waiting {
-			given = lib.waits
-		}
-		fmt.Fprintf(b.out, "%s%s: %s\n", mark, lib.name, given)
-	}
 }
 
 // explain describes the workload and the words of the tables.
@@ -126,7 +62,6 @@ func (b *bench) explain() []string {
 			fmt.Sprintf("workload: lockers that want one key and wait for it, ttl %v; a locker shares no "+
 				"connection with another", ttl),
 			"failed: calls that returned an error before the end; violations: two holders at once",
-			"a library is opened for its turn and closed after it, GOGC is " + gogc(),
 		}
 	}
 	return []string{
@@ -134,7 +69,7 @@ func (b *bench) explain() []string {
 			ttl),
 		fmt.Sprintf("failed: calls that returned an error; stuck: callers still in a call %v after the end", grace),
 		"CPU/cycle: CPU time of this process and the servers; on a busy machine it tells more than cycles/s",
-		"heap/cycle: bytes allocated per cycle; each library is open during its turn only; GOGC " + gogc(),
+		"heap/cycle: bytes allocated per cycle",
 	}
 }
 
@@ -148,10 +83,30 @@ func loadAverage() string {
 	return strings.Join(fields[:min(3, len(fields))], " ")
 }
 
-// gogc is the setting of the environment; it decides how much an allocation costs.
-func gogc() string {
-	if set := os.Getenv("GOGC"); set != "" {
-		return set
+var shownModules = []string{
+	"github.com/go-redsync/redsync/v4",
+	"github.com/bsm/redislock",
+	"github.com/redis/rueidis",
+	"github.com/redis/go-redis/v9",
+}
+
+func versions() []string {
+	all := []string{runtime.Version(), "redlock from this working tree"}
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, module := range info.Deps {
+			if slices.Contains(shownModules, module.Path) {
+				all = append(all, module.Path+" "+module.Version)
+			}
+		}
 	}
-	return "100"
+	return all
+}
+
+func serverVersion(ctx context.Context, url string) (string, error) {
+	clients, err := newClients([]string{url}, 1)
+	if err != nil {
+		return "", err
+	}
+	info, err := clients[0].Info(ctx, "server").Result()
+	return nodes.VersionOf(info), errors.Join(err, closeClients(clients))
 }

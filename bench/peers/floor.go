@@ -19,7 +19,6 @@ type floorSession struct {
 	conns   []net.Conn
 	readers sync.WaitGroup
 	rounds  [floorRounds]atomic.Int32 // answers to each of the latest rounds
-	round   int
 	nodes   int32
 	quorum  int32
 	done    chan struct{} // a quorum has answered the round
@@ -68,7 +67,6 @@ func (s *floorSession) ask(ctx context.Context, args ...string) error {
 	for _, arg := range args {
 		command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(arg), arg)
 	}
-	s.round++
 	for _, conn := range s.conns {
 		if _, err := conn.Write(command); err != nil {
 			return err
@@ -91,12 +89,8 @@ func (s *floorSession) acquire(ctx context.Context, key string) (held, error) {
 }
 
 func (s *floorSession) close() error {
-	var errs []error
-	for _, conn := range s.conns {
-		errs = append(errs, conn.Close())
-	}
-	s.readers.Wait()
-	return errors.Join(errs...)
+	defer s.readers.Wait()
+	return forAll(s.conns, net.Conn.Close)
 }
 
 type floorHeld struct {

@@ -13,7 +13,7 @@ const (
 )
 
 // runGreedy measures how much one locker leaves to others if it wants the key again at once.
-func (b *waitingBench) runGreedy(ctx context.Context) error {
+func (b *bench) runGreedy(ctx context.Context) error {
 	columns := []column{shown("greedy", formatWhole)}
 	for i := range modest {
 		columns = append(columns, shown(fmt.Sprintf("modest %d", i+1), formatWhole))
@@ -21,40 +21,32 @@ func (b *waitingBench) runGreedy(ctx context.Context) error {
 	columns = append(columns, shown("longest wait of the modest", formatSeconds), summed(columnViolations),
 		summed(columnFailed))
 	r := newReport("library, grants of each", columns...)
-	err := b.turns(ctx, sectionGreedy, func(lib library) error {
+	err := b.turns(ctx, b.in(sectionGreedy), func(lib library, _ int) error {
 		err := b.greedyTurn(ctx, lib, lib.name, false, r)
 		if lib.name == nameRedlock {
 			err = errors.Join(err, b.greedyTurn(ctx, lib, lib.name+", TryAcquire in a loop", true, r))
 		}
 		return err
 	})
-	b.print(r, fmt.Sprintf("Tight loop: one greedy locker, %v of work and no pause, and %d modest ones, %v of "+
+	b.print(r, "Tight loop: one greedy locker, %v of work and no pause, and %d modest ones, %v of "+
 		"work and %v of pause, for %v",
-		greedyWork, modest, contendedWork, contendedPause, b.plan.contest))
+		greedyWork, modest, contendedWork, contendedPause, b.cfg.plan.contest)
 	return err
 }
 
 // greedyTurn runs one contest. With attempts the greedy locker never waits, and so never stands in a queue.
-func (b *waitingBench) greedyTurn(ctx context.Context, lib library, row string, attempts bool, r *report) error {
+func (b *bench) greedyTurn(ctx context.Context, lib library, row string, attempts bool, r *report) error {
 	return b.withLockers(ctx, lib, 1+modest, 1, func(all lockers) error {
 		greedy := waits(all[0], greedyWork, 0)
 		if attempts {
 			greedy.acquire, greedy.attempts = all[0].acquire, true
 		}
-		contenders := []contender{greedy}
-		for _, w := range all[1:] {
-			contenders = append(contenders, waits(w, contendedWork, contendedPause))
-		}
-		c := contest{key: newKey(), length: b.plan.contest}
+		contenders := append([]contender{greedy}, mapped(all[1:], modestly)...)
+		c := contest{key: newKey(), length: b.cfg.plan.contest}
 		o := c.run(ctx, contenders)
 		b.mustBeZero(lib, "greedy", "violations", o.violations)
-		var values []float64
-		for _, s := range o.served {
-			values = append(values, float64(s.grants))
-		}
-		others := outcome{served: o.served[1:]}
-		values = append(values, others.longest().Seconds(), float64(o.violations), float64(o.failed()))
-		r.add(row, o.failure(), values...)
+		values := append(o.shares(), total(o.each[1:]).longest.Seconds(), float64(o.violations), float64(o.failed))
+		r.add(row, o.failure, values...)
 		return nil
 	})
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -29,11 +28,11 @@ func (p handOverPlan) each(lib library) int {
 }
 
 // runHandOver measures how long a key lies idle between its holder's release and the next grant.
-func (b *waitingBench) runHandOver(ctx context.Context) error {
+func (b *bench) runHandOver(ctx context.Context) error {
 	r := newReport("library", shown("p50", formatSeconds), shown("p90", formatSeconds), shown("max", formatSeconds),
 		summed("count"), summed(columnViolations), summed(columnFailed))
-	p := b.plan.handOver
-	err := b.turns(ctx, sectionHandOver, func(lib library) error {
+	p := b.cfg.plan.handOver
+	err := b.turns(ctx, b.in(sectionHandOver), func(lib library, _ int) error {
 		return b.withLockers(ctx, lib, 2*p.pairs, 1, func(all lockers) error {
 			h := handOvers(ctx, all, p, p.each(lib))
 			b.mustBeZero(lib, "handover", "violations", h.early)
@@ -42,10 +41,10 @@ func (b *waitingBench) runHandOver(ctx context.Context) error {
 			return nil
 		})
 	})
-	b.print(r, fmt.Sprintf("Hand-over: one locker of two holds, the other has waited for %v to %v; from before "+
+	b.print(r, "Hand-over: one locker of two holds, the other has waited for %v to %v; from before "+
 		"the release to the waiter's return; %s at a time",
-		p.waited, p.waited+p.spread, count(p.pairs, "pair")))
-	b.comparisons = append(b.comparisons, r.theirsOverOurs("hand-over p50", "p50")...)
+		p.waited, p.waited+p.spread, count(p.pairs, "pair"))
+	b.theirsOverOurs(r, "hand-over p50", "p50", nil, rivalLibraries...)
 	return err
 }
 

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
+
+	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
 // The length of a warm-up. Clients connect as callers come, which took half a second at 256 callers
@@ -15,40 +18,76 @@ const (
 	warmUpPerCaller = 3 * time.Millisecond
 )
 
+// Goals by the number of callers.
+var (
+	rateGoals = map[int]map[rival]goal{
+		64:  {bestRedsync: atLeast(16), defaultRedsync: atLeast(16), oneRedislock: atLeast(2), oneRueidislock: atLeast(1.4)},
+		256: {bestRedsync: atLeast(22), defaultRedsync: atLeast(22), oneRedislock: atLeast(2.8), oneRueidislock: atLeast(1.6)},
+	}
+	latencyGoals = map[int]map[rival]goal{
+		1: {bestRedsync: atMost(0.75), defaultRedsync: atMost(0.75), bareSockets: atMost(1.1)},
+	}
+	clientGoals = map[int]map[rival]goal{
+		1:  {bareSockets: atMost(1.3)},
+		64: {oneRueidislock: atMost(0.5), bestRedsync: atLeast(25)},
+	}
+)
+
 // runHealthy measures with every node up, and prints a table per number of callers and one of CPU time.
-func (b *bench) runHealthy(ctx context.Context) (all results, err error) {
-	if b.probes, err = openProbes(ctx, b.urls); err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, b.probes.close()) }()
-	all = results{}
+func (b *bench) runHealthy(ctx context.Context) error {
+	var reports []*report
 	for _, callers := range b.cfg.callers {
-		if err := b.measureHealthy(ctx, callers, all); err != nil {
-			return nil, err
+		r := newCycleReport()
+		libs := slices.DeleteFunc(b.libraries(), func(lib library) bool { return lib.alone && callers > 1 })
+		err := b.turns(ctx, libs, func(lib library, round int) error {
+			m, err := b.turn(ctx, lib, callers, round)
+			r.addCycles(lib.name, m)
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		fmt.Fprintf(b.out, "\n%s, all %d nodes up, %s of %v: median (min–max)\n\n",
-			count(callers, "caller"), b.cfg.nodes, count(b.cfg.rounds, "round"), b.cfg.each)
-		b.printTable(all, healthyRows(b.libraries(), callers))
+		b.print(r, "%s, all %d nodes up, for %v", count(callers, "caller"), b.cfg.nodes, b.cfg.each)
+		b.compareHealthy(r, callers)
+		reports = append(reports, r)
 	}
-	_, _ = fmt.Fprint(b.out, "\nCPU time of this process (client) and of all servers together: median (min–max)\n\n")
-	b.cpuTable(all).render(b.out)
-	return all, nil
+	b.out.printf("\nCPU time of this process (client) and of all servers together: median (min–max)\n\n")
+	b.cpuTable(reports).render(b.out)
+	return nil
 }
 
-func (b *bench) measureHealthy(ctx context.Context, callers int, all results) error {
-	for round := range b.cfg.rounds {
-		for _, lib := range b.libraries() {
-			if lib.alone && callers > 1 {
-				continue
-			}
-			m, err := b.turn(ctx, lib, callers, round)
-			if err := errors.Join(err, ctx.Err()); err != nil {
-				return fmt.Errorf("%s: %w", lib.name, err)
-			}
-			all.at(place{lib.name, callers, 0}).add(m)
-		}
+func (b *bench) compareHealthy(r *report, callers int) {
+	at := count(callers, "caller") + ", "
+	b.oursOverTheirs(r, at+columnRate, columnRate, rateGoals[callers], rivalLibraries...)
+	if callers == 1 {
+		b.oursOverTheirs(r, at+columnAcquireP50, columnAcquireP50, latencyGoals[callers],
+			bestRedsync, defaultRedsync, bareSockets)
+	} else {
+		b.theirsOverOurs(r, at+"CPU of client and servers", columnCPU, nil, rivalLibraries...)
 	}
-	return nil
+	b.oursOverTheirs(r, at+"client CPU", columnClient, clientGoals[callers], bareSockets, oneRedislock, oneRueidislock)
+	b.theirsOverOurs(r, at+"client CPU", columnClient, clientGoals[callers], bestRedsync)
+}
+
+// newCycleReport returns a report for addCycles.
+func newCycleReport() *report {
+	kilobytes := func(bytes float64) string { return fmt.Sprintf("%.1f kB", bytes/1e3) }
+	return newReport("library", shown(columnRate, units.Rate),
+		shown(columnAcquireP50, formatSeconds), shown(columnAcquireP99, formatSeconds),
+		shown("release p50", formatSeconds), shown(columnReleaseP99, formatSeconds),
+		shown(columnCPU, formatSeconds), column{name: columnClient}, column{name: columnServers},
+		shown("heap/cycle", kilobytes),
+		summed("failed acquires"), summed("failed releases"), summed(columnStuck))
+}
+
+func (r *report) addCycles(row string, m samples) {
+	cpu := m.cpu.per(len(m.release)) // the time includes the cycles that finished after the end
+	r.add(row, m.failure, float64(m.cycles)/m.length.Seconds(),
+		quantile(m.acquire, 0.50), quantile(m.acquire, 0.99),
+		quantile(m.release, 0.50), quantile(m.release, 0.99),
+		cpu.client+cpu.servers, cpu.client, cpu.servers,
+		ratio(float64(m.allocated), float64(m.cycles)),
+		float64(m.acquireFailed), float64(m.releaseFailed), float64(m.stuck))
 }
 
 // turn opens a library, measures and closes it. Open libraries would share one heap, and a larger
@@ -90,60 +129,4 @@ func (b *bench) measure(ctx context.Context, s session, callers int) samples {
 	w := startPausing(ctx, s, callers, b.cfg.each, pause)
 	defer w.wait()
 	return w.collect(ctx, b.cfg.each)
-}
-
-// libraries are the wanted ones, in turn.
-func (b *bench) libraries() []library {
-	var wanted []library
-	for _, lib := range libraries() {
-		if b.cfg.wants(lib.name) && (!b.cfg.waiting || lib.waits != "") {
-			wanted = append(wanted, lib)
-		}
-	}
-	return wanted
-}
-
-// tableRow is a series and its name in the table.
-type tableRow struct {
-	name  string
-	place place
-}
-
-func healthyRows(libs []library, callers int) []tableRow {
-	var rows []tableRow
-	for _, lib := range libs {
-		rows = append(rows, tableRow{lib.name, place{lib.name, callers, 0}})
-	}
-	return rows
-}
-
-// printTable prints the measured rows, and one cause for each row with failures.
-func (b *bench) printTable(all results, rows []tableRow) {
-	t := table{header: append([]string{"library"}, seriesHeader...)}
-	var causes causes
-	for _, row := range rows {
-		if s, ok := all[row.place]; ok {
-			t.add(append([]string{row.name}, s.cells()...)...)
-			causes.add(row.name, s.failure)
-		}
-	}
-	t.render(b.out)
-	causes.print(b.out)
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// sleep ends early with ctx.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

@@ -95,15 +95,15 @@ func libraries() []library {
 	}
 }
 
-// waitingNames are the libraries of -waiting.
-func waitingNames() []string {
-	var names []string
+// libraries are the wanted ones, in turn.
+func (b *bench) libraries() []library {
+	var wanted []library
 	for _, lib := range libraries() {
-		if lib.waits != "" {
-			names = append(names, lib.name)
+		if b.cfg.wants(lib.name) && (!b.cfg.waiting || lib.waits != "") {
+			wanted = append(wanted, lib)
 		}
 	}
-	return names
+	return wanted
 }
 
 // takesPart is for libraries with a way to wait.
@@ -111,13 +111,7 @@ func (l library) takesPart(section string) bool {
 	return len(l.sections) == 0 || slices.Contains(l.sections, section)
 }
 
-func libraryNames() []string {
-	var names []string
-	for _, lib := range libraries() {
-		names = append(names, lib.name)
-	}
-	return names
-}
+func libraryNames() []string { return mapped(libraries(), func(l library) string { return l.name }) }
 
 const clientGiven = "go-redis client per node with default options but PoolSize"
 
@@ -136,10 +130,4 @@ func newClients(urls []string, poolSize int) ([]*redis.Client, error) {
 	return clients, nil
 }
 
-func closeClients(clients []*redis.Client) error {
-	var errs []error
-	for _, c := range clients {
-		errs = append(errs, c.Close())
-	}
-	return errors.Join(errs...)
-}
+func closeClients(clients []*redis.Client) error { return forAll(clients, (*redis.Client).Close) }

@@ -22,10 +22,10 @@ type lockers []waiter
 const warmCycles = 3
 
 // withLockers opens n lockers for one turn and closes them after it, as turn does. Each serves so many callers.
-func (b *waitingBench) withLockers(ctx context.Context, lib library, n, callers int,
+func (b *bench) withLockers(ctx context.Context, lib library, n, callers int,
 	measure func(lockers) error) (err error) {
 	var all lockers
-	defer func() { err = errors.Join(err, all.close()) }()
+	defer func() { err = errors.Join(err, forAll(all, waiter.close)) }()
 	for range n {
 		s, err := b.open(ctx, lib, callers)
 		if err != nil {
@@ -49,14 +49,6 @@ func warm(ctx context.Context, w waiter) {
 			_ = lock.Release(ctx)
 		}
 	}
-}
-
-func (all lockers) close() error {
-	var errs []error
-	for _, w := range all {
-		errs = append(errs, w.close())
-	}
-	return errors.Join(errs...)
 }
 
 // newKey returns an unused key, see keyRun.

@@ -20,14 +20,14 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/redlock-go/redlock/internal/redistest"
 )
 
 func main() {
+	logging.Disable() // or go-redis would print every failed dial into the tables
 	if len(os.Args) > 1 && os.Args[1] == machineCommand {
-		redis.SetLogger(silentLogger{})
 		if err := serve(context.Background(), os.Args[2:], os.Stdin, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, "peers:", err)
 			os.Exit(1)
@@ -42,8 +42,6 @@ func main() {
 		fmt.Fprintln(os.Stderr, "peers:", err)
 		os.Exit(2)
 	}
-	// Otherwise every failed dial would print a line into the tables.
-	redis.SetLogger(silentLogger{})
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err = run(ctx, cfg, os.Stdout)
 	stop()
@@ -61,8 +59,12 @@ func run(ctx context.Context, cfg config, out io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, redistest.StopAll(servers)) }()
 
-	b := &bench{cfg: cfg, servers: servers, urls: redistest.URLs(servers), out: output{Writer: out,
-		markdown: cfg.markdown}}
+	b := &bench{cfg: cfg, servers: servers, urls: redistest.URLs(servers)}
+	b.out = output{Writer: out, markdown: cfg.markdown}
+	if b.probes, err = newClients(b.urls, 1); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, closeClients(b.probes)) }()
 	if cfg.trials {
 		b.contestants = b.findContestants()
 	}
@@ -72,34 +74,26 @@ func run(ctx context.Context, cfg config, out io.Writer) (err error) {
 	if err := b.runWorkload(ctx); err != nil {
 		return err
 	}
+	b.out.comparisons(b.comparisons)
 	if cfg.memProfile != "" {
-		return writeAllocProfile(cfg.memProfile)
+		err = writeAllocProfile(cfg.memProfile)
 	}
-	return nil
+	return errors.Join(append(b.broken, err)...)
 }
 
 func (b *bench) runWorkload(ctx context.Context) error {
-	if b.cfg.trials {
+	switch {
+	case b.cfg.trials:
 		return b.runTrials(ctx)
-	}
-	if b.cfg.waiting {
-		return b.runWaiting(ctx, planOf(b.cfg))
-	}
-	if len(b.cfg.rtts) > 0 {
+	case b.cfg.waiting:
+		return b.runWaiting(ctx)
+	case len(b.cfg.rtts) > 0:
 		return b.runDistance(ctx)
 	}
-	healthy, err := b.runHealthy(ctx)
-	if err != nil {
+	if err := b.runHealthy(ctx); err != nil || b.cfg.healthy {
 		return err
 	}
-	var outage results
-	if !b.cfg.healthy {
-		if outage, err = b.runOutage(ctx); err != nil {
-			return err
-		}
-	}
-	printRatios(b.out, healthy, outage)
-	return nil
+	return b.runOutage(ctx)
 }
 
 // bench is the common part of all sections.
@@ -110,7 +104,27 @@ type bench struct {
 	out     output
 
 	contestants []contestant // of the trials
-	probes      probes       // of the healthy state, to read the servers' CPU time
+	probes      probes
+	comparisons []comparison // printed after the last table
+	broken      []error      // promises that redlock broke; they fail the run after everything is printed
+}
+
+// turns lets the libraries take turns, for all rounds.
+func (b *bench) turns(ctx context.Context, libs []library, turn func(lib library, round int) error) error {
+	for round := range b.cfg.rounds {
+		for _, lib := range libs {
+			if err := errors.Join(turn(lib, round), ctx.Err()); err != nil {
+				return fmt.Errorf("%s: %w", lib.name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// print prints a report below a heading.
+func (b *bench) print(r *report, heading string, args ...any) {
+	b.out.printf("\n%s; %s: median (min–max)\n\n", fmt.Sprintf(heading, args...), count(b.cfg.rounds, "round"))
+	r.render(b.out)
 }
 
 func explain(err error) string {
@@ -122,7 +136,3 @@ func explain(err error) string {
 	}
 	return err.Error()
 }
-
-type silentLogger struct{}
-
-func (silentLogger) Printf(context.Context, string, ...any) {}

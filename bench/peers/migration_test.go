@@ -25,7 +25,7 @@ func BenchmarkMigration(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				defer s.close()
+				defer func() { _ = s.close() }()
 				contenders = append(contenders, waits(s.(waiter), 5*time.Millisecond, 5*time.Millisecond))
 			}
 			for b.Loop() {
@@ -34,8 +34,8 @@ func BenchmarkMigration(b *testing.B) {
 				if o.violations > 0 {
 					b.Fatal("two held the key at a time")
 				}
-				reportServed(b, "redlock", o.served[:moved])
-				reportServed(b, "redsync", o.served[moved:])
+				reportServed(b, "redlock", o.each[:moved])
+				reportServed(b, "redsync", o.each[moved:])
 			}
 		})
 	}
@@ -46,11 +46,7 @@ func reportServed(b *testing.B, name string, processes []served) {
 	if len(processes) == 0 {
 		return
 	}
-	grants, longest := 0, time.Duration(0)
-	for _, s := range processes {
-		grants += s.grants
-		longest = max(longest, s.longest)
-	}
-	b.ReportMetric(float64(grants)/float64(len(processes)), name+"-grants/process")
-	b.ReportMetric(float64(longest.Milliseconds()), name+"-longest-ms")
+	all := total(processes)
+	b.ReportMetric(float64(all.grants)/float64(len(processes)), name+"-grants/process")
+	b.ReportMetric(float64(all.longest.Milliseconds()), name+"-longest-ms")
 }

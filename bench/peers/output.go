@@ -3,7 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // output is a terminal or a document. Tables are the same in both, the text between them differs.
@@ -13,32 +15,49 @@ type output struct {
 	busy     bool // others use the machine, so no goal is judged
 }
 
-// A cause is why a row of a table has failures, for one of them.
-type cause struct {
-	row string
-	err error
+func (out output) printf(format string, args ...any) { _, _ = fmt.Fprintf(out, format, args...) }
+
+func (out output) list(items ...string) {
+	for _, item := range items {
+		out.printf("- %s\n", item)
+	}
 }
 
-type causes []cause
+// A table is printed in Markdown with padded cells, so it suits both a terminal and a document.
+type table struct {
+	rows   [][]string // the first is the header
+	causes []string
+}
 
-func (all *causes) add(row string, err error) {
+func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
+
+// addCause notes below the table why a row has failures, unless err is nil.
+func (t *table) addCause(row string, err error) {
 	if err != nil {
-		*all = append(*all, cause{row, err})
+		t.causes = append(t.causes, row+" failed with, for one: "+codeSpan(fmt.Sprintf("%.300v", err)))
 	}
 }
 
-// print comes below a table. In Markdown a line right below one would be a row of it, and an error's text could
-// hold marks.
-func (all causes) print(out output) {
-	if out.markdown && len(all) > 0 {
-		fmt.Fprintln(out)
-	}
-	for _, c := range all {
-		if out.markdown {
-			fmt.Fprintf(out, "- %s failed with, for one: %s\n", c.row, codeSpan(fmt.Sprintf("%.300v", c.err)))
-		} else {
-			fmt.Fprintf(out, "%s failed with, for one: %.300v\n", c.row, c.err)
+// render aligns the first column left and the figures right.
+func (t *table) render(out output) {
+	widths := make([]int, len(t.rows[0]))
+	for _, row := range t.rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], utf8.RuneCountInString(cell), 3)
 		}
+	}
+	rule := mapped(widths, func(width int) string { return strings.Repeat("-", width-1) + ":" })
+	rule[0] = strings.Repeat("-", widths[0])
+	for _, row := range slices.Insert(slices.Clone(t.rows), 1, rule) {
+		out.printf("| %-*s |", widths[0], row[0])
+		for i := 1; i < len(row); i++ {
+			out.printf(" %*s |", widths[i], row[i])
+		}
+		out.printf("\n")
+	}
+	if len(t.causes) > 0 {
+		out.printf("\n") // or Markdown could take a cause for a row
+		out.list(t.causes...)
 	}
 }
 

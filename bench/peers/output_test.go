@@ -1,30 +1,14 @@
 package main
 
 import (
-	"errors"
 	"strings"
 	"testing"
+	"time"
 )
-
-func TestCausesDoNotBecomeRowsOfTheTableAbove(t *testing.T) {
-	var causes causes
-	causes.add("clean", nil)
-	causes.add("theirs", errors.New("key `a`\n| is *held*"))
-	for markdown, want := range map[bool]string{
-		false: "theirs failed with, for one: key `a`\n| is *held*\n",
-		true:  "\n- theirs failed with, for one: `key 'a' | is *held*`\n",
-	} {
-		var out strings.Builder
-		causes.print(output{Writer: &out, markdown: markdown})
-		if out.String() != want {
-			t.Errorf("markdown %v: got %q, want %q", markdown, out.String(), want)
-		}
-	}
-}
 
 func TestRatiosAreATableInMarkdown(t *testing.T) {
 	var out strings.Builder
-	printComparisons(output{Writer: &out, markdown: true}, []comparison{
+	output{Writer: &out, markdown: true}.comparisons([]comparison{
 		{"64 callers", []float64{12, 12.3, 13}, "redsync", atLeast(9), true},
 		{"p99", []float64{1.9}, "healthy", atMost(2), false},
 	})
@@ -38,5 +22,16 @@ Ratios, each between two measurements of one round: median (min–max)
 `
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
+	}
+}
+
+func TestABusyMachineJudgesNoGoal(t *testing.T) {
+	if share := othersShare(20 * time.Millisecond); share < 0 || share > 1 {
+		t.Errorf("others have %v of the machine", share)
+	}
+	var out strings.Builder
+	output{Writer: &out, busy: true}.comparisons([]comparison{{"64 callers", []float64{3}, "redsync", atLeast(9), true}})
+	if !strings.Contains(out.String(), "This machine was busy") || strings.Contains(out.String(), "MISSED") {
+		t.Errorf("got %s", &out)
 	}
 }

@@ -22,24 +22,23 @@ type parkedPlan struct {
 }
 
 // runParked measures the cost of waiting itself, while a stranger holds the key.
-func (b *waitingBench) runParked(ctx context.Context) error {
-	r := newReport("waiters, share of one core", shown("this process", formatPercent), shown("the servers",
-		formatPercent),
-		shown("goroutines", formatWhole), shown("all back after",
-			formatSeconds), summed("stuck"), summed(columnViolations), summed(columnFailed))
-	p := b.plan.parked
+func (b *bench) runParked(ctx context.Context) error {
+	r := newReport("waiters, share of one core", shown("this process", formatPercent),
+		shown("the servers", formatPercent), shown("goroutines", formatWhole), shown("all back after", formatSeconds),
+		summed(columnStuck), summed(columnViolations), summed(columnFailed))
+	p := b.cfg.plan.parked
 	err := b.parkedTurn(ctx, library{}, nil, "nobody waits", r)
 	if err == nil {
-		err = b.turns(ctx, sectionParked, func(lib library) error { return b.parkedTurns(ctx, lib, r) })
+		err = b.turns(ctx, b.in(sectionParked), func(lib library, _ int) error { return b.parkedTurns(ctx, lib, r) })
 	}
-	b.print(r, fmt.Sprintf("Parked: %s on a key that a stranger holds, CPU time over %v after %v",
-		count(p.waiters, "waiter"), p.measure, p.settle))
+	b.print(r, "Parked: %s on a key that a stranger holds, CPU time over %v after %v",
+		count(p.waiters, "waiter"), p.measure, p.settle)
 	return err
 }
 
 // parkedTurns has the waiters in one locker, then in one each.
-func (b *waitingBench) parkedTurns(ctx context.Context, lib library, r *report) error {
-	n := b.plan.parked.waiters
+func (b *bench) parkedTurns(ctx context.Context, lib library, r *report) error {
+	n := b.cfg.plan.parked.waiters
 	for _, lockersOpen := range []int{1, n} {
 		callers := n / lockersOpen // of each
 		row := fmt.Sprintf("%s, %s × %s", lib.name, count(lockersOpen, "locker"), count(callers, "caller"))
@@ -54,7 +53,7 @@ func (b *waitingBench) parkedTurns(ctx context.Context, lib library, r *report) 
 }
 
 // parkedTurn spreads the waiters over the lockers. Without lockers it measures the idle machine.
-func (b *waitingBench) parkedTurn(ctx context.Context, lib library, all lockers, row string, r *report) (err error) {
+func (b *bench) parkedTurn(ctx context.Context, lib library, all lockers, row string, r *report) (err error) {
 	key := newKey()
 	if err := b.probes.hold(ctx, key, parkedHold); err != nil {
 		return err
@@ -64,12 +63,12 @@ func (b *waitingBench) parkedTurn(ctx context.Context, lib library, all lockers,
 	defer cancel()
 	parking := &parkingLot{}
 	if len(all) > 0 {
-		for i := range b.plan.parked.waiters {
+		for i := range b.cfg.plan.parked.waiters {
 			parking.enter(waiting, all[i%len(all)], key)
 		}
 	}
-	sleep(ctx, b.plan.parked.settle)
-	spent, err := b.spend(ctx, b.plan.parked.measure)
+	sleep(ctx, b.cfg.plan.parked.settle)
+	spent, err := b.spend(ctx, b.cfg.plan.parked.measure)
 	if err != nil {
 		return errors.Join(err, ctx.Err())
 	}
@@ -82,35 +81,26 @@ func (b *waitingBench) parkedTurn(ctx context.Context, lib library, all lockers,
 	granted, failed := parking.granted.Load(), parking.failed.Load()
 	b.mustBeZero(lib, "parked", "waiters stuck after the end of their ctx", stuck)
 	b.mustBeZero(lib, "parked", "grants of a key that was held", int(granted))
-	r.add(row, parking.failure(), spent.process, spent.servers, float64(goroutines), back,
+	r.add(row, parking.failure(), spent.client, spent.servers, float64(goroutines), back,
 		float64(stuck), float64(granted), float64(failed))
 	return nil
 }
 
-// spending is CPU time as a share of one core.
-type spending struct{ process, servers float64 }
-
-// spend measures over d.
-func (b *waitingBench) spend(ctx context.Context, d time.Duration) (spending, error) {
+// spend returns the CPU time used during d, as shares of one core.
+func (b *bench) spend(ctx context.Context, d time.Duration) (cpuTime, error) {
 	start := time.Now()
-	processBefore, err1 := processCPU()
-	serversBefore, err2 := b.probes.cpuSeconds(ctx)
+	before, errBefore := b.usedCPU(ctx)
 	sleep(ctx, d)
-	processAfter, err3 := processCPU()
-	serversAfter, err4 := b.probes.cpuSeconds(ctx)
-	took := time.Since(start).Seconds()
-	return spending{
-		process: (processAfter - processBefore).Seconds() / took,
-		servers: (serversAfter - serversBefore) / took,
-	}, errors.Join(err1, err2, err3, err4)
+	after, err := b.usedCPU(ctx)
+	used, took := after.since(before), time.Since(start).Seconds()
+	return cpuTime{used.client / took, used.servers / took}, errors.Join(errBefore, err)
 }
 
 // A parkingLot holds the waiters. None should get the key, and each should stay until ctx ends.
 type parkingLot struct {
-	inside          sync.WaitGroup
-	count           atomic.Int64
-	granted, failed atomic.Int64
-	cause           atomic.Pointer[error]
+	inside         sync.WaitGroup
+	count, granted atomic.Int64
+	failures
 }
 
 func (p *parkingLot) enter(ctx context.Context, w waiter, key string) {
@@ -123,34 +113,15 @@ func (p *parkingLot) enter(ctx context.Context, w waiter, key string) {
 			p.granted.Add(1)
 			_ = lock.Release(context.WithoutCancel(ctx))
 		case ctx.Err() == nil:
-			p.failed.Add(1)
-			p.cause.Store(&err)
+			p.fail(err)
 		}
 	})
-}
-
-func (p *parkingLot) failure() error {
-	if cause := p.cause.Load(); cause != nil {
-		return *cause
-	}
-	return nil
 }
 
 // empty waits for the last waiter, at most for the grace. It returns the seconds and the number of
 // stuck waiters.
 func (p *parkingLot) empty(grace time.Duration) (took float64, stuck int) {
 	start := time.Now()
-	done := make(chan struct{})
-	go func() { // ends with the last waiter
-		p.inside.Wait()
-		close(done)
-	}()
-	timer := time.NewTimer(grace)
-	defer timer.Stop()
-	select {
-	case <-done:
-		return time.Since(start).Seconds(), 0
-	case <-timer.C:
-		return time.Since(start).Seconds(), int(p.count.Load())
-	}
+	waitAtMost(context.Background(), &p.inside, grace)
+	return time.Since(start).Seconds(), int(p.count.Load())
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,22 +12,6 @@ import (
 
 // probes are connections of our own to the nodes, one each, beside those of the libraries.
 type probes []*redis.Client
-
-// openProbes connects before the measurement.
-func openProbes(ctx context.Context, urls []string) (probes, error) {
-	clients, err := newClients(urls, 1)
-	if err != nil {
-		return nil, err
-	}
-	for _, c := range clients {
-		if err := c.Ping(ctx).Err(); err != nil {
-			return nil, errors.Join(err, closeClients(clients))
-		}
-	}
-	return clients, nil
-}
-
-func (p probes) close() error { return closeClients(p) }
 
 // hold takes a key on every node for a stranger, without renewal or release.
 func (p probes) hold(ctx context.Context, key string, ttl time.Duration) error {
@@ -45,11 +28,7 @@ func (p probes) hold(ctx context.Context, key string, ttl time.Duration) error {
 }
 
 func (p probes) drop(ctx context.Context, key string) error {
-	var errs []error
-	for _, c := range p {
-		errs = append(errs, c.Del(ctx, key).Err())
-	}
-	return errors.Join(errs...)
+	return forAll(p, func(c *redis.Client) error { return c.Del(ctx, key).Err() })
 }
 
 // cpuSeconds is the CPU time of all nodes.

@@ -74,12 +74,12 @@ func TestCPUTimeOfThisProcessGrowsWithItsWork(t *testing.T) {
 
 func realProbes(t *testing.T, nodes int) probes {
 	t.Helper()
-	p, err := openProbes(t.Context(), redistest.URLs(redistest.ForTest(t, nodes)))
+	p, err := newClients(redistest.URLs(redistest.ForTest(t, nodes)), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := p.close(); err != nil {
+		if err := closeClients(p); err != nil {
 			t.Error(err)
 		}
 	})

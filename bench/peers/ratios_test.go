@@ -1,8 +1,9 @@
 package main
 
 import (
-	"strings"
+	"fmt"
 	"testing"
+	"time"
 )
 
 func TestComparisonStatesTheGoalAndWhetherItWasReached(t *testing.T) {
@@ -24,46 +25,65 @@ func TestComparisonStatesTheGoalAndWhetherItWasReached(t *testing.T) {
 	}
 }
 
-func TestRatiosComeFromTheSameRound(t *testing.T) {
-	healthy := results{
-		{nameRedlock, 64, 0}:         {rate: []float64{200, 400}},
-		{nameRedsync, 64, 0}:         {rate: []float64{10, 10}},
-		{nameRedsyncFailFast, 64, 0}: {rate: []float64{5, 20}},
-		{nameRueidislock, 64, 0}:     {rate: []float64{200, 400}},
-	}
-	var out strings.Builder
-	printRatios(output{Writer: &out}, healthy, results{})
-	for _, want := range []string{
-		"64 callers, cycles/s: 20.0 (20.0–20.0) x redsync (best mode) (goal ≥ 16 x: reached)",
-		"64 callers, cycles/s: 30.0 (20.0–40.0) x redsync (default) (goal ≥ 16 x: reached)",
-		"64 callers, cycles/s: 1.00 (1.00–1.00) x rueidislock on ONE node (goal ≥ 1.4 x: MISSED)",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("missing %q in\n%s", want, out.String())
-		}
-	}
-	if strings.Contains(out.String(), "x redislock") {
-		t.Errorf("a library that was not measured is compared:\n%s", out.String())
+// costing adds rounds in which a cycle costs the client so many µs, and the servers three times as much.
+// The rate falls with the cost, and half of the cycles end late.
+func costing(r *report, row string, micros ...float64) {
+	for _, m := range micros {
+		used := cpuTime{5 + 2e-6*m, 7 + 6e-6*m}.since(cpuTime{5, 7})
+		r.addCycles(row, samples{cycles: 1, release: make([]time.Duration, 2), cpu: used, length: time.Duration(m)})
 	}
 }
 
+func TestCPUTableSeparatesClientAndServers(t *testing.T) {
+	b, r := &bench{cfg: config{callers: []int{1, 64}, only: []string{nameRedislock}}}, newCycleReport()
+	costing(r, nameRedislock, 40, 10, 20, 0)
+	mustContain(t, fmt.Sprint(b.cpuTable([]*report{r, newCycleReport()}).rows),
+		"[client: redislock, ONE node 20 (10–40) none] [servers: redislock, ONE node 60 (30–120) none]")
+}
+
+func TestMeasuredRivalsAreComparedWithinEachRound(t *testing.T) {
+	b, r := &bench{}, newCycleReport()
+	costing(r, nameRedlock, 10, 20)
+	costing(r, nameRueidislock, 10, 40)
+	costing(r, nameRedsync, 300, 1000)
+	costing(r, nameRedsyncFailFast, 500, 800)
+	b.compareHealthy(r, 64)
+	lines(t, b.comparisons,
+		"64 callers, cycles/s: 35.0 (30.0–40.0) x redsync (best mode) (goal ≥ 16 x: reached)",
+		"64 callers, cycles/s: 40.0 (30.0–50.0) x redsync (default) (goal ≥ 16 x: reached)",
+		"64 callers, cycles/s: 1.50 (1.00–2.00) x rueidislock on ONE node (goal ≥ 1.4 x: reached)",
+		"64 callers, CPU of client and servers, redsync (best mode): 35.0 (30.0–40.0) x redlock's (no goal)",
+		"64 callers, CPU of client and servers, redsync (default): 40.0 (30.0–50.0) x redlock's (no goal)",
+		"64 callers, CPU of client and servers, rueidislock on ONE node: 1.50 (1.00–2.00) x redlock's (no goal)",
+		"64 callers, client CPU: 0.75 (0.50–1.00) x rueidislock on ONE node (goal ≤ 0.5 x: MISSED)",
+		"64 callers, client CPU, redsync (best mode): 35.0 (30.0–40.0) x redlock's (goal ≥ 25 x: reached)")
+}
+
 func TestOutageRatiosNeedNoFailures(t *testing.T) {
-	outage := results{
-		{nameRedlock, 1, 0}: {acquireP99: []float64{1}, releaseP99: []float64{1}},
-		{nameRedlock, 1, 1}: {acquireP99: []float64{1.5}, releaseP99: []float64{3}},
-		{nameRedlock, 1, 2}: {acquireP99: []float64{1.5}, releaseP99: []float64{1}, stuck: 1},
+	for _, bad := range []samples{{stuck: 1}, {failure: errFake}} {
+		b, r := &bench{cfg: config{nodes: 5}}, newCycleReport()
+		r.addCycles(rowBeforeOutage, samples{acquire: []time.Duration{2}, release: []time.Duration{2}})
+		r.addCycles(b.outageRow(nameRedlock, 1), samples{acquire: []time.Duration{3}, release: []time.Duration{6}})
+		bad.acquire, bad.release = []time.Duration{3}, []time.Duration{2}
+		r.addCycles(b.outageRow(nameRedlock, 2), bad)
+		b.compareOutage(r, 1)
+		lines(t, b.comparisons,
+			"1 caller, 1 node stopped, acquire p99: 1.50 x healthy (goal ≤ 2 x: reached)",
+			"1 caller, 1 node stopped, release p99: 3.00 x healthy (goal ≤ 2 x: MISSED)",
+			"1 caller, 2 nodes stopped, acquire p99: 1.50 x healthy (goal ≤ 2 x: MISSED), with failures",
+			"1 caller, 2 nodes stopped, release p99: 1.00 x healthy (goal ≤ 2 x: MISSED), with failures",
+		)
 	}
-	var got []string
-	for _, c := range outageComparisons(outage) {
-		got = append(got, c.String())
+}
+
+func lines(t *testing.T, got []comparison, want ...string) {
+	t.Helper()
+	if len(got) != len(want) {
+		t.Fatalf("got %v, want %v", got, want)
 	}
-	want := []string{
-		"1 caller, 1 node stopped, acquire p99: 1.50 x healthy (goal ≤ 2 x: reached)",
-		"1 caller, 1 node stopped, release p99: 3.00 x healthy (goal ≤ 2 x: MISSED)",
-		"1 caller, 2 nodes stopped, acquire p99: 1.50 x healthy (goal ≤ 2 x: MISSED), with failures",
-		"1 caller, 2 nodes stopped, release p99: 1.00 x healthy (goal ≤ 2 x: MISSED), with failures",
-	}
-	if strings.Join(got, "\n") != strings.Join(want, "\n") {
-		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	for i := range got {
+		if got[i].String() != want[i] {
+			t.Errorf("got  %s\nwant %s", got[i], want[i])
+		}
 	}
 }

@@ -2,18 +2,21 @@ package main
 
 import (
 	"fmt"
-	"math"
+	"slices"
+
+	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/bench/internal/units"
 )
 
 // A column is one quantity of a section, and how its values of all rounds become one cell.
 type column struct {
 	name string
-	cell func(values []float64) string
+	cell func(values []float64) string // nil: the column is not printed
 }
 
 // shown makes a column of median and spread.
 func shown(name string, format func(float64) string) column {
-	return column{name, func(values []float64) string { return spreadOf(values).format(format) }}
+	return column{name, func(values []float64) string { return result.SpreadOf(values).Text(format) }}
 }
 
 // summed makes a column of sums, such as failures.
@@ -22,6 +25,8 @@ func summed(name string) column {
 }
 
 func formatWhole(n float64) string { return fmt.Sprintf("%.0f", n) }
+
+func formatSeconds(seconds float64) string { return units.Latency(seconds * 1e6) }
 
 func formatPercent(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
 
@@ -36,6 +41,15 @@ func sum(values []float64) (total float64) {
 const (
 	columnFailed     = "failed"
 	columnViolations = "violations"
+	columnStuck      = "stuck"
+	columnGrants     = "grants"
+	columnRate       = "cycles/s"
+	columnAcquireP50 = "acquire p50"
+	columnAcquireP99 = "acquire p99"
+	columnReleaseP99 = "release p99"
+	columnCPU        = "CPU/cycle"
+	columnClient     = "client"
+	columnServers    = "servers"
 )
 
 // A report gathers the rows of one section over the rounds. A row is a library, alone or in one of its ways.
@@ -95,54 +109,19 @@ func (r *report) get(row, column string) []float64 {
 
 // render prints the table, and one cause for each row with failures.
 func (r *report) render(out output) {
-	t := table{header: []string{r.first}}
-	for _, c := range r.columns {
-		t.header = append(t.header, c.name)
-	}
+	var t table
+	printed := slices.DeleteFunc(slices.Clone(r.columns), func(c column) bool { return c.cell == nil })
+	t.add(append([]string{r.first}, mapped(printed, func(c column) string { return c.name })...)...)
 	for _, row := range r.rows {
-		cells := []string{row.name}
-		for i, c := range r.columns {
-			cells = append(cells, c.cell(row.values[i]))
-		}
-		t.add(cells...)
+		cells := mapped(printed, func(c column) string { return c.cell(r.get(row.name, c.name)) })
+		t.add(append([]string{row.name}, cells...)...)
+		t.addCause(row.name, row.failure)
 	}
 	t.render(out)
-	var causes causes
-	for _, row := range r.rows {
-		causes.add(row.name, row.failure)
-	}
-	causes.print(out)
 }
 
-// oursOverTheirs compares a column with three rivals: the better redsync of each round (by pick),
-// the default redsync, and rueidislock.
-func (r *report) oursOverTheirs(label, column string, pick func(a, b float64) float64) []comparison {
-	return r.compare(column, pick, func(theirs []float64, rival string) comparison {
-		return comparison{label: label, values: ratios(r.get(nameRedlock, column), theirs), against: rival}
-	})
-}
-
-// theirsOverOurs is the same the other way round, for ratios above one.
-func (r *report) theirsOverOurs(label, column string) []comparison {
-	return r.compare(column, math.Min, func(theirs []float64, rival string) comparison {
-		return comparison{label: label + ", " + rival, values: ratios(theirs, r.get(nameRedlock, column)),
-			against: "redlock's"}
-	})
-}
-
-func (r *report) compare(column string, pick func(a, b float64) float64, pair func(theirs []float64,
-	rival string) comparison) []comparison {
-	byDefault, failFast := r.get(nameRedsync, column), r.get(nameRedsyncFailFast, column)
-	var all []comparison
-	add := func(theirs []float64, rival string) {
-		if len(theirs) > 0 && len(r.get(nameRedlock, column)) > 0 {
-			c := pair(theirs, rival)
-			c.clean = sum(r.get(nameRedlock, columnFailed))+sum(r.get(nameRedlock, columnViolations)) == 0
-			all = append(all, c)
-		}
-	}
-	add(best(byDefault, failFast, pick), "redsync (best mode)")
-	add(byDefault, "redsync (default)")
-	add(r.get(nameRueidislock, column), "rueidislock on ONE node")
-	return all
+// clean reports whether a row was measured without failures, violations or stuck callers.
+func (r *report) clean(name string) bool {
+	row := r.row(name)
+	return row != nil && row.failure == nil && sum(r.get(name, columnViolations))+sum(r.get(name, columnStuck)) == 0
 }

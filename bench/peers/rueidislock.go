@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"strconv"
-	"strings"
+	"fmt"
+	"slices"
 
 	"github.com/redis/rueidis"
 	"github.com/redis/rueidis/rueidislock"
@@ -92,24 +92,10 @@ func (h rueidislockHeld) Release(context.Context) error {
 	return nil
 }
 
-// allowsNoLoop reports whether the server is at least Redis 7.0.5, as NoLoopTracking needs. Every
-// Valkey is newer.
-func allowsNoLoop(version string) bool {
-	if strings.HasPrefix(version, "valkey ") {
-		return true
-	}
-	fields := strings.Split(version, ".")
-	for i, least := range []int{7, 0, 5} {
-		if i >= len(fields) {
-			return false
-		}
-		n, err := strconv.Atoi(fields[i])
-		if err != nil || n < least {
-			return false
-		}
-		if n > least {
-			return true
-		}
-	}
-	return true
+// allowsNoLoop reports whether the server is at least version 7.0.5, as NoLoopTracking needs.
+func allowsNoLoop(server string) bool {
+	var product string
+	var major, minor, patch int
+	_, err := fmt.Sscanf(server, "%s %d.%d.%d", &product, &major, &minor, &patch)
+	return err == nil && slices.Compare([]int{major, minor, patch}, []int{7, 0, 5}) >= 0
 }

@@ -15,8 +15,8 @@ import (
 
 func TestNoLoopTrackingNeedsANewServer(t *testing.T) {
 	for version, want := range map[string]bool{
-		"7.0.4": false, "7.0.5": true, "7.0.15": true, "6.2.14": false, "7.2.0": true, "8.0.0": true, "7.0": false,
-		"valkey 7.2.5": true, "(unknown version)": false, "": false,
+		"Redis 7.0.4": false, "Redis 7.0.5": true, "Redis 7.0.15": true, "Redis 6.2.14": false,
+		"Valkey 8.0.0": true, "unknown": false,
 	} {
 		if got := allowsNoLoop(version); got != want {
 			t.Errorf("allowsNoLoop(%q) = %v", version, got)
@@ -82,7 +82,7 @@ func openedRueidislock(t *testing.T, urls []string) waiter {
 func TestRueidislockOutlivesTheCtxItWaitedWith(t *testing.T) {
 	urls, keys := oneNode(t)
 	s := openedRueidislock(t, urls)
-	defer s.close()
+	defer func() { _ = s.close() }()
 	ctx, cancel := context.WithCancel(t.Context())
 	lock, err := s.wait(ctx, "key")
 	if err != nil {
@@ -103,7 +103,7 @@ func TestRueidislockLeavesNoGoroutine(t *testing.T) {
 	keys() // connects
 	before := runtime.NumGoroutine()
 	s := openedRueidislock(t, urls)
-	lock, err := s.acquire(t.Context(), "key")
+	lock, err := s.wait(t.Context(), "key") // an attempt would give up after 20 ms
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -113,9 +113,9 @@ func within(call func() error) error {
 
 // tally counts the calls of a load.
 type tally struct {
-	calls, failed atomic.Int64
-	open          atomic.Int64 // calls that have not returned
-	cause         atomic.Pointer[string]
+	failures
+	calls atomic.Int64
+	open  atomic.Int64 // calls that have not returned
 }
 
 func (t *tally) call(call func() error) error {
@@ -132,12 +132,6 @@ func (t *tally) call(call func() error) error {
 	return err
 }
 
-func (t *tally) fail(err error) {
-	t.failed.Add(1)
-	text := err.Error()
-	t.cause.Store(&text)
-}
-
 // load lets callers acquire and release until the time is over. Calls still open after the patience
 // have failed.
 func (m *server) load(ctx context.Context, o order) answer {
@@ -146,25 +140,23 @@ func (m *server) load(ctx context.Context, o order) answer {
 		callers sync.WaitGroup
 		length  = time.Duration(o.Millis) * time.Millisecond
 		ends    = time.Now().Add(length)
-		result  answer
+		a       answer
 	)
 	for i := range o.Callers {
 		callers.Go(func() { m.cycles(ctx, &t, fmt.Sprintf("%s:%d", o.Key, i), ends) })
 	}
 	time.Sleep(length / 3)
-	result.Early = bytesInUse()
+	a.Early = bytesInUse()
 	time.Sleep(time.Until(ends))
-	result.Late = bytesInUse()
+	a.Late = bytesInUse()
 	if err := within(func() error { callers.Wait(); return nil }); err != nil {
 		for range t.open.Load() {
 			t.fail(err)
 		}
 	}
-	result.Calls, result.Failed = t.calls.Load(), t.failed.Load()
-	if cause := t.cause.Load(); cause != nil {
-		result.Error = *cause
-	}
-	return result
+	a.Calls, a.Failed = t.calls.Load(), t.failed.Load()
+	a.Error = answerOf(t.failure()).Error
+	return a
 }
 
 func (m *server) cycles(ctx context.Context, t *tally, key string, ends time.Time) {

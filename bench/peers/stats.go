@@ -17,27 +17,6 @@ func quantile(values []time.Duration, q float64) float64 {
 	return values[min(max(rank, 1), len(values))-1].Seconds()
 }
 
-// A spread is one quantity over the rounds. Its zero value stands for no measurement.
-type spread struct {
-	median, low, high float64
-	rounds            int
-}
-
-// spreadOf leaves out NaN, the value of an empty round.
-func spreadOf(values []float64) spread {
-	known := slices.DeleteFunc(slices.Clone(values), math.IsNaN)
-	if len(known) == 0 {
-		return spread{}
-	}
-	slices.Sort(known)
-	n := len(known)
-	median := known[n/2]
-	if n%2 == 0 {
-		median = (known[n/2-1] + known[n/2]) / 2
-	}
-	return spread{median: median, low: known[0], high: known[n-1], rounds: n}
-}
-
 // ratios divides round by round. An empty round gives NaN.
 func ratios(over, under []float64) []float64 {
 	var all []float64

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -33,33 +34,6 @@ func TestQuantileIsTheSmallestValueThatCoversTheShare(t *testing.T) {
 	}
 }
 
-func TestSpreadLeavesOutRoundsWithoutMeasurement(t *testing.T) {
-	nan := math.NaN()
-	for _, c := range []struct {
-		values []float64
-		want   spread
-	}{
-		{nil, spread{}},
-		{[]float64{nan}, spread{}},
-		{[]float64{3}, spread{3, 3, 3, 1}},
-		{[]float64{3, 1, 2}, spread{2, 1, 3, 3}},
-		{[]float64{4, 1, 2, 3}, spread{2.5, 1, 4, 4}},
-		{[]float64{nan, 5, 1}, spread{3, 1, 5, 2}},
-	} {
-		if got := spreadOf(c.values); got != c.want {
-			t.Errorf("spreadOf(%v) = %+v, want %+v", c.values, got, c.want)
-		}
-	}
-}
-
-func TestSpreadLeavesItsArgumentAlone(t *testing.T) {
-	values := []float64{3, math.NaN(), 1}
-	spreadOf(values)
-	if values[0] != 3 || !math.IsNaN(values[1]) || values[2] != 1 {
-		t.Errorf("changed to %v", values)
-	}
-}
-
 func TestRatiosDivideWithinARound(t *testing.T) {
 	nan := math.NaN()
 	same(t, ratios([]float64{10, 0, 4, nan, 9}, []float64{5, 2, 0, 1, nan}), []float64{2, 0, nan, nan, nan})
@@ -77,12 +51,7 @@ func TestBestPicksRoundByRound(t *testing.T) {
 
 func same(t *testing.T, got, want []float64) {
 	t.Helper()
-	if len(got) != len(want) {
+	if fmt.Sprint(got) != fmt.Sprint(want) { // as text, NaN equals NaN
 		t.Fatalf("got %v, want %v", got, want)
-	}
-	for i := range got {
-		if got[i] != want[i] && !(math.IsNaN(got[i]) && math.IsNaN(want[i])) {
-			t.Fatalf("got %v, want %v", got, want)
-		}
 	}
 }

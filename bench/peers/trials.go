@@ -68,11 +68,8 @@ func (b *bench) runTrials(ctx context.Context) error {
 		return err
 	}
 	defer stop()
-	t := table{header: []string{"failed"}}
-	for _, c := range b.contestants {
-		t.header = append(t.header, c.name)
-	}
-	var causes causes
+	var t table
+	t.add(append([]string{"failed"}, mapped(b.contestants, func(c contestant) string { return c.name })...)...)
 	for _, one := range trials() {
 		if !b.cfg.wantsSection(one.name) || one.stops && !canStop {
 			continue
@@ -85,14 +82,13 @@ func (b *bench) runTrials(ctx context.Context) error {
 				return fmt.Errorf("%s: %s: %w", one.name, c.name, err)
 			}
 			row = append(row, v.String())
-			causes.add(one.name+", "+c.name, v.cause)
+			t.addCause(one.name+", "+c.name, v.cause)
 		}
 		t.add(row...)
 	}
 	progress("")
-	fmt.Fprintln(b.out)
+	b.out.printf("\n")
 	t.render(b.out)
-	causes.print(b.out)
 	return nil
 }
 
@@ -166,16 +162,50 @@ func (w *world) behindProxies() ([]*redistest.Proxy, error) {
 	return proxies, err
 }
 
-// load lets a machine work while something is done to it or to the nodes.
-func (w *world) load(m *machine, callers int, length time.Duration,
-	meanwhile func(over <-chan struct{}) error) (verdict, answer, error) {
-	over, done := make(chan struct{}), make(chan error, 1)
-	go func() { done <- meanwhile(over) }()
+// proxiedMachines starts n machines, each behind its own proxies. It adds these to w.proxies, in order.
+func (w *world) proxiedMachines(n int) ([]*machine, error) {
+	all := make([]*machine, n)
+	for i := range all {
+		proxies, err := w.behindProxies()
+		if err != nil {
+			return nil, err
+		}
+		if all[i], err = w.machine(proxyURLs(proxies)); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// load lets callers acquire and release for a time.
+func (m *machine) load(callers int, length time.Duration) (verdict, answer, error) {
 	a, err := m.do(order{Do: "load", Key: newKey(), Callers: callers, Millis: length.Milliseconds()})
-	close(over)
 	v := verdict{failed: a.Failed, of: a.Calls}
 	if v.failed > 0 {
 		v.cause, err = err, nil
 	}
-	return v, a, errors.Join(err, <-done)
+	return v, a, err
+}
+
+// disturbedLoad repeats a fault during a load, with a pause before each time.
+func (m *machine) disturbedLoad(callers int, length, pause time.Duration, fault func() error) (verdict, error) {
+	over, done := make(chan struct{}), make(chan error, 1)
+	go func() { done <- untilOver(over, pause, fault) }()
+	v, _, err := m.load(callers, length)
+	close(over)
+	return v, errors.Join(err, <-done)
+}
+
+// untilOver acts again and again, with a pause before each time.
+func untilOver(over <-chan struct{}, pause time.Duration, act func() error) error {
+	for {
+		select {
+		case <-over:
+			return nil
+		case <-time.After(pause):
+			if err := act(); err != nil {
+				return err
+			}
+		}
+	}
 }

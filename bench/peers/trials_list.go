@@ -35,13 +35,7 @@ func trials() []trial {
 	}
 }
 
-func trialNames() []string {
-	var names []string
-	for _, t := range trials() {
-		names = append(names, t.name)
-	}
-	return names
-}
+func trialNames() []string { return mapped(trials(), func(t trial) string { return t.name }) }
 
 // idleTime is how long nobody calls before the connections are gone. Middleboxes take minutes.
 const idleTime = 2200 * time.Millisecond
@@ -110,17 +104,9 @@ func askAtOnce(all []*machine, key string) (winners int, refusal error) {
 func idle(breakOff func(*redistest.Proxy)) func(*world) (verdict, error) {
 	const machines, rounds = 5, 2
 	return func(w *world) (v verdict, err error) {
-		var all []*machine
-		for range machines {
-			proxies, err := w.behindProxies()
-			if err != nil {
-				return v, err
-			}
-			m, err := w.machine(proxyURLs(proxies))
-			if err != nil {
-				return v, err
-			}
-			all = append(all, m)
+		all, err := w.proxiedMachines(machines)
+		if err != nil {
+			return v, err
 		}
 		for range rounds {
 			time.Sleep(idleTime)
@@ -151,23 +137,16 @@ func each(all []*machine, do func(*machine) error) []error {
 
 // connectionsReset ends all connections again and again, like a restarting load balancer.
 func connectionsReset(w *world) (v verdict, err error) {
-	proxies, err := w.behindProxies()
+	all, err := w.proxiedMachines(1)
 	if err != nil {
 		return v, err
 	}
-	m, err := w.machine(proxyURLs(proxies))
-	if err != nil {
-		return v, err
-	}
-	v, _, err = w.load(m, 8, 3*time.Second, func(over <-chan struct{}) error {
-		return untilOver(over, 300*time.Millisecond, func() error {
-			for _, p := range proxies {
-				p.Reset()
-			}
-			return nil
-		})
+	return all[0].disturbedLoad(8, 3*time.Second, 300*time.Millisecond, func() error {
+		for _, p := range w.proxies {
+			p.Reset()
+		}
+		return nil
 	})
-	return v, err
 }
 
 func processStopped(w *world) (v verdict, err error) {
@@ -176,30 +155,13 @@ func processStopped(w *world) (v verdict, err error) {
 	if err != nil {
 		return v, err
 	}
-	v, _, err = w.load(m, 16, 3*time.Second, func(over <-chan struct{}) error {
-		return untilOver(over, runs, func() error {
-			if err := stopProcess(m.process.Process); err != nil {
-				return err
-			}
-			time.Sleep(stops)
-			return contProcess(m.process.Process)
-		})
-	})
-	return v, err
-}
-
-// untilOver acts again and again, with a pause before each time.
-func untilOver(over <-chan struct{}, pause time.Duration, act func() error) error {
-	for {
-		select {
-		case <-over:
-			return nil
-		case <-time.After(pause):
-			if err := act(); err != nil {
-				return err
-			}
+	return m.disturbedLoad(16, 3*time.Second, runs, func() error {
+		if err := stopProcess(m.process.Process); err != nil {
+			return err
 		}
-	}
+		time.Sleep(stops)
+		return contProcess(m.process.Process)
+	})
 }
 
 // nodesStopped stops the first nodes. The libraries with one node use the first.
@@ -209,12 +171,10 @@ func nodesStopped(n int) func(*world) (verdict, error) {
 		if err != nil {
 			return v, err
 		}
-		for _, server := range w.servers[:n] {
-			if err := server.Pause(); err != nil {
-				return v, err
-			}
+		if err := forAll(w.servers[:n], (*redistest.Server).Pause); err != nil {
+			return v, err
 		}
-		v, _, err = w.load(m, 8, 2*time.Second, func(<-chan struct{}) error { return nil })
+		v, _, err = m.load(8, 2*time.Second)
 		return v, err
 	}
 }
@@ -233,7 +193,7 @@ func farNode(w *world) (v verdict, err error) {
 	if err != nil {
 		return v, err
 	}
-	v, a, err := w.load(m, 64, 4*time.Second, func(<-chan struct{}) error { return nil })
+	v, a, err := m.load(64, 4*time.Second)
 	v.note = fmt.Sprintf("%.0f, %.0f MB", float64(a.Early)/1e6, float64(a.Late)/1e6)
 	return v, err
 }
@@ -243,16 +203,9 @@ func scriptsFlushed(w *world) (v verdict, err error) {
 	if err != nil {
 		return v, err
 	}
-	v, _, err = w.load(m, 8, time.Second, func(over <-chan struct{}) error {
-		return untilOver(over, 20*time.Millisecond, func() error {
-			var errs []error
-			for _, server := range w.servers {
-				errs = append(errs, server.FlushScripts())
-			}
-			return errors.Join(errs...)
-		})
+	return m.disturbedLoad(8, time.Second, 20*time.Millisecond, func() error {
+		return forAll(w.servers, (*redistest.Server).FlushScripts)
 	})
-	return v, err
 }
 
 // freshNodes starts a process again and again, while the nodes are as old as a ttl or two.

@@ -9,11 +9,7 @@ import (
 // restartOnBareQuorum lets a machine lock while a minority of the nodes is unreachable. Then one of
 // the granting nodes restarts without its keys, and another machine asks.
 func restartOnBareQuorum(w *world) (v verdict, err error) {
-	proxies, err := w.behindProxies()
-	if err != nil {
-		return v, err
-	}
-	holder, err := w.machine(proxyURLs(proxies))
+	holders, err := w.proxiedMachines(1)
 	if err != nil {
 		return v, err
 	}
@@ -21,12 +17,12 @@ func restartOnBareQuorum(w *world) (v verdict, err error) {
 	if err != nil {
 		return v, err
 	}
-	for _, p := range proxies[len(proxies)/2+1:] {
+	for _, p := range w.proxies[len(w.proxies)/2+1:] {
 		p.Refuse()
 		p.Reset()
 	}
 	key := newKey()
-	if err := holder.acquire(key); err != nil {
+	if err := holders[0].acquire(key); err != nil {
 		return verdict{note: "no lock", cause: err}, nil // with a minority cut off
 	}
 	if err := restart(w.servers[0]); err != nil {
@@ -51,10 +47,8 @@ func rollingRestart(held bool) func(*world) (verdict, error) {
 		if err := holder.acquire(key); err != nil {
 			return v, err
 		}
-		for _, server := range w.servers[:len(w.servers)/2+1] {
-			if err := restart(server); err != nil {
-				return v, err
-			}
+		if err := forAll(w.servers[:len(w.servers)/2+1], restart); err != nil {
+			return v, err
 		}
 		if held {
 			return askForHeld(other, key)

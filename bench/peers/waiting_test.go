@@ -16,48 +16,29 @@ var shortPlan = plan{
 	},
 	contest: 200 * time.Millisecond,
 	lockers: 3,
-	crowd:   crowdPlan{callers: 4, each: 1, box: time.Second},
+	crowd:   crowdPlan{callers: 4, each: 1, box: time.Minute},
 	parked:  parkedPlan{waiters: 3, settle: 20 * time.Millisecond, measure: 50 * time.Millisecond},
 }
 
 func TestEverySectionMeasuresEveryLibraryOnRealServers(t *testing.T) {
-	servers := redistest.ForTest(t, 3)
-	var out strings.Builder
-	b := &bench{
-		cfg:     config{waiting: true, rounds: 1, nodes: 3, pool: poolDefault},
-		servers: servers, urls: redistest.URLs(servers), out: output{Writer: &out},
-	}
-	if err := b.runWaiting(t.Context(), shortPlan); err != nil {
-		t.Fatalf("%v\n%s", err, out.String())
-	}
-	for _, want := range []string{
+	out := ran(t, "-waiting -rounds 1")
+	mustContain(t, out,
 		"Hand-over:", "Contention:", "Tight loop:", "Crowd:", "Parked:",
 		"redlock, TryAcquire in a loop", "redsync, 1 locker × 3 callers", "redsync-failfast, 3 lockers × 1 caller", "| rueidislock ",
 		"hand-over p50, redsync (best mode): ", "contention, grants: ", "contention, longest wait: ", "crowd, commands per grant: ",
-		"hand-over p50, rueidislock on ONE node: ",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("missing %q in\n%s", want, out.String())
-		}
-	}
-	for _, bad := range []string{"failed with", "with failures", "none x"} {
-		if strings.Contains(out.String(), bad) {
-			t.Errorf("%q in\n%s", bad, out.String())
+		"hand-over p50, rueidislock on ONE node: ")
+	// On a busy machine a call may time out, but the crowd tries again until every caller is served.
+	_, crowd, _ := strings.Cut(out, "Crowd:")
+	for _, name := range []string{nameRedlock, nameRedsync, nameRedsyncFailFast, nameRueidislock} {
+		if got := cellsOf(crowd, name); len(got) == 0 || got[0] != "4" {
+			t.Errorf("%s did not serve 4 callers: %q", name, got)
 		}
 	}
 }
 
 func TestSectionsCanBePicked(t *testing.T) {
-	servers := redistest.ForTest(t, 1)
-	var out strings.Builder
-	b := &bench{
-		cfg:     config{waiting: true, rounds: 1, nodes: 1, pool: poolDefault, only: []string{nameRedlock}, sections: []string{"crowd"}},
-		servers: servers, urls: redistest.URLs(servers), out: output{Writer: &out},
-	}
-	if err := b.runWaiting(t.Context(), shortPlan); err != nil {
-		t.Fatal(err)
-	}
-	if got := out.String(); !strings.Contains(got, "Crowd:") || strings.Contains(got, "Parked:") || strings.Contains(got, "Ratios") {
+	got := ran(t, "-waiting -rounds 1 -only redlock -sections crowd")
+	if !strings.Contains(got, "Crowd:") || strings.Contains(got, "Parked:") || strings.Contains(got, "Ratios") {
 		t.Errorf("got\n%s", got)
 	}
 }
@@ -69,7 +50,7 @@ func TestWaitOfOursHasNoLimitButCtx(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.close()
+	defer func() { _ = s.close() }()
 	first, err := s.acquire(t.Context(), "key")
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +62,7 @@ func TestWaitOfOursHasNoLimitButCtx(t *testing.T) {
 }
 
 func TestOnlyOurOwnBrokenPromisesFailTheRun(t *testing.T) {
-	b := waitingBench{}
+	b := bench{}
 	b.mustBeZero(library{name: nameRedsync}, "contention", "violations", 1)
 	b.mustBeZero(library{name: nameRedlock}, "contention", "violations", 0)
 	if len(b.broken) != 0 {

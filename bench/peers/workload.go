@@ -119,18 +119,7 @@ func (c *caller) released(took time.Duration, err error, inTime bool) {
 // collect waits for the callers until the grace is over, and adds up their samples. Stuck callers
 // go on; see wait.
 func (w *workload) collect(ctx context.Context, length time.Duration) samples {
-	finished := make(chan struct{})
-	go func() { // owned by wait: it ends with the callers
-		w.done.Wait()
-		close(finished)
-	}()
-	timer := time.NewTimer(time.Until(w.ends.Add(grace)))
-	defer timer.Stop()
-	select {
-	case <-finished:
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	waitAtMost(ctx, &w.done, time.Until(w.ends.Add(grace)))
 	total := samples{length: length, allocated: allocatedBytes() - w.before}
 	for _, c := range w.callers {
 		c.addTo(&total)

@@ -39,9 +39,9 @@
 // Calls that are not sampled make no spans. So sample a part of the traces if you take thousands of
 // locks per second.
 //
-// Measured on 2026-12-17 with 64 callers, on two cores that were very busy with other work (go1.26.8,
-// SDK 1.47). The figures are medians of 250 and 120 rounds of 0.1 s: go test -run '^$' -bench Cost
-// -benchtime 250x
+// These figures are for 64 callers on two busy cores. To measure on your machine:
+//
+//	go test -run '^$' -bench Cost -benchtime 250x
 //
 // # With redisotel
 //

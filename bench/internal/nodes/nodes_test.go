@@ -23,7 +23,7 @@ func TestVersionIsThatOfTheServerItself(t *testing.T) {
 		"# Server\r\n": unknown,
 		"":             unknown,
 	} {
-		require.Equal(t, want, versionOf(info))
+		require.Equal(t, want, VersionOf(info))
 	}
 }
 

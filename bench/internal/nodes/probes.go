@@ -164,13 +164,13 @@ func (p *probe) overTime(begun, took time.Duration, failed bool) {
 func (p *probe) identify(ctx context.Context, client *redis.Client) {
 	p.version = unknown // asked once: where INFO is not allowed it will not be later
 	if info, err := client.Info(ctx, "server").Result(); err == nil {
-		p.version = versionOf(info)
+		p.version = VersionOf(info)
 	}
 }
 
-// versionOf finds the server's name and version in the text of INFO. Forks also give the compatible version of
+// VersionOf finds the server's name and version in the text of INFO. Forks also give the compatible version of
 // Redis, so their own line comes first.
-func versionOf(info string) string {
+func VersionOf(info string) string {
 	fields := map[string]string{}
 	for line := range strings.Lines(info) {
 		if name, value, found := strings.Cut(strings.TrimSpace(line), ":"); found {

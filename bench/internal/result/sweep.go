@@ -83,21 +83,13 @@ func (s Sweep) Points() []Point {
 	return points
 }
 
-// Spread is one figure over the runs of a point.
-type Spread struct{ Median, Low, High float64 }
-
 // Over returns the spread of a figure. A run without the figure has 0 there.
 func (p Point) Over(figure func(*Result) float64) Spread {
 	var all []float64
 	for _, r := range p.Runs {
 		all = append(all, figure(r))
 	}
-	if len(all) == 0 {
-		return Spread{}
-	}
-	slices.Sort(all)
-	n := len(all)
-	return Spread{Median: (all[(n-1)/2] + all[n/2]) / 2, Low: all[0], High: all[n-1]}
+	return SpreadOf(all)
 }
 
 // Rate is full cycles a second.

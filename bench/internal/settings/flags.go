@@ -40,12 +40,7 @@ func Parse(args []string) (Settings, error) {
 	flags.Func("keys", "", wholeNumber(&s.Keys, minKeys, maxKeys))
 	flags.Func("d", "", duration(&s.Duration, minDuration, maxDuration))
 	flags.Func("ttl", "", duration(&s.TTL, minTTL, maxTTL))
-	flags.BoolFunc("json", "", func(text string) (err error) {
-		if s.JSON, err = strconv.ParseBool(text); err != nil {
-			return errors.New("accepted: true or false")
-		}
-		return nil
-	})
+	flags.BoolFunc("json", "", boolean(&s.JSON))
 	checkLoad := loadFlags(flags, &s)
 	checkLock := lockFlags(flags, &s)
 	checkSweep := sweepFlags(flags, &s)
@@ -77,6 +72,15 @@ func Parse(args []string) (Settings, error) {
 		return s, err
 	}
 	return s, nil
+}
+
+func boolean(target *bool) func(string) error {
+	return func(text string) (err error) {
+		if *target, err = strconv.ParseBool(text); err != nil {
+			return errors.New("accepted: true or false")
+		}
+		return nil
+	}
 }
 
 func wholeNumber(target *int, low, high int) func(string) error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/faults"
@@ -35,12 +34,7 @@ func loadFlags(flags *flag.FlagSet, s *Settings) (check func(nodesGiven bool) er
 	s.Wait = -1
 	flags.Func("wait", "", duration(&s.Wait, 0, maxWait))
 	flags.Func("rate", "", wholeNumber(&s.Rate, minRate, maxRate))
-	flags.BoolFunc("contend", "", func(text string) (err error) {
-		if s.Contend, err = strconv.ParseBool(text); err != nil {
-			return errors.New("accepted: true or false")
-		}
-		return nil
-	})
+	flags.BoolFunc("contend", "", boolean(&s.Contend))
 	flags.Func("lockers", "", wholeNumber(&s.Lockers, minLockers, maxLockers))
 	flags.Func("fault", "", func(text string) error { faults = &text; return nil })
 	flags.Func("rtt", "", func(text string) error { rtts = &text; return nil })

@@ -1,10 +1,8 @@
 package settings
 
 import (
-	"errors"
 	"flag"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/units"
@@ -17,12 +15,7 @@ const maxHold = 30 * time.Second
 // checks them.
 func lockFlags(flags *flag.FlagSet, s *Settings) (check func() error) {
 	flags.Func("hold", "", duration(&s.Hold, 0, maxHold))
-	flags.BoolFunc("fencing", "", func(text string) (err error) {
-		if s.Fencing, err = strconv.ParseBool(text); err != nil {
-			return errors.New("accepted: true or false")
-		}
-		return nil
-	})
+	flags.BoolFunc("fencing", "", boolean(&s.Fencing))
 	return func() error {
 		if s.Hold >= s.TTL {
 			return fmt.Errorf("-hold %s is not shorter than the ttl of %s, and nothing renews a lock meanwhile: "+

@@ -67,6 +67,15 @@ func (c *chart) text(class, anchor string, x, y float64, text string) {
 	c.Texts = append(c.Texts, label{class, anchor, units.Tenths(x), units.Tenths(y), text})
 }
 
+// levels draws a labelled grid line at each tick of a vertical axis.
+func (c *chart) levels(scale axis, left, right float64) {
+	for _, t := range scale.ticks {
+		y := scale.at(t.value)
+		c.line("grid", left, y, right, y)
+		c.text("tick", "end", left-6, y+4, t.text)
+	}
+}
+
 // mark draws a percentile's sign. They differ in form, not in colour alone.
 func (c *chart) mark(kind string, x, y float64) {
 	at := func(format string, offsets ...float64) string {

@@ -28,29 +28,14 @@ func factOf(name string, v reflect.Value) fact {
 	switch {
 	case v.CanFloat() && strings.HasSuffix(name, "_ms"):
 		return fact{plain("_ms"), units.Time(v.Float())}
-	case v.CanFloat() && strings.HasSuffix(name, "_us"):
-		return fact{plain("_us"), units.Latency(v.Float())}
 	case v.CanInt():
 		return fact{plain(""), units.Count(v.Int())}
 	case v.Kind() == reflect.Bool && v.Bool():
 		return fact{plain(""), "yes"}
 	case v.Kind() == reflect.Bool:
 		return fact{plain(""), "no"}
-	case v.Kind() == reflect.Slice:
-		return fact{plain(""), listed(v)}
 	case v.Kind() == reflect.String && v.Len() == 0:
 		return fact{plain(""), "none"}
 	}
 	return fact{plain(""), fmt.Sprint(v.Interface())}
-}
-
-func listed(v reflect.Value) string {
-	var parts []string
-	for i := range v.Len() {
-		parts = append(parts, fmt.Sprint(v.Index(i).Interface()))
-	}
-	if len(parts) == 0 {
-		return "none"
-	}
-	return strings.Join(parts, ", ")
 }

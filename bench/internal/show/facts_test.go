@@ -19,16 +19,12 @@ func TestHoldAndFencingAreSeenInTableComparisonAndPage(t *testing.T) {
 }
 
 func TestFieldsAddedToInputsAreShown(t *testing.T) {
-	require.Equal(t, []fact{{"rate", "1,000"}, {"warm up", "300 ms"}, {"p50", "450 µs"}, {"on", "yes"}, {"off", "no"}, {"list", "a, b"},
-		{"empty list", "none"}, {"name", "none"}},
+	require.Equal(t, []fact{{"rate", "1,000"}, {"warm up", "300 ms"}, {"on", "yes"}, {"off", "no"}, {"name", "none"}},
 		facts(struct {
-			Rate   int      `json:"rate"`
-			WarmUp float64  `json:"warm_up_ms"`
-			P50    float64  `json:"p50_us"`
-			On     bool     `json:"on"`
-			Off    bool     `json:"off"`
-			List   []string `json:"list"`
-			Empty  []string `json:"empty_list"`
-			Name   string   `json:"name"`
-		}{1000, 300, 450, true, false, []string{"a", "b"}, nil, ""}))
+			Rate   int     `json:"rate"`
+			WarmUp float64 `json:"warm_up_ms"`
+			On     bool    `json:"on"`
+			Off    bool    `json:"off"`
+			Name   string  `json:"name"`
+		}{1000, 300, true, false, ""}))
 }

@@ -80,11 +80,7 @@ func sweepChart(s result.Sweep, size size) chart {
 		most = max(most, p.Rate().High)
 	}
 	scale := countAxis(int64(most+1), bottom, top, 24)
-	for _, t := range scale.ticks {
-		y := scale.at(t.value)
-		c.line("grid", left, y, size.width-right, y)
-		c.text("tick", "end", left-6, y+4, t.text)
-	}
+	c.levels(scale, left, size.width-right)
 	over, name := sweepAxis(s, left+16, size.width-right)
 	for _, t := range over.ticks {
 		x := over.at(t.value)

@@ -101,7 +101,7 @@ func sweepGrids(s result.Sweep) []grid {
 		for _, r := range p.Runs {
 			failed += r.FailedCalls()
 		}
-		g.row(units.Count(int64(stepValue(p.Step))), spreadText(p.Rate(), len(p.Runs), units.Rate),
+		g.row(units.Count(int64(stepValue(p.Step))), p.Rate().Text(units.Rate),
 			latencyOf(p, func(l result.Latencies) float64 { return l.P50 }),
 			latencyOf(p, func(l result.Latencies) float64 { return l.P99 }), units.Count(failed))
 	}
@@ -117,14 +117,6 @@ func latencyOf(p result.Point, figure func(result.Latencies) float64) string {
 		return "-"
 	}
 	return units.Latency(s.Median)
-}
-
-// spreadText is a median with the lowest and the highest of its runs.
-func spreadText(s result.Spread, runs int, text func(float64) string) string {
-	if runs < 2 {
-		return text(s.Median)
-	}
-	return fmt.Sprintf("%s (%s–%s)", text(s.Median), text(s.Low), text(s.High))
 }
 
 // growth says up to where more callers bring more, and whether too many do harm. For a sweep over

@@ -124,12 +124,7 @@ func (c *chart) timelineLegend() {
 // shade draws the faults behind both panels. Overlapping faults share one area; otherwise their colours would
 // add up.
 func (c *chart) shade(over axis, faults []shaded, top, bottom float64) {
-	var done []shaded
-	for _, f := range faults {
-		if f.Done {
-			done = append(done, f)
-		}
-	}
+	done := slices.DeleteFunc(slices.Clone(faults), func(f shaded) bool { return !f.Done })
 	slices.SortStableFunc(done, func(a, b shaded) int { return cmp.Compare(a.From, b.From) })
 	covered := 0.0
 	for _, f := range done {
@@ -177,11 +172,7 @@ func (c *chart) latencyPanel(s size, over axis, line []result.Moment, top float6
 		return
 	}
 	scale := latencyAxis(low, high, top+panelHeight, top, 20)
-	for _, t := range scale.ticks {
-		y := scale.at(t.value)
-		c.line("grid", timelineLeft, y, s.width-12, y)
-		c.text("tick", "end", timelineLeft-6, y+4, t.text)
-	}
+	c.levels(scale, timelineLeft, s.width-12)
 	for _, curve := range []struct {
 		class string
 		of    func(result.Moment) float64
@@ -235,11 +226,7 @@ func (c *chart) countPanel(s size, over axis, line []result.Moment, top float64)
 	each := units.Time(line[0].ToMs - line[0].FromMs)
 	c.text("axis", "start", 8, top-captionGap, "acquires in each "+each+": granted, and failed (red)")
 	scale := countAxis(most+most/10, top+barsHeight, top, 24)
-	for _, t := range scale.ticks {
-		y := scale.at(t.value)
-		c.line("grid", timelineLeft, y, s.width-12, y)
-		c.text("tick", "end", timelineLeft-6, y+4, t.text)
-	}
+	c.levels(scale, timelineLeft, s.width-12)
 	for _, m := range line {
 		if m.Failed == 0 {
 			continue

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/redlock-go/redlock/internal/redistest"
+)
+
+// The machines of a trial are this program again.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == machineCommand {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func TestEveryLibraryRunsItsCyclesOnRealServers(t *testing.T) {
+	out := ran(t, "-d 20ms -rounds 1 -callers 1 -markdown")
+	mustContain(t, out, "| rueidislock ", "| redlock, healthy just before ", "| redlock, 1 of 3 stopped ",
+		"| redsync, 1 of 3 stopped ", "rueidislock on ONE node", "rueidislock: rueidis/rueidislock, TryWithContext",
+		"`cd bench/peers && go run .", "GOMAXPROCS", "3 redis-servers", "| client: floor ", "| servers: redlock ")
+	mustStandApart(t, out)
+}
+
+func TestEachRoundTripHasATableAndIsComparedWithItself(t *testing.T) {
+	out := ran(t, "-rtt 2ms,5ms -callers 1,4 -d 20ms -rounds 1 -only redlock,redsync,floor")
+	mustContain(t, out, "\n2ms away for", "\n5ms away for", "5ms away, 4 callers, acquire p50 less 200µs: ",
+		"x the round trip (", "x redsync (best mode)")
+	if got := cellsOf(out, "4"); len(got) != 4 || got[2] != "none" {
+		t.Errorf("the floor serves one caller: %q", got)
+	}
+}
+
+// ran runs the command on three real servers and returns its output.
+func ran(t *testing.T, args string) string {
+	t.Helper()
+	redistest.ForTest(t, 1) // skips where there is no server
+	cfg, err := parseFlags(strings.Fields("-nodes 3 "+args), os.Stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.plan = shortPlan
+	var out strings.Builder
+	if err := run(t.Context(), cfg, &out); err != nil {
+		t.Fatalf("%v\n%s", err, &out)
+	}
+	return out.String()
+}
+
+func mustContain(t *testing.T, out string, wanted ...string) {
+	t.Helper()
+	for _, want := range wanted {
+		if !strings.Contains(out, want) {
+			t.Errorf("missing %q in\n%s", want, out)
+		}
+	}
+}
+
+// mustStandApart checks that each table has an empty line before and after it, without which GitHub shows none, or
+// takes what follows for a row.
+func mustStandApart(t *testing.T, out string) {
+	t.Helper()
+	lines := strings.Split(strings.TrimSpace(out), "\n")
+	for i := 1; i < len(lines); i++ {
+		before, now := strings.HasPrefix(lines[i-1], "|"), strings.HasPrefix(lines[i], "|")
+		if before != now && lines[i-1] != "" && lines[i] != "" {
+			t.Errorf("no empty line between\n%s\n%s", lines[i-1], lines[i])
+		}
+	}
+}
+
+// cellsOf returns the cells beside a row's name.
+func cellsOf(out, row string) []string {
+	for line := range strings.Lines(out) {
+		cells := strings.Split(strings.Trim(line, "| \n"), "|")
+		for i, cell := range cells {
+			cells[i] = strings.TrimSpace(cell)
+		}
+		if cells[0] == row {
+			return cells[1:]
+		}
+	}
+	return nil
+}
