@@ -58,8 +58,8 @@ func (b *bench) measureDistance(ctx context.Context, rtt time.Duration) error {
 			}
 		}
 	}
-	b.print(r, "%v away for %v, callers pause for %v to %v; acquire p50",
-		rtt, b.cfg.each, distancePause/2, distancePause*3/2)
+	b.print(r, "%v away, callers pause for %v to %v; acquire p50 over %v",
+		rtt, distancePause/2, distancePause*3/2, b.cfg.each)
 	b.compareDistance(rtt, r)
 	return nil
 }

@@ -21,8 +21,10 @@ const (
 // Goals by the number of callers.
 var (
 	rateGoals = map[int]map[rival]goal{
-		64:  {bestRedsync: atLeast(16), defaultRedsync: atLeast(16), oneRedislock: atLeast(2), oneRueidislock: atLeast(1.4)},
-		256: {bestRedsync: atLeast(22), defaultRedsync: atLeast(22), oneRedislock: atLeast(2.8), oneRueidislock: atLeast(1.6)},
+		64: {bestRedsync: atLeast(16), defaultRedsync: atLeast(16),
+			oneRedislock: atLeast(2), oneRueidislock: atLeast(1.4)},
+		256: {bestRedsync: atLeast(22), defaultRedsync: atLeast(22),
+			oneRedislock: atLeast(2.8), oneRueidislock: atLeast(1.6)},
 	}
 	latencyGoals = map[int]map[rival]goal{
 		1: {bestRedsync: atMost(0.75), defaultRedsync: atMost(0.75), bareSockets: atMost(1.1)},
@@ -115,7 +117,7 @@ func (b *bench) turn(ctx context.Context, lib library, callers, round int) (m sa
 
 // warmUp makes connections and loads scripts, and then clears the heap.
 func (b *bench) warmUp(ctx context.Context, s session, callers int) {
-	w := startWorkload(ctx, s, callers, warmUpBase+time.Duration(callers)*warmUpPerCaller)
+	w := startWorkload(ctx, s, callers, warmUpBase+time.Duration(callers)*warmUpPerCaller, nil)
 	w.wait()
 	runtime.GC()
 }
@@ -126,7 +128,7 @@ func (b *bench) measure(ctx context.Context, s session, callers int) samples {
 	if len(b.cfg.rtts) > 0 {
 		pause = pauseOfDistance
 	}
-	w := startPausing(ctx, s, callers, b.cfg.each, pause)
+	w := startWorkload(ctx, s, callers, b.cfg.each, pause)
 	defer w.wait()
-	return w.collect(ctx, b.cfg.each)
+	return w.collect(ctx)
 }

@@ -27,7 +27,7 @@ func TestEveryLibraryRunsItsCyclesOnRealServers(t *testing.T) {
 
 func TestEachRoundTripHasATableAndIsComparedWithItself(t *testing.T) {
 	out := ran(t, "-rtt 2ms,5ms -callers 1,4 -d 20ms -rounds 1 -only redlock,redsync,floor")
-	mustContain(t, out, "\n2ms away for", "\n5ms away for", "5ms away, 4 callers, acquire p50 less 200µs: ",
+	mustContain(t, out, "\n2ms away, callers", "\n5ms away, callers", "5ms away, 4 callers, acquire p50 less 200µs: ",
 		"x the round trip (", "x redsync (best mode)")
 	if got := cellsOf(out, "4"); len(got) != 4 || got[2] != "none" {
 		t.Errorf("the floor serves one caller: %q", got)

@@ -80,8 +80,8 @@ func (b *bench) outageOfRival(ctx context.Context, lib library, s session, calle
 	if err := b.pause(1); err != nil {
 		return err
 	}
-	w := startWorkload(ctx, s, callers, b.cfg.limit())
-	r.addCycles(b.outageRow(lib.name, 1), w.collect(ctx, b.cfg.limit()))
+	w := startWorkload(ctx, s, callers, b.cfg.limit(), nil)
+	r.addCycles(b.outageRow(lib.name, 1), w.collect(ctx))
 	err := b.resumeAll()
 	w.wait()
 	sleep(ctx, 100*time.Millisecond) // calls that nobody waited for end as well, before the clients are closed

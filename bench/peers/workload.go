@@ -20,6 +20,7 @@ var keyRun atomic.Int64
 type workload struct {
 	session session
 	prefix  string
+	length  time.Duration
 	ends    time.Time
 	pause   func() time.Duration // after each cycle; nil for none
 	callers []*caller
@@ -50,13 +51,9 @@ type samples struct {
 }
 
 // startWorkload starts the callers. They end after d, or when ctx ends. A stuck caller ends with
-// its call.
-func startWorkload(ctx context.Context, s session, callers int, d time.Duration) *workload {
-	return startPausing(ctx, s, callers, d, nil)
-}
-
-func startPausing(ctx context.Context, s session, callers int, d time.Duration, pause func() time.Duration) *workload {
-	w := &workload{session: s, prefix: newKey() + ":", pause: pause, before: allocatedBytes()}
+// its call. pause may be nil.
+func startWorkload(ctx context.Context, s session, callers int, d time.Duration, pause func() time.Duration) *workload {
+	w := &workload{session: s, prefix: newKey() + ":", length: d, pause: pause, before: allocatedBytes()}
 	w.ends = time.Now().Add(d)
 	for i := range callers {
 		c := &caller{busy: true}
@@ -118,9 +115,9 @@ func (c *caller) released(took time.Duration, err error, inTime bool) {
 
 // collect waits for the callers until the grace is over, and adds up their samples. Stuck callers
 // go on; see wait.
-func (w *workload) collect(ctx context.Context, length time.Duration) samples {
+func (w *workload) collect(ctx context.Context) samples {
 	waitAtMost(ctx, &w.done, time.Until(w.ends.Add(grace)))
-	total := samples{length: length, allocated: allocatedBytes() - w.before}
+	total := samples{length: w.length, allocated: allocatedBytes() - w.before}
 	for _, c := range w.callers {
 		c.addTo(&total)
 	}

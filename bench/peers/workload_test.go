@@ -57,8 +57,8 @@ func (h fakeHeld) Release(context.Context) error {
 func TestWorkloadTimesAcquireAndReleaseApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeSession{acquireTakes: 3 * time.Millisecond, releaseTakes: time.Millisecond, keys: map[string]bool{}}
-		w := startWorkload(t.Context(), s, 10, time.Second)
-		m := w.collect(t.Context(), time.Second)
+		w := startWorkload(t.Context(), s, 10, time.Second, nil)
+		m := w.collect(t.Context())
 		w.wait()
 		// 250 cycles of 4 ms fit into a second; the last ends with it and not before.
 		if m.cycles != 10*249 || len(m.acquire) != 2500 || m.stuck != 0 || m.acquireFailed != 0 {
@@ -76,8 +76,8 @@ func TestWorkloadTimesAcquireAndReleaseApart(t *testing.T) {
 func TestWorkloadCountsFailuresApartFromCycles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeSession{acquireTakes: time.Millisecond, fail: func(n int) bool { return n%2 == 0 }, keys: map[string]bool{}}
-		w := startWorkload(t.Context(), s, 1, 10500*time.Microsecond)
-		m := w.collect(t.Context(), 10500*time.Microsecond)
+		w := startWorkload(t.Context(), s, 1, 10500*time.Microsecond, nil)
+		m := w.collect(t.Context())
 		w.wait()
 		if m.cycles != 5 || m.acquireFailed != 6 || !errors.Is(m.failure, errFake) || len(m.acquire) != 5 {
 			t.Errorf("%d cycles, %d failed with %v, %d acquired", m.cycles, m.acquireFailed, m.failure, len(m.acquire))
@@ -89,8 +89,8 @@ func TestStuckCallersAreCountedAndNotWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeSession{acquireTakes: time.Millisecond, stuckFrom: 3, unstick: make(chan struct{}), keys: map[string]bool{}}
 		start := time.Now()
-		w := startWorkload(t.Context(), s, 4, time.Second)
-		m := w.collect(t.Context(), time.Second)
+		w := startWorkload(t.Context(), s, 4, time.Second, nil)
+		m := w.collect(t.Context())
 		if took := time.Since(start); took != time.Second+grace {
 			t.Errorf("collected after %v", took)
 		}
@@ -107,9 +107,9 @@ func TestCancelledRunEndsItsCallers(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s := &fakeSession{acquireTakes: time.Millisecond, keys: map[string]bool{}}
 		start := time.Now()
-		w := startWorkload(ctx, s, 4, time.Hour)
+		w := startWorkload(ctx, s, 4, time.Hour, nil)
 		time.AfterFunc(time.Second, cancel)
-		w.collect(ctx, time.Hour)
+		w.collect(ctx)
 		w.wait()
 		if took := time.Since(start); took > time.Second+time.Millisecond {
 			t.Errorf("ended after %v", took)

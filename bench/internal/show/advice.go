@@ -221,6 +221,6 @@ func writeAdvice(b *strings.Builder, r *result.Result) {
 		if a.Warning {
 			mark = "WARNING, "
 		}
-		b.WriteString(wrapped(mark+a.Subject+": "+a.Text, "  ", lineWidth))
+		b.WriteString(wrapped(mark+a.Subject+": "+a.Text, "  "))
 	}
 }

@@ -8,8 +8,6 @@ import (
 
 const lineWidth = 80 // nothing but a long word makes a line longer
 
-func pad(text string, width int) string { return fmt.Sprintf("%*s", width, text) }
-
 // table aligns its first columns left and the others right.
 type table struct {
 	left int
@@ -35,19 +33,19 @@ func (t *table) write(b *strings.Builder) {
 			if i < t.left {
 				fmt.Fprintf(&line, "%-*s", widths[i], cell)
 			} else {
-				line.WriteString(pad(cell, widths[i]))
+				fmt.Fprintf(&line, "%*s", widths[i], cell)
 			}
 		}
 		b.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
 }
 
-// wrapped breaks text between words and indents each line. A line is longer than width only if a single word is.
-func wrapped(text, indent string, width int) string {
+// wrapped breaks text between words and indents each line.
+func wrapped(text, indent string) string {
 	var b strings.Builder
 	line := indent
 	for _, word := range strings.Fields(text) {
-		if line != indent && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > width {
+		if line != indent && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > lineWidth {
 			b.WriteString(line + "\n")
 			line = indent
 		}

@@ -17,9 +17,9 @@ func WriteComparison(w io.Writer, beforeName, afterName string, before, after *r
 		title, name string
 		r           *result.Result
 	}{{"before", beforeName, before}, {"after ", afterName, after}} {
-		b.WriteString(wrapped(fmt.Sprintf("%s %s: %s", one.title, one.name, setUp(one.r)), "", lineWidth))
+		b.WriteString(wrapped(fmt.Sprintf("%s %s: %s", one.title, one.name, setUp(one.r)), ""))
 		if one.r.IsBusy() {
-			b.WriteString(wrapped("THE MACHINE WAS BUSY: "+machineText(one.r), "  ", lineWidth))
+			b.WriteString(wrapped("THE MACHINE WAS BUSY: "+machineText(one.r), "  "))
 		}
 	}
 	writeDifferences(&b, differences(before, after))
@@ -27,7 +27,7 @@ func WriteComparison(w io.Writer, beforeName, afterName string, before, after *r
 	b.WriteByte('\n')
 	b.WriteString(wrapped("ratio: after / before; for latencies and failures less is better. "+
 		"Two runs of the same code differ too, so repeat both in turns.",
-		"  ", lineWidth))
+		"  "))
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -45,7 +45,7 @@ func writeDifferences(b *strings.Builder, found []difference) {
 	}
 	b.WriteString("\nDIFFERENT SET-UP: the figures are not of the same thing\n")
 	for _, d := range found {
-		b.WriteString(wrapped(fmt.Sprintf("%s: %s → %s", d.Name, d.Before, d.After), "  ", lineWidth))
+		b.WriteString(wrapped(fmt.Sprintf("%s: %s → %s", d.Name, d.Before, d.After), "  "))
 	}
 }
 

@@ -12,12 +12,12 @@ import (
 // WriteSweepTable prints a sweep for people.
 func WriteSweepTable(w io.Writer, swept *result.SweepResult) error {
 	var b strings.Builder
-	b.WriteString(wrapped(sweepHeadline(swept), "", lineWidth))
+	b.WriteString(wrapped(sweepHeadline(swept), ""))
 	if swept.Partial {
 		b.WriteString("PARTIAL: interrupted before the last run was over\n")
 	}
 	if text := sweepBusy(swept.Sweep); text != "" {
-		b.WriteString(wrapped(text, "", lineWidth))
+		b.WriteString(wrapped(text, ""))
 	}
 	for _, g := range sweepGrids(swept.Sweep) {
 		if g.Title != "" {
@@ -35,14 +35,14 @@ func WriteSweepTable(w io.Writer, swept *result.SweepResult) error {
 		t.write(&b)
 	}
 	if text := growth(swept.Sweep); text != "" {
-		b.WriteString("\n" + wrapped(text, "", lineWidth))
+		b.WriteString("\n" + wrapped(text, ""))
 	}
 	for _, e := range sweepExamples(swept) {
-		b.WriteString(wrapped(e.Name+", for example: "+e.Text, "  ", lineWidth))
+		b.WriteString(wrapped(e.Name+", for example: "+e.Text, "  "))
 	}
 	b.WriteByte('\n')
 	for _, note := range sweepNotes(swept) {
-		b.WriteString(wrapped(note, "  ", lineWidth))
+		b.WriteString(wrapped(note, "  "))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

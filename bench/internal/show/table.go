@@ -24,7 +24,7 @@ func WriteTable(w io.Writer, r *result.Result) error {
 	writeAdvice(&b, r)
 	b.WriteByte('\n')
 	for _, note := range r.Notes {
-		b.WriteString(wrapped(note, "  ", lineWidth))
+		b.WriteString(wrapped(note, "  "))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -32,17 +32,17 @@ func WriteTable(w io.Writer, r *result.Result) error {
 
 func writeHead(b *strings.Builder, r *result.Result) {
 	in, env := r.Inputs, r.Environment
-	b.WriteString(wrapped(fmt.Sprintf("%s; a quorum is %d", describeNodes(r), r.Quorum), "", lineWidth))
+	b.WriteString(wrapped(fmt.Sprintf("%s; a quorum is %d", describeNodes(r), r.Quorum), ""))
 	b.WriteString(wrapped(fmt.Sprintf("%s, %s, ttl %s%s; %s, %s/%s, %s",
 		loadText(in), units.Counted(in.Keys, "key"), units.Time(in.TTLMs), lockText(in),
-		env.Go, env.OS, env.Arch, units.Counted(env.CPUs, "CPU")), "", lineWidth))
+		env.Go, env.OS, env.Arch, units.Counted(env.CPUs, "CPU")), ""))
 	b.WriteString(wrapped(fmt.Sprintf("%s; measured for %s, after a warm-up of %s",
-		loopText(in), units.Time(r.MeasuredMs), units.Time(in.WarmUpMs)), "", lineWidth))
+		loopText(in), units.Time(r.MeasuredMs), units.Time(in.WarmUpMs)), ""))
 	if r.Partial {
 		fmt.Fprintf(b, "PARTIAL: interrupted after %s of %s\n", units.Time(r.MeasuredMs), units.Time(in.DurationMs))
 	}
 	if r.IsBusy() {
-		b.WriteString("\n" + wrapped(busyText(r), "", lineWidth))
+		b.WriteString("\n" + wrapped(busyText(r), ""))
 	}
 }
 
@@ -102,7 +102,7 @@ func writeFailures(b *strings.Builder, r *result.Result) {
 	t.write(b)
 	for _, f := range r.Failures {
 		fmt.Fprintf(b, "  %s, %s, for example:\n", f.Operation, f.Class)
-		b.WriteString(wrapped(f.Example, "    ", lineWidth))
+		b.WriteString(wrapped(f.Example, "    "))
 	}
 }
 
@@ -116,19 +116,19 @@ func writeNodes(b *strings.Builder, r *result.Result) {
 	t.write(b)
 	for _, n := range r.Nodes {
 		if n.Failures > 0 || n.Error != "" {
-			b.WriteString(wrapped(fmt.Sprintf("%s left pings unanswered: %s", n.Node, n.Error), "  ", lineWidth))
+			b.WriteString(wrapped(fmt.Sprintf("%s left pings unanswered: %s", n.Node, n.Error), "  "))
 		}
 		if n.Refuses != "" {
-			b.WriteString(wrapped(fmt.Sprintf("%s could not serve locks: %s", n.Node, n.Refuses), "  ", lineWidth))
+			b.WriteString(wrapped(fmt.Sprintf("%s could not serve locks: %s", n.Node, n.Refuses), "  "))
 		}
 	}
 }
 
 func writeFloor(b *strings.Builder, r *result.Result) {
 	if f := r.Floor; f != nil {
-		b.WriteString("\n" + wrapped(floorSentence(r), "", lineWidth))
+		b.WriteString("\n" + wrapped(floorSentence(r), ""))
 		if text := roundTripText(r, f.Node); text != "" {
-			b.WriteString(wrapped(text, "", lineWidth))
+			b.WriteString(wrapped(text, ""))
 		}
 	}
 }

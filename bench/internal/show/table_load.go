@@ -55,7 +55,7 @@ func scheduleText(s result.Starts) string {
 
 func writeSchedule(b *strings.Builder, r *result.Result) {
 	if r.Schedule != nil {
-		b.WriteString("\n" + wrapped(scheduleText(*r.Schedule), "", lineWidth))
+		b.WriteString("\n" + wrapped(scheduleText(*r.Schedule), ""))
 	}
 }
 
@@ -64,7 +64,7 @@ func writeFaults(b *strings.Builder, r *result.Result) {
 		b.WriteString("\nfaults\n")
 	}
 	for _, f := range shadedFaults(r, r.MeasuredMs) {
-		b.WriteString(wrapped(f.Text, "  ", lineWidth))
+		b.WriteString(wrapped(f.Text, "  "))
 	}
 }
 
@@ -136,7 +136,7 @@ func writeContention(b *strings.Builder, r *result.Result) {
 	t.row("", "count", "p50", "p90", "p99", "p99.9", "max")
 	t.row(append([]string{"hand-over", units.Count(c.HandOver.Count)}, latencyColumns(c.HandOver)...)...)
 	t.write(b)
-	b.WriteString(wrapped(sharesText(c), "", lineWidth))
+	b.WriteString(wrapped(sharesText(c), ""))
 }
 
 func sharesText(c *result.Contention) string {
