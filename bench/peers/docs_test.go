@@ -1,9 +1,13 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
-	"maps"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,7 +39,8 @@ var docsImports = map[string]string{
 
 var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 
-// Each page is a package; this module has all libraries that the pages name.
+// Each page is a package; this module has all libraries that the pages name. Checking types is
+// enough, and the compiler would take seconds for each package that depends on go-redis.
 func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil {
@@ -45,21 +50,16 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	if err != nil || len(migration) == 0 {
 		t.Fatal("no pages in docs/migration:", err)
 	}
-	here, err := filepath.Abs(".")
-	if err != nil {
-		t.Fatal(err)
-	}
-	kept := t.TempDir()
-	overlay := map[string]string{} // a file that the compiler is to see, and where it stands
-	var packages []string
-	add := func(dir, name, source string) {
-		path := filepath.Join(kept, dir+"-"+name)
-		if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+	positions, packages := token.NewFileSet(), map[string][]*ast.File{}
+	var imports []string
+	add := func(pkg, name, source string) {
+		file, err := parser.ParseFile(positions, name, source, 0)
+		if err != nil {
 			t.Fatal(err)
 		}
-		overlay[filepath.Join(here, "docs", dir, name)] = path
-		if p := "./docs/" + dir; !slices.Contains(packages, p) {
-			packages = append(packages, p)
+		packages[pkg] = append(packages[pkg], file)
+		for _, spec := range file.Imports {
+			imports = append(imports, strings.Trim(spec.Path.Value, `"`))
 		}
 	}
 	for _, page := range slices.Concat(pages, migration, []string{"../../README.md"}) {
@@ -70,33 +70,44 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		dir := strings.NewReplacer("../", "", "/", "-", ".md", "").Replace(filepath.ToSlash(page))
 		for i, block := range goBlock.FindAllSubmatch(text, -1) {
-			source, name := string(block[1]), fmt.Sprintf("example%d.go", i)
+			source, name := string(block[1]), fmt.Sprintf("%s, example %d", page, i+1)
 			if strings.HasPrefix(source, "package ") {
-				add(fmt.Sprint(dir, i), name, source)
+				add(name, name, source)
 				continue
 			}
-			add(dir, name, withImports(source))
-			add(dir, "stubs.go", docsStubs)
+			if packages[page] == nil {
+				add(page, "stubs", docsStubs)
+			}
+			add(page, name, withImports(source))
 		}
 	}
 	if len(packages) < 4 {
-		t.Fatal("few pages have examples:", packages)
+		t.Fatal("few pages have examples:", len(packages))
 	}
-	list, err := json.Marshal(map[string]any{"Replace": overlay})
+	config := types.Config{Importer: importer.ForCompiler(positions, "gc", exportData(t, imports))}
+	for name, files := range packages {
+		if _, err := config.Check(name, positions, files, nil); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// exportData finds the compiled packages in the build cache.
+func exportData(t *testing.T, imports []string) importer.Lookup {
+	t.Helper()
+	list := exec.Command("go", append([]string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, imports...)...)
+	list.Stderr = t.Output()
+	listed, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(kept, "overlay.json")
-	if err := os.WriteFile(file, list, 0o600); err != nil {
-		t.Fatal(err)
+	files := map[string]string{}
+	for line := range strings.Lines(string(listed)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		files[path] = file
 	}
-	// Unlike go build, this compiles the programs without linking them.
-	args := append([]string{"list", "-export", "-buildvcs=false", "-overlay", file}, packages...)
-	if output, err := exec.Command("go", args...).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, output)
-	}
+	return func(path string) (io.ReadCloser, error) { return os.Open(files[path]) }
 }
 
 // withImports makes a file of functions, or of statements that use ctx and locker and set err.
@@ -105,9 +116,9 @@ func withImports(source string) string {
 		source = "func _(ctx context.Context, locker *redlock.Locker) (err error) {\n" + source + "return err\n}\n"
 	}
 	var imports strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(docsImports)) { // in a fixed order, for the build cache
+	for name, path := range docsImports {
 		if regexp.MustCompile(`\b` + name + `\.`).MatchString(source) {
-			fmt.Fprintf(&imports, "import %q\n", docsImports[name])
+			fmt.Fprintf(&imports, "import %q\n", path)
 		}
 	}
 	return "package docs\n\n" + imports.String() + "\n" + source
