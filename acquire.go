@@ -55,6 +55,7 @@ func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *Quorum
 		r := k.newAcquire(q.ttl, via)
 		by = r.runAcquire(ctx, via, by)
 		if r = k.establish(ctx, r, confirmCmd); r.won() {
+			r.retire()
 			return k, nil
 		}
 		k.undo(via.list == nil)

@@ -31,6 +31,7 @@ type nodeSet struct {
 	unmet    atomic.Int32                       // nodes whose first contact is under way
 	contact  atomic.Pointer[chan struct{}]      // closed and replaced when one of these ends
 	timeLost func(loss timeLoss, complete bool) // hears of keys that expire too early
+	rounds   sync.Pool                          // of *round
 	signals  sync.Pool                          // of *signal
 }
 

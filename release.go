@@ -135,6 +135,7 @@ func (k *Lock) awaitRelease(r *round, by deadline) error {
 		k.mu.Unlock()
 		r.run(context.Background(), by)
 	}
+	defer r.retire()
 	if !r.won() {
 		return r.failure(k.Keys())
 	}

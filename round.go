@@ -31,6 +31,7 @@ type round struct {
 	calls    []call
 	open     int32 // calls without an answer
 	closed   bool
+	retired  bool      // the caller no longer uses it
 	heals    bool      // a node that lacks the token gets it back
 	signal   *signal   // of the caller, while it waits
 	loss     *timeLoss // nil while all nodes have kept time
@@ -54,9 +55,14 @@ type call struct {
 // newRound makes a round. Calls of the former round that are still queued are withdrawn, because
 // they must not overtake the new ones. The caller holds t.mu.
 func (t *token) newRound(cmd *command, args []any, start clock.Instant, ttl time.Duration) *round {
-	r := &round{
+	r, _ := t.rounds.Get().(*round)
+	if r == nil {
+		r = &round{calls: make([]call, len(t.nodes))}
+	}
+	clear(r.calls)
+	*r = round{
 		token: t, cmd: cmd, args: args, start: start, ttl: ttl, gate: noGate,
-		calls: make([]call, len(t.nodes)), open: int32(len(t.nodes)), tally: tally{nodes: len(t.nodes), quorum: t.quorum},
+		calls: r.calls, open: int32(len(t.nodes)), tally: tally{nodes: len(t.nodes), quorum: t.quorum},
 	}
 	for i := range r.calls {
 		r.calls[i].Owner, r.calls[i].Index, r.calls[i].Class = r, uint16(i), cmd.class
@@ -66,6 +72,17 @@ func (t *token) newRound(cmd *command, args []any, start clock.Instant, ttl time
 		t.latest = r
 	}
 	return r
+}
+
+// retire ends the caller's use of a closed round. It is reused once all its calls are answered, because
+// rounds would be half of what a lock allocates.
+func (r *round) retire() {
+	t := r.token
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r.retired = true; r.isComplete() {
+		t.rounds.Put(r)
+	}
 }
 
 // withdraw takes the unsent calls of the latest round out of the queues. The caller holds t.mu.

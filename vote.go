@@ -122,10 +122,14 @@ func (r *round) hear(i int, a *answer) {
 	} else if r.heals && (a.err == errForgot || r.won() && r.mayLack(a.err)) {
 		t.heal(i)
 	}
+	gate, handover := r.gate, r.handover // after the unlock, r may be another round
+	if complete && r.retired {
+		t.rounds.Put(r)
+	}
 	t.mu.Unlock()
 
-	if i == r.gate && r.handover != nil {
-		r.handover.heard(0, a.Woke)
+	if i == gate && handover != nil {
+		handover.heard(0, a.Woke)
 	}
 	if loss != nil {
 		t.timeLost(*loss, complete)
