@@ -20,19 +20,23 @@ import (
 type Lock struct {
 	token
 	locker  *Locker
-	given   *[]string     // the keys in the order of the call, if they were not sorted
-	ttl     time.Duration // of the acquire
-	maxHold time.Duration // 0 without MaxHold
-
-	// ctx ends with the lock, and its cause is the result of Err. Before the lock begins, it only has
-	// the caller's values.
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	given   *[]string       // the keys in the order of the call, if they were not sorted
+	ttl     time.Duration   // of the acquire
+	maxHold time.Duration   // 0 without MaxHold
+	values  context.Context // of the caller, for Trace; it never ends
 
 	// Guarded by token.mu.
+	ended   error     // the result of Err
+	watched *lifetime // nil until Done or Context is called
 	timer   *time.Timer
 	places  []*waiting.Place // at the heads of this process's lines, so that it does not compete with itself
 	renewal renewalState
+}
+
+// lifetime is a context that ends with a lock.
+type lifetime struct {
+	context.Context
+	cancel context.CancelCauseFunc
 }
 
 // renewalState is what a lock knows of its renewals.
@@ -56,7 +60,7 @@ func (l *Locker) newLock(ctx context.Context, q *request, permits []int, start c
 			nodeSet: &l.nodeSet, on: make([]presence, len(l.nodes)),
 			value: newToken(q.owner), begun: start, longest: q.ttl, minHold: q.minHold,
 		},
-		locker: l, ctx: l.observer.lifeFor(ctx), ttl: q.ttl, maxHold: q.maxHold, renewal: renewalState{auto: q.autoRenew},
+		locker: l, values: l.observer.lifeFor(ctx), ttl: q.ttl, maxHold: q.maxHold, renewal: renewalState{auto: q.autoRenew},
 	}
 	if len(q.keys) == 1 && permits == nil {
 		k.keys = []any{l.cfg.prefix + q.keys[0]}
@@ -143,7 +147,7 @@ func (k *Lock) Validity() time.Duration {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.ctx.Err() != nil {
+	if k.ended != nil {
 		return 0
 	}
 	return max(0, k.until.Left(k.clock()))
@@ -159,7 +163,7 @@ func (k *Lock) Nodes() int {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.ctx.Err() != nil {
+	if k.ended != nil {
 		return 0
 	}
 	return k.holders()
@@ -168,12 +172,7 @@ func (k *Lock) Nodes() int {
 // Done returns a channel that is closed when the lock is lost or released. A timer closes it at
 // Until at the latest. If the machine was suspended, the timer may be late. Err, Validity and Renew
 // notice the loss at once.
-func (k *Lock) Done() <-chan struct{} {
-	if k.isZero() {
-		return neverHeld.Done()
-	}
-	return k.ctx.Done()
-}
+func (k *Lock) Done() <-chan struct{} { return k.lifetime().Done() }
 
 // Err returns nil while the lock is held. Then it returns an error that wraps ErrLost or
 // ErrReleased and gives the reason. If the lock was lost because its renewals failed, errors.As
@@ -184,19 +183,16 @@ func (k *Lock) Err() error {
 		return errNoLock
 	}
 	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.checkTime(k.clock())
-	k.mu.Unlock()
-	return context.Cause(k.ctx)
+	return k.ended
 }
 
 // Context returns a child of parent that ends with the lock. Its context.Cause then wraps ErrLost
 // or ErrReleased. Call cancel when you are done with it.
 func (k *Lock) Context(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	life := neverHeld
-	if !k.isZero() {
-		life = k.ctx
-	}
+	life := k.lifetime()
 	if life.Err() != nil {
 		cancel(context.Cause(life))
 	}
@@ -205,6 +201,22 @@ func (k *Lock) Context(parent context.Context) (context.Context, context.CancelF
 		stop()
 		cancel(context.Canceled)
 	}
+}
+
+// lifetime returns a context whose cause is the result of Err. Most short locks never need one.
+func (k *Lock) lifetime() context.Context {
+	if k.isZero() {
+		return neverHeld
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.watched == nil {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		if k.watched = (&lifetime{ctx, cancel}); k.ended != nil {
+			cancel(k.ended)
+		}
+	}
+	return k.watched.Context
 }
 
 // neverHeld is the life of a Lock that was never acquired. It ended with errNoLock.
@@ -222,7 +234,6 @@ func (k *Lock) isZero() bool { return k == nil || k.locker == nil }
 // hold begins the lock. The caller holds k.mu.
 func (k *Lock) hold(now clock.Instant) {
 	k.stage = holding
-	k.ctx, k.cancel = context.WithCancelCause(k.ctx)
 	k.timer = time.AfterFunc(k.alarm(now), k.tick)
 }
 
@@ -301,7 +312,9 @@ func (k *Lock) end(next stage, cause error) {
 	}
 	k.stage = next
 	k.timer.Stop()
-	k.cancel(cause)
+	if k.ended = cause; k.watched != nil {
+		k.watched.cancel(cause)
+	}
 	k.leaveQueue()
 	if k.latest != nil {
 		k.latest.cancel(cause) // a caller of Renew learns why
@@ -315,7 +328,7 @@ func (k *Lock) end(next stage, cause error) {
 		k.places = nil
 	}
 	if next == dropped {
-		k.observer.lockLost(k.ctx, k.Key(), cause)
+		k.observer.lockLost(k.values, k.Key(), cause)
 	}
 }
 

@@ -49,7 +49,7 @@ func (k *Lock) release(now clock.Instant) error {
 		return fmt.Errorf("redlock: release %s: %w", keyname.List(k.Keys()), ErrReleased)
 	}
 	k.checkTime(now)
-	lost := context.Cause(k.ctx)
+	lost := k.ended
 	r, h := k.endByRelease(now)
 	by, overrun := k.deadline(now, k.nodeTimeout(k.ttl)), now.Since(k.until)
 	k.mu.Unlock()
@@ -69,7 +69,7 @@ func (k *Lock) release(now clock.Instant) error {
 		return lost
 	case errors.Is(failure, ErrLost): // it has not been noticed before
 		k.stopKeeping()
-		k.observer.lockLost(k.ctx, k.Key(), failure)
+		k.observer.lockLost(k.values, k.Key(), failure)
 	}
 	return failure
 }

@@ -61,7 +61,7 @@ func (k *Lock) takeTurn(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return fmt.Errorf("redlock: renew %s: %w", keyname.List(k.Keys()), ctx.Err())
 		case k.stage != holding:
-			return context.Cause(k.ctx)
+			return k.ended
 		case !k.renewal.running:
 			k.leaveQueue()
 			k.renewal.running = true
@@ -127,7 +127,7 @@ func (k *Lock) newRenewal(ttl time.Duration) *round {
 	k.checkTime(now)
 	r := k.newRound(cmd, k.script(k.value, k.former, ttl, mode), now, ttl)
 	if k.stage != holding {
-		r.cancel(context.Cause(k.ctx))
+		r.cancel(k.ended)
 		return r
 	}
 	k.longest, k.renewal.final = max(k.longest, ttl), false
@@ -149,7 +149,7 @@ func (k *Lock) conclude(r *round) {
 	}
 	switch {
 	case k.stage != holding:
-		r.cause = cmp.Or(r.cause, context.Cause(k.ctx))
+		r.cause = cmp.Or(r.cause, k.ended)
 		return
 	case r.tally.blocked():
 		k.end(dropped, r.failure(k.Keys()))
@@ -223,11 +223,11 @@ func (k *Lock) renewItself() {
 		k.locker.renewals.Done(pacer.Ending{})
 		return
 	}
-	ctx := context.WithoutCancel(k.ctx)
+	ctx := k.values
 	info := k.renew(ctx, ttl)
 	k.locker.renewals.Done(pacer.Ending{
 		Start: now, Elapsed: info.Elapsed, Timeout: k.nodeTimeout(ttl),
-		Won: info.Err == nil, Failed: info.Err != nil && k.ctx.Err() == nil,
+		Won: info.Err == nil, Failed: info.Err != nil && k.Err() == nil,
 	})
 	info.Late = late
 	k.observer.renewalDone(ctx, info)

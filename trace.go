@@ -173,19 +173,19 @@ func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
 }
 
 // lockLost reports a loss on its own goroutine, because the caller holds the mutex of the lock.
-func (o *observer) lockLost(ended context.Context, key string, err error) {
+func (o *observer) lockLost(ctx context.Context, key string, err error) {
 	o.lost.Add(1)
 	if o.trace.Lost == nil && o.log == nil {
 		return
 	}
-	context.AfterFunc(ended, func() {
+	go func() {
 		if o.log != nil {
 			o.log.Error("redlock: lock lost", "key", keyname.Shorten(key), "error", err)
 		}
 		if o.trace.Lost != nil {
-			o.trace.Lost(context.WithoutCancel(ended), key, err)
+			o.trace.Lost(ctx, key, err)
 		}
-	})
+	}()
 }
 
 func (o *observer) nodeDown(node string, err error) {
