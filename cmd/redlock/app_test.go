@@ -111,6 +111,7 @@ func TestWrongArgumentsAreOneLineWithWhereToRead(t *testing.T) {
 	for _, test := range []struct{ args, text string }{
 		{"statu", "redlock: no such command; did you mean status? (see redlock --help)\n"},
 		{"chek", "redlock: no such command; did you mean check? (see redlock --help)\n"},
+		{"help chek", "redlock: no such command; did you mean check? (see redlock --help)\n"},
 		{"stauts --json", "redlock: no such command; did you mean status? (see redlock --help)\n"},
 		{"rnu --ttl 5s a -- true", "redlock: no such command; did you mean run? (see redlock --help)\n"},
 		{"REL", "redlock: no such command; did you mean release? (see redlock --help)\n"},

@@ -100,7 +100,7 @@ func TestForceAsksAPersonAndNobodyElse(t *testing.T) {
 	put(t, "job", token, time.Minute, servers...)
 
 	got := i.run(t, "release", "job", "--force")
-	assert.Equal(t, outcome{cli.ExitUsage, "", "redlock: this is no terminal; --force --yes releases without confirmation\n"}, got)
+	assert.Equal(t, outcome{cli.ExitUsage, "", "redlock: the input is not a terminal; --force --yes releases without confirmation\n"}, got)
 
 	i.asks = true
 	for _, answer := range []string{"\n", "n\n", "no\n", "yesterday\n", ""} {

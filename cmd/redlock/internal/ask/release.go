@@ -172,7 +172,7 @@ func (r *release) confirm(ctx context.Context, found permits) error {
 		return nil
 	}
 	if !r.app.Asks {
-		return cli.WrongSettings(errors.New("this is no terminal; --force --yes releases without confirmation"))
+		return cli.WrongSettings(errors.New("the input is not a terminal; --force --yes releases without confirmation"))
 	}
 	if err := writeViews(r.app.Err, found, true); err != nil {
 		return err
