@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -134,68 +135,82 @@ func (r *round) sendAll() {
 	}
 }
 
-// signal wakes the caller of await. Signals are reused, because they would be most of what waiting
-// allocates.
+// signal makes the caller of await look again. Waking it too early does no harm, so signals are reused
+// with their timers running, and most rounds set none.
 type signal struct {
 	ready func(*round) bool
 	c     chan struct{} // 1 place
 	timer *time.Timer
+	due   atomic.Int64 // of the timer, by the pulse; 0 once it has fired
+}
+
+func (s *signal) rouse() {
+	select {
+	case s.c <- struct{}{}:
+	default:
+	}
+}
+
+// rouseBy makes sure of a signal by the deadline, which is left from now.
+func (s *signal) rouseBy(by deadline, left time.Duration) {
+	if due := s.due.Load(); due != 0 && due <= int64(by.at) {
+		return
+	}
+	s.due.Store(int64(by.at))
+	if s.timer == nil {
+		s.timer = time.AfterFunc(left, func() { s.due.Store(0); s.rouse() })
+	} else {
+		s.timer.Reset(left)
+	}
 }
 
 // await blocks until the round is ready or closed, or until the deadline. ready is called with token.mu
-// held. The end of ctx cancels the round. So does Close, unless the round is a release.
+// held. The end of ctx and Close cancel the round, unless it is a release.
 func (r *round) await(ctx context.Context, by deadline, ready func(*round) bool) {
 	t := r.token
 	s, _ := t.signals.Get().(*signal)
 	if s == nil {
-		s = &signal{c: make(chan struct{}, 1), timer: time.NewTimer(by.timeout)}
+		s = &signal{c: make(chan struct{}, 1)}
 	}
-	s.ready = ready
+	defer t.signals.Put(s)
 	t.mu.Lock()
-	r.signal = s
-	r.wake()
-	t.mu.Unlock()
-
-	if woken, cause := r.sleep(ctx, by, s); !woken {
-		t.mu.Lock()
-		if r.signal == nil { // woken meanwhile
-			<-s.c
+	defer t.mu.Unlock()
+	for s.ready = ready; !r.closed && !ready(r); {
+		left := by.at - t.pulse.Now() // the pulse may stand still
+		if left <= 0 {
+			return
 		}
-		r.signal = nil
-		if cause != nil {
+		r.signal = s
+		t.mu.Unlock()
+		s.rouseBy(by, left)
+		cause := r.sleep(ctx, s)
+		t.mu.Lock()
+		if r.signal = nil; cause != nil {
 			r.cancel(cause)
 		}
-		t.mu.Unlock()
 	}
-	s.timer.Stop()
-	t.signals.Put(s)
 }
 
-func (r *round) sleep(ctx context.Context, by deadline, s *signal) (woken bool, cause error) {
-	var closed <-chan struct{}
-	if r.cmd.op != opRelease {
-		closed = r.token.life.Done()
+func (r *round) sleep(ctx context.Context, s *signal) (cause error) {
+	if r.cmd.op == opRelease { // nothing cancels it
+		<-s.c
+		return nil
 	}
-	for left := by.at - r.token.pulse.Now(); left > 0; left = r.token.left(by) { // the pulse may stand still
-		s.timer.Reset(left)
-		select {
-		case <-s.c:
-			return true, nil
-		case <-s.timer.C:
-		case <-ctx.Done():
-			return false, ctx.Err()
-		case <-closed:
-			return false, ErrClosed
-		}
+	select {
+	case <-s.c:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-r.token.life.Done():
+		return ErrClosed
 	}
-	return false, nil
 }
 
 // wake ends the await if it is over. The caller holds token.mu.
 func (r *round) wake() {
 	if s := r.signal; s != nil && (r.closed || s.ready(r)) {
 		r.signal = nil
-		s.c <- struct{}{}
+		s.rouse()
 	}
 }
 

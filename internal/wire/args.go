@@ -52,9 +52,9 @@ func (s Set) Args() []any {
 
 // Append appends the command to b.
 func (s Set) Append(b []byte) []byte {
-	b = appendText(appendHead(b, '*', 6), "set")
+	b = append(b, "*6\r\n$3\r\nset\r\n"...)
 	b = appendArg(appendArg(b, s.Key), s.Token)
-	b = appendText(appendText(b, "nx"), "px")
+	b = append(b, "$2\r\nnx\r\n$2\r\npx\r\n"...)
 	return appendInt(b, s.TTL.Milliseconds())
 }
 
