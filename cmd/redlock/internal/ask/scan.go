@@ -33,7 +33,7 @@ type scanner struct {
 	reading       reading
 }
 
-// scan fills s.keys. Each round trip reads the values of one page of names, and the next page.
+// scan fills s.keys. It fetches the next page of names while it reads the values of this one.
 func (s *scanner) scan(ctx context.Context, c *redis.Client) (cut bool, err error) {
 	pattern := ""
 	if s.prefix+s.start != "" {
@@ -51,25 +51,34 @@ func (s *scanner) scan(ctx context.Context, c *redis.Client) (cut bool, err erro
 		names = slices.DeleteFunc(names, func(name string) bool {
 			return !strings.HasPrefix(name, s.prefix+s.start) && !strings.HasPrefix(name, "{"+s.prefix+s.start)
 		})
-		next := redis.NewScanCmdResult(nil, 0, nil)
-		pipeline := c.Pipeline()
-		values := s.askValues(ctx, pipeline, names)
+		next := make(chan *redis.ScanCmd, 1)
 		if cursor != 0 {
-			next = pipeline.Scan(ctx, cursor, pattern, scanStep)
+			go func() { next <- c.Scan(ctx, cursor, pattern, scanStep) }()
+		} else {
+			close(next)
 		}
-		if _, err = pipeline.Exec(ctx); err == nil || wire.IsReply(err) || errors.Is(err, redis.Nil) {
-			err = s.keepLocks(names, values)
-		}
-		if err != nil && wire.IsReply(err) && s.reading < byGet {
-			s.reading, err = s.reading+1, nil
-			continue
-		}
+		err = s.read(ctx, c, names)
+		page := <-next
 		if examined += len(names); err != nil || cursor == 0 || examined >= maxExamined || len(s.keys) >= maxFound {
 			break
 		}
-		names, cursor, err = next.Result()
+		names, cursor, err = page.Result()
 	}
 	return cursor != 0, err
+}
+
+// read keeps the locks among the names, by the best reading that the node allows.
+func (s *scanner) read(ctx context.Context, c *redis.Client, names []string) (err error) {
+	for ; ; s.reading++ {
+		pipeline := c.Pipeline()
+		values := s.askValues(ctx, pipeline, names)
+		if _, err = pipeline.Exec(ctx); err == nil || wire.IsReply(err) || errors.Is(err, redis.Nil) {
+			err = s.keepLocks(names, values)
+		}
+		if err == nil || !wire.IsReply(err) || s.reading == byGet {
+			return err
+		}
+	}
 }
 
 func hasSmallValues(ctx context.Context, c *redis.Client) bool {
