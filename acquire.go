@@ -58,7 +58,8 @@ func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *Quorum
 			r.retire()
 			return k, nil
 		}
-		k.undo(via.list == nil)
+		leaves := via.choice != nil && l.endOf(ctx) != nil // its promise is used up, so its withdrawal wakes nobody
+		k.undo(leaves || via.list == nil)
 		unconfirmed := r.cmd == confirmCmd && r.cause == nil && slices.Contains(r.errs, errMissing) // they may vote now
 		if !r.repeats(by) && (!unconfirmed || l.left(by) <= 0) {
 			failure := r.failure(slices.Clone(q.keys))

@@ -20,8 +20,8 @@ import (
 // A free permit costs two round trips, because one node chooses it before the others vote. If that node
 // fails or has none, the next one is asked. So a refusal by TryAcquire takes a round trip for each node
 // of a majority, and a silent node may add a node timeout until it counts as down. A released permit is
-// kept for the first waiter that can use it, for at most 250 ms. While the restart guard withholds the
-// vote of the first node, waiters are still woken in order, but other callers may overtake them.
+// normally kept for the first waiter that can use it, for at most 250 ms. That does not apply to callers
+// with n = 1, or while the restart guard withholds the vote of the first node.
 func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = n } }
 
 // Permit returns the number of the permit that this lock holds, and 0 without Permits. No other holder

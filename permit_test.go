@@ -125,12 +125,44 @@ func TestWokenWaiterKeepsItsPermitOrPassesItOn(t *testing.T) {
 	})
 }
 
+func TestWaiterThatCannotUseItsPermitWakesTheNext(t *testing.T) {
+	const trip = 10 * time.Millisecond
+	for name, keys := range map[string][]string{"gives up in its round": {"exports"}, "needs another key": {"exports", "x"}} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 3, func(t *testing.T, w *world) {
+				l, first := w.open(), w.open(patient)
+				locks := w.holdPermits(l, 2)
+				w.hold(l, "x", time.Minute/2, Permits(2))
+				w.hold(l, "x", time.Minute/2, Permits(2))
+				ctx, giveUp := context.WithCancel(t.Context())
+				defer giveUp()
+				go func() { _, _ = first.AcquireAll(ctx, keys, time.Minute, Permits(2), WaitForever()) }()
+				time.Sleep(trip)
+				second := w.waits(w.open(patient), "exports", Permits(2))
+				for _, f := range w.nodes {
+					f.Delay(trip)
+				}
+				if len(keys) == 1 {
+					time.AfterFunc(2*trip+trip/2, giveUp)
+				}
+				require.NoError(t, locks[1].Release(t.Context()))
+				time.Sleep(10 * trip)
+				require.True(t, second.over())
+			})
+		})
+	}
+}
+
 func TestFreePermitIsGrantedWhateverTheGateDoes(t *testing.T) {
 	for name, spoil := range map[string]func(gate *fakeNode){
 		"hangs":    func(gate *fakeNode) { gate.Hang() },
 		"is down":  func(gate *fakeNode) { gate.Stop() },
 		"restarts": func(gate *fakeNode) { gate.Stop(); gate.StartEmpty(); time.Sleep(time.Second) },
 		"forgets":  func(gate *fakeNode) { gate.Server().FlushAll() },
+		"has only a dead token": func(gate *fakeNode) {
+			gate.Server().FlushAll()
+			_ = gate.Server().Set(wire.PermitName("exports", 3), newToken("dead"))
+		},
 		"keeps a dead token": func(gate *fakeNode) {
 			_ = gate.Server().Set(wire.PermitName("exports", 3), newToken("dead"))
 		},

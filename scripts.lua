@@ -245,9 +245,9 @@ if width then
 		end
 		local promise = promiseOf(args[5], permitOf(keys[at + 1]))
 		local heir = redis.pcall('GET', promise)
-		if heir == args[6] then
+		if left == -2 and heir == args[6] then
 			redis.pcall('DEL', promise)
-			left = left == -2 and -3 or left
+			left = -3
 		elseif left == -2 and type(heir) == 'string' then
 			left = -1
 		end

@@ -243,6 +243,9 @@ func (w *waiter) moveTo(failure *QuorumError) (moved bool) {
 func (w *waiter) lossOf(f *QuorumError, moved bool, now clock.Instant) waiting.Loss {
 	l := waiting.Loss{Held: f.class == ErrHeld, Gated: f.gate != nil && w.gate != noGate, Foreign: waiting.NotForeign, Elapsed: f.Elapsed}
 	if !l.Gated || !f.refusedAtGate() {
+		if l.Gated && w.permits > 1 { // the gate may also have refused permits that are free
+			_, w.freed = w.List.Sighted("", now, askAllPeriod)
+		}
 		return l
 	}
 	a := f.gate

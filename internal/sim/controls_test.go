@@ -40,8 +40,8 @@ var basicControls = []control{
 	}}},
 	{name: "undo skipped", rule: KeysEnd, from: 13, mutations: []mutation{{
 		"acquire.go",
-		"k.undo(via.list == nil)",
-		"",
+		"k.undo(leaves || via.list == nil)",
+		"_ = leaves",
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
 		"internal/node/debt.go",
