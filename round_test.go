@@ -443,3 +443,19 @@ func (w *world) releaseUnheard(k *Lock) error {
 	w.all((*fakeNode).Resume)
 	return <-released
 }
+
+// Rounds are reused, and a slow node answers long after its round was won.
+func TestLateGrantsDoNotCountForTheNextLock(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		for _, f := range w.nodes[1:] {
+			require.NoError(t, f.Server().Set("taken", "theirs"))
+		}
+		w.nodes[2].Delay(20 * time.Millisecond)
+		for _, key := range []string{"a", "b", "c", "d", "e"} {
+			w.hold(l, key, time.Minute)
+			_, err := l.TryAcquire(t.Context(), "taken", time.Minute)
+			require.ErrorIs(t, err, ErrHeld)
+		}
+	})
+}
