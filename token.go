@@ -119,7 +119,7 @@ const randomLength = 22
 func newToken(owner string) string {
 	var random [16]byte
 	_, _ = rand.Read(random[:]) // never fails: it ends the process instead
-	token := append(make([]byte, 0, 128), owner...) // on the stack
+	token := append(make([]byte, 0, 128), owner...)
 	token = append(token, '/')
 	return string(base64.RawURLEncoding.AppendEncode(token, random[:]))
 }
