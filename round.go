@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -141,36 +140,24 @@ type signal struct {
 	ready func(*round) bool
 	c     chan struct{} // 1 place
 	timer *time.Timer
-	due   atomic.Int64 // of the timer, by the pulse; 0 once it has fired
+	due   time.Duration // of the timer, by the pulse; 0 once it has fired
 }
 
-func (s *signal) rouse() {
-	select {
-	case s.c <- struct{}{}:
-	default:
-	}
-}
-
-// rouseBy makes sure of a signal by the deadline, which is left from now.
+// rouseBy makes sure that the timer fires by the deadline, which is left from now.
 func (s *signal) rouseBy(by deadline, left time.Duration) {
-	if due := s.due.Load(); due != 0 && due <= int64(by.at) {
-		return
-	}
-	s.due.Store(int64(by.at))
-	if s.timer == nil {
-		s.timer = time.AfterFunc(left, func() { s.due.Store(0); s.rouse() })
-	} else {
+	if s.due == 0 || s.due > by.at {
+		s.due = by.at
 		s.timer.Reset(left)
 	}
 }
 
 // await blocks until the round is ready or closed, or until the deadline. ready is called with token.mu
-// held. The end of ctx and Close cancel the round, unless it is a release.
+// held. The end of ctx cancels the round. So does Close, unless the round is a release.
 func (r *round) await(ctx context.Context, by deadline, ready func(*round) bool) {
 	t := r.token
 	s, _ := t.signals.Get().(*signal)
 	if s == nil {
-		s = &signal{c: make(chan struct{}, 1)}
+		s = &signal{c: make(chan struct{}, 1), timer: time.NewTimer(by.timeout)}
 	}
 	defer t.signals.Put(s)
 	t.mu.Lock()
@@ -192,25 +179,30 @@ func (r *round) await(ctx context.Context, by deadline, ready func(*round) bool)
 }
 
 func (r *round) sleep(ctx context.Context, s *signal) (cause error) {
-	if r.cmd.op == opRelease { // nothing cancels it
-		<-s.c
-		return nil
+	var closed <-chan struct{}
+	if r.cmd.op != opRelease {
+		closed = r.token.life.Done()
 	}
 	select {
 	case <-s.c:
-		return nil
+	case <-s.timer.C:
+		s.due = 0
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-r.token.life.Done():
+	case <-closed:
 		return ErrClosed
 	}
+	return nil
 }
 
 // wake ends the await if it is over. The caller holds token.mu.
 func (r *round) wake() {
 	if s := r.signal; s != nil && (r.closed || s.ready(r)) {
 		r.signal = nil
-		s.rouse()
+		select {
+		case s.c <- struct{}{}:
+		default:
+		}
 	}
 }
 
