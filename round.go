@@ -49,6 +49,7 @@ type call struct {
 	asked bool // it was submitted, or need not be; belongs to the caller
 	sent  bool
 	vote  vote
+	lacks bool   // an answer after the verdict says that the node may need healing
 	epoch uint32 // of the node, when the call was sent
 }
 

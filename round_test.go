@@ -459,3 +459,18 @@ func TestLateGrantsDoNotCountForTheNextLock(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeThatAnswersBetweenVerdictAndConclusionIsHealed(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		k := w.hold(w.open(), "orders", time.Minute)
+		time.Sleep(handoverTime)
+		w.nodes[2].Server().FlushAll()
+		w.nodes[2].Delay(time.Millisecond)
+		r := k.newRenewal(time.Minute)
+		r.run(t.Context(), k.deadline(k.clock(), time.Second))
+		time.Sleep(10 * time.Millisecond) // the caller's goroutine is slow to wake
+		k.conclude(r)
+		time.Sleep(10 * time.Millisecond)
+		require.Equal(t, 3, w.count("orders", k.Token()))
+	})
+}

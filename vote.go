@@ -121,6 +121,8 @@ func (r *round) hear(i int, a *answer) {
 		r.wake()
 	} else if r.heals && (a.err == errForgot || r.won() && r.mayLack(a.err)) {
 		t.heal(i)
+	} else {
+		r.calls[i].lacks = a.err == errMissing || isPassing(a.err) // healMissing may still come
 	}
 	gate, handover := r.gate, r.handover // after the unlock, r may be another round
 	if complete && r.retired {
@@ -176,6 +178,11 @@ func (r *round) healMissing() {
 	r.heals = true
 	for i, err := range r.errs {
 		if r.mayLack(err) {
+			r.token.heal(i)
+		}
+	}
+	for i := range r.calls {
+		if r.calls[i].lacks && r.won() {
 			r.token.heal(i)
 		}
 	}
