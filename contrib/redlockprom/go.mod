@@ -6,7 +6,7 @@ require (
 	github.com/alicebob/miniredis/v2 v2.40.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
-	github.com/redlock-go/redlock v0.0.0-20261225060005-2ad9365f584b
+	github.com/redlock-go/redlock v0.0.0-20261225063138-5efe3e69a243
 	github.com/stretchr/testify v1.12.1
 )
 
