@@ -281,6 +281,7 @@ type acquireConfig struct {
 	resumes   bool // the call is Resume
 	keepToken bool
 	permits   int
+	onWait    func(reason error)
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }
@@ -303,6 +304,16 @@ func Wait(d time.Duration) AcquireOption {
 // WaitForever makes this call of Acquire or Do wait until it has the lock, ctx ends or the Locker is
 // closed. It is the same as Wait(0), and as the command's --wait forever.
 func WaitForever() AcquireOption { return Wait(0) }
+
+// OnWait tells why a call of Acquire, Do or Lead is waiting, so that an outage or a wrong password does
+// not look like standing by. The reason is ErrHeld or ErrNoQuorum, as a *QuorumError.
+//
+// report is called when the waiting begins, when the class of the reason changes, and every ten seconds
+// while there is no quorum. It runs on the caller's goroutine and delays the next attempt. A panic in it
+// is logged, like one in a Trace. Calls that never wait refuse this option, unless report is nil.
+func OnWait(report func(reason error)) AcquireOption {
+	return func(c *acquireConfig) { c.onWait = report }
+}
 
 // Owner overrides WithOwner for this lock.
 func Owner(s string) AcquireOption { return func(c *acquireConfig) { c.owner, c.ownerSet = s, true } }

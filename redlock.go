@@ -159,6 +159,9 @@ func (l *Locker) TryAcquireAll(
 	if q.waitSet {
 		return nil, errors.New("redlock: Wait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
 	}
+	if q.onWait != nil {
+		return nil, errors.New("redlock: OnWait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
+	}
 	k, failure := l.attempt(ctx, &q, route{gate: noGate})
 	if failure != nil && failure.isTied() {
 		begin := l.clock().Add(-failure.Elapsed)

@@ -25,7 +25,7 @@ import (
 //
 // Like TryAcquire, Resume waits for the nodes and not for a holder: normally for two round trips,
 // and one more each for a fence and for a key with more than ttl left. It takes the same arguments
-// and options, except Wait and Owner. If the lock has several keys, call Resume for each of them.
+// and options, except Wait, OnWait and Owner. If the lock has several keys, call Resume for each.
 // A permit needs the option Permits again, and one more round trip to find its number.
 // A node that restarts during the call does not count, because it may have forgotten another holder.
 // A Locker that meets a node during the call cannot tell this from a start up to two seconds before.
@@ -56,6 +56,8 @@ func (l *Locker) Resume(
 			keyname.Grouped(len(token)), keyname.Grouped(keyname.MaxBytes))
 	case q.waitSet:
 		return nil, errors.New("redlock: Wait: Resume does not wait")
+	case q.onWait != nil:
+		return nil, errors.New("redlock: OnWait: Resume does not wait")
 	case q.ownerSet:
 		return nil, errors.New("redlock: Owner: it is part of the token")
 	case wire.IsReleased(token) && !q.keepToken:

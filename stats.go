@@ -3,6 +3,7 @@ package redlock
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"time"
 )
 
@@ -75,6 +76,19 @@ func (l *Locker) Stats() Stats {
 		}
 	}
 	return s
+}
+
+// HeldKeys returns the Key of each lock that this Locker holds now, sorted. A key appears once for each
+// of its permits that is held. It does no I/O, but its time grows with the number of locks.
+func (l *Locker) HeldKeys() []string {
+	var keys []string
+	for _, k := range l.locks() {
+		if k.Validity() > 0 {
+			keys = append(keys, k.Key())
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 func (n *node) stats() NodeStats {

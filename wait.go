@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -86,6 +87,9 @@ type waiter struct {
 	attempts int
 	waits    bool
 	freed    bool // the key may be free: ask all nodes next, and not only the gate
+
+	reported   error // the class of the latest reason given to OnWait
+	reportedAt clock.Instant
 }
 
 // askAllPeriod is how often one waiter of this process asks all nodes, while all of them meet the
@@ -119,6 +123,7 @@ func (w *waiter) makeAttempts() (*Lock, *QuorumError) {
 			if last == nil {
 				last = w.notAsked(&w.request, errAwaited, nil)
 			}
+			w.report(last)
 			if seated, cause := w.queue(); !seated {
 				return nil, last.after(0, cause)
 			}
@@ -180,6 +185,27 @@ func (w *waiter) announce(d time.Duration, gate int) {
 	w.waits = true
 }
 
+// outageReportPeriod is how often OnWait hears of an outage, whose causes may change while it lasts.
+const outageReportPeriod = 10 * time.Second
+
+// report gives OnWait the reason for waiting, unless that is known already.
+func (w *waiter) report(reason *QuorumError) {
+	if w.onWait == nil {
+		return
+	}
+	now, class := w.clock(), ErrNoQuorum
+	if errors.Is(reason, ErrHeld) {
+		class = ErrHeld
+	}
+	if class == w.reported && (class == ErrHeld || now.Since(w.reportedAt) < outageReportPeriod) {
+		return
+	}
+	w.reported, w.reportedAt = class, now
+	s := shield{name: "OnWait", log: w.cfg.logger} // a panic would leave the local queue blocked
+	defer s.catch()
+	w.onWait(reason.after(now.Since(w.begin), nil))
+}
+
 // try makes one attempt. The first attempt asks all nodes at once, unless others are known to wait.
 // The others go through the gate, and now and then to all nodes too.
 func (w *waiter) try() (*Lock, *QuorumError) {
@@ -223,6 +249,7 @@ func (w *waiter) rest(failure *QuorumError) bool {
 	if delay > 0 {
 		w.lines.Keep(&w.Caller)
 		w.announce(delay, w.gate)
+		w.report(failure)
 	}
 	woken := delay > 0 && w.sleep(delay)
 	return w.ended() == nil && (woken || !over)
