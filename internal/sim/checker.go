@@ -72,7 +72,7 @@ type checker struct {
 	hands      map[string]*handOvers // by waiting list, in the finale
 	reserved   map[string]time.Time  // by key: the end of its MinHold
 	started    time.Time             // the latest start of a node
-	met        [maxLockers]time.Time // by client: when it last greeted a node
+	met        [maxLockers]time.Time // by client: when it last greeted a node that may have loaded data
 	violations []Violation
 	mistakes   mistakes
 }
@@ -240,7 +240,7 @@ func (c *checker) executed(e execution) {
 			c.meets(e, o, token)
 		}
 	}
-	if slices.Equal(e.args, []string{"info", "persistence"}) {
+	if slices.Equal(e.args, []string{"info", "persistence"}) && (!e.node.modern || e.node.loaded > 0) {
 		c.met[e.client] = time.Now()
 	}
 	c.deleted(e)

@@ -36,9 +36,10 @@ func (c *checker) graceLeft(l *locker, begin time.Time, wait time.Duration) time
 	if c.plan.strict || c.plan.unguarded {
 		return 0
 	}
-	started := c.started.Add(uptimeGrain + stretched(l.machine.missed(), c.plan.lag()))
+	slept := stretched(l.machine.missed(), c.plan.lag())
+	started := c.started.Add(uptimeGrain + slept)
 	young := started.Add(stretched(c.plan.window(), c.plan.lag())).Sub(begin)
-	if met := c.met[l.id]; !c.plan.modern && met.After(started) { // old servers may have been loading until then
+	if met := c.met[l.id].Add(slept); met.After(started) { // the node may have been loading until then
 		started = met
 	}
 	return max(0, min(young, max(wait, started.Sub(begin))+grace))
