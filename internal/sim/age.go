@@ -35,14 +35,11 @@ func (f *finale) age() {
 			l.machine.set(a.lead)
 			defer l.machine.set(-a.lead)
 		}
-		for try := range 3 { // its connections may be broken
-			o := c.try(l, fmt.Sprintf("age%d.%d", i, try), "age", f.plan.ttl)
-			if o != nil {
-				time.Sleep(4 * l.way())
-				c.release(o)
-				break
-			}
-			time.Sleep(f.plan.timeout())
+		o := c.try(l, fmt.Sprintf("age%d", i), "age", f.ttl)
+		f.check.expect(o != nil, FreeIsGranted, "client %d was refused a key that has been free for hours", l.id)
+		if o != nil {
+			time.Sleep(4 * l.way())
+			c.release(o)
 		}
 		c.bounded(l.name(), "close", 4*f.plan.timeout(), l.close)
 		time.Sleep(a.wait)

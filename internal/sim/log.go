@@ -2,8 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,27 +61,4 @@ func (l *eventLog) String() string {
 		b.WriteByte('\n')
 	}
 	return b.String()
-}
-
-// digest is equal for equal logs.
-func digest(log string) string {
-	sum := sha256.Sum256([]byte(canonical(log)))
-	return hex.EncodeToString(sum[:8])
-}
-
-// canonical sorts the lines of each instant. Callers that are woken together may be in any order in
-// a batch.
-func canonical(log string) string {
-	lines := strings.SplitAfter(log, "\n")
-	slices.SortStableFunc(lines, func(a, b string) int {
-		i, j := instant(a), instant(b)
-		return cmp.Or(cmp.Compare(len(i), len(j)), cmp.Compare(i, j), cmp.Compare(a, b))
-	})
-	return strings.Join(lines, "")
-}
-
-// instant returns the time of a line as text.
-func instant(line string) string {
-	at, _, _ := strings.Cut(line, "ms  ")
-	return strings.TrimLeft(at, " ")
 }

@@ -17,9 +17,6 @@ type Result struct {
 // Log returns all events in true time, one in a line.
 func (r *Result) Log() string { return r.log.String() }
 
-// Digest returns a hash of the log.
-func (r *Result) Digest() string { return digest(r.Log()) }
-
 // Run runs a seed. Call it in a bubble of testing/synctest. It ends all goroutines that it starts.
 func Run(seed uint64, s Settings) *Result {
 	p := newPlan(seed)

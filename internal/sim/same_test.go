@@ -1,40 +1,49 @@
 package sim
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// TestTheSameSeedIsTheSameRun compares the logs of seeds that are run twice. In about one seed of
-// ten, two events share an instant, and the Go runtime draws their order. Which seeds these are
-// changes with the library. Random numbers that are not seeded change nearly all seeds. The limit
-// is far from both: with one seed in ten, it is exceeded less than once in 100,000 times.
+// TestTheSameSeedIsTheSameRun demands of each of 16 seeds that its whole log repeats, to the nanosecond.
+// If two events share an instant, the Go runtime draws their order, so a seed may have a few logs.
+// A number or clock that is not seeded gives it a new one each time.
 func TestTheSameSeedIsTheSameRun(t *testing.T) {
+	t.Setenv(envSeeds, "1")
 	c := build(t, false)
-	var dirs [2]string
-	for i := range dirs {
-		dirs[i] = t.TempDir()
-		if output, failed := c.run(envSeeds+"=16", envFrom+"=1001", envDir+"="+dirs[i]); failed {
-			t.Fatal(output)
+	for seed, left := uint64(1001), 16; left > 0; seed++ {
+		if p := newPlan(seed); p.actors > 1 || p.hidden { // they share instants all the time
+			continue
 		}
+		left--
+		c.requireRepeat(fmt.Sprint(seed))
 	}
-	files, err := filepath.Glob(filepath.Join(dirs[0], "*"))
-	if err != nil || len(files) == 0 {
-		t.Fatal("no logs", err)
-	}
-	differ := 0
-	for _, file := range files {
-		first, again := canonical(read(t, file)), canonical(read(t, filepath.Join(dirs[1], filepath.Base(file))))
-		if digest(first) != digest(again) {
-			differ++
-			t.Logf("seed %s is not the same run each time:\n%s", filepath.Base(file), difference(first, again))
+}
+
+// mostLogs is how many different logs a seed may have: those of four pairs of simultaneous events.
+const mostLogs = 16
+
+// requireRepeat runs a seed until it writes a log for the second time.
+func (c *child) requireRepeat(seed string) {
+	c.t.Helper()
+	dir := c.t.TempDir()
+	var logs []string
+	for len(logs) <= mostLogs {
+		if output, failed := c.run(envFrom+"="+seed, envDir+"="+dir); failed {
+			c.t.Fatal(output)
 		}
+		log := canonical(read(c.t, filepath.Join(dir, seed)))
+		if slices.Contains(logs, log) {
+			return
+		}
+		logs = append(logs, log)
 	}
-	if differ > len(files)/2 {
-		t.Errorf("%d of %d seeds are not the same run each time", differ, len(files))
-	}
+	c.t.Fatalf("seed %s has another log in each of %d runs:\n%s", seed, len(logs), difference(logs[0], logs[1]))
 }
 
 func read(t *testing.T, file string) string {
@@ -55,4 +64,21 @@ func difference(a, b string) string {
 	}
 	around := func(lines []string) string { return strings.Join(lines[max(0, i-5):min(len(lines), i+4)], "\n") }
 	return "--- first\n" + around(first) + "\n--- again\n" + around(again)
+}
+
+// canonical sorts the lines of each instant. Callers that are woken together may be in any order in
+// a batch.
+func canonical(log string) string {
+	lines := strings.SplitAfter(log, "\n")
+	slices.SortStableFunc(lines, func(a, b string) int {
+		i, j := instant(a), instant(b)
+		return cmp.Or(cmp.Compare(len(i), len(j)), cmp.Compare(i, j), cmp.Compare(a, b))
+	})
+	return strings.Join(lines, "")
+}
+
+// instant returns the time of a line as text.
+func instant(line string) string {
+	at, _, _ := strings.Cut(line, "ms  ")
+	return strings.TrimLeft(at, " ")
 }
