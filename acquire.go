@@ -190,7 +190,7 @@ func (k *Lock) establish(ctx context.Context, r *round, cmd *command) *round {
 	if !r.won() {
 		return r
 	}
-	if k.chooseFence(r.fences) {
+	if k.chooseFence(ctx, r.fences) {
 		k.accept(r)
 		if r.cause != errVotesEnded {
 			return r

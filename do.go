@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -15,10 +16,11 @@ import (
 // The result tells what happened to the work (the package documentation has a complete switch):
 //   - If the acquire fails, fn does not run, and the error is that of Acquire.
 //   - If the lock was lost before fn returned, the error is ErrLost and of no other class. It wraps
-//     fn's error too.
-//   - Otherwise it is fn's result, even if the release fails: Trace, Stats and the log report that,
-//     and the nodes get the release later. If fn returns the ErrNoQuorum of a Renew, Release or
-//     Inspect, that class is hidden, because it would say that fn did not run.
+//     fn's error too. That includes a loss that only the release finds, so fn's context may not have
+//     ended.
+//   - Otherwise it is fn's result, even if too few nodes confirm the release: Trace, Stats and the log
+//     report that, and the nodes get the release later. If fn returns the ErrNoQuorum of a Renew,
+//     Release or Inspect, that class is hidden, because it would say that fn did not run.
 //
 // If fn fails to acquire another lock and returns that error, it keeps its class, so that nested
 // calls of Do act as one. Therefore take all locks before the work begins.
@@ -26,6 +28,9 @@ func (l *Locker) Do(
 	ctx context.Context, key string, ttl time.Duration,
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
 ) error {
+	if l.enter() { // so that Close waits for fn and the release
+		defer l.leave()
+	}
 	k, err := l.Acquire(ctx, key, ttl, append(slices.Clip(opts), AutoRenew())...)
 	if err != nil {
 		return err
@@ -44,6 +49,9 @@ func (l *Locker) TryDo(
 	ctx context.Context, key string, ttl time.Duration,
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
 ) error {
+	if l.enter() { // so that Close waits for fn and the release
+		defer l.leave()
+	}
 	k, err := l.TryAcquire(ctx, key, ttl, append(slices.Clip(opts), AutoRenew())...)
 	if err != nil {
 		return err
@@ -53,7 +61,15 @@ func (l *Locker) TryDo(
 
 // work calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.
 func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (lost, err error) {
-	defer func() { _ = k.Release(ctx) }()
+	k.mu.Lock()
+	k.shutdown = ctx.Done()
+	k.mu.Unlock()
+	defer func() {
+		_ = k.Release(ctx) // fn may have made the first call
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		lost = cmp.Or(lost, k.lostBefore)
+	}()
 	inner, cancel := k.Context(ctx)
 	defer cancel()
 	err = fn(inner, k)

@@ -152,3 +152,79 @@ func TestWaitForeverOutlastsTheDefaultLimit(t *testing.T) {
 		require.NoError(t, w.open().Do(t.Context(), "job", time.Second, idle, WaitForever()))
 	})
 }
+
+// recipe is Do, TryDo or Lead.
+type recipe func(*Locker, context.Context, string, time.Duration, func(context.Context, *Lock) error, ...AcquireOption) error
+
+// forEachRecipe runs test on three nodes, for each call that takes a function, without and with MinHold.
+func forEachRecipe(t *testing.T, test func(t *testing.T, w *world, call recipe, opts ...AcquireOption)) {
+	for name, call := range map[string]recipe{"Do": (*Locker).Do, "TryDo": (*Locker).TryDo, "Lead": (*Locker).Lead} {
+		for with, opts := range map[string][]AcquireOption{"": nil, " with MinHold": {MinHold(time.Hour)}} {
+			t.Run(name+with, func(t *testing.T) {
+				inWorld(t, 3, func(t *testing.T, w *world) { test(t, w, call, opts...) })
+			})
+		}
+	}
+}
+
+func TestALossThatTheReleaseFindsIsTheResult(t *testing.T) {
+	forEachRecipe(t, func(t *testing.T, w *world, call recipe, opts ...AcquireOption) {
+		for _, releasesItself := range []bool{false, true} {
+			l := w.open()
+			err := call(l, t.Context(), "job", time.Minute, func(ctx context.Context, k *Lock) error {
+				time.Sleep(time.Second)
+				w.nodes[1].Server().FlushAll()
+				w.nodes[2].Server().FlushAll()
+				if releasesItself {
+					_ = k.Release(ctx)
+				}
+				return io.EOF
+			}, opts...)
+			requireClasses(t, err, ErrLost)
+			require.ErrorIs(t, err, io.EOF)
+			require.EqualValues(t, 1, l.Stats().Lost)
+			time.Sleep(time.Second)
+			w.keyless("job")
+		}
+	})
+}
+
+func TestAKeyThatExpiresAfterTheWorkIsNoLoss(t *testing.T) {
+	forEachRecipe(t, func(t *testing.T, w *world, call recipe, opts ...AcquireOption) {
+		l := w.open()
+		require.NoError(t, call(l, t.Context(), "job", time.Second, func(_ context.Context, k *Lock) error {
+			w.all(func(f *fakeNode) { f.Fail(func(string) string { return "BUSY" }) })
+			time.Sleep(k.Validity() - time.Millisecond)
+			w.all(func(f *fakeNode) { f.Up.Hold() })
+			time.AfterFunc(40*time.Millisecond, func() { w.all(func(f *fakeNode) { f.Fail(nil); f.Resume() }) })
+			return nil
+		}, opts...))
+		require.Zero(t, l.Stats().Lost)
+	})
+}
+
+func TestAKeyThatTheFirstCopyOfTheReleaseRemovedIsNoLoss(t *testing.T) {
+	forEachRecipe(t, func(t *testing.T, w *world, call recipe, opts ...AcquireOption) {
+		l := w.open()
+		require.NoError(t, call(l, t.Context(), "job", time.Minute, func(context.Context, *Lock) error {
+			w.all((*fakeNode).Mute)
+			time.AfterFunc(10*time.Millisecond, func() { w.all(func(f *fakeNode) { f.Cut(); f.Resume() }) })
+			return nil
+		}, opts...))
+		require.Zero(t, l.Stats().Lost)
+	})
+}
+
+// A renewal that is cut off after Release makes a debt, and debts are sent before queued calls.
+func TestAKeyThatAnOwedReleaseRemovedIsNoLoss(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		k := w.hold(w.open(), "job", time.Minute)
+		renewal := queuedRenewal(k)
+		require.True(t, renewal.sends(0))
+		k.mu.Lock()
+		release, _ := k.endByRelease(k.clock())
+		k.mu.Unlock()
+		renewal.Answer(&renewal.calls[0].Call, cutOffAnswer)
+		require.NoError(t, k.awaitRelease(release, k.deadline(k.clock(), time.Second)))
+	})
+}

@@ -95,6 +95,7 @@ func TestTheClassOfAQuorumErrorIsThatOfItsOperation(t *testing.T) {
 			want error
 		}{{"rr", c.blocked}, {"ff", ErrNoQuorum}, {"rfg", ErrNoQuorum}, {"rfr", c.blocked}} {
 			r := deafRound(t, c.op, 3)
+			r.token.until = r.start.Add(time.Hour)
 			r.sendAll()
 			for i, v := range []byte(votes.said) {
 				r.answer(i, votersAnswers[v])

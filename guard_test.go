@@ -501,14 +501,38 @@ func TestARollingRestartIsNoNewDeploymentForAProcessThatWasStopped(t *testing.T)
 }
 
 // The process that ran the job has ended, so nobody restores its key.
-func TestMinHoldCountsForANewProcessAfterACommonRestart(t *testing.T) {
+func TestOnlyGuardStrictWaitsForMinHoldAfterARestart(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		w.all((*fakeNode).RestartEmpty)
 		time.Sleep(30 * time.Second)
-		l := w.open()
-		_, err := l.TryAcquire(t.Context(), "nightly", time.Hour, MinHold(time.Minute))
+		w.hold(w.open(), "other", time.Second, MinHold(12*time.Hour))
+		l := w.open(WithRestartGuard(GuardStrict))
+		_, err := l.TryAcquire(t.Context(), "nightly", time.Second, MinHold(time.Minute))
 		require.ErrorContains(t, err, "its vote counts in 32")
 		time.Sleep(33 * time.Second)
-		w.hold(l, "nightly", time.Hour, MinHold(time.Minute))
+		w.hold(l, "nightly", time.Second, MinHold(time.Minute))
+	})
+}
+
+func TestTheWaitForAMissingNodeCountsFromTheStartOfTheOthers(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.all((*fakeNode).RestartEmpty)
+		w.nodes[2].Stop()
+		time.Sleep(40 * time.Second)
+		_, err := w.open().TryAcquire(t.Context(), "job", time.Hour)
+		require.ErrorIs(t, err, ErrNoQuorum)
+		time.Sleep(5 * time.Second)
+		w.hold(w.open(), "job", time.Hour)
+	})
+}
+
+func TestAnOldNodeThatIsSlowToAnswerIsNotTakenForMissing(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.nodes[0].RestartEmpty()
+		w.nodes[1].RestartEmpty()
+		time.Sleep(5 * time.Minute)
+		w.nodes[2].Delay(100 * time.Millisecond)
+		_, err := w.openNow().TryAcquire(t.Context(), "job", time.Hour)
+		require.ErrorIs(t, err, ErrNoQuorum)
 	})
 }

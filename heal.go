@@ -13,6 +13,7 @@ type healing struct {
 	token  *token
 	node   int
 	plain  bool            // SET NX, which costs the server a fraction of the script
+	owed   bool            // it comes from the node's ledger, and returns there if it fails
 	group  *sync.WaitGroup // nil if nobody waits for it
 	stored bool            // the result: the node has what it should have
 
@@ -41,8 +42,10 @@ func (h *healing) Take(*remote.Call) (cmd wire.Command, wanted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	value, former, left := t.value, t.former, t.until.Left(now)
+	mode, effect, ttl := wire.Heals, takes, t.drift.ttlFor(left)
 	if t.stage == kept {
-		value, former, left = t.releasedValue(), t.value, t.begun.Add(t.minHold).Left(now)
+		value, former, left = t.releasedValue(), t.value, t.keptUntil().Left(now)
+		mode, effect, ttl = wire.Holds, keeps, t.holdTTL(now)
 	}
 	if left <= 0 || t.stage != holding && t.stage != kept || t.guard.SameServer(h.node) != nil {
 		h.stored = true
@@ -50,11 +53,11 @@ func (h *healing) Take(*remote.Call) (cmd wire.Command, wanted bool) {
 		return cmd, false
 	}
 	t.on[h.node].open++
-	h.stage, h.event = t.stage, event{effect: takes, open: true, set: now.Since(t.begun), ttl: t.drift.ttlFor(left)}
+	h.stage, h.event = t.stage, event{effect: effect, open: true, set: now.Since(t.begun), ttl: ttl}
 	if h.plain {
 		return wire.Command{Set: wire.Set{Key: t.keys[0], Token: value, TTL: h.event.ttl}}, true
 	}
-	return wire.Command{Args: t.script(value, former, h.event.ttl, wire.Heals)}, true
+	return wire.Command{Args: t.script(value, former, h.event.ttl, mode)}, true
 }
 
 // Answer takes the node's answer. If SET NX finds the key, the script must tell whose it is.
@@ -77,8 +80,13 @@ func (h *healing) Answer(_ *remote.Call, from remote.Answer) {
 	if e.outcome == wire.Healed && t.stage == freed && !h.plain {
 		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken it
 	}
-	if owed := t.learn(h.node, &e); owed != noDebt {
+	switch owed := t.learn(h.node, &e); owed {
+	case releaseNow, releaseAgain:
 		t.owe(h.node, owed, remote.Debt{})
+	case holdNow, holdAgain:
+		if h.owed && !t.nodes[h.node].Stopping() { // a restore repeats itself, and Close tries only once
+			t.oweHold(h.node, owed)
+		}
 	}
 	h.stored = (e.outcome == wire.Done || e.outcome == wire.Healed) && t.stage == h.stage
 	t.mu.Unlock()
@@ -105,7 +113,10 @@ func (t *token) found(i int, outcome wire.Outcome) {
 func (t *token) hasGap(i int, inDoubt bool) bool {
 	switch t.on[i].gap {
 	case wire.Unknown:
-		return false
+		if !t.isExposed(i) {
+			return false
+		}
+		inDoubt = true // other clients do not wait until we know
 	case wire.OtherToken:
 		return true
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const (
@@ -30,6 +31,10 @@ func (l *Locker) track(k *Lock) bool {
 		return false
 	}
 	l.held[k.id()] = k
+	if k.shared {
+		l.shared[k.Token()] = append(l.shared[k.Token()], k)
+		l.sharing.Store(true)
+	}
 	if l.watcher == nil {
 		l.watchNodes(true)
 		l.watch(l.clock(), l.today())
@@ -41,6 +46,12 @@ func (l *Locker) untrack(k *Lock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.held, k.id())
+	if token := k.Token(); k.shared {
+		l.shared[token] = slices.DeleteFunc(l.shared[token], func(other *Lock) bool { return other == k })
+		if len(l.shared[token]) == 0 {
+			delete(l.shared, token)
+		}
+	}
 }
 
 // watch looks at the wall clock again and again while locks are held. After a hypervisor has paused
@@ -67,24 +78,6 @@ func (l *Locker) watch(then clock.Instant, wallThen time.Time) {
 func (l *Locker) watchNodes(on bool) {
 	for _, n := range l.nodes {
 		n.Watch(on && !l.guard.Off)
-	}
-}
-
-// keep goes on restoring the keys of a released lock for the rest of its MinHold. The caller holds
-// k.mu.
-func (k *Lock) keep(rest time.Duration) {
-	k.locker.kept.Add(1)
-	k.timer = time.AfterFunc(rest, k.stopKeeping)
-}
-
-func (k *Lock) stopKeeping() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.stage == kept {
-		k.stage = freed
-		k.timer.Stop()
-		k.locker.untrack(k)
-		k.locker.kept.Add(-1)
 	}
 }
 
@@ -116,14 +109,37 @@ func (l *Locker) locks() []*Lock {
 	return locks
 }
 
-// endFormer ends the handle with a token that another one has swapped or released, if it belongs to this Locker.
-func (l *Locker) endFormer(token any) {
-	l.mu.Lock()
-	k := l.held[token]
-	l.mu.Unlock()
-	if k != nil {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.lose("Resume has taken it over")
+// endOthers ends this Locker's other handles with a token that k has swapped or is releasing, and a hold
+// with that value.
+func (l *Locker) endOthers(k *Lock, token, why string) {
+	for _, other := range l.handlesOf(token) {
+		// Each key of a lock is resumed by itself, so handles of one token may have different keys.
+		if other == k || !slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(k.keys, key) }) {
+			continue
+		}
+		other.mu.Lock()
+		other.lose(why)
+		if wire.IsReleased(token) {
+			other.stopKeeping() // or a retry would store it again
+		}
+		other.mu.Unlock()
 	}
+}
+
+// handlesOf returns the locks whose keys have this value.
+func (l *Locker) handlesOf(token string) []*Lock {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	handles := slices.Clone(l.shared[token])
+	if k := l.held[token]; k != nil {
+		handles = append(handles, k)
+	}
+	if wire.IsReleased(token) {
+		for _, k := range l.held {
+			if k.minHold > 0 && k.releasedValue() == token {
+				handles = append(handles, k)
+			}
+		}
+	}
+	return handles
 }

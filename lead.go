@@ -10,9 +10,9 @@ import (
 // Lead runs fn each time this process becomes the leader, that is the holder of key. After a loss
 // it tries again, until ctx ends.
 //
-// It waits for the key in order of arrival, without a limit, and through outages. Then it runs fn
-// and renews the lock in the background. When fn returns, Lead releases the lock, and the next
-// process leads one round trip later.
+// It waits for the key in order of arrival, without a limit, and through outages; pass OnWait to
+// learn why it waits. Then it runs fn and renews the lock in the background. When fn returns, Lead
+// releases the lock, and the next process leads one round trip later.
 //
 // The context of fn ends with the lock and with ctx. Then fn should return, because somebody else
 // may lead after a loss. Lead waits for fn, so one call never runs fn twice at the same time. After
@@ -25,13 +25,15 @@ import (
 // Lead returns when
 //   - ctx ends: nil, because that is the normal shutdown. The lock has been released. If fn then
 //     fails with anything but ctx's error or cause, Lead returns that error;
-//   - fn returns while ctx goes on and the lock is not lost: fn's result, as from Do;
+//   - fn returns before its context ends: fn's result as from Do, so ErrLost if the release finds a loss;
 //   - the Locker is closed: ErrClosed, with ErrLost if fn was running;
 //   - an argument is out of range. Wait is refused, because Lead waits until ctx ends.
 //
-// As with Do, a failed release is not an error of the call. If fn panics, the lock is released and
-// the panic continues. With MaxHold the leader gives way to waiting processes after that time, and
-// waits again. MinHold delays the next leader.
+// As with Do, an unconfirmed release is not an error of the call. If fn panics, the lock is released
+// and the panic continues. MinHold delays the next leader.
+//
+// With MaxHold, leaders take turns. The context of fn ends about ttl/3 before the lock does, and if
+// fn returns in that time, the lock is released and not lost. Lead drops fn's result and waits again.
 func (l *Locker) Lead(
 	ctx context.Context, key string, ttl time.Duration,
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
@@ -46,6 +48,9 @@ func (l *Locker) Lead(
 	if given.waitSet {
 		return errors.New("redlock: Wait: Lead waits until its ctx ends")
 	}
+	if l.enter() { // so that Close waits for fn and the release
+		defer l.leave()
+	}
 	opts = append([]AcquireOption{AutoRenew(), WaitForever()}, opts...)
 	for {
 		lock, err := l.Acquire(endless{ctx}, key, ttl, opts...)
@@ -55,13 +60,8 @@ func (l *Locker) Lead(
 			}
 			return err
 		}
-		switch lost, err := lock.work(ctx, fn); {
-		case ctx.Err() != nil && (lost != nil || isShutdown(ctx, err)):
-			return nil
-		case lost == nil:
-			return outcome(nil, err)
-		case errors.Is(lost, ErrClosed):
-			return lost
+		if again, err := lock.serveTerm(ctx, fn); !again {
+			return err
 		}
 		select {
 		case <-time.After(l.cfg.backoffBase): // the release has woken others, and they go first
@@ -69,6 +69,35 @@ func (l *Locker) Lead(
 		case <-l.life.Done():
 		}
 	}
+}
+
+var errTermOver = errors.New("redlock: the leader's MaxHold is about to end")
+
+// serveTerm runs fn once and releases the lock. Unless Lead should wait for the key again, err is its result.
+func (k *Lock) serveTerm(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (again bool, err error) {
+	term, endTerm := context.WithCancelCause(ctx)
+	defer endTerm(nil)
+	if k.maxHold > 0 {
+		allowance := k.drift.allowance(k.ttl)
+		notice := (k.ttl - allowance) / 3
+		timer := time.AfterFunc(k.holdEnd().Left(k.clock())-allowance-notice, func() { endTerm(errTermOver) })
+		defer timer.Stop()
+	}
+	interrupted := false // by a loss or by MaxHold, so fn's result says nothing about its work
+	lost, err := k.work(term, func(ctx context.Context, k *Lock) error {
+		err := fn(ctx, k)
+		interrupted = errors.Is(k.Err(), ErrLost) || context.Cause(term) == errTermOver
+		return err
+	})
+	switch {
+	case ctx.Err() != nil && (interrupted || err == nil || isShutdown(ctx, err)):
+		return false, nil
+	case errors.Is(lost, ErrClosed):
+		return false, lost
+	case interrupted:
+		return true, nil
+	}
+	return false, outcome(lost, err)
 }
 
 // isShutdown reports whether err says only that ctx has ended. errors.Is alone would also accept a

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/fakenode"
@@ -84,7 +87,7 @@ func TestLeadFollowsACrashedLeaderWithinItsTTLAndASecond(t *testing.T) {
 	for _, lived := range []time.Duration{0, time.Second, 7 * time.Second, time.Minute} {
 		inCourt(t, func(ctx context.Context, w *world, c *court) {
 			crashing := w.open()
-			c.lead(ctx, crashing, ttl)
+			dead := w.hold(crashing, "leader", ttl, AutoRenew())
 			time.Sleep(time.Second)
 			for range 3 {
 				c.lead(ctx, w.open(), ttl)
@@ -92,11 +95,10 @@ func TestLeadFollowsACrashedLeaderWithinItsTTLAndASecond(t *testing.T) {
 			time.Sleep(lived)
 			_ = crashing.Close() // releases nothing
 			crashed := time.Now()
-			require.ErrorIs(w.t, <-c.ended, ErrClosed)
 			time.Sleep(ttl + time.Second - time.Since(crashed))
 			successors := 0
 			for _, f := range w.nodes {
-				if f.Value("leader") != "" {
+				if token := f.Value("leader"); token != "" && token != dead.Token() {
 					successors++
 				}
 			}
@@ -154,7 +156,7 @@ func TestLeadWithMaxHoldPassesOn(t *testing.T) {
 		time.Sleep(110 * time.Second)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		require.Len(w.t, c.reigns, 5)
+		require.Len(w.t, c.reigns, 6, "each lasts a third of the TTL less than MaxHold")
 		for i, r := range c.reigns[1:] {
 			require.NotEqual(w.t, c.reigns[i].owner, r.owner)
 		}
@@ -274,5 +276,91 @@ func TestLeadEndsWithTheLocker(t *testing.T) {
 		require.NoError(t, l.Close())
 		requireClasses(t, <-done, ErrLost, ErrClosed)
 		require.Less(t, time.Since(begin), 2*time.Second)
+	})
+}
+
+func TestLeadersThatStopInTimeRotateWithoutOverlapOrLoss(t *testing.T) {
+	const ttl = 3 * time.Second
+	for _, term := range []time.Duration{ttl, 4 * time.Second, 10 * time.Second} {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			ctx, cancel := context.WithTimeout(t.Context(), 6*term)
+			defer cancel()
+			var leaders, terms atomic.Int32
+			var calls sync.WaitGroup
+			for range 2 {
+				l := w.open()
+				calls.Go(func() {
+					assert.NoError(t, l.Lead(ctx, "leader", ttl, func(ctx context.Context, _ *Lock) error {
+						terms.Add(1)
+						assert.EqualValues(t, 1, leaders.Add(1))
+						defer leaders.Add(-1)
+						<-ctx.Done()
+						time.Sleep(ttl * 3 / 10)
+						return context.Cause(ctx)
+					}, MaxHold(term)))
+					assert.Zero(t, l.Stats().Lost)
+				})
+			}
+			calls.Wait()
+			require.EqualValues(t, 7, terms.Load())
+		})
+	}
+}
+
+func TestOnWaitTellsAnOutageFromStandingBy(t *testing.T) {
+	inCourt(t, func(ctx context.Context, w *world, c *court) {
+		w.hold(w.open(), "leader", time.Hour)
+		reasons := make(chan error, 1000)
+		c.lead(ctx, w.open(), 10*time.Second, OnWait(func(reason error) { reasons <- reason }))
+		time.Sleep(25 * time.Second)
+		require.Len(w.t, reasons, 1)
+		requireClasses(w.t, <-reasons, ErrNotAcquired, ErrHeld)
+
+		w.all(func(f *fakeNode) { f.Fail(func(string) string { return "NOAUTH Authentication required." }) })
+		time.Sleep(25 * time.Second)
+		require.Len(w.t, reasons, 3)
+		for range 3 {
+			reason := <-reasons
+			requireClasses(w.t, reason, ErrNotAcquired, ErrNoQuorum)
+			require.ErrorContains(w.t, reason, "NOAUTH")
+		}
+
+		w.all(func(f *fakeNode) { f.Fail(nil) })
+		time.Sleep(3 * time.Second)
+		require.Len(w.t, reasons, 1)
+		require.ErrorIs(w.t, <-reasons, ErrHeld)
+	})
+}
+
+func TestOnWaitHearsOfTheLocalQueueAndMayPanic(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open(WithLogger(slog.New(slog.DiscardHandler)))
+		var heard error
+		option := OnWait(func(reason error) { heard = reason; panic("broken") })
+		_, err := l.Acquire(t.Context(), "job", time.Second, option)
+		require.NoError(t, err)
+		require.NoError(t, heard, "a free key needs no waiting")
+		k, err := l.Acquire(t.Context(), "job", time.Second, option, WaitForever())
+		require.NoError(t, err)
+		require.ErrorIs(t, heard, ErrHeld)
+
+		_, err = l.TryAcquire(t.Context(), "other", time.Second, option)
+		require.ErrorContains(t, err, "OnWait")
+		_, err = l.Resume(t.Context(), "job", k.Token(), time.Second, option)
+		require.ErrorContains(t, err, "OnWait")
+	})
+}
+
+func TestHeldKeysLeavesOutLocksThatHaveEnded(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open(WithKeyPrefix("app:"))
+		w.hold(l, "leader", time.Minute)
+		w.hold(l, "exports", time.Hour, Permits(2))
+		w.hold(l, "exports", time.Hour, Permits(2))
+		w.hold(l, "expired", time.Second)
+		require.NoError(t, w.hold(l, "finished", time.Minute, MinHold(time.Hour)).Release(t.Context()))
+		time.Sleep(time.Second)
+		require.Equal(t, []string{"exports", "exports", "leader"}, l.HeldKeys())
+		require.Empty(t, new(Locker).HeldKeys())
 	})
 }

@@ -31,6 +31,9 @@ type Lock struct {
 	timer   *time.Timer
 	places  []*waiting.Place // at the heads of this process's lines, so that it does not compete with itself
 	renewal renewalState
+
+	lostBefore error           // a loss that only the release has found
+	shutdown   <-chan struct{} // of the ctx of Do, TryDo or Lead; nil for other locks
 }
 
 // lifetime is a context that ends with a lock.
@@ -241,7 +244,7 @@ func (k *Lock) hold(now clock.Instant) {
 // caller holds k.mu.
 func (k *Lock) alarm(now clock.Instant) time.Duration {
 	next := k.until
-	if k.renewal.isPlanned() {
+	if k.renewal.isPlanned() && k.life.Err() == nil {
 		next = clock.Earlier(next, k.renewal.next)
 	}
 	return max(0, next.Left(now))
@@ -259,6 +262,10 @@ func (k *Lock) setTimer(now clock.Instant) {
 // checkTime ends the lock if its validity is over. The caller holds k.mu.
 func (k *Lock) checkTime(now clock.Instant) {
 	if k.stage != holding || !k.until.Over(now) {
+		return
+	}
+	if k.life.Err() != nil {
+		k.endByClose()
 		return
 	}
 	why := "its validity ran out"

@@ -576,7 +576,7 @@ func TestNoRenewalLeadsBeyondMaxHold(t *testing.T) {
 }
 
 func TestAShortJobKeepsItsKeyForMinHold(t *testing.T) {
-	const hold, grain = 10 * time.Second, 150 * time.Millisecond // the drift allowance, and what the nodes round
+	const hold, grain = 10 * time.Second, 2 * time.Millisecond // a round trip, and rounding
 	for _, ttl := range []time.Duration{time.Second, 20 * time.Second} {
 		inWorld(t, 3, func(t *testing.T, w *world) {
 			a, b := w.open(), w.open()
@@ -584,7 +584,7 @@ func TestAShortJobKeepsItsKeyForMinHold(t *testing.T) {
 			k := w.hold(a, "nightly", ttl, MinHold(hold))
 			time.Sleep(100 * time.Millisecond)
 			require.NoError(t, k.Release(t.Context()))
-			require.Greater(t, time.Since(begin)+w.nodes[0].TTL("nightly"), hold+hold/101, "also by a fast clock")
+			require.InDelta(t, hold, time.Since(begin)+w.nodes[0].TTL("nightly"), float64(grain))
 			require.ErrorIs(t, k.Err(), ErrReleased)
 			require.ErrorIs(t, k.Release(t.Context()), ErrReleased)
 			for _, l := range []*Locker{a, b} {
@@ -775,10 +775,10 @@ func TestDoTellsOfTheWorkWhateverTheReleaseMeets(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			w.keyless("orders")
 
-			require.NoError(t, call(t.Context(), "orders", time.Minute, func(context.Context, *Lock) error {
+			requireClasses(t, call(t.Context(), "orders", time.Minute, func(context.Context, *Lock) error {
 				w.all(func(f *fakeNode) { f.Server().Del("orders") })
 				return nil
-			}))
+			}), ErrLost)
 			require.ErrorIs(t, release, ErrLost)
 		}
 	})

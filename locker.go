@@ -25,13 +25,15 @@ type Locker struct {
 	own       []*redis.Client        // made by Open, closed by Close
 	end       context.CancelFunc     // of nodeSet.life
 	kept      atomic.Int32           // released locks in held
+	sharing   atomic.Bool            // KeepToken has been used, so a release must look for other handles
 
 	mu      sync.Mutex
-	calls   int           // under way; none is added once closed
-	quiet   chan struct{} // closed when no calls are left
-	held    map[any]*Lock // by Lock.id; with the released locks that are within MinHold
-	watcher *time.Timer   // nil while no locks are held
-	doubted clockStep     // when our clock was last doubted
+	calls   int                // under way; none is added once closed
+	quiet   chan struct{}      // closed when no calls are left
+	held    map[any]*Lock      // by Lock.id; with the released locks that are within MinHold
+	shared  map[string][]*Lock // those of them with KeepToken, by token
+	watcher *time.Timer        // nil while no locks are held
+	doubted clockStep          // when our clock was last doubted
 
 	closed bool
 }

@@ -147,7 +147,8 @@ const (
 	// exception. Through clients that hide their connections it applies only at the first contact.
 	GuardAuto GuardMode = iota
 
-	// GuardStrict makes no exception for nodes that were started together.
+	// GuardStrict makes no exception for nodes that were started together. Its guard window also
+	// covers the MinHold of the call, so no restart lets a finished job run again.
 	GuardStrict
 
 	// GuardOff counts the votes of all nodes, and restores keys only by renewals. If a node restarts
@@ -160,9 +161,9 @@ const (
 // restart. The default is GuardAuto.
 //
 // A withheld vote counts as a failure, and the error says for how long. The guard window is the time
-// for which a client may still hold a lost key: the longest of the call's TTL, its MinHold and
-// WithMaxTTL, plus twice the drift allowance. A Locker also restores the keys of its held locks on a
-// node that has restarted.
+// for which a client may still hold a lost key: the longer of the call's TTL and WithMaxTTL, plus
+// twice the drift allowance. A Locker also restores the keys of its held locks on a node that has
+// restarted.
 //
 // The guard recognises a node by its run_id. It reads the run_id from INFO on every new connection.
 // If a client given to New hides its connections (see New), the guard reads it with every batch of
@@ -289,7 +290,8 @@ func resuming(c *acquireConfig) { c.resumes = true }
 // KeepToken makes Resume return another handle for the same token and fence, instead of taking the
 // lock over. It is for one holder that acts through several processes in turn, like a script that
 // renews and releases by the token it was given. The nodes cannot tell such handles apart, so use
-// one at a time, and without AutoRenew on the others. Other calls refuse this option.
+// one at a time, and without AutoRenew on the others. Within one Locker, a release or swap of the token
+// ends them all. Other calls refuse this option.
 func KeepToken() AcquireOption { return func(c *acquireConfig) { c.keepToken = true } }
 
 // Wait limits how long this call of Acquire or Do waits. If ctx has a deadline, the earlier of the
@@ -328,7 +330,8 @@ func Owner(s string) AcquireOption { return func(c *acquireConfig) { c.owner, c.
 func AutoRenew() AcquireOption { return func(c *acquireConfig) { c.autoRenew = true } }
 
 // MaxHold ends the lock as lost when d has passed since its acquire began, even if it is renewed.
-// So a stuck worker does not keep it for ever. d must be at least the TTL.
+// So a stuck worker does not keep it for ever. d must be at least the TTL. The function of Do or
+// TryDo may use all of that time, whereas Lead tells its function early enough to stop.
 func MaxHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.maxHold, c.holdSet = d, true }
 }
@@ -341,10 +344,10 @@ func MaxHold(d time.Duration) AcquireOption {
 // if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
 // lock, the key stays for the TTL at most.
 //
-// After Release the key holds a token that cannot be resumed, and the Locker restores it on nodes
-// that restart for as long as it is open. Because the process may end sooner, a node that has run
-// for less than d has no vote on a call with this option, not even in a new deployment. So choose d
-// no longer than needed.
+// After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
+// by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed
+// it or restart. After Close, a majority that restarts without its keys forgets the finished job;
+// see GuardStrict.
 func MinHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
 }

@@ -9,11 +9,14 @@ import (
 // presence is what is known of one token on one node. Its methods are pure. The zero value is a node
 // that was never sent the token.
 type presence struct {
-	place place        // according to the latest answer
-	late  bool         // a command was cut off, and may still arrive
-	gap   wire.Outcome // what was found after a restart, if that was too late to keep other clients out
-	open  int32        // commands that were sent and not answered yet, without releases
-	run   int32        // the run of the node that last had the token
+	place  place        // according to the latest answer
+	late   bool         // a command was cut off, and may still arrive
+	kept   bool         // it has confirmed the hold
+	owes   bool         // a release was entered in its ledger, and may overtake that of the round
+	gap    wire.Outcome // what was found after a restart, if that was too late to keep other clients out
+	open   int32        // commands that were sent and not answered yet, without releases
+	run    int32        // the run of the node that last had the token
+	missed int32        // the latest run of the node on which a restore has failed
 
 	set time.Duration // when the key's present TTL was sent, since the token's first command …
 	ttl time.Duration // … and that TTL; 0 if it is not known
@@ -82,6 +85,9 @@ func (p presence) after(e *event) presence {
 	default:
 		p.place, p.ttl = absent, 0
 	}
+	if e.effect == keeps {
+		p.kept = p.place == present
+	}
 	if e.delivery == cutOff && e.effect != deletes {
 		p.late = true
 	}
@@ -102,22 +108,26 @@ func (p presence) promise(ttl time.Duration) time.Duration {
 	return ttl
 }
 
-// debt is the kind of release that a node is owed.
+// debt is the kind of command that a node is owed.
 type debt uint8
 
 const (
-	noDebt              debt = iota
-	releaseNow               // as soon as the node answers
-	releaseAgain             // once more after a while, in case a late command has undone the release
-	releaseAfterMinHold      // the key may live longer there than MinHold
+	noDebt       debt = iota
+	releaseNow        // as soon as the node answers
+	releaseAgain      // once more after a while, in case a late command has undone the release
+	holdNow           // the hold, as soon as the node answers
+	holdAgain         // the hold after a while, because the node has refused it
 )
 
 // owed returns what the node is owed after an event that has led to p. freed means that the token was
 // released or undone.
 func (p presence) owed(e *event, freed bool) debt {
 	switch {
-	case e.effect == keeps && p.place != present && p.mayHold():
-		return releaseAfterMinHold
+	case e.effect == keeps && !p.kept && !freed:
+		if e.delivery == answered && e.outcome != wire.Missing {
+			return holdAgain
+		}
+		return holdNow
 	case e.effect == deletes && e.outcome == wire.Unknown, e.delivery == cutOff && freed:
 		return releaseNow
 	case e.effect == deletes && p.late:

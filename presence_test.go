@@ -40,11 +40,13 @@ func TestTransitionsOfPresence(t *testing.T) {
 		"release cut off":            {p{place: present}, event{effect: deletes, delivery: cutOff}, true, p{place: maybe}, releaseNow},
 		"release meets an error":     {p{place: present}, event{effect: deletes}, true, p{place: maybe}, releaseNow},
 
-		"kept":                  {p{}, event{effect: keeps, outcome: wire.Done}, false, p{place: present}, noDebt},
-		"not kept":              {p{place: present}, event{effect: keeps, delivery: unsent}, false, p{place: maybe}, releaseAfterMinHold},
-		"not kept, a SET open":  {p{open: 1}, event{effect: keeps, delivery: unsent}, false, p{open: 1}, releaseAfterMinHold},
-		"not kept, a SET late":  {p{late: true}, event{effect: keeps, outcome: wire.Missing}, false, p{late: true}, releaseAfterMinHold},
-		"nothing there to keep": {p{place: maybe}, event{effect: keeps, outcome: wire.Missing}, false, p{}, noDebt},
+		"kept":                  {p{}, event{effect: keeps, outcome: wire.Done}, false, p{place: present, kept: true}, noDebt},
+		"hold not sent":         {p{place: present}, event{effect: keeps, delivery: unsent}, false, p{place: maybe}, holdNow},
+		"hold cut off":          {p{place: present}, event{effect: keeps, delivery: cutOff}, false, p{place: maybe, late: true}, holdNow},
+		"nothing there to keep": {p{place: maybe}, event{effect: keeps, outcome: wire.Missing}, false, p{}, holdNow},
+		"hold meets a rival":    {p{}, event{effect: keeps, outcome: wire.OtherToken}, false, p{}, holdAgain},
+		"hold meets an error":   {p{place: present}, event{effect: keeps}, false, p{place: maybe}, holdAgain},
+		"hold is over":          {p{}, event{effect: keeps, outcome: wire.Missing}, true, p{}, noDebt},
 	} {
 		after := c.before.after(&c.event)
 		require.Equal(t, c.after, after, name)

@@ -68,13 +68,17 @@ func (t tally) mayTie() bool {
 
 // fenceTally finds the largest fence among the grants of a round, and how many nodes have stored it.
 type fenceTally struct {
-	largest int64
-	stored  int
+	largest  int64
+	stored   int
+	smallest int64 // without the nodes that have none
 }
 
 func (t *fenceTally) count(fence int64) {
 	if fence > t.largest {
-		*t = fenceTally{largest: fence}
+		t.largest, t.stored = fence, 0
+	}
+	if fence > 0 && (t.smallest == 0 || fence < t.smallest) {
+		t.smallest = fence
 	}
 	if fence == t.largest {
 		t.stored++

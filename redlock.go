@@ -3,9 +3,6 @@ package redlock
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -95,7 +92,7 @@ func start(cfg config, endpoints []endpoint, now func() clock.Instant) *Locker {
 			pulse: remote.NewPulse(now, cfg.nodeTimeout), drift: cfg.drift, guard: cfg.newGuard(endpoints, now()),
 			observer: newObserver(cfg.trace, cfg.logger),
 		},
-		held: make(map[any]*Lock), quiet: make(chan struct{}),
+		held: make(map[any]*Lock), shared: make(map[string][]*Lock), quiet: make(chan struct{}),
 	}
 	l.timeLost = l.judgeTime
 	l.contact.Store(new(make(chan struct{})))
@@ -173,102 +170,4 @@ func (l *Locker) TryAcquireAll(
 		return nil, failure
 	}
 	return k, nil
-}
-
-// Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held
-// lock ends as lost: its Err is both ErrLost and ErrClosed. Its key stays for the rest of the TTL,
-// so release locks first if their keys should become free immediately. Close still sends owed
-// releases to the nodes that answer.
-//
-// Close waits for all that, at most four node timeouts. You may call it from a function of Trace;
-// the limit is the same. With clients given to New, a client may still be busy after that time.
-// Then the error names its node. Further calls do nothing.
-func (l *Locker) Close() error {
-	held, first := l.shut()
-	if !first {
-		return nil
-	}
-	l.end()
-	for _, k := range held {
-		k.mu.Lock()
-		k.endByClose()
-		k.mu.Unlock()
-	}
-	l.awaitCalls(l.cfg.nodeTimeout)
-	for _, n := range l.nodes {
-		n.Stop()
-	}
-	exited, stuck := l.awaitWorkers(3 * l.cfg.nodeTimeout)
-	var errs []error
-	for _, c := range l.own {
-		if err := c.Close(); !errors.Is(err, net.ErrClosed) { // a busy worker may have closed the connection first
-			errs = append(errs, err)
-		}
-	}
-	if len(stuck) > 0 {
-		names := strings.Join(stuck, ", ")
-		errs = append(errs, fmt.Errorf("redlock: close: no answer yet to a command sent to %s", names))
-	}
-	if exited {
-		errs = append(errs, l.workers.Wait())
-	}
-	return errors.Join(errs...)
-}
-
-// shut prevents new calls, and returns the held locks. first is false if the Locker was closed
-// before.
-func (l *Locker) shut() (held map[any]*Lock, first bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed || l.isZero() {
-		return nil, false
-	}
-	l.closed = true
-	if l.watcher != nil {
-		l.watcher.Stop()
-	}
-	held, l.held = l.held, nil
-	if l.calls == 0 {
-		close(l.quiet)
-	}
-	return held, true
-}
-
-// awaitCalls waits until the calls under way have given up and queued their undos. The limit is
-// needed because one of them may be in a function of Trace, and that function in Close.
-func (l *Locker) awaitCalls(limit time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	closedIn(ctx, l.quiet)
-}
-
-// awaitWorkers reports whether all workers and listeners have exited in time. It names the nodes
-// with a call still busy in the client.
-func (l *Locker) awaitWorkers(limit time.Duration) (exited bool, stuck []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	exited = true
-	for i, n := range l.nodes {
-		works, listens := !closedIn(ctx, n.Exited()), !closedIn(ctx, l.listeners[i].Running())
-		exited = exited && !works && !listens
-		if listens || works && n.InClient() {
-			stuck = append(stuck, n.name)
-		}
-	}
-	return exited, stuck
-}
-
-// closedIn waits until c is closed or ctx ends. It reports whether c is closed.
-func closedIn(ctx context.Context, c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	case <-ctx.Done():
-	}
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
@@ -21,18 +20,15 @@ import (
 // Release ignores the end of ctx: a cancelled caller must not leave its keys behind. So "defer
 // lock.Release(ctx)" is always safe.
 //
-// Errors: ErrLost if the lock was lost before, or if its token was gone on a quorum. Your work may
-// have overlapped with the work of another holder. ErrNoQuorum if too few nodes confirmed. The lock
-// is released all the same; on the other nodes the key lives on for its TTL at most. ErrReleased
-// from the second call on.
+// Errors: ErrLost if the lock was lost before, or if its token was gone on a quorum before Until.
+// Your work may have overlapped with the work of another holder. ErrNoQuorum if too few nodes
+// confirmed. The lock is released all the same; on the other nodes the key lives on for its TTL at
+// most, or for the rest of MinHold. ErrReleased from the second call on.
 func (k *Lock) Release(ctx context.Context) error {
 	if k.isZero() {
 		return errNoLock
 	}
 	now := k.clock()
-	if k.shared {
-		k.locker.endFormer(k.value)
-	}
 	err := k.release(now)
 	if !errors.Is(err, ErrReleased) {
 		k.observer.releaseDone(ctx, ReleaseInfo{
@@ -54,6 +50,9 @@ func (k *Lock) release(now clock.Instant) error {
 	by, overrun := k.deadline(now, k.nodeTimeout(k.ttl)), now.Since(k.until)
 	k.mu.Unlock()
 
+	if k.locker.sharing.Load() {
+		k.locker.endOthers(k, k.Token(), "another handle of its token was released")
+	}
 	r.sendAll()
 	if r.cmd == releaseCmd && len(k.keys) > 1 {
 		k.wakeNext(k.keys, h)
@@ -68,7 +67,10 @@ func (k *Lock) release(now clock.Instant) error {
 	case lost != nil:
 		return lost
 	case errors.Is(failure, ErrLost): // it has not been noticed before
+		k.mu.Lock()
+		k.lostBefore = failure
 		k.stopKeeping()
+		k.mu.Unlock()
 		k.observer.lockLost(k.values, k.Key(), failure)
 	}
 	return failure
@@ -81,9 +83,10 @@ func (k *Lock) endByRelease(now clock.Instant) (r *round, h *handover) {
 	k.releaseFormer()
 	cause := &endedError{lock: k, class: ErrReleased}
 	// After a loss others may hold the key, and the rest of MinHold would be in their way.
-	if rest := k.begun.Add(k.minHold).Left(now); rest > 0 && k.stage == holding {
+	valid := k.stage == holding || errors.Is(k.ended, ErrClosed) && !k.until.Over(now)
+	if valid && k.minHold > 0 && !k.keptUntil().Over(now) {
 		k.end(kept, cause)
-		k.keep(rest)
+		k.keep(now)
 		return k.newRelease(now, noGate, releaseCmd), nil
 	}
 	k.end(freed, cause)
@@ -108,8 +111,7 @@ func (k *Lock) endByRelease(now clock.Instant) (r *round, h *handover) {
 func (t *token) newRelease(now clock.Instant, gate int, cmd *command) (r *round) {
 	switch {
 	case t.stage == kept:
-		rest := max(0, t.begun.Add(t.minHold).Left(now))
-		ttl := wholeMillis(rest + t.drift.allowance(rest) + time.Millisecond)
+		ttl := t.holdTTL(now)
 		r = t.newRound(keepCmd, t.script(t.releasedValue(), t.value, ttl, wire.Resets), now, ttl)
 	case len(t.keys) > 1:
 		r = t.newRound(cmd, wire.ReleaseAllArgs(releaseScript, t.keys, t.value), now, 0)
@@ -139,12 +141,16 @@ func (k *Lock) awaitRelease(r *round, by deadline) error {
 	if !r.won() {
 		return r.failure(k.Keys())
 	}
-	if r.cmd == keepCmd {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		r.healMissing()
-	}
 	return nil
+}
+
+// provesLoss reports whether node i should still have had the token, when it has just told a release that
+// it has not. The key may instead have expired since the call of Release, or an earlier copy of the
+// release may have removed it. The caller holds t.mu.
+func (t *token) provesLoss(i int) bool {
+	now, p := t.clock(), &t.on[i]
+	holdExpired := t.stage == kept && (p.kept || p.late) && t.keptUntil().Over(now.Add(t.drift.allowance(t.minHold)))
+	return !t.until.Over(now) && !p.owes && !holdExpired
 }
 
 // releaseFormer deletes the former token on the nodes that may have missed the swap of Resume. The

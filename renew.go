@@ -143,9 +143,10 @@ func (k *Lock) conclude(r *round) {
 	now := k.clock()
 	k.checkTime(now) // a verdict after until is too late
 	k.checkGaps(r.won())
-	if r.cause == ErrClosed { // Close has not come to this lock yet
-		k.endByClose()
-		r.cause = nil
+	if k.life.Err() != nil { // Close may not have come to this lock yet
+		k.beginClose()
+		r.cause = cmp.Or(k.ended, ErrClosed)
+		return
 	}
 	switch {
 	case k.stage != holding:

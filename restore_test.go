@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -415,4 +416,35 @@ func TestFormerHandleWithAutoRenewEndsInARollingRestart(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		require.ErrorIs(t, former.Err(), ErrLost)
 	})
+}
+
+// The obstacle goes between two tries of the restore, at about the time when the nodes begin to vote.
+func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
+	for name, obstruct := range map[string]func(f *fakeNode, d time.Duration){
+		"a former holder's token": func(f *fakeNode, d time.Duration) { f.store("job", newToken("former"), d) },
+		"a full node": func(f *fakeNode, d time.Duration) {
+			end := time.Now().Add(d)
+			f.Fail(func(command string) string {
+				if strings.HasPrefix(command, "SET job") && time.Now().Before(end) {
+					return "OOM command not allowed"
+				}
+				return ""
+			})
+		},
+	} {
+		for d := 900 * time.Millisecond; d < 2300*time.Millisecond; d += 37 * time.Millisecond {
+			inWorld(t, 3, func(t *testing.T, w *world) {
+				k, rival := w.hold(w.open(), "job", 20*time.Second, AutoRenew()), w.open()
+				time.Sleep(time.Second)
+				w.all(func(f *fakeNode) { f.RestartEmpty(); obstruct(f, d) })
+				time.Sleep(d)
+				if _, err := rival.TryAcquire(t.Context(), "job", 20*time.Second); err == nil {
+					require.ErrorIs(t, k.Err(), ErrLost, "%s for %v", name, d)
+				}
+				if d < 1300*time.Millisecond {
+					require.NoError(t, k.Err(), "%s for %v", name, d)
+				}
+			})
+		}
+	}
 }

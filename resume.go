@@ -103,7 +103,9 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 		first := k.swap(ctx, n == 0 && !q.keepToken)
 		r := k.establish(ctx, first, resumeCmd)
 		if r.won() {
-			l.endFormer(k.former)
+			if !q.keepToken {
+				l.endOthers(k, token, "Resume has taken it over")
+			}
 			if first.outlasts {
 				// This may shorten the TTL, so the lock was taken over even if it ends meanwhile: after an
 				// error the former holder would go on.

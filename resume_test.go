@@ -427,3 +427,46 @@ func TestReleaseDeletesTheFormerTokenWhereTheSwapWasMissed(t *testing.T) {
 		w.keyless("orders")
 	})
 }
+
+func TestKeepTokenKeepsTheFenceWhateverOtherNumbersTheNodesHave(t *testing.T) {
+	for _, offsets := range [][3]int64{{5, 0, 0}, {0, 5, 0}, {-5, 0, 0}, {5, 9, 0}} {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			k := w.hold(w.open(WithFencing()), "job", time.Minute)
+			other := w.open(WithFencing())
+			for i, f := range w.nodes {
+				f.setNumber(t, "job", k.Fence()+offsets[i])
+			}
+			same, err := other.Resume(t.Context(), "job", k.Token(), time.Minute, KeepToken())
+			require.NoError(t, err)
+			require.Equal(t, k.Fence(), same.Fence(), "%v", offsets)
+		})
+	}
+}
+
+func TestHandlesOfOneTokenEndTogether(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		resume := func(key, token string, opts ...AcquireOption) *Lock {
+			k, err := l.Resume(t.Context(), key, token, time.Minute, opts...)
+			require.NoError(t, err)
+			return k
+		}
+		for last := range 4 {
+			first := w.hold(l, "job", time.Minute)
+			handles := []*Lock{first, resume("job", first.Token(), KeepToken()), resume("job", first.Token(), KeepToken())}
+			if last == len(handles) {
+				handles = append(handles, resume("job", first.Token()))
+			}
+			require.NoError(t, handles[last].Release(t.Context()))
+			for _, k := range handles {
+				require.Error(t, k.Err())
+			}
+		}
+		require.Empty(t, l.shared)
+
+		token := w.holdAll(l, []string{"a", "b"}, time.Minute).Token()
+		a, b := resume("a", token, KeepToken()), resume("b", token, KeepToken())
+		require.NoError(t, a.Release(t.Context()))
+		require.NoError(t, b.Err(), "another key is another lock")
+	})
+}

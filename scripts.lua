@@ -52,7 +52,8 @@ end
 
 -- script: renew
 -- ARGV[2] = ttl in ms
--- ARGV[3] = 'extend' shortens no TTL; 'heal' also sets missing keys again; 'reset' may shorten a TTL
+-- ARGV[3] = 'extend' shortens no TTL; 'heal' also sets missing keys again; 'reset' may shorten a TTL;
+--           'hold' sets missing keys again and may shorten a TTL
 -- ARGV[4] = the fence; '' for none, '0' to read the numbers only
 -- ARGV[5] = how long the numbers live, in ms
 -- ARGV[6] = a former token, if any; it counts as ours, and is replaced
@@ -79,7 +80,9 @@ for i = 1, n do
 	ends[i] = value and redis.call('PTTL', KEYS[i]) or -2
 	left = math.min(left or ends[i], ends[i])
 end
-if missing and ARGV[3] ~= 'heal' then
+local heals = ARGV[3] == 'heal' or ARGV[3] == 'hold'
+local shortens = ARGV[3] == 'reset' or ARGV[3] == 'hold'
+if missing and not heals then
 	return {3}
 end
 local fence, numbers, largest = tonumber(ARGV[4]), {}, 0
@@ -92,7 +95,7 @@ for i = n + 1, #KEYS do
 	numbers[i] = number
 end
 for i = 1, n do
-	local keeps = ARGV[3] ~= 'reset' and ends[i] > tonumber(ARGV[2])
+	local keeps = not shortens and ends[i] > tonumber(ARGV[2])
 	if not ours[i] or not keeps and redis.call('PEXPIRE', KEYS[i], ARGV[2]) == 0 then
 		redis.call('SET', KEYS[i], ARGV[1], 'PX', keeps and string.format('%.0f', ends[i] + 1) or ARGV[2]) -- PTTL rounds down
 	end

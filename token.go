@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"strconv"
@@ -55,7 +54,12 @@ func (t *token) learn(i int, e *event) debt {
 // owe enters a debt for each key in the ledger of node i. If the release must also serve a waiting
 // list, d says so.
 func (t *token) owe(i int, owed debt, d remote.Debt) {
+	if owed == holdNow || owed == holdAgain {
+		t.oweHold(i, owed)
+		return
+	}
 	n := t.nodes[i]
+	t.on[i].owes = true
 	for _, key := range t.keys {
 		d.Key, d.Token, d.Expires, d.Late = key, t.value, t.expiry(), t.on[i].late
 		switch owed {
@@ -63,11 +67,6 @@ func (t *token) owe(i int, owed debt, d remote.Debt) {
 			n.Owe(d)
 		case releaseAgain:
 			n.OweAgain(d)
-		case releaseAfterMinHold:
-			for _, d.Token = range []any{t.value, t.releasedValue()} {
-				d.Late = true
-				n.OweLater(d, t.begun.Add(t.minHold+t.drift.allowance(t.minHold)))
-			}
 		}
 	}
 }
@@ -105,11 +104,6 @@ func (t *token) script(value, former any, ttl time.Duration, mode wire.Mode) []a
 		args = append(args, former)
 	}
 	return args
-}
-
-// releasedValue returns the value that keeps the keys for the rest of MinHold.
-func (t *token) releasedValue() any {
-	return wire.Released(cmp.Or(ownerOf(t.value.(string)), "redlock"), t.value.(string))
 }
 
 // randomLength is the length of 16 bytes in base64url.

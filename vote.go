@@ -108,6 +108,9 @@ func (r *round) hear(i int, a *answer) {
 	if a.Outcome == wire.Missing && t.stage != asking && t.forgot(i) {
 		r.afterRestart(i, a)
 	}
+	if a.vote == refused && r.cmd.op == opRelease && !t.provesLoss(i) {
+		a.vote, a.err = granted, nil
+	}
 	loss, complete := r.countLoss(i, a), r.isComplete()
 	owed := t.learn(i, &event{
 		effect: r.cmd.effect, delivery: a.delivery, outcome: a.Outcome, open: r.calls[i].sent,

@@ -14,7 +14,8 @@ const (
 	// seconds, so only starts more than 3 s apart are always told apart, or 5 s before Redis 7.
 	spread = 900 * time.Millisecond
 
-	// absentAfter is how long a new deployment waits for a minority that has never answered.
+	// absentAfter is how long after its start a new deployment waits for a minority that has never
+	// answered.
 	absentAfter = 45 * time.Second
 )
 
@@ -35,6 +36,7 @@ type Identity struct {
 
 	Started   clock.Instant // at the latest
 	RestoreBy clock.Instant // after a common start, other clients may count its votes from then on
+	Exposed   clock.Instant // … and certainly not before then, however they date the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Together  bool          // it was started together with all other nodes
 
@@ -64,6 +66,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 			n.earliest = clock.Later(n.earliest, heard)
 		}
 		n.ready, n.RestoreBy = n.Started, n.Started.Add(Grace)
+		n.Exposed = n.earliest.Add(Grace)
 		if s.Loaded {
 			n.ready = now
 		}
@@ -73,6 +76,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 	}
 	if n.loading {
 		n.loading, n.ready, n.RestoreBy = s.Loading, now, clock.Later(heard, n.met).Add(Grace)
+		n.Exposed = n.RestoreBy
 	}
 	n.Silent = s.RunID == ""
 	return n
@@ -81,12 +85,16 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 // votesIn is the rule of age. It returns how long a node has no vote yet; 0 or less if it has one.
 func (s *Settings) votesIn(n *Identity, l Lease, now clock.Instant) time.Duration {
 	age := now.Ago(n.Started)
-	left := s.window(max(l.TTL, l.MinHold, s.MaxTTL)) - age
+	longest := max(l.TTL, s.MaxTTL)
+	if s.Strict {
+		longest = max(longest, l.MinHold)
+	}
+	left := s.window(longest) - age
 	if !n.Together || !s.mayExcept(n) {
 		return left
 	}
-	// Holders have restored their keys by then. The process that left a MinHold may have ended.
-	return min(left, max(n.opens.Ago(now), Grace-now.Ago(n.ready), s.window(l.MinHold)-age))
+	// Holders have restored their keys by then.
+	return min(left, max(n.opens.Ago(now), Grace-now.Ago(n.ready)))
 }
 
 // window returns how long a client may still count on a key that a node has lost. Its clock and
@@ -121,7 +129,9 @@ func commonStart(nodes []Identity, now clock.Instant) (opens clock.Instant, toge
 		opens = clock.Later(opens, n.Started.Add(Grace))
 	}
 	if met < len(nodes) {
-		return now.Add(absentAfter), met > len(nodes)/2 && !restarted
+		// However old the deployment is, the others get the Grace to answer this locker.
+		opens = clock.Later(opens.Add(absentAfter-Grace), now.Add(Grace))
+		return opens, met > len(nodes)/2 && !restarted
 	}
 	return opens, true
 }

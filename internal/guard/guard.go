@@ -106,7 +106,7 @@ func (g *Guard) Opens(l Lease, now clock.Instant) (opens clock.Instant) {
 		case g.Off || n.Runs == 0 || !g.mayExcept(n):
 		case n.Together && left <= Grace:
 			opens = clock.Later(opens, now.Add(left))
-		case l.MinHold > Grace || g.StartedAlone(i):
+		case g.StartedAlone(i):
 		case n.Runs == 1: // the other nodes may be about to start
 			opens = clock.Later(opens, now.Add(min(left, Grace-now.Ago(n.Started))))
 		default: // … or about to be connected again

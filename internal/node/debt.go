@@ -16,6 +16,7 @@ type Debt struct {
 	Listed     bool          // at the gate: the first payment should wake a waiter …
 	Channel    string        // … and take this one off the list
 	Args       []any         // if set, this command is sent instead of the release
+	Call       *Call         // if set, this is sent instead, once; its owner decides whether it is still owed then
 
 	due      clock.Instant // when to repeat it
 	again    bool          // it has been paid once; this is the second payment
@@ -28,16 +29,6 @@ func (n *Node) Owe(d Debt) {
 	defer n.mu.Unlock()
 	n.ledger.owe(d)
 	n.rouse()
-}
-
-// OweLater adds a debt that must not be paid before due. Stop drops it: the key expires by itself.
-func (n *Node) OweLater(d Debt, due clock.Instant) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if !n.stopping.Load() {
-		n.ledger.oweLater(d, due)
-		n.rouse()
-	}
 }
 
 // repeatTimeouts is the delay, in node timeouts, before a release is repeated. A connection may be
@@ -84,6 +75,10 @@ func (n *Node) untilDebt(now clock.Instant) time.Duration {
 func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
 	if n.untilDebt(now) <= 0 {
 		for _, d := range n.ledger.take(limit, now, n.stopping.Load()) {
+			if d.Call != nil {
+				calls = append(calls, d.Call)
+				continue
+			}
 			n.ledger.out++
 			calls = append(calls, newPayment(n, d))
 		}

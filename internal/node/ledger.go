@@ -1,8 +1,6 @@
 package node
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -18,7 +16,6 @@ const maxDebts = 1 << 16
 type ledger struct {
 	owed    []Debt
 	repeats []Debt // ordered by due
-	later   []Debt // the same: debts that must not be paid sooner
 	out     int    // debts on their way
 
 	refused int           // payments refused in a row; after a whole batch of them …
@@ -28,17 +25,6 @@ type ledger struct {
 func (l *ledger) len() int { return len(l.owed) + len(l.repeats) }
 
 func (l *ledger) owe(d Debt) { l.owed = appendBounded(l.owed, d) }
-
-func (l *ledger) oweLater(d Debt, due clock.Instant) {
-	d.due = due
-	place, _ := slices.BinarySearchFunc(l.later, due, func(d Debt, due clock.Instant) int {
-		return cmp.Compare(d.due.Since(due), 0)
-	})
-	l.later = slices.Insert(l.later, place, d)
-	if len(l.later) > maxDebts {
-		l.later = l.later[1:]
-	}
-}
 
 func (l *ledger) repeat(d Debt, due clock.Instant) {
 	d.again, d.Listed, d.due = true, false, due
@@ -62,10 +48,8 @@ func appendBounded(debts []Debt, d Debt) []Debt {
 // nextDue returns the time until the next debt can be paid, if there is one.
 func (l *ledger) nextDue(now clock.Instant) (time.Duration, bool) {
 	next := never
-	for _, debts := range [...][]Debt{l.repeats, l.later} {
-		if len(debts) > 0 {
-			next = min(next, debts[0].due.Left(now))
-		}
+	if len(l.repeats) > 0 {
+		next = l.repeats[0].due.Left(now)
 	}
 	if len(l.owed) > 0 {
 		next = 0
@@ -79,10 +63,6 @@ func (l *ledger) nextDue(now clock.Instant) (time.Duration, bool) {
 // take removes up to limit due debts, and drops expired ones. With all it also takes debts not due
 // yet.
 func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {
-	for len(l.later) > 0 && l.later[0].due.Over(now) {
-		l.owe(l.later[0])
-		l.later = l.later[1:]
-	}
 	for len(l.owed) > 0 && len(taken) < limit {
 		d := l.owed[0]
 		l.owed = l.owed[1:]

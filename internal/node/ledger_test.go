@@ -140,31 +140,6 @@ func TestRepetitionsAreDueInTheirOrderAndAfterWhatIsOwed(t *testing.T) {
 	require.Equal(t, []int{2}, idsOf(l.take(maxChunk, second(4), false)))
 }
 
-func TestWhatIsOwedLaterIsPaidWhenItIsDueAndNotBefore(t *testing.T) {
-	var l ledger
-	for id, due := range []int{5, 3, 9, 4} {
-		l.oweLater(Debt{Key: id, Late: true}, second(due))
-	}
-	l.repeat(debtOf(10, second(10)), second(6))
-	delay, planned := l.nextDue(second(1))
-	require.True(t, planned)
-	require.Equal(t, 2*time.Second, delay)
-	require.Empty(t, l.take(maxChunk, second(2), false))
-	require.Equal(t, []int{1, 3, 0}, idsOf(l.take(maxChunk, second(5), false)))
-	require.Equal(t, []int{10}, idsOf(l.take(maxChunk, second(5), true)), "the last payment leaves them alone")
-	delay, _ = l.nextDue(second(5))
-	require.Equal(t, 4*time.Second, delay)
-}
-
-func TestDebtsForLaterAreBounded(t *testing.T) {
-	var l ledger
-	for id := range maxDebts + 3 {
-		l.oweLater(Debt{Key: id}, second(id))
-	}
-	require.Len(t, l.later, maxDebts)
-	require.Equal(t, 3, l.later[0].Key)
-}
-
 func TestTheLastPaymentTakesEverything(t *testing.T) {
 	var l ledger
 	l.repeat(debtOf(2, second(1)), second(1000))

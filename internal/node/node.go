@@ -147,9 +147,11 @@ func (n *Node) Stop() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.stopping.Store(true)
-	n.ledger.later = nil
 	n.rouse()
 }
+
+// Stopping reports whether Stop has been called.
+func (n *Node) Stopping() bool { return n.stopping.Load() }
 
 // Exited returns a channel. It is closed when the worker has exited.
 func (n *Node) Exited() <-chan struct{} { return n.exited }

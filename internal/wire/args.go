@@ -80,6 +80,7 @@ const (
 	Extends Mode = "extend" // it sets the TTL of keys that would expire sooner
 	Heals   Mode = "heal"   // … and stores missing keys again
 	Resets  Mode = "reset"  // it sets the TTL, even to less
+	Holds   Mode = "hold"   // … and stores missing keys again
 )
 
 // ListLife is how long a waiting list lives. So a crashed waiter stays in it no longer than this. A

@@ -1,0 +1,80 @@
+package redlock
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A release within MinHold leaves a hold: a value that marks the job as finished. Its process may exit
+// at once, so the hold goes to every node, and survives the restart of a minority without help.
+
+// releasedValue returns the value of the hold.
+func (t *token) releasedValue() any {
+	return wire.Released(cmp.Or(ownerOf(t.value.(string)), "redlock"), t.value.(string))
+}
+
+// keptUntil is the end of MinHold.
+func (t *token) keptUntil() clock.Instant { return t.begun.Add(t.minHold) }
+
+// holdTTL returns the rest of MinHold, rounded up. No work relies on a hold, so it has no drift allowance,
+// which would make it last into the next period of a schedule.
+func (t *token) holdTTL(now clock.Instant) time.Duration {
+	return wholeMillis(max(0, t.keptUntil().Left(now))) + time.Millisecond
+}
+
+// keep begins the hold of a lock that has ended. The round of the release reaches the nodes that may have
+// the token, and the others are owed the hold. The caller holds k.mu.
+func (k *Lock) keep(now clock.Instant) {
+	k.stage = kept
+	k.locker.kept.Add(1)
+	if k.life.Err() == nil {
+		k.timer = time.AfterFunc(k.keptUntil().Left(now), func() {
+			k.mu.Lock()
+			defer k.mu.Unlock()
+			k.stopKeeping()
+		})
+	}
+	for i, p := range k.on {
+		if !p.mayHold() && !k.forgot(i) {
+			k.oweHold(i, holdNow)
+		}
+	}
+}
+
+// oweHold enters the hold in the ledger of node i. The caller holds t.mu.
+func (t *token) oweHold(i int, owed debt) {
+	h := &healing{token: t, node: i, owed: true}
+	d := remote.Debt{Call: &remote.Call{Owner: h, Class: remote.Renew}, Expires: t.keptUntil()}
+	if owed == holdAgain {
+		t.nodes[i].OweAgain(d)
+	} else {
+		t.nodes[i].Owe(d)
+	}
+}
+
+// stopKeeping ends the hold, and deletes the keys on the nodes where they may outlive it. After a loss it
+// deletes them everywhere, because they would be in the next holder's way. The caller holds k.mu.
+func (k *Lock) stopKeeping() {
+	if k.stage != kept {
+		return
+	}
+	k.stage = freed
+	k.timer.Stop()
+	k.locker.untrack(k)
+	k.locker.kept.Add(-1)
+	for i, p := range k.on {
+		confirmed := p.kept && !p.late && p.open == 0
+		if confirmed && k.lostBefore == nil || !p.mayHold() {
+			continue
+		}
+		k.on[i].owes = true
+		for _, key := range k.keys {
+			k.nodes[i].Owe(remote.Debt{Key: key, Token: k.value, Expires: k.expiry(), Late: true})
+			k.nodes[i].Owe(remote.Debt{Key: key, Token: k.releasedValue(), Expires: k.expiry(), Late: true})
+		}
+	}
+}

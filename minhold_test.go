@@ -1,0 +1,117 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// Each machine's process exits after its call, so the nodes alone remember the job.
+func TestThirtyNightsHaveThirtyRuns(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, hold := range []time.Duration{5 * time.Minute, time.Hour, 12 * time.Hour, day - 5*time.Minute} {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			random := rand.New(rand.NewPCG(1, uint64(hold)))
+			upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
+			w.all((*fakeNode).RestartEmpty)
+			var runs atomic.Int32
+			machine := func(late time.Duration) {
+				time.Sleep(late)
+				l := w.openNow()
+				err := l.TryDo(t.Context(), "report", 20*time.Second, func(context.Context, *Lock) error {
+					runs.Add(1)
+					time.Sleep(time.Second)
+					return nil
+				}, MinHold(hold))
+				assert.True(t, err == nil || errors.Is(err, ErrHeld), "%v", err)
+				assert.NoError(t, l.Close())
+			}
+			for night := range 30 {
+				restart, spread := upTo(day-time.Minute), time.Minute
+				if night%2 == 1 { // among the starts
+					restart = upTo(time.Minute)
+				}
+				if night%5 == 0 { // the machines split the votes
+					spread = time.Microsecond
+				}
+				time.AfterFunc(restart, w.nodes[random.IntN(3)].RestartEmpty)
+				var machines sync.WaitGroup
+				for range 5 {
+					late := upTo(spread)
+					machines.Go(func() { machine(late) })
+				}
+				time.Sleep(day)
+				machines.Wait()
+				require.EqualValues(t, night+1, runs.Load(), "with a hold of %v", hold)
+			}
+		})
+	}
+}
+
+func TestTheHoldReachesEveryNodeAndEndsOnTime(t *testing.T) {
+	const hold = time.Minute
+	type fault struct{ begin, end func(*fakeNode) }
+	for name, fault := range map[string]fault{
+		"silent":      {(*fakeNode).Hang, (*fakeNode).Resume},
+		"unreachable": {func(f *fakeNode) { f.Refuse(errors.New("no route")) }, func(f *fakeNode) { f.Refuse(nil) }},
+		"busy":        {func(f *fakeNode) { f.Fail(func(string) string { return "BUSY" }) }, func(f *fakeNode) { f.Fail(nil) }},
+	} {
+		for _, ttl := range []time.Duration{3 * time.Second, time.Hour} {
+			for _, faulty := range []int{1, 3} {
+				inWorld(t, 3, func(t *testing.T, w *world) {
+					w.nodes[2].store("job", "a rival's attempt", 7*time.Second)
+					l := w.open()
+					begin := time.Now()
+					k := w.hold(l, "job", ttl, MinHold(hold))
+					for _, f := range w.nodes[:faulty] {
+						fault.begin(f)
+					}
+					time.Sleep(time.Second)
+					require.ErrorIs(t, k.Release(t.Context()), ErrNoQuorum, name)
+					time.Sleep(4 * time.Second)
+					w.all(fault.end)
+					time.Sleep(3 * time.Second)
+					require.Equal(t, 3, w.count("job", released(k)), name)
+					for i, f := range w.nodes {
+						require.InDelta(t, hold, time.Since(begin)+f.TTL("job"), float64(2*time.Millisecond), name)
+						require.Zero(t, l.Stats().Nodes[i].Debts, name)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestCloseSendsTheHoldToANodeThatDidNotVote(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.nodes[0].store("job", "a rival's attempt", time.Second)
+		l := w.open()
+		k := w.hold(l, "job", time.Minute, MinHold(time.Hour))
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(time.Millisecond)
+		w.nodes[0].Server().Del("job")
+		require.NoError(t, l.Close())
+		require.Equal(t, 3, w.count("job", released(k)))
+	})
+}
+
+func TestAHoldThatWasDeletedThroughItsLockerIsNoLongerOwed(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.nodes[0].store("job", "a rival's attempt", time.Second)
+		l := w.open()
+		k := w.hold(l, "job", time.Minute, MinHold(time.Hour))
+		require.NoError(t, k.Release(t.Context()))
+		hold, err := l.Resume(t.Context(), "job", released(k), time.Minute, KeepToken())
+		require.NoError(t, err)
+		require.NoError(t, hold.Release(t.Context()))
+		time.Sleep(2 * time.Second)
+		w.keyless("job")
+	})
+}
