@@ -75,6 +75,6 @@ func TestCompareTakesTwoFiles(t *testing.T) {
 func TestComparisonReportsAFullDisk(t *testing.T) {
 	a := saved(t, "a.json", resulttest.Sample())
 	var stderr bytes.Buffer
-	require.Equal(t, exitNothing, run(t.Context(), []string{"compare", a, a}, fullDisk{}, &stderr))
+	require.Equal(t, exitNothing, (&command{stdout: fullDisk{}, stderr: &stderr}).run(t.Context(), []string{"compare", a, a}))
 	require.Contains(t, stderr.String(), "no space left")
 }

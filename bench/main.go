@@ -34,6 +34,7 @@ import (
 
 	"github.com/redis/go-redis/v9/logging"
 
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/faults"
 	"github.com/redlock-go/redlock/bench/internal/load"
 	"github.com/redlock-go/redlock/bench/internal/nodes"
@@ -69,14 +70,10 @@ func main() {
 	os.Exit(c.run(ctx, os.Args[1:]))
 }
 
-// run is the whole command: it measures until the duration or ctx ends, prints and returns the exit status.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return (&command{stdout: stdout, stderr: stderr}).run(ctx, args)
-}
-
 // command is one run of the tool.
 type command struct {
 	stdout, stderr io.Writer
+	options        []redlock.Option          // of the Lockers, beside those that flags set
 	nodes          atomic.Pointer[nodes.Set] // set while there are nodes to stop
 	total          *result.Recorder          // what all callers recorded, once measured
 	sweep          sweepProgress
@@ -89,6 +86,7 @@ func (c *command) abandon() {
 	}
 }
 
+// run is the whole command: it measures until the duration or ctx ends, prints and returns the exit status.
 func (c *command) run(ctx context.Context, args []string) int {
 	if len(args) > 0 && args[0] == "compare" {
 		return c.compare(args[1:])
@@ -168,7 +166,7 @@ func (c *command) onNodes(s settings.Settings, use func(*nodes.Set) error) error
 
 // measureOn runs the load.
 func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes.Set) (*result.Result, error) {
-	l, err := load.Open(ctx, set.URLs, s)
+	l, err := load.Open(ctx, set.URLs, s, c.options...)
 	if err != nil {
 		return nil, err
 	}

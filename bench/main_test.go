@@ -13,12 +13,13 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/internal/redistest"
 )
 
@@ -39,11 +40,18 @@ func unreachable(t *testing.T) string {
 	return "redis://:s3cret@" + conn.LocalAddr().String()
 }
 
+// patient keeps a node that waits for a processor from failing a call.
+var patient = redlock.WithNodeTimeout(2 * time.Second)
+
+func runWith(ctx context.Context, args []string, options ...redlock.Option) (status int, stdout, stderr string) {
+	var out, errs bytes.Buffer
+	status = (&command{stdout: &out, stderr: &errs, options: options}).run(ctx, args)
+	return status, out.String(), errs.String()
+}
+
 func runFor(t *testing.T, ctx context.Context, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
-	var out, errs bytes.Buffer
-	status = run(ctx, args, &out, &errs)
-	return status, out.String(), errs.String()
+	return runWith(ctx, args, patient)
 }
 
 func runJSON(t *testing.T, ctx context.Context, args ...string) (int, result.Result, string) {
@@ -57,11 +65,21 @@ func runJSON(t *testing.T, ctx context.Context, args ...string) (int, result.Res
 	return status, r, stderr
 }
 
-// undisturbed repeats a measurement until its figures are right. A busy machine spoils some
-// measurements, and a fault of the tool spoils all of them.
-func undisturbed(t *testing.T, measure func(try *assert.CollectT)) {
+// runInterrupted interrupts a run at the first release of a cycle that began after the warm-up. The
+// arguments must ask for one caller and a closed loop.
+func runInterrupted(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
-	require.EventuallyWithT(t, measure, time.Minute, time.Millisecond)
+	ctx, interrupt := context.WithTimeout(t.Context(), time.Minute)
+	defer interrupt()
+	warmUp := settings.Settings{Duration: time.Hour}.WarmUp()
+	var ends []time.Time // the first is that of the call before the warm-up
+	trace := &redlock.Trace{Released: func(context.Context, redlock.ReleaseInfo) {
+		if len(ends) > 1 && ends[len(ends)-1].Sub(ends[1]) > warmUp {
+			interrupt()
+		}
+		ends = append(ends, time.Now())
+	}}
+	return runWith(ctx, args, patient, redlock.WithTrace(trace))
 }
 
 func givenNodes(t *testing.T, n int) ([]string, []*miniredis.Miniredis) {
@@ -79,47 +97,43 @@ func givenNodes(t *testing.T, n int) ([]string, []*miniredis.Miniredis) {
 
 func TestWithoutServersEmbeddedNodesAreMeasured(t *testing.T) {
 	t.Setenv("REDIS_SERVER", "no-such-server")
-	undisturbed(t, func(try *assert.CollectT) {
-		status, r, stderr := runJSON(t, t.Context(), "-d", "100ms", "-c", "4")
-		require.Equal(try, exitMeasured, status, stderr)
-		require.Empty(try, stderr)
-		require.Equal(try, "embedded", r.Inputs.Nodes)
-		require.Equal(try, 4, r.Inputs.Keys, "one per caller")
-		require.Len(try, r.Nodes, 5)
-		require.Equal(try, 3, r.Quorum)
-		require.False(try, r.Partial)
-		require.GreaterOrEqual(try, r.MeasuredMs, 100.0)
-		require.Empty(try, r.Failures)
-		for _, op := range r.Results {
-			require.Positive(try, op.Count, op.Operation)
-			require.Positive(try, op.PerSecond, op.Operation)
-			require.LessOrEqual(try, op.P50, op.P99)
-			require.LessOrEqual(try, op.P999, op.Max)
-		}
-		for _, n := range r.Nodes {
-			require.Contains(try, n.Version, "miniredis")
-			require.Positive(try, n.Ping.Count)
-			require.Zero(try, n.Failures)
-		}
-		require.Nil(try, r.Floor, "there is no network")
-	})
+	status, r, stderr := runJSON(t, t.Context(), "-d", "1s", "-c", "4")
+	require.Equal(t, exitMeasured, status, stderr)
+	require.Empty(t, stderr)
+	require.Equal(t, "embedded", r.Inputs.Nodes)
+	require.Equal(t, 4, r.Inputs.Keys, "one per caller")
+	require.Len(t, r.Nodes, 5)
+	require.Equal(t, 3, r.Quorum)
+	require.False(t, r.Partial)
+	require.GreaterOrEqual(t, r.MeasuredMs, 1000.0)
+	require.Empty(t, r.Failures)
+	for _, op := range r.Results {
+		require.Positive(t, op.Count, op.Operation)
+		require.Positive(t, op.PerSecond, op.Operation)
+		require.LessOrEqual(t, op.P50, op.P99)
+		require.LessOrEqual(t, op.P999, op.Max)
+	}
+	for _, n := range r.Nodes {
+		require.Contains(t, n.Version, "miniredis")
+		require.Positive(t, n.Ping.Count)
+		require.Zero(t, n.Failures)
+	}
+	require.Nil(t, r.Floor, "there is no network")
 }
 
 func TestSpawnedNodesAreIdentifiedAndStopped(t *testing.T) {
 	redistest.ForTest(t, 1) // skips where there is none
-	undisturbed(t, func(try *assert.CollectT) {
-		status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-d", "100ms", "-c", "4")
-		require.Equal(try, exitMeasured, status, stderr)
-		require.Equal(try, "spawned", r.Inputs.Nodes)
-		require.Equal(try, 2, r.Quorum)
-		require.Positive(try, r.Locks())
-		for _, n := range r.Nodes {
-			require.Regexp(try, `^(Redis|Valkey|Memurai) \d`, n.Version)
-			client := redis.NewClient(&redis.Options{Addr: n.Node, MaxRetries: -1, DialerRetries: 1})
-			require.Error(try, client.Ping(t.Context()).Err(), "stopped")
-			require.NoError(try, client.Close())
-		}
-	})
+	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-d", "1s", "-c", "4")
+	require.Equal(t, exitMeasured, status, stderr)
+	require.Equal(t, "spawned", r.Inputs.Nodes)
+	require.Equal(t, 2, r.Quorum)
+	require.Positive(t, r.Locks())
+	for _, n := range r.Nodes {
+		require.Regexp(t, `^(Redis|Valkey|Memurai) \d`, n.Version)
+		client := redis.NewClient(&redis.Options{Addr: n.Node, MaxRetries: -1, DialerRetries: 1})
+		require.Error(t, client.Ping(t.Context()).Err(), "stopped")
+		require.NoError(t, client.Close())
+	}
 }
 
 func TestAbandonStopsSpawnedNodes(t *testing.T) {
@@ -139,38 +153,34 @@ func TestAbandonStopsSpawnedNodes(t *testing.T) {
 }
 
 func TestUnreachableMinorityIsNamedAndTheRunGoesOn(t *testing.T) {
-	undisturbed(t, func(try *assert.CollectT) {
-		urls, servers := givenNodes(t, 2)
-		down := unreachable(t)
-		_, addr, _ := strings.Cut(down, "@")
-		nodes := strings.Join(append(urls, down), ",")
-		status, stdout, stderr := runFor(t, t.Context(), "-nodes", nodes, "-d", "100ms", "-c", "2")
-		require.Equal(try, exitMeasured, status, stderr)
-		require.Contains(try, stdout, "3 nodes; a quorum is 2")
-		require.Contains(try, stdout, addr+" left pings unanswered: ")
-		require.Contains(try, stdout, "refused")
-		require.NotContains(try, stdout+stderr, "s3cret")
-		for _, server := range servers {
-			require.Empty(try, server.Keys(), "nothing is left on the nodes")
-		}
-	})
+	urls, servers := givenNodes(t, 2)
+	down := unreachable(t)
+	_, addr, _ := strings.Cut(down, "@")
+	nodes := strings.Join(append(urls, down), ",")
+	status, stdout, stderr := runFor(t, t.Context(), "-nodes", nodes, "-d", "1s", "-c", "2")
+	require.Equal(t, exitMeasured, status, stderr)
+	require.Contains(t, stdout, "3 nodes; a quorum is 2")
+	require.Contains(t, stdout, addr+" left pings unanswered: ")
+	require.Contains(t, stdout, "refused")
+	require.NotContains(t, stdout+stderr, "s3cret")
+	for _, server := range servers {
+		require.Empty(t, server.Keys(), "nothing is left on the nodes")
+	}
 }
 
 func TestHungNodeIsNamedThoughItNeverRefuses(t *testing.T) {
-	undisturbed(t, func(try *assert.CollectT) {
-		urls, _ := givenNodes(t, 2)
-		hung, err := net.Listen("tcp", "127.0.0.1:0") // the kernel connects, nobody answers
-		require.NoError(try, err)
-		defer func() { _ = hung.Close() }()
-		nodes := strings.Join(append(urls, "redis://"+hung.Addr().String()), ",")
-		status, r, stderr := runJSON(t, t.Context(), "-nodes", nodes, "-d", "100ms", "-c", "2")
-		require.Equal(try, exitMeasured, status, stderr)
-		require.Positive(try, r.Locks())
-		require.Zero(try, r.Nodes[2].Ping.Count)
-		require.Positive(try, r.Nodes[2].Failures)
-		require.Contains(try, r.Nodes[2].Error, "no answer within")
-		require.Equal(try, 2, r.Answering(), "a quorum answers")
-	})
+	urls, _ := givenNodes(t, 2)
+	hung, err := net.Listen("tcp", "127.0.0.1:0") // the kernel connects, nobody answers
+	require.NoError(t, err)
+	defer func() { _ = hung.Close() }()
+	nodes := strings.Join(append(urls, "redis://"+hung.Addr().String()), ",")
+	status, r, stderr := runJSON(t, t.Context(), "-nodes", nodes, "-d", "1s", "-c", "2")
+	require.Equal(t, exitMeasured, status, stderr)
+	require.Positive(t, r.Locks())
+	require.Zero(t, r.Nodes[2].Ping.Count)
+	require.Positive(t, r.Nodes[2].Failures)
+	require.Regexp(t, "no answer within|i/o timeout", r.Nodes[2].Error, "the run or the ping's limit ends first")
+	require.Equal(t, 2, r.Answering(), "a quorum answers")
 }
 
 func TestNoLockAtAllIsStatusOneWithTheReason(t *testing.T) {
@@ -190,12 +200,10 @@ func TestNoLockAtAllIsStatusOneWithTheReason(t *testing.T) {
 }
 
 func TestARunThatIsTooShortForACycleSaysSo(t *testing.T) {
-	undisturbed(t, func(try *assert.CollectT) {
-		urls, _ := givenNodes(t, 1)
-		status, _, stderr := runJSON(t, t.Context(), "-nodes", urls[0], "-contend", "-c", "2", "-hold", "1200ms", "-d", "50ms")
-		require.Equal(try, exitNothing, status)
-		require.Equal(try, "bench: no cycle began and ended within the measured time: measure for longer (-d)\n", stderr)
-	})
+	urls, _ := givenNodes(t, 1)
+	status, _, stderr := runJSON(t, t.Context(), "-nodes", urls[0], "-rate", "1", "-d", "50ms") // one start, in the warm-up
+	require.Equal(t, exitNothing, status)
+	require.Equal(t, "bench: no cycle began and ended within the measured time: measure for longer (-d)\n", stderr)
 }
 
 func TestANodeThatWantsAPasswordIsNotSentForItToTheCommandLine(t *testing.T) {
@@ -207,16 +215,12 @@ func TestANodeThatWantsAPasswordIsNotSentForItToTheCommandLine(t *testing.T) {
 }
 
 func TestInterruptedRunPrintsWhatItHasAsPartial(t *testing.T) {
-	undisturbed(t, func(try *assert.CollectT) {
-		urls, servers := givenNodes(t, 1)
-		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond) // well beyond the warm-up
-		defer cancel()
-		status, stdout, stderr := runFor(t, ctx, "-nodes", urls[0], "-d", "1h", "-c", "2")
-		require.Equal(try, exitInterrupted, status, stderr)
-		require.Regexp(try, `PARTIAL: interrupted after .* of 1h`, stdout)
-		require.Regexp(try, `acquire +[1-9]`, stdout)
-		require.Empty(try, servers[0].Keys(), "nothing is left on the nodes")
-	})
+	urls, servers := givenNodes(t, 1)
+	status, stdout, stderr := runInterrupted(t, "-nodes", urls[0], "-d", "1h")
+	require.Equal(t, exitInterrupted, status, stderr)
+	require.Regexp(t, `PARTIAL: interrupted after .* of 1h`, stdout)
+	require.Regexp(t, `acquire +[1-9]`, stdout)
+	require.Empty(t, servers[0].Keys(), "nothing is left on the nodes")
 }
 
 func TestInterruptBeforeTheLoadMeasuresNothing(t *testing.T) {
@@ -229,15 +233,13 @@ func TestInterruptBeforeTheLoadMeasuresNothing(t *testing.T) {
 }
 
 func TestFewerKeysThanCallersShowRefusals(t *testing.T) {
-	undisturbed(t, func(try *assert.CollectT) {
-		urls, servers := givenNodes(t, 1)
-		status, stdout, stderr := runFor(t, t.Context(), "-nodes", urls[0], "-d", "200ms", "-c", "8", "-keys", "1")
-		require.Equal(try, exitMeasured, status, stderr)
-		require.Regexp(try, `acquire +held +[1-9]`, stdout)
-		require.Contains(try, stdout, "acquire, held, for example:")
-		require.Contains(try, stdout, "refused: "+servers[0].Addr())
-		require.Empty(try, servers[0].Keys())
-	})
+	urls, servers := givenNodes(t, 1)
+	status, stdout, stderr := runFor(t, t.Context(), "-nodes", urls[0], "-d", "1s", "-c", "8", "-keys", "1", "-hold", "20ms")
+	require.Equal(t, exitMeasured, status, stderr)
+	require.Regexp(t, `acquire +held +[1-9]`, stdout)
+	require.Contains(t, stdout, "acquire, held, for example:")
+	require.Contains(t, stdout, "refused: "+servers[0].Addr())
+	require.Empty(t, servers[0].Keys())
 }
 
 func TestHelpShowsTwoExamples(t *testing.T) {

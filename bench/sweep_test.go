@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -25,28 +24,26 @@ func parseSweep(t *testing.T, text string) result.SweepResult {
 }
 
 func TestSweepOverNodesMeasuresEachNumberOfThem(t *testing.T) {
-	undisturbed(t, func(try *assert.CollectT) {
-		path := t.TempDir() + "/sweep.html"
-		status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "200ms", "-json", "-report", path)
-		require.Equal(try, exitMeasured, status, stderr)
-		swept := parseSweep(t, stdout)
-		require.Regexp(try, `(?m)^step 3 of 5, \w+ left; 5 nodes: [\d.,]+ cycles/s`, stderr)
-		require.False(try, swept.Partial)
-		require.Equal(try, result.Format, swept.Format)
-		require.Equal(try, "nodes", swept.Sweep.Over)
-		require.Len(try, swept.Sweep.Runs, 5)
-		for i, n := range []int{1, 3, 5, 7, 9} {
-			r := swept.Sweep.Runs[i]
-			require.Len(try, r.Nodes, n)
-			require.Equal(try, n/2+1, r.Quorum)
-			require.Positive(try, r.Results[result.Cycle].PerSecond)
-		}
-		page, err := os.ReadFile(path)
-		require.NoError(try, err)
-		require.Contains(try, string(page), "Throughput against nodes")
-		_, err = result.Parse([]byte(stdout))
-		require.ErrorContains(try, err, "sweep.runs")
-	})
+	path := t.TempDir() + "/sweep.html"
+	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "200ms", "-json", "-report", path)
+	require.Equal(t, exitMeasured, status, stderr)
+	swept := parseSweep(t, stdout)
+	require.Regexp(t, `(?m)^step 3 of 5, \w+ left; 5 nodes: [\d.,]+ cycles/s`, stderr)
+	require.False(t, swept.Partial)
+	require.Equal(t, result.Format, swept.Format)
+	require.Equal(t, "nodes", swept.Sweep.Over)
+	require.Len(t, swept.Sweep.Runs, 5)
+	for i, n := range []int{1, 3, 5, 7, 9} {
+		r := swept.Sweep.Runs[i]
+		require.Len(t, r.Nodes, n)
+		require.Equal(t, n/2+1, r.Quorum)
+		require.Positive(t, r.Results[result.Cycle].PerSecond)
+	}
+	page, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Contains(t, string(page), "Throughput against nodes")
+	_, err = result.Parse([]byte(stdout))
+	require.ErrorContains(t, err, "sweep.runs")
 }
 
 func TestSweepOverCallersKeepsTheNodes(t *testing.T) {

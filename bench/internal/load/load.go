@@ -48,8 +48,8 @@ type Load struct {
 }
 
 // Open prepares a load on the nodes. Its warm-up begins when Open returns. Close it after use.
-func Open(ctx context.Context, urls []string, s settings.Settings) (*Load, error) {
-	lockers, err := openLockers(urls, s)
+func Open(ctx context.Context, urls []string, s settings.Settings, options ...redlock.Option) (*Load, error) {
+	lockers, err := openLockers(urls, s, options...)
 	if err != nil {
 		return nil, err
 	}

@@ -12,10 +12,9 @@ import (
 )
 
 // openLockers opens as many as the settings ask for: each stands for a process of its own.
-func openLockers(urls []string, s settings.Settings) ([]*redlock.Locker, error) {
-	var options []redlock.Option
+func openLockers(urls []string, s settings.Settings, options ...redlock.Option) ([]*redlock.Locker, error) {
 	if s.Fencing {
-		options = append(options, redlock.WithFencing())
+		options = append([]redlock.Option{redlock.WithFencing()}, options...)
 	}
 	var lockers []*redlock.Locker
 	for range max(s.Lockers, 1) {

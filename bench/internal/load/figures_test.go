@@ -1,0 +1,77 @@
+package load
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/bench/internal/settings"
+	"github.com/redlock-go/redlock/redlocktest"
+)
+
+// measured runs a load in virtual time on three nodes that are 5 ms away, so its figures are exact.
+// faults starts when the warm-up ends.
+func measured(t *testing.T, faults func(redlocktest.Set), args ...string) (r *result.Result) {
+	t.Helper()
+	s, err := settings.Parse(args)
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		lockers := []*redlock.Locker{nodes.Locker()}
+		awaitVotes(t.Context(), lockers, s.TTL)
+		nodes.Delay(5 * time.Millisecond)
+		l := newLoad(lockers, s)
+		time.AfterFunc(time.Until(l.From), func() { faults(nodes) })
+		l.Run(t.Context())
+		r = l.Result(s, "embedded", make([]result.Node, len(nodes)), false)
+	})
+	return r
+}
+
+func noFaults(redlocktest.Set) {}
+
+func TestHoldCountsForTheCycleOnly(t *testing.T) {
+	r := measured(t, noFaults, "-d", "200ms", "-hold", "20ms")
+	for op, micros := range map[result.Operation]float64{result.Acquire: 5e3, result.Renew: 5e3, result.Release: 5e3, result.Cycle: 35e3} {
+		require.InEpsilon(t, micros, r.Results[op].P50, 0.1, op)
+	}
+}
+
+// One caller with three round trips for each cycle manages about 65 of 90 starts a second.
+func TestBacklogCountsFromTheSchedule(t *testing.T) {
+	r := measured(t, noFaults, "-rate", "90", "-d", "1s", "-c", "1")
+	require.EqualValues(t, 90, r.Schedule.Scheduled)
+	require.EqualValues(t, 90, r.Locks()+r.Schedule.NotStarted)
+	require.Positive(t, r.Schedule.Late)
+	require.Greater(t, r.Results[result.Acquire].P50, 200e3, "mostly the time before it began")
+	require.InEpsilon(t, 5e3, r.Results[result.Release].P50, 0.1, "from its own start")
+	require.EqualValues(t, 9, r.Timeline[9].Failed, "not started")
+}
+
+func TestOutageAppearsInTheRightPiecesOfTheTimeLine(t *testing.T) {
+	r := measured(t, func(nodes redlocktest.Set) {
+		for _, hung := range []redlocktest.Set{nodes[:1], nodes[:2]} { // from 0.5 s and from 1.5 s
+			time.Sleep(499 * time.Millisecond)
+			hung.Hang()
+			time.Sleep(501 * time.Millisecond)
+			hung.Resume()
+		}
+	}, "-rate", "50", "-d", "3s", "-wait", "250ms")
+	require.Len(t, r.Timeline, 30)
+	for i, m := range r.Timeline {
+		require.EqualValues(t, 5, m.Acquired+m.Failed, "piece %d has all its starts", i)
+		switch {
+		case i < 15 || i >= 25:
+			require.Zero(t, m.Failed, "piece %d has a quorum", i)
+			require.InEpsilon(t, 5e3, m.Max, 0.1, "piece %d", i)
+		case i < 17:
+			require.Zero(t, m.Acquired, "piece %d gives up before the nodes go on", i)
+		}
+	}
+	require.Greater(t, r.Timeline[19].Max, 100e3, "it waits until the nodes go on")
+	require.GreaterOrEqual(t, r.Results[result.Acquire].Max, r.Timeline[19].Max*0.98)
+}
