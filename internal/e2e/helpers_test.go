@@ -88,14 +88,6 @@ func sleepUntilPast(d time.Duration) {
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + d)))
 }
 
-// needsTime skips a test if its lock has ended before another locker could ask for it.
-func needsTime(t *testing.T, k *redlock.Lock) {
-	t.Helper()
-	if k.Err() != nil {
-		t.Skip("this machine was too busy: the lock is over")
-	}
-}
-
 // needs skips a test that asks more of the servers than those before a version of Redis can do.
 func needs(t *testing.T, server *redistest.Server, major, minor int, what string) {
 	t.Helper()

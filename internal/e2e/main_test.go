@@ -66,13 +66,5 @@ type stopwatch struct {
 
 func startWatch() stopwatch { return stopwatch{time.Now(), waited()} }
 
-// lost returns for how long this process has waited for a processor meanwhile.
-func (s stopwatch) lost() time.Duration { return waited() - s.waited }
-
-// took returns the time since the start. A process that got a processor for half of that time was twice as slow, and
-// so were the servers that it asked: then a quarter of the time counts.
-func (s stopwatch) took() time.Duration {
-	since := time.Since(s.begin)
-	share := max(0, 1-float64(s.lost())/float64(since))
-	return time.Duration(float64(since) * share * share)
-}
+// took returns the time since the start, without the time in which this process could not run.
+func (s stopwatch) took() time.Duration { return time.Since(s.begin) - (waited() - s.waited) }

@@ -139,6 +139,7 @@ func TestRealServersGrantToOneHolderAtATime(t *testing.T) {
 						return fmt.Errorf("two holders")
 					}
 					grants.Add(1)
+					time.Sleep(2 * time.Millisecond) // or a second holder would have no time to show
 					holders.Add(-1)
 					return nil
 				}, redlock.Wait(0))
@@ -222,9 +223,12 @@ func TestRealServersAllStoppedLossIsToldAndNothingHangs(t *testing.T) {
 		k, err := l.Acquire(t.Context(), "orders", 2*time.Second, opts...)
 		require.NoError(t, err)
 		resume := r.pause(t, r.servers...)
+		for time.Now().Before(k.Until()) { // a renewal may have been under way
+			time.Sleep(time.Until(k.Until()))
+		}
 		watch := startWatch()
 		<-k.Done()
-		late := time.Since(k.Until()) - watch.lost()
+		late := watch.took()
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 		require.Less(t, late, 250*time.Millisecond)
 

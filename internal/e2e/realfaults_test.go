@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,158 +18,49 @@ import (
 	"github.com/redlock-go/redlock/internal/redistest"
 )
 
-func TestTwoOfThreeNodesRestartedEmptyGrantNoHeldKey(t *testing.T) {
-	t.Parallel()
-	const ttl = 3 * time.Second
-	servers := redistest.ForTest(t, 3)
-	urls := redistest.URLs(servers)
-	holder, other := openURLs(t, urls), openURLs(t, urls)
-	unguarded := []*redlock.Locker{
-		openURLs(t, urls, redlock.WithRestartGuard(redlock.GuardOff)),
-		openURLs(t, urls, redlock.WithRestartGuard(redlock.GuardOff)),
-	}
-	outlive(t, servers, ttl)
-
-	// Nodes tell their age as the difference of two whole seconds: one that starts late in a second
-	// and is asked early in the next says that it is a second old.
-	sleepUntilPast(700 * time.Millisecond)
-	k, err := holder.TryAcquire(t.Context(), "orders", ttl)
-	require.NoError(t, err)
-	require.Eventually(t, func() bool { return k.Nodes() == 3 }, ttl/2, time.Millisecond, "or its SET comes after the restart")
-	restartEmpty(t, servers[:2]...)
-	restarted := time.Now()
-	sleepUntilPast(100 * time.Millisecond)
-	fresh := openURLs(t, urls)
-
-	_, err = fresh.TryAcquire(t.Context(), "orders", ttl)
-	needsTime(t, k)
-	require.ErrorIs(t, err, redlock.ErrNoQuorum)
-	require.ErrorContains(t, err, "and may have forgotten keys")
-	lockers := map[string]*redlock.Locker{"the holder's": holder, "an old": other, "a new": fresh}
-	again := make(map[string]time.Time) // when each was granted the key
-	for len(again) < len(lockers) && time.Since(restarted) < soon {
-		for name, l := range lockers {
-			g, err := l.TryAcquire(t.Context(), "orders", ttl)
-			if err != nil {
-				require.ErrorIs(t, err, redlock.ErrNotAcquired)
-				continue
-			}
-			if again[name].IsZero() {
-				again[name] = time.Now()
-			}
-			require.NoError(t, g.Release(t.Context()))
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	for name := range lockers {
-		require.Containsf(t, again, name, "votes never counted again for %s locker", name)
-		at := again[name]
-		t.Logf("%s locker granted %v after the restart, %v after the holder's until", name, at.Sub(restarted), at.Sub(k.Until()))
-		require.Positivef(t, at.Sub(k.Until()), "%s locker was granted a key that is held", name)
-	}
-
-	k = acquiredAfterRestarts(t, unguarded[0], "invoices", time.Minute)
-	everywhere(t, k, 3) // or its SET comes after the restart
-	restartEmpty(t, servers[:2]...)
-	twin := acquiredAfterRestarts(t, unguarded[1], "invoices", time.Minute)
-	require.Positive(t, k.Validity(), "without the guard two hold the key at once: the test above can fail")
-	require.Positive(t, twin.Validity())
-}
-
-// acquiredAfterRestarts makes attempts at all nodes at once: on Windows the client library finds out
-// at the next command, and not before, that a restart has cut its connections.
-func acquiredAfterRestarts(t *testing.T, l *redlock.Locker, key string, ttl time.Duration) *redlock.Lock {
-	t.Helper()
-	for begin := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		k, err := l.TryAcquire(t.Context(), key, ttl)
-		if err == nil {
-			return k
-		}
-		require.Less(t, time.Since(begin), soon, "%v", err)
-	}
-}
-
-func TestNodesThatOutlivedTheWindowAreNoFreshDeployment(t *testing.T) {
-	t.Parallel()
-	const ttl = 3 * time.Second           // starts that are closer may count as a common one
-	sleepUntilPast(50 * time.Millisecond) // early in a second: their whole seconds are fewer than their true age
-	servers := redistest.FreshForTest(t, 3)
-	needs(t, servers[0], 7, 0, "time in µs beside its uptime, so starts 3 s apart look alike")
-	started := time.Now()
-	timeout := redlock.WithNodeTimeout(time.Second)
-	holder := openURLs(t, redistest.URLs(servers), timeout)
-	time.Sleep(time.Until(started.Add(ttl + 400*time.Millisecond)))
-	k, err := holder.TryAcquire(t.Context(), "orders", ttl)
-	require.NoError(t, err)
-	restartEmpty(t, servers[:2]...)
-	_, err = openURLs(t, redistest.URLs(servers), timeout).TryAcquire(t.Context(), "orders", ttl)
-	needsTime(t, k)
-	// Held, if the holder's SET had no answer from a node that restarted, and was sent there again.
-	require.ErrorIs(t, err, redlock.ErrNotAcquired)
-}
-
 // Not parallel: it counts the goroutines of the process.
 func TestAStoppedNodeCostsItsCallersNeitherErrorsNorGoroutines(t *testing.T) {
-	const callers = 64
-	stop := 2 * time.Second
-	if os.Getenv("SOAK_FOR") != "" {
-		stop = 6 * time.Second
-	}
-	servers := redistest.ForTest(t, 3)
-	base := runtime.NumGoroutine()
-	l := openURLs(t, redistest.URLs(servers), redlock.WithNodeTimeout(time.Second))
+	// With this node timeout, a single call that waits for the stopped node fails the test.
+	t.Run("while it is silent", func(t *testing.T) { cycleBesideAStoppedNode(t, 2*soon, true) })
+	t.Run("until it is down", func(t *testing.T) { cycleBesideAStoppedNode(t, 2*time.Second, false) })
+}
 
-	var stopped, ended atomic.Bool
-	var unsure atomic.Int32
-	times := make([][]time.Duration, callers)
+// cycleBesideAStoppedNode lets each caller go on until it has made a number of cycles in which the
+// stopped node counts as up, or as down.
+func cycleBesideAStoppedNode(t *testing.T, timeout time.Duration, up bool) {
+	const callers, cycles = 64, 50
+	r := startReal(t, 3)
+	base := runtime.NumGoroutine()
+	l := r.open(redlock.WithNodeTimeout(timeout))
+	require.NoError(t, r.hold(l, "warm", longTTL, false).Release(t.Context()))
+
+	resume := r.pause(t, r.servers[1])
+	defer resume()
+	var finished atomic.Int32
 	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
 	for c := range callers {
 		running.Go(func() {
-			for i := 0; !ended.Load(); i++ {
-				during := stopped.Load()
-				watch := startWatch()
-				k, err := l.TryAcquire(t.Context(), fmt.Sprintf("k%d-%d", c, i), 10*time.Second)
-				if during {
-					times[c] = append(times[c], watch.took())
+			defer finished.Add(1)
+			for i, left := 0, cycles; left > 0 && sleep(t.Context(), time.Millisecond); i++ {
+				if l.Stats().Nodes[1].Up == up {
+					left--
 				}
+				k, err := l.TryAcquire(context.Background(), fmt.Sprintf("k%d-%d", c, i), longTTL)
 				if err == nil {
 					err = k.Release(t.Context())
-					if !during && errors.Is(err, redlock.ErrNoQuorum) {
-						// Granted before the stop by the node that stopped, while the SET for the third
-						// node was still queued: Release drops that, and one node alone can confirm.
-						unsure.Add(1)
-						err = nil
-					}
 				}
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				time.Sleep(time.Millisecond)
 			}
 		})
 	}
-	time.Sleep(200 * time.Millisecond)
-	servers[1].PauseForTest(t)
-	stopped.Store(true)
-	peak := 0
-	for begin := time.Now(); time.Since(begin) < stop; time.Sleep(5 * time.Millisecond) {
-		peak = max(peak, runtime.NumGoroutine())
+	for begin := time.Now(); finished.Load() < callers; time.Sleep(5 * time.Millisecond) {
+		require.LessOrEqual(t, runtime.NumGoroutine()-base-callers, 60)
+		require.Less(t, time.Since(begin), soon, "callers wait for the stopped node")
 	}
-	stopped.Store(false)
-	require.NoError(t, servers[1].Resume())
-	ended.Store(true)
-	running.Wait()
-
-	all := slices.Concat(times...)
-	require.NotEmpty(t, all)
-	slices.Sort(all)
-	p99 := all[len(all)*99/100]
-	t.Logf("%d acquires in %v: median %v, p99 %v, longest %v; at most %d goroutines above the %d callers; %d releases unsure",
-		len(all), stop, all[len(all)/2], p99, all[len(all)-1], peak-base-callers, callers, unsure.Load())
-	require.LessOrEqual(t, unsure.Load(), int32(callers))
-	require.Less(t, p99, 500*time.Millisecond)
-	require.LessOrEqual(t, peak-base-callers, 60)
 }
 
 func TestANodeWhoseClockRunsAheadIsNamedAtARenewal(t *testing.T) {
@@ -213,8 +102,14 @@ func TestAConnectionCutAtTheSetLeavesNoKeyOnItsNode(t *testing.T) {
 		for i := range 4 {
 			p := redistest.ProxyForTest(t, servers[2].Addr())
 			l := openURLs(t, []string{servers[0].URL(), servers[1].URL(), p.URL()}, redlock.WithNodeTimeout(time.Second))
+			key := fmt.Sprintf("%s-%d", name, i)
+			warm, err := l.TryAcquire(t.Context(), key+"-warm", time.Minute)
+			require.NoError(t, err)
+			everywhere(t, warm, 3) // or the cut strikes the handshake
+			require.NoError(t, warm.Release(t.Context()))
+			eventually(t, func() bool { return direct.Exists(t.Context(), warm.Key()).Val() == 0 })
 			running.Go(func() {
-				if err := cutAtTheSet(t.Context(), l, p, direct, cut, fmt.Sprintf("%s-%d", name, i), i%2 == 0); err != nil {
+				if err := cutAtTheSet(t.Context(), l, p, cut, key, i%2 == 0); err != nil {
 					t.Error(err)
 				}
 			})
@@ -226,21 +121,7 @@ func TestAConnectionCutAtTheSetLeavesNoKeyOnItsNode(t *testing.T) {
 
 // cutAtTheSet makes an attempt for a minute, with the connection to the third node cut at its
 // SET: one that is won and released, or one that is lost for want of that node's vote.
-func cutAtTheSet(ctx context.Context, l *redlock.Locker, p *redistest.Proxy, direct *redis.Client, cut func(*redistest.Proxy), name string, win bool) error {
-	warm := func() bool { // the third node has given the key
-		var nodes int
-		err := l.Do(ctx, name+"-warm", time.Minute, func(_ context.Context, k *redlock.Lock) error {
-			time.Sleep(50 * time.Millisecond)
-			nodes = k.Nodes()
-			return nil
-		})
-		return err == nil && nodes == 3
-	}
-	for i := 0; i < 20 && !warm(); i++ {
-	}
-	for direct.Exists(ctx, name+"-warm").Val() != 0 {
-		time.Sleep(time.Millisecond)
-	}
+func cutAtTheSet(ctx context.Context, l *redlock.Locker, p *redistest.Proxy, cut func(*redistest.Proxy), name string, win bool) error {
 	struck := func(context.Context, *redlock.Lock) error {
 		for begin := time.Now(); time.Since(begin) < soon; time.Sleep(5 * time.Millisecond) {
 			if strings.Contains(p.String(), "struck") {

@@ -6,95 +6,60 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/redistest"
 )
 
-// fencedGrant is one grant: when its attempts may have begun, when it was given, and its fence.
-type fencedGrant struct {
-	asked, given time.Time
-	fence        int64
-}
-
-// requireGrowing checks every pair: of two grants, the one whose acquire began after the other was given has the
-// larger fence.
-func requireGrowing(t *testing.T, grants []fencedGrant) {
-	t.Helper()
-	slices.SortFunc(grants, func(a, b fencedGrant) int { return a.given.Compare(b.given) })
-	pairs := 0
-	for i, a := range grants {
-		for _, b := range grants[i+1:] {
-			if b.asked.After(a.given) {
-				pairs++
-				require.Greater(t, b.fence, a.fence, "asked %v after the other was given", b.asked.Sub(a.given))
-			}
-		}
-	}
-	require.NotZero(t, pairs)
-	t.Logf("%d grants, %d pairs in order", len(grants), pairs)
-}
-
+// The fence starts ahead of the clock, which would otherwise make it grow whatever the nodes remember.
 func TestRealServersFencesGrowWhileTwoOfFiveForgetAgainAndAgain(t *testing.T) {
-	servers := redistest.ForTest(t, 5)
-	var lockers []*redlock.Locker
-	for range 4 {
-		lockers = append(lockers, openURLs(t, redistest.URLs(servers), redlock.WithFencing(), redlock.WithNodeTimeout(50*time.Millisecond)))
-	}
-	settle(t, lockers[0])
-	want := int64(300)
-	if os.Getenv("SOAK_FOR") != "" {
-		want = 2000
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var mu sync.Mutex
-	var grants []fencedGrant
-	var left atomic.Int64
-	left.Store(want)
-	var workers, chaos sync.WaitGroup
-	restarts := 0
-	chaos.Go(func() { // before a node is killed, a grant has reached all that came back
-		for ctx.Err() == nil {
-			for _, i := range rand.Perm(5)[:2] {
-				require.NoError(t, servers[i].Kill())
-				time.Sleep(30 * time.Millisecond)
-				require.NoError(t, servers[i].RestartEmpty())
-			}
-			restarts += 2
-			time.Sleep(200 * time.Millisecond)
+	t.Parallel()
+	const number = "{orders}:redlock-fence"
+	r := startReal(t, 5)
+	var last atomic.Int64
+	last.Store(time.Now().Add(time.Hour).UnixMicro())
+	plainly(t, r.servers, "set", number, last.Load())
+	grows := func(_ context.Context, k *redlock.Lock) error {
+		if before := last.Swap(k.Fence()); k.Fence() <= before {
+			return fmt.Errorf("fence %d after %d", k.Fence(), before)
 		}
-	})
-	for i := range 8 {
-		workers.Go(func() {
-			for left.Add(-1) >= 0 {
-				asked := time.Now()
-				k, err := lockers[i%4].Acquire(ctx, "orders", 200*time.Millisecond, redlock.Wait(time.Minute))
-				if err != nil {
-					left.Add(1)
-					continue
-				}
-				g := fencedGrant{asked, time.Now(), k.Fence()}
-				mu.Lock()
-				grants = append(grants, g)
-				mu.Unlock()
-				_ = k.Release(ctx)
-			}
-		})
+		return nil
 	}
-	workers.Wait()
-	cancel()
-	chaos.Wait()
-	t.Logf("%d restarts without data", restarts)
-	require.EqualValues(t, want, len(grants))
-	requireGrowing(t, grants)
+	// No lock is held during the restarts, so the nodes that forgot can vote at once.
+	open := func() *redlock.Locker {
+		return r.open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff))
+	}
+	for i := range r.servers {
+		restartEmpty(t, r.servers[i], r.servers[(i+1)%len(r.servers)])
+		var workers sync.WaitGroup
+		for range 4 {
+			l := open()
+			workers.Go(func() {
+				for range 5 {
+					assert.NoError(t, l.Do(t.Context(), "orders", time.Minute, grows, redlock.Wait(soon)))
+				}
+				assert.NoError(t, l.Close())
+			})
+		}
+		workers.Wait()
+
+		// A renewal carries the fence to all nodes, so a quorum keeps it through the next restarts.
+		k := r.hold(open(), "orders", time.Minute, false)
+		require.NoError(t, grows(t.Context(), k))
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		for _, c := range r.clients {
+			eventually(t, func() bool { return c.Get(t.Context(), number).Val() == fmt.Sprint(k.Fence()) })
+		}
+		require.NoError(t, k.Release(t.Context()))
+	}
 }
 
 // Lua has a limit to what it can pass on at once.
@@ -146,6 +111,7 @@ func TestRealServersPairsOfKeysNeverDeadlockOrOverlap(t *testing.T) {
 					}
 				}
 				grants.Add(1)
+				time.Sleep(2 * time.Millisecond) // or a second holder would have no time to show
 				for _, p := range pair {
 					held[p].Add(-1)
 				}
@@ -354,12 +320,8 @@ func TestRealServersTheDocumentedRightsAreEnough(t *testing.T) {
 				urls = append(urls, fmt.Sprintf("redis://locks:pw@%s", s.Addr()))
 			}
 			l := openURLs(t, urls, redlock.WithRestartGuard(redlock.GuardOff), redlock.WithFencing())
-			var k *redlock.Lock
-			eventually(t, func() (ok bool) {
-				var err error
-				k, err = l.TryAcquireAll(t.Context(), []string{"orders1", "orders2"}, 20*time.Second)
-				return err == nil
-			})
+			k, err := l.TryAcquireAll(t.Context(), []string{"orders1", "orders2"}, 20*time.Second)
+			require.NoError(t, err)
 			require.NoError(t, k.Renew(t.Context(), 20*time.Second))
 			everywhere(t, k, 3)
 			week := 7 * 24 * time.Hour
@@ -380,7 +342,7 @@ func TestRealServersTheDocumentedRightsAreEnough(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			require.NoError(t, k.Release(t.Context()))
 			require.NoError(t, <-waits)
-			k, err := l.TryAcquire(t.Context(), "orders3", 20*time.Second)
+			k, err = l.TryAcquire(t.Context(), "orders3", 20*time.Second)
 			require.NoError(t, err)
 			again, err := l.Resume(t.Context(), "orders3", k.Token(), 20*time.Second)
 			require.NoError(t, err)

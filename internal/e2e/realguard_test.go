@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -142,41 +140,28 @@ func TestRealServersCloseIsQuickAndNamesNoNodeWithEveryKindOfClient(t *testing.T
 func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
 	t.Parallel()
 	runs, ages, every := restartRuns(t), 10*time.Second, 70*time.Millisecond
-	if runs == 0 {
-		runs, ages, every = 1, 3*time.Second, 140*time.Millisecond
-	}
 	ttls := []time.Duration{
 		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute,
+	}
+	if runs == 0 {
+		// A round gets a quarter of its TTL, so short ones need a quiet machine, or the root package's virtual time.
+		runs, ages, every, ttls = 1, 3*time.Second, 140*time.Millisecond, []time.Duration{8 * time.Second, time.Minute}
 	}
 	for _, n := range slices.Repeat([]int{1, 3, 5}, runs) {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			t.Parallel()
 			urls := redistest.URLs(redistest.FreshForTest(t, n))
 			var calls sync.WaitGroup
-			var served, late atomic.Int32
 			for i, begin := 0, time.Now(); time.Since(begin) < ages; i++ {
 				age, ttl := time.Since(begin), ttls[i%len(ttls)]
 				calls.Go(func() {
 					watch := startWatch()
-					switch err := asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl); {
-					case err == nil:
-						served.Add(1)
-					case tooBusy.MatchString(err.Error()):
-						late.Add(1)
-						t.Logf("%v old, ttl %v: %v", age, ttl, err)
-					default:
-						t.Errorf("%v old, ttl %v: %v", age, ttl, err)
-					}
+					assert.NoError(t, asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl), "%v old, ttl %v", age, ttl)
 					assert.Less(t, watch.took(), 3*time.Second)
 				})
 				time.Sleep(every)
 			}
 			calls.Wait()
-			t.Logf("%d first calls served, %d timed out on this machine", served.Load(), late.Load())
-			require.Positive(t, served.Load())
 		})
 	}
 }
-
-// tooBusy matches the errors of a machine that is too busy for a short TTL.
-var tooBusy = regexp.MustCompile("no answer within|answered after|lock lost")

@@ -83,19 +83,16 @@ func (r *realNodes) hold(l *redlock.Locker, key string, ttl time.Duration, renew
 	return k
 }
 
-// atOnce does the same to all servers, and skips the test if that is spread over more than a second.
+// atOnce does the same to all servers in parallel.
 func (r *realNodes) atOnce(do func(*redistest.Server) error) {
 	r.t.Helper()
-	errs, begin := make([]error, len(r.servers)), time.Now()
+	errs := make([]error, len(r.servers))
 	var group sync.WaitGroup
 	for i, s := range r.servers {
 		group.Go(func() { errs[i] = do(s) })
 	}
 	group.Wait()
 	require.NoError(r.t, errors.Join(errs...))
-	if took := time.Since(begin); took > time.Second {
-		r.t.Skipf("this machine is too busy to restart servers together: it took %v", took)
-	}
 }
 
 // survivesPowerCut checks that k stays its holder's alone, and that a free key is granted within 3 s.
@@ -194,21 +191,17 @@ func TestRealServersInARollingRestartKeepTheirHolderAndSayWhenTheyVote(t *testin
 
 // rollingRestart restarts all nodes in turn under two holders, one with AutoRenew and one without.
 func rollingRestart(t *testing.T, nodes int, gap time.Duration) {
-	ttl := time.Duration(nodes/2)*gap + 4*time.Second // a majority is too young after the last restart
+	ttl := time.Duration(nodes/2)*gap + 10*time.Second // a majority is too young for 10 s after the last restart
 	r := startReal(t, nodes)
 	held := []*redlock.Lock{r.hold(r.open(), "orders", ttl, true), r.hold(r.open(), "invoices", 2*time.Minute, false)}
 	endSiege := r.besiege(ttl, held...)
-	due := time.Now().Add(-gap)
-	for _, s := range r.servers {
-		due = due.Add(gap)
-		time.Sleep(time.Until(due))
+	restartEmpty(t, r.servers[0])
+	for _, s := range r.servers[1:] {
+		time.Sleep(gap)
 		restartEmpty(t, s)
 	}
 	l := r.open()
 	_, err := l.TryAcquire(t.Context(), "free", ttl)
-	if err == nil && time.Since(due) > 3*time.Second {
-		t.Skip("this machine was too busy to ask while the nodes were young")
-	}
 	require.ErrorIs(t, err, redlock.ErrNoQuorum)
 	t.Log(err)
 	match := regexp.MustCompile(`no quorum for (\S+):`).FindStringSubmatch(err.Error())

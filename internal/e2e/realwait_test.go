@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -203,7 +204,8 @@ func contend(t *testing.T, lockers []*redlock.Locker, key string) *contenders {
 			for ctx.Err() == nil {
 				k, err := l.Acquire(ctx, key, 20*time.Second, redlock.Wait(0))
 				if err != nil {
-					continue
+					assert.ErrorIs(t, err, context.Canceled)
+					return
 				}
 				if inside.Add(1) != 1 {
 					t.Error("two holders")
@@ -274,13 +276,10 @@ func TestRealServersWithoutRightsToWaitingListsStillWork(t *testing.T) {
 		rich = append(rich, redistest.URLs(servers)[i])
 	}
 	holder, waiter, other := openURLs(t, poor), openURLs(t, poor), openURLs(t, rich)
-	eventually(t, func() bool {
-		k, err := holder.TryAcquire(t.Context(), "orders", 10*time.Second)
-		return err == nil && k.Renew(t.Context(), 10*time.Second) == nil && k.Release(t.Context()) == nil
-	})
 	for range 3 {
 		k, err := holder.TryAcquire(t.Context(), "orders", 20*time.Second)
 		require.NoError(t, err)
+		require.NoError(t, k.Renew(t.Context(), 20*time.Second))
 		var group sync.WaitGroup
 		for _, l := range []*redlock.Locker{waiter, other} {
 			group.Go(func() {
