@@ -361,6 +361,7 @@ func TestCallsToANodeThatHangsPileNothingUp(t *testing.T) {
 				// Each connection to a fake node takes a few goroutines of its own.
 				require.Less(t, more, 10*w.nodes[2].Dials())
 				require.Less(t, w.nodes[2].Dials(), 20, "in three seconds")
+				require.False(t, s.Up, "or calls pile up on its connection, which Queued does not count")
 				require.Less(t, s.Queued, 50)
 				require.Less(t, s.Debts, 50)
 			})

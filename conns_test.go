@@ -399,9 +399,44 @@ func (w *world) cycle(l *Locker, callers int, d time.Duration) (cycles, failed i
 	return cycles, failed
 }
 
-// A node that is slower than the others answers each call in the end. What waits for it is bounded
-// by the callers, and those who wait for a key whose gate it is are served meanwhile.
-func TestASlowNodeCostsABoundedQueueAndStarvesNobody(t *testing.T) {
+// A node that cannot keep up answers all the time, so it never counts as down. Its backlog is on the
+// connection, or in the queue if the client carries one pipeline at a time.
+func TestASlowNodeCostsABoundedQueue(t *testing.T) {
+	skipLoad(t)
+	const callers, roundTrip, timeout, lasts = 24, 5 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second
+	t.Run("on the connection", func(t *testing.T) {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			l, slow := w.open(WithNodeTimeout(timeout)), w.nodes[0]
+			w.all(func(f *fakeNode) { f.Delay(roundTrip) })
+			slow.Up.Limit(100_000) // about a quarter of what the callers send
+			_, failed := w.cycle(l, callers, lasts)
+			require.Zero(t, failed)
+			slow.Record()
+			time.Sleep(10 * lasts)
+			backlog := len(slow.Commands("SET own"))
+			require.Positive(t, backlog, "the node has kept up")
+			require.LessOrEqual(t, backlog, callers*int(timeout/(2*roundTrip)), "the acquires of one node timeout")
+		})
+	})
+	t.Run("in the queue", func(t *testing.T) {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			l := w.openHidden()
+			w.all(func(f *fakeNode) { f.Delay(roundTrip) })
+			const away = 150 * time.Millisecond
+			w.nodes[0].Delay(away)
+			longest := 0
+			for end := time.Now().Add(lasts); time.Now().Before(end); {
+				_, failed := w.cycle(l, callers, roundTrip)
+				require.Zero(t, failed)
+				longest = max(longest, l.Stats().Nodes[0].Queued)
+			}
+			require.Greater(t, longest, callers, "the node has kept up")
+			require.Less(t, longest, callers*int(away/(2*roundTrip))/2, "withdrawn acquires pile up during a round trip")
+		})
+	})
+}
+
+func TestASlowGateStarvesNobody(t *testing.T) {
 	skipLoad(t)
 	for _, away := range []time.Duration{40 * time.Millisecond, 150 * time.Millisecond} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
@@ -412,7 +447,6 @@ func TestASlowNodeCostsABoundedQueueAndStarvesNobody(t *testing.T) {
 				slow := w.nodes[0]
 				slow.Delay(away)
 				var wg sync.WaitGroup
-				longest := 0
 				ended := make(chan struct{})
 				wg.Go(func() {
 					defer close(ended)
@@ -444,19 +478,7 @@ func TestASlowNodeCostsABoundedQueueAndStarvesNobody(t *testing.T) {
 						})
 					}
 				}
-				wg.Go(func() {
-					for {
-						select {
-						case <-ended:
-							return
-						case <-time.After(5 * time.Millisecond):
-							longest = max(longest, l.Stats().Nodes[0].Queued)
-						}
-					}
-				})
 				wg.Wait()
-				t.Logf("at most %d calls queued for the slow node", longest)
-				require.LessOrEqual(t, longest, 3*callers)
 			})
 		})
 	}

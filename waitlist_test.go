@@ -221,6 +221,7 @@ func TestALockerThatNeverPausesDoesNotStarveThoseWhoWait(t *testing.T) {
 			for {
 				k, err := greedy.Acquire(ctx, "orders", time.Minute, Wait(0))
 				if err != nil {
+					require.ErrorIs(t, err, context.Canceled)
 					return
 				}
 				grants++
@@ -238,7 +239,7 @@ func TestALockerThatNeverPausesDoesNotStarveThoseWhoWait(t *testing.T) {
 		}
 		cancel()
 		group.Wait()
-		t.Logf("100 grants beside %d", grants)
+		require.GreaterOrEqual(t, grants, 100, "the greedy Locker had a turn after each of the other's")
 	})
 }
 
