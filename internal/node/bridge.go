@@ -37,7 +37,7 @@ func (o *opaqueClient) send(ctx context.Context, commands ...[]any) ([]wire.Valu
 	if o.busy.Add(-1) >= maxStuck-1 {
 		o.node.rouse() // it may be waiting for room to dial
 	}
-	return replies, err
+	return replies, wire.Redact(err)
 }
 
 // connect greets the server, and returns a connection over a new bridge. After one connection of the
@@ -49,7 +49,11 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 		if stale && o.busy.Load() < maxStuck {
 			o.useUpIdle(ctx)
 		}
-		err := c.greet(func(commands ...[]any) ([]wire.Value, error) { return o.send(ctx, commands...) })
+		err := c.greet(func(commands ...[]any) ([]wire.Value, error) {
+			replies, err := o.send(ctx, commands...)
+			c.login.redactAll(replies)
+			return replies, err
+		})
 		if err == nil {
 			c.socket = newBridge(o, c.identity.server)
 			return c, nil
@@ -138,7 +142,11 @@ func (b *bridge) carry(infos, others [][]any) {
 	}
 	var data []byte
 	for i := range replies {
-		data = wire.AppendReply(data, replies[(len(others)+i)%len(replies)])
+		reply := replies[(len(others)+i)%len(replies)]
+		if b.spreads { // a ClusterClient gives the error of its login to each command
+			reply = wire.RedactUnknown(reply)
+		}
+		data = wire.AppendReply(data, reply)
 	}
 	_, _ = b.far.Write(data) // it fails only after Close
 }

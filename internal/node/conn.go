@@ -160,9 +160,13 @@ func (c *conn) read() {
 			}
 		}
 		if err != nil {
+			if c.login.hasPassword() {
+				err = wire.Redact(err)
+			}
 			c.fail(err)
 			return
 		}
+		c.login.redact(&v)
 		if last := c.hear(b, v); last {
 			c.out.recycle(b)
 			if b = nil; c.node.Opaque() || c.node.stopping.Load() {

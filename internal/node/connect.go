@@ -19,7 +19,7 @@ func (n *Node) connect(ctx context.Context, limit time.Duration) (*conn, error) 
 	defer cancel()
 	socket, err := dialSafely(ctx, n.settings.Dialer, cmp.Or(n.settings.Network, "tcp"), n.settings.Addr)
 	if err != nil {
-		return nil, late(err, limit)
+		return nil, late(wire.Redact(err), limit) // the dialer may have logged in to a Sentinel
 	}
 	c := newConn(n, socket)
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
@@ -48,8 +48,13 @@ func (c *conn) logIn(ctx context.Context) error {
 	defer func() { _ = held.Close() }()
 	return c.greet(func(commands ...[]any) ([]wire.Value, error) {
 		replies, err := pipeline(ctx, held, commands)
+		c.login.redactAll(replies)
+		secret := c.login.hasPassword() || settings.OnConnect != nil // which may log in too
 		if err != nil && len(replies) == 0 {
-			err = g.explain(err)
+			err = g.explain(err, secret)
+		}
+		if secret {
+			err = wire.Redact(err)
 		}
 		return replies, err
 	})

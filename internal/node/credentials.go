@@ -2,10 +2,14 @@ package node
 
 import (
 	"context"
+	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // login gets the credentials of one connection, and follows a provider that streams them. The client
@@ -14,6 +18,9 @@ type login struct {
 	rotated     func()                // fresh has been set
 	fresh       atomic.Pointer[[]any] // an AUTH command that the server has yet to get
 	unsubscribe auth.UnsubscribeFunc
+
+	mu        sync.Mutex
+	passwords [2]string // the latest and the one before, which the server may still be using
 }
 
 const provider = "the credentials provider"
@@ -28,12 +35,13 @@ func (l *login) begin(ctx context.Context, o *redis.Options) (user, password str
 			user, password = c.BasicAuth()
 		}
 	case o.CredentialsProviderContext != nil:
-		return o.CredentialsProviderContext(ctx)
+		user, password, err = o.CredentialsProviderContext(ctx)
 	case o.CredentialsProvider != nil:
 		user, password = o.CredentialsProvider()
 	default:
 		user, password = o.Username, o.Password
 	}
+	l.remember(password)
 	return user, password, err
 }
 
@@ -41,6 +49,7 @@ func (l *login) begin(ctx context.Context, o *redis.Options) (user, password str
 func (l *login) OnNext(c auth.Credentials) {
 	_ = safely(provider, func() error { // as in OnError
 		user, password := c.BasicAuth()
+		l.remember(password)
 		command := []any{"auth", user, password}
 		if user == "" {
 			command = []any{"auth", password}
@@ -58,5 +67,44 @@ func (l *login) OnError(error) {}
 func (l *login) end() {
 	if l.unsubscribe != nil {
 		_ = safely(provider, l.unsubscribe)
+	}
+}
+
+func (l *login) remember(password string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.passwords = [2]string{password, l.passwords[0]}
+}
+
+// hasPassword reports whether the server may have been given a password.
+func (l *login) hasPassword() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.passwords != [2]string{}
+}
+
+// minDistinct is the length from which a password is not mistaken for a word of an error. Those words
+// decide what the node does next, so they must stay.
+const minDistinct = 9
+
+// redact removes credentials from the reply to a command other than the login.
+func (l *login) redact(v *wire.Value) {
+	l.redactAll(v.List)
+	if v.Kind != wire.Failure {
+		return
+	}
+	v.Text = wire.RedactReply(v.Text)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, password := range l.passwords {
+		if len(password) >= minDistinct {
+			v.Text = strings.ReplaceAll(v.Text, password, "[password]")
+		}
+	}
+}
+
+func (l *login) redactAll(replies []wire.Value) {
+	for i := range replies {
+		l.redact(&replies[i])
 	}
 }

@@ -22,6 +22,7 @@
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
 //     command can set it again. It is sent once more two node timeouts later.
 //   - A panic in a dialer, connection, provider or client is an error of the node.
+//   - Errors are redacted where they enter, so that none quotes credentials: see [wire.Redact].
 //   - Submit, Owe, Watch and Stop never wait for the server.
 //
 // # Reading order

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -50,8 +52,9 @@ func (g *greeting) Write(p []byte) (int, error) {
 // Close leaves the connection open, because it outlives the client that greets.
 func (g *greeting) Close() error { return nil }
 
-// explain returns a better reason than err if the server's first line tells one.
-func (g *greeting) explain(err error) error {
+// explain returns a better reason than err if the server's first line tells one. If the server was
+// given a secret, a line of another protocol is not quoted.
+func (g *greeting) explain(err error, secret bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	line, _, _ := strings.Cut(string(g.words), "\n")
@@ -60,14 +63,26 @@ func (g *greeting) explain(err error) error {
 	switch {
 	case line == "":
 		return err
-	case line[0] == '-' && !strings.Contains(err.Error(), line[1:]):
-		return fmt.Errorf("not connected: %w", wire.Error(line[1:]))
+	case line[0] == '-' && tellsMore(wire.Error(line[1:]), err):
+		return &wire.Unreached{Err: wire.Error(line[1:])}
 	case line[0] == tlsAlert:
 		return errors.New("not connected: the node speaks TLS, use rediss://")
+	case !strings.Contains(kinds, line[:1]) && secret:
+		return errors.New("not connected: this is no Redis server")
 	case !strings.Contains(kinds, line[:1]):
 		return fmt.Errorf("not connected: this is no Redis server, it answered %.40q", line)
 	}
 	return err
+}
+
+// tellsMore reports whether the server's answer to HELLO explains a failure better than err. The client
+// can do without HELLO, so a later refusal is the reason unless HELLO has found the password wrong.
+func tellsMore(hello wire.Error, err error) bool {
+	if wire.Barred(hello) || strings.Contains(err.Error(), hello.Error()) {
+		return false
+	}
+	_, refused := errors.AsType[redis.Error](err)
+	return !refused || redis.HasErrorPrefix(hello, "WRONGPASS")
 }
 
 const tlsAlert = 0x15 // begins the answer of a TLS server to plain text

@@ -18,10 +18,10 @@ func TestTheFirstWordsOfAServerSayWhyItCannotBeUsed(t *testing.T) {
 		"SSH-2.0-OpenSSH_9.2\r\n":                `not connected: this is no Redis server, it answered "SSH-2.0-OpenSSH_9.2"`,
 		"\x15\x03\x01\x00\x02\x02\x46":           "not connected: the node speaks TLS, use rediss://",
 	} {
-		require.EqualError(t, (&greeting{words: []byte(words)}).explain(io.EOF), want)
+		require.EqualError(t, (&greeting{words: []byte(words)}).explain(io.EOF, false), want)
 	}
 	told := errors.New("not connected: NOAUTH")
-	require.Equal(t, told, (&greeting{words: []byte("-NOAUTH\r\n")}).explain(told), "it is not said twice")
+	require.Equal(t, told, (&greeting{words: []byte("-NOAUTH\r\n")}).explain(told, false), "it is not said twice")
 }
 
 // The client's own limit and that of the node end together, and either may close the connection.

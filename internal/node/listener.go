@@ -148,7 +148,7 @@ func (s *Listener) subscribe(
 	heard, err = receive(sub)
 	stop()
 	end()
-	return heard, err
+	return heard, wire.Redact(err)
 }
 
 func (s *Listener) receive(sub *redis.PubSub) (heard bool, _ error) {

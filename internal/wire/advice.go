@@ -65,6 +65,8 @@ var advice = []struct{ prefix, text string }{
 	{"CLUSTERDOWN", "this node belongs to a cluster: give independent nodes"},
 	{"NOAUTH", "the node wants a password: " + GivePassword},
 	{"WRONGPASS", CheckPassword},
+	{"invalid password", CheckPassword}, // before Redis 6
+	{"wrong number of arguments for 'auth'", "the node has no users: give only a password"},
 	{"NOPERM", rights},
 	{"The user executing the script can't", rights},
 	{"ACL failure in script", rights},
@@ -134,6 +136,6 @@ func Advised(err error, text string) error {
 // Unexpected returns the error for a reply this command cannot have. Such a reply may be the text
 // of an error, passed on by a script.
 func Unexpected(v Value, to string) error {
-	text := v.String()
+	text := RedactReply(v.String())
 	return Advised(fmt.Errorf("unexpected reply %.100q to %s", text, to), text)
 }

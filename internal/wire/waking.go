@@ -30,5 +30,5 @@ func ReadWakingProbe(reply string) error {
 		return nil
 	}
 	return fmt.Errorf("%.200s (scripts need ZADD, ZREM and ZPOPMIN on the undeclared key {key}%s, "+
-		"and PUBLISH on the channels redlock/*)", reply, ListSuffix)
+		"and PUBLISH on the channels redlock/*)", RedactReply(reply), ListSuffix)
 }

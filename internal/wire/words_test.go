@@ -188,6 +188,8 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"CLUSTERDOWN Hash slot not served":                                              "independent nodes",
 		"NOAUTH Authentication required.":                                               "put it into the node's URL",
 		"WRONGPASS invalid username-password pair":                                      "check user and password",
+		"invalid password":                                                              "check user and password",
+		"wrong number of arguments for 'auth' command":                                  "only a password",
 		"NOPERM this user has no permissions":                                           "EVALSHA",
 		"unknown command 'SET', with args beginning with: 'k'":                          "renamed",
 		"Unknown Redis command called from script":                                      "renamed",
@@ -215,7 +217,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 19, "the table above has them all")
+	require.Len(t, advice, 21, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const (
@@ -140,7 +141,7 @@ func (p *probe) ping(ctx context.Context, client *redis.Client, from time.Time) 
 		p.overTime(start.Sub(from), took, false)
 	case err == nil || end.Before(from):
 	case ctx.Err() == nil:
-		p.fail(err.Error())
+		p.fail(wire.Redact(err).Error())
 		p.overTime(start.Sub(from), took, true)
 	case took >= pingHangs || p.roundTrips.TotalCount()+p.failures == 0:
 		p.fail("no answer within " + units.Time(units.Millis(took)))
