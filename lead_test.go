@@ -329,6 +329,11 @@ func TestOnWaitTellsAnOutageFromStandingBy(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		require.Len(w.t, reasons, 1)
 		require.ErrorIs(w.t, <-reasons, ErrHeld)
+
+		w.hangQuorum() // the last node still says that the key is held
+		time.Sleep(9 * time.Second)
+		require.Len(w.t, reasons, 1)
+		require.ErrorIs(w.t, <-reasons, ErrNoQuorum)
 	})
 }
 

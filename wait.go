@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -183,27 +182,6 @@ func (w *waiter) announce(d time.Duration, gate int) {
 	}
 	w.observer.waitsFor(w.ctx, info, !w.waits)
 	w.waits = true
-}
-
-// outageReportPeriod is how often OnWait hears of an outage, whose causes may change while it lasts.
-const outageReportPeriod = 10 * time.Second
-
-// report gives OnWait the reason for waiting, unless that is known already.
-func (w *waiter) report(reason *QuorumError) {
-	if w.onWait == nil {
-		return
-	}
-	now, class := w.clock(), ErrNoQuorum
-	if errors.Is(reason, ErrHeld) {
-		class = ErrHeld
-	}
-	if class == w.reported && (class == ErrHeld || now.Since(w.reportedAt) < outageReportPeriod) {
-		return
-	}
-	w.reported, w.reportedAt = class, now
-	s := shield{name: "OnWait", log: w.cfg.logger} // a panic would leave the local queue blocked
-	defer s.catch()
-	w.onWait(reason.after(now.Since(w.begin), nil))
 }
 
 // try makes one attempt. The first attempt asks all nodes at once, unless others are known to wait.

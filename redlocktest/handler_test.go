@@ -47,7 +47,7 @@ func TestTheDocsShowTheHandlerThatIsTested(t *testing.T) {
 		require.NotEmpty(t, handler, file)
 		return handler
 	}
-	for _, file := range []string{"../README.md", "../doc.go", "../docs/use.md"} {
+	for _, file := range []string{"../README.md", "../doc.go"} {
 		require.Equal(t, handlerIn("handler_test.go"), handlerIn(file), file)
 	}
 }

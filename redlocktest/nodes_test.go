@@ -2,7 +2,6 @@ package redlocktest_test
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"sync"
 	"testing"
@@ -45,14 +44,13 @@ func TestImportStopsWhenTheLockIsLost(t *testing.T) { testImportStopsWhenTheLock
 // again.
 func TestNodesWorkInRealTime(t *testing.T) {
 	nodes := redlocktest.Nodes(t, 3)
-	first, second := nodes.Locker(), nodes.Locker()
-	lock, err := first.Acquire(t.Context(), "orders", time.Hour, redlock.Wait(time.Minute))
+	patient := redlock.WithNodeTimeout(time.Minute)
+	first, second := nodes.Locker(patient), nodes.Locker(patient)
+	lock, err := first.TryAcquire(t.Context(), "orders", time.Hour)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
-		_, err := second.TryAcquire(t.Context(), "orders", time.Hour)
-		return errors.Is(err, redlock.ErrHeld)
-	}, time.Minute, time.Millisecond)
-	_ = lock.Release(t.Context())
+	_, err = second.TryAcquire(t.Context(), "orders", time.Hour)
+	require.ErrorIs(t, err, redlock.ErrHeld)
+	require.NoError(t, lock.Release(t.Context()))
 	_, err = second.Acquire(t.Context(), "orders", time.Hour, redlock.Wait(time.Minute))
 	require.NoError(t, err)
 }

@@ -64,7 +64,7 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	}
 	for _, page := range slices.Concat(pages, migration, []string{"../../README.md"}) {
 		if filepath.Base(page) == "nodes.md" {
-			continue // one program in several files; a test of its own runs it
+			continue // package redlocktest runs its listing
 		}
 		text, err := os.ReadFile(page)
 		if err != nil {

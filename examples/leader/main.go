@@ -1,0 +1,63 @@
+// Leader elects one of three instances. It stays the leader when a node stops, and a standby takes over
+// when it shuts down.
+//
+//	go run ./examples/leader [-nodes URL,URL,URL]
+package main
+
+import (
+	"context"
+	"errors"
+	"log"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/examples/internal/demo"
+)
+
+// dispatch is the recipe. Until ctx ends, it calls step again and again whenever this process leads.
+func dispatch(ctx context.Context, locker *redlock.Locker, logger *log.Logger, step func()) error {
+	tell := redlock.OnWait(func(reason error) {
+		if errors.Is(reason, redlock.ErrHeld) {
+			logger.Print("stands by")
+		} else {
+			logger.Print("cannot lead: ", reason) // an outage, or a wrong password
+		}
+	})
+	// The TTL is short so that renewals happen while you watch. In production, 10 to 15 s is usual.
+	return locker.Lead(ctx, "dispatcher", 3*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+		logger.Print("leads")
+		for ctx.Err() == nil { // it ends with the lock, and at shutdown
+			step()
+		}
+		logger.Print("steps down: ", context.Cause(ctx))
+		return nil
+	}, tell)
+}
+
+func main() {
+	nodes := demo.Start()
+	stopNode := sync.OnceFunc(nodes.StopOne)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	nodes.Run(func(in demo.Instance) error {
+		ctx, shutDown := context.WithCancelCause(ctx)
+		defer shutDown(nil)
+		batches := 0
+		return dispatch(ctx, in.Locker, in.Log, func() {
+			time.Sleep(time.Second)
+			batches++
+			in.Log.Print("dispatched batch ", batches)
+			switch batches {
+			case 2:
+				stopNode()
+			case 4:
+				shutDown(errors.New("shutting down"))
+			}
+		})
+	})
+}

@@ -1,0 +1,73 @@
+package examples_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/redistest"
+)
+
+// readmeListings starts three servers, and returns the README's listings in a language, with their addresses.
+func readmeListings(t *testing.T, language string) (listings []string) {
+	t.Helper()
+	page, err := os.ReadFile("../README.md")
+	require.NoError(t, err)
+	var pairs []string
+	for i, server := range redistest.FreshForTest(t, 3, "--requirepass", "secret") {
+		pairs = append(pairs, fmt.Sprint("127.0.0.1:", 6379+i), server.Addr())
+	}
+	for _, found := range regexp.MustCompile("(?s)```"+language+"(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		listings = append(listings, strings.NewReplacer(pairs...).Replace(found[1]))
+	}
+	require.Len(t, listings, 2)
+	return listings
+}
+
+const aroundTheListings = `package main
+
+import ("context"; "errors"; "fmt"; "time"; "github.com/redlock-go/redlock")
+
+func charge(context.Context) error { fmt.Println("charging"); return nil }
+
+func main() {
+	locker, err := open()
+	if err != nil {
+		panic(err)
+	}
+	defer locker.Close()
+	fmt.Println(handle(context.Background(), locker, "4711"))
+}
+`
+
+func TestTheLibraryExampleOfTheReadmeRuns(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "main.go")
+	require.NoError(t, os.WriteFile(file, []byte(aroundTheListings+strings.Join(readmeListings(t, "go"), "")), 0o600))
+	require.Equal(t, "charging\n200 charged\n", run(t, build(t, file)))
+}
+
+func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the lines are for a Unix shell")
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.Rename(build(t, "../cmd/redlock"), filepath.Join(dir, "redlock")))
+	for _, job := range []string{"report", "post"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, job), []byte("#!/bin/sh\necho ran $0\n"), 0o700))
+	}
+	_, lines, found := strings.Cut(readmeListings(t, "sh")[1], "@latest\n")
+	require.True(t, found, "the first line installs the command")
+	t.Chdir(dir)
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+
+	output := run(t, "sh", "-c", strings.Repeat(lines, 3)+"true") // three machines; the status of a held key is not 0
+	require.Equal(t, 1, strings.Count(output, "ran ./report"), output)
+	require.Equal(t, 3, strings.Count(output, "ran ./post"), output)
+	require.Regexp(t, "finished.*kept until", output)
+}
