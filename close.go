@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +17,7 @@ import (
 // Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held
 // lock ends as lost: its Err is both ErrLost and ErrClosed. Its key stays for the rest of the TTL,
 // so release locks first if their keys should become free immediately. Close still sends owed
-// releases to the nodes that answer.
+// releases, and the holds of MinHold, to the nodes that answer.
 //
 // The functions of Do, TryDo and Lead get three node timeouts to return. The lock of one that does is
 // released, and the key of one that does not stays for its TTL. If the ctx of such a call ended before
@@ -42,6 +44,7 @@ func (l *Locker) Close() error {
 		k.endByClose()
 		k.mu.Unlock()
 	}
+	spreadHolds(slices.Collect(maps.Values(held)), min(timeout, 3*timeout-time.Since(begin)))
 	for _, n := range l.nodes {
 		n.Stop()
 	}

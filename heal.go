@@ -84,7 +84,7 @@ func (h *healing) Answer(_ *remote.Call, from remote.Answer) {
 	case releaseNow, releaseAgain:
 		t.owe(h.node, owed, remote.Debt{})
 	case holdNow, holdAgain:
-		if h.owed && !t.nodes[h.node].Stopping() { // a restore repeats itself, and Close tries only once
+		if h.owed && !t.nodes[h.node].Stopping() { // a restore repeats itself
 			t.oweHold(h.node, owed)
 		}
 	}

@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -54,6 +55,40 @@ func (t *token) oweHold(i int, owed debt) {
 	} else {
 		t.nodes[i].Owe(d)
 	}
+}
+
+// spreadHolds is the last chance of a closing Locker to store its holds on all nodes that are up. When
+// machines start together, a rival's failed attempt often blocks a node for a moment longer than the job.
+func spreadHolds(locks []*Lock, limit time.Duration) {
+	end := time.Now().Add(limit)
+	for pause := time.Millisecond; time.Until(end) > 0; pause *= 2 {
+		locks = slices.DeleteFunc(locks, (*Lock).spreadHold)
+		if len(locks) == 0 {
+			return
+		}
+		time.Sleep(min(pause, time.Until(end)))
+	}
+}
+
+// spreadHold sends the hold to the nodes that are up and have not confirmed it, and reports whether there
+// are none.
+func (k *Lock) spreadHold() (done bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.stage != kept || k.keptUntil().Over(k.clock()) {
+		return true
+	}
+	done = true
+	for i, p := range k.on {
+		if p.kept && !k.forgot(i) || k.nodes[i].isDown() {
+			continue
+		}
+		done = false
+		if p.open == 0 {
+			k.heal(i)
+		}
+	}
+	return done
 }
 
 // stopKeeping ends the hold, and deletes the keys on the nodes where they may outlive it. After a loss it

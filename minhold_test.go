@@ -95,8 +95,7 @@ func TestCloseSendsTheHoldToANodeThatDidNotVote(t *testing.T) {
 		l := w.open()
 		k := w.hold(l, "job", time.Minute, MinHold(time.Hour))
 		require.NoError(t, k.Release(t.Context()))
-		time.Sleep(time.Millisecond)
-		w.nodes[0].Server().Del("job")
+		time.AfterFunc(50*time.Millisecond, func() { w.nodes[0].Server().Del("job") })
 		require.NoError(t, l.Close())
 		require.Equal(t, 3, w.count("job", released(k)))
 	})
@@ -113,5 +112,14 @@ func TestAHoldThatWasDeletedThroughItsLockerIsNoLongerOwed(t *testing.T) {
 		require.NoError(t, hold.Release(t.Context()))
 		time.Sleep(2 * time.Second)
 		w.keyless("job")
+	})
+}
+
+func TestAHoldThatEndsDuringTheReleaseHidesNoLoss(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		k := w.hold(w.open(), "job", time.Minute, MinHold(20*time.Millisecond))
+		time.Sleep(10 * time.Millisecond)
+		w.all(func(f *fakeNode) { f.Server().FlushAll(); f.Delay(30 * time.Millisecond) })
+		require.ErrorIs(t, k.Release(t.Context()), ErrLost)
 	})
 }

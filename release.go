@@ -146,11 +146,12 @@ func (k *Lock) awaitRelease(r *round, by deadline) error {
 
 // provesLoss reports whether node i should still have had the token, when it has just told a release that
 // it has not. The key may instead have expired since the call of Release, or an earlier copy of the
-// release may have removed it. The caller holds t.mu.
-func (t *token) provesLoss(i int) bool {
+// release may have removed it. The caller holds token.mu.
+func (r *round) provesLoss(i int) bool {
+	t := r.token
 	now, p := t.clock(), &t.on[i]
-	holdExpired := t.stage == kept && (p.kept || p.late) && t.keptUntil().Over(now.Add(t.drift.allowance(t.minHold)))
-	return !t.until.Over(now) && !p.owes && !holdExpired
+	holdExpired := r.cmd == keepCmd && (p.kept || p.late) && t.keptUntil().Left(now) <= t.drift.allowance(t.minHold)
+	return !t.until.Over(now) && !r.calls[i].overtaken && !holdExpired
 }
 
 // releaseFormer deletes the former token on the nodes that may have missed the swap of Resume. The

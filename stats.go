@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Stats is a snapshot of a Locker. In JSON, for example for expvar, errors are texts and durations
@@ -39,6 +41,10 @@ type NodeStats struct {
 	Polling   string        // why the latest callers that waited at this node could not be woken; "" if they could
 	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone
 }
+
+// Cause names the reason for Err in one word, as a label for metrics: auth, permission, replica, full,
+// loading, duplicate, tls, timeout, unreachable or other. It is "" if the node is up.
+func (s NodeStats) Cause() string { return wire.Cause(s.Err) }
 
 // MarshalJSON writes Err as its text, or "" for none.
 func (s NodeStats) MarshalJSON() ([]byte, error) {

@@ -30,7 +30,7 @@ func (r *round) Take(c *remote.Call) (cmd wire.Command, wanted bool) {
 	default:
 		cmd.Args = r.args
 	}
-	return cmd, r.cmd.op == opRelease || r.sends(i)
+	return cmd, r.sends(i)
 }
 
 // sends notes that call i is about to leave. It returns false if the round was withdrawn. Both happen
@@ -39,6 +39,10 @@ func (r *round) sends(i int) bool {
 	t, c := r.token, &r.calls[i]
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if r.cmd.op == opRelease {
+		c.overtaken = t.on[i].owes
+		return true
+	}
 	if t.latest != r {
 		return false
 	}
@@ -108,7 +112,7 @@ func (r *round) hear(i int, a *answer) {
 	if a.Outcome == wire.Missing && t.stage != asking && t.forgot(i) {
 		r.afterRestart(i, a)
 	}
-	if a.vote == refused && r.cmd.op == opRelease && !t.provesLoss(i) {
+	if a.vote == refused && r.cmd.op == opRelease && !r.provesLoss(i) {
 		a.vote, a.err = granted, nil
 	}
 	loss, complete := r.countLoss(i, a), r.isComplete()
