@@ -349,6 +349,8 @@ func TestOnWaitHearsOfTheLocalQueueAndMayPanic(t *testing.T) {
 		require.NoError(t, err)
 		require.ErrorIs(t, heard, ErrHeld)
 
+		_, err = l.Acquire(t.Context(), "other", time.Second, OnWait(nil))
+		require.ErrorContains(t, err, "OnWait: nil")
 		_, err = l.TryAcquire(t.Context(), "other", time.Second, option)
 		require.ErrorContains(t, err, "OnWait")
 		_, err = l.Resume(t.Context(), "job", k.Token(), time.Second, option)

@@ -27,7 +27,7 @@ func (w *waiter) report(reason *QuorumError) {
 	w.reported, w.reportedAt = class, now
 	s := shield{name: "OnWait", log: w.cfg.logger} // a panic would leave the local queue blocked
 	defer s.catch()
-	w.onWait(reason.after(now.Since(w.begin), nil))
+	(*w.onWait)(reason.after(now.Since(w.begin), nil))
 }
 
 // outage returns ErrNoQuorum if too few nodes could vote now, and otherwise nil. The gate's refusal does not

@@ -282,7 +282,7 @@ type acquireConfig struct {
 	resumes   bool // the call is Resume
 	keepToken bool
 	permits   int
-	onWait    func(reason error)
+	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }
@@ -312,9 +312,9 @@ func WaitForever() AcquireOption { return Wait(0) }
 //
 // report is called when the waiting begins, when the class of the reason changes, and every ten seconds
 // while there is no quorum. It runs on the caller's goroutine and delays the next attempt. A panic in it
-// is logged, like one in a Trace. Calls that never wait refuse this option, unless report is nil.
+// is logged, like one in a Trace. Calls that never wait refuse this option.
 func OnWait(report func(reason error)) AcquireOption {
-	return func(c *acquireConfig) { c.onWait = report }
+	return func(c *acquireConfig) { c.onWait = &report }
 }
 
 // Owner overrides WithOwner for this lock.
@@ -366,6 +366,8 @@ func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireCon
 	switch {
 	case a.keepToken && !a.resumes:
 		return a, errors.New("redlock: KeepToken: only Resume has a token to keep")
+	case a.onWait != nil && *a.onWait == nil:
+		return a, errors.New("redlock: OnWait: nil; leave the option out")
 	case a.waitSet && (a.wait < 0 || a.wait > maxTTL):
 		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, maxTTL)
 	case a.holdSet && (a.maxHold < ttl || a.maxHold > maxTTL):
