@@ -80,12 +80,14 @@ func TestTheFirstProcessOfAContainerWaitsForOrphansWhileItWaitsForTheLock(t *tes
 	put(t, "job", token, time.Minute, servers...)
 	// The orphan is there before redlock, which takes the place of the shell.
 	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--wait", "forever", "job", "--", "true")
-	c.Args = append([]string{"sh", "-c", `(sleep 0.5 &); exec "$0" "$@"`}, c.Args...)
+	c.Args = append([]string{"sh", "-c", `(sleep 100 &); exec "$0" "$@"`}, c.Args...)
 	c = isolated(t, c, "--pid", "--fork", "--mount-proc")
 	require.NoError(t, c.Start())
+	require.Eventually(t, func() bool { return servers[0].CommandCount() > 0 }, roletest.Patience, time.Millisecond)
 	redlock := childOf(t, c.Process.Pid)
-	time.Sleep(600 * time.Millisecond) // the orphan has ended; a busy machine may be later, and then the test sees less
-	require.Eventually(t, func() bool { return zombies(t, redlock) == 0 }, roletest.Patience, 10*time.Millisecond)
+	orphan := childOf(t, redlock)
+	require.NoError(t, syscall.Kill(orphan, syscall.SIGKILL))
+	assert.Eventually(t, func() bool { return syscall.Kill(orphan, 0) == syscall.ESRCH }, roletest.Patience, time.Millisecond)
 	require.NoError(t, syscall.Kill(redlock, syscall.SIGTERM))
 	_ = c.Wait()
 	assert.Equal(t, 128+int(syscall.SIGTERM), c.ProcessState.ExitCode())

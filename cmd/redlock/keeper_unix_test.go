@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
 // tree is a shell line for three processes, one below the other, that ignore TERM; each writes its
@@ -77,24 +78,19 @@ func TestAfterAKillOfTheKeeperRedlockEndsTheCommand(t *testing.T) {
 }
 
 func TestTheCommandOfARedlockThatWasStoppedIsGoneBeforeItsKey(t *testing.T) {
-	servers, i := embedded(t, 3)
-	inTime := func() bool {
-		c, pids := startTree(t, i.env["REDLOCK_NODES"])
-		require.NoError(t, c.Process.Signal(syscall.SIGSTOP))
-		defer func() { _ = c.Process.Signal(syscall.SIGCONT) }()
-		for _, pid := range pids {
-			awaitEnd(t, pid)
-		}
-		keyed := holders("job", servers) > 0
-		require.NoError(t, c.Process.Signal(syscall.SIGCONT))
-		_ = c.Wait()
-		assert.NotZero(t, c.ProcessState.ExitCode())
-		return keyed
-	}
-	// The keeper kills 0.2 s before the key ends. A busy machine may be late once, but not each time.
-	for tries := 1; !inTime(); tries++ {
-		require.Less(t, tries, 3, "the key is still there")
-	}
+	t.Parallel()
+	servers, i := embedded(t, 1)
+	c := redlockCommand(i.env["REDLOCK_NODES"], "witness", "run", "--ttl", witnessTTL, "job", "--",
+		"sh", "-c", `"$0" "$1"; true`, roletest.Program(), servers[0].Addr()) // a child of the command
+	output := startWithOutput(t, c)
+	witness := readPID(t, output)
+	require.NoError(t, c.Process.Signal(syscall.SIGSTOP))
+	awaitEnd(t, witness)
+	unlocked(t, "job", servers)
+	require.NoError(t, c.Process.Signal(syscall.SIGCONT))
+	assert.Empty(t, roletest.ReadAll(t, output))
+	_ = c.Wait()
+	assert.Equal(t, cli.ExitLost, c.ProcessState.ExitCode())
 }
 
 func TestTheKeeperEndsWithTheCommand(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -24,14 +23,12 @@ import (
 func machines(t *testing.T, n int, servers []*redistest.Server) (nodes []string) {
 	t.Helper()
 	for range n {
-		var urls []string
-		for _, s := range servers {
-			p := redistest.ProxyForTest(t, s.Addr())
+		proxies, list := behindProxies(t, servers)
+		for _, p := range proxies {
 			way := time.Duration(500+rand.IntN(14_500)) * time.Microsecond // one way
 			p.Delay(way, way)
-			urls = append(urls, p.Addr())
 		}
-		nodes = append(nodes, strings.Join(urls, ","))
+		nodes = append(nodes, list)
 	}
 	return nodes
 }

@@ -110,6 +110,17 @@ func nodeList(servers []*redistest.Server) string {
 	return strings.Join(redistest.URLs(servers), ",")
 }
 
+// behindProxies returns a proxy for each server, and the list of nodes that leads through them.
+func behindProxies(t *testing.T, servers []*redistest.Server) (proxies []*redistest.Proxy, nodes string) {
+	var addrs []string
+	for _, s := range servers {
+		p := redistest.ProxyForTest(t, s.Addr())
+		proxies = append(proxies, p)
+		addrs = append(addrs, p.Addr())
+	}
+	return proxies, strings.Join(addrs, ",")
+}
+
 // client speaks to a node beside everything that is tested.
 func client(t *testing.T, addr string) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, DisableIdentity: true})

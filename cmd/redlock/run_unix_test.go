@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -169,43 +170,59 @@ func TestAMessageThatNobodyCanReadAnyMoreDoesNotEndRedlock(t *testing.T) {
 	awaitEnd(t, pid)
 }
 
-// The bound is the life that the nodes give the key: the validity ends before it.
-func TestRealServersWithoutAQuorumTheCommandIsGoneBeforeTheKey(t *testing.T) {
-	t.Parallel()
-	for tries := 1; !goneBeforeTheKey(t); tries++ {
-		require.Less(t, tries, 4, "a busy machine may be late, but not each time")
+// A witness is a job that ignores TERM, and reports if it lives to see its key gone from a majority of
+// the nodes in its arguments. It compares no times, so a slow test cannot make a timely kill look late.
+func init() {
+	roletest.Roles["witness"] = func(addrs []string) {
+		signal.Ignore(syscall.SIGTERM)
+		var nodes []*redis.Client
+		for _, addr := range addrs {
+			nodes = append(nodes, redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: roletest.Patience}))
+		}
+		fmt.Println(os.Getpid())
+		for range time.Tick(5 * time.Millisecond) {
+			stored := 0
+			for _, node := range nodes {
+				stored += int(node.Exists(context.Background(), os.Getenv("REDLOCK_KEY")).Val())
+			}
+			if stored <= len(nodes)/2 {
+				fmt.Println("the job has outlived its key")
+				return
+			}
+		}
 	}
 }
 
-func goneBeforeTheKey(t *testing.T) bool {
+// witnessTTL is the shortest TTL at which a job is killed with the same reserve as by default.
+const witnessTTL = "5s"
+
+func TestRealServersWithoutAQuorumTheCommandIsGoneBeforeTheKey(t *testing.T) {
+	t.Parallel()
+	args := []string{"run", "--ttl", witnessTTL, "job", "--", roletest.Program()}
 	servers := redistest.ForTest(t, 5)
+	for _, s := range servers {
+		args = append(args, s.Addr())
+	}
+	proxies, nodes := behindProxies(t, servers)
 	var errText bytes.Buffer
-	c := redlockCommand(nodeList(servers), "stubborn", "run", "--ttl", "3s", "job", "--", roletest.Program())
+	c := redlockCommand(nodes, "witness", args...)
 	c.Stderr = &errText
 	output := startWithOutput(t, c)
-	pid := readPID(t, output)
-	last := client(t, servers[4].Addr()) // it may be behind the quorum
-	require.Eventually(t, func() bool { return last.Exists(t.Context(), "job").Val() == 1 }, roletest.Patience, time.Millisecond)
-	for _, s := range servers[:3] {
-		require.NoError(t, s.Pause())
+	readPID(t, output)
+	for _, p := range proxies[:3] {
+		p.Hang()
 	}
-	paused := time.Now()
-	left, err := last.PTTL(context.Background(), "job").Result()
-	require.NoError(t, err)
-	require.Positive(t, left)
-	awaitEnd(t, pid)
-	gone := time.Since(paused)
+	assert.Empty(t, roletest.ReadAll(t, output))
 	_ = c.Wait()
 	assert.Equal(t, cli.ExitLost, c.ProcessState.ExitCode())
-	t.Logf("gone %v after the nodes were stopped, %v before the key", gone.Round(time.Millisecond), (left - gone).Round(time.Millisecond))
-	t.Log(&errText)
-	return gone < left && strings.Contains(errText.String(), "the nodes have not renewed it")
+	assert.Contains(t, errText.String(), "the nodes have not renewed it")
 }
 
 func TestRealServersAfterAKillOfRedlockTheKeyIsFreeAfterTheTTL(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 5)
 	c := redlockCommand(nodeList(servers), "stubborn", "run", "--ttl", "3s", "job", "--", roletest.Program())
+	begun := time.Now()
 	pid := readPID(t, startWithOutput(t, c))
 	require.NoError(t, c.Process.Kill())
 	killed := time.Now()
@@ -214,12 +231,9 @@ func TestRealServersAfterAKillOfRedlockTheKeyIsFreeAfterTheTTL(t *testing.T) {
 		awaitEnd(t, pid)
 		t.Logf("the command was gone %v after redlock", time.Since(killed).Round(time.Millisecond))
 	}
-	got := runRedlock(t, nodeList(servers), "exit", "run", "job", "--", roletest.Program(), "0")
-	if time.Since(killed) < 1500*time.Millisecond { // a busy machine may ask too late
-		assert.Equal(t, cli.ExitHeld, got.status, "the key lives on for its ttl")
-	}
-	got = runRedlock(t, nodeList(servers), "exit", "run", "--wait", "10s", "job", "--", roletest.Program(), "0")
+	got := runRedlock(t, nodeList(servers), "exit", "run", "--wait", "10s", "job", "--", roletest.Program(), "0")
 	assert.Zero(t, got.status, got.err)
+	assert.GreaterOrEqual(t, time.Since(begun), 3*time.Second, "the key lives on for its ttl")
 	t.Logf("the lock was free %v after the kill", time.Since(killed).Round(time.Millisecond))
 }
 

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
@@ -22,7 +24,7 @@ import (
 // too long. It reads lines from a pipe; only we write to it:
 //
 //	mark NAME=value   how to find processes outside the group
-//	on 15000          the command may go on for so many milliseconds from now
+//	on 15000 86400    the command may go on for so many milliseconds from that time of systemMillis
 //	group 4711        the process group of the command
 //	done              the command has ended, and so does the keeper
 type keeper struct {
@@ -79,7 +81,15 @@ func (k *keeper) tell(format string, args ...any) {
 	}
 }
 
-func (k *keeper) goOn(d time.Duration) { k.tell("on %d", d.Milliseconds()) }
+// goOn dates its line, because a keeper that is still starting reads it late.
+func (k *keeper) goOn(d time.Duration) { k.tell("on %d %d", d.Milliseconds(), systemMillis()) }
+
+// systemMillis reads a monotonic clock that all processes share.
+func systemMillis() int64 {
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // without it, every line counts as new
+	return time.Duration(now.Nano()).Milliseconds()
+}
 
 // dismiss ends the keeper.
 func (k *keeper) dismiss() {
@@ -136,24 +146,30 @@ func Keep(in io.Reader) {
 // so it is soon.
 func (k *kept) nextLook() time.Duration {
 	const soon = 100 * time.Millisecond
-	if k.end == (clock.Instant{}) {
+	if !k.hasDeadline() {
 		return soon
 	}
 	return min(soon, max(0, k.end.Left(clock.Now())))
 }
 
-func (k *kept) isOver() bool { return k.end != (clock.Instant{}) && k.end.Over(clock.Now()) }
+func (k *kept) hasDeadline() bool { return k.group != 0 && k.end != (clock.Instant{}) }
+
+func (k *kept) isOver() bool { return k.hasDeadline() && k.end.Over(clock.Now()) }
 
 func (k *kept) learn(line string) {
 	what, value, _ := strings.Cut(line, " ")
-	number, _ := strconv.Atoi(value)
 	switch what {
 	case "mark":
 		k.mark = value
 	case "group":
-		k.group = number
+		k.group, _ = strconv.Atoi(value)
 	case "on":
-		k.end = clock.Now().Add(time.Duration(number) * time.Millisecond)
+		now := clock.Now()
+		var millis, sent int64
+		if _, err := fmt.Sscan(value, &millis, &sent); err == nil { // after an update, redlock may be older than we are
+			millis -= systemMillis() - sent
+		}
+		k.end = now.Add(time.Duration(millis) * time.Millisecond)
 	}
 }
 

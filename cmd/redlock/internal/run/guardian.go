@@ -64,6 +64,10 @@ func (g *guardian) mayGoOn() bool {
 	return may
 }
 
+// keeperLimit is how long the keeper may let the command run: until after our own kill is due, but
+// before the validity ends.
+func (g *guardian) keeperLimit() time.Duration { return g.left() - g.reserve/2 }
+
 // watch forwards signals until the command has ended. If the lock fails it, by being lost or by
 // coming too near the end of its validity, it is terminated and then killed, and watch returns why.
 func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
@@ -88,7 +92,7 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 		case <-timer.C:
 		}
 		left := g.left()
-		p.GoOn(left - g.reserve/2)
+		p.GoOn(g.keeperLimit())
 		if failed == nil && (lost == nil || left <= g.grace+g.reserve) {
 			failed, lost = g.failure(left), nil
 			killAt = time.Now().Add(min(g.grace, left-g.reserve))

@@ -87,7 +87,8 @@ type stubProcess struct {
 	gone    chan struct{}
 	end     func() // may be called again
 
-	events []string // by the guardian alone
+	events  []string      // by the guardian alone
+	allowed time.Duration // from begun to the latest deadline that the keeper was given
 }
 
 func newStubProcess() *stubProcess {
@@ -111,7 +112,7 @@ func (p *stubProcess) Terminate() error {
 	return nil
 }
 
-func (p *stubProcess) GoOn(time.Duration) {}
+func (p *stubProcess) GoOn(d time.Duration) { p.allowed = max(p.allowed, time.Since(p.begun)+d) }
 
 func (p *stubProcess) Kill() error {
 	p.note("kill")
@@ -170,6 +171,7 @@ func TestACommandUnderALockThatIsRenewedIsLeftAlone(t *testing.T) {
 func TestACommandThatIgnoresTermIsGoneBeforeUntil(t *testing.T) {
 	told := inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
 		assert.ErrorContains(t, g.watch(p, nil), "have not renewed it")
+		assert.Equal(t, 19750*time.Millisecond, p.allowed)
 		assert.Equal(t, []string{"terminate at 14.5s", "kill at 19.5s"}, p.events)
 	})
 	assert.Equal(t, []string{`the lock on "job" ends in 5.5s: the nodes have not renewed it (redlock check says what is wrong with them); ` +
