@@ -39,8 +39,7 @@ func scheduled(t *testing.T, nodes []string, key, job string, gap time.Duration,
 	log := filepath.Join(t.TempDir(), "log")
 	var running sync.WaitGroup
 	for i, list := range nodes {
-		// Where servers cannot be made to look old, the guard would refuse a --min-hold above their age.
-		args := append(append([]string{"run", "--restart-guard", "off", "--exit-held", "0"}, flags...), key, "--", "sh", "-c", "echo ran >>"+log+"; "+job)
+		args := append(append([]string{"run", "--exit-held", "0"}, flags...), key, "--", "sh", "-c", "echo ran >>"+log+"; "+job)
 		var errText bytes.Buffer
 		c := redlockCommand(list, "", args...)
 		c.Stderr = &errText
@@ -81,5 +80,34 @@ func TestRealServersAShortJobThatMachinesStartOneAfterTheOtherRunsOnce(t *testin
 	for round := range rounds() {
 		ran := scheduled(t, nodes, fmt.Sprint("job", round), "sleep 0.1", time.Second, "--min-hold", "10s")
 		require.Equal(t, 1, ran, "round %d", round)
+	}
+}
+
+func TestRealServersEachTickOfAScheduleRunsOnce(t *testing.T) {
+	if os.Getenv("REDLOCK_LONG_TESTS") != "1" {
+		t.Skip("takes 40 s; set REDLOCK_LONG_TESTS=1")
+	}
+	t.Parallel()
+	const period, stagger = 12 * time.Second, 400 * time.Millisecond
+	for _, hold := range []time.Duration{period / 2, period - 100*time.Millisecond} {
+		t.Run(hold.String(), func(t *testing.T) {
+			t.Parallel()
+			servers := redistest.FreshForTest(t, 3)
+			nodes := machines(t, 5, servers)
+			mark := filepath.Join(t.TempDir(), "mark")
+			tick := func() int {
+				return scheduled(t, nodes, "report", "touch "+mark, stagger, "--ttl", "4s", "--min-hold", hold.String())
+			}
+			require.Equal(t, 1, tick(), "on new nodes")
+			for i, s := range servers {
+				require.NoError(t, s.Kill())
+				require.NoError(t, s.RestartEmpty())
+				// The period counts from the last run, because at this scale a slow start is much of it.
+				last, err := os.Stat(mark)
+				require.NoError(t, err)
+				time.Sleep(time.Until(last.ModTime().Add(period)))
+				require.Equal(t, 1, tick(), "after the restart of node %d", i)
+			}
+		})
 	}
 }

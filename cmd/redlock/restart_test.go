@@ -14,7 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/redistest"
 )
 
-func TestRealServersThatHaveJustStartedRefuseOnlyALongMinHold(t *testing.T) {
+func TestRealServersThatHaveJustStartedRefuseOnlyUnderTheStrictGuard(t *testing.T) {
 	t.Parallel()
 	nodes, job := nodeList(redistest.FreshForTest(t, 3)), roletest.Program()
 	var running sync.WaitGroup
@@ -24,6 +24,7 @@ func TestRealServersThatHaveJustStartedRefuseOnlyALongMinHold(t *testing.T) {
 		{"run", "plain", "--", job},
 		{"run", "--wait", "100ms", "impatient", "--", job},
 		{"run", "--exit-held", "0", "scheduled", "--", job},
+		{"run", "--exit-held", "0", "--min-hold", "12h", "nightly", "--", job},
 	} {
 		running.Go(func() {
 			got := runRedlock(t, nodes, "lockenv", args...)
@@ -32,7 +33,7 @@ func TestRealServersThatHaveJustStartedRefuseOnlyALongMinHold(t *testing.T) {
 			assert.Contains(t, got.out, "REDLOCK_TOKEN", args)
 		})
 	}
-	got := runRedlock(t, nodes, "lockenv", "run", "--exit-held", "0", "--min-hold", "10m", "report", "--", job)
+	got := runRedlock(t, nodes, "lockenv", "run", "--restart-guard", "strict", "--min-hold", "10m", "report", "--", job)
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
 	assert.Regexp(t, `no quorum for (9|10)m\d+s: .*may have forgotten keys`, got.err)
 }

@@ -53,6 +53,10 @@ func init() {
 		time.Sleep(100 * time.Millisecond) // the work
 		note("end")
 	}
+	roletest.Roles["copy and exit"] = func(args []string) {
+		roletest.Roles["copy"](nil)
+		roletest.Roles["exit"](args)
+	}
 	roletest.Roles["stubborn"] = func([]string) {
 		signal.Ignore(syscall.SIGTERM, os.Interrupt)
 		fmt.Println(os.Getpid())
@@ -255,20 +259,31 @@ func TestRunEndsTheCommandWhenItsLockIsTakenAway(t *testing.T) {
 	}
 }
 
-func TestRunKeepsTheCommandsStatusIfOnlyTheReleaseFindsALoss(t *testing.T) {
-	servers, i := embedded(t, 3)
-	var errText bytes.Buffer
-	c := redlockCommand(i.env["REDLOCK_NODES"], "copy", "run", "--exit-lost", "9", "job", "--", roletest.Program())
-	c.Stderr = &errText
-	stdin := startCopying(t, c)
-	for _, s := range servers {
-		s.FlushAll()
+func TestRunReportsALossThatOnlyTheReleaseFinds(t *testing.T) {
+	for _, test := range []struct {
+		flags, jobStatus string
+		want             int
+	}{
+		{"", "0", cli.ExitLost},
+		{"--exit-lost 9", "3", 9},
+		{"--exit-held 0", "0", cli.ExitLost},
+		{"--exit-held 0", "3", cli.ExitLost},
+		{"--min-hold 5m", "0", cli.ExitLost},
+		{"--holders 2 --fence", "0", cli.ExitLost},
+		{"--wait forever second-key", "0", cli.ExitLost},
+	} {
+		servers, i := embedded(t, 1)
+		var errText bytes.Buffer
+		args := append(strings.Fields("run --ttl 1h "+test.flags), "job", "--", roletest.Program(), test.jobStatus)
+		c := redlockCommand(i.env["REDLOCK_NODES"], "copy and exit", args...)
+		c.Stderr = &errText
+		stdin := startCopying(t, c)
+		servers[0].FlushAll()
+		require.NoError(t, stdin.Close())
+		_ = c.Wait()
+		assert.Equal(t, test.want, c.ProcessState.ExitCode(), test)
+		assert.Regexp(t, `^redlock: release .*lock lost.*may have run at the same time\n$`, errText.String(), test)
 	}
-	require.NoError(t, stdin.Close()) // the command ends, with status 0
-	_ = c.Wait()
-	assert.Zero(t, c.ProcessState.ExitCode(), "the command ended within the validity")
-	assert.Contains(t, errText.String(), `release "job": lock lost`)
-	assert.Equal(t, 1, strings.Count(errText.String(), "\n"))
 }
 
 func TestRunTellsAReleaseThatTooFewNodesConfirmed(t *testing.T) {

@@ -1,4 +1,4 @@
-# A scheduled job that runs once, even if it is started twice within a minute. Needs nodes.yaml.
+# A scheduled job that runs once, even if it is started twice within five minutes. Needs nodes.yaml.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: report}
@@ -15,7 +15,7 @@ spec:
           containers:
             - name: report
               image: example.com/report # with redlock and report
-              command: [redlock, run, --exit-held, "0", --min-hold, 1m, report, --, report, --all]
+              command: [redlock, run, --exit-held, "0", --min-hold, 5m, report, --, report, --all]
               envFrom: [{configMapRef: {name: redlock}}]
               volumeMounts: [{name: secret, mountPath: /etc/redlock-secret, readOnly: true}]
           volumes: [{name: secret, secret: {secretName: redlock}}]

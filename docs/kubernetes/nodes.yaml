@@ -22,8 +22,8 @@ metadata: {name: redlock}
 spec:
   serviceName: redlock
   replicas: 3
-  # A restarted node has no vote for the longest --ttl, --max-ttl or --min-hold in use (1m in
-  # cronjob.yaml). An update must wait longer than that before it restarts the next node.
+  # A restarted node has no vote for the longest --ttl or --max-ttl in use, here up to a minute.
+  # An update must wait longer than that before it restarts the next node.
   minReadySeconds: 70
   podManagementPolicy: OrderedReady # with Parallel, an update may ignore minReadySeconds
   selector: {matchLabels: {app: redlock}}

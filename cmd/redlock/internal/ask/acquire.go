@@ -131,12 +131,8 @@ func (q *acquire) acquire() error {
 	if q.fence {
 		own = append(own, redlock.WithFencing())
 	}
-	if q.wait.Option() != nil {
-		tell := func(err error) { fmt.Fprintln(q.app.Err, cli.ErrorLine(err)) }
-		own = append(own, redlock.WithTrace(cli.TellOutages(tell)))
-	}
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-		lock, err := q.take(ctx, l, opts)
+		lock, err := q.take(ctx, s, l, opts)
 		switch err = cli.NameHolder(l, q.keys, q.holders, err); {
 		case errors.Is(err, redlock.ErrHeld):
 			return cli.Exit(cli.ExitHeld, err)
@@ -168,9 +164,13 @@ func awaitAllNodes(ctx context.Context, lock *redlock.Lock, s cli.Settings) {
 	}
 }
 
-func (q *acquire) take(ctx context.Context, l *redlock.Locker, opts []redlock.AcquireOption) (*redlock.Lock, error) {
+func (q *acquire) take(
+	ctx context.Context, s cli.Settings, l *redlock.Locker, opts []redlock.AcquireOption,
+) (*redlock.Lock, error) {
 	if limit := q.wait.Option(); limit != nil {
-		return l.AcquireAll(ctx, q.keys, q.ttl, append(opts, limit)...)
+		onWait, stop := cli.TellOutages(l, func(err error) { _, _ = fmt.Fprintln(q.app.Err, cli.ErrorLine(s.Explain(err))) })
+		defer stop()
+		return l.AcquireAll(ctx, q.keys, q.ttl, append(opts, limit, onWait)...)
 	}
 	return cli.TryAcquire(ctx, l, q.keys, q.ttl, opts...)
 }

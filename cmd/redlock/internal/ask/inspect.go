@@ -19,6 +19,10 @@ type view struct {
 	err    error
 }
 
+func (v view) isFinished() bool {
+	return v.err == nil && v.state.Held && cli.IsFinished(v.state.Token, v.state.TTL)
+}
+
 // permits are the views of one key in ascending order. There is at least one.
 type permits []view
 

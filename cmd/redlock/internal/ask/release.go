@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const minReleaseTTL = 10 * time.Second
@@ -149,7 +150,11 @@ func (r *release) releaseAdopted(ctx context.Context, token string, lock *redloc
 	if err != nil {
 		return cli.Refused(err)
 	}
-	_, err = fmt.Fprintf(r.app.Out, "released %s, held with %s\n", cli.Printable(r.key), cli.Printable(token))
+	state := "held"
+	if wire.IsReleased(token) {
+		state = "finished and kept"
+	}
+	_, err = fmt.Fprintf(r.app.Out, "released %s, %s with %s\n", cli.Printable(r.key), state, cli.Printable(token))
 	return err
 }
 
@@ -178,7 +183,10 @@ func (r *release) confirm(ctx context.Context, found permits) error {
 		return err
 	}
 	question := "Release %s? Its holder may still be at work. [y/N] "
-	if len(found) > 1 {
+	switch {
+	case !slices.ContainsFunc(found, func(v view) bool { return !v.isFinished() }):
+		question = "Release %s? Its job has finished, and could then run again. [y/N] "
+	case len(found) > 1:
 		question = "Release all permits of %s? Their holders may still be at work. [y/N] "
 	}
 	_, _ = fmt.Fprintf(r.app.Err, question, cli.Printable(r.key))

@@ -67,6 +67,8 @@ func (v view) held() string {
 	switch {
 	case v.err != nil:
 		return "unknown"
+	case v.isFinished():
+		return cli.Finished(v.state.TTL)
 	case v.state.Held:
 		return "yes"
 	}
@@ -101,6 +103,8 @@ func nodeText(n redlock.NodeState) string {
 		return cli.PrintableLine(cli.Words(n.Err.Error()))
 	case n.Token == "" && n.TTL == 0:
 		return "does not have it"
+	case cli.IsFinished(n.Token, n.TTL):
+		return fmt.Sprintf("%s with %s", cli.Finished(n.TTL), cli.Printable(n.Token))
 	}
 	return fmt.Sprintf("holds %s for %s", cli.Printable(n.Token), ttlText(n.TTL))
 }
@@ -127,6 +131,20 @@ type keyJSON struct {
 	Error  string     `json:"error,omitempty"`
 
 	Holders []holderJSON `json:"holders"`
+	finishedJSON
+}
+
+// finishedJSON marks a key that only a minimum hold keeps.
+type finishedJSON struct {
+	Finished  bool      `json:"finished"`
+	KeptUntil time.Time `json:"kept_until,omitzero"`
+}
+
+func (v view) finishedJSON() finishedJSON {
+	if !v.isFinished() {
+		return finishedJSON{}
+	}
+	return finishedJSON{Finished: true, KeptUntil: time.Now().Add(v.state.TTL).Truncate(time.Millisecond)}
 }
 
 type holderJSON struct {
@@ -135,6 +153,7 @@ type holderJSON struct {
 	Owner  string `json:"owner,omitempty"`
 	TTL    int64  `json:"ttl_ms"`
 	Fence  int64  `json:"fence,omitempty"`
+	finishedJSON
 }
 
 type nodeJSON struct {
@@ -166,6 +185,7 @@ func viewsJSON(views []permits) []keyJSON {
 		}
 		if s.Held {
 			k.TTL = millis(s.TTL)
+			k.finishedJSON = v.finishedJSON()
 		}
 		for _, n := range s.Nodes {
 			k.Nodes = append(k.Nodes, nodeStateJSON(n))
@@ -179,7 +199,7 @@ func holdersJSON(p permits) []holderJSON {
 	holders := []holderJSON{}
 	for _, v := range p {
 		if s := v.state; s.Held {
-			holders = append(holders, holderJSON{v.permit, s.Token, s.Owner, *millis(s.TTL), s.Fence})
+			holders = append(holders, holderJSON{v.permit, s.Token, s.Owner, *millis(s.TTL), s.Fence, v.finishedJSON()})
 		}
 	}
 	return holders

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -27,8 +25,8 @@ func NameHolder(l *redlock.Locker, keys []string, h Holders, err error) error {
 		if failed != nil {
 			continue
 		}
-		if who := HeldBy(states); who != "" {
-			return &heldError{key, who, err}
+		if o := OccupantsOf(states); o.String() != "" {
+			return &heldError{key, o.withTTL(), err}
 		}
 		if blocked := Blocked(states[0]); blocked != nil && len(states) == 1 {
 			return blocked
@@ -55,50 +53,12 @@ func Blocked(s *redlock.State) (err error) {
 
 // heldError is a refusal with the name of the holder.
 type heldError struct {
-	key, who string
-	err      error
+	key, state string
+	err        error
 }
 
 func (e *heldError) Unwrap() error { return e.err }
 
 func (e *heldError) Error() string {
-	return fmt.Sprintf("%q is held by %s", e.key, e.who)
-}
-
-// maxNamed is how many holders a message names.
-const maxNamed = 5
-
-// HeldBy says who holds the permits of a key, and for a single holder how long it will hold the key
-// without a renewal. It returns "" if none is held.
-func HeldBy(permits []*redlock.State) string {
-	who, held := HolderNames(permits), heldOnly(permits)
-	switch {
-	case len(held) != 1:
-		return who
-	case held[0].TTL < 0:
-		return who + ", without an end"
-	}
-	return fmt.Sprintf("%s for another %v, longer if it is renewed", who, Rounded(held[0].TTL))
-}
-
-func heldOnly(permits []*redlock.State) []*redlock.State {
-	return slices.DeleteFunc(slices.Clone(permits), func(s *redlock.State) bool { return !s.Held })
-}
-
-// HolderNames is HeldBy without the time.
-func HolderNames(permits []*redlock.State) string {
-	held := heldOnly(permits)
-	var names []string
-	for _, s := range held[:min(len(held), maxNamed)] {
-		if s.Owner == "" {
-			names = append(names, "another program, token "+Printable(s.Token))
-		} else {
-			names = append(names, Printable(s.Owner))
-		}
-	}
-	who := strings.Join(names, ", ")
-	if len(held) > maxNamed {
-		return fmt.Sprintf("%s and %d more", who, len(held)-maxNamed)
-	}
-	return who
+	return fmt.Sprintf("%q is %s", e.key, e.state)
 }

@@ -4,30 +4,77 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock"
 )
 
-// outagePatience is how long an outage lasts before people are told. A short one needs nobody.
-const outagePatience = 10 * time.Second
+const (
+	outagePatience = 2 * time.Second // a shorter outage needs no attention
+	outageReminder = time.Minute     // its cause may change while it lasts
+)
 
-// TellOutages returns a Trace for one acquire that waits. It tells of an outage once, with the cause.
-// Without that, a wrong password would look like a key that is held.
-func TellOutages(tell func(error)) *redlock.Trace {
-	var begun time.Time
-	told := false
-	return &redlock.Trace{AttemptDone: func(_ context.Context, info redlock.AttemptInfo) {
-		switch {
-		case !errors.Is(info.Err, redlock.ErrNoQuorum):
-			begun, told = time.Time{}, false
-		case begun.IsZero():
-			begun = time.Now()
-		case !told && time.Since(begun) >= outagePatience:
-			told = true
-			tell(StillTrying(info.Err))
+// TellOutages watches one waiting acquire of l, which must get the option, until stop is called. It
+// tells why there is no quorum, and when there is one again. Without that, a wrong password would look
+// like a key that is held.
+func TellOutages(l *redlock.Locker, tell func(error)) (option redlock.AcquireOption, stop func()) {
+	var latest atomic.Pointer[error]
+	outage := func() error {
+		if reason := latest.Load(); reason != nil && errors.Is(*reason, redlock.ErrNoQuorum) {
+			return *reason
 		}
-	}}
+		return shortage(l.Stats().Nodes) // one node that has the key is enough to make it look held
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() { watchOutages(ctx, outage, tell) })
+	return redlock.OnWait(func(reason error) { latest.Store(&reason) }), func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+// watchOutages calls outage each second until ctx ends.
+func watchOutages(ctx context.Context, outage func() error, tell func(error)) {
+	var due time.Time // of the next message; zero while there is a quorum
+	told := false
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		switch err := outage(); {
+		case err == nil:
+			if told {
+				tell(errors.New("a majority of the nodes is available again"))
+			}
+			due, told = time.Time{}, false
+		case due.IsZero():
+			due = time.Now().Add(outagePatience)
+		case time.Until(due) <= 0:
+			tell(StillTrying(err))
+			due, told = time.Now().Add(outageReminder), true
+		}
+	}
+}
+
+// shortage returns an ErrNoQuorum with the nodes' errors, unless a majority is up.
+func shortage(nodes []redlock.NodeStats) error {
+	var failed []string
+	for _, n := range nodes {
+		if !n.Up {
+			failed = append(failed, fmt.Sprintf("%s: %v", n.Node, n.Err))
+		}
+	}
+	up, quorum := len(nodes)-len(failed), len(nodes)/2+1
+	if up >= quorum {
+		return nil
+	}
+	return fmt.Errorf("%w: %d of %d needed (failed: %s)", redlock.ErrNoQuorum, up, quorum, strings.Join(failed, ", "))
 }
 
 // StillTrying marks an error as one that does not end the waiting.

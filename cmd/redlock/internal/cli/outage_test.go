@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,27 +12,22 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-func TestAnOutageIsToldOnceWhenItLasts(t *testing.T) {
+func TestOutageIsToldOnceAMinuteWhenItLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		told := 0
-		trace := TellOutages(func(err error) {
-			told++
-			assert.ErrorIs(t, err, redlock.ErrNoQuorum)
-		})
-		seconds := func(n int, err error) {
-			for range n {
-				trace.AttemptDone(t.Context(), redlock.AttemptInfo{Err: err})
-				time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		second := 0
+		outage := func() error {
+			second++
+			if second <= 2 || second >= 10 && second < 100 {
+				return redlock.ErrNoQuorum
 			}
+			return nil
 		}
-		seconds(8, redlock.ErrNoQuorum)
-		seconds(60, redlock.ErrHeld)
-		seconds(8, redlock.ErrNoQuorum)
-		assert.Zero(t, told)
-		seconds(60, redlock.ErrNoQuorum)
-		assert.Equal(t, 1, told)
-		seconds(1, nil)
-		seconds(60, redlock.ErrNoQuorum)
-		assert.Equal(t, 2, told)
+		var told []string
+		watchOutages(ctx, outage, func(err error) { told = append(told, fmt.Sprint(second, ": ", err)) })
+		assert.Equal(t, []string{
+			"12: no quorum; still trying", "72: no quorum; still trying", "100: a majority of the nodes is available again",
+		}, told)
 	})
 }

@@ -31,6 +31,10 @@ type run struct {
 	messages *printer                            // for people
 	attempt  atomic.Pointer[redlock.AttemptInfo] // the last one
 
+	detached  bool // none of the standard streams was a terminal at the start
+	granted   time.Time
+	keptUntil time.Time // the end of minHold
+
 	ttl       time.Duration
 	wait      cli.Wait
 	holders   cli.Holders
@@ -66,7 +70,7 @@ func Command(a *cli.App) *cobra.Command {
 	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "one holder at a time (the default; as in flock)")
 	r.holders.Register(c)
 	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key at least this `time` from the start, even if the "+
-		"command ends sooner; nodes that have run for less have no vote")
+		"command ends sooner")
 	flags.DurationVar(&r.maxHold, "max-hold", 0, "end the lock after this `time`; the command is "+
 		"asked to stop before, as --grace says (default: no limit)")
 	flags.DurationVar(&r.grace, "grace", 0, "`time` from asking the command to stop until killing it, at most ttl/3 "+

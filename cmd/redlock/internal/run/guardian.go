@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -39,6 +38,7 @@ type guardian struct {
 	tell    func(format string, args ...any)
 	stopped atomic.Bool // the command was stopped, and must not go on
 	asked   bool        // somebody wants us to end
+	ready   time.Time   // when the command has had time to set up its signal handlers
 
 	maxHold time.Duration // 0: no limit
 	limit   time.Time     // what Until comes to when no renewal can move it any more
@@ -84,8 +84,7 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 			}
 			return failed
 		case s := <-signals:
-			g.asked = g.asked || asksToEnd(s)
-			_ = p.Forward(s) // it has just ended, or there is nothing like it to send
+			g.forward(p, s)
 			continue
 		case <-lost:
 			lost = nil
@@ -113,8 +112,16 @@ func (g *guardian) watch(p process, signals <-chan os.Signal) (failed error) {
 	}
 }
 
-func asksToEnd(s os.Signal) bool {
-	return s == os.Interrupt || s == syscall.SIGTERM || s == syscall.SIGQUIT
+// forward passes a signal on. A reload waits for g.ready, because it would end a command that has no
+// handler yet.
+func (g *guardian) forward(p process, s os.Signal) {
+	g.asked = g.asked || asksToEnd(s)
+	send := func() { _ = p.Forward(s) } // it has just ended, or there is nothing like it to send
+	if wait := time.Until(g.ready); wait > 0 && !asksToEnd(s) {
+		time.AfterFunc(wait, send)
+		return
+	}
+	send()
 }
 
 // patienceWithNodes is how long a release may take once somebody wants us to end.

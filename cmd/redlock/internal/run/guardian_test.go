@@ -267,6 +267,18 @@ func TestSignalsAreForwardedToTheCommand(t *testing.T) {
 	})
 }
 
+func TestOnlyAReloadWaitsForTheCommandToStartUp(t *testing.T) {
+	inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
+		g.ready = time.Now().Add(startupTime)
+		g.forward(p, syscall.SIGTERM)
+		g.forward(p, syscall.SIGHUP)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		g.forward(p, syscall.SIGHUP)
+		assert.Equal(t, []string{"terminated at 0s", "hangup at 250ms", "hangup at 1s"}, p.events)
+	})
+}
+
 func TestAKillThatFailsIsToldAndRepeated(t *testing.T) {
 	told := inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
 		p.killErr = errors.New("not permitted")

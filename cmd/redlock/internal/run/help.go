@@ -12,11 +12,11 @@ killed before anybody else can get the lock. If somebody deletes the key, the co
 in the same way, but another one may start meanwhile; --grace 0s kills at once.
 
 Scheduled jobs: a lock is not a calendar. Machines start a job at slightly different times, and a
-short job may be over when the last machine starts it. --min-hold 30s keeps the key for 30s from
-the start, so the job runs once. Choose more than the clocks differ, and less than the time
+short job may be over when the last machine starts it. --min-hold 5m keeps the key for 5m from
+the start, so the job runs once. Choose more than the starts differ, and less than the time
 between two runs. A start in the last second of a hold (the last fifth, below 5s) waits for its
-end. A node that has run for less than --min-hold has no vote, even in a new deployment, because
-it may have forgotten such a key.
+end. If a majority of the nodes restarts empty, it forgets finished jobs. --restart-guard strict
+prevents a second run even then: it gives a node no vote until it has run for --min-hold.
 
 Keep --ttl short: it does not limit the job, it says how long a crashed machine blocks the others.
 With --exit-held 0 it is not a failure when another machine has the lock. Such a job keeps the key
@@ -31,6 +31,7 @@ and the password, unless you give --pass-nodes.
 
 Signals to redlock are passed on. After SIGTERM, SIGINT and SIGQUIT the lock is released when the
 command and all that it started have ended; --grace after the command, the rest is killed.
+While it waits for the lock without a terminal, redlock ignores SIGHUP, SIGUSR1 and SIGUSR2.
 
 If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
 started. If the keeper is killed, redlock does the same. Only if both are killed at once can
@@ -39,13 +40,13 @@ on without the lock, except on Windows.
 
 Exit status: that of the command, or 128+n if signal n ended it; 126 or 127 if it cannot be
 started. 75: somebody else has the lock. 69: too few nodes answered, or may vote. 74: the lock
-was lost while the command ran. 64: wrong arguments or settings. A release that fails after the
-command has ended is reported, but does not change the status.`
+was lost while the command ran, even if only the release finds that out. 64: wrong arguments or
+settings. A release that too few nodes confirm is reported, but does not change the status.`
 
-	examples = `  sh:          redlock run nightly-report -- ./report.sh --all
+	examples = `  sh:          redlock run --exit-held 0 --min-hold 5m nightly -- ./report.sh --all
                redlock run --exit-held 0 --min-hold 30s sync -- ./sync.sh    # cron, every minute
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --wait 30s deploy -- sh -c './build && ./install'
-  PowerShell:  redlock run --wait 30s nightly-report -- powershell -File report.ps1`
+  PowerShell:  redlock run --exit-held 0 --min-hold 5m nightly -- powershell -File report.ps1`
 )

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,16 +11,15 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // hold runs the command, and releases the lock after its end. It does not release it after a panic:
 // the command may run on.
 func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
-	select {
-	case s := <-signals: // it came in the moment of the grant
-		return errors.Join(cli.Exit(statusOfSignal(s), nil), r.free(lock))
-	default:
+	for range len(signals) { // they came in the moment of the grant
+		if err := r.interruption(<-signals); err != nil {
+			return errors.Join(err, r.free(lock))
+		}
 	}
 	g := newGuardian(lock, r)
 	if left := g.left(); left <= g.reserve { // we were stopped since the grant
@@ -39,12 +37,18 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	if err != nil {
 		return errors.Join(cli.Exit(child.NotStartedStatus(err), r.withHint(err)), r.free(lock))
 	}
+	if r.detached && r.wait.Option() != nil {
+		g.ready = time.Now().Add(startupTime)
+	}
 	failed := g.watch(c, signals)
 	lost := lock.Err()
 	if (r.verbose || r.app.Asks) && c.LeftOthers() {
 		r.tell("the command has ended, but processes that it started run on without the lock")
 	}
-	released := g.awaitRelease(signals, func() error { return r.release(lock, c.Status()) })
+	released := r.release(lock, c.Status(), func(step func() error) error { return g.awaitRelease(signals, step) })
+	if lost == nil && provesLoss(released, g.left()) {
+		lost = released
+	}
 	if c.Unkept() {
 		r.tell("lock-keeper, the process that watches redlock, was killed, so the command was killed too")
 	}
@@ -54,37 +58,13 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 	case lost != nil:
 		return cli.Exit(r.exitLost, fmt.Errorf("%w; the lock was lost while the command ran, so another "+
 			"command may have run at the same time", lost))
+	case errors.Is(released, redlock.ErrLost):
+		r.tell("the lock on %q ran out after the command had ended, but before it was released", lock.Key())
 	case released != nil:
 		r.tell("%w", released)
 	}
 	if status := c.Status(); status != 0 {
 		return cli.Exit(status, nil)
-	}
-	return nil
-}
-
-// release releases the lock. --min-hold keeps the key for its time. By default, a failed command
-// frees the key at once: a second try must find it free.
-func (r *run) release(lock *redlock.Lock, status int) error {
-	if r.scheduled && status != 0 {
-		return r.free(lock)
-	}
-	return lock.Release(context.Background())
-}
-
-// free releases the lock and its keys, --min-hold or not.
-func (r *run) free(lock *redlock.Lock) error {
-	ctx := context.Background()
-	err := lock.Release(ctx)
-	if err != nil || r.minHold == 0 {
-		return err
-	}
-	token := wire.Released(lock.Owner(), lock.Token())
-	for _, key := range lock.Keys() {
-		again, err := r.locker.Resume(ctx, key, token, r.ttl, redlock.KeepToken(), r.holders.Option())
-		if err == nil { // or its time is over
-			_ = again.Release(ctx)
-		}
 	}
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // try acquires the lock without waiting for a running command. It does wait out the last moment of
@@ -31,7 +30,8 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 		case <-time.After(rest + 2*time.Millisecond): // the nodes round down
 		}
 		// The new hold counts from our start, or the delays would add up from run to run.
-		options = append(r.options(), redlock.MinHold(max(time.Millisecond, r.minHold-time.Since(begun))))
+		r.keptUntil = begun.Add(r.minHold)
+		options = append(r.options(), redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
 	}
 }
 
@@ -41,7 +41,7 @@ func (r *run) lastMoment() time.Duration {
 	if r.scheduled {
 		return 0
 	}
-	return min(time.Second, r.minHold/5) + r.minHold/99 // 1% of the time on the nodes is for drift
+	return min(time.Second, r.minHold/5)
 }
 
 const unknownRest = time.Duration(1<<63 - 1)
@@ -59,7 +59,7 @@ func (r *run) restOfHold(ctx context.Context) time.Duration {
 			switch {
 			case !s.Held: // it has just expired, or other callers share the votes
 				rests[permit] = max(rests[permit], 10*time.Millisecond)
-			case wire.IsReleased(s.Token) && s.TTL >= 0:
+			case cli.IsFinished(s.Token, s.TTL):
 				rests[permit] = max(rests[permit], s.TTL)
 			default:
 				rests[permit] = unknownRest

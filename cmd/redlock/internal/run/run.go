@@ -7,17 +7,18 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
-// execute acquires the lock, runs the command and releases the lock. A signal before the command
-// starts ends the waiting.
+// execute acquires the lock, runs the command and releases the lock.
 func (r *run) execute() error {
 	r.messages = newPrinter(r.app.Err)
 	defer r.messages.close()
+	r.detached = !hasTerminal()
 	surviveBrokenPipes()
 	child.ReapOrphans()
 	signals := make(chan os.Signal, 16)
@@ -38,11 +39,8 @@ func (r *run) execute() error {
 	if r.fence {
 		options = append(options, redlock.WithFencing())
 	}
-	switch {
-	case r.verbose || r.app.Asks:
+	if r.verbose || r.app.Asks {
 		options = append(options, redlock.WithTrace(r.trace()))
-	case r.wait.Option() != nil:
-		options = append(options, redlock.WithTrace(cli.TellOutages(func(err error) { r.tell("%w", s.Explain(err)) })))
 	}
 	if r.locker, err = s.Open(options...); err != nil {
 		return err
@@ -65,23 +63,30 @@ func surviveBrokenPipes() {
 	}
 }
 
-// acquire waits for the lock, or for the first signal.
+// acquire waits for the lock, or for a signal that ends the waiting.
 func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var interrupted error
 	var listening sync.WaitGroup
 	listening.Go(func() {
-		select {
-		case s := <-signals:
-			interrupted = cli.Exit(statusOfSignal(s), nil)
-			cancel()
-		case <-ctx.Done():
+		defer cancel()
+		for interrupted == nil {
+			select {
+			case s := <-signals:
+				interrupted = r.interruption(s)
+			case <-ctx.Done():
+				return
+			}
 		}
 	})
 	if r.wait.Option() != nil && (r.verbose || r.app.Asks) {
 		listening.Go(func() { r.showWaiting(ctx, r.obstacle) })
 	}
 	lock, err := r.ask(ctx)
+	r.granted = time.Now()
+	if r.keptUntil.IsZero() {
+		r.keptUntil = r.granted.Add(r.minHold)
+	}
 	cancel()
 	listening.Wait() // from here on signals are for the command
 	switch {
@@ -97,14 +102,13 @@ func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 	if r.wait.Option() == nil {
 		return r.try(ctx)
 	}
-	return r.locker.AcquireAll(ctx, r.keys, r.ttl, r.options()...)
-}
-
-func statusOfSignal(s os.Signal) int {
-	if number, ok := s.(syscall.Signal); ok {
-		return 128 + int(number)
+	options := r.options()
+	if !r.verbose && !r.app.Asks { // or showWaiting tells
+		onWait, stop := cli.TellOutages(r.locker, func(err error) { r.tell("%w", r.nodes.Explain(err)) })
+		defer stop()
+		options = append(options, onWait)
 	}
-	return cli.ExitInterrupted
+	return r.locker.AcquireAll(ctx, r.keys, r.ttl, options...)
 }
 
 // notRun gives an acquire's error its exit status. With status 0 it is no failure, and only people

@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/redlocktest"
 )
 
 func TestASignalAtTheMomentOfTheGrantLeavesNoLockBehind(t *testing.T) {
@@ -45,4 +47,38 @@ func TestACommandDoesNotStartWithALockThatIsOverAlready(t *testing.T) {
 	err = r.hold(lock, nil)
 	require.Equal(t, 9, cli.StatusOf(err), "%v", err)
 	require.ErrorIs(t, err, redlock.ErrLost)
+}
+
+func TestReloadAtTheMomentOfTheGrantEndsOnlyARunWithATerminal(t *testing.T) {
+	const hup, term = syscall.SIGHUP, syscall.SIGTERM
+	for _, test := range []struct {
+		detached bool
+		pending  []os.Signal
+		want     int
+	}{
+		{true, []os.Signal{hup, hup}, child.ExitNotFound}, // it went on to start the command
+		{true, []os.Signal{hup, term}, 128 + int(term)},
+		{false, []os.Signal{hup}, 128 + int(hup)},
+	} {
+		l := redlocktest.Nodes(t, 3).Locker(redlock.WithNodeTimeout(20 * time.Second))
+		r := run{app: &cli.App{}, locker: l, command: []string{"no-such-command"}, ttl: time.Minute, detached: test.detached}
+		lock, err := l.TryAcquire(t.Context(), "job", r.ttl)
+		require.NoError(t, err)
+		signals := make(chan os.Signal, len(test.pending))
+		for _, s := range test.pending {
+			signals <- s
+		}
+		require.Equal(t, test.want, cli.StatusOf(r.hold(lock, signals)), test)
+	}
+}
+
+func TestValidityThatEndsBeforeTheReleaseProvesNoLoss(t *testing.T) {
+	printed(t, func(t *testing.T, r *run) {
+		lock, err := redlocktest.Nodes(t, 3).Locker().TryAcquire(t.Context(), "job", r.ttl)
+		require.NoError(t, err)
+		time.Sleep(r.ttl)
+		err = lock.Release(t.Context())
+		require.ErrorIs(t, err, redlock.ErrLost)
+		require.False(t, provesLoss(err, newGuardian(lock, r).left()))
+	})
 }

@@ -80,11 +80,6 @@ func (r *run) trace() *redlock.Trace {
 				r.note("%s: renewed again", r.named(r.keys...))
 			}
 		},
-		Released: func(_ context.Context, info redlock.ReleaseInfo) {
-			if info.Err == nil {
-				r.note("%s: released after %v", r.named(info.Key), cli.Rounded(info.Held))
-			}
-		},
 		NodeDown: func(node string, err error) {
 			if _, known := down.LoadOrStore(node, true); !known {
 				r.note("%s: %v", node, err)

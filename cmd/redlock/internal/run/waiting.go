@@ -22,8 +22,13 @@ const quietWait = 250 * time.Millisecond
 // obstacle is what keeps a waiting run from its lock.
 type obstacle struct {
 	key   string
-	state string // has no times or error texts, so it changes only when the situation does; "": unknown
+	state string // for people; "": unknown
+	id    string // stands for state in comparisons, if state includes a time
 	cause error  // nil if the key is merely held
+}
+
+func (o obstacle) isSame(other obstacle) bool {
+	return o.key == other.key && cmp.Or(o.id, o.state) == cmp.Or(other.id, other.state)
 }
 
 // showWaiting reports what look finds each second, until ctx ends. A terminal gets one line that is
@@ -43,7 +48,7 @@ func (r *run) showWaiting(ctx context.Context, look func(context.Context) obstac
 			return
 		}
 		columns := r.columns()
-		if now.state != "" && (now.state != last.state || now.key != last.key) {
+		if now.state != "" && !now.isSame(last) {
 			last = now
 			if now.cause != nil {
 				r.tell("%w", cli.StillTrying(r.nodes.Explain(now.cause)))
@@ -67,21 +72,21 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 		states, err := r.locker.InspectPermits(ctx, key, r.holders.Permits())
 		if len(states) == 1 {
 			if blocked := cli.Blocked(states[0]); blocked != nil {
-				return obstacle{key, "not a lock, still trying", blocked}
+				return obstacle{key: key, state: "not a lock, still trying", cause: blocked}
 			}
 		}
 		if err != nil {
-			return obstacle{key, outage, cmp.Or(r.lastOutage(), err)}
+			return obstacle{key: key, state: outage, cause: cmp.Or(r.lastOutage(), err)}
 		}
-		if who := cli.HolderNames(states); who != "" {
-			found = obstacle{key: key, state: "held by " + who}
+		if o := cli.OccupantsOf(states); o.String() != "" {
+			found = obstacle{key: key, state: o.String(), id: o.ID()}
 		}
 		if !slices.ContainsFunc(states, func(s *redlock.State) bool { return !s.Held }) {
 			return found
 		}
 	}
 	if err := r.lastOutage(); err != nil { // nodes that have just restarted answer, but have no vote
-		return obstacle{r.keys[0], outage, err}
+		return obstacle{key: r.keys[0], state: outage, cause: err}
 	}
 	return found
 }

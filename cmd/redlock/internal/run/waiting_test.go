@@ -41,6 +41,20 @@ func TestTerminalShowsHolderInOneLineThatIsErased(t *testing.T) {
 	assert.Regexp(t, `^[^\n]*\r +\r$`, out)
 }
 
+func TestVerboseWaitTellsOnceThatTheJobHasFinished(t *testing.T) {
+	out := printed(t, func(t *testing.T, r *run) {
+		nodes := redlocktest.Nodes(t, 3)
+		r.locker = nodes.Locker()
+		lock, err := nodes.Locker().TryAcquire(t.Context(), "job", r.ttl, redlock.Owner("web1"), redlock.MinHold(time.Minute))
+		require.NoError(t, err)
+		time.AfterFunc(5*time.Second, func() { assert.NoError(t, lock.Release(t.Context())) })
+		require.NoError(t, r.wait.Set("forever"))
+		_, err = r.acquire(nil)
+		require.NoError(t, err)
+	})
+	assert.Regexp(t, `^.*waiting; held by web1\n.*waiting; finished, kept until [\d:]+ after a run by web1\n$`, out)
+}
+
 func TestDrawnLineNeverWraps(t *testing.T) {
 	assert.Equal(t, "abcdefg…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("abcdefghijkl", 12) }))
 	assert.Equal(t, "日日日日…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("日日日日日日", 12) }))
@@ -53,7 +67,7 @@ func TestVerboseWaitPrintsOneLinePerState(t *testing.T) {
 		looks := 0
 		r.showWaiting(ctx, func(context.Context) obstacle {
 			if looks++; looks/20 == 1 {
-				return obstacle{"job", "no quorum", fmt.Errorf("failure %d", looks)}
+				return obstacle{key: "job", state: "no quorum", cause: fmt.Errorf("failure %d", looks)}
 			}
 			return obstacle{key: "job", state: "held by web1"}
 		})
@@ -99,11 +113,13 @@ func TestStartWaitsOnlyForLastMomentOfHold(t *testing.T) {
 		running, scheduled bool
 		want               error
 	}{
-		"last second":  {hold: time.Minute, rest: 900 * ms},
-		"before it":    {hold: time.Minute, rest: 1100 * ms, want: redlock.ErrHeld},
-		"short hold":   {hold: time.Second, rest: 500 * ms, want: redlock.ErrHeld},
-		"default hold": {hold: time.Second, rest: 100 * ms, scheduled: true, want: redlock.ErrHeld},
-		"command runs": {hold: time.Minute, rest: 500 * ms, running: true, want: redlock.ErrHeld},
+		"last second":            {hold: time.Minute, rest: 900 * ms},
+		"before it":              {hold: time.Minute, rest: 1100 * ms, want: redlock.ErrHeld},
+		"long hold, last second": {hold: 10 * time.Minute, rest: 900 * ms},
+		"long hold, before it":   {hold: 10 * time.Minute, rest: 1100 * ms, want: redlock.ErrHeld},
+		"short hold":             {hold: time.Second, rest: 500 * ms, want: redlock.ErrHeld},
+		"default hold":           {hold: time.Second, rest: 100 * ms, scheduled: true, want: redlock.ErrHeld},
+		"command runs":           {hold: time.Minute, rest: 500 * ms, running: true, want: redlock.ErrHeld},
 	} {
 		printed(t, func(t *testing.T, r *run) {
 			r.locker, r.minHold, r.scheduled = redlocktest.Nodes(t, 3).Locker(), test.hold, test.scheduled
@@ -113,8 +129,10 @@ func TestStartWaitsOnlyForLastMomentOfHold(t *testing.T) {
 				require.NoError(t, lock.Release(t.Context()))
 			}
 			time.Sleep(test.hold - test.rest)
+			begun := time.Now()
 			_, err = r.try(t.Context())
 			assert.ErrorIs(t, err, test.want, name)
+			assert.Less(t, time.Since(begun), time.Second, name)
 		})
 	}
 }

@@ -1,0 +1,40 @@
+package run
+
+import (
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+)
+
+// startupTime is how long the command of a standby is spared reload signals. Their sender cannot know
+// that the standby has just taken over.
+const startupTime = 250 * time.Millisecond
+
+// asksToEnd is false for the signals that make a service reload its settings or reopen its logs.
+func asksToEnd(s os.Signal) bool {
+	return s == os.Interrupt || s == syscall.SIGTERM || s == syscall.SIGQUIT
+}
+
+// hasTerminal must be called early, because a terminal that has hung up no longer looks like one.
+func hasTerminal() bool {
+	return slices.ContainsFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, func(f *os.File) bool {
+		return term.IsTerminal(int(f.Fd()))
+	})
+}
+
+// interruption returns the exit status for a signal that arrives before the command starts, or nil to
+// go on. A reload reaches the service on every machine, and a standby has nothing to reload.
+func (r *run) interruption(s os.Signal) error {
+	if r.detached && !asksToEnd(s) {
+		return nil
+	}
+	if number, ok := s.(syscall.Signal); ok {
+		return cli.Exit(128+int(number), nil)
+	}
+	return cli.Exit(cli.ExitInterrupted, nil)
+}

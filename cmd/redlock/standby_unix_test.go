@@ -1,0 +1,56 @@
+//go:build unix
+
+package main
+
+import (
+	"bufio"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+)
+
+func TestStandbyOutlivesReloadSignalsAndTakesOver(t *testing.T) {
+	heedSignals(t)
+	servers, i := embedded(t, 1)
+	node := servers[0]
+	put(t, "job", token, time.Hour, node)
+	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--wait", "forever", "job", "--", "sh", "-c", "sleep 0.5; echo ran")
+	output := startWithOutput(t, c)
+	awaitAttempts := func() {
+		before := node.CommandCount()
+		require.Eventually(t, func() bool { return node.CommandCount() > before+20 }, roletest.Patience, time.Millisecond)
+	}
+	awaitAttempts()
+	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2} {
+		require.NoError(t, c.Process.Signal(s))
+	}
+	awaitAttempts()
+	node.Del("job")
+	assert.Equal(t, "ran\n", roletest.ReadAll(t, output), "the signals are not saved for the command")
+	assert.NoError(t, c.Wait())
+}
+
+func TestStandbyTellsWhyThereIsNoQuorum(t *testing.T) {
+	t.Parallel()
+	servers, i := embedded(t, 3)
+	put(t, "held", token, time.Hour, servers...)
+	servers[0].RequireAuth("secret")
+	servers[1].RequireAuth("secret")
+	var outputs []*bufio.Reader
+	for _, line := range []string{"run free -- true", "run held -- true", "acquire held --ttl 1m"} {
+		c := redlockCommand(i.env["REDLOCK_NODES"], "", slices.Insert(strings.Fields(line), 1, "--wait", "forever")...)
+		c.Path = "/bin/sh"
+		c.Args = append([]string{"sh", "-c", `exec "$0" "$@" 2>&1`}, c.Args...)
+		outputs = append(outputs, startWithOutput(t, c))
+	}
+	for _, output := range outputs {
+		assert.Regexp(t, "no quorum.*set REDLOCK_PASSWORD.*still trying", roletest.ReadLine(t, output))
+	}
+}
