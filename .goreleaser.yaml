@@ -17,22 +17,26 @@ builds:
     goos: [linux, darwin, windows]
     goarch: [amd64, arm64]
     mod_timestamp: "{{ .CommitTimestamp }}"
-  - id: bench
+  - &bench
+    id: redlock-bench
     main: ./bench
-    binary: bench # as go install names it
+    binary: redlock-bench
     env: [CGO_ENABLED=0, GOFLAGS=-buildvcs=true] # with the version for --version
     flags: [-trimpath]
     ldflags: [-s -w]
     goos: [linux, darwin, windows]
     goarch: [amd64, arm64]
     mod_timestamp: "{{ .CommitTimestamp }}"
+  - <<: *bench
+    id: bench
+    binary: bench # as go install names it
 archives:
   - formats: [tar.gz]
     format_overrides: [{goos: windows, formats: [zip]}]
     files: [LICENSE, README.md, CHANGELOG.md, {src: "dist-extra/*", dst: extra}]
 nfpms:
   - formats: [deb, rpm]
-    ids: [redlock] # "bench" is too general a name for /usr/bin
+    ids: [redlock, redlock-bench] # "bench" is too general a name for /usr/bin
     package_name: redlock
     maintainer: redlock-go <redlock-go@users.noreply.github.com>
     description: Locks on a quorum of Redis nodes, for the command line

@@ -28,7 +28,7 @@ race:
 # All tests of the adapters, also the long ones, on real servers.
 contrib:
 	@set -e; for module in contrib/*/; do \
-		(cd "$$module" && REDLOCK_REQUIRE_SERVERS=1 go test -count=1 ./...); \
+		(cd "$$module" && REDLOCK_LONG_TESTS=1 REDLOCK_REQUIRE_SERVERS=1 go test -count=1 ./...); \
 	done
 
 # All tests as Windows programs, under wine, on real servers of this machine.

@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-        with: {fetch-depth: 0} # some steps compare with the released commit
+        with: {fetch-depth: 0} # some steps compare with the released commits
       - uses: actions/setup-go@v6
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends prometheus redis-server spin

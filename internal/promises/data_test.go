@@ -33,7 +33,7 @@ const (
 var keys = []string{"plain", "{tagged}:key"}
 
 func TestOldLocksAreRespectedAndResumed(t *testing.T) {
-	forEachFormat(t, func(t *testing.T, old version) {
+	forEach(t, formats(t), func(t *testing.T, old version) {
 		n := startNodes(t)
 		before, now := n.peer(t, old, polling), n.peer(t, current, polling)
 		fence, token := before.do("try", "key")
@@ -51,7 +51,7 @@ func TestOldLocksAreRespectedAndResumed(t *testing.T) {
 
 func TestOldFencesAreContinued(t *testing.T) {
 	const lead = 3600e6 // an hour: fences follow the clock, so they would grow even if nobody read them
-	forEachFormat(t, func(t *testing.T, old version) {
+	forEach(t, formats(t), func(t *testing.T, old version) {
 		n := startNodes(t)
 		before, now := n.peer(t, old, polling), n.peer(t, current, polling)
 		for _, key := range keys {
@@ -72,12 +72,12 @@ func TestOldFencesAreContinued(t *testing.T) {
 	})
 }
 
-// With the released version, only a wake-up ends the wait in time, so both sides must agree on the
+// With a released version, only a wake-up ends the wait in time, so both sides must agree on the
 // gate and the list. Older formats have lists of their own, and their waiters are served by polling.
 func TestWaitersAreServedAcrossVersions(t *testing.T) {
-	forEachFormat(t, func(t *testing.T, old version) {
+	forEach(t, formats(t), func(t *testing.T, old version) {
 		n, backoff := startNodes(t), polling
-		if old == released(t) {
+		if slices.Contains(released(t), old) {
 			backoff = notPolling
 		}
 		holder, waiter := n.peer(t, old, backoff), n.peer(t, current, backoff)
@@ -96,11 +96,11 @@ func TestWaitersAreServedAcrossVersions(t *testing.T) {
 }
 
 func TestReleasedAndCurrentLockersRunSideBySide(t *testing.T) {
-	old := released(t)
+	versions := append(released(t), current)
 	n := startNodes(t)
 	var holders, last atomic.Int64
 	var group sync.WaitGroup
-	for _, v := range []version{old, current, old, current} {
+	for _, v := range slices.Repeat(versions, 2) {
 		group.Go(func() { // t.Parallel would run only as many as there are cores
 			t.Run(string(v), func(t *testing.T) {
 				p := n.peer(t, v, polling)
@@ -123,8 +123,10 @@ type nodes struct {
 	clients []*redis.Client
 }
 
-func startNodes(t *testing.T) (n nodes) {
-	for _, server := range redistest.ForTest(t, 3) {
+func startNodes(t *testing.T) nodes { return connect(t, redistest.ForTest(t, 3)) }
+
+func connect(t *testing.T, servers []*redistest.Server) (n nodes) {
+	for _, server := range servers {
 		client := redis.NewClient(&redis.Options{Addr: server.Addr(), ReadTimeout: patience})
 		t.Cleanup(func() { _ = client.Close() })
 		n.urls, n.clients = append(n.urls, server.URL()), append(n.clients, client)
@@ -148,7 +150,8 @@ func sideKey(node *redis.Client, key, suffix string) string {
 func (n nodes) listens(key string) bool {
 	ctx := context.Background()
 	return slices.ContainsFunc(n.clients, func(node *redis.Client) bool {
-		return slices.ContainsFunc(node.ZRange(ctx, sideKey(node, key, "waiters"), 0, -1).Val(), func(channel string) bool {
+		return slices.ContainsFunc(node.ZRange(ctx, sideKey(node, key, "waiters"), 0, -1).Val(), func(entry string) bool {
+			channel, _, _ := strings.Cut(entry, " ")
 			return node.PubSubNumSub(ctx, channel).Val()[channel] > 0
 		})
 	})

@@ -16,8 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestReleasedFlagsAreAccepted(t *testing.T) {
-	old := released(t)
+func TestReleasedFlagsAreAccepted(t *testing.T) { forEach(t, released(t), flagsAreAccepted) }
+
+func flagsAreAccepted(t *testing.T, old version) {
 	mentioned := regexp.MustCompile(`[ \[](--?[a-z][a-z-]*)`)
 	unknown := regexp.MustCompile(`unknown (shorthand )?flag|not defined`)
 	for _, line := range []string{
@@ -39,8 +40,9 @@ func TestReleasedFlagsAreAccepted(t *testing.T) {
 }
 
 // This test reads the source, because many fields and metrics appear only after a fault.
-func TestReleasedNamesRemain(t *testing.T) {
-	old := released(t)
+func TestReleasedNamesRemain(t *testing.T) { forEach(t, released(t), namesRemain) }
+
+func namesRemain(t *testing.T, old version) {
 	const tags = `json:"[\w.-]+`
 	for dir, pattern := range map[string]string{
 		"cmd/redlock":           tags + `|"REDLOCK_\w+"`,
@@ -77,8 +79,10 @@ func (v version) count(t *testing.T, dir, pattern string) map[string]int {
 }
 
 func TestScriptsSeeTheSameStatusesAndJSON(t *testing.T) {
-	before, now := script(t, released(t)), script(t, current)
-	assert.Empty(t, slices.DeleteFunc(before, func(s string) bool { return slices.Contains(now, s) }), "no longer seen")
+	forEach(t, released(t), func(t *testing.T, old version) {
+		before, now := script(t, old), script(t, current)
+		assert.Empty(t, slices.DeleteFunc(before, func(s string) bool { return slices.Contains(now, s) }), "no longer seen")
+	})
 }
 
 // script takes a lock through its life, and returns the exit statuses and JSON fields of all steps.
@@ -109,6 +113,11 @@ func script(t *testing.T, v version) (seen []string) {
 	redlock(fmt.Sprint("renew key --ttl 1h --json --token ", token))
 	redlock(fmt.Sprint("release key --token ", token))
 	redlock(fmt.Sprint("renew key --ttl 1h --token ", token))
+	redlock("run nightly --ttl 1h --min-hold 1h -- true")
+	redlock("run nightly --ttl 1h --min-hold 1h -- true")
+	redlock("status nightly --json")
+	redlock("ttl nightly")
+	redlock("release nightly --force --yes")
 	return seen
 }
 
@@ -129,7 +138,7 @@ func fields(path string, value any) []string {
 }
 
 func TestOldConfigLeadsToTheSameLock(t *testing.T) {
-	forEachFormat(t, func(t *testing.T, old version) {
+	forEach(t, formats(t), func(t *testing.T, old version) {
 		n := startNodes(t)
 		var others []string // without a value, which is enough to have an unknown setting refused
 		for declared := range old.count(t, "cmd/redlock", `yaml:"[\w-]+|"[\w-]+": &s\.`) {
@@ -147,7 +156,7 @@ func TestOldConfigLeadsToTheSameLock(t *testing.T) {
 }
 
 func TestOldBenchDocumentsAreRead(t *testing.T) {
-	forEachFormat(t, func(t *testing.T, old version) {
+	forEach(t, formats(t), func(t *testing.T, old version) {
 		var o outcome
 		for end := time.Now().Add(patience); o.stdout == ""; { // on a busy machine, a run may fail to start
 			require.True(t, time.Now().Before(end), o.stderr)

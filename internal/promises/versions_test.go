@@ -18,9 +18,9 @@ type version string
 
 const current version = "current"
 
-// formats returns the commits whose data must be understood, beginning with the released one.
-func formats(t *testing.T) (all []version) {
-	for commit := range strings.FieldsSeq(os.Getenv("PROMISES_COMMITS")) {
+// commits returns the versions in a variable that scripts/promises sets.
+func commits(t *testing.T, variable string) (all []version) {
+	for commit := range strings.FieldsSeq(os.Getenv(variable)) {
 		all = append(all, version(commit))
 	}
 	if all == nil {
@@ -29,10 +29,13 @@ func formats(t *testing.T) (all []version) {
 	return all
 }
 
-func released(t *testing.T) version { return formats(t)[0] }
+func released(t *testing.T) []version { return commits(t, "PROMISES_RELEASED") }
 
-func forEachFormat(t *testing.T, test func(t *testing.T, old version)) {
-	for _, old := range formats(t) {
+// formats returns the commits whose data must be understood, including the released ones.
+func formats(t *testing.T) []version { return commits(t, "PROMISES_FORMATS") }
+
+func forEach(t *testing.T, versions []version, test func(t *testing.T, old version)) {
+	for _, old := range versions {
 		t.Run(string(old), func(t *testing.T) { test(t, old) })
 	}
 }
