@@ -225,6 +225,8 @@ func TestAKeyThatAnOwedReleaseRemovedIsNoLoss(t *testing.T) {
 		release, _ := k.endByRelease(k.clock())
 		k.mu.Unlock()
 		renewal.Answer(&renewal.calls[0].Call, cutOffAnswer)
+		time.Sleep(time.Millisecond)
+		w.keyless("job")
 		require.NoError(t, k.awaitRelease(release, k.deadline(k.clock(), time.Second)))
 	})
 }

@@ -448,3 +448,19 @@ func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
 		}
 	}
 }
+
+func TestALockWhoseRestoreWasRefusedEndsWithoutAnotherAnswer(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		var cut atomic.Bool
+		k := w.hold(w.openBehind(&cut), "job", time.Minute)
+		time.Sleep(time.Second)
+		w.all(func(f *fakeNode) { f.RestartEmpty(); f.store("job", newToken("former"), time.Second) })
+		rival := w.open()
+		time.Sleep(500 * time.Millisecond)
+		cut.Store(true)
+		w.all((*fakeNode).Cut)
+		time.Sleep(time.Second)
+		w.hold(rival, "job", time.Minute)
+		require.ErrorIs(t, k.Err(), ErrLost)
+	})
+}
