@@ -48,6 +48,10 @@ func (a *actor) once() {
 	l, name := a.current, fmt.Sprintf("%s-%d.%d", a.name(), a.id, a.counter)
 	a.locker.mu.Unlock()
 	a.counter++
+	if a.plan.recipes > 0 && chance(a.rng, a.plan.recipes) {
+		a.recipe(l, name)
+		return
+	}
 	ttl := a.drawTTL()
 	o := a.check.asks(a.locker, name, a.drawPermits(), a.drawKeys()...)
 	lock := a.acquire(l, o, ttl)

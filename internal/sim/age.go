@@ -21,7 +21,7 @@ func (f *finale) age() {
 		return
 	}
 	for _, l := range f.lockers {
-		c.bounded(l.name(), "close", 4*f.plan.timeout(), l.close)
+		c.close(l)
 		l.machine.set(time.Since(l.machine.Today()))
 		time.Sleep(time.Millisecond)
 	}
@@ -41,7 +41,7 @@ func (f *finale) age() {
 			time.Sleep(4 * l.way())
 			c.release(o)
 		}
-		c.bounded(l.name(), "close", 4*f.plan.timeout(), l.close)
+		c.close(l)
 		time.Sleep(a.wait)
 	}
 	for _, l := range f.cast {

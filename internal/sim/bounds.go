@@ -26,6 +26,9 @@ const (
 // largestTTL is the longest TTL that any locker asks for.
 func (p plan) largestTTL() time.Duration { return max(2*p.ttl, p.longTTL) }
 
+// longestHold is the longest MinHold of an actor.
+func (p plan) longestHold() time.Duration { return 2 * p.ttl }
+
 // window is how long the restart guard withholds votes, by the locker's clock.
 func (p plan) window() time.Duration { return p.largestTTL()*102/100 + 4*time.Millisecond }
 

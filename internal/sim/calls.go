@@ -63,6 +63,9 @@ func (c *calls) release(o *operation) {
 	c.check.log.add(o.name, "released: %v", err)
 }
 
+// close closes a locker's Locker.
+func (c *calls) close(l *locker) { c.bounded(l.name(), "close", 4*l.plan.timeout(), l.close) }
+
 // discard releases a handle whose lock has been resumed. Otherwise it might restore its token.
 func (c *calls) discard(who string, former *redlock.Lock) {
 	var err error

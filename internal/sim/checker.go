@@ -25,6 +25,7 @@ const (
 	RenewalHolds Rule = "RenewalHolds" // a renewal succeeds only if a quorum still held the token
 	HeldIsKept   Rule = "HeldIsKept"   // nobody deletes the token of a lock that is held
 	FencesGrow   Rule = "FencesGrow"   // a fence is larger than those of earlier locks
+	ResultIsTrue Rule = "ResultIsTrue" // Do, TryDo and Lead tell whether the function ran, and whether the lock was lost
 	WaitersLeave Rule = "WaitersLeave" // a minute after the end no node has a waiting list or a promise
 	TieIsSettled Rule = "TieIsSettled" // without faults, one of several callers that ask together gets a free key
 	LocksLive    Rule = "LocksLive"    // … a lock that renews itself is not lost
@@ -36,6 +37,12 @@ const (
 	KeysOutlast   Rule = "KeysOutlast"   // … a quorum keeps the keys of a lock for as long as it is valid
 	NoVoteNoKey   Rule = "NoVoteNoKey"   // … only holders set keys on a node in the grace period after its restart
 	MinHoldLasts  Rule = "MinHoldLasts"  // … a released key is not granted before the end of its MinHold
+
+	TickRuns      Rule = "TickRuns"      // with a minority at fault, each tick of a schedule runs
+	TickRunsOnce  Rule = "TickRunsOnce"  // … on one machine only
+	LeaderStays   Rule = "LeaderStays"   // … a leader keeps its lock until it has stopped, at shutdown or for MaxHold
+	OneLeader     Rule = "OneLeader"     // … the functions of leaders never overlap if they stop within a quarter of the TTL
+	LeaderFollows Rule = "LeaderFollows" // … and the next one begins within election.vacancy
 )
 
 // Violation is a rule that was broken.
@@ -68,6 +75,7 @@ type checker struct {
 	tokens     map[string]int          // by owner: how many were seen
 	aliases    map[string]string       // by token
 	excused    map[string]bool         // by node and token: stored too late to be undone
+	closed     map[string]bool         // by name of a Locker: nobody pays what it owes
 	fences     *fences
 	hands      map[string]*handOvers // by waiting list, in the finale
 	reserved   map[string]time.Time  // by key: the end of its MinHold
@@ -83,7 +91,7 @@ func newChecker(p plan, log *eventLog) *checker {
 		operations: make(map[string]*operation), holders: make(map[string][]*operation),
 		tokens: make(map[string]int), aliases: make(map[string]string),
 		stored: make(map[string]int), early: make(map[string]string),
-		holdings: make(map[string][]holding), excused: make(map[string]bool),
+		holdings: make(map[string][]holding), excused: make(map[string]bool), closed: make(map[string]bool),
 		mistakes: make(mistakes), hands: make(map[string]*handOvers), reserved: make(map[string]time.Time),
 	}
 }
@@ -212,11 +220,7 @@ func (c *checker) held(o *operation, begin time.Time) {
 func (c *checker) closes(locker string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for name, o := range c.operations {
-		if strings.HasPrefix(name, locker) {
-			o.orphaned = true
-		}
-	}
+	c.closed[locker] = true
 }
 
 // late notes a call that took too long.
@@ -244,6 +248,7 @@ func (c *checker) executed(e execution) {
 		c.met[e.client] = time.Now()
 	}
 	c.deleted(e)
+	c.receives(e)
 	c.mistakes.executed(e)
 	c.fences.executed(e)
 }
@@ -311,7 +316,7 @@ func (c *checker) leftover(n *node, key, token string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.operations[owner(token)]
-	if o != nil && o.ended(token) && !o.orphaned && o.offered == nil && !c.excused[excuse(n.id, token)] {
+	if o != nil && o.ended(token) && !c.closed[o.locker()] && o.offered == nil && !c.excused[excuse(n.id, token)] {
 		c.violate(KeysEnd, "%s still has the token of %s under %q", n.name, o.name, key)
 	}
 }

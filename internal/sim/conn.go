@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -21,7 +22,8 @@ type conn struct {
 	wire    *wire
 	client  int
 	session *session
-	flow    flow // upwards
+	flow    flow         // upwards
+	read    atomic.Int64 // bytes
 
 	mu       sync.Mutex
 	inbox    []byte
@@ -98,6 +100,7 @@ func (c *conn) take(b []byte) (n int, wait time.Duration, err error) {
 	case len(c.inbox) > 0:
 		n = copy(b, c.inbox)
 		c.inbox = c.inbox[n:]
+		c.read.Add(int64(n))
 		return n, 0, nil
 	case c.failure != nil:
 		return 0, 0, c.failure
@@ -152,6 +155,7 @@ func (c *conn) Close() error {
 	c.mu.Unlock()
 	c.rouse()
 	if !closed {
+		c.wire.breaks.Add(1)
 		c.wire.up.finish(&c.flow, func() { c.session.receive(nil, false) })
 	}
 	return nil

@@ -41,12 +41,15 @@ var plots = []plot{
 	{"power cut", 6, nil, (*episode).powerCut},
 	{"busy power cuts", 1, (*plan).bustle, (*episode).busyPowerCuts},
 	{"slow vote", 1, nil, (*episode).slowVote},
-	{"absent holder", 2, nil, (*episode).absentHolder},
+	{"absent holder", 2, (*plan).holdLong, (*episode).absentHolder},
 	{"rolling restart", 1, (*plan).roll, func(e *episode) { e.maintain(e.calls) }},
 	{"new deployment", 1, (*plan).deploy, (*episode).newDeployment},
 	{"corrected clocks", 2, (*plan).correctClocks, (*episode).correctedClocks},
 	{"paused machine", 3, nil, (*episode).pausedMachine},
 	{"heirs", 3, nil, (*episode).heirs},
+	{"stale snapshots", 2, func(p *plan, _ *rand.Rand) { p.permits = 1 }, (*episode).staleSnapshots},
+	{"schedule", 5, (*plan).schedule, (*episode).schedule},
+	{"leaders", 4, (*plan).scatter, (*episode).leaders},
 }
 
 // drawPlot draws the plot of a seed, unless part names one.
@@ -67,7 +70,7 @@ func drawPlot(seed uint64, part string) plot {
 func (p plan) quiet(rng *rand.Rand) plan {
 	q := plan{
 		seed: p.seed, nodes: p.nodes, modern: p.modern, hidden: p.hidden, lazy: p.lazy, fenced: p.fenced,
-		lockers: 4, speller: -1, stray: -1, nearby: true, permits: min(p.permits, 3),
+		lockers: 4, speller: -1, stray: -1, staged: true, permits: min(p.permits, 3),
 		nodeTimeout: p.nodeTimeout, ttl: between(rng, 6*time.Second, 30*time.Second),
 	}
 	if q.hidden && chance(rng, 0.3) {
@@ -151,7 +154,7 @@ func (e *episode) renew(o *operation, ttl time.Duration) bool {
 
 // restartProcess replaces a Locker by one that knows nothing about the nodes.
 func (e *episode) restartProcess(l *locker) {
-	e.calls.bounded(l.name(), "close", 4*e.plan.timeout(), l.close)
+	e.calls.close(l)
 	time.Sleep(time.Millisecond)
 	l.reopen()
 	time.Sleep(time.Microsecond)

@@ -14,7 +14,8 @@ type execution struct {
 	client int
 	args   []string
 	reply  words.Value
-	late   bool // the network had kept the command for more than two node timeouts
+	isRead func() bool // reports whether the client has read the reply
+	late   bool        // the network had kept the command for more than two node timeouts
 	wakes  []wakeUp
 
 	locks

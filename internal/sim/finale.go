@@ -259,7 +259,7 @@ func (f *finale) exit() (dead *locker) {
 	scenes[0].finish()
 	if len(f.cast) > 2 {
 		l := f.cast[2]
-		f.calls.bounded(l.name(), "close", 4*f.plan.timeout(), l.close)
+		f.calls.close(l)
 		time.Sleep(f.way)
 	}
 	scenes[1].cancel()

@@ -17,6 +17,9 @@ func guardOptions(p plan, s Settings) []redlock.Option {
 	case p.strict:
 		mode = redlock.GuardStrict
 	}
+	if p.unlimited {
+		return []redlock.Option{redlock.WithRestartGuard(mode)}
+	}
 	return []redlock.Option{redlock.WithRestartGuard(mode), redlock.WithMaxTTL(p.largestTTL())}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -228,6 +229,7 @@ func (l *link) cross(ctx context.Context, f flow) error {
 // wire is both directions between one client and one node.
 type wire struct {
 	up, down *link
+	breaks   atomic.Int64 // connections that the client has given up
 
 	mu    sync.Mutex
 	dials [lanes]int

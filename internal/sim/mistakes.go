@@ -21,13 +21,17 @@ func (w *weather) mistake(node int) *fault {
 	case 0:
 		return &fault{text: fmt.Sprintf("FLUSHALL on node %d", node), begin: func() { w.lose(node) }}
 	case 1:
-		return &fault{text: fmt.Sprintf("DEL %s on every node", key), begin: func() {
-			for i := range w.nodes {
-				w.lose(i, key)
-			}
-		}}
+		return w.deleteEverywhere(key)
 	}
 	return &fault{text: fmt.Sprintf("DEL %s on node %d", key, node), begin: func() { w.lose(node, key) }}
+}
+
+func (w *weather) deleteEverywhere(key string) *fault {
+	return &fault{text: fmt.Sprintf("DEL %s on every node", key), begin: func() {
+		for i := range w.nodes {
+			w.lose(i, key)
+		}
+	}}
 }
 
 // lose deletes keys on a node, or all of them if none is named.

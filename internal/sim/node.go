@@ -29,21 +29,22 @@ type node struct {
 	clock    nodeClock
 	observer func(execution)
 
-	mu       sync.Mutex
-	data     *miniredis.Miniredis
-	scripts  scripts
-	sessions []*session
-	hangs    int           // the number of faults that stop the process now
-	crashes  int           // the number of faults that have ended it
-	silent   bool          // the machine is down too, so nobody refuses connections
-	backlog  []parcel      // the data in the sockets of a hung process
-	labour   time.Duration // the time for one command
-	free     time.Time     // when the node has executed all that has arrived
-	restarts int
-	loaded   int       // keys that survived the last restart
-	started  time.Time // of the process, by the node's clock
-	modern   bool      // it tells server_time_usec
-	report   report
+	mu        sync.Mutex
+	data      *miniredis.Miniredis
+	scripts   scripts
+	sessions  []*session
+	hangs     int           // the number of faults that stop the process now
+	crashes   int           // the number of faults that have ended it
+	silent    bool          // the machine is down too, so nobody refuses connections
+	backlog   []parcel      // the data in the sockets of a hung process
+	labour    time.Duration // the time for one command
+	free      time.Time     // when the node has executed all that has arrived
+	restarts  int
+	deletions int       // by drop
+	loaded    int       // keys that survived the last restart
+	started   time.Time // of the process, by the node's clock
+	modern    bool      // it tells server_time_usec
+	report    report
 
 	subscribers map[string][]*session // by channel
 	published   []wakeUp              // by the present command
@@ -178,6 +179,7 @@ func (n *node) execute(s *session, args []string, late bool) execution {
 	e.before = n.stored(e.keys)
 	n.published, n.executing = nil, e.list
 	e.reply = n.run(s, args)
+	e.isRead = s.mark()
 	e.wakes = n.published
 	e.after, e.numbers = n.stored(e.keys), n.numbers(e.fences)
 	return e

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -23,8 +24,8 @@ type operation struct {
 	released time.Time     // when Release was called
 	renewals []time.Time   // when those that succeeded began
 	patience time.Duration // after which all nodes have answered a renewal, or are not counted
-	orphaned bool          // its locker was closed: nobody pays what it owes
-	surplus  bool          // mistakes of operators made it a second holder
+	receipts [maxNodes]receipt
+	surplus  bool // mistakes of operators made it a second holder
 
 	// The actor's own.
 	renewed bool // automatically
@@ -42,6 +43,12 @@ func (o *operation) wasOffered(token string) bool { return slices.Contains(o.off
 
 // isOver reports whether the lock was released, or the holder knows that it is lost.
 func (o *operation) isOver() bool { return !o.released.IsZero() || isDone(o.lock) }
+
+// locker returns the name of the Locker that was called.
+func (o *operation) locker() string {
+	name, _, _ := strings.Cut(o.name, "-")
+	return name
+}
 
 func (o *operation) quorum() int { return len(o.nodes)/2 + 1 }
 

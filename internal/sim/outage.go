@@ -70,6 +70,7 @@ func (n *node) drop(keys ...string) map[string]string {
 	if len(keys) == 0 {
 		keys = n.data.Keys()
 	}
+	n.deletions++
 	values := make(map[string]string)
 	for _, key := range keys {
 		if value, err := n.data.Get(key); err == nil {

@@ -47,12 +47,14 @@ type plan struct {
 	lazy        int           // the timeout of clients that ignore ctx, in node timeouts; 0: they are tuned
 	backoffBase time.Duration // with backoffMax; 0 for the defaults
 	backoffMax  time.Duration
-	rates       []int // of the nodes' clocks, in ppm
-	lags        []int // of the lockers' clocks, 0 or below
-	young       bool  // the nodes have only just been started
-	strict      bool  // GuardStrict instead of GuardAuto
-	modern      bool  // the nodes tell server_time_usec, as from Redis 7 on
-	nearby      bool  // no locker is far from the nodes
+	rates       []int         // of the nodes' clocks, in ppm
+	lags        []int         // of the lockers' clocks, 0 or below
+	young       bool          // the nodes have only just been started
+	strict      bool          // GuardStrict instead of GuardAuto
+	unlimited   bool          // no WithMaxTTL, so that a MinHold can outlast the guard window
+	modern      bool          // the nodes tell server_time_usec, as from Redis 7 on
+	staged      bool          // the plan of an episode
+	reach       time.Duration // how far a locker may be from the nodes; 0: all are near
 	delay       time.Duration
 	delaySpread time.Duration
 	jitter      time.Duration
@@ -71,6 +73,7 @@ type plan struct {
 
 	pairs     float64         // the chance that an acquire is for two keys
 	handsOn   float64         // the chance that another locker resumes a lock
+	recipes   float64         // the chance that an actor calls Do, TryDo or Lead
 	fenced    bool            // all lockers use fences
 	skews     []time.Duration // how much the lockers' times of day are ahead, up to a second
 	unguarded bool            // GuardOff
@@ -150,6 +153,8 @@ func newPlan(seed uint64) plan {
 	p.number(stream(seed, "fences"))
 	p.pair(stream(seed, "pairs"))
 	p.handsOn = choose(stream(seed, "resume"), 0, 0, 0.2, 0.6)
+	p.recipes = choose(stream(seed, "recipes"), 0, 0, 0.3, 0.8)
+	p.reach = p.timeout() / 4
 	p.modern = chance(stream(seed, "version"), 0.7)
 	p.drift(stream(seed, "drift"))
 	p.hidden = chance(stream(seed, "clients"), 0.25)

@@ -11,20 +11,32 @@ import (
 // stagger is the longest time between the starts of nodes that start together.
 const stagger = 700 * time.Millisecond
 
-// cutPower stops all nodes, and starts them without their data after down. In half of the cases the
-// machines go down too, so connections end without a word. It returns when the last node is back.
+// cutPower stops all nodes, and starts them without their data after down.
 func (e *episode) cutPower(down time.Duration) {
+	e.stopAll(down)
+	e.startAll(func(*node) {})
+}
+
+// stopAll stops all nodes and waits for down. In half of the cases the machines go down too, so
+// connections end without a word.
+func (e *episode) stopAll(down time.Duration) {
 	silent := chance(e.rng, 0.5)
 	e.log.add("episode", "all nodes go down for %v; silently: %v", down, silent)
 	for _, n := range e.nodes {
 		n.crash(silent)
 	}
 	time.Sleep(down)
+}
+
+// startAll starts all nodes together, with no data but what load gives them. It returns when the last
+// one is back.
+func (e *episode) startAll(load func(*node)) {
 	spread := choose(e.rng, time.Millisecond, 50*time.Millisecond, stagger)
 	for _, i := range e.rng.Perm(e.plan.nodes) {
 		time.Sleep(upTo(e.rng, spread/time.Duration(e.plan.nodes)))
 		e.log.add("episode", "node %d starts without its data", i)
 		e.restart(i, false)
+		load(e.nodes[i])
 	}
 }
 
@@ -94,9 +106,17 @@ func (e *episode) reserveYoungNodes() {
 	}
 }
 
+// minHold is that of a job. It outlasts the guard window, unless WithMaxTTL forbids that.
+func (e *episode) minHold() time.Duration {
+	if e.plan.unlimited {
+		return 2 * e.plan.largestTTL()
+	}
+	return e.plan.largestTTL()
+}
+
 // runJob acquires a key with MinHold and releases it at once. It returns nil after a violation.
 func (e *episode) runJob() *operation {
-	begin, minHold := time.Now(), e.plan.largestTTL()
+	begin, minHold := time.Now(), e.minHold()
 	o := e.take(e.holder, []string{"job"}, e.ttl/2, redlock.MinHold(minHold))
 	if o != nil {
 		e.check.reserves(o, begin.Add(minHold*99/100-2*time.Millisecond))
@@ -186,25 +206,36 @@ func (e *episode) slowVote() {
 	e.backed(o, e.holder)
 }
 
+// holdLong allows a long MinHold, which only GuardStrict must honour after a common restart.
+func (p *plan) holdLong(rng *rand.Rand) { p.unlimited, p.strict = true, chance(rng, 0.3) }
+
 // absentHolder restarts all nodes while the holder is cut off for longer than the grace period. A
 // rival may then get its key, which is a documented limit. But the holder must be told as soon as it
-// is back, and a job with MinHold must not run twice.
+// is back, and under GuardStrict a job with MinHold must not run twice.
 func (e *episode) absentHolder() {
 	o := e.take(e.holder, []string{"plain"}, 2*e.ttl)
 	if job := e.runJob(); o == nil || job == nil {
 		return
 	}
 	e.breathe()
-	e.check.overlooks(o)
 	e.eachLink(e.holder.id, anyone, (*link).block)
 	e.cutPower(upTo(e.rng, time.Second))
+	if e.plan.strict {
+		time.Sleep(stretched(e.plan.window(), e.plan.lag()))
+	} else {
+		e.check.overlooks(o)
+	}
 	time.Sleep(grace + uptimeGrain + upTo(e.rng, time.Second))
 	e.restartProcess(e.newcomer)
 	if rival := e.take(e.newcomer, o.asked, e.ttl); rival != nil && chance(e.rng, 0.5) {
 		e.calls.release(rival)
 	}
 	e.breathe()
-	e.try(e.newcomer, []string{"job"}, e.ttl/2, redlock.MinHold(e.plan.largestTTL()))
+	if e.plan.strict {
+		e.try(e.newcomer, []string{"job"}, e.ttl/2, redlock.MinHold(e.minHold()))
+	} else {
+		e.take(e.newcomer, []string{"report"}, e.ttl/2, redlock.MinHold(e.minHold()))
+	}
 	e.log.add("episode", "the holder is back")
 	e.eachLink(e.holder.id, anyone, func(l *link) { l.unblock(e.way) })
 	time.Sleep(time.Second + 2*e.plan.clientTimeout())
@@ -216,6 +247,7 @@ func (p *plan) bustle(rng *rand.Rand) {
 	p.actors, p.keys, p.operations, p.renewals, p.overstay = 1, 2, 3, 3, 0.25
 	p.ttl, p.pairs, p.handsOn = between(rng, 2*time.Second, 10*time.Second), 0.2, 0.3
 	p.backoffBase, p.backoffMax = p.ttl/20, p.ttl/3
+	p.recipes = 0.3
 }
 
 // busyPowerCuts restarts all nodes again and again while actors do what they do among random faults.

@@ -82,8 +82,11 @@ func (w *world) act(c *calls, weather *weather) {
 	}
 }
 
-// settle waits for plan.settling and checks the keys that are left.
+// settle waits for the end of all holds and for plan.settling, and checks the keys that are left.
 func (w *world) settle() {
+	if w.plan.recipes > 0 {
+		time.Sleep(stretched(w.plan.longestHold(), -maxLag))
+	}
 	time.Sleep(w.plan.settling())
 	for _, n := range w.nodes {
 		for _, key := range w.plan.lockKeys() {
@@ -99,7 +102,7 @@ func (w *world) settle() {
 func (w *world) end(c *calls, dead *locker) {
 	for _, l := range w.lockers {
 		if l != dead {
-			c.bounded(l.name(), "close", 4*w.plan.timeout(), l.close)
+			c.close(l)
 		}
 	}
 	time.Sleep(time.Minute)
@@ -110,7 +113,7 @@ func (w *world) end(c *calls, dead *locker) {
 	}
 	if dead != nil {
 		w.eachLink(dead.id, anyone, func(l *link) { l.unblock(time.Second) })
-		c.bounded(dead.name(), "close", 4*w.plan.timeout(), dead.close)
+		c.close(dead)
 		time.Sleep(time.Second + w.plan.clientTimeout()) // its clients end their last calls
 	}
 	for _, n := range w.nodes {

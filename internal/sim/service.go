@@ -46,7 +46,7 @@ func (w *world) maintain(c *calls) (last time.Time) {
 	}
 	s.enters = choose(s.rng, -1, -1, s.rng.IntN(w.plan.nodes), w.plan.nodes)
 	held, ends := s.hold()
-	s.check.expect(held != nil || !w.plan.nearby, FreeIsGranted, "client %d has no lock to hold through the restarts", s.holder.id)
+	s.check.expect(held != nil || !w.plan.staged, FreeIsGranted, "client %d has no lock to hold through the restarts", s.holder.id)
 	absent := chance(s.rng, 0.8) // otherwise it restores its key, and the guard has nothing to do
 	if absent {
 		s.log.add("service", "client %d is cut off", s.holder.id)
@@ -145,7 +145,7 @@ func (s *service) pause() time.Duration {
 
 // enter restarts the rival's process.
 func (s *service) enter() {
-	s.calls.bounded(s.rival.name(), "close", 4*s.plan.timeout(), s.rival.close)
+	s.calls.close(s.rival)
 	time.Sleep(time.Millisecond)
 	s.rival.reopen()
 	time.Sleep(time.Duration(1 + s.rng.Int64N(int64(s.plan.timeout()))))

@@ -23,7 +23,8 @@ type session struct {
 
 	mu        sync.Mutex
 	out       []byte
-	executing bool // the replies to a pipeline are sent together
+	sent      int64 // bytes
+	executing bool  // the replies to a pipeline are sent together
 }
 
 // dispatch runs a command in miniredis and returns the reply.
@@ -58,6 +59,14 @@ func (s *session) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// mark returns a function that reports whether the client has read all replies up to now.
+func (s *session) mark() func() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	end := s.sent + int64(len(s.out))
+	return func() bool { return s.conn.read.Load() >= end }
+}
+
 func (s *session) hold() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,6 +87,7 @@ func (s *session) flush() {
 	}
 	data := s.out
 	s.out = nil
+	s.sent += int64(len(data))
 	s.send(data, nil)
 }
 

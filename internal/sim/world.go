@@ -42,8 +42,8 @@ func newWorld(p plan, s Settings, log *eventLog) *world {
 	for c := range p.lockers {
 		wires := make([]*wire, len(p.rates))
 		distance := time.Duration(0)
-		if !p.nearby && chance(rng, 0.4) {
-			distance = between(rng, 100*time.Microsecond, p.timeout()/4)
+		if p.reach > 0 && chance(rng, 0.4) {
+			distance = between(rng, 100*time.Microsecond, p.reach)
 		}
 		for i := range wires {
 			wires[i] = newWire(p, log, c, i, distance)
@@ -162,7 +162,7 @@ func (l *locker) close() {
 	l.mu.Lock()
 	name := l.name()
 	l.mu.Unlock()
-	l.check.closes(name + "-")
+	l.check.closes(name)
 	l.log.add(name, "closed: %v", l.current.Close())
 	for _, c := range l.clients {
 		_ = c.Close()

@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redlock-go/redlock"
+)
+
+// errWork is the failure of a function that has nothing to do with its lock.
+var errWork = errors.New("the work failed")
+
+// recipe runs a function under a lock, by Do, TryDo or Lead.
+func (a *actor) recipe(l *redlock.Locker, name string) {
+	ttl := a.drawTTL()
+	w := a.calls.newWork(a.locker, name, a.drawPermits(), a.drawKeys()[0])
+	fn := func(ctx context.Context) error { return a.labour(ctx, w, ttl) }
+	var options []redlock.AcquireOption
+	maxHold := ttl + upTo(a.rng, ttl)
+	if chance(a.rng, 0.3) {
+		options = append(options, redlock.MaxHold(maxHold))
+	}
+	a.accident(name, ttl)
+	ctx, cancel, _ := a.context(2 * ttl)
+	defer cancel()
+	switch a.rng.IntN(3) {
+	case 0:
+		w.do(ctx, l.Do, ttl, fn, append(options, redlock.Wait(a.patience(ttl)))...)
+	case 1:
+		minHold := between(a.rng, a.plan.ttl/20, min(maxHold, a.plan.longestHold()))
+		w.do(ctx, l.TryDo, ttl, fn, append(options, redlock.MinHold(minHold))...)
+	default:
+		ctx, stop := context.WithTimeout(ctx, a.patience(ttl))
+		defer stop()
+		w.lead(ctx, l, ttl, fn, options...)
+	}
+}
+
+// labour is the function of an actor. It may ignore its context, return just before the lock ends, or
+// lose its key when only the release can still notice.
+func (a *actor) labour(ctx context.Context, w *work, ttl time.Duration) error {
+	if chance(a.rng, 0.2) {
+		ctx = context.WithoutCancel(ctx)
+	}
+	select {
+	case <-time.After(between(a.rng, a.plan.ttl/100, 2*min(ttl, 2*a.plan.ttl))):
+	case <-ctx.Done():
+	}
+	a.pause(a.roundTimeout(ttl) / 10)
+	if chance(a.rng, a.plan.overstay) {
+		time.Sleep(w.op.lock.Validity() - upTo(a.rng, a.way()))
+	}
+	if a.plan.careless && chance(a.rng, 0.3) {
+		a.weather.bring(a.weather.deleteEverywhere(w.op.keys[0]), 0)
+	}
+	return choose(a.rng, nil, nil, errWork)
+}
