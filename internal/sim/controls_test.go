@@ -20,7 +20,7 @@ type control struct {
 	environment []string
 }
 
-var controls = slices.Concat(basicControls, episodeControls, permitControls)
+var controls = slices.Concat(basicControls, episodeControls, permitControls, recipeControls)
 
 var basicControls = []control{
 	{name: "drift 0", rule: OneHolder, mutations: []mutation{{
@@ -69,8 +69,8 @@ var basicControls = []control{
 	}}},
 	{name: "guard window of a short ttl", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
-		"max(l.TTL, l.MinHold, s.MaxTTL)",
-		"max(l.TTL/2, l.MinHold)",
+		"max(l.TTL, s.MaxTTL)",
+		"l.TTL / 2",
 	}}},
 	{name: "window without drift", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",

@@ -6,8 +6,9 @@
 // Each seed is one run in virtual time (testing/synctest). Its first part has random faults:
 //
 //  1. In some runs a lock is held while the nodes restart one by one without data (service.go).
-//  2. Actors acquire, renew, hand on, release and forget locks (actor.go). Meanwhile faults come
-//     and go (fault.go), and operators make mistakes (mistakes.go).
+//  2. Actors acquire, renew, hand on, release and forget locks (actor.go), and in half of the runs
+//     they also call Do, TryDo and Lead (recipes.go). Meanwhile faults come and go (fault.go), and
+//     operators make mistakes (mistakes.go).
 //  3. The faults end. After a while no key may be left over (run.go).
 //  4. In the finale nothing goes wrong any more. Lockers wait for keys in a line, in a crowd and
 //     for dozens of keys at once, and all of them must get their turn in time (finale.go).
@@ -24,11 +25,17 @@
 //	busy power cuts   they do so again and again among actors
 //	slow vote         … while the deciding vote for a renewal is on its way
 //	absent holder     … while the holder is cut off, so that it restores too late
+//	stale snapshots   … and come back with the token of a former holder
 //	rolling restart   the nodes restart one by one, as in the first part
 //	new deployment    new processes ask nodes that have just started
 //	corrected clocks  the clock of the holder, or of some nodes, runs 8 % fast or slow
 //	paused machine    the holder's machine stands still with its clock
 //	heirs             two lockers resume one token, and other resumptions are cancelled
+//	schedule          machines start a job at each tick, by TryDo with MinHold
+//	leaders           three processes call Lead, and give way at shutdown or for MaxHold
+//
+// In the last two, the lockers are at different distances, and a minority of the nodes is down, hung,
+// slow, cut off or restarted without its data (minority.go).
 //
 // # The world
 //

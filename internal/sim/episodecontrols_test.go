@@ -4,13 +4,13 @@ package sim
 var episodeControls = []control{
 	{name: "holders do not restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"restore.go",
-		"owed = restoreAll(n, owed)",
+		"owed = restoreAll(n, run, owed)",
 		"owed = nil",
 	}}},
 	{name: "no time to restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"internal/guard/age.go",
-		"max(n.opens.Ago(now), Grace-now.Ago(n.ready), ",
-		"max(0, ",
+		"max(n.opens.Ago(now), Grace-now.Ago(n.ready))",
+		"0",
 	}}},
 	{name: "a restored key has no allowance", rule: KeysOutlast, episode: "power cut", mutations: []mutation{{
 		"heal.go",
@@ -55,10 +55,15 @@ var episodeControls = []control{
 		"gaps >= k.quorum",
 		"gaps > len(k.on)",
 	}}},
-	{name: "a common start cuts MinHold short", rule: MinHoldLasts, episode: "absent holder", mutations: []mutation{{
+	{name: "GuardStrict cuts MinHold short", rule: MinHoldLasts, episode: "absent holder", mutations: []mutation{{
 		"internal/guard/age.go",
-		", s.window(l.MinHold)-age)",
-		")",
+		"longest = max(longest, l.MinHold)",
+		"",
+	}}},
+	{name: "a failed restore keeps the lock", rule: OneHolder, episode: "stale snapshots", mutations: []mutation{{
+		"heal.go",
+		"if !t.isExposed(i) {",
+		"if true {",
 	}}},
 	{name: "calls do not wait for a new deployment", rule: FreeIsGranted, episode: "new deployment", mutations: []mutation{{
 		"acquire.go",
@@ -86,8 +91,8 @@ var episodeControls = []control{
 	}}},
 	{name: "resumers share the token", rule: OneHolder, episode: "heirs", mutations: []mutation{{
 		"resume.go",
-		"	if !q.keepToken {",
-		"	if false {",
+		"if !q.keepToken {\n		k.former",
+		"if false {\n		k.former",
 	}}},
 	{name: "a resumption keeps the fence", rule: FencesGrow, episode: "heirs", mutations: []mutation{{
 		"fence.go",
@@ -110,7 +115,7 @@ var episodeControls = []control{
 	}}},
 	{name: "the former handle goes on", rule: LossIsTold, episode: "heirs", mutations: []mutation{{
 		"resume.go",
-		"	l.endFormer(k.former)\n",
+		`l.endOthers(k, token, "Resume has taken it over")`,
 		"",
 	}}},
 	{name: "a released lock can be resumed", rule: MinHoldLasts, episode: "heirs", mutations: []mutation{{

@@ -32,7 +32,9 @@ type candidate struct {
 func (e *episode) leaders() {
 	v := &election{episode: e, maxHold: choose(e.rng, 0, 0, e.ttl, e.ttl+upTo(e.rng, e.ttl))}
 	e.log.add("episode", "MaxHold is %v", v.maxHold)
-	e.troubleMinority()
+	// A node has recovered when the lockers have found it, it votes, late tokens have expired there, and
+	// a renewal has given it the leader's.
+	e.troubleMinority(probeMax + e.plan.clientTimeout() + stretched(e.ttl*3/2, -maxLag))
 	v.due = time.Now().Add(v.vacancy())
 	var candidates [3]*candidate
 	for i := range candidates {
@@ -40,7 +42,7 @@ func (e *episode) leaders() {
 		time.Sleep(upTo(e.rng, e.way))
 	}
 	for range 3 {
-		time.Sleep(upTo(e.rng, 2*e.ttl))
+		time.Sleep(upTo(e.rng, 3*e.ttl))
 		if c := v.awaitLeader(); c != nil {
 			v.shutDown(c)
 			candidates[c.id] = v.enter(c.locker)

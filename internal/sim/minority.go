@@ -8,26 +8,29 @@ import (
 
 // scatter gives a quiet plan plain locks, a short TTL, and lockers at different distances from the nodes.
 func (p *plan) scatter(rng *rand.Rand) {
-	p.permits, p.reach = 1, p.timeout()/10
+	p.permits, p.unlimited, p.reach = 1, true, p.timeout()/10
 	p.ttl = max(between(rng, time.Second, 10*time.Second), 10*p.timeout())
 }
 
-// troubleMinority brings one fault after the other over a minority of the nodes, until the episode is over.
-// Each lasts for two TTLs at most.
-func (e *episode) troubleMinority() {
-	for _, node := range e.rng.Perm(e.plan.nodes)[e.check.quorum:] {
+// troubleMinority brings faults over a minority of the nodes until the episode is over, and returns these
+// nodes. After a calm that is longer than recovery, the faults may move on to another node.
+func (e *episode) troubleMinority(recovery time.Duration) []int {
+	minority := e.rng.Perm(e.plan.nodes)[e.check.quorum:]
+	for _, node := range minority {
 		w := &weather{world: e.world, rng: stream(e.plan.seed, fmt.Sprintf("trouble %d", node))}
 		e.extras.Go(func() {
-			for time.Sleep(upTo(w.rng, e.ttl)); !e.over.Load(); time.Sleep(between(w.rng, e.ttl/10, 5*e.ttl)) {
-				f, lasts := w.drawFor(node), min(w.lasting(), 2*e.ttl)
-				e.log.add("weather", "%s for %v", f.text, lasts)
-				f.begin()
-				time.Sleep(lasts)
-				e.log.add("weather", "over: %s", f.text)
-				f.end()
+			time.Sleep(upTo(w.rng, e.ttl))
+			for !e.over.Load() {
+				lasts, calm := min(w.lasting(), 2*e.ttl), between(w.rng, e.ttl/10, 5*e.ttl)
+				w.bring(w.drawFor(node), lasts)
+				time.Sleep(lasts + calm)
+				if calm > recovery {
+					node = w.rng.IntN(e.plan.nodes)
+				}
 			}
 		})
 	}
+	return minority
 }
 
 // drawFor picks a fault that harms only this node.
@@ -45,5 +48,7 @@ func (w *weather) drawFor(node int) *fault {
 	case 4:
 		return w.block(fmt.Sprintf("client %d from %s", client, name), client, node)
 	}
-	return w.crash(node, chance(w.rng, 0.3), chance(w.rng, 0.2))
+	f := w.crash(node, chance(w.rng, 0.3), chance(w.rng, 0.2))
+	f.starts = false // beside old nodes, a minority may start together
+	return f
 }

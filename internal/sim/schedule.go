@@ -14,8 +14,9 @@ import (
 // schedule is a job that every machine starts at each tick, by TryDo with MinHold.
 type schedule struct {
 	*episode
-	hold  time.Duration
-	exits bool // each start is a process that closes its Locker afterwards, as the command does
+	hold     time.Duration
+	minority []int // the nodes in trouble
+	exits    bool  // each start is a process that closes its Locker afterwards, as the command does
 
 	mu   sync.Mutex
 	runs []string  // of this tick
@@ -24,7 +25,7 @@ type schedule struct {
 
 func (p *plan) schedule(rng *rand.Rand) {
 	p.scatter(rng)
-	p.unlimited, p.young = true, chance(rng, 0.2)
+	p.young = chance(rng, 0.2)
 }
 
 // schedule plays some ticks while a minority of the nodes is in trouble. Each comes as soon as the hold of
@@ -40,7 +41,7 @@ func (e *episode) schedule() {
 	if e.plan.young { // a new deployment waits for missing nodes, so the trouble begins later
 		s.tick()
 	}
-	e.troubleMinority()
+	s.minority = e.troubleMinority(forever) // a process that has exited cannot repair its hold
 	time.Sleep(upTo(e.rng, e.ttl))
 	for range 3 {
 		s.tick()
@@ -63,6 +64,14 @@ func (s *schedule) tick() {
 			time.Sleep(after)
 			s.start(s.lockers[i], takes)
 		})
+	}
+	if chance(s.rng, 0.5) { // early enough for these nodes to vote on the late starts
+		time.Sleep(upTo(s.rng, s.hold/3))
+		for _, i := range s.minority {
+			s.log.add("episode", "node %d restarts without its data", i)
+			s.nodes[i].crash(false)
+			s.restart(i, false)
+		}
 	}
 	machines.Wait()
 	s.check.expect(len(s.runs) > 0, TickRuns, "no machine ran the job")
