@@ -300,7 +300,8 @@ func controlMutants() (mutants []mutant) {
 }
 
 // TestBrokenLibrariesAreFoundOut proves that the simulator can fail. Each control breaks its rule
-// within 1,000 seeds. SIM_CONTROLS says how many controls to try: all, half, a quarter or none.
+// within 1,000 seeds, in a seed that passes without it. SIM_CONTROLS says how many controls to try: all,
+// half, a quarter or none.
 func TestBrokenLibrariesAreFoundOut(t *testing.T) {
 	sample := 4
 	switch chosen := os.Getenv(envControls); {
@@ -318,17 +319,19 @@ func TestBrokenLibrariesAreFoundOut(t *testing.T) {
 		}
 		t.Run(c.name, func(t *testing.T) {
 			begin := time.Now()
-			environment := append([]string{
+			scope := []string{envPart + "=" + cmp.Or(c.episode, randomFaults), envWant + "=" + string(c.rule)}
+			output, failed := simulator.run(slices.Concat(scope, c.environment, []string{
 				envSeeds + "=" + controlSeeds, envFrom + "=" + fmt.Sprint(max(1, c.from)),
-				envMutant + "=" + fmt.Sprint(i+1), envPart + "=" + cmp.Or(c.episode, randomFaults),
-				envWant + "=" + string(c.rule), envControl + "=" + c.name,
-			}, c.environment...)
-			output, failed := simulator.run(environment...)
-			seed := regexp.MustCompile(`seed \d+: ` + string(c.rule) + `.*`).FindString(output)
-			if !failed || seed == "" {
+				envMutant + "=" + fmt.Sprint(i+1), envControl + "=" + c.name,
+			})...)
+			found := regexp.MustCompile(`seed (\d+): ` + string(c.rule) + `:.*`).FindStringSubmatch(output)
+			if !failed || found == nil {
 				t.Fatalf("no violation of %s in %s seeds\n%s", c.rule, controlSeeds, output)
 			}
-			t.Logf("%s (found in %.1fs)", seed, time.Since(begin).Seconds())
+			t.Logf("%s (found in %.1fs)", found[0], time.Since(begin).Seconds())
+			if output, failed := simulator.run(append(scope, envSeeds+"=1", envFrom+"="+found[1])...); failed {
+				t.Fatalf("seed %s also fails without the control\n%s", found[1], output)
+			}
 		})
 	}
 }

@@ -48,9 +48,9 @@ var recipeControls = []control{
 		"return min(max(left, l.MinHold-age), max(l.MinHold-age, n.opens",
 	}}},
 	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", mutations: []mutation{{
-		"heal.go",
-		"wire.Holds",
-		"wire.Resets",
+		"minhold.go",
+		"h := &healing{",
+		"return\n	h := &healing{",
 	}}},
 	{name: "a leader stays on a bare quorum", rule: LeaderStays, episode: "leaders", mutations: []mutation{{
 		"heal.go",

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -15,12 +16,13 @@ var errWork = errors.New("the work failed")
 func (a *actor) recipe(l *redlock.Locker, name string) {
 	ttl := a.drawTTL()
 	w := a.calls.newWork(a.locker, name, a.drawPermits(), a.drawKeys()[0])
-	fn := func(ctx context.Context) error { return a.labour(ctx, w, ttl) }
 	var options []redlock.AcquireOption
 	maxHold := ttl + upTo(a.rng, ttl)
-	if chance(a.rng, 0.3) {
+	limited := chance(a.rng, 0.3)
+	if limited {
 		options = append(options, redlock.MaxHold(maxHold))
 	}
+	fn := func(ctx context.Context) error { return a.labour(ctx, w.op, ttl, limited) }
 	a.accident(name, ttl)
 	ctx, cancel, _ := a.context(2 * ttl)
 	defer cancel()
@@ -31,15 +33,15 @@ func (a *actor) recipe(l *redlock.Locker, name string) {
 		minHold := between(a.rng, a.plan.ttl/20, min(maxHold, a.plan.longestHold()))
 		w.do(ctx, l.TryDo, ttl, fn, append(options, redlock.MinHold(minHold))...)
 	default:
-		ctx, stop := context.WithTimeout(ctx, a.patience(ttl))
+		ctx, stop := context.WithTimeout(ctx, upTo(a.rng, 6*a.plan.ttl))
 		defer stop()
 		w.lead(ctx, l, ttl, fn, options...)
 	}
 }
 
-// labour is the function of an actor. It may ignore its context, return just before the lock ends, or
+// labour is the function of an actor. It may ignore its context, return just before its MaxHold, or
 // lose its key when only the release can still notice.
-func (a *actor) labour(ctx context.Context, w *work, ttl time.Duration) error {
+func (a *actor) labour(ctx context.Context, o *operation, ttl time.Duration, limited bool) error {
 	if chance(a.rng, 0.2) {
 		ctx = context.WithoutCancel(ctx)
 	}
@@ -48,11 +50,21 @@ func (a *actor) labour(ctx context.Context, w *work, ttl time.Duration) error {
 	case <-ctx.Done():
 	}
 	a.pause(a.roundTimeout(ttl) / 10)
-	if chance(a.rng, a.plan.overstay) {
-		time.Sleep(w.op.lock.Validity() - upTo(a.rng, a.way()))
+	if limited && ttl != a.plan.longTTL && chance(a.rng, 0.5) {
+		a.useUp(o.lock)
 	}
 	if a.plan.careless && chance(a.rng, 0.3) {
-		a.weather.bring(a.weather.deleteEverywhere(w.op.keys[0]), 0)
+		a.weather.bring(a.weather.deleteEverywhere(o.keys[0]), 0)
 	}
 	return choose(a.rng, nil, nil, errWork)
+}
+
+// useUp returns just before a lock with MaxHold ends, and delays the release, which may find the key expired.
+func (a *actor) useUp(lock *redlock.Lock) {
+	margin := time.Microsecond + upTo(a.rng, a.way())
+	for lock.Validity() > 2*margin {
+		time.Sleep(lock.Validity() - margin)
+	}
+	id := a.locker.id
+	a.weather.bring(a.weather.cutOff(fmt.Sprintf("client %d", id), id, anyone, true, false), margin)
 }
