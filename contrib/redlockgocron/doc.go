@@ -1,23 +1,60 @@
 // Package redlockgocron lets several instances of a service share the jobs of their gocron
-// schedulers (github.com/go-co-op/gocron/v2). Each tick runs on one instance.
+// schedulers (github.com/go-co-op/gocron/v2), so that each tick runs on one instance.
 //
-// Use Locker if any instance may run a job. It locks each run:
+// # Locker
 //
-//	locker := redlockgocron.NewLocker(nodes, 30*time.Second, 5*time.Second)
-//	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
+// A [Locker] suits jobs that start by the clock, and thus at about the same moment on all instances:
+// CronJob, DailyJob, WeeklyJob and MonthlyJob, in one time zone. The first instance runs the job, and
+// the others skip it until minHold has passed:
+//
+//	const ttl, minHold = 20 * time.Second, 30 * time.Minute // half the period
+//	locker := redlockgocron.NewLocker(nodes, ttl, minHold)
+//	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker), gocron.WithLocation(time.UTC))
 //	…
-//	_, err = scheduler.NewJob(gocron.DurationJob(time.Minute), locker.Task(report), gocron.WithName("report"))
+//	_, err = scheduler.NewJob(gocron.CronJob("0 * * * *", false), locker.Task(report), gocron.WithName("report"))
 //
-// Use Elector if one instance, the leader, shall run all jobs.
+// Give jobs with another period a Locker of their own, with gocron.WithDistributedJobLocker.
 //
-// Task of either gives the job a ctx that ends when the lock is lost. Then the job must stop,
-// because another instance may run the next tick.
+// # Elector
 //
-// gocron says nothing about skipped runs. To log them, except those of a held key:
+// gocron does not tell a Locker which tick a run belongs to, so an instance that is more than minHold
+// late runs the job again. These schedules therefore need an [Elector], with which one instance, the
+// leader, runs all jobs:
 //
-//	gocron.WithEventListeners(gocron.AfterLockError(func(_ uuid.UUID, job string, err error) {
-//		if !errors.Is(err, redlock.ErrHeld) {
-//			slog.Error("job skipped", "job", job, "error", err)
-//		}
-//	}))
+//   - DurationJob, DurationRandomJob and jobs that start immediately, because each instance counts
+//     from its own start;
+//   - jobs that may be queued behind others for longer than minHold, by LimitModeWait in
+//     WithLimitConcurrentJobs or WithSingletonMode.
+//
+// For example:
+//
+//	elector := redlockgocron.NewElector(nodes, "scheduler", 15*time.Second)
+//	defer elector.Close()
+//	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
+//	…
+//	defer scheduler.Shutdown()
+//	_, err = scheduler.NewJob(gocron.DurationJob(time.Minute), elector.Task(report))
+//
+// A new leader follows its own schedule, so a change of leader may skip or repeat a tick.
+//
+// # Failures
+//
+// Task of either gives the job a ctx that ends when the lock is lost. Then the job must stop, because
+// another instance may run it. gocron reports failed and skipped runs only to listeners:
+//
+//	gocron.WithEventListeners(
+//		gocron.AfterJobRunsWithError(func(_ uuid.UUID, job string, err error) {
+//			slog.Error("job failed", "job", job, "error", err)
+//		}),
+//		gocron.AfterLockError(func(_ uuid.UUID, job string, err error) {
+//			if !errors.Is(err, redlock.ErrHeld) {
+//				slog.Error("job skipped", "job", job, "error", err)
+//			}
+//		}))
+//
+// gocron discards the errors of an Elector, so ask it in your health check:
+//
+//	if err := elector.IsLeader(ctx); errors.Is(err, redlock.ErrNoQuorum) {
+//		slog.Error("cannot elect a leader", "error", err)
+//	}
 package redlockgocron

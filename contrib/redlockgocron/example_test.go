@@ -20,7 +20,8 @@ func Example() {
 	}
 	defer node.Close()
 
-	reports := make(chan string, 2) // of which there is one
+	reports := make(chan string, 2)                                                            // of which there is one
+	tick := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(3 * time.Second))) // yours: a CronJob
 	for _, instance := range []string{"a", "b"} {
 		nodes, err := redlock.Open([]string{"redis://" + node.Addr()}, redlock.WithOwner(instance))
 		if err != nil {
@@ -37,8 +38,7 @@ func Example() {
 			reports <- "the report"
 			return nil
 		})
-		now := gocron.OneTimeJob(gocron.OneTimeJobStartImmediately())
-		if _, err := scheduler.NewJob(now, report, gocron.WithName("report")); err != nil {
+		if _, err := scheduler.NewJob(tick, report, gocron.WithName("report")); err != nil {
 			panic(err)
 		}
 		scheduler.Start()

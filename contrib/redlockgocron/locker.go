@@ -32,11 +32,10 @@ type Locker struct {
 // NewLocker makes a Locker. It renews the lock while the job runs, for however long. If the process
 // crashes, other instances can run the job after ttl.
 //
-// Schedulers start the same tick at slightly different moments. So the lock lasts for minHold at
-// least, even if the job ends earlier. Choose more than the greatest difference between the
-// schedulers, and less than the shortest period of a job. With 0 the key is free when the job ends.
-// A node that has run for less than minHold has no vote, so after a start of a majority, even in a
-// new deployment, runs are skipped for that long.
+// Schedulers start the same tick at different moments, so the key is kept for minHold from the start
+// of the job, even if the job ends earlier. If the starts may differ by d, including any time in
+// gocron's queues, choose more than d and less than the period minus d. Half the period allows for the
+// largest d. With 0 the key is free when the job ends.
 //
 // ttl and minHold have the limits of redlock. If one is out of range, no job runs. gocron tells the
 // reason to its listener AfterLockError.
@@ -54,7 +53,7 @@ func NewLocker(locker *redlock.Locker, ttl, minHold time.Duration) *Locker {
 //   - redlock.ErrNoQuorum: too few nodes answered, or are old enough to vote;
 //   - ErrNoName.
 //
-// If all nodes have just started and minHold is below two seconds, it waits until they vote.
+// If all nodes have just started, it waits about two seconds until they vote.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName
@@ -69,9 +68,10 @@ func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	return &run{locker: l, job: ctx, lock: lock}, nil
 }
 
-// Task makes a task for a job. The ctx of fn ends with the lock of the run, or with the job. After
-// a loss the error of the run has both fn's error and redlock.ErrLost. In a scheduler without this
-// Locker, fn runs without a lock.
+// Task makes a task for a job. The ctx of fn ends with the lock of the run, or with the job. When fn
+// returns, the task renews the lock once to see whether the nodes still hold it. After a loss, the
+// error of the run wraps fn's error, and matches redlock.ErrLost and no other class. Nodes that merely
+// do not answer are not a loss. In a scheduler without this Locker, fn runs without a lock.
 func (l *Locker) Task(fn func(ctx context.Context) error) gocron.Task {
 	return gocron.NewTask((&task{l, fn}).run)
 }
@@ -90,18 +90,7 @@ func (t *task) run(ctx context.Context) error {
 	if lock == nil {
 		return t.fn(ctx)
 	}
-	return under(ctx, lock, t.fn)
-}
-
-// under runs fn. Its ctx ends with the lock.
-func under(ctx context.Context, lock *redlock.Lock, fn func(ctx context.Context) error) error {
-	ctx, cancel := lock.Context(ctx)
-	defer cancel()
-	err := fn(ctx)
-	if lost := lock.Err(); errors.Is(lost, redlock.ErrLost) {
-		return errors.Join(err, lost)
-	}
-	return err
+	return under(ctx, lock, t.locker.ttl, t.fn)
 }
 
 // run is the lock of one run of a job.
@@ -111,7 +100,8 @@ type run struct {
 	lock   *redlock.Lock
 }
 
-// Unlock frees the key, at once or after minHold. It fails only if the lock had ended before.
+// Unlock frees the key, at once or after minHold. It fails only if the lock had ended before, or
+// if the release proves that it was lost.
 func (r *run) Unlock(ctx context.Context) error {
 	r.locker.mu.Lock()
 	if r.locker.held[r.job] == r.lock {
@@ -119,6 +109,9 @@ func (r *run) Unlock(ctx context.Context) error {
 	}
 	r.locker.mu.Unlock()
 	ended := r.lock.Err()
-	_ = r.lock.Release(ctx) // the nodes get it later, and Trace, Stats and the log report that
-	return ended
+	failure, ok := errors.AsType[*redlock.QuorumError](r.lock.Release(ctx))
+	if ok && failure.Op == "release" && errors.Is(failure, redlock.ErrLost) {
+		return failure
+	}
+	return ended // an unconfirmed release reaches the nodes later
 }

@@ -36,7 +36,10 @@ func TestRealServersOneOfWhichIsKilledRunAJobOnceAtATime(t *testing.T) {
 	}
 	require.Eventually(t, ran(3), time.Minute, 10*time.Millisecond)
 	require.NoError(t, servers[0].Kill())
-	require.Eventually(t, ran(6), time.Minute, 10*time.Millisecond)
+	r.mu.Lock()
+	before := len(r.begun)
+	r.mu.Unlock()
+	require.Eventually(t, ran(before+3), time.Minute, 10*time.Millisecond)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	require.False(t, r.together)

@@ -1,0 +1,126 @@
+package redlockgocron
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/redlocktest"
+)
+
+var atOnce = gocron.OneTimeJob(gocron.OneTimeJobStartImmediately())
+
+func elector(t *testing.T, locker *redlock.Locker) *Elector {
+	e := NewElector(locker, "scheduler", ttl)
+	t.Cleanup(func() { _ = e.Close() })
+	return e
+}
+
+func TestElectorsThatStartTogetherRunAStartUpJobOnce(t *testing.T) {
+	for i := range 50 {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := redlocktest.Nodes(t, 3)
+			if i%2 == 0 {
+				nodes.RestartEmpty()
+			}
+			var r runs
+			for range 1 + i%5 {
+				e := elector(t, nodes.Locker())
+				add(t, started(t, gocron.WithDistributedElector(e)), "report", atOnce, e.Task(r.job(time.Second)))
+			}
+			time.Sleep(5 * time.Second)
+			require.Equal(t, 1, r.count(), "start %d", i)
+		})
+	}
+}
+
+func TestIsLeaderStopsWaitingWithItsCtx(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, begin := redlocktest.Nodes(t, 3), time.Now()
+		nodes.Hang()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		e := elector(t, nodes.Locker())
+		require.ErrorIs(t, e.IsLeader(ctx), ErrNotLeader)
+		require.Equal(t, time.Millisecond, time.Since(begin))
+		require.NoError(t, e.Close())
+	})
+}
+
+func TestIsLeaderTellsAnOutageFromStandingBy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		_, err := nodes.Locker().TryAcquire(t.Context(), "scheduler", time.Minute)
+		require.NoError(t, err)
+		nodes.Fail("NOAUTH Authentication required.")
+		e := elector(t, nodes.Locker())
+		require.ErrorContains(t, e.IsLeader(t.Context()), "NOAUTH")
+
+		nodes.Fail("")
+		time.Sleep(5 * time.Second)
+		require.Equal(t, ErrNotLeader, e.IsLeader(t.Context()))
+
+		nodes.Stop()
+		time.Sleep(5 * time.Second)
+		require.ErrorIs(t, e.IsLeader(t.Context()), ErrNotLeader)
+		require.ErrorIs(t, e.IsLeader(t.Context()), redlock.ErrNoQuorum)
+	})
+}
+
+func TestTheKeyOutlivesRunningTasks(t *testing.T) {
+	for name, c := range map[string]struct {
+		windsDown time.Duration
+		close     func(*testing.T, *Elector, *redlock.Locker)
+	}{
+		"Close waits": {5 * time.Second, func(t *testing.T, e *Elector, _ *redlock.Locker) {
+			require.NoError(t, e.Close())
+		}},
+		"Close gives up": {3 * ttl, func(t *testing.T, e *Elector, _ *redlock.Locker) {
+			require.ErrorContains(t, e.Close(), "still running")
+		}},
+		"the Locker is closed": {5 * time.Second, func(_ *testing.T, _ *Elector, l *redlock.Locker) { _ = l.Close() }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := redlocktest.Nodes(t, 3)
+			locker := nodes.Locker()
+			first := elector(t, locker)
+			require.NoError(t, first.IsLeader(t.Context()))
+			next, nextAtEnd := elector(t, nodes.Locker()), make(chan error, 1)
+			add(t, started(t, gocron.WithDistributedElector(first)), "report", atOnce,
+				first.Task(func(ctx context.Context) error {
+					<-ctx.Done()
+					time.Sleep(c.windsDown)
+					nextAtEnd <- next.IsLeader(t.Context())
+					return nil
+				}))
+			time.Sleep(time.Second)
+			c.close(t, first, locker)
+			afterClose := first.IsLeader(t.Context())
+			time.Sleep(c.windsDown + ttl)
+			require.ErrorIs(t, afterClose, ErrNotLeader, name)
+			require.Len(t, nextAtEnd, 1, name)
+			require.ErrorIs(t, <-nextAtEnd, ErrNotLeader, name)
+			require.NoError(t, next.IsLeader(t.Context()), name)
+		})
+	}
+}
+
+func TestCloseReportsALossThatTheReleaseProves(t *testing.T) {
+	for earlierLosses := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := redlocktest.Nodes(t, 3)
+			e := elector(t, nodes.Locker())
+			for range earlierLosses + 1 {
+				time.Sleep(ttl)
+				require.NoError(t, e.IsLeader(t.Context()))
+				nodes.Forget()
+			}
+			require.ErrorIs(t, e.Close(), redlock.ErrLost, "after %d losses", earlierLosses)
+		})
+	}
+}
