@@ -24,7 +24,8 @@
 //
 // They are those of package redlockprom, with dots: redlock.attempt.duration is
 // redlock_attempt_duration_seconds. An exporter for Prometheus makes the same names, so the alerts
-// and the dashboard of that package work here too.
+// and the dashboard of that package work here too. OpenTelemetry has no empty histograms, so their
+// series begin with the first measurement instead of 0, which the alerts allow for.
 //
 // # Cost
 //

@@ -115,6 +115,8 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 	}
 	held := gauge("redlock.held", "Locks held now.")
 	waiting := gauge("redlock.waiting", "Callers waiting now.")
+	keyHeld := gauge("redlock.key.held", "Locks held now, by key.")
+	failing := gauge("redlock.node.error", "1 while the node cannot be used, with the cause.")
 	up := gauge("redlock.node.up", "1 if the node can be used now.")
 	queued := gauge("redlock.node.queued", "Calls waiting for the node.")
 	debts := gauge("redlock.node.debts", "Releases owed to the node.")
@@ -125,15 +127,25 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 	if errs = append(errs, err); errors.Join(errs...) != nil {
 		return nil, errors.Join(errs...)
 	}
+	for _, n := range l.Stats().Nodes {
+		at := m.with(attribute.String("node", n.Node))
+		m.withheld.Add(context.Background(), 0, at)
+		m.paid.Add(context.Background(), 0, at)
+	}
 	all := m.with()
 	return meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		stats := l.Stats()
 		o.ObserveInt64(held, int64(stats.Holding), all)
 		o.ObserveInt64(waiting, int64(stats.Waiting), all)
+		for label, count := range m.heldByLabel(l) {
+			o.ObserveInt64(keyHeld, int64(count), m.with(keyed(label)))
+		}
 		for _, n := range stats.Nodes {
 			isUp := int64(0)
 			if n.Up {
 				isUp = 1
+			} else {
+				o.ObserveInt64(failing, 1, m.with(attribute.String("node", n.Node), attribute.String("cause", n.Cause())))
 			}
 			at := m.with(attribute.String("node", n.Node))
 			o.ObserveInt64(up, isUp, at)
@@ -143,5 +155,20 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 			o.ObserveFloat64(trip, n.RoundTrip.Seconds(), at)
 		}
 		return nil
-	}, held, waiting, up, queued, debts, restarts, trip)
+	}, held, waiting, keyHeld, failing, up, queued, debts, restarts, trip)
+}
+
+// heldByLabel counts the held locks for each label so far, so that a standby reports 0.
+func (m *metrics) heldByLabel(l *redlock.Locker) map[string]int {
+	if m.label == nil {
+		return nil
+	}
+	held := make(map[string]int)
+	for label := range m.labels.known.Range {
+		held[label.(string)] = 0
+	}
+	for _, key := range l.HeldKeys() {
+		held[m.keyOf(key)]++
+	}
+	return held
 }

@@ -29,8 +29,9 @@ func TestSpansAndMetricsOfRealServersOneOfWhichIsKilled(t *testing.T) {
 	}
 	require.NoError(t, do())
 	require.NoError(t, servers[0].Kill())
-	goesOn := func() bool { return do() == nil && b.sum(t, "redlock.node.up") == 2 }
-	require.Eventually(t, goesOn, time.Minute, 10*time.Millisecond)
+	require.NoError(t, do())
+	noticed := func() bool { return b.sum(t, "redlock.node.up") == 2 }
+	require.Eventually(t, noticed, time.Minute, 10*time.Millisecond)
 	names := b.names("caller")
 	slices.Sort(names)
 	require.Subset(t, names, []string{"redlock.acquire", "redlock.release"})

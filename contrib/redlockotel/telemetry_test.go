@@ -59,6 +59,16 @@ func (b *lab) names(parent string) (names []string) {
 // sum adds up the values of a metric of whole numbers.
 func (b *lab) sum(t *testing.T, name string) (total int64) {
 	t.Helper()
+	for _, value := range b.values(t, name) {
+		total += value
+	}
+	return total
+}
+
+// values returns the series of a metric of whole numbers, by their attributes.
+func (b *lab) values(t *testing.T, name string) map[string]int64 {
+	t.Helper()
+	values := make(map[string]int64)
 	var data metricdata.ResourceMetrics
 	require.NoError(t, b.reader.Collect(t.Context(), &data))
 	for _, scope := range data.ScopeMetrics {
@@ -74,11 +84,11 @@ func (b *lab) sum(t *testing.T, name string) (total int64) {
 				points = d.DataPoints
 			}
 			for _, p := range points {
-				total += p.Value
+				values[p.Attributes.Encoded(attribute.DefaultEncoder())] = p.Value
 			}
 		}
 	}
-	return total
+	return values
 }
 
 func TestSpansAreChildrenOfTheCallers(t *testing.T) {
@@ -228,5 +238,25 @@ func TestTwoLockersAndOneThatIsMadeAnew(t *testing.T) {
 		require.EqualValues(t, 2, b.sum(t, "redlock.held"), "the first Locker is no longer watched")
 		require.NoError(t, b.Watch(nil))
 		require.EqualValues(t, 1, b.sum(t, "redlock.held"))
+	})
+}
+
+func TestGaugesShowHoldersAndTheCauseOfAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, nodes := newLab(t, KeyLabel(func(key string) string { return key })), redlocktest.Nodes(t, 1)
+		l := nodes.Locker(redlock.WithTrace(b.Trace()))
+		require.NoError(t, b.Watch(l))
+		require.Equal(t, map[string]int64{"node=10.0.0.1:6379": 0}, b.values(t, "redlock.votes_withheld"))
+		for _, key := range []string{"leader", "pool", "pool"} {
+			_, err := l.TryAcquire(t.Context(), key, ttl, redlock.Permits(2))
+			require.NoError(t, err)
+		}
+		require.Empty(t, b.values(t, "redlock.node.error"))
+
+		nodes.Fail("WRONGPASS")
+		_, err := l.Acquire(t.Context(), "standby", ttl, redlock.Wait(ttl/2))
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.Equal(t, map[string]int64{"key=leader": 1, "key=pool": 2, "key=standby": 0}, b.values(t, "redlock.key.held"))
+		require.Equal(t, map[string]int64{"cause=auth,node=10.0.0.1:6379": 1}, b.values(t, "redlock.node.error"))
 	})
 }

@@ -1,29 +1,48 @@
 # Alert rules for the metrics of redlockprom. Tested by: promtool test rules alerts_test.yaml
+# A `for` is longer than the range in its expression, unless a single event should raise the alert.
 groups:
   - name: redlock
     rules:
+      - record: redlock:attempts:count # of classic or native histograms
+        expr: redlock_attempt_duration_seconds_count or histogram_count(redlock_attempt_duration_seconds)
       - alert: RedlockNoQuorum
         expr: sum without (node) (redlock_node_up) <= count without (node) (redlock_node_up) / 2
-        for: 30s
+        for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reaches too few nodes ({{ $value }}) for a quorum. It gets no lock."
       - alert: RedlockAcquiresFail # also for reasons that RedlockNoQuorum does not see: full nodes, votes withheld
         expr: >-
-          rate(redlock_attempt_duration_seconds_count{result="no_quorum"}[5m]) > 0
-          or histogram_count(rate(redlock_attempt_duration_seconds{result="no_quorum"}[5m])) > 0
-        for: 2m
+          rate(redlock:attempts:count{result="no_quorum"}[2m])
+          > ignoring (result) group_left 0.1 * sum without (result) (rate(redlock:attempts:count[2m]))
+        for: 3m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot acquire locks: too few nodes vote. Run redlock check."
+      # increase() does not see the first sample of a series, so `unless … offset` adds the new ones.
+      - alert: RedlockRunMissed
+        expr: >-
+          sum by (namespace, job, locker, key) (
+            increase(redlock:attempts:count{result="no_quorum"}[10m]) > 0
+            or (redlock:attempts:count{result="no_quorum"} > 0 unless redlock:attempts:count offset 10m)
+          ) unless sum by (namespace, job, locker, key) (
+            increase(redlock:attempts:count{result=~"acquired|held"}[12m]) > 0
+            or (redlock:attempts:count{result=~"acquired|held"} > 0 unless redlock:attempts:count offset 12m)
+          )
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "No instance of {{ $labels.job }} found a quorum for {{ or $labels.key `a lock` }}, so its work did not run."
       - alert: RedlockLost
-        expr: increase(redlock_lost_total[5m]) > 0
+        expr: >-
+          increase(redlock_lost_total[5m]) > 0
+          or (redlock_lost_total > 0 unless last_over_time(redlock_lost_total[1d] offset 5m))
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost locks while it worked. Its work may overlap with that of others."
       - alert: RedlockRenewalsFail
-        expr: rate(redlock_renewals_total{result="failed"}[5m]) > 0
-        for: 2m
+        expr: rate(redlock_renewals_total{result="failed"}[2m]) > 0
+        for: 3m
         labels: {severity: warning}
         annotations:
           summary: "Renewals of {{ $labels.instance }} fail. It loses its locks if that goes on."
@@ -41,6 +60,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use the node {{ $labels.node }}."
+      - alert: RedlockNodeMisconfigured
+        expr: redlock_node_error{cause=~"auth|permission|replica|duplicate|tls"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use {{ $labels.node }} (cause: {{ $labels.cause }}). Run redlock check."
       - alert: RedlockNodeSlow
         expr: redlock_node_round_trip_seconds > 0.02
         for: 10m
@@ -48,7 +73,7 @@ groups:
         annotations:
           summary: "A round trip to {{ $labels.node }} takes more than a tenth of the default node timeout."
       - alert: RedlockVotesWithheld
-        expr: increase(redlock_votes_withheld_total[10m]) > 0
+        expr: increase(redlock_votes_withheld_total[5m]) > 0
         for: 10m
         labels: {severity: info}
         annotations:

@@ -84,3 +84,76 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, job: app, instance: a, node: n2}
             exp_annotations: {summary: "The restart guard does not count the votes of n2. Run redlock check."}
+
+  - name: blips raise no alert
+    interval: 30s
+    input_series:
+      # A busy key with one failure, and one with rare failures.
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="order",result="acquired"}', values: "0+10x80"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="order",result="no_quorum"}', values: "0x39 1x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="cart",result="acquired"}', values: "0+1000x80"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="cart",result="no_quorum"}', values: "0+1x80"}
+      # A job that fails on one instance, and runs on another a minute later or earlier.
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="report",result="no_quorum"}', values: "0x39 1x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="b",key="report",result="acquired"}', values: "_x42 1x38"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="backup",result="no_quorum"}', values: "0x39 1x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="b",key="backup",result="acquired"}', values: "7x37 8x42"}
+      # A node that restarts.
+      - {series: 'redlock_node_up{job="app",instance="a",node="n1"}', values: "1x39 0 0 1x38"}
+      - {series: 'redlock_renewals_total{job="app",instance="a",result="failed"}', values: "0x39 2 3x39"}
+      - {series: 'redlock_votes_withheld_total{job="app",instance="a",node="n1"}', values: "0x39 5 10 15 20x37"}
+    promql_expr_test:
+      - {eval_time: 40m, expr: 'count_over_time(ALERTS{alertstate="firing"}[40m])', exp_samples: []}
+
+  - name: a missed job is a warning, also at the first run of a process and after a restart
+    interval: 30s
+    input_series:
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="report",result="acquired"}', values: "7x80"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="report",result="no_quorum"}', values: "0x39 1x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="first",result="no_quorum"}', values: "_x40 1x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="again",result="acquired"}', values: "7x9 stale"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="again",result="no_quorum"}', values: "1x9 stale _x29 1x40"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: RedlockRunMissed}
+      - eval_time: 23m
+        alertname: RedlockRunMissed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: app, key: report}
+            exp_annotations: {summary: "No instance of app found a quorum for report, so its work did not run."}
+          - exp_labels: {severity: warning, job: app, key: first}
+            exp_annotations: {summary: "No instance of app found a quorum for first, so its work did not run."}
+          - exp_labels: {severity: warning, job: app, key: again}
+            exp_annotations: {summary: "No instance of app found a quorum for again, so its work did not run."}
+      - {eval_time: 31m, alertname: RedlockRunMissed}
+    promql_expr_test:
+      - {eval_time: 40m, expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[40m])', exp_samples: []}
+
+  - name: a loss before the first scrape counts, but an old one after a gap does not
+    interval: 30s
+    input_series:
+      - {series: 'redlock_lost_total{job="app",instance="a",key="first"}', values: "_x40 1x40"}
+      - {series: 'redlock_lost_total{job="app",instance="a",key="old"}', values: "1x9 stale _x29 1x40"}
+    alert_rule_test:
+      - eval_time: 21m
+        alertname: RedlockLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: app, instance: a, key: first}
+            exp_annotations: {summary: "a lost locks while it worked. Its work may overlap with that of others."}
+
+  - name: a standby with a wrong password, scraped once a minute
+    interval: 1m
+    input_series:
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="leader",result="no_quorum"}', values: "5+200x10"}
+      - {series: 'redlock_node_error{job="app",instance="a",node="n1",cause="auth"}', values: "1x10"}
+      - {series: 'redlock_node_error{job="app",instance="a",node="n2",cause="loading"}', values: "1x10"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RedlockNodeMisconfigured
+        exp_alerts:
+          - exp_labels: {severity: warning, job: app, instance: a, node: n1, cause: auth}
+            exp_annotations: {summary: "a cannot use n1 (cause: auth). Run redlock check."}
+      - eval_time: 5m
+        alertname: RedlockAcquiresFail
+        exp_alerts:
+          - exp_labels: {severity: critical, job: app, instance: a, key: leader, result: no_quorum}
+            exp_annotations: {summary: "a cannot acquire locks: too few nodes vote. Run redlock check."}

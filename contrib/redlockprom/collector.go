@@ -27,7 +27,7 @@ type Option func(*Collector)
 
 // KeyLabel sets the label key to f(key), for instance to "order" for "order:4711". Prometheus keeps
 // separate time series for each value, so f should return few. After 100 values all new ones become
-// "other". Each acquire calls f, so it should be fast.
+// "other". Each acquire calls f, as does each scrape for each held lock, so it should be fast.
 func KeyLabel(f func(key string) string) Option { return func(c *Collector) { c.label = f } }
 
 // New makes a Collector. It has no gauges before Watch.
@@ -56,9 +56,12 @@ func counter(name, help string, labels ...string) *prometheus.CounterVec {
 	return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 }
 
-// begin makes the counters of the alert rules with 0. Otherwise the first loss would be no
-// increase.
+// begin makes the series of failures with 0. Otherwise the first would not be an increase.
 func (c *Collector) begin(key string) {
+	c.attempts.WithLabelValues("no_quorum", key)
+	c.waits.WithLabelValues("no_quorum", key)
+	c.holds.WithLabelValues("lost", key)
+	c.holds.WithLabelValues("unconfirmed", key)
 	c.lost.WithLabelValues(key)
 	c.renewals.WithLabelValues("failed", key)
 }

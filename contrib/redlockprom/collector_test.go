@@ -214,3 +214,40 @@ func TestHistogramsAreNativeAndClassic(t *testing.T) {
 	require.NotEmpty(t, m.GetHistogram().GetBucket())
 	require.NotEmpty(t, m.GetHistogram().GetPositiveSpan())
 }
+
+func TestGaugesShowWhoLeadsAndWhyNoProcessDoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		campaign := func(ctx context.Context) *Collector {
+			c := New(KeyLabel(func(key string) string { return key }))
+			l := nodes.Locker(redlock.WithTrace(c.Trace()), redlock.WithKeyPrefix("app:"))
+			c.Watch(l)
+			lead := func(ctx context.Context, _ *redlock.Lock) error { <-ctx.Done(); return nil }
+			go func() { _ = l.Lead(ctx, "leader", ttl, lead) }()
+			time.Sleep(time.Second)
+			return c
+		}
+		ctx, resign := context.WithCancel(t.Context())
+		first, second := campaign(ctx), campaign(t.Context())
+		require.Subset(t, sums(t, first), map[string]float64{
+			"key_held leader": 1, "attempt_duration_seconds leader no_quorum": 0, "hold_duration_seconds leader lost": 0,
+		})
+		require.Subset(t, sums(t, second), map[string]float64{"key_held leader": 0})
+		resign()
+		time.Sleep(time.Second)
+		require.Subset(t, sums(t, first), map[string]float64{"key_held leader": 0})
+		require.Subset(t, sums(t, second), map[string]float64{"key_held leader": 1})
+
+		nodes[0].Fail("NOAUTH Authentication required.")
+		nodes[1].Stop()
+		nodes[2].Hang()
+		time.Sleep(2 * ttl)
+		require.Subset(t, sums(t, second), map[string]float64{
+			"key_held leader": 0, "node_error auth 10.0.0.1:6379": 1,
+			"node_error unreachable 10.0.0.2:6379": 1, "node_error timeout 10.0.0.3:6379": 1,
+		})
+		nodes[0].Fail("")
+		time.Sleep(ttl)
+		require.NotContains(t, sums(t, second), "node_error auth 10.0.0.1:6379")
+	})
+}

@@ -23,16 +23,27 @@
 // Gauges:
 //
 //	redlock_held, redlock_waiting                  locks held, callers waiting
+//	redlock_key_held{key}                          locks held: 1 on a leader, 0 on its standbys; needs KeyLabel
 //	redlock_node_up{node}                          1 or 0
+//	redlock_node_error{node,cause}                 1, only while the node is not up
 //	redlock_node_round_trip_seconds{node}
 //	redlock_node_queued{node}, redlock_node_debts{node}
 //
-// The label key is missing unless you give KeyLabel.
+// The label key is missing unless you give KeyLabel. The causes are those of
+// [redlock.NodeStats.Cause], such as auth for a wrong password.
 //
 // # Alerts and dashboard
 //
 // The files alerts.yaml and dashboard.json beside this one are ready to use: the first as a
-// rule_file of Prometheus, the second as an import in Grafana.
+// rule_file of Prometheus, the second as an import in Grafana. The rules need a scrape and an
+// evaluation at least once a minute.
+//
+// Critical alerts mean an outage that has lasted a minute or more. RedlockRunMissed warns if an attempt
+// found no quorum, and no instance got the key or found it held in the minutes around it. Give each
+// scheduled job a KeyLabel of its own, or other locks will hide a missed run. For a key that must
+// always have a leader, add a rule like this:
+//
+//	{alert: NoDispatcher, for: 2m, expr: 'absent(redlock_key_held{key="dispatcher"} > 0)'}
 //
 // # Several Lockers
 //

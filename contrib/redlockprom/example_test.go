@@ -60,5 +60,6 @@ func Example() {
 
 	// Output:
 	// redlock_attempt_duration_seconds_count{key="order",result="acquired"} 1
+	// redlock_attempt_duration_seconds_count{key="order",result="no_quorum"} 0
 	// redlock_held 1
 }

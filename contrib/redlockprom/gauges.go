@@ -20,6 +20,9 @@ func node(name, help string, kind prometheus.ValueType, value func(redlock.NodeS
 var (
 	heldDesc    = prometheus.NewDesc("redlock_held", "Locks held now.", nil, nil)
 	waitingDesc = prometheus.NewDesc("redlock_waiting", "Callers waiting now.", nil, nil)
+	keyHeldDesc = prometheus.NewDesc("redlock_key_held", "Locks held now, by key.", []string{"key"}, nil)
+	errorDesc   = prometheus.NewDesc("redlock_node_error", "1 while the node cannot be used, with the cause.",
+		[]string{"node", "cause"}, nil)
 
 	gauge, total = prometheus.GaugeValue, prometheus.CounterValue
 	nodeMetrics  = []nodeMetric{
@@ -54,6 +57,8 @@ func (c *Collector) Describe(descs chan<- *prometheus.Desc) {
 	}
 	descs <- heldDesc
 	descs <- waitingDesc
+	descs <- keyHeldDesc
+	descs <- errorDesc
 	for _, m := range nodeMetrics {
 		descs <- m.desc
 	}
@@ -71,9 +76,30 @@ func (c *Collector) Collect(metrics chan<- prometheus.Metric) {
 	stats := l.Stats()
 	metrics <- prometheus.MustNewConstMetric(heldDesc, prometheus.GaugeValue, float64(stats.Holding))
 	metrics <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(stats.Waiting))
+	for label, held := range c.heldByLabel(l) {
+		metrics <- prometheus.MustNewConstMetric(keyHeldDesc, gauge, float64(held), label)
+	}
 	for _, s := range stats.Nodes {
+		if !s.Up {
+			metrics <- prometheus.MustNewConstMetric(errorDesc, gauge, 1, s.Node, s.Cause())
+		}
 		for _, m := range nodeMetrics {
 			metrics <- prometheus.MustNewConstMetric(m.desc, m.kind, m.value(s), s.Node)
 		}
 	}
+}
+
+// heldByLabel counts the held locks for each label so far, so that a standby reports 0.
+func (c *Collector) heldByLabel(l *redlock.Locker) map[string]int {
+	if c.label == nil {
+		return nil
+	}
+	held := make(map[string]int)
+	for label := range c.labels.known.Range {
+		held[label.(string)] = 0
+	}
+	for _, key := range l.HeldKeys() {
+		held[c.keyOf(key)]++
+	}
+	return held
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -127,7 +128,7 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 	program(t, "prometheus")
 	nodes := redistest.ForTest(t, 3)
 	slow := redistest.ProxyForTest(t, nodes[2].Addr())
-	metrics := New()
+	metrics := New(KeyLabel(func(key string) string { return key }))
 	var seen troubles
 	urls := []string{nodes[0].URL(), nodes[1].URL(), slow.URL()}
 	locker, err := redlock.Open(urls, redlock.WithTrace(redlock.JoinTraces(metrics.Trace(), seen.trace())))
@@ -146,10 +147,6 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 	native := startPrometheus(t, target, "--enable-feature=native-histograms") // and no classic ones
 	native.eventually("redlock_attempt_duration_seconds", native.finds)
 	require.False(t, native.finds("redlock_attempt_duration_seconds_count"))
-	for _, expression := range dashboardQueries(t) {
-		p.eventually(expression, p.finds)
-		native.eventually(expression, native.finds)
-	}
 
 	for _, alert := range append(p.firing(), native.firing()...) { // none, unless the machine is very busy
 		p.eventually(alert, func(string) bool { return seen.explain(alert, locker.Stats()) })
@@ -167,10 +164,24 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 		p.eventually(name, p.fires)
 		native.eventually(name, native.fires)
 	}
+	_, err = locker.TryAcquire(t.Context(), "nightly", time.Second)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	p.eventually("RedlockRunMissed", p.fires)
+	native.eventually("RedlockRunMissed", native.fires)
+	for _, expression := range dashboardQueries(t) {
+		p.eventually(expression, p.finds)
+		native.eventually(expression, native.finds)
+	}
 	require.NoError(t, nodes[0].Restart())
 	require.NoError(t, nodes[1].Restart())
 	p.eventually("RedlockVotesWithheld", p.fires)
 	p.eventually("RedlockNoQuorum", func(name string) bool { return !p.fires(name) })
+
+	admin := redis.NewClient(&redis.Options{Addr: nodes[0].Addr()})
+	defer func() { _ = admin.Close() }()
+	require.NoError(t, admin.ConfigSet(t.Context(), "requirepass", "changed").Err())
+	require.NoError(t, admin.ClientKillByFilter(t.Context(), "type", "normal").Err())
+	p.eventually(`ALERTS{alertname="RedlockNodeMisconfigured",cause="auth"}`, p.finds)
 }
 
 // troubles are what a Locker told, apart from its metrics. On a busy machine nodes that are well may
@@ -194,7 +205,8 @@ func (s *troubles) explain(alert string, stats redlock.Stats) bool {
 	return map[string]bool{
 		"RedlockNoQuorum": s.down.Load(), "RedlockBareQuorum": s.down.Load(), "RedlockNodeDown": s.down.Load(),
 		"RedlockAcquiresFail": stats.NoQuorum > 0, "RedlockRenewalsFail": stats.RenewFailed > 0,
-		"RedlockLost": stats.Lost > 0, "RedlockNodeSlow": s.late.Load(), "RedlockVotesWithheld": s.withheld.Load(),
+		"RedlockRunMissed": stats.NoQuorum > 0,
+		"RedlockLost":      stats.Lost > 0, "RedlockNodeSlow": s.late.Load(), "RedlockVotesWithheld": s.withheld.Load(),
 	}[alert]
 }
 

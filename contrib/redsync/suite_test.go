@@ -46,9 +46,7 @@ func download(t *testing.T) string {
 	t.Helper()
 	var module struct{ Dir string }
 	output, err := exec.CommandContext(t.Context(), "go", "mod", "download", "-json", version).Output()
-	if err != nil {
-		t.Skip("cannot fetch ", version)
-	}
+	require.NoError(t, err, "cannot fetch %s (-short leaves this test out): %s", version, output)
 	require.NoError(t, json.Unmarshal(output, &module))
 	return module.Dir
 }
