@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -27,16 +25,7 @@ const (
 )
 
 // transcript collects all that a Locker tells its user.
-type transcript struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (s *transcript) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(p)
-}
+type transcript struct{ logbook }
 
 // add writes err and all errors within it.
 func (s *transcript) add(err error) {
@@ -61,7 +50,7 @@ func transcriptOf(t *testing.T, client redis.UniversalClient, opened func()) str
 	defer func() { _ = client.Close() }()
 	var s transcript
 	l, err := New([]redis.UniversalClient{client}, WithNodeTimeout(5*time.Second), WithRestartGuard(GuardOff),
-		WithLogger(slog.New(slog.NewTextHandler(&s, nil))), WithTrace(&Trace{
+		WithLogger(s.logger()), WithTrace(&Trace{
 			NodeDown: func(_ string, err error) { s.add(err) },
 			NodeDone: func(n NodeInfo) { s.add(n.Err) },
 		}))

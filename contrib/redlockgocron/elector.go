@@ -40,26 +40,17 @@ func NewElector(locker *redlock.Locker, key string, ttl time.Duration) *Elector 
 	e.markTried = sync.OnceFunc(func() { close(e.tried) })
 	go func() {
 		defer close(e.done)
-		e.err = e.campaign(locker, key)
-		e.standBy(e.err)
+		e.err = locker.Lead(e.ctx, key, ttl, e.lead, redlock.OnWait(e.standBy))
+		e.set(nil, e.err)
+		e.markTried()
 	}()
 	return e
-}
-
-// campaign begins with TryDo, whose refusal is final. Lead may report one just before it wins, after a
-// tie or on new nodes, and then no instance would run the jobs that are due at the start.
-func (e *Elector) campaign(locker *redlock.Locker, key string) error {
-	err := locker.TryDo(e.ctx, key, e.ttl, e.lead)
-	if errors.Is(err, redlock.ErrLost) && (e.ctx.Err() != nil || errors.Is(err, redlock.ErrClosed)) {
-		return err
-	}
-	e.standBy(err)
-	return locker.Lead(e.ctx, key, e.ttl, e.lead, redlock.OnWait(e.standBy))
 }
 
 // lead lets tasks start until ctx ends. The key is released when it returns.
 func (e *Elector) lead(ctx context.Context, lock *redlock.Lock) error {
 	e.set(lock, nil)
+	e.markTried()
 	<-ctx.Done()
 	ended := lock.Err()
 	e.set(nil, ended)
@@ -70,25 +61,30 @@ func (e *Elector) lead(ctx context.Context, lock *redlock.Lock) error {
 	return nil
 }
 
+// tieTime is how long a refusal is not taken as final. Electors that start together may all be refused
+// just before one wins, and then none would run the jobs that are due at the start.
+const tieTime = 500 * time.Millisecond
+
 func (e *Elector) standBy(reason error) {
 	if errors.Is(reason, redlock.ErrHeld) {
 		reason = nil
 	}
 	e.set(nil, reason)
+	time.AfterFunc(tieTime, e.markTried)
 }
 
 func (e *Elector) set(lock *redlock.Lock, reason error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.lock, e.reason = lock, reason
-	e.markTried()
 }
 
 // IsLeader returns nil while this process leads, and otherwise ErrNotLeader. Unless another process
 // leads, the error also wraps the reason, such as redlock.ErrNoQuorum with the errors of the nodes.
 //
 // It waits until the Elector's first attempt is over or ctx ends, so that jobs at the start are not
-// skipped. That attempt takes as long as redlock.Locker.TryAcquire. Later calls return at once.
+// skipped. That attempt takes as long as redlock.Locker.TryAcquire, and half a second more if it
+// fails. Later calls return at once.
 func (e *Elector) IsLeader(ctx context.Context) error {
 	e.awaitFirstAttempt(ctx)
 	e.mu.Lock()
@@ -154,7 +150,7 @@ const closeLimit = 10 * time.Second
 //
 // If tasks are still running after ten seconds, Close returns an error, and the key is renewed until
 // they return or the Locker is closed. Close also returns an error if the elections had ended before,
-// for a bad ttl for instance, and redlock.ErrLost if the release finds that the key was lost.
+// for a bad ttl for instance.
 func (e *Elector) Close() error {
 	e.cancel()
 	select {

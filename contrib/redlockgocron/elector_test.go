@@ -28,6 +28,7 @@ func TestElectorsThatStartTogetherRunAStartUpJobOnce(t *testing.T) {
 			if i%2 == 0 {
 				nodes.RestartEmpty()
 			}
+			nodes.Delay(time.Duration(i%3) * 10 * time.Millisecond)
 			var r runs
 			for range 1 + i%5 {
 				e := elector(t, nodes.Locker())
@@ -110,17 +111,19 @@ func TestTheKeyOutlivesRunningTasks(t *testing.T) {
 	}
 }
 
-func TestCloseReportsALossThatTheReleaseProves(t *testing.T) {
-	for earlierLosses := range 2 {
-		synctest.Test(t, func(t *testing.T) {
-			nodes := redlocktest.Nodes(t, 3)
-			e := elector(t, nodes.Locker())
-			for range earlierLosses + 1 {
-				time.Sleep(ttl)
-				require.NoError(t, e.IsLeader(t.Context()))
-				nodes.Forget()
-			}
-			require.ErrorIs(t, e.Close(), redlock.ErrLost, "after %d losses", earlierLosses)
-		})
-	}
+func TestASlowTaskDoesNotDelayTheElectionAfterALoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		e, atEnd := elector(t, nodes.Locker()), make(chan error, 1)
+		add(t, started(t, gocron.WithDistributedElector(e)), "report", atOnce, e.Task(func(ctx context.Context) error {
+			nodes.Forget()
+			<-ctx.Done()
+			time.Sleep(time.Second)
+			atEnd <- e.IsLeader(t.Context())
+			return nil
+		}))
+		time.Sleep(ttl)
+		require.Len(t, atEnd, 1)
+		require.NoError(t, <-atEnd)
+	})
 }
