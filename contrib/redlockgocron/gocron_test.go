@@ -135,8 +135,7 @@ func TestElectorRunsJobsOnTheLeaderAndOnTheNextOne(t *testing.T) {
 		require.NoError(t, electors[0].Close())
 		time.Sleep(5 * time.Minute)
 		require.Len(t, r[0].begun, 5)
-		require.Len(t, r[1].begun, 5)
-		require.Empty(t, r[2].begun)
+		require.ElementsMatch(t, []int{5, 0, 0, 0}, []int{r[1].count(), r[2].count(), r[3].count(), r[4].count()})
 	})
 }
 
