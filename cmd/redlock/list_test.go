@@ -61,3 +61,14 @@ func TestStatusShowsTheFullKeyAndLongTimes(t *testing.T) {
 	assert.Regexp(t, `job +yes +1h\d+m\d+s `, got.out)
 	assert.Contains(t, got.err, `full key "app:job"`)
 }
+
+func TestRealServersThatQuoteThePasswordDoNotGetItPrinted(t *testing.T) {
+	servers := redistest.ForTest(t, 1, "--rename-command", "HELLO", "", "--rename-command", "AUTH", "")
+	i := invocation{env: map[string]string{"REDLOCK_NODES": nodeList(servers), "REDLOCK_PASSWORD": "swordfish"}}
+	for _, args := range [][]string{{"status"}, {"status", "--json", "job"}, {"check"}} {
+		got := i.run(t, args...)
+		assert.NotZero(t, got.status, args)
+		assert.Contains(t, got.out+got.err, servers[0].Addr(), args)
+		assert.NotContains(t, got.out+got.err, "swordfish", args)
+	}
+}

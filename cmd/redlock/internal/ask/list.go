@@ -32,6 +32,7 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 	return search(ctx, clients, func(node int) (map[string]int, bool, error) {
 		n := scanner{prefix: s.Prefix, start: start, keys: make(map[string]int)}
 		cut, err := n.scan(ctx, clients[node])
+		err = wire.Redact(err)
 		if redis.HasErrorPrefix(err, "NOPERM") || redis.HasErrorPrefix(err, "ERR unknown command") {
 			// Locks do without SCAN, so the usual advice would be wrong.
 			err = fmt.Errorf("%w; give the keys to redlock status", err)

@@ -73,7 +73,7 @@ func countPermits(ctx context.Context, s cli.Settings, state *redlock.State) (in
 			return nil, false, n.Err
 		}
 		last, err := lastStored(ctx, clients[node], names)
-		return map[string]int{state.Key: last + 2}, false, err
+		return map[string]int{state.Key: last + 2}, false, wire.Redact(err)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("the holders of %q are unknown: %w", state.Key, err)
