@@ -530,7 +530,9 @@ func TestAnOldNodeThatIsSlowToAnswerIsNotTakenForMissing(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		w.nodes[0].RestartEmpty()
 		w.nodes[1].RestartEmpty()
-		w.all(func(f *fakeNode) { f.forbid("INFO persistence") }) // or they would wait for having loaded data
+		w.all(func(f *fakeNode) { // or they would wait anyway, because they may have loaded data
+			f.Fail(func(command string) string { return map[string]string{"INFO persistence": "ERR"}[command] })
+		})
 		time.Sleep(5 * time.Minute)
 		w.nodes[2].Delay(100 * time.Millisecond)
 		_, err := w.openNow().TryAcquire(t.Context(), "job", time.Hour)
