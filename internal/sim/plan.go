@@ -153,7 +153,7 @@ func newPlan(seed uint64) plan {
 	p.number(stream(seed, "fences"))
 	p.pair(stream(seed, "pairs"))
 	p.handsOn = choose(stream(seed, "resume"), 0, 0, 0.2, 0.6)
-	p.recipes = choose(stream(seed, "recipes"), 0, 0, 0.3, 0.8)
+	p.recipes = choose(stream(seed, "recipes"), 0, 0.3, 0, 0.8)
 	p.reach = p.timeout() / 4
 	p.modern = chance(stream(seed, "version"), 0.7)
 	p.drift(stream(seed, "drift"))
