@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	"github.com/redlock-go/redlock/internal/redistest"
 )
 
 func TestStandbyOutlivesReloadSignalsAndTakesOver(t *testing.T) {
@@ -37,15 +38,16 @@ func TestStandbyOutlivesReloadSignalsAndTakesOver(t *testing.T) {
 	assert.NoError(t, c.Wait())
 }
 
-func TestStandbyTellsWhyThereIsNoQuorum(t *testing.T) {
+func TestRealServersStandbyTellsWhyThereIsNoQuorum(t *testing.T) {
 	t.Parallel()
-	servers, i := embedded(t, 3)
-	put(t, "held", token, time.Hour, servers...)
-	servers[0].RequireAuth("secret")
-	servers[1].RequireAuth("secret")
+	servers := redistest.ForTest(t, 3)
+	require.NoError(t, client(t, servers[0].Addr()).Set(t.Context(), "held", token, time.Hour).Err())
+	for _, s := range servers[1:] {
+		require.NoError(t, client(t, s.Addr()).ConfigSet(t.Context(), "requirepass", "secret").Err())
+	}
 	var outputs []*bufio.Reader
 	for _, line := range []string{"run free -- true", "run held -- true", "acquire held --ttl 1m"} {
-		c := redlockCommand(i.env["REDLOCK_NODES"], "", slices.Insert(strings.Fields(line), 1, "--wait", "forever")...)
+		c := redlockCommand(nodeList(servers), "", slices.Insert(strings.Fields(line), 1, "--wait", "forever")...)
 		c.Path = "/bin/sh"
 		c.Args = append([]string{"sh", "-c", `exec "$0" "$@" 2>&1`}, c.Args...)
 		outputs = append(outputs, startWithOutput(t, c))
