@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -24,6 +25,18 @@ func (s *nodeSet) gate(key any, now clock.Instant) int {
 // may hang, and that shows only at the end of the contact.
 func (s *nodeSet) metGate(key any, now clock.Instant) int {
 	return s.gateAmong(key, func(n *node) bool { return n.Answers(now) && n.Introduced() })
+}
+
+// tieGate returns the gate for a tie that the key's gate has not settled, because it has no vote or Lockers
+// name the nodes differently. It is the voter with the largest run_id, which is the same for all of them.
+func (s *nodeSet) tieGate(key string, lease guard.Lease, now clock.Instant) int {
+	gate, largest := s.metGate(key, now), ""
+	for i, n := range s.nodes {
+		if id := s.guard.Identity(i).RunID(); id > largest && n.Answers(now) && s.votes(i, lease) {
+			gate, largest = i, id
+		}
+	}
+	return gate
 }
 
 // gateAmong returns the first node in the key's order that fits, or 0 if none does: the attempt will

@@ -422,3 +422,35 @@ func TestADeadTokenAtTheGateLetsATieBeSettled(t *testing.T) {
 	}
 	require.Zero(t, none, "times of 40 nobody got a free key")
 }
+
+// Each Locker is close to one voter, which it takes for the gate, so their attempts overlap again and again.
+func TestATieIsSettledBetweenLockersWithDifferentGates(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.nodes[2].Stop()
+		var lockers []*Locker
+		for near := range 2 {
+			l := w.openAway(func(node int) (up, down time.Duration) {
+				if node == near {
+					return time.Millisecond, time.Millisecond
+				}
+				return 10 * time.Millisecond, 10 * time.Millisecond
+			})
+			time.Sleep(time.Second)
+			if l.gate("job", l.clock()) != near { // as if it spelled the addresses differently
+				l.nodes[0].hash, l.nodes[1].hash = l.nodes[1].hash, l.nodes[0].hash
+			}
+			lockers = append(lockers, l)
+		}
+		for range 50 {
+			granted := make(chan *Lock)
+			for _, l := range lockers {
+				go func() {
+					k, _ := l.TryAcquire(t.Context(), "job", time.Second)
+					granted <- k
+				}()
+			}
+			require.NotEqual(t, <-granted == nil, <-granted == nil, "exactly one has the lock")
+			time.Sleep(2 * time.Second)
+		}
+	})
+}

@@ -319,8 +319,12 @@ func (l *Locker) breakTie(ctx context.Context, q *request, failure *QuorumError)
 		if cause := l.endOf(ctx); cause != nil || n > 0 && end.Over(l.clock()) {
 			return nil, failure.after(0, cause)
 		}
+		gate := l.metGate(failure.blocked, l.clock())
+		if n > 0 {
+			gate = l.tieGate(failure.blocked, q.lease(), l.clock())
+		}
 		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
-		k, failure = l.attempt(ctx, q, route{gate: l.metGate(failure.blocked, l.clock()), atOnce: n%4 == 3})
+		k, failure = l.attempt(ctx, q, route{gate: gate, atOnce: n%4 == 3})
 	}
 	return k, failure
 }

@@ -53,6 +53,9 @@ type Identity struct {
 // Is reports whether a reply to INFO comes from the run that is known.
 func (n *Identity) Is(s Info) bool { return n.runID == s.RunID }
 
+// RunID returns the latest run_id, or "" if the node has never told one.
+func (n *Identity) RunID() string { return n.runID }
+
 // told returns the identity after a reply to INFO that was asked for at sent. The former run is
 // known to have lived at heard.
 func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
