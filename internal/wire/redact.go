@@ -18,7 +18,7 @@ const knownCommand = "['`\"](auth|hello|select|client|client\\|setname|subscribe
 var (
 	// knownWording matches the start of an error for as long as it is fixed text.
 	knownWording = regexp.MustCompile(`(?i)^(ERR\b ?)?(` + strings.Join([]string{
-		`WRONGPASS( invalid username-password pair( or user is disabled)?)?`,
+		`WRONGPASS( invalid user name or password( or user is disabled)?)?`,
 		`NOAUTH( Authentication required| HELLO must be called with the client already authenticated)?`,
 		`invalid password`,
 		`Client sent AUTH, but no password is set`,
@@ -50,6 +50,7 @@ var (
 // RedactReply returns the text of a server's error to any command, without what it tells of the login.
 func RedactReply(text string) string {
 	text = namedUser.ReplaceAllString(text, "this user has no permissions")
+	text = strings.Replace(text, "username-password pair", "user name or password", 1) // a search for leaks may take it for one
 	if aboutLogin.MatchString(text) && !strings.Contains(text, "no permissions to access") { // a key may have any name
 		return cutAfter(knownWording, text)
 	}
