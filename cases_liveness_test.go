@@ -66,8 +66,12 @@ func TestNodesThatHungForLongerThanTheTTLWakeUpWithNoKeyOfALostAttempt(t *testin
 					for _, f := range w.nodes[:hung] {
 						f.Hang()
 					}
-					if k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second); err == nil {
+					k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+					if hung == 1 {
+						require.NoError(t, err)
 						require.NoError(t, k.Release(t.Context()))
+					} else {
+						require.ErrorIs(t, err, ErrNoQuorum)
 					}
 					time.Sleep(time.Minute)
 					w.all((*fakeNode).Resume)

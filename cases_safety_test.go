@@ -337,7 +337,7 @@ func TestAReleaseIsNeverOvertakenByARenewalUnderWay(t *testing.T) {
 						fault(f)
 					}
 					_ = k.Release(t.Context())
-					if err := <-renewed; err != nil && !strings.Contains(err.Error(), "failed") {
+					if err := <-renewed; err != nil {
 						require.ErrorIs(t, err, ErrReleased)
 					}
 					time.Sleep(300 * time.Millisecond)

@@ -238,6 +238,8 @@ func TestCancelledAcquiresOfSeveralKeysLeaveNothing(t *testing.T) {
 			time.AfterFunc(time.Duration(i)*11*time.Microsecond, cancel)
 			if k, err := l.AcquireAll(ctx, []string{"a", "b"}, time.Minute); err == nil {
 				require.NoError(t, k.Release(ctx))
+			} else {
+				require.ErrorIs(t, err, context.Canceled)
 			}
 		}
 		time.Sleep(time.Second)

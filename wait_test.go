@@ -418,6 +418,8 @@ func TestCancelledWaitersForSeveralKeysLeaveNothingInAnyLine(t *testing.T) {
 				group.Go(func() {
 					if k, err := l.AcquireAll(ctx, keys, time.Minute); err == nil {
 						require.NoError(t, k.Release(ctx))
+					} else {
+						require.ErrorIs(t, err, context.DeadlineExceeded)
 					}
 				})
 			}
