@@ -420,18 +420,20 @@ func TestASlowNodeCostsABoundedQueue(t *testing.T) {
 	})
 	t.Run("in the queue", func(t *testing.T) {
 		inWorld(t, 3, func(t *testing.T, w *world) {
-			l := w.openHidden()
-			w.all(func(f *fakeNode) { f.Delay(roundTrip) })
-			const away = 150 * time.Millisecond
-			w.nodes[0].Delay(away)
-			longest := 0
-			for end := time.Now().Add(lasts); time.Now().Before(end); {
-				_, failed := w.cycle(l, callers, roundTrip)
-				require.Zero(t, failed)
-				longest = max(longest, l.Stats().Nodes[0].Queued)
+			l, slow := w.openHidden(), 0
+			if w.gateOf(l, "orders") == w.nodes[slow] { // a gate gets every release
+				slow++
 			}
-			require.Greater(t, longest, callers, "the node has kept up")
-			require.Less(t, longest, callers*int(away/(2*roundTrip))/2, "withdrawn acquires pile up during a round trip")
+			w.nodes[slow].Delay(150 * time.Millisecond)
+			w.hold(l, "sent", time.Minute)
+			w.hold(l, "queued", time.Minute) // withdrawn calls at the head of the queue would leave anyway
+			longest := 0
+			for range 300 {
+				require.NoError(t, w.hold(l, "orders", time.Minute).Release(t.Context()))
+				longest = max(longest, l.Stats().Nodes[slow].Queued)
+			}
+			require.Greater(t, longest, 1, "the node has kept up")
+			require.LessOrEqual(t, longest, 64, "the length at which withdrawn calls are purged")
 		})
 	})
 }
