@@ -33,7 +33,7 @@
 //	scheduler, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
 //	…
 //	defer scheduler.Shutdown()
-//	_, err = scheduler.NewJob(gocron.DurationJob(time.Minute), elector.Task(report))
+//	_, err = scheduler.NewJob(anySchedule, elector.Task(report))
 //
 // A new leader follows its own schedule, so a change of leader may skip or repeat a tick.
 //

@@ -16,6 +16,12 @@ import (
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
+// refuseSlowly keeps the nodes connected, so that each renewal waits for them before it fails.
+func refuseSlowly(nodes redlocktest.Set) {
+	nodes.Delay(100 * time.Millisecond)
+	nodes.Fail("OOM")
+}
+
 func TestTheErrorOfARunTellsWhetherItsLockWasLost(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault func(redlocktest.Set)
@@ -25,7 +31,7 @@ func TestTheErrorOfARunTellsWhetherItsLockWasLost(t *testing.T) {
 		"the keys vanish":           {redlocktest.Set.Forget, 0, true},
 		"one key vanishes":          {func(s redlocktest.Set) { s[0].Forget() }, 0, false},
 		"the nodes hang":            {redlocktest.Set.Hang, 0, false},
-		"the lock ends just after":  {redlocktest.Set.Hang, ttl - 1250*time.Millisecond, false},
+		"the lock ends just after":  {refuseSlowly, ttl - 1250*time.Millisecond, false},
 		"the job outlasts the lock": {redlocktest.Set.Stop, ttl, true},
 	} {
 		for kind, setUp := range adapters {

@@ -119,14 +119,17 @@ func startMachines(t *testing.T, nodes redlocktest.Set, hold time.Duration, rand
 	}
 }
 
-// runThirtyNights begins on new nodes, and restarts one empty each day: on odd days between the starts
+// runNights begins on new nodes, and restarts one empty each day: on odd days between the starts
 // of the machines. Idle Lockers check their nodes, so days are cheap only if the machines do not stay up.
-func runThirtyNights(t *testing.T, hold time.Duration, stayUp bool) {
+func runNights(t *testing.T, nights int, hold time.Duration, stayUp bool) {
 	nodes, random := redlocktest.Nodes(t, 3), rand.New(rand.NewPCG(1, uint64(hold)))
 	time.Sleep(59 * time.Second)
 	nodes.RestartEmpty()
 	var r runs
-	for night := range 30 {
+	for night := range nights {
+		if night > 0 {
+			time.Sleep(day - 2*time.Minute)
+		}
 		if night == 0 || !stayUp {
 			stop := startMachines(t, nodes, hold, random, &r)
 			if !stayUp {
@@ -138,7 +141,7 @@ func runThirtyNights(t *testing.T, hold time.Duration, stayUp bool) {
 			within = time.Minute
 		}
 		time.AfterFunc(time.Duration(random.Int64N(int64(within))), nodes[random.IntN(len(nodes))].RestartEmpty)
-		time.Sleep(day)
+		time.Sleep(2 * time.Minute)
 		require.Equal(t, night+1, r.count())
 	}
 	require.Empty(t, r.ended)
@@ -147,14 +150,14 @@ func runThirtyNights(t *testing.T, hold time.Duration, stayUp bool) {
 func TestThirtyNightsHaveThirtyRuns(t *testing.T) {
 	for _, hold := range []time.Duration{5 * time.Minute, time.Hour, 12 * time.Hour, day - 5*time.Minute} {
 		t.Run(hold.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runThirtyNights(t, hold, false) })
+			synctest.Test(t, func(t *testing.T) { runNights(t, 30, hold, false) })
 		})
 	}
 }
 
 func TestMachinesThatStayUpRunOnceEachNight(t *testing.T) {
 	if os.Getenv("REDLOCK_LONG_TESTS") != "1" {
-		t.Skip("takes minutes: set REDLOCK_LONG_TESTS=1")
+		t.Skip("idle days are slow: set REDLOCK_LONG_TESTS=1")
 	}
-	synctest.Test(t, func(t *testing.T) { runThirtyNights(t, day-5*time.Minute, true) })
+	synctest.Test(t, func(t *testing.T) { runNights(t, 2, day-5*time.Minute, true) })
 }
