@@ -168,7 +168,7 @@ func (q *acquire) take(
 	ctx context.Context, s cli.Settings, l *redlock.Locker, opts []redlock.AcquireOption,
 ) (*redlock.Lock, error) {
 	if limit := q.wait.Option(); limit != nil {
-		onWait, stop := cli.TellOutages(l, func(err error) { _, _ = fmt.Fprintln(q.app.Err, cli.ErrorLine(s.Explain(err))) })
+		onWait, stop := cli.TellOutages(func(err error) { _, _ = fmt.Fprintln(q.app.Err, cli.ErrorLine(s.Explain(err))) })
 		defer stop()
 		return l.AcquireAll(ctx, q.keys, q.ttl, append(opts, limit, onWait)...)
 	}

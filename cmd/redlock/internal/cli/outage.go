@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,16 +16,16 @@ const (
 	outageReminder = time.Minute     // its cause may change while it lasts
 )
 
-// TellOutages watches one waiting acquire of l, which must get the option, until stop is called. It
+// TellOutages watches one waiting acquire, which must get the option, until stop is called. It
 // tells why there is no quorum, and when there is one again. Without that, a wrong password would look
 // like a key that is held.
-func TellOutages(l *redlock.Locker, tell func(error)) (option redlock.AcquireOption, stop func()) {
+func TellOutages(tell func(error)) (option redlock.AcquireOption, stop func()) {
 	var latest atomic.Pointer[error]
 	outage := func() error {
 		if reason := latest.Load(); reason != nil && errors.Is(*reason, redlock.ErrNoQuorum) {
 			return *reason
 		}
-		return shortage(l.Stats().Nodes) // one node that has the key is enough to make it look held
+		return nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
@@ -60,21 +59,6 @@ func watchOutages(ctx context.Context, outage func() error, tell func(error)) {
 			due, told = time.Now().Add(outageReminder), true
 		}
 	}
-}
-
-// shortage returns an ErrNoQuorum with the nodes' errors, unless a majority is up.
-func shortage(nodes []redlock.NodeStats) error {
-	var failed []string
-	for _, n := range nodes {
-		if !n.Up {
-			failed = append(failed, fmt.Sprintf("%s: %v", n.Node, n.Err))
-		}
-	}
-	up, quorum := len(nodes)-len(failed), len(nodes)/2+1
-	if up >= quorum {
-		return nil
-	}
-	return fmt.Errorf("%w: %d of %d needed (failed: %s)", redlock.ErrNoQuorum, up, quorum, strings.Join(failed, ", "))
 }
 
 // StillTrying marks an error as one that does not end the waiting.

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,18 +28,14 @@ func (r *run) release(lock *redlock.Lock, status int, await func(step func() err
 		}
 		return err
 	}
-	if !r.scheduled && !errors.Is(err, errNotConfirmed) {
-		confirmed := err == nil
-		if await(func() error { return r.awaitHold(lock, confirmed) }) == nil {
-			err = nil
-		} else if err != nil {
-			return fmt.Errorf("%w; --min-hold is not confirmed, so another machine may repeat the job", err)
-		}
+	if err != nil && (r.scheduled || errors.Is(err, errNotConfirmed)) {
+		return err
 	}
-	if err == nil {
-		r.note("%s: %s", r.named(r.keys...), cli.Finished(time.Until(r.keptUntil)))
+	if err != nil && await(func() error { return r.awaitHold(lock) }) != nil {
+		return fmt.Errorf("%w; --min-hold is not confirmed, so another machine may repeat the job", err)
 	}
-	return err
+	r.note("%s: %s", r.named(r.keys...), cli.Finished(time.Until(r.keptUntil)))
+	return nil
 }
 
 // provesLoss reports whether the error of a release shows that the keys were gone within their
@@ -58,29 +53,19 @@ const (
 	holdPoll     = 50 * time.Millisecond
 )
 
-// awaitHold keeps this process alive while the Locker delivers the hold, because nothing would deliver
-// it afterwards. Once a quorum has confirmed it, the other nodes get one node timeout more.
-func (r *run) awaitHold(lock *redlock.Lock, confirmed bool) error {
-	all := len(r.nodes.Nodes)
-	if !confirmed && !r.awaitStored(lock, all/2+1, holdPatience) {
-		return errNotConfirmed
-	}
-	r.awaitStored(lock, all, cmp.Or(r.nodes.NodeTimeout, cli.DefaultNodeTimeout))
-	return nil
-}
-
-// awaitStored reports whether so many nodes have the hold, within patience and before the hold ends.
-func (r *run) awaitStored(lock *redlock.Lock, nodes int, patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), min(patience, time.Until(r.keptUntil)))
+// awaitHold keeps this process alive until the Locker has delivered the hold to a quorum, because
+// nothing would deliver it afterwards. Close sends it to the other nodes.
+func (r *run) awaitHold(lock *redlock.Lock) error {
+	ctx, cancel := context.WithTimeout(context.Background(), min(holdPatience, time.Until(r.keptUntil)))
 	defer cancel()
-	for r.nodesWithHold(ctx, lock) < nodes {
+	for r.nodesWithHold(ctx, lock) <= len(r.nodes.Nodes)/2 {
 		select {
 		case <-ctx.Done():
-			return false
+			return errNotConfirmed
 		case <-time.After(holdPoll):
 		}
 	}
-	return true
+	return nil
 }
 
 // nodesWithHold looks at the first key only, since a node stores all of them or none.

@@ -104,7 +104,7 @@ func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 	}
 	options := r.options()
 	if !r.verbose && !r.app.Asks { // or showWaiting tells
-		onWait, stop := cli.TellOutages(r.locker, func(err error) { r.tell("%w", r.nodes.Explain(err)) })
+		onWait, stop := cli.TellOutages(func(err error) { r.tell("%w", r.nodes.Explain(err)) })
 		defer stop()
 		options = append(options, onWait)
 	}
