@@ -32,7 +32,7 @@ type oldLock interface {
 `
 
 var docsImports = map[string]string{
-	"context": "context", "errors": "errors", "fmt": "fmt", "log": "log", "time": "time",
+	"context": "context", "errors": "errors", "fmt": "fmt", "log": "log", "time": "time", "url": "net/url",
 	"redis": "github.com/redis/go-redis/v9", "redlock": "github.com/redlock-go/redlock",
 	"redislock": "github.com/bsm/redislock", "redsync": "github.com/go-redsync/redsync/v4",
 }
