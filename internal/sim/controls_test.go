@@ -33,7 +33,7 @@ var basicControls = []control{
 		"return nodes/2 + 1",
 		"return max(1, nodes/2)",
 	}}},
-	{name: "start read after the answers", rule: OneHolder, from: 58, mutations: []mutation{{
+	{name: "start read after the answers", rule: OneHolder, from: 262, mutations: []mutation{{
 		"acquire.go",
 		"k.drift.until(k.begun, r.ttl)",
 		"k.drift.until(now, r.ttl)",
@@ -190,7 +190,7 @@ var basicControls = []control{
 		"for i = n, 1, -1 do",
 		"for i = 1, 1 do",
 	}}},
-	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 58, mutations: []mutation{{
+	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 302, mutations: []mutation{{
 		"scripts.lua",
 		"missing = missing or not value",
 		"missing = (missing or i == 1) and not value",

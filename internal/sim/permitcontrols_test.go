@@ -2,7 +2,7 @@ package sim
 
 // permitControls break the rules for keys with several permits.
 var permitControls = []control{
-	{name: "each node chooses a permit for itself", rule: AtMostN, from: 41, mutations: []mutation{{
+	{name: "each node chooses a permit for itself", rule: AtMostN, from: 319, mutations: []mutation{{
 		"acquire.go",
 		"	width := r.atGate.listing.Width\n",
 		"	width, all := r.atGate.listing.Width, t.keys\n",

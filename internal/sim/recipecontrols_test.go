@@ -12,12 +12,12 @@ var recipeControls = []control{
 		"cmp.Or(lost, k.lostBefore)",
 		"cmp.Or(lost)",
 	}}},
-	{name: "a refusal after Until is a loss", rule: ResultIsTrue, mutations: []mutation{{
+	{name: "a refusal after Until is a loss", rule: ResultIsTrue, from: 64, mutations: []mutation{{
 		"release.go",
 		"return !t.until.Over(now) && ",
 		"return ",
 	}}},
-	{name: "an unconfirmed release is a loss", rule: ResultIsTrue, mutations: []mutation{{
+	{name: "an unconfirmed release is a loss", rule: ResultIsTrue, from: 23, mutations: []mutation{{
 		"release.go",
 		"case errors.Is(failure, ErrLost):",
 		"case failure != nil:",
@@ -32,7 +32,7 @@ var recipeControls = []control{
 		"return err\n	}\n	return hide(",
 		"return nil\n	}\n	return hide(",
 	}}},
-	{name: "Lead ends after a loss", rule: ResultIsTrue, mutations: []mutation{{
+	{name: "Lead ends after a loss", rule: ResultIsTrue, from: 23, mutations: []mutation{{
 		"lead.go",
 		"return true, nil",
 		"return false, lost",
@@ -47,10 +47,14 @@ var recipeControls = []control{
 		"return min(left, max(n.opens",
 		"return min(max(left, l.MinHold-age), max(l.MinHold-age, n.opens",
 	}}},
-	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", mutations: []mutation{{
+	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", from: 96, mutations: []mutation{{
 		"minhold.go",
 		"h := &healing{",
 		"return\n	h := &healing{",
+	}, {
+		"minhold.go",
+		"k.heal(i)",
+		"",
 	}}},
 	{name: "a leader stays on a bare quorum", rule: LeaderStays, episode: "leaders", mutations: []mutation{{
 		"heal.go",
