@@ -49,6 +49,7 @@ func (l *Locker) Close() error {
 		n.Stop()
 	}
 	exited, stuck := l.awaitWorkers(4*timeout - min(max(time.Since(begin), timeout), 3*timeout))
+	l.pulse.Rest()
 	var errs []error
 	for _, c := range l.own {
 		if err := c.Close(); !errors.Is(err, net.ErrClosed) { // a busy worker may have closed the connection first

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -962,5 +964,18 @@ func TestRepeatedRenewalStillFindsALoss(t *testing.T) {
 		w.nodes[1].Deafen()
 		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), ErrLost)
 		require.Equal(t, 1, w.count("orders", k.Token()), "a lost lock is not healed")
+	})
+}
+
+func TestAClosedLockerRunsNoTimers(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		var readings atomic.Int32
+		l := w.openBy(func() clock.Instant { readings.Add(1); return virtualNow() })
+		w.hold(l, "orders", time.Minute)
+		require.NoError(t, l.Close())
+		time.Sleep(20 * time.Millisecond) // the last beat of the pulse
+		readings.Store(0)
+		time.Sleep(2 * time.Minute)
+		require.Zero(t, readings.Load())
 	})
 }

@@ -79,6 +79,9 @@ func (p *Pulse) touch(now clock.Instant) {
 	p.start()
 }
 
+// Rest ends the beats that wait for a next call. Open batches keep the pulse beating.
+func (p *Pulse) Rest() { p.until.Store(0) }
+
 // hold keeps the pulse beating until letGo.
 func (p *Pulse) hold() {
 	p.holds.Add(1)
