@@ -21,11 +21,16 @@ func (e *episode) troubleMinority(recovery time.Duration) []int {
 		e.extras.Go(func() {
 			time.Sleep(upTo(w.rng, e.ttl))
 			for !e.over.Load() {
+				w.mu.Lock() // the end of a fault draws numbers too
 				lasts, calm := min(w.lasting(), 2*e.ttl), between(w.rng, e.ttl/10, 5*e.ttl)
-				w.bring(w.drawFor(node), lasts)
+				f := w.drawFor(node)
+				w.mu.Unlock()
+				w.bring(f, lasts)
 				time.Sleep(lasts + calm)
 				if calm > recovery {
+					w.mu.Lock()
 					node = w.rng.IntN(e.plan.nodes)
+					w.mu.Unlock()
 				}
 			}
 		})
