@@ -48,7 +48,8 @@ func (l *Locker) Close() error {
 	for _, n := range l.nodes {
 		n.Stop()
 	}
-	exited, stuck := l.awaitWorkers(4*timeout - min(max(time.Since(begin), timeout), 3*timeout))
+	left := max(timeout, 4*timeout-time.Since(begin)) // a late timer must not take the workers' share
+	exited, stuck := l.awaitWorkers(min(left, 3*timeout))
 	l.pulse.Rest()
 	var errs []error
 	for _, c := range l.own {

@@ -75,17 +75,17 @@ var errTermOver = errors.New("redlock: the leader's MaxHold is about to end")
 
 // serveTerm runs fn once and releases the lock. Unless Lead should wait for the key again, err is its result.
 func (k *Lock) serveTerm(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (again bool, err error) {
-	term, endTerm := context.WithCancelCause(ctx)
-	defer endTerm(nil)
-	if k.maxHold > 0 {
-		allowance := k.drift.allowance(k.ttl)
-		notice := (k.ttl - allowance) / 3
-		timer := time.AfterFunc(k.holdEnd().Left(k.clock())-allowance-notice, func() { endTerm(errTermOver) })
-		defer timer.Stop()
-	}
 	interrupted := false // by a loss or by MaxHold, so fn's result says nothing about its work
-	lost, err := k.work(term, func(ctx context.Context, k *Lock) error {
-		err := fn(ctx, k)
+	lost, err := k.work(ctx, func(ctx context.Context, k *Lock) error {
+		term, endTerm := context.WithCancelCause(ctx)
+		defer endTerm(nil)
+		if k.maxHold > 0 {
+			allowance := k.drift.allowance(k.ttl)
+			notice := (k.ttl - allowance) / 3
+			timer := time.AfterFunc(k.holdEnd().Left(k.clock())-allowance-notice, func() { endTerm(errTermOver) })
+			defer timer.Stop()
+		}
+		err := fn(term, k)
 		interrupted = errors.Is(k.Err(), ErrLost) || context.Cause(term) == errTermOver
 		return err
 	})
