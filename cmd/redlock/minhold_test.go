@@ -71,3 +71,16 @@ func TestRealServersRunStaysUntilItsHoldIsStored(t *testing.T) {
 	assert.Empty(t, errText.String())
 	assert.Regexp(t, `finished, kept until .* 59m`, runRedlock(t, nodeList(servers), "", "status", "job").out)
 }
+
+func TestRunBringsItsHoldToANodeThatARivalBlocks(t *testing.T) {
+	t.Parallel()
+	servers, i := embedded(t, 3)
+	require.NoError(t, servers[0].Set("job", "a rival's attempt"))
+	c := redlockCommand(i.env["REDLOCK_NODES"], "copy",
+		"run", "--ttl", "1m", "--node-timeout", "10s", "--min-hold", "1h", "job", "--", roletest.Program())
+	require.NoError(t, startCopying(t, c).Close())
+	time.Sleep(time.Second) // the rival is slow to undo its attempt
+	servers[0].Del("job")
+	require.NoError(t, c.Wait())
+	assert.Greater(t, servers[0].TTL("job"), 50*time.Minute)
+}

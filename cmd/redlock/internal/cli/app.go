@@ -53,7 +53,7 @@ func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
 		}
 		return err
 	}
-	Close(l)
+	Close(l, 0)
 	return err
 }
 
@@ -61,8 +61,8 @@ func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
 const patienceAtEnd = 100 * time.Millisecond
 
 // Close closes a Locker at the end of the program, and does not wait for hung nodes. If they miss a
-// release, the key ends with its ttl.
-func Close(l *redlock.Locker) {
+// release, the key ends with its ttl. extra is added to the time for which it waits.
+func Close(l *redlock.Locker, extra time.Duration) {
 	closed := make(chan struct{})
 	go func() { // it ends with the program
 		_ = l.Close()
@@ -70,6 +70,6 @@ func Close(l *redlock.Locker) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(patienceAtEnd):
+	case <-time.After(patienceAtEnd + extra):
 	}
 }

@@ -33,7 +33,8 @@ type run struct {
 
 	detached  bool // none of the standard streams was a terminal at the start
 	granted   time.Time
-	keptUntil time.Time // the end of minHold
+	keptUntil time.Time     // the end of minHold
+	linger    time.Duration // how long Close may take to bring the hold to the last nodes
 
 	ttl       time.Duration
 	wait      cli.Wait

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,9 @@ func (r *run) release(lock *redlock.Lock, status int, await func(step func() err
 	}
 	if err != nil && await(func() error { return r.awaitHold(lock) }) != nil {
 		return fmt.Errorf("%w; --min-hold is not confirmed, so another machine may repeat the job", err)
+	}
+	if !r.scheduled {
+		r.linger = cmp.Or(r.nodes.NodeTimeout, cli.DefaultNodeTimeout)
 	}
 	r.note("%s: %s", r.named(r.keys...), cli.Finished(time.Until(r.keptUntil)))
 	return nil

@@ -45,7 +45,7 @@ func (r *run) execute() error {
 	if r.locker, err = s.Open(options...); err != nil {
 		return err
 	}
-	defer cli.Close(r.locker)
+	defer func() { cli.Close(r.locker, r.linger) }()
 	lock, err := r.acquire(signals)
 	if err != nil {
 		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, err)))
