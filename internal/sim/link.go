@@ -230,6 +230,7 @@ func (l *link) cross(ctx context.Context, f flow) error {
 type wire struct {
 	up, down *link
 	breaks   atomic.Int64 // connections that the client has given up
+	greeted  atomic.Int64 // when the client last loaded its scripts, in Unix nanoseconds
 
 	mu    sync.Mutex
 	dials [lanes]int

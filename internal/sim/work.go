@@ -160,7 +160,7 @@ func (w *work) judge(err error) {
 // nothing after Until, after a restart, or if a broken connection may have carried the release before.
 func (w *work) hasProof() bool {
 	now := w.history()
-	if w.mayHaveExpired() || now.restarts > w.begin.restarts || now.breaks > w.end.breaks {
+	if w.mayHaveExpired() || now.restarts > w.begin.restarts || now.breaks > w.end.breaks || w.leftPipeline() {
 		return false
 	}
 	w.check.mu.Lock()
@@ -172,6 +172,13 @@ func (w *work) hasProof() bool {
 		}
 	}
 	return possible < w.op.quorum()
+}
+
+// leftPipeline reports whether the locker may have given up a pipeline with the release. It cannot close the
+// connection of a client that hides it, so the only sign is that it greets the node again.
+func (w *work) leftPipeline() bool {
+	since := w.op.released.Add(-w.plan.timeout()).UnixNano()
+	return w.plan.hidden && slices.ContainsFunc(w.wires[w.id], func(to *wire) bool { return to.greeted.Load() >= since })
 }
 
 func (w *work) expect(ok bool, err error, fact string) {

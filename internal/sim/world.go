@@ -62,6 +62,9 @@ func newWorld(p plan, s Settings, log *eventLog) *world {
 // executed is called for each command that a node runs.
 func (w *world) executed(e execution) {
 	w.check.executed(e)
+	if e.args[0] == "script" {
+		w.wires[e.client][e.node.id].greeted.Store(time.Now().UnixNano())
+	}
 	if e.keys == nil {
 		w.log.add(e.node.name, "%s from client %d", e.args[0], e.client)
 	}
