@@ -29,21 +29,29 @@ func (t *token) holdTTL(now clock.Instant) time.Duration {
 
 // keep begins the hold of a lock that has ended. The round of the release reaches the nodes that may have
 // the token, and the others are owed the hold. The caller holds k.mu.
-func (k *Lock) keep(now clock.Instant) {
+func (k *Lock) keep() {
 	k.stage = kept
 	k.locker.kept.Add(1)
-	if k.life.Err() == nil {
-		k.timer = time.AfterFunc(k.keptUntil().Left(now), func() {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			k.stopKeeping()
-		})
-	}
 	for i, p := range k.on {
 		if !p.mayHold() && !k.forgot(i) {
 			k.oweHold(i, holdNow)
 		}
 	}
+}
+
+// planEndOfHold follows the rounds of the release. Any earlier, the deletions at the end of a short hold
+// could overtake them, and hide whether the token was still there.
+func (k *Lock) planEndOfHold() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.stage != kept || k.life.Err() != nil {
+		return
+	}
+	k.timer = time.AfterFunc(k.keptUntil().Left(k.clock()), func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.stopKeeping()
+	})
 }
 
 // oweHold enters the hold in the ledger of node i. The caller holds t.mu.
@@ -106,7 +114,6 @@ func (k *Lock) stopKeeping() {
 		if confirmed && k.lostBefore == nil || !p.mayHold() {
 			continue
 		}
-		k.on[i].owes = true
 		for _, key := range k.keys {
 			k.nodes[i].Owe(remote.Debt{Key: key, Token: k.value, Expires: k.expiry(), Late: true})
 			k.nodes[i].Owe(remote.Debt{Key: key, Token: k.releasedValue(), Expires: k.expiry(), Late: true})

@@ -53,6 +53,9 @@ func (k *Lock) release(now clock.Instant) error {
 	if k.locker.sharing.Load() {
 		k.locker.endOthers(k, k.Token(), "another handle of its token was released")
 	}
+	if r.cmd == keepCmd {
+		defer k.planEndOfHold()
+	}
 	r.sendAll()
 	if r.cmd == releaseCmd && len(k.keys) > 1 {
 		k.wakeNext(k.keys, h)
@@ -86,7 +89,7 @@ func (k *Lock) endByRelease(now clock.Instant) (r *round, h *handover) {
 	valid := k.stage == holding || errors.Is(k.ended, ErrClosed) && !k.until.Over(now)
 	if valid && k.minHold > 0 && !k.keptUntil().Over(now) {
 		k.end(kept, cause)
-		k.keep(now)
+		k.keep()
 		return k.newRelease(now, noGate, releaseCmd), nil
 	}
 	k.end(freed, cause)
@@ -151,7 +154,7 @@ func (r *round) provesLoss(i int) bool {
 	t := r.token
 	now, p := t.clock(), &t.on[i]
 	holdExpired := r.cmd == keepCmd && (p.kept || p.late) && t.keptUntil().Left(now) <= t.drift.allowance(t.minHold)
-	return !t.until.Over(now) && !r.calls[i].overtaken && !holdExpired
+	return !t.until.Over(now) && !p.owes && !holdExpired
 }
 
 // releaseFormer deletes the former token on the nodes that may have missed the swap of Resume. The

@@ -51,8 +51,6 @@ type call struct {
 	vote  vote
 	lacks bool   // an answer after the verdict says that the node may need healing
 	epoch uint32 // of the node, when the call was sent
-
-	overtaken bool // an owed release may have been sent before this one
 }
 
 // newRound makes a round. Calls of the former round that are still queued are withdrawn, because

@@ -30,7 +30,7 @@ func (r *round) Take(c *remote.Call) (cmd wire.Command, wanted bool) {
 	default:
 		cmd.Args = r.args
 	}
-	return cmd, r.sends(i)
+	return cmd, r.cmd.op == opRelease || r.sends(i)
 }
 
 // sends notes that call i is about to leave. It returns false if the round was withdrawn. Both happen
@@ -39,10 +39,6 @@ func (r *round) sends(i int) bool {
 	t, c := r.token, &r.calls[i]
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r.cmd.op == opRelease {
-		c.overtaken = t.on[i].owes
-		return true
-	}
 	if t.latest != r {
 		return false
 	}
