@@ -27,6 +27,11 @@ func (t *token) holdTTL(now clock.Instant) time.Duration {
 	return wholeMillis(max(0, t.keptUntil().Left(now))) + time.Millisecond
 }
 
+// holdMayBeOver reports whether a hold that the present release has stored may have expired again.
+func (t *token) holdMayBeOver(now clock.Instant) bool {
+	return t.keptUntil().Left(now) <= t.drift.allowance(t.cfg.nodeTimeout)
+}
+
 // keep begins the hold of a lock that has ended. The round of the release reaches the nodes that may have
 // the token, and the others are owed the hold. The caller holds k.mu.
 func (k *Lock) keep() {

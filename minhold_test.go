@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -121,5 +123,20 @@ func TestAHoldThatEndsDuringTheReleaseHidesNoLoss(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		w.all(func(f *fakeNode) { f.Server().FlushAll(); f.Delay(30 * time.Millisecond) })
 		require.ErrorIs(t, k.Release(t.Context()), ErrLost)
+	})
+}
+
+func TestAHoldThatExpiresBetweenTheRoundsOfItsReleaseIsNoLoss(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		w.nodes[0].store("job", "a rival's attempt", time.Minute)
+		k := w.hold(w.open(), "job", time.Minute, MinHold(10*time.Millisecond))
+		w.nodes[2].Delay(10 * time.Millisecond)
+		w.nodes[2].Answer(func(_ *server.Peer, command string) bool {
+			if strings.Contains(command, " reset ") {
+				time.AfterFunc(time.Millisecond, w.nodes[2].Cut)
+			}
+			return false
+		})
+		require.NotErrorIs(t, k.Release(t.Context()), ErrLost)
 	})
 }

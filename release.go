@@ -136,6 +136,9 @@ func (k *Lock) awaitRelease(r *round, by deadline) error {
 	r.run(context.Background(), by)
 	for r.repeats(by) {
 		k.mu.Lock()
+		if k.holdMayBeOver(k.clock()) { // a node without the key no longer counts against the lock
+			k.stopKeeping()
+		}
 		r = k.newRelease(k.clock(), noGate, recheckCmd) // a gate that has not answered is owed the wake-up
 		k.mu.Unlock()
 		r.run(context.Background(), by)
@@ -153,7 +156,7 @@ func (k *Lock) awaitRelease(r *round, by deadline) error {
 func (r *round) provesLoss(i int) bool {
 	t := r.token
 	now, p := t.clock(), &t.on[i]
-	holdExpired := r.cmd == keepCmd && (p.kept || p.late) && t.keptUntil().Left(now) <= t.drift.allowance(t.minHold)
+	holdExpired := r.cmd == keepCmd && (p.kept || p.late) && t.holdMayBeOver(now)
 	return !t.until.Over(now) && !p.owes && !holdExpired
 }
 
