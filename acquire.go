@@ -49,6 +49,7 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *Qu
 // neither its late commands nor its undo can touch the next.
 func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *QuorumError) {
 	start := l.clock() // before the first send: validity counts from here
+	var tie *QuorumError
 	for by := l.deadline(start, l.nodeTimeout(q.ttl)); ; start = l.clock() {
 		k := l.newLock(ctx, q, via.choice, start)
 		k.places = via.places
@@ -61,9 +62,15 @@ func (l *Locker) ask(ctx context.Context, q *request, via route) (*Lock, *Quorum
 		leaves := via.choice != nil && l.endOf(ctx) != nil // its promise is used up, so its withdrawal wakes nobody
 		k.undo(leaves || via.list == nil)
 		unconfirmed := r.cmd == confirmCmd && r.cause == nil && slices.Contains(r.errs, errMissing) // they may vote now
+		failure := r.failure(slices.Clone(q.keys))
+		failure.blocked, failure.trip = k.keys[r.blocked].(string), failure.Elapsed
+		if failure.isTied() {
+			tie = failure
+		}
 		if !r.repeats(by) && (!unconfirmed || l.left(by) <= 0) {
-			failure := r.failure(slices.Clone(q.keys))
-			failure.blocked, failure.trip = k.keys[r.blocked].(string), failure.Elapsed
+			if tie != nil && failure.class == ErrNoQuorum && failure.cause == nil {
+				return nil, tie // a repeated round may have had too little time to show it
+			}
 			return nil, failure
 		}
 		via.atOnce = true // the gate has had its turn

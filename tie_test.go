@@ -454,3 +454,14 @@ func TestATieIsSettledBetweenLockersWithDifferentGates(t *testing.T) {
 		}
 	})
 }
+
+func TestATieIsSettledIfTheSilentNodeBreaksAtTheLastMoment(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		l := w.open()
+		w.all(func(f *fakeNode) { f.Delay(10 * time.Millisecond) })
+		w.nodes[1].store("job", "a rival's attempt", l.cfg.nodeTimeout)
+		w.nodes[2].Hang()
+		time.AfterFunc(l.cfg.nodeTimeout-time.Millisecond, w.nodes[2].Stop)
+		w.hold(l, "job", time.Minute)
+	})
+}
