@@ -50,7 +50,7 @@ var (
 // RedactReply returns the text of a server's error to any command, without what it tells of the login.
 func RedactReply(text string) string {
 	text = namedUser.ReplaceAllString(text, "this user has no permissions")
-	text = strings.Replace(text, "username-password pair", "user name or password", 1) // a search for leaks may take it for one
+	text = strings.Replace(text, "username-password pair", "user name or password", 1)       // a search for leaks may take it for one
 	if aboutLogin.MatchString(text) && !strings.Contains(text, "no permissions to access") { // a key may have any name
 		return cutAfter(knownWording, text)
 	}
