@@ -146,7 +146,10 @@ type signal struct {
 
 // rouseBy makes sure that the timer fires by the deadline, which is left from now.
 func (s *signal) rouseBy(by deadline, left time.Duration) {
-	if s.due == 0 || s.due > by.at {
+	// An overdue timer would fire inside the select. Under synctest, several of these at once crash Go's
+	// race detector.
+	overdue := s.due <= by.at-left
+	if overdue || s.due > by.at {
 		s.due = by.at
 		s.timer.Reset(left)
 	}
