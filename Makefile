@@ -54,15 +54,15 @@ peers:
 
 # The simulator, over many seeds.
 sim:
-	SIM_SEEDS=$(SEEDS) go test -count=1 -timeout 0 -v -run '^TestSeeds$$' ./internal/sim
+	SIM_SEEDS=$(SEEDS) go test -count=1 -timeout 0 -v -run '^TestSeeds$$' ./internal/test/sim
 
 # All negative controls of the simulator.
 controls:
-	SIM_CONTROLS=all go test -count=1 -timeout 30m -run TestBrokenLibrariesAreFoundOut ./internal/sim
+	SIM_CONTROLS=all go test -count=1 -timeout 30m -run TestBrokenLibrariesAreFoundOut ./internal/test/sim
 
 # Small changes of the library, which the tests must notice; ONLY=lock.go chooses by number, file or folder.
 mutants:
-	SIM_MUTANTS=1 go test -count=1 -timeout 0 -cpu 1 -parallel 2 -v -run '^TestMutants$$/$(subst /,.,$(ONLY))' ./internal/sim
+	SIM_MUTANTS=1 go test -count=1 -timeout 0 -cpu 1 -parallel 2 -v -run '^TestMutants$$/$(subst /,.,$(ONLY))' ./internal/test/sim
 
 # The models of the protocol, with more restarts and finer ticks than in CI.
 model:
@@ -70,4 +70,4 @@ model:
 
 # Workers and faults on five real servers, for long.
 soak:
-	SOAK_FOR=$(FOR) REDLOCK_REQUIRE_SERVERS=1 go test -count=1 -timeout 0 -v -run '^TestSoak$$' ./internal/e2e
+	SOAK_FOR=$(FOR) REDLOCK_REQUIRE_SERVERS=1 go test -count=1 -timeout 0 -v -run '^TestSoak$$' ./internal/test/e2e

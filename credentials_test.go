@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9/auth"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/redistest"
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // Every part of these credentials has the mark, so that a fragment is found too.

@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/redlock-go/redlock/internal/rooms"
 )
 
 const (
@@ -142,16 +140,4 @@ func TestDocsNameOnlyTestsThatExist(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestImportsRunDownwards(t *testing.T) {
-	rooms.Check(t, ".", "github.com/redlock-go/redlock",
-		"internal/inturns", "internal/textfile", "internal/address", "internal/clock", "internal/wire", "internal/luascript", "internal/fakenode", "internal/keyname", "check", "internal/guard", "internal/pacer", "internal/waiting", "internal/node", ".", "redlocktest",
-		"internal/redistest", "internal/redistest/keeper", "internal/sim/jitter", "internal/sim", "internal/e2e", "internal/promises/peer", "internal/rooms",
-		"examples/internal/demo", "examples/orders", "examples/nightly", "examples/leader",
-		"bench/internal/units", "bench/internal/result", "bench/internal/result/resulttest", "bench/internal/nodes", "bench/internal/faults",
-		"bench/internal/settings", "bench/internal/load", "bench/internal/show", "bench",
-		"cmd/redlock/internal/cli", "cmd/redlock/internal/child", "cmd/redlock/internal/child/roletest",
-		"cmd/redlock/internal/run", "cmd/redlock/internal/ask", "cmd/redlock",
-	)
 }

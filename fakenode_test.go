@@ -17,8 +17,8 @@ import (
 
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/fakenode"
 	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/fakenode"
 	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 )
 
 func TestAcquireStoresTheTokenOnAllNodesAndReleaseDeletesIt(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/fakenode"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 )
 
 func TestResumeAdoptsALockThatIsHeld(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	remote "github.com/redlock-go/redlock/internal/node"
-	"github.com/redlock-go/redlock/internal/redistest"
+	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

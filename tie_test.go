@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/fakenode"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 )
 
 // openAway makes a locker with links of its own to the nodes.

@@ -4,7 +4,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/redlock-go/redlock/internal/fakenode"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 )
 
 // door is a real port of a node.

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/redlock-go/redlock/internal/fakenode"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 )
 
 // Node is one server in memory. Its methods are safe for concurrent use and return at once. Call

@@ -7,7 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/fakenode"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 )
 
 // Set is a slice of nodes. Its methods act on each of them: nodes[:2].Stop() stops two.

@@ -22,7 +22,7 @@ import (
 
 	"github.com/redis/go-redis/v9/logging"
 
-	"github.com/redlock-go/redlock/internal/redistest"
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func main() {

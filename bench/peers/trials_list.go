@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/redistest"
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // trials are in the order of the table. A row counts calls that fail or exceed the patience, unless

@@ -3,7 +3,7 @@ package main
 import (
 	"errors"
 
-	"github.com/redlock-go/redlock/internal/redistest"
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // restartOnBareQuorum lets a machine lock while a minority of the nodes is unreachable. Then one of

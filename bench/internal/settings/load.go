@@ -9,7 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock/bench/internal/faults"
 	"github.com/redlock-go/redlock/bench/internal/nodes"
-	"github.com/redlock-go/redlock/internal/redistest"
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 const (

@@ -1,0 +1,421 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// The fence starts ahead of the clock, which would otherwise make it grow whatever the nodes remember.
+func TestRealServersFencesGrowWhileTwoOfFiveForgetAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	const number = "{orders}:redlock-fence"
+	r := startReal(t, 5)
+	var last atomic.Int64
+	last.Store(time.Now().Add(time.Hour).UnixMicro())
+	plainly(t, r.servers, "set", number, last.Load())
+	grows := func(_ context.Context, k *redlock.Lock) error {
+		if before := last.Swap(k.Fence()); k.Fence() <= before {
+			return fmt.Errorf("fence %d after %d", k.Fence(), before)
+		}
+		return nil
+	}
+	// No lock is held during the restarts, so the nodes that forgot can vote at once.
+	open := func() *redlock.Locker {
+		return r.open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff))
+	}
+	for i := range r.servers {
+		restartEmpty(t, r.servers[i], r.servers[(i+1)%len(r.servers)])
+		var workers sync.WaitGroup
+		for range 4 {
+			l := open()
+			workers.Go(func() {
+				for range 5 {
+					assert.NoError(t, l.Do(t.Context(), "orders", time.Minute, grows, redlock.Wait(soon)))
+				}
+				assert.NoError(t, l.Close())
+			})
+		}
+		workers.Wait()
+
+		// A renewal carries the fence to all nodes, so a quorum keeps it through the next restarts.
+		k := r.hold(open(), "orders", time.Minute, false)
+		require.NoError(t, grows(t.Context(), k))
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		for _, c := range r.clients {
+			eventually(t, func() bool { return c.Get(t.Context(), number).Val() == fmt.Sprint(k.Fence()) })
+		}
+		require.NoError(t, k.Release(t.Context()))
+	}
+}
+
+// Lua has a limit to what it can pass on at once.
+func TestRealServersReleaseALockOfAThousandKeys(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3)
+	l := openURLs(t, redistest.URLs(servers))
+	keys := make([]string, 1000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("key", i)
+	}
+	k, err := l.TryAcquireAll(t.Context(), keys, time.Minute)
+	require.NoError(t, err)
+	require.NoError(t, k.Release(t.Context()))
+	for _, s := range servers {
+		eventually(t, func() bool {
+			left, err := plainClient(t, s).DBSize(t.Context()).Result()
+			return err == nil && left == 0
+		})
+	}
+}
+
+func TestRealServersPairsOfKeysNeverDeadlockOrOverlap(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 5)
+	lockers := settled(t, servers, 4)
+	const enough = 200
+	lasts := 2 * time.Second // or longer, until there were enough grants
+	if os.Getenv("SOAK_FOR") != "" {
+		lasts = soakLength(t)
+	}
+	var held [10]atomic.Int32
+	var grants atomic.Int64
+	var group sync.WaitGroup
+	end := time.Now().Add(lasts)
+	for i := range 60 {
+		group.Go(func() {
+			for time.Now().Before(end) || grants.Load() <= enough {
+				pair := rand.Perm(10)[:2]
+				keys := []string{fmt.Sprint("key", pair[0]), fmt.Sprint("key", pair[1])}
+				k, err := lockers[i%4].AcquireAll(context.Background(), keys, 20*time.Second, redlock.Wait(30*time.Second))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				for _, p := range pair {
+					if held[p].Add(1) != 1 {
+						t.Errorf("key%d is held twice", p)
+					}
+				}
+				grants.Add(1)
+				time.Sleep(2 * time.Millisecond) // or a second holder would have no time to show
+				for _, p := range pair {
+					held[p].Add(-1)
+				}
+				if err := k.Release(context.Background()); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	group.Wait()
+	t.Logf("%d grants of pairs in %v", grants.Load(), lasts)
+	eventually(t, func() bool {
+		for _, s := range servers {
+			keys, err := plainClient(t, s).Keys(context.Background(), "*key*").Result()
+			if err != nil || len(keys) > 0 {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func TestRealServersALockIsHandedOverByItsToken(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3)
+	first := openURLs(t, redistest.URLs(servers), redlock.WithFencing())
+	settle(t, first)
+	k, err := first.TryAcquire(t.Context(), "orders", 20*time.Second)
+	require.NoError(t, err)
+	everywhere(t, k, 3)
+	second := openURLs(t, redistest.URLs(servers), redlock.WithFencing())
+	settle(t, second) // servers that it meets during the call might have started then, as their age is in whole seconds
+	again, err := second.Resume(t.Context(), "orders", k.Token(), 20*time.Second)
+	require.NoError(t, err)
+	require.NotEqual(t, k.Token(), again.Token())
+	require.Equal(t, k.Owner(), again.Owner())
+	require.Greater(t, again.Fence(), k.Fence())
+	_, err = second.Resume(t.Context(), "orders", k.Token(), 20*time.Second)
+	require.ErrorIs(t, err, redlock.ErrLost, "a token can be resumed once")
+	require.ErrorIs(t, k.Renew(t.Context(), 20*time.Second), redlock.ErrLost)
+	require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+
+	same, err := first.Resume(t.Context(), "orders", again.Token(), 20*time.Second, redlock.KeepToken())
+	require.NoError(t, err, "the former holder has not touched the new lock")
+	require.Equal(t, again.Token(), same.Token())
+	require.Equal(t, again.Fence(), same.Fence())
+	require.NoError(t, same.Release(t.Context()))
+	_, err = second.Resume(t.Context(), "orders", again.Token(), 20*time.Second)
+	require.ErrorIs(t, err, redlock.ErrLost)
+}
+
+func TestRealServersHandALockToOneOfSeveralThatResumeIt(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 3)
+	lockers := []*redlock.Locker{r.open(), r.open(), r.open()}
+	k := r.hold(r.open(), "orders", time.Minute, false)
+	for range 2 {
+		heirs := make(chan *redlock.Lock, len(lockers))
+		var resuming sync.WaitGroup
+		for _, l := range lockers {
+			resuming.Go(func() {
+				if heir, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute); err == nil {
+					heirs <- heir
+				} else if !errors.Is(err, redlock.ErrLost) {
+					t.Error(err)
+				}
+			})
+		}
+		resuming.Wait()
+		require.Len(t, heirs, 1)
+		k = <-heirs
+	}
+	require.NoError(t, k.Release(t.Context()))
+}
+
+func TestRealServersContinueAFenceOfTheFirstFormat(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 3)
+	l := r.open(redlock.WithFencing())
+	last := time.Now().Add(time.Hour).UnixMicro() // beyond what the clock proposes
+	for range 2 {
+		last += 10 // grants of clients that know only this format
+		for _, c := range r.clients {
+			require.NoError(t, c.Set(t.Context(), "{orders}:fence", last, 0).Err())
+		}
+		k, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, last+1, k.Fence())
+		for _, c := range r.clients {
+			eventually(t, func() bool { return c.Get(t.Context(), "{orders}:fence").Val() == fmt.Sprint(k.Fence()) })
+		}
+		require.NoError(t, k.Release(t.Context()))
+		eventually(t, func() bool { return r.storing(k) == 0 })
+	}
+	_, err := l.TryAcquire(t.Context(), "invoices", time.Minute)
+	require.NoError(t, err)
+	require.NotContains(t, r.keys(), "{invoices}:fence")
+}
+
+// On a server, Lua takes more for numbers than on the stand-ins of other tests.
+func TestRealServersCountOnFromAnyValueButTheLargest(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3)
+	l := settled(t, servers, 1, redlock.WithFencing())[0]
+	for i, c := range []struct {
+		value string
+		full  bool
+	}{
+		{"", false}, {"abc", false}, {"nan", false}, {"-nan", false}, {"1.5", false}, {"-7", false}, {"-inf", false}, {"0x10", false}, {" 5 ", false}, {"5\x00", false},
+		{"2000000000000000.5", false}, {"9e15", false}, {"9007199254740000", false}, {"9007199254740990", false},
+		{"9007199254740991", true}, {"9007199254740992", true}, {"99999999999999999999", true}, {"0xffffffffffffffff", true}, {"inf", true}, {"1e300", true}, {"1e999", true},
+	} {
+		key := fmt.Sprint("n", i)
+		number := "{" + key + "}:redlock-fence"
+		plainly(t, servers, "set", number, c.value)
+		last := time.Now().Add(-time.Second).UnixMicro()
+		for range 3 {
+			k, err := l.TryAcquire(t.Context(), key, 20*time.Second)
+			if err != nil {
+				require.True(t, c.full || last == 1<<53-1, "%q: %v", c.value, err)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, "would be 2^53 or more (set this machine's clock if it is wrong; or else")
+				break
+			}
+			require.False(t, c.full, "%q", c.value)
+			require.Greater(t, k.Fence(), last, "%q", c.value)
+			last = k.Fence()
+			everywhere(t, k, 3)
+			require.NoError(t, k.Renew(t.Context(), 20*time.Second))
+			for _, stored := range plainly(t, servers, "get", number) {
+				require.Equal(t, fmt.Sprint(last), stored, "%q", c.value)
+			}
+			require.NoError(t, k.Release(t.Context()))
+		}
+		if c.full {
+			require.Equal(t, []any{c.value, c.value, c.value}, plainly(t, servers, "get", number))
+			require.Equal(t, []any{nil, nil, nil}, plainly(t, servers, "get", key))
+		}
+	}
+}
+
+func TestRealServersHoldALockWhoseNumberIsTooLarge(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3)
+	l := settled(t, servers, 1, redlock.WithFencing())[0]
+	for i, value := range []string{"9007199254740992", "99999999999999999999", "inf", "1e300"} {
+		key := fmt.Sprint("held", i)
+		k, err := l.TryAcquire(t.Context(), key, 20*time.Second)
+		require.NoError(t, err)
+		everywhere(t, k, 3)
+		plainly(t, servers, "set", "{"+key+"}:redlock-fence", value)
+		require.NoError(t, k.Renew(t.Context(), 20*time.Second))
+		_, err = l.Resume(t.Context(), key, k.Token(), 20*time.Second)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "number of key 1 of 1 (sorted) is 2^53 or more (set this machine's clock if it is wrong; or else")
+		require.NoError(t, k.Release(t.Context()))
+		require.Equal(t, []any{value, value, value}, plainly(t, servers, "get", "{"+key+"}:redlock-fence"))
+	}
+}
+
+func TestRealServersKeepTheNumberOfAClockThatIsAhead(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3)
+	const life = time.Hour
+	l := settled(t, servers, 1, redlock.WithFencing(), redlock.WithFenceLife(life))[0]
+	lives := func(want time.Duration) {
+		t.Helper()
+		for _, s := range servers { // a call returns before the last node has it
+			c := plainClient(t, s)
+			eventually(t, func() bool { return (c.PTTL(t.Context(), "{orders}:redlock-fence").Val() - want).Abs() < soon })
+		}
+	}
+	plainly(t, servers, "set", "{orders}:redlock-fence", time.Now().Add(100*24*time.Hour).UnixMicro())
+	k, err := l.TryAcquire(t.Context(), "orders", 20*time.Second)
+	require.NoError(t, err)
+	everywhere(t, k, 3)
+	lives(100*24*time.Hour + life)
+	plainly(t, servers, "pexpire", "{orders}:redlock-fence", 30_000)
+	require.NoError(t, k.Renew(t.Context(), 20*time.Second))
+	lives(100*24*time.Hour + life)
+	require.NoError(t, k.Release(t.Context()))
+	plainly(t, servers, "set", "{orders}:redlock-fence", int64(1)<<53-2)
+	k, err = l.TryAcquire(t.Context(), "orders", 3*life)
+	require.NoError(t, err)
+	require.NoError(t, k.Renew(t.Context(), 3*life))
+	require.Equal(t, int64(1)<<53-1, k.Fence())
+	require.NoError(t, k.Release(t.Context()))
+}
+
+// rightsOfLocks are those that docs/nodes.md names for locks, with fences.
+const rightsOfLocks = "set get del exists pttl pexpire evalsha script|load info"
+
+func TestRealServersTheDocumentedRightsAreEnough(t *testing.T) {
+	t.Parallel()
+	for name, rights := range map[string]string{"with TIME": rightsOfLocks + " time", "without TIME": rightsOfLocks} {
+		t.Run(name, func(t *testing.T) {
+			servers := redistest.ForTest(t, 3)
+			needs(t, servers[0], 6, 2, "rights to channels")
+			var urls []string
+			for _, s := range servers {
+				args := []any{"acl", "setuser", "locks", "on", ">pw", "resetkeys", "resetchannels", "-@all", "~orders*", "~{orders*}:redlock-fence"}
+				for command := range strings.FieldsSeq(rights) {
+					args = append(args, "+"+command)
+				}
+				require.NoError(t, plainClient(t, s).Do(t.Context(), args...).Err())
+				urls = append(urls, fmt.Sprintf("redis://locks:pw@%s", s.Addr()))
+			}
+			l := openURLs(t, urls, redlock.WithRestartGuard(redlock.GuardOff), redlock.WithFencing())
+			k, err := l.TryAcquireAll(t.Context(), []string{"orders1", "orders2"}, 20*time.Second)
+			require.NoError(t, err)
+			require.NoError(t, k.Renew(t.Context(), 20*time.Second))
+			everywhere(t, k, 3)
+			week := 7 * 24 * time.Hour
+			if name == "without TIME" {
+				week += 366 * 24 * time.Hour
+			}
+			for _, left := range plainly(t, servers, "pttl", "{orders2}:redlock-fence") {
+				require.InDelta(t, week, time.Duration(left.(int64))*time.Millisecond, float64(20*time.Second))
+			}
+			waits := make(chan error, 1)
+			go func() {
+				k, err := l.Acquire(t.Context(), "orders1", 20*time.Second, redlock.Wait(10*time.Second))
+				if err == nil {
+					err = k.Release(t.Context())
+				}
+				waits <- err
+			}()
+			time.Sleep(100 * time.Millisecond)
+			require.NoError(t, k.Release(t.Context()))
+			require.NoError(t, <-waits)
+			k, err = l.TryAcquire(t.Context(), "orders3", 20*time.Second)
+			require.NoError(t, err)
+			again, err := l.Resume(t.Context(), "orders3", k.Token(), 20*time.Second)
+			require.NoError(t, err)
+			require.GreaterOrEqual(t, again.Fence(), k.Fence())
+			require.NoError(t, again.Release(t.Context()))
+		})
+	}
+}
+
+// The keys beside a lock hold lists and strings where they should not.
+func TestRealServersKeysOfOtherTypesBesideALockLeaveNothingBehind(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3)
+	l := settled(t, servers, 1, redlock.WithFencing())[0]
+	plainly(t, servers, "rpush", "{a}:redlock-fence", "x")
+	_, err := l.TryAcquire(t.Context(), "a", time.Minute)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	require.ErrorContains(t, err, "WRONGTYPE")
+	require.Equal(t, []any{nil, nil, nil}, plainly(t, servers, "get", "a"), "nothing is taken where no number can be had")
+	plainly(t, servers, "set", "{b}:redlock-waiters", "x")
+	plainly(t, servers, "rpush", "{c}:redlock-waiters", "x")
+	for _, key := range []string{"b", "c"} {
+		k, err := l.TryAcquire(t.Context(), key, time.Minute)
+		require.NoError(t, err)
+		waits := make(chan error, 1)
+		go func() {
+			k, err := l.Acquire(t.Context(), key, time.Minute, redlock.Wait(20*time.Second))
+			if err == nil {
+				err = k.Release(t.Context())
+			}
+			waits <- err
+		}()
+		time.Sleep(100 * time.Millisecond)
+		require.NoError(t, k.Release(t.Context()))
+		require.NoError(t, <-waits)
+	}
+}
+
+// A lock of as many keys as there may be, beside another caller of the locker.
+func TestRealServersALockOfAThousandKeysHurtsNobody(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 3)
+	l := settled(t, servers, 1, redlock.WithFencing())[0]
+	keys := make([]string, 50_000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("key", i)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var other sync.WaitGroup
+	grants := 0
+	other.Go(func() {
+		for i := 0; i == 0 || ctx.Err() == nil; i++ {
+			k, err := l.TryAcquire(context.Background(), fmt.Sprint("other", i), time.Minute)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			grants++
+			if err := k.Release(context.Background()); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	for range 2 {
+		_, err := l.TryAcquireAll(t.Context(), keys, time.Minute)
+		require.EqualError(t, err, "redlock: keys: 50,000 given; a lock has at most 1,000")
+		k, err := l.TryAcquireAll(t.Context(), keys[:1000], time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		require.NoError(t, k.Release(t.Context()))
+	}
+	cancel()
+	other.Wait()
+	eventually(t, func() bool { return l.Stats().Nodes[0].Debts == 0 })
+	t.Logf("%d grants of the other caller", grants)
+}

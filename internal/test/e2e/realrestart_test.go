@@ -1,0 +1,161 @@
+package e2e
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+const (
+	// longTTL outlasts any test, so a lock that ends or a key that is granted again is always a fault.
+	longTTL = 4 * time.Minute
+
+	// apart is enough time between two starts for a Locker to tell them apart on any server.
+	apart = 5 * time.Second
+)
+
+// abandon takes keys through a Locker and closes it, so that nothing restores them and only the
+// guard protects the holder. It returns the end of the validity.
+func (r *realNodes) abandon(ttl time.Duration, keys ...string) (until time.Time) {
+	r.t.Helper()
+	l := r.open()
+	k, err := l.AcquireAll(r.t.Context(), keys, ttl, redlock.Wait(soon))
+	require.NoError(r.t, err)
+	until = k.Until()
+	require.NoError(r.t, l.Close())
+	return until
+}
+
+// grantedOnlyAfter lets each Locker ask for its key until it gets it, which must be after until.
+func grantedOnlyAfter(t *testing.T, until time.Time, ttl time.Duration, byKey map[string]*redlock.Locker) {
+	t.Helper()
+	waiting := maps.Clone(byKey)
+	for begin := time.Now(); len(waiting) > 0; time.Sleep(10 * time.Millisecond) {
+		for key, l := range waiting {
+			if _, err := l.TryAcquire(t.Context(), key, ttl); err != nil {
+				require.ErrorIs(t, err, redlock.ErrNotAcquired)
+				require.Less(t, time.Since(begin), ttl+soon, "the nodes never vote again: %v", err)
+				continue
+			}
+			require.Negative(t, time.Until(until), "two holders of %q", key)
+			delete(waiting, key)
+		}
+	}
+}
+
+func TestTwoOfThreeNodesRestartedEmptyGrantNoHeldKey(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 3)
+	outlive(t, r.servers, apart)
+	holder, other := r.open(), r.open()
+	require.NoError(t, r.hold(other, "warm", longTTL, false).Release(t.Context()))
+	k := r.hold(holder, "restored", longTTL, false)
+	r.abandon(longTTL, "abandoned")
+	restartEmpty(t, r.servers[:2]...)
+
+	for _, key := range []string{"abandoned", "restored"} {
+		_, err := r.open().TryAcquire(t.Context(), key, longTTL)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum, key)
+		require.ErrorContains(t, err, "and may have forgotten keys")
+		for _, l := range []*redlock.Locker{holder, other} {
+			_, err := l.TryAcquire(t.Context(), key, longTTL)
+			require.ErrorIs(t, err, redlock.ErrNotAcquired, key)
+		}
+	}
+	eventually(t, func() bool { return r.storing(k) == 3 || k.Err() != nil })
+	require.NoError(t, k.Renew(t.Context(), longTTL), "the holder keeps its lock")
+
+	_, err := r.open(redlock.WithRestartGuard(redlock.GuardOff)).TryAcquire(t.Context(), "abandoned", longTTL)
+	require.NoError(t, err, "nothing but the guard was in the way")
+}
+
+func TestNodesRestartedEmptyVoteAgainOnceTheirLocksAreOver(t *testing.T) {
+	t.Parallel()
+	const ttl = 5 * time.Second
+	r := startReal(t, 3)
+	outlive(t, r.servers, apart)
+	lockers := map[string]*redlock.Locker{"of an old Locker": r.open()}
+
+	// Nodes tell their age as the difference of two whole seconds: one that starts late in a second
+	// and is asked early in the next says that it is a second old.
+	sleepUntilPast(700 * time.Millisecond)
+	until := r.abandon(ttl, "of an old Locker", "of a new Locker")
+	restartEmpty(t, r.servers[:2]...)
+	sleepUntilPast(100 * time.Millisecond)
+	lockers["of a new Locker"] = r.open()
+	grantedOnlyAfter(t, until, ttl, lockers)
+}
+
+func TestNodesRestartedSecondsAfterTheirFirstStartAreNoNewDeployment(t *testing.T) {
+	t.Parallel()
+	sleepUntilPast(50 * time.Millisecond) // early in a second: their whole seconds are fewer than their true age
+	r := &realNodes{t: t, servers: redistest.FreshForTest(t, 3)}
+	needs(t, r.servers[0], 7, 0, "time in µs beside its uptime, so starts 3 s apart look alike")
+	time.Sleep(3400 * time.Millisecond)
+	r.abandon(longTTL, "orders")
+	restartEmpty(t, r.servers[:2]...)
+	_, err := r.open().TryAcquire(t.Context(), "orders", longTTL)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	require.ErrorContains(t, err, "and may have forgotten keys")
+}
+
+// No Locker that is opened after a rolling restart may take the nodes for a new deployment.
+func TestRealServersThatAreRestartedInTurnGrantNoHeldKey(t *testing.T) {
+	t.Parallel()
+	const gap, ttl = 3500 * time.Millisecond, 12 * time.Second
+	r := startReal(t, 3)
+	r.abandon(longTTL, "orders")
+	until := r.abandon(ttl, "auto", "strict")
+	restartEmpty(t, r.servers[0])
+	for _, s := range r.servers[1:] {
+		time.Sleep(gap)
+		restartEmpty(t, s)
+	}
+	lockers := map[string]*redlock.Locker{"auto": r.open(), "strict": r.open(redlock.WithRestartGuard(redlock.GuardStrict))}
+	grantedOnlyAfter(t, until, ttl, lockers)
+	for name, l := range lockers {
+		_, err := l.TryAcquire(t.Context(), "orders", longTTL)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum, name)
+		require.ErrorContains(t, err, "and may have forgotten keys", name)
+	}
+}
+
+// A node votes for a rival, restarts empty, and takes the holder's key, all within the rival's attempt.
+// Its vote must not count any more when the rival's second vote arrives.
+func TestRealServersAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
+	t.Parallel()
+	const far, restarted = 0, 2
+	r := startReal(t, 3)
+	outlive(t, r.servers, apart)
+	network := redistest.ProxyForTest(t, r.servers[far].Addr())
+	urls := redistest.URLs(r.servers)
+	urls[far] = network.URL()
+	rival := openURLs(t, urls, redlock.WithNodeTimeout(longTTL/4))
+	require.NoError(t, r.hold(rival, "warm", longTTL, false).Release(t.Context()))
+	k := r.hold(r.open(), "orders", longTTL, false)
+
+	// The key would expire on a node that misses the holder's renewals. Deleting it fixes the order of
+	// events, and the holder has a quorum at all times.
+	expire := func(node int) { require.NoError(t, r.clients[node].Del(t.Context(), "orders").Err()) }
+	expire(restarted)
+	network.Hang()
+	attempt := make(chan error, 1)
+	go func() {
+		_, err := rival.TryAcquire(t.Context(), "orders", longTTL)
+		attempt <- err
+	}()
+	eventually(t, func() bool { return r.clients[restarted].Exists(t.Context(), "orders").Val() == 1 }, "the first vote")
+	restartEmpty(t, r.servers[restarted])
+	eventually(t, func() bool { return r.storing(k) == 3 }, "the holder restores its key")
+	expire(far)
+	require.Empty(t, attempt, "the attempt ended before its second vote")
+	network.Resume()
+
+	require.ErrorIs(t, <-attempt, redlock.ErrNotAcquired, "two holders")
+	require.NoError(t, k.Renew(t.Context(), longTTL))
+}

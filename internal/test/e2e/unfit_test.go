@@ -1,0 +1,221 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// openers make a locker over servers in both ways.
+var openers = map[string]func(t *testing.T, addrs ...string) *redlock.Locker{
+	"Open": func(t *testing.T, addrs ...string) *redlock.Locker {
+		urls := make([]string, len(addrs))
+		for i, a := range addrs {
+			urls[i] = "redis://" + a
+		}
+		return openURLs(t, urls)
+	},
+	"New": func(t *testing.T, addrs ...string) *redlock.Locker {
+		clients := make([]redis.UniversalClient, len(addrs))
+		for i, a := range addrs {
+			c := redis.NewClient(&redis.Options{Addr: a})
+			t.Cleanup(func() { _ = c.Close() })
+			clients[i] = c
+		}
+		return overClients(t, clients)
+	},
+}
+
+// Nobody could release such a lock.
+func TestRealServersWithoutScriptsGrantNoLock(t *testing.T) {
+	for name, open := range openers {
+		t.Run(name, func(t *testing.T) {
+			r := startReal(t, 1, "--rename-command", "EVAL", "", "--rename-command", "EVALSHA", "", "--rename-command", "SCRIPT", "")
+			l := open(t, r.servers[0].Addr())
+			for range 3 {
+				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, "knows no scripts")
+				require.ErrorContains(t, err, "unknown command")
+			}
+			require.False(t, l.Stats().Nodes[0].Up)
+		})
+	}
+}
+
+// The same where the server knows scripts, and its user may not call them.
+func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
+	for _, rights := range []string{"-evalsha", "-script"} {
+		for name, open := range openers {
+			t.Run(name+" "+rights, func(t *testing.T) {
+				r := startReal(t, 1)
+				needs(t, r.servers[0], 6, 2, "rights to channels")
+				admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr(), Username: "admin", Password: "a"})
+				defer admin.Close()
+				plain := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})
+				defer plain.Close()
+				set := func(by *redis.Client, user ...any) {
+					require.NoError(t, by.Do(t.Context(), append([]any{"ACL", "SETUSER"}, user...)...).Err())
+				}
+				set(plain, "admin", "on", ">a", "~*", "&*", "+@all")
+				set(admin, "default", "-eval", rights)
+				l := open(t, r.servers[0].Addr())
+				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, "may not call scripts")
+				require.False(t, l.Stats().Nodes[0].Up)
+
+				set(admin, "default", "+@all") // it is seen at the next try, without a new Locker
+				eventually(t, func() bool {
+					k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+					return err == nil && k.Release(t.Context()) == nil
+				})
+			})
+		}
+	}
+}
+
+// A user without the rights to SCRIPT LOAD and EVAL may call those that another user has loaded.
+func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
+	for name, open := range openers {
+		t.Run(name, func(t *testing.T) {
+			r := startReal(t, 1)
+			first := open(t, r.servers[0].Addr())
+			_, err := first.TryAcquire(t.Context(), "stock", 10*time.Second)
+			require.NoError(t, err)
+			require.NoError(t, first.Close())
+			admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})
+			defer admin.Close()
+			require.NoError(t, admin.Do(t.Context(), "ACL", "SETUSER", "default", "-script", "-eval").Err())
+			l := open(t, r.servers[0].Addr())
+			k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+			require.NoError(t, err)
+			require.NoError(t, k.Release(t.Context()))
+		})
+	}
+}
+
+func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
+	startReal(t, 1) // skips without redis-server
+	port := redistest.PortForTest(t)
+	addr := net.JoinHostPort("127.0.0.1", port)
+	config := filepath.Join(t.TempDir(), "sentinel.conf")
+	text := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %s\nsentinel monitor main 127.0.0.1 1 1\n", port, filepath.Dir(config))
+	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
+	binary, err := redistest.Binary()
+	if err != nil {
+		t.Skip("starts a server by itself: ", err)
+	}
+	sentinel := exec.CommandContext(t.Context(), binary, config, "--sentinel")
+	require.NoError(t, sentinel.Start())
+	defer func() { _ = sentinel.Process.Kill(); _ = sentinel.Wait() }()
+	eventually(t, func() bool {
+		conn, err := net.Dial("tcp", addr)
+		if err != nil {
+			return false
+		}
+		return conn.Close() == nil
+	})
+	for name, open := range openers {
+		t.Run(name, func(t *testing.T) {
+			l := open(t, addr)
+			_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, "if it is a Sentinel, give the address of an independent server")
+			report, err := l.Check(t.Context())
+			require.NoError(t, err)
+			require.Contains(t, report.Findings[0].Text, "if it is a Sentinel")
+		})
+	}
+}
+
+// A server says why before it closes the connection; the write that fails then says nothing.
+func TestRealServersSayWhyTheyTakeNoConnection(t *testing.T) {
+	requireTold := func(t *testing.T, addr, words, advice string) {
+		for name, open := range openers {
+			t.Run(name, func(t *testing.T) {
+				l := open(t, addr)
+				for range 5 {
+					_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+					require.ErrorIs(t, err, redlock.ErrNoQuorum)
+					require.ErrorContains(t, err, words)
+					require.ErrorContains(t, err, advice)
+				}
+				require.False(t, l.Stats().Nodes[0].Up)
+				require.ErrorContains(t, l.Stats().Nodes[0].Err, words)
+				report, err := l.Check(t.Context())
+				require.NoError(t, err)
+				require.Contains(t, report.Findings[0].Text, words)
+				for _, f := range report.Findings {
+					require.NotEqual(t, "no-run-id", f.Code, "INFO is not to blame")
+				}
+			})
+		}
+	}
+	t.Run("maxclients", func(t *testing.T) {
+		r := startReal(t, 1, "--maxclients", "1")
+		addr := r.servers[0].Addr()
+		conn := fillUp(t, addr)
+		defer conn.Close()
+		requireTold(t, addr, "max number of clients reached", "raise maxclients")
+	})
+	t.Run("protected mode", func(t *testing.T) {
+		requireTold(t, protected(t), "unning in protected mode", "set a password")
+	})
+}
+
+// Without a password, Redis hangs up at a command as long as that of a waiting caller.
+func TestRealServersThatWantAPasswordSaySoToWhoWaits(t *testing.T) {
+	r := startReal(t, 1, "--requirepass", "secret")
+	for name, open := range openers {
+		t.Run(name, func(t *testing.T) {
+			l := open(t, r.servers[0].Addr())
+			_, err := l.Acquire(t.Context(), "orders", 10*time.Second, redlock.Wait(time.Second))
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, "NOAUTH Authentication required. (the node wants a password: put it into the node's URL)")
+			require.ErrorContains(t, l.Stats().Nodes[0].Err, "wants a password")
+		})
+	}
+}
+
+// fillUp takes the one connection that a server has room for.
+func fillUp(t *testing.T, addr string) (conn net.Conn) {
+	eventually(t, func() bool {
+		c, err := net.Dial("tcp", addr)
+		require.NoError(t, err)
+		_, err = c.Write([]byte("PING\r\n"))
+		answer := make([]byte, 5)
+		if _, unread := io.ReadFull(c, answer); err != nil || unread != nil || string(answer) != "+PONG" {
+			_ = c.Close()
+			return false
+		}
+		conn = c
+		return true
+	})
+	return conn
+}
+
+// protected plays a server in protected mode, because a real one accepts all clients on loopback.
+func protected(t *testing.T) (addr string) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			_, _ = io.WriteString(conn, "-DENIED Redis is running in protected mode\r\n")
+			_ = conn.Close()
+		}
+	}()
+	return listener.Addr().String()
+}

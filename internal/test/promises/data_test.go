@@ -1,0 +1,205 @@
+package promises
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+const (
+	patience = time.Minute
+
+	// The longest backoff of a peer.
+	polling    = "50ms"
+	notPolling = "1h"
+)
+
+// Side keys are named differently for keys with a hash tag.
+var keys = []string{"plain", "{tagged}:key"}
+
+func TestOldLocksAreRespectedAndResumed(t *testing.T) {
+	forEach(t, formats(t), func(t *testing.T, old version) {
+		n := startNodes(t)
+		before, now := n.peer(t, old, polling), n.peer(t, current, polling)
+		fence, token := before.do("try", "key")
+		n.awaitAll(t, "key")
+		now.send("try", "key")
+		require.Equal(t, "held", now.reply())
+		resumed, _ := now.do("resume", "key", token)
+		require.GreaterOrEqual(t, resumed, fence)
+		before.send("try", "key")
+		require.Equal(t, "held", before.reply())
+		now.do("release", "key")
+		before.do("acquire", "key")
+	})
+}
+
+func TestOldFencesAreContinued(t *testing.T) {
+	const lead = 3600e6 // an hour: fences follow the clock, so they would grow even if nobody read them
+	forEach(t, formats(t), func(t *testing.T, old version) {
+		n := startNodes(t)
+		before, now := n.peer(t, old, polling), n.peer(t, current, polling)
+		for _, key := range keys {
+			last, _ := before.do("try", key)
+			last += lead
+			n.awaitAll(t, key)
+			for _, node := range n.clients {
+				require.NoError(t, node.IncrBy(t.Context(), sideKey(node, key, "fence"), lead).Err())
+			}
+			before.do("release", key)
+			for _, p := range []*peer{now, before, now} {
+				fence, _ := p.do("acquire", key)
+				require.Greater(t, fence, last, "the fence of %s for %q", p.version, key)
+				last = fence
+				p.do("release", key)
+			}
+		}
+	})
+}
+
+// With a released version, only a wake-up ends the wait in time, so both sides must agree on the
+// gate and the list. Older formats have lists of their own, and their waiters are served by polling.
+func TestWaitersAreServedAcrossVersions(t *testing.T) {
+	forEach(t, formats(t), func(t *testing.T, old version) {
+		n, backoff := startNodes(t), polling
+		if slices.Contains(released(t), old) {
+			backoff = notPolling
+		}
+		holder, waiter := n.peer(t, old, backoff), n.peer(t, current, backoff)
+		for i := range 20 {
+			key := fmt.Sprintf("%s%02d", keys[i/2%2], i)
+			holder.do("try", key)
+			n.awaitAll(t, key)
+			waiter.send("acquire", key)
+			require.Eventually(t, func() bool { return n.listens(key) }, patience, time.Millisecond)
+			holder.do("release", key)
+			waiter.grant()
+			waiter.do("release", key)
+			holder, waiter = waiter, holder
+		}
+	})
+}
+
+func TestReleasedAndCurrentLockersRunSideBySide(t *testing.T) {
+	versions := append(released(t), current)
+	n := startNodes(t)
+	var holders, last atomic.Int64
+	var group sync.WaitGroup
+	for _, v := range slices.Repeat(versions, 2) {
+		group.Go(func() { // t.Parallel would run only as many as there are cores
+			t.Run(string(v), func(t *testing.T) {
+				p := n.peer(t, v, polling)
+				for end := time.Now().Add(3 * time.Second); time.Now().Before(end); {
+					fence, _ := p.do("acquire", "key")
+					require.EqualValues(t, 1, holders.Add(1), "holders at a time")
+					require.Greater(t, fence, last.Swap(fence))
+					time.Sleep(time.Millisecond)
+					holders.Add(-1)
+					p.do("release", "key")
+				}
+			})
+		})
+	}
+	group.Wait()
+}
+
+type nodes struct {
+	urls    []string
+	clients []*redis.Client
+}
+
+func startNodes(t *testing.T) nodes { return connect(t, redistest.ForTest(t, 3)) }
+
+func connect(t *testing.T, servers []*redistest.Server) (n nodes) {
+	for _, server := range servers {
+		client := redis.NewClient(&redis.Options{Addr: server.Addr(), ReadTimeout: patience})
+		t.Cleanup(func() { _ = client.Close() })
+		n.urls, n.clients = append(n.urls, server.URL()), append(n.clients, client)
+	}
+	return n
+}
+
+// awaitAll waits until every node has key, because a grant needs only a quorum.
+func (n nodes) awaitAll(t *testing.T, key string) {
+	for _, node := range n.clients {
+		require.Eventually(t, func() bool { return node.Exists(t.Context(), key).Val() == 1 }, patience, time.Millisecond)
+	}
+}
+
+// sideKey finds a side key of any format by the end of its name. It returns "" if there is none.
+func sideKey(node *redis.Client, key, suffix string) string {
+	return cmp.Or(node.Keys(context.Background(), "*"+key+"*"+suffix).Val()...)
+}
+
+// listens reports whether a caller is in a waiting list of key and has subscribed to its wake-ups.
+func (n nodes) listens(key string) bool {
+	ctx := context.Background()
+	return slices.ContainsFunc(n.clients, func(node *redis.Client) bool {
+		return slices.ContainsFunc(node.ZRange(ctx, sideKey(node, key, "waiters"), 0, -1).Val(), func(entry string) bool {
+			channel, _, _ := strings.Cut(entry, " ")
+			return node.PubSubNumSub(ctx, channel).Val()[channel] > 0
+		})
+	})
+}
+
+// peer is a running ./peer.
+type peer struct {
+	t        *testing.T
+	version  version
+	requests io.Writer
+	replies  *bufio.Scanner
+	kill     func()
+}
+
+func (n nodes) peer(t *testing.T, v version, backoff string) *peer {
+	ctx, kill := context.WithCancel(t.Context())
+	t.Cleanup(kill)
+	cmd := exec.CommandContext(ctx, v.path("peer"), append([]string{backoff}, n.urls...)...)
+	cmd.Stderr = os.Stderr
+	requests, err := cmd.StdinPipe()
+	require.NoError(t, err)
+	replies, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() })
+	return &peer{t, v, requests, bufio.NewScanner(replies), kill}
+}
+
+func (p *peer) send(words ...string) {
+	_, err := fmt.Fprintln(p.requests, strings.Join(words, " "))
+	require.NoError(p.t, err)
+}
+
+func (p *peer) reply() string {
+	defer time.AfterFunc(patience, p.kill).Stop()
+	require.True(p.t, p.replies.Scan(), "%s did not reply within %v", p.version, patience)
+	return p.replies.Text()
+}
+
+// grant reads a reply that must be a success.
+func (p *peer) grant() (fence int64, token string) {
+	reply := p.reply()
+	_, err := fmt.Sscanf(reply, "ok %d %s", &fence, &token)
+	require.NoError(p.t, err, "%s replied: %s", p.version, reply)
+	return fence, token
+}
+
+func (p *peer) do(words ...string) (fence int64, token string) {
+	p.send(words...)
+	return p.grant()
+}

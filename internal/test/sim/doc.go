@@ -1,0 +1,97 @@
+// Package sim runs the real library in thousands of small simulated worlds full of faults. It
+// checks the library's promises against true time.
+//
+// # A run
+//
+// Each seed is one run in virtual time (testing/synctest). Its first part has random faults:
+//
+//  1. In some runs a lock is held while the nodes restart one by one without data (service.go).
+//  2. Actors acquire, renew, hand on, release and forget locks (actor.go), and in half of the runs
+//     they also call Do, TryDo and Lead (recipes.go). Meanwhile faults come and go (fault.go), and
+//     operators make mistakes (mistakes.go).
+//  3. The faults end. After a while no key may be left over (run.go).
+//  4. In the finale nothing goes wrong any more. Lockers wait for keys in a line, in a crowd and
+//     for dozens of keys at once, and all of them must get their turn in time (finale.go).
+//
+// plan.go draws the size of the world, the settings of the lockers and the kinds of faults.
+//
+// In two runs of five each key has several permits, in both parts (permits.go). In some of these the
+// actors disagree on their number, and plain locks compete with them. The checker treats each permit as
+// a key of its own, and also counts the holders.
+//
+// The second part is an episode (episode.go): one staged event in a new world without other faults.
+//
+//	power cut         all nodes restart under a live holder, with rivals and calls in flight
+//	busy power cuts   they do so again and again among actors
+//	slow vote         … while the deciding vote for a renewal is on its way
+//	absent holder     … while the holder is cut off, so that it restores too late
+//	stale snapshots   … and come back with the token of a former holder
+//	rolling restart   the nodes restart one by one, as in the first part
+//	new deployment    new processes ask nodes that have just started
+//	corrected clocks  the clock of the holder, or of some nodes, runs 8 % fast or slow
+//	paused machine    the holder's machine stands still with its clock
+//	heirs             two lockers resume one token, and other resumptions are cancelled
+//	schedule          machines start a job at each tick, by TryDo with MinHold
+//	leaders           three processes call Lead, and give way at shutdown or for MaxHold
+//
+// In the last two, the lockers are at different distances, and a minority of the nodes is down, hung,
+// slow, cut off or restarted without its data (minority.go).
+//
+// # The world
+//
+// A node is miniredis with a clock of its own. It executes one command at a time. Package luascript
+// runs its scripts. Clients are go-redis clients over in-memory connections. A link delays, loses,
+// cuts or keeps messages. So a command that the library sends twice may arrive twice, in any order.
+//
+// The clocks of a locker and a node differ by up to 1 %. No locker's clock is faster than true
+// time, because timers follow true time.
+//
+// A suspended machine sends and receives nothing, and its clock shows the gap afterwards. Its
+// goroutines go on. The simulator cannot stop a process inside the library. The tests of the root
+// package do that.
+//
+// # Rules
+//
+// The checker knows nothing about the inside of the library. It sees the results of calls and the
+// commands that nodes execute. Each constant of type [Rule] is one promise. Most bounds are those of
+// the documentation. bounds.go derives the others.
+//
+// Some runs break an assumption of the library, and the checker allows only the documented result:
+//
+//   - Nodes lose keys without a restart, or without the restart guard. Two lockers may hold a key
+//     only if enough nodes have lost a token: one for a lock on a bare quorum, more for the others.
+//   - One locker has a wrong list of nodes. Two lockers may hold a key only if their lists have
+//     quorums without a common node.
+//   - A quorum loses its fence numbers. Then the next fence need not be larger.
+//
+// Among random faults no two nodes restart at about the same time under GuardAuto, because a holder
+// may be cut off then and unable to restore its keys. Common restarts are left to the episodes.
+//
+// # Same seed, same run
+//
+// A run has the same log each time. Goroutines that wake at the same instant run in random order, so
+// no two events share an instant: each connection has its own nanoseconds. Each part of a run has
+// its own random numbers. The tests build the library with go test -overlay, which replaces its
+// random numbers and clocks by those of package jitter. Three things are still random: the order of
+// callers that are woken together, each for its own key, that of the pings over a hidden pool after
+// a connection broke, and now and then two events that share an instant all the same. So about one
+// seed in ten does not repeat exactly.
+//
+// # Running it
+//
+//	go test ./internal/test/sim                                   40 seeds
+//	SIM_FROM=1000 SIM_SEEDS=5000 go test -count=1 -v -run TestSeeds ./internal/test/sim
+//	SIM_FROM=319 SIM_SEEDS=1 SIM_LOG=1 go test …             one run and its log
+//	SIM_PART='power cut' SIM_SEEDS=1000 go test …            only this episode, or only 'faults'
+//	SIM_CONTROL='drift 0' SIM_FROM=6 SIM_SEEDS=1 go test …   one run with a negative control
+//	SIM_CONTROLS=all go test -timeout 20m -run Broken …      all negative controls
+//
+// SIM_AMNESIA=0 keeps the data of restarted nodes, and SIM_GUARD=0 turns the restart guard off.
+// Both leave out the episode.
+//
+// A violation prints the log of its run and the command that repeats it. A negative control is the
+// library with one line broken (controls_test.go). The simulator must notice each of them within
+// 1,000 seeds.
+//
+// Mutants (mutants.txt) are smaller changes. Any test may notice them: see make mutants.
+package sim
