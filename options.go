@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/test/seam"
 )
 
 // Option sets up a Locker. Open and New check all options.
@@ -38,6 +39,8 @@ type config struct {
 	trace          Trace
 	logger         *slog.Logger
 	nilArgument    string // the option that was given a nil pointer
+	now            func() clock.Instant
+	wallClock      func() time.Time
 }
 
 // defaultFenceLife is how long the nodes remember the fence of a key after its last grant or
@@ -54,6 +57,15 @@ func defaultConfig() config {
 		wait:        750 * time.Millisecond,
 		owner:       defaultOwner(),
 		fenceLife:   defaultFenceLife,
+		now:         clock.Now,
+		wallClock:   time.Now,
+	}
+}
+
+func init() {
+	seam.Scripts = allScripts
+	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
+		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })
 	}
 }
 

@@ -42,7 +42,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 	for i, o := range clientOptions {
 		endpoints[i] = endpoint{name: o.Addr, settings: o}
 	}
-	return start(cfg, endpoints, clock.Now), nil
+	return start(cfg, endpoints, cfg.now), nil
 }
 
 // New makes a Locker over clients that you own, and never closes them. Each client must lead to one
@@ -81,14 +81,14 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 	for i, c := range clients {
 		endpoints[i] = endpointOf(names[i], c, cfg.nodeTimeout)
 	}
-	return start(cfg, endpoints, clock.Now), nil
+	return start(cfg, endpoints, cfg.now), nil
 }
 
 func start(cfg config, endpoints []endpoint, now func() clock.Instant) *Locker {
 	l := &Locker{
 		nodeSet: nodeSet{
 			cfg: cfg, channel: newToken("redlock"),
-			quorum: majority(len(endpoints)), clock: now, today: time.Now,
+			quorum: majority(len(endpoints)), clock: now, today: cfg.wallClock,
 			pulse: remote.NewPulse(now, cfg.nodeTimeout), drift: cfg.drift, guard: cfg.newGuard(endpoints, now()),
 			observer: newObserver(cfg.trace, cfg.logger),
 		},

@@ -21,8 +21,8 @@ const root = "../../.." // the library
 // module is what the import paths of the library begin with.
 const module = "github.com/redlock-go/redlock"
 
-// seeding are the changes to the library that make runs repeatable. Its random numbers, the order
-// of its workers and its clocks come from package jitter.
+// seeding are the changes to the library that make runs repeatable. Its random numbers and the order
+// of its workers come from package jitter.
 var seeding = []mutation{
 	{anyGo, `"math/rand/v2"`, `rand "` + module + `/internal/test/sim/jitter"`},
 	{"wait.go", "rand.Float64)", "func() float64 { return rand.Float64For(w.owner) })"},
@@ -30,9 +30,6 @@ var seeding = []mutation{
 	{"internal/node/worker.go", "runtime.Gosched()", "rand.Yield(runtime.Gosched, n.Index)"},
 	// at the start
 	{"internal/node/worker.go", "	defer close(n.exited)\n", "	defer close(n.exited)\n	rand.Yield(nil, n.Index)\n"},
-	{"redlock.go", "import (\n", "import (\n	rand \"" + module + "/internal/test/sim/jitter\"\n"},
-	{"redlock.go", "today: time.Now,", "today: rand.Today(cfg.owner),"},
-	{"redlock.go", "clock.Now", "rand.Clock(cfg.owner)"},
 
 	// The pulse finds out that this process was stopped, which does not happen here. Fewer beats will
 	// do: they took a quarter of the time.

@@ -72,7 +72,7 @@
 // A run has the same log each time. Goroutines that wake at the same instant run in random order, so
 // no two events share an instant: each connection has its own nanoseconds. Each part of a run has
 // its own random numbers. The tests build the library with go test -overlay, which replaces its
-// random numbers and clocks by those of package jitter. Three things are still random: the order of
+// random numbers by those of package jitter. Three things are still random: the order of
 // callers that are woken together, each for its own key, that of the pings over a hidden pool after
 // a connection broke, and now and then two events that share an instant all the same. So about one
 // seed in ten does not repeat exactly.

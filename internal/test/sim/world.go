@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/sim/jitter"
+	"github.com/redlock-go/redlock/internal/test/seam"
 )
 
 // world is the nodes, lockers and links of a run.
@@ -53,7 +53,6 @@ func newWorld(p plan, s Settings, log *eventLog) *world {
 		if p.fenced {
 			l.machine.ahead = p.skews[c]
 		}
-		jitter.Keep(l.owner(), &l.machine)
 		w.lockers = append(w.lockers, l)
 	}
 	return w
@@ -119,7 +118,6 @@ type locker struct {
 	dead       bool // cut off for good, and its locks forgotten
 }
 
-// owner is the name under which package jitter keeps the clocks of the machine.
 func (l *locker) owner() string { return fmt.Sprintf("c%d", l.id) }
 
 func (l *locker) name() string { return fmt.Sprintf("c%d.%d", l.id, l.generation) }
@@ -130,7 +128,8 @@ func (l *locker) open() {
 	for _, i := range l.plan.lists[l.id] {
 		l.clients = append(l.clients, l.client(i))
 	}
-	options := []redlock.Option{redlock.WithOwner(l.owner())}
+	clocks := seam.WithClocks(l.machine.Now, l.machine.Today).(redlock.Option)
+	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks}
 	if l.plan.nodeTimeout > 0 {
 		options = append(options, redlock.WithNodeTimeout(l.plan.nodeTimeout))
 	}
