@@ -92,12 +92,12 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 	if fs.NArg() > 0 {
 		return config{}, fmt.Errorf("unexpected argument %q", fs.Arg(0))
 	}
-	known, parts := libraryNames(), sectionNames()
+	parts := sectionNames()
 	if c.trials {
-		known, parts = append(known, nameNodeRedlock), trialNames()
+		parts = trialNames()
 	}
 	var err error
-	if c.only, err = parseNames(only, known); err != nil {
+	if c.only, err = parseNames(only, libraryNames()); err != nil {
 		return config{}, fmt.Errorf("-only: %w", err)
 	}
 	if c.sections, err = parseNames(sections, parts); err != nil {
@@ -115,7 +115,7 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 	return c, errors.Join(c.check(), c.checkWorkload(given))
 }
 
-// flags sets c, but for two lists of names: their values depend on other flags.
+// flags sets c, but for two lists of names, which parseFlags checks afterwards.
 func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs := flag.NewFlagSet("peers", flag.ContinueOnError)
 	fs.BoolVar(&c.healthy, "healthy", false, "skip the measurements with stopped nodes")
@@ -135,8 +135,7 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs.IntVar(&c.rounds, "rounds", 3, "rounds; the tables have their median and spread")
 	fs.IntVar(&c.nodes, "nodes", 5, "redis-servers to start")
 	fs.IntVar(&c.lockers, "lockers", 16, "with -waiting: lockers that contend for one key")
-	fs.StringVar(only, "only", "", "`libraries` to run, of "+strings.Join(libraryNames(), ",")+
-		"; with -trials also "+nameNodeRedlock)
+	fs.StringVar(only, "only", "", "`libraries` to run, of "+strings.Join(libraryNames(), ","))
 	fs.StringVar(sections, "sections", "", "`parts` to run: with -waiting of "+strings.Join(sectionNames(), ",")+
 		"; with -trials of "+strings.Join(trialNames(), ","))
 	fs.StringVar(&c.pool, "pool", poolRaised, "connections of the others' clients: "+poolRaised+

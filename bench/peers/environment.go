@@ -31,7 +31,7 @@ func (b *bench) printEnvironment(ctx context.Context) error {
 		fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", count(b.cfg.nodes, "redis-server"), server))
 	b.out.busy = othersShare(lookAround) > busyShare
 	b.out.list(b.explain()...)
-	given := mapped(b.contestants, func(c contestant) string { return c.name + ": " + c.given })
+	given := mapped(b.contestants(), func(lib library) string { return lib.name + ": " + lib.given })
 	if !b.cfg.trials {
 		b.out.list("PoolSize of the go-redis clients: "+b.cfg.poolGiven(),
 			"the libraries take turns within each round, and each is open only during its turn")

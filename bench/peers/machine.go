@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"time"
 )
 
@@ -17,49 +18,15 @@ type machine struct {
 	answers *json.Decoder
 }
 
-// A contestant is a library in the trials.
-type contestant struct {
-	name    string
-	given   string
-	command program
+// contestants are the wanted libraries of the trials. The floor is not a lock, so it is left out.
+func (b *bench) contestants() []library {
+	return slices.DeleteFunc(b.libraries(), func(lib library) bool { return lib.alone })
 }
 
-// A program makes the command of a machine on the given nodes.
-type program func(ctx context.Context, ttl time.Duration, urls []string) *exec.Cmd
-
-// findContestants returns the libraries in Go, each in a process of its own, and node-redlock if it
-// can run.
-func (b *bench) findContestants() []contestant {
-	var all []contestant
-	for _, lib := range b.libraries() {
-		if lib.alone {
-			continue // no lock
-		}
-		all = append(all, contestant{lib.name, lib.given, goProgram(lib.name)})
-	}
-	if !b.cfg.wants(nameNodeRedlock) {
-		return all
-	}
-	script, err := installNodeRedlock()
-	if err != nil {
-		fmt.Fprintf(os.Stderr, "peers: %s is left out: %v\n", nameNodeRedlock, err)
-		return all
-	}
-	return append(all, contestant{nameNodeRedlock, nodeRedlockGiven, nodeProgram(script)})
-}
-
-func goProgram(library string) program {
-	return func(ctx context.Context, ttl time.Duration, urls []string) *exec.Cmd {
-		args := append([]string{machineCommand, library, ttl.String()}, urls...)
-		return exec.CommandContext(ctx, os.Args[0], args...)
-	}
-}
-
-func nodeProgram(script string) program {
-	return func(ctx context.Context, ttl time.Duration, urls []string) *exec.Cmd {
-		args := append([]string{"--expose-gc", script, fmt.Sprint(ttl.Milliseconds())}, urls...)
-		return exec.CommandContext(ctx, "node", args...)
-	}
+// machineProcess makes the command of a machine on the given nodes.
+func machineProcess(ctx context.Context, lib library, ttl time.Duration, urls []string) *exec.Cmd {
+	args := append([]string{machineCommand, lib.name, ttl.String()}, urls...)
+	return exec.CommandContext(ctx, os.Args[0], args...)
 }
 
 // startMachine returns once its library is open.

@@ -65,9 +65,6 @@ func run(ctx context.Context, cfg config, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeClients(b.probes)) }()
-	if cfg.trials {
-		b.contestants = b.findContestants()
-	}
 	if err := b.printEnvironment(ctx); err != nil {
 		return err
 	}
@@ -103,7 +100,6 @@ type bench struct {
 	urls    []string
 	out     output
 
-	contestants []contestant // of the trials
 	probes      probes
 	comparisons []comparison // printed after the last table
 	broken      []error      // promises that redlock broke; they fail the run after everything is printed

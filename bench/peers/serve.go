@@ -14,7 +14,7 @@ import (
 )
 
 // machineCommand makes this program one machine of a trial: a process with one library, and orders
-// on its standard input. node/locker.js does the same for node-redlock.
+// on its standard input.
 const machineCommand = "machine"
 
 // patience is how long a call of a trial may take. A longer one has failed.

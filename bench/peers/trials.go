@@ -54,7 +54,7 @@ func (v *verdict) count(err error) {
 // A world is new servers, for one library in one trial.
 type world struct {
 	ctx     context.Context
-	of      contestant
+	of      library
 	ttl     time.Duration
 	servers []*redistest.Server
 	proxies []*redistest.Proxy
@@ -69,13 +69,13 @@ func (b *bench) runTrials(ctx context.Context) error {
 	}
 	defer stop()
 	var t table
-	t.add(append([]string{"failed"}, mapped(b.contestants, func(c contestant) string { return c.name })...)...)
+	t.add(append([]string{"failed"}, mapped(b.contestants(), func(c library) string { return c.name })...)...)
 	for _, one := range trials() {
 		if !b.cfg.wantsSection(one.name) || one.stops && !canStop {
 			continue
 		}
 		row := []string{one.row}
-		for _, c := range b.contestants {
+		for _, c := range b.contestants() {
 			progress(one.name + ": " + c.name)
 			v, err := b.try(ctx, one, c)
 			if err := errors.Join(err, ctx.Err()); err != nil {
@@ -99,7 +99,7 @@ func progress(text string) {
 	}
 }
 
-func (b *bench) try(ctx context.Context, t trial, c contestant) (all verdict, err error) {
+func (b *bench) try(ctx context.Context, t trial, c library) (all verdict, err error) {
 	for range max(t.worlds, 1) {
 		v, err := b.tryOnce(ctx, t, c)
 		if err != nil {
@@ -111,7 +111,7 @@ func (b *bench) try(ctx context.Context, t trial, c contestant) (all verdict, er
 	return all, nil
 }
 
-func (b *bench) tryOnce(ctx context.Context, t trial, c contestant) (v verdict, err error) {
+func (b *bench) tryOnce(ctx context.Context, t trial, c library) (v verdict, err error) {
 	servers, err := redistest.Start(b.cfg.nodes)
 	if err != nil {
 		return v, err
@@ -148,7 +148,7 @@ func (w *world) machine(urls []string) (*machine, error) {
 const warmLimit = 10 * time.Second
 
 func (w *world) coldMachine(urls []string) (*machine, error) {
-	m, err := startMachine(w.of.command(w.ctx, w.ttl, urls))
+	m, err := startMachine(machineProcess(w.ctx, w.of, w.ttl, urls))
 	if err == nil {
 		w.running = append(w.running, m)
 	}
