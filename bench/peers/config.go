@@ -16,26 +16,19 @@ import (
 // machine of a trial sets it, before it opens its library.
 var ttl = 10 * time.Second
 
-// outageCallersMax bounds the sections with stopped nodes: beyond it the numbers would be about queueing alone.
-const outageCallersMax = 64
-
 type config struct {
-	each       time.Duration // one measurement
-	rounds     int
-	callers    []int
-	nodes      int
-	only       []string // names of libraries; empty for all
-	pool       string   // poolRaised or poolDefault
-	cpuProfile string
-	memProfile string
-	rtts       []time.Duration // with nodes at these distances; none: on loopback
-	healthy    bool            // skip the measurements with stopped nodes
-	waiting    bool            // the workload is waiting, not cycles
-	trials     bool            // faults, and who fails how often
-	lockers    int             // in contention
-	sections   []string        // names of sections of -waiting; empty for all
-	markdown   bool            // the output is for a document
-	plan       plan            // of -waiting
+	each     time.Duration // one measurement
+	rounds   int
+	callers  []int
+	nodes    int
+	only     []string        // names of libraries; empty for all
+	pool     string          // poolRaised or poolDefault
+	rtts     []time.Duration // with nodes at these distances; none: on loopback
+	waiting  bool            // the workload is waiting, not cycles
+	trials   bool            // faults, and who fails how often
+	lockers  int             // in contention
+	sections []string        // names of sections of -waiting; empty for all
+	plan     plan            // of -waiting
 }
 
 // Values of -pool. More connections spare a caller the wait for one. They are not always faster: at
@@ -62,23 +55,12 @@ func (c config) poolGiven() string {
 	return "the callers, at least go-redis' default (compare -pool default, which can be the faster one)"
 }
 
-// limit is how long a library may wait for a stopped node.
-func (c config) limit() time.Duration { return 3 * c.each }
-
 func (c config) wantsSection(name string) bool {
 	return len(c.sections) == 0 || slices.Contains(c.sections, name)
 }
 
-// minority is how many nodes can stop while a quorum is left.
-func (c config) minority() int { return (c.nodes - 1) / 2 }
-
 func (c config) wants(name string) bool {
 	return len(c.only) == 0 || slices.Contains(c.only, name)
-}
-
-// outageCallers are the numbers of callers of the sections with stopped nodes.
-func (c config) outageCallers() []int {
-	return slices.DeleteFunc(slices.Clone(c.callers), func(n int) bool { return n > outageCallersMax })
 }
 
 func parseFlags(args []string, out io.Writer) (config, error) {
@@ -118,7 +100,6 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 // flags sets c, but for two lists of names, which parseFlags checks afterwards.
 func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs := flag.NewFlagSet("peers", flag.ContinueOnError)
-	fs.BoolVar(&c.healthy, "healthy", false, "skip the measurements with stopped nodes")
 	fs.BoolVar(&c.trials, "trials", false, "do the same faults to every library, and count who fails how often")
 	fs.BoolVar(&c.waiting, "waiting", false, "let lockers wait for the same key")
 	const distances = "put the nodes at a distance: a list of `round trips`, such as 1ms,10ms,50ms"
@@ -140,25 +121,18 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 		"; with -trials of "+strings.Join(trialNames(), ","))
 	fs.StringVar(&c.pool, "pool", poolRaised, "connections of the others' clients: "+poolRaised+
 		" (to the callers) or "+poolDefault+" (go-redis' own)")
-	fs.BoolVar(&c.markdown, "markdown", false, "print for a document")
-	fs.StringVar(&c.cpuProfile, "cpuprofile", "", "write CPU profiles of redlock to `file`-CALLERS-ROUND")
-	fs.StringVar(&c.memProfile, "memprofile", "", "write all allocations to `file`; use with -only redlock")
 	return fs
 }
 
 // checkWorkload refuses flags without effect.
 func (c config) checkWorkload(given map[string]bool) error {
-	if c.healthy && (c.waiting || c.trials || len(c.rtts) > 0) {
-		return errors.New("-healthy: not with -waiting, -trials or -rtt")
-	}
-	for _, name := range []string{"callers", "cpuprofile", "rtt"} {
+	for _, name := range []string{"callers", "rtt"} {
 		if c.waiting && given[name] {
 			return fmt.Errorf("-%s: not with -waiting", name)
 		}
 	}
 	if c.trials {
-		for _, name := range []string{"d", "rounds", "callers", "pool", "cpuprofile", "memprofile", "waiting",
-			"lockers", "rtt"} {
+		for _, name := range []string{"d", "rounds", "callers", "pool", "waiting", "lockers", "rtt"} {
 			if given[name] {
 				return fmt.Errorf("-%s: not with -trials", name)
 			}

@@ -16,9 +16,6 @@ func TestFlagsHaveDefaults(t *testing.T) {
 	if c.each != time.Second || c.rounds != 3 || c.nodes != 5 || !slices.Equal(c.callers, []int{1, 64, 256}) {
 		t.Errorf("defaults are %+v", c)
 	}
-	if !slices.Equal(c.outageCallers(), []int{1, 64}) || c.minority() != 2 || c.limit() != 3*time.Second {
-		t.Errorf("outage at %v callers, %d nodes, %v", c.outageCallers(), c.minority(), c.limit())
-	}
 	for _, name := range libraryNames() {
 		if !c.wants(name) {
 			t.Errorf("%s is left out by default", name)
@@ -84,7 +81,6 @@ func TestBadFlagsAreNamed(t *testing.T) {
 		"-callers 0":        "-callers",
 		"-callers 4,4":      "-callers",
 		"-only redlock,foo": "-only",
-		"-healthy -trials":  "-healthy",
 		"-d 1ms":            "-d",
 		"-pool 7":           "-pool",
 		"-rounds 0":         "-rounds",
@@ -94,7 +90,6 @@ func TestBadFlagsAreNamed(t *testing.T) {
 		"-sections parked":  "only with -waiting",
 
 		"-waiting -callers 1":      "-callers",
-		"-waiting -cpuprofile x":   "-cpuprofile",
 		"-waiting -lockers 1":      "-lockers",
 		"-waiting -sections queue": "-sections",
 		"-waiting -only redislock": "-only",

@@ -18,11 +18,10 @@ func modestly(w waiter) contender { return waits(w, contendedWork, contendedPaus
 
 // runContention measures how well a key in demand is used, and how evenly it is shared.
 func (b *bench) runContention(ctx context.Context) error {
-	const longest = "longest wait"
-	r := newReport("library", shown(columnGrants, formatWhole), shown(longest, formatSeconds),
+	r := newReport("library", shown("grants", formatWhole), shown("longest wait", formatSeconds),
 		shown("least served", formatWhole), shown("most served", formatWhole), shown("least/most", units.ThreeDigits),
 		summed(columnViolations), summed(columnFailed))
-	err := b.turns(ctx, b.in(sectionContention), func(lib library, _ int) error {
+	err := b.turns(ctx, b.in(sectionContention), func(lib library) error {
 		return b.withLockers(ctx, lib, b.cfg.plan.lockers, 1, func(all lockers) error {
 			c := contest{key: newKey(), length: b.cfg.plan.contest}
 			o := c.run(ctx, mapped(all, modestly))
@@ -35,7 +34,5 @@ func (b *bench) runContention(ctx context.Context) error {
 	})
 	b.print(r, "Contention: %s on one key for %v, %v of work, then a pause of %v",
 		count(b.cfg.plan.lockers, "locker"), b.cfg.plan.contest, contendedWork, contendedPause)
-	b.oursOverTheirs(r, "contention, grants", columnGrants, nil, rivalLibraries...)
-	b.oursOverTheirs(r, "contention, longest wait", longest, nil, rivalLibraries...)
 	return err
 }

@@ -21,7 +21,7 @@ func (b *bench) runCrowd(ctx context.Context) error {
 		shown(perGrant, formatSeconds), shown(commands, units.Rate), shown("longest wait", formatSeconds),
 		summed(columnViolations), summed(columnFailed))
 	p := b.cfg.plan.crowd
-	err := b.turns(ctx, b.in(sectionCrowd), func(lib library, _ int) error {
+	err := b.turns(ctx, b.in(sectionCrowd), func(lib library) error {
 		return b.withLockers(ctx, lib, 1, p.callers, func(all lockers) error {
 			o, executed, err := b.crowd(ctx, all[0])
 			b.mustBeZero(lib, "crowd", "violations", o.violations)
@@ -34,8 +34,6 @@ func (b *bench) runCrowd(ctx context.Context) error {
 	b.print(r, "Crowd: %s of one locker on one key, %v of work, no pause, %s each or %v; commands "+
 		"executed on all nodes, those in scripts too",
 		count(p.callers, "caller"), contendedWork, count(p.each, "grant"), p.box)
-	b.oursOverTheirs(r, "crowd, time per grant", perGrant, nil, rivalLibraries...)
-	b.oursOverTheirs(r, "crowd, commands per grant", commands, nil, rivalLibraries...)
 	return err
 }
 

@@ -14,9 +14,7 @@ import (
 
 const (
 	distancePause = 20 * time.Millisecond  // between two cycles of a caller, on average
-	distanceSlack = 200 * time.Microsecond // what the machine itself may add to a round trip
 	delayEvery    = 100 * time.Microsecond // how often proxies look for bytes that are due
-	manyCallers   = 1000
 )
 
 // pauseOfDistance spreads the callers: they are users of a service, not a stress test.
@@ -60,7 +58,6 @@ func (b *bench) measureDistance(ctx context.Context, rtt time.Duration) error {
 	}
 	b.print(r, "%v away, callers pause for %v to %v; acquire p50 over %v",
 		rtt, distancePause/2, distancePause*3/2, b.cfg.each)
-	b.compareDistance(rtt, r)
 	return nil
 }
 
@@ -75,7 +72,7 @@ func (b *bench) distanceRound(ctx context.Context, libs []library, callers int, 
 			p50s = append(p50s, math.NaN())
 			continue
 		}
-		m, err := b.turn(ctx, lib, callers, 0)
+		m, err := b.turn(ctx, lib, callers)
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return fmt.Errorf("%s: %w", lib.name, err)
 		}
@@ -87,28 +84,6 @@ func (b *bench) distanceRound(ctx context.Context, libs []library, callers int, 
 	}
 	r.add(fmt.Sprint(callers), failure, append(p50s, float64(failed))...)
 	return nil
-}
-
-// compareDistance sets redlock beside the round trip, as one caller of the floor saw it, and
-// beside the better redsync.
-func (b *bench) compareDistance(rtt time.Duration, r *report) {
-	trips := r.get("1", nameFloor)
-	for _, callers := range b.cfg.callers {
-		row := fmt.Sprint(callers)
-		ours := r.get(row, nameRedlock)
-		label := fmt.Sprintf("%v away, %s, acquire p50", rtt, count(callers, "caller"))
-		net := mapped(ours, func(seconds float64) float64 { return seconds - distanceSlack.Seconds() })
-		b.compare(label+" less "+distanceSlack.String(), net, trips, "the round trip", goalOfTrip(callers), true)
-		theirs := best(r.get(row, nameRedsync), r.get(row, nameRedsyncFailFast), math.Min)
-		b.compare(label, ours, theirs, bestRedsync.name, atMost(1), true)
-	}
-}
-
-func goalOfTrip(callers int) goal {
-	if callers >= manyCallers {
-		return atMost(1.3)
-	}
-	return atMost(1.05)
 }
 
 // proxiesOf puts a proxy before each server. After an error it also returns those it made.

@@ -29,7 +29,6 @@ func (b *bench) printEnvironment(ctx context.Context) error {
 		"load average before the first measurement: "+loadAverage(),
 		"versions: "+strings.Join(versions(), ", "),
 		fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", count(b.cfg.nodes, "redis-server"), server))
-	b.out.busy = othersShare(lookAround) > busyShare
 	b.out.list(b.explain()...)
 	given := mapped(b.contestants(), func(lib library) string { return lib.name + ": " + lib.given })
 	if !b.cfg.trials {

@@ -32,7 +32,7 @@ func (b *bench) runHandOver(ctx context.Context) error {
 	r := newReport("library", shown("p50", formatSeconds), shown("p90", formatSeconds), shown("max", formatSeconds),
 		summed("count"), summed(columnViolations), summed(columnFailed))
 	p := b.cfg.plan.handOver
-	err := b.turns(ctx, b.in(sectionHandOver), func(lib library, _ int) error {
+	err := b.turns(ctx, b.in(sectionHandOver), func(lib library) error {
 		return b.withLockers(ctx, lib, 2*p.pairs, 1, func(all lockers) error {
 			h := handOvers(ctx, all, p, p.each(lib))
 			b.mustBeZero(lib, "handover", "violations", h.early)
@@ -44,7 +44,6 @@ func (b *bench) runHandOver(ctx context.Context) error {
 	b.print(r, "Hand-over: one locker of two holds, the other has waited for %v to %v; from before "+
 		"the release to the waiter's return; %s at a time",
 		p.waited, p.waited+p.spread, count(p.pairs, "pair"))
-	b.theirsOverOurs(r, "hand-over p50", "p50", nil, rivalLibraries...)
 	return err
 }
 

@@ -18,31 +18,14 @@ const (
 	warmUpPerCaller = 3 * time.Millisecond
 )
 
-// Goals by the number of callers.
-var (
-	rateGoals = map[int]map[rival]goal{
-		64: {bestRedsync: atLeast(16), defaultRedsync: atLeast(16),
-			oneRedislock: atLeast(2), oneRueidislock: atLeast(1.4)},
-		256: {bestRedsync: atLeast(22), defaultRedsync: atLeast(22),
-			oneRedislock: atLeast(2.8), oneRueidislock: atLeast(1.6)},
-	}
-	latencyGoals = map[int]map[rival]goal{
-		1: {bestRedsync: atMost(0.75), defaultRedsync: atMost(0.75), bareSockets: atMost(1.1)},
-	}
-	clientGoals = map[int]map[rival]goal{
-		1:  {bareSockets: atMost(1.3)},
-		64: {oneRueidislock: atMost(0.5), bestRedsync: atLeast(25)},
-	}
-)
-
 // runHealthy measures with every node up, and prints a table per number of callers and one of CPU time.
 func (b *bench) runHealthy(ctx context.Context) error {
 	var reports []*report
 	for _, callers := range b.cfg.callers {
 		r := newCycleReport()
 		libs := slices.DeleteFunc(b.libraries(), func(lib library) bool { return lib.alone && callers > 1 })
-		err := b.turns(ctx, libs, func(lib library, round int) error {
-			m, err := b.turn(ctx, lib, callers, round)
+		err := b.turns(ctx, libs, func(lib library) error {
+			m, err := b.turn(ctx, lib, callers)
 			r.addCycles(lib.name, m)
 			return err
 		})
@@ -50,7 +33,6 @@ func (b *bench) runHealthy(ctx context.Context) error {
 			return err
 		}
 		b.print(r, "%s, all %d nodes up, for %v", count(callers, "caller"), b.cfg.nodes, b.cfg.each)
-		b.compareHealthy(r, callers)
 		reports = append(reports, r)
 	}
 	b.out.printf("\nCPU time of this process (client) and of all servers together: median (min–max)\n\n")
@@ -58,26 +40,13 @@ func (b *bench) runHealthy(ctx context.Context) error {
 	return nil
 }
 
-func (b *bench) compareHealthy(r *report, callers int) {
-	at := count(callers, "caller") + ", "
-	b.oursOverTheirs(r, at+columnRate, columnRate, rateGoals[callers], rivalLibraries...)
-	if callers == 1 {
-		b.oursOverTheirs(r, at+columnAcquireP50, columnAcquireP50, latencyGoals[callers],
-			bestRedsync, defaultRedsync, bareSockets)
-	} else {
-		b.theirsOverOurs(r, at+"CPU of client and servers", columnCPU, nil, rivalLibraries...)
-	}
-	b.oursOverTheirs(r, at+"client CPU", columnClient, clientGoals[callers], bareSockets, oneRedislock, oneRueidislock)
-	b.theirsOverOurs(r, at+"client CPU", columnClient, clientGoals[callers], bestRedsync)
-}
-
 // newCycleReport returns a report for addCycles.
 func newCycleReport() *report {
 	kilobytes := func(bytes float64) string { return fmt.Sprintf("%.1f kB", bytes/1e3) }
-	return newReport("library", shown(columnRate, units.Rate),
-		shown(columnAcquireP50, formatSeconds), shown(columnAcquireP99, formatSeconds),
-		shown("release p50", formatSeconds), shown(columnReleaseP99, formatSeconds),
-		shown(columnCPU, formatSeconds), column{name: columnClient}, column{name: columnServers},
+	return newReport("library", shown("cycles/s", units.Rate),
+		shown("acquire p50", formatSeconds), shown("acquire p99", formatSeconds),
+		shown("release p50", formatSeconds), shown("release p99", formatSeconds),
+		shown("CPU/cycle", formatSeconds), column{name: columnClient}, column{name: columnServers},
 		shown("heap/cycle", kilobytes),
 		summed("failed acquires"), summed("failed releases"), summed(columnStuck))
 }
@@ -94,17 +63,13 @@ func (r *report) addCycles(row string, m samples) {
 
 // turn opens a library, measures and closes it. Open libraries would share one heap, and a larger
 // heap is collected less often: figures would depend on the others in the run.
-func (b *bench) turn(ctx context.Context, lib library, callers, round int) (m samples, err error) {
+func (b *bench) turn(ctx context.Context, lib library, callers int) (m samples, err error) {
 	s, err := b.open(ctx, lib, callers)
 	if err != nil {
 		return samples{}, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	b.warmUp(ctx, s, callers)
-	stopProfile, err := b.profile(lib.name, callers, round)
-	if err != nil {
-		return samples{}, err
-	}
 	before, err := b.usedCPU(ctx)
 	if err != nil {
 		return samples{}, err
@@ -112,7 +77,7 @@ func (b *bench) turn(ctx context.Context, lib library, callers, round int) (m sa
 	m = b.measure(ctx, s, callers)
 	after, err := b.usedCPU(ctx)
 	m.cpu = after.since(before)
-	return m, errors.Join(err, stopProfile())
+	return m, err
 }
 
 // warmUp makes connections and loads scripts, and then clears the heap.

@@ -6,8 +6,8 @@
 // the network and the process fail, and a table shows who fails how often.
 //
 // The speed of a machine drifts by more than the differences of interest. So the libraries take
-// turns within every round, and a ratio is taken only between two measurements of one round. Three
-// numbers are shown for each quantity: the median of the rounds, the smallest and the largest.
+// turns within every round. Three numbers are shown for each quantity: the median of the rounds,
+// the smallest and the largest.
 package main
 
 import (
@@ -60,7 +60,7 @@ func run(ctx context.Context, cfg config, out io.Writer) (err error) {
 	defer func() { err = errors.Join(err, redistest.StopAll(servers)) }()
 
 	b := &bench{cfg: cfg, servers: servers, urls: redistest.URLs(servers)}
-	b.out = output{Writer: out, markdown: cfg.markdown}
+	b.out = output{Writer: out}
 	if b.probes, err = newClients(b.urls, 1); err != nil {
 		return err
 	}
@@ -71,11 +71,7 @@ func run(ctx context.Context, cfg config, out io.Writer) (err error) {
 	if err := b.runWorkload(ctx); err != nil {
 		return err
 	}
-	b.out.comparisons(b.comparisons)
-	if cfg.memProfile != "" {
-		err = writeAllocProfile(cfg.memProfile)
-	}
-	return errors.Join(append(b.broken, err)...)
+	return errors.Join(b.broken...)
 }
 
 func (b *bench) runWorkload(ctx context.Context) error {
@@ -87,10 +83,7 @@ func (b *bench) runWorkload(ctx context.Context) error {
 	case len(b.cfg.rtts) > 0:
 		return b.runDistance(ctx)
 	}
-	if err := b.runHealthy(ctx); err != nil || b.cfg.healthy {
-		return err
-	}
-	return b.runOutage(ctx)
+	return b.runHealthy(ctx)
 }
 
 // bench is the common part of all sections.
@@ -100,16 +93,15 @@ type bench struct {
 	urls    []string
 	out     output
 
-	probes      probes
-	comparisons []comparison // printed after the last table
-	broken      []error      // promises that redlock broke; they fail the run after everything is printed
+	probes probes
+	broken []error // promises that redlock broke; they fail the run after everything is printed
 }
 
 // turns lets the libraries take turns, for all rounds.
-func (b *bench) turns(ctx context.Context, libs []library, turn func(lib library, round int) error) error {
-	for round := range b.cfg.rounds {
+func (b *bench) turns(ctx context.Context, libs []library, turn func(lib library) error) error {
+	for range b.cfg.rounds {
 		for _, lib := range libs {
-			if err := errors.Join(turn(lib, round), ctx.Err()); err != nil {
+			if err := errors.Join(turn(lib), ctx.Err()); err != nil {
 				return fmt.Errorf("%s: %w", lib.name, err)
 			}
 		}

@@ -18,17 +18,15 @@ func TestMain(m *testing.M) {
 }
 
 func TestEveryLibraryRunsItsCyclesOnRealServers(t *testing.T) {
-	out := ran(t, "-d 20ms -rounds 1 -callers 1 -markdown")
-	mustContain(t, out, "| rueidislock ", "| redlock, healthy just before ", "| redlock, 1 of 3 stopped ",
-		"| redsync, 1 of 3 stopped ", "rueidislock on ONE node", "rueidislock: rueidis/rueidislock, TryWithContext",
+	out := ran(t, "-d 20ms -rounds 1 -callers 1")
+	mustContain(t, out, "| rueidislock ", "rueidislock: rueidis/rueidislock, TryWithContext",
 		"`cd bench/peers && go run .", "GOMAXPROCS", "3 redis-servers", "| client: floor ", "| servers: redlock ")
 	mustStandApart(t, out)
 }
 
-func TestEachRoundTripHasATableAndIsComparedWithItself(t *testing.T) {
+func TestEachRoundTripHasATable(t *testing.T) {
 	out := ran(t, "-rtt 2ms,5ms -callers 1,4 -d 20ms -rounds 1 -only redlock,redsync,floor")
-	mustContain(t, out, "\n2ms away, callers", "\n5ms away, callers", "5ms away, 4 callers, acquire p50 less 200µs: ",
-		"x the round trip (", "x redsync (best mode)")
+	mustContain(t, out, "\n2ms away, callers", "\n5ms away, callers")
 	if got := cellsOf(out, "4"); len(got) != 4 || got[2] != "none" {
 		t.Errorf("the floor serves one caller: %q", got)
 	}

@@ -8,12 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// output is a terminal or a document. Tables are the same in both, the text between them differs.
-type output struct {
-	io.Writer
-	markdown bool
-	busy     bool // others use the machine, so no goal is judged
-}
+// output prints text that suits both a terminal and a Markdown document.
+type output struct{ io.Writer }
 
 func (out output) printf(format string, args ...any) { _, _ = fmt.Fprintf(out, format, args...) }
 

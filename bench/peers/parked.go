@@ -29,7 +29,7 @@ func (b *bench) runParked(ctx context.Context) error {
 	p := b.cfg.plan.parked
 	err := b.parkedTurn(ctx, library{}, nil, "nobody waits", r)
 	if err == nil {
-		err = b.turns(ctx, b.in(sectionParked), func(lib library, _ int) error { return b.parkedTurns(ctx, lib, r) })
+		err = b.turns(ctx, b.in(sectionParked), func(lib library) error { return b.parkedTurns(ctx, lib, r) })
 	}
 	b.print(r, "Parked: %s on a key that a stranger holds, CPU time over %v after %v",
 		count(p.waiters, "waiter"), p.measure, p.settle)

@@ -37,22 +37,16 @@ func sum(values []float64) (total float64) {
 	return total
 }
 
-// Columns with a part in the comparisons.
+// Names of columns that are used in several places.
 const (
 	columnFailed     = "failed"
 	columnViolations = "violations"
 	columnStuck      = "stuck"
-	columnGrants     = "grants"
-	columnRate       = "cycles/s"
-	columnAcquireP50 = "acquire p50"
-	columnAcquireP99 = "acquire p99"
-	columnReleaseP99 = "release p99"
-	columnCPU        = "CPU/cycle"
 	columnClient     = "client"
 	columnServers    = "servers"
 )
 
-// A report gathers the rows of one section over the rounds. A row is a library, alone or in one of its ways.
+// A report gathers the rows of one section over the rounds.
 type report struct {
 	first   string // heads the column of the rows' names
 	columns []column
@@ -118,10 +112,4 @@ func (r *report) render(out output) {
 		t.addCause(row.name, row.failure)
 	}
 	t.render(out)
-}
-
-// clean reports whether a row was measured without failures, violations or stuck callers.
-func (r *report) clean(name string) bool {
-	row := r.row(name)
-	return row != nil && row.failure == nil && sum(r.get(name, columnViolations))+sum(r.get(name, columnStuck)) == 0
 }

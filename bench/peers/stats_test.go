@@ -34,21 +34,6 @@ func TestQuantileIsTheSmallestValueThatCoversTheShare(t *testing.T) {
 	}
 }
 
-func TestRatiosDivideWithinARound(t *testing.T) {
-	nan := math.NaN()
-	same(t, ratios([]float64{10, 0, 4, nan, 9}, []float64{5, 2, 0, 1, nan}), []float64{2, 0, nan, nan, nan})
-	same(t, ratios([]float64{1, 2}, nil), nil)
-}
-
-func TestBestPicksRoundByRound(t *testing.T) {
-	nan := math.NaN()
-	a, b := []float64{1, 5, nan, 2}, []float64{2, 4, 3, nan}
-	same(t, best(a, b, math.Max), []float64{2, 5, 3, 2})
-	same(t, best(a, b, math.Min), []float64{1, 4, 3, 2})
-	same(t, best(nil, b, math.Min), b)
-	same(t, best(a, nil, math.Min), a)
-}
-
 func same(t *testing.T, got, want []float64) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) { // as text, NaN equals NaN

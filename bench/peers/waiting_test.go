@@ -24,9 +24,7 @@ func TestEverySectionMeasuresEveryLibraryOnRealServers(t *testing.T) {
 	out := ran(t, "-waiting -rounds 1")
 	mustContain(t, out,
 		"Hand-over:", "Contention:", "Tight loop:", "Crowd:", "Parked:",
-		"redlock, TryAcquire in a loop", "redsync, 1 locker × 3 callers", "redsync-failfast, 3 lockers × 1 caller", "| rueidislock ",
-		"hand-over p50, redsync (best mode): ", "contention, grants: ", "contention, longest wait: ", "crowd, commands per grant: ",
-		"hand-over p50, rueidislock on ONE node: ")
+		"redlock, TryAcquire in a loop", "redsync, 1 locker × 3 callers", "redsync-failfast, 3 lockers × 1 caller", "| rueidislock ")
 	// On a busy machine a call may time out, but the crowd tries again until every caller is served.
 	_, crowd, _ := strings.Cut(out, "Crowd:")
 	for _, name := range []string{nameRedlock, nameRedsync, nameRedsyncFailFast, nameRueidislock} {
@@ -38,7 +36,7 @@ func TestEverySectionMeasuresEveryLibraryOnRealServers(t *testing.T) {
 
 func TestSectionsCanBePicked(t *testing.T) {
 	got := ran(t, "-waiting -rounds 1 -only redlock -sections crowd")
-	if !strings.Contains(got, "Crowd:") || strings.Contains(got, "Parked:") || strings.Contains(got, "Ratios") {
+	if !strings.Contains(got, "Crowd:") || strings.Contains(got, "Parked:") {
 		t.Errorf("got\n%s", got)
 	}
 }
