@@ -145,18 +145,14 @@ func (c config) checkWorkload(given map[string]bool) error {
 	case !c.waiting && given["sections"]:
 		return errors.New("-sections: only with -waiting or -trials")
 	}
-	return c.checkSections()
+	return c.checkWaiters()
 }
 
-// checkSections refuses a library without any section.
-func (c config) checkSections() error {
+// checkWaiters refuses a library that cannot wait.
+func (c config) checkWaiters() error {
 	for _, lib := range libraries() {
-		switch {
-		case !c.waiting || !slices.Contains(c.only, lib.name):
-		case lib.waits == "":
+		if c.waiting && lib.waits == "" && slices.Contains(c.only, lib.name) {
 			return fmt.Errorf("-only: %s takes no part in -waiting", lib.name)
-		case len(c.sections) > 0 && !slices.ContainsFunc(c.sections, lib.takesPart):
-			return fmt.Errorf("-only: %s takes no part in -sections %s", lib.name, strings.Join(c.sections, ","))
 		}
 	}
 	return nil

@@ -49,22 +49,6 @@ func TestWaitingRunsTheLibrariesThatCanWait(t *testing.T) {
 	}
 }
 
-func TestSectionsAreRunByWhoTakesPart(t *testing.T) {
-	b := bench{cfg: config{waiting: true, only: []string{nameRedsync, nameRueidislock}}}
-	for section, want := range map[string][]string{
-		sectionHandOver: {nameRedsync, nameRueidislock}, sectionContention: {nameRedsync, nameRueidislock},
-		sectionCrowd: {nameRedsync, nameRueidislock}, sectionGreedy: {nameRedsync}, sectionParked: {nameRedsync},
-	} {
-		var got []string
-		for _, lib := range b.in(section) {
-			got = append(got, lib.name)
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%s: %v, want %v", section, got, want)
-		}
-	}
-}
-
 func TestOnlyPicksLibraries(t *testing.T) {
 	c, err := parseFlags([]string{"-only", "redlock, redislock"}, io.Discard)
 	if err != nil {
@@ -77,24 +61,22 @@ func TestOnlyPicksLibraries(t *testing.T) {
 
 func TestBadFlagsAreNamed(t *testing.T) {
 	for args, name := range map[string]string{
-		"-callers 1,x":      "-callers",
-		"-callers 0":        "-callers",
-		"-callers 4,4":      "-callers",
-		"-only redlock,foo": "-only",
-		"-d 1ms":            "-d",
-		"-pool 7":           "-pool",
-		"-rounds 0":         "-rounds",
-		"-nodes 0":          "-nodes",
-		"-d 1s stray":       "stray",
-		"-lockers 8":        "only with -waiting",
-		"-sections parked":  "only with -waiting",
+		"-callers 1,x":       "-callers",
+		"-callers 0":         "-callers",
+		"-callers 4,4":       "-callers",
+		"-only redlock,foo":  "-only",
+		"-d 1ms":             "-d",
+		"-pool 7":            "-pool",
+		"-rounds 0":          "-rounds",
+		"-nodes 0":           "-nodes",
+		"-d 1s stray":        "stray",
+		"-lockers 8":         "only with -waiting",
+		"-sections handover": "only with -waiting",
 
 		"-waiting -callers 1":      "-callers",
 		"-waiting -lockers 1":      "-lockers",
 		"-waiting -sections queue": "-sections",
 		"-waiting -only redislock": "-only",
-
-		"-waiting -only redlock,rueidislock -sections parked,greedy": "rueidislock takes no part",
 	} {
 		_, err := parseFlags(strings.Fields(args), io.Discard)
 		if err == nil || !strings.Contains(err.Error(), name) {
@@ -118,7 +100,7 @@ func TestNodesAtADistanceHaveCallersOfTheirOwn(t *testing.T) {
 	if err != nil || !slices.Equal(c.rtts, []time.Duration{time.Millisecond, 50 * time.Millisecond}) || !slices.Equal(c.callers, []int{1, 16, 64}) {
 		t.Errorf("%+v, %v", c, err)
 	}
-	for _, args := range []string{"-rtt 1", "-rtt 2s", "-rtt 1ms -waiting", "-trials -rounds 3", "-trials -sections crowd", "-sections tie3"} {
+	for _, args := range []string{"-rtt 1", "-rtt 2s", "-rtt 1ms -waiting", "-trials -rounds 3", "-trials -sections handover", "-sections tie3"} {
 		if _, err := parseFlags(strings.Fields(args), io.Discard); err == nil {
 			t.Errorf("%s is accepted", args)
 		}

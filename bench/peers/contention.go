@@ -21,8 +21,8 @@ func (b *bench) runContention(ctx context.Context) error {
 	r := newReport("library", shown("grants", formatWhole), shown("longest wait", formatSeconds),
 		shown("least served", formatWhole), shown("most served", formatWhole), shown("least/most", units.ThreeDigits),
 		summed(columnViolations), summed(columnFailed))
-	err := b.turns(ctx, b.in(sectionContention), func(lib library) error {
-		return b.withLockers(ctx, lib, b.cfg.plan.lockers, 1, func(all lockers) error {
+	err := b.turns(ctx, b.libraries(), func(lib library) error {
+		return b.withLockers(ctx, lib, b.cfg.plan.lockers, func(all lockers) error {
 			c := contest{key: newKey(), length: b.cfg.plan.contest}
 			o := c.run(ctx, mapped(all, modestly))
 			b.mustBeZero(lib, "contention", "violations", o.violations)

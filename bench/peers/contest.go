@@ -3,12 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/redlock-go/redlock"
 )
 
 const (
@@ -19,9 +16,7 @@ const (
 // A contest is one key, wanted again and again.
 type contest struct {
 	key    string
-	length time.Duration // the most it takes
-	quota  int           // grants after which a contender leaves; 0: none leaves before the end
-	atEnd  func()        // called once at the end, while whoever waits goes on waiting; may be nil
+	length time.Duration
 
 	ends       time.Time
 	inside     atomic.Int64 // holders; more than one is a violation
@@ -30,10 +25,9 @@ type contest struct {
 
 // A contender is one goroutine in a contest.
 type contender struct {
-	acquire  func(ctx context.Context, key string) (held, error)
-	attempts bool // acquire does not wait: being refused is no failure
-	work     time.Duration
-	pause    time.Duration // after each release
+	acquire func(ctx context.Context, key string) (held, error)
+	work    time.Duration
+	pause   time.Duration // after each release
 }
 
 // waits makes a contender of w.
@@ -44,7 +38,6 @@ func waits(w waiter, work, pause time.Duration) contender {
 // served is the outcome of one contender.
 type served struct {
 	grants  int
-	refused int // attempts
 	failed  int
 	longest time.Duration // between wanting the key and having it, or the end
 	failure error         // one of the failed
@@ -55,7 +48,6 @@ type outcome struct {
 	served     // in total
 	each       []served
 	violations int
-	took       time.Duration
 }
 
 // run returns once every contender is back. The end cancels ctx and is no deadline of it, because a
@@ -66,30 +58,21 @@ func (c *contest) run(ctx context.Context, contenders []contender) outcome {
 	var (
 		group sync.WaitGroup
 		o     = outcome{each: make([]served, len(contenders))}
-		start = time.Now()
 	)
-	c.ends = start.Add(c.length)
-	end := sync.OnceFunc(func() {
-		o.took = time.Since(start)
-		if c.atEnd != nil {
-			c.atEnd()
-		}
-		cancel()
-	})
-	timer := time.AfterFunc(c.length, end)
+	c.ends = time.Now().Add(c.length)
+	timer := time.AfterFunc(c.length, cancel)
 	defer timer.Stop()
 	for i, one := range contenders {
 		group.Go(func() { c.contend(ctx, one, &o.each[i]) })
 	}
 	group.Wait()
-	end()
 	o.served = total(o.each)
 	o.violations = int(c.violations.Load())
 	return o
 }
 
-// contend wants the key until the end or the quota. Waits cut short by a failure or the end count
-// as well. Otherwise a contender without any grant would have waited least.
+// contend wants the key until the end. Waits cut short by a failure or the end count as well.
+// Otherwise a contender without any grant would have waited least.
 func (c *contest) contend(ctx context.Context, one contender, s *served) {
 	since := time.Now()
 	for ctx.Err() == nil {
@@ -98,16 +81,9 @@ func (c *contest) contend(ctx context.Context, one contender, s *served) {
 		switch {
 		case err == nil:
 			c.hold(ctx, one, lock, s)
-			if c.quota > 0 && s.grants >= c.quota {
-				return
-			}
-			if one.pause > 0 {
-				sleep(ctx, one.pause)
-			}
+			sleep(ctx, one.pause)
 			since = time.Now()
 		case ctx.Err() != nil:
-		case one.attempts && errors.Is(err, redlock.ErrHeld):
-			s.refused++
 		default:
 			s.fail(err)
 			sleep(ctx, failurePause)
@@ -151,7 +127,6 @@ func (s *served) fail(err error) {
 func total(contenders []served) (all served) {
 	for _, s := range contenders {
 		all.grants += s.grants
-		all.refused += s.refused
 		all.failed += s.failed
 		all.waited(s.longest)
 		all.failure = cmp.Or(all.failure, s.failure)

@@ -27,7 +27,7 @@ func TestContestCountsGrantsAndTheLongestWait(t *testing.T) {
 func TestContestFindsHoldersBesideEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeWaiter{open: true}
-		c := contest{length: time.Second, quota: 1}
+		c := contest{length: time.Millisecond / 2}
 		o := c.run(t.Context(), []contender{waits(w, time.Millisecond, 0), waits(w, time.Millisecond, 0)})
 		if o.violations != 1 {
 			t.Errorf("%d violations", o.violations)
@@ -57,37 +57,12 @@ func TestFailuresDoNotCutAWaitShort(t *testing.T) {
 			}
 			return nil, errFake
 		}
-		c := contest{length: time.Minute, quota: 2}
+		c := contest{length: 2 * time.Second}
 		o := c.run(t.Context(), []contender{{acquire: fails}})
 		if o.grants != 2 || o.failed != 18 || !errors.Is(o.failure, errFake) || o.longest != 990*time.Millisecond {
 			t.Errorf("%d grants, %d failed with %v, longest wait %v", o.grants, o.failed, o.failure, o.longest)
 		}
 	})
-}
-
-func TestRefusedAttemptIsNoFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newFakeWaiter(time.Millisecond)
-		<-w.free
-		c := contest{length: 100*time.Millisecond - time.Microsecond}
-		o := c.run(t.Context(), []contender{{acquire: w.acquire, attempts: true}})
-		if o.each[0].refused != 99 || o.failed != 0 || o.grants != 0 {
-			t.Errorf("%d refused, %d failed, %d grants", o.each[0].refused, o.failed, o.grants)
-		}
-	})
-}
-
-func TestContestEndsOnceAtTheQuotaOrAtItsLength(t *testing.T) {
-	for quota, want := range map[int]time.Duration{3: 30 * time.Millisecond, 0: 35 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
-			ended := 0
-			c := contest{length: 35 * time.Millisecond, quota: quota, atEnd: func() { ended++ }}
-			o := c.run(t.Context(), []contender{waits(newFakeWaiter(0), 10*time.Millisecond, 0)})
-			if ended != 1 || o.took != want {
-				t.Errorf("quota %d: ended %d times, after %v", quota, ended, o.took)
-			}
-		})
-	}
 }
 
 func TestWaitersAreSentAwayAfterTheEndAndNotBefore(t *testing.T) {
@@ -100,13 +75,13 @@ func TestWaitersAreSentAwayAfterTheEndAndNotBefore(t *testing.T) {
 			time.Sleep(time.Second)
 			return nil, ctx.Err()
 		}
-		c := contest{length: time.Second, atEnd: func() { time.Sleep(50 * time.Millisecond) }}
+		c := contest{length: time.Second}
 		o := c.run(t.Context(), []contender{{acquire: slow}})
-		if back != 1050*time.Millisecond {
+		if back != time.Second {
 			t.Errorf("sent away after %v", back)
 		}
-		if o.longest != time.Second || o.took != time.Second {
-			t.Errorf("what comes after the end is counted: longest wait %v, took %v", o.longest, o.took)
+		if o.longest != time.Second {
+			t.Errorf("what comes after the end is counted: longest wait %v", o.longest)
 		}
 	})
 }
@@ -116,16 +91,17 @@ func TestInterruptedContestEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		c := contest{length: time.Hour}
-		o := c.run(ctx, []contender{waits(newFakeWaiter(0), time.Millisecond, 5*time.Millisecond)})
-		if o.took > 2*time.Second {
-			t.Errorf("ended after %v", o.took)
+		start := time.Now()
+		c.run(ctx, []contender{waits(newFakeWaiter(0), time.Millisecond, 5*time.Millisecond)})
+		if took := time.Since(start); took > 2*time.Second {
+			t.Errorf("ended after %v", took)
 		}
 	})
 }
 
 func TestOutcomeIsAddedUpOverTheContenders(t *testing.T) {
-	got := total([]served{{5, 1, 1, 3 * time.Second, errFake}, {2, 3, 2, time.Second, nil}})
-	if want := (served{7, 4, 3, 3 * time.Second, errFake}); got != want {
+	got := total([]served{{5, 1, 3 * time.Second, errFake}, {2, 2, time.Second, nil}})
+	if want := (served{7, 3, 3 * time.Second, errFake}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"time"
-
-	"github.com/redlock-go/redlock"
 )
 
 // fakeWaiter is a lock within the process. Whoever waits gets it in order of arrival, a fixed time after it is free.
 type fakeWaiter struct {
+	session // nil, because the tests only call wait
+
 	free  chan struct{}
 	takes time.Duration
 	open  bool // grants without regard to others
@@ -32,18 +32,6 @@ func (w *fakeWaiter) wait(ctx context.Context, _ string) (held, error) {
 		return nil, ctx.Err()
 	}
 }
-
-func (w *fakeWaiter) acquire(context.Context, string) (held, error) {
-	time.Sleep(w.takes)
-	select {
-	case <-w.free:
-		return fakeGrant{w.free}, nil
-	default:
-		return nil, redlock.ErrHeld
-	}
-}
-
-func (w *fakeWaiter) close() error { return nil }
 
 type fakeGrant struct{ free chan struct{} }
 

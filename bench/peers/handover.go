@@ -32,8 +32,8 @@ func (b *bench) runHandOver(ctx context.Context) error {
 	r := newReport("library", shown("p50", formatSeconds), shown("p90", formatSeconds), shown("max", formatSeconds),
 		summed("count"), summed(columnViolations), summed(columnFailed))
 	p := b.cfg.plan.handOver
-	err := b.turns(ctx, b.in(sectionHandOver), func(lib library) error {
-		return b.withLockers(ctx, lib, 2*p.pairs, 1, func(all lockers) error {
+	err := b.turns(ctx, b.libraries(), func(lib library) error {
+		return b.withLockers(ctx, lib, 2*p.pairs, func(all lockers) error {
 			h := handOvers(ctx, all, p, p.each(lib))
 			b.mustBeZero(lib, "handover", "violations", h.early)
 			r.add(lib.name, h.failure, quantile(h.took, 0.50), quantile(h.took, 0.90), quantile(h.took, 1),

@@ -48,7 +48,7 @@ func newCycleReport() *report {
 		shown("release p50", formatSeconds), shown("release p99", formatSeconds),
 		shown("CPU/cycle", formatSeconds), column{name: columnClient}, column{name: columnServers},
 		shown("heap/cycle", kilobytes),
-		summed("failed acquires"), summed("failed releases"), summed(columnStuck))
+		summed("failed acquires"), summed("failed releases"), summed("stuck"))
 }
 
 func (r *report) addCycles(row string, m samples) {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -20,14 +19,12 @@ const (
 
 // A library is one side of the comparison.
 type library struct {
-	name  string
-	given string // what it was given, printed so that a reader can judge whether that was fair
-	open  func(ctx context.Context, urls []string, poolSize int) (session, error)
-	waits string // as given, with -waiting; empty for a library that takes no part in it
-	// The sections of -waiting in which it takes part; none for all.
-	sections []string
-	alone    bool // it serves one caller only
-	oneNode  bool // it uses only the first node
+	name    string
+	given   string // what it was given, printed so that a reader can judge whether that was fair
+	open    func(ctx context.Context, urls []string, poolSize int) (session, error)
+	waits   string // as given, with -waiting; empty for a library that takes no part in it
+	alone   bool   // it serves one caller only
+	oneNode bool   // it uses only the first node
 }
 
 // A session is a library connected to its nodes. It is safe for concurrent use.
@@ -83,9 +80,6 @@ func libraries() []library {
 			given: "rueidis/rueidislock, TryWithContext (one attempt), the first node ALONE; " + rueidislockGiven,
 			waits: "rueidis/rueidislock for each locker, WithContext, the first node ALONE, woken by " +
 				"client-side caching; " + rueidislockGiven,
-			// Not parked: it does not ask for the stranger's key. Not greedy: that is about
-			// quorums.
-			sections: []string{sectionHandOver, sectionContention, sectionCrowd},
 		},
 		{
 			name: nameFloor, open: openFloor, alone: true,
@@ -104,11 +98,6 @@ func (b *bench) libraries() []library {
 		}
 	}
 	return wanted
-}
-
-// takesPart is for libraries with a way to wait.
-func (l library) takesPart(section string) bool {
-	return len(l.sections) == 0 || slices.Contains(l.sections, section)
 }
 
 func libraryNames() []string { return mapped(libraries(), func(l library) string { return l.name }) }

@@ -21,13 +21,12 @@ type lockers []waiter
 // two calls overlap, and a late reply of the first cycle can overlap the second.
 const warmCycles = 3
 
-// withLockers opens n lockers for one turn and closes them after it, as turn does. Each serves so many callers.
-func (b *bench) withLockers(ctx context.Context, lib library, n, callers int,
-	measure func(lockers) error) (err error) {
+// withLockers opens n lockers for one turn and closes them after it, as turn does. Each serves one caller.
+func (b *bench) withLockers(ctx context.Context, lib library, n int, measure func(lockers) error) (err error) {
 	var all lockers
 	defer func() { err = errors.Join(err, forAll(all, waiter.close)) }()
 	for range n {
-		s, err := b.open(ctx, lib, callers)
+		s, err := b.open(ctx, lib, 1)
 		if err != nil {
 			return err
 		}

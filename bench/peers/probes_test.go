@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func TestNumberInInfoIsFoundByItsWholeName(t *testing.T) {
@@ -21,44 +19,6 @@ func TestNumberInInfoIsFoundByItsWholeName(t *testing.T) {
 	}
 }
 
-func TestProbesCountTheCommandsOfOthersAlone(t *testing.T) {
-	p := realProbes(t, 2)
-	meter, err := p.startCommands(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n, err := meter.executed(t.Context()); n != 0 || err != nil {
-		t.Errorf("%d commands, %v, where there were none", n, err)
-	}
-	if meter, err = p.startCommands(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	for range 5 {
-		if err := p[0].Ping(t.Context()).Err(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if n, err := meter.executed(t.Context()); n != 5 || err != nil {
-		t.Errorf("%d commands, %v, want 5", n, err)
-	}
-}
-
-func TestProbesHoldAKeyThatIsFree(t *testing.T) {
-	p := realProbes(t, 2)
-	if err := p.hold(t.Context(), "key", time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.hold(t.Context(), "key", time.Minute); err == nil {
-		t.Error("held twice")
-	}
-	if err := p.drop(t.Context(), "key"); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.hold(t.Context(), "key", time.Minute); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestCPUTimeOfThisProcessGrowsWithItsWork(t *testing.T) {
 	before, err := processCPU()
 	if err != nil {
@@ -70,18 +30,4 @@ func TestCPUTimeOfThisProcessGrowsWithItsWork(t *testing.T) {
 	if err != nil || after <= before || after-before > 10*time.Second {
 		t.Errorf("from %v to %v, %v", before, after, err)
 	}
-}
-
-func realProbes(t *testing.T, nodes int) probes {
-	t.Helper()
-	p, err := newClients(redistest.URLs(redistest.ForTest(t, nodes)), 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := closeClients(p); err != nil {
-			t.Error(err)
-		}
-	})
-	return p
 }

@@ -28,8 +28,6 @@ func formatWhole(n float64) string { return fmt.Sprintf("%.0f", n) }
 
 func formatSeconds(seconds float64) string { return units.Latency(seconds * 1e6) }
 
-func formatPercent(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
-
 func sum(values []float64) (total float64) {
 	for _, v := range values {
 		total += v
@@ -41,7 +39,6 @@ func sum(values []float64) (total float64) {
 const (
 	columnFailed     = "failed"
 	columnViolations = "violations"
-	columnStuck      = "stuck"
 	columnClient     = "client"
 	columnServers    = "servers"
 )

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -14,9 +13,6 @@ const waitingEach = 6 * time.Second
 const (
 	sectionHandOver   = "handover"
 	sectionContention = "contention"
-	sectionGreedy     = "greedy"
-	sectionCrowd      = "crowd"
-	sectionParked     = "parked"
 )
 
 // A section of -waiting is one question, with a table of its own.
@@ -29,9 +25,6 @@ func sections() []section {
 	return []section{
 		{sectionHandOver, (*bench).runHandOver},
 		{sectionContention, (*bench).runContention},
-		{sectionGreedy, (*bench).runGreedy},
-		{sectionCrowd, (*bench).runCrowd},
-		{sectionParked, (*bench).runParked},
 	}
 }
 
@@ -40,10 +33,8 @@ func sectionNames() []string { return mapped(sections(), func(s section) string 
 // A plan says how much of everything a run with -waiting does. Tests make it small.
 type plan struct {
 	handOver handOverPlan
-	contest  time.Duration // contention and greedy
+	contest  time.Duration // contention
 	lockers  int           // contention
-	crowd    crowdPlan
-	parked   parkedPlan
 }
 
 func planOf(c config) plan {
@@ -54,15 +45,13 @@ func planOf(c config) plan {
 		},
 		contest: c.each,
 		lockers: c.lockers,
-		crowd:   crowdPlan{callers: 100, each: 5, box: 10 * time.Second},
-		parked:  parkedPlan{waiters: 100, settle: 2 * time.Second, measure: 10 * time.Second},
 	}
 }
 
 // runWaiting runs the wanted sections.
 func (b *bench) runWaiting(ctx context.Context) error {
 	for _, s := range sections() {
-		if !b.cfg.wantsSection(s.name) || len(b.in(s.name)) == 0 {
+		if !b.cfg.wantsSection(s.name) {
 			continue
 		}
 		if err := s.run(b, ctx); err != nil {
@@ -70,11 +59,6 @@ func (b *bench) runWaiting(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// in returns the wanted libraries of a section.
-func (b *bench) in(section string) []library {
-	return slices.DeleteFunc(b.libraries(), func(lib library) bool { return !lib.takesPart(section) })
 }
 
 // mustBeZero notes a broken promise of this library. The tables show those of others.

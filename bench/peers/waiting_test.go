@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/test/redistest"
@@ -16,27 +14,20 @@ var shortPlan = plan{
 	},
 	contest: 200 * time.Millisecond,
 	lockers: 3,
-	crowd:   crowdPlan{callers: 4, each: 1, box: time.Minute},
-	parked:  parkedPlan{waiters: 3, settle: 20 * time.Millisecond, measure: 50 * time.Millisecond},
 }
 
 func TestEverySectionMeasuresEveryLibraryOnRealServers(t *testing.T) {
 	out := ran(t, "-waiting -rounds 1")
-	mustContain(t, out,
-		"Hand-over:", "Contention:", "Tight loop:", "Crowd:", "Parked:",
-		"redlock, TryAcquire in a loop", "redsync, 1 locker × 3 callers", "redsync-failfast, 3 lockers × 1 caller", "| rueidislock ")
-	// On a busy machine a call may time out, but the crowd tries again until every caller is served.
-	_, crowd, _ := strings.Cut(out, "Crowd:")
-	for _, name := range []string{nameRedlock, nameRedsync, nameRedsyncFailFast, nameRueidislock} {
-		if got := cellsOf(crowd, name); len(got) == 0 || got[0] != "4" {
-			t.Errorf("%s did not serve 4 callers: %q", name, got)
-		}
+	handOver, contention, _ := strings.Cut(out, "Contention:")
+	mustContain(t, handOver, "Hand-over:")
+	for _, table := range []string{handOver, contention} {
+		mustContain(t, table, "| redlock ", "| redsync ", "| redsync-failfast ", "| rueidislock ")
 	}
 }
 
 func TestSectionsCanBePicked(t *testing.T) {
-	got := ran(t, "-waiting -rounds 1 -only redlock -sections crowd")
-	if !strings.Contains(got, "Crowd:") || strings.Contains(got, "Parked:") {
+	got := ran(t, "-waiting -rounds 1 -only redlock -sections contention")
+	if !strings.Contains(got, "Contention:") || strings.Contains(got, "Hand-over:") {
 		t.Errorf("got\n%s", got)
 	}
 }
@@ -70,48 +61,4 @@ func TestOnlyOurOwnBrokenPromisesFailTheRun(t *testing.T) {
 	if len(b.broken) != 1 || b.broken[0].Error() != "contention: redlock: 2 violations, must be none" {
 		t.Errorf("broken: %v", b.broken)
 	}
-}
-
-// deafWaiter does not heed ctx.
-type deafWaiter struct {
-	*fakeWaiter
-	let chan struct{}
-}
-
-func (w deafWaiter) wait(context.Context, string) (held, error) {
-	<-w.let
-	return nil, errFake
-}
-
-func TestParkingLotTellsWhoIsStuck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		taken, deaf := newFakeWaiter(0), deafWaiter{let: make(chan struct{})}
-		<-taken.free
-		var p parkingLot
-		p.enter(ctx, taken, "key")
-		p.enter(ctx, deaf, "key")
-		time.Sleep(time.Second)
-		cancel()
-		if took, stuck := p.empty(5 * time.Second); took != 5 || stuck != 1 {
-			t.Errorf("%d stuck after %v s", stuck, took)
-		}
-		close(deaf.let)
-		if _, stuck := p.empty(5 * time.Second); stuck != 0 || p.granted.Load() != 0 || p.failed.Load() != 0 {
-			t.Errorf("%d stuck, %d granted, %d failed", stuck, p.granted.Load(), p.failed.Load())
-		}
-	})
-}
-
-func TestParkingLotTellsWhoGotOrLostWhatCouldNotBeHad(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var p parkingLot
-		failing := &failingWaiter{waiter: newFakeWaiter(0)}
-		p.enter(t.Context(), failing, "key")
-		synctest.Wait()
-		p.enter(t.Context(), failing, "key")
-		if _, stuck := p.empty(time.Second); stuck != 0 || p.granted.Load() != 1 || p.failed.Load() != 1 || p.failure() != errFake {
-			t.Errorf("%d stuck, %d granted, %d failed with %v", stuck, p.granted.Load(), p.failed.Load(), p.failure())
-		}
-	})
 }
