@@ -29,20 +29,11 @@
 //
 // # Cost
 //
-// Most of the cost of a span is in the OpenTelemetry SDK. Without telemetry, acquire and release take
-// 30 to 48 µs of CPU time, of the caller and of three local servers together. Telemetry adds to that:
+// Most of the cost of a span is in the OpenTelemetry SDK. Calls that are not sampled make no spans, so
+// sample only a part of the traces if you take thousands of locks per second. To measure what spans
+// and metrics add to one acquire and release on your machine:
 //
-//	traces that are sampled                        all      one in ten
-//	two spans of the SDK without any attribute     20 %     10 %
-//	the spans of this package                      33 %      9 %
-//	spans and metrics                              47 %     17 %
-//
-// Calls that are not sampled make no spans. So sample a part of the traces if you take thousands of
-// locks per second.
-//
-// These figures are for 64 callers on two busy cores. To measure on your machine:
-//
-//	go test -run '^$' -bench Cost -benchtime 250x
+//	go test -run '^$' -bench Trace
 //
 // # With redisotel
 //

@@ -22,7 +22,7 @@ type spans struct {
 var client = trace.WithSpanKind(trace.SpanKindClient)
 
 // past makes a span of the last took, which ends now. Every lock pays for what it does after a
-// success: see BenchmarkCost.
+// success: see BenchmarkTrace.
 func (s spans) past(ctx context.Context, name, key string, took time.Duration, err error) {
 	if parent := trace.SpanContextFromContext(ctx); !parent.IsSampled() && (parent.IsValid() || !s.roots) {
 		return
