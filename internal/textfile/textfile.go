@@ -5,18 +5,11 @@ package textfile
 import (
 	"bytes"
 	"encoding/binary"
-	"os"
 	"unicode/utf16"
 	"unicode/utf8"
 )
 
 const mark = "\uFEFF"
-
-// Read is [os.ReadFile] followed by [Decode].
-func Read(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
-	return Decode(data), err
-}
 
 // Decode is [UTF8] with every line ending turned into \n. It also drops byte order marks at the
 // start of later lines, which remain when files are concatenated.

@@ -191,12 +191,11 @@ type contenders struct {
 	mu     sync.Mutex
 	grants int
 	group  sync.WaitGroup
-	stop   context.CancelFunc
 }
 
 func contend(t *testing.T, lockers []*redlock.Locker, key string) *contenders {
 	ctx, stop := context.WithCancel(context.Background())
-	c := &contenders{stop: stop}
+	c := &contenders{}
 	t.Cleanup(func() { stop(); c.group.Wait() })
 	var inside atomic.Int32
 	for _, l := range lockers {

@@ -102,11 +102,6 @@ func (p *Proxy) CutAfter() {
 	p.change("cut after the next request", func(f *faults) { f.after.left++ })
 }
 
-// CutEachAfter is CutAfter for every request until Heal.
-func (p *Proxy) CutEachAfter() {
-	p.change("cut after each request", func(f *faults) { f.after.always = true })
-}
-
 // DropReplies lets requests through and throws replies away. A connection that missed a reply
 // carries no replies any more, because a stream cannot go on behind a gap.
 func (p *Proxy) DropReplies() { p.change("drop replies", func(f *faults) { f.drop = true }) }

@@ -116,7 +116,7 @@ func TestCutAfterLosesTheReplyOfAnExecutedRequest(t *testing.T) {
 	require.True(t, m.Exists("k"))
 	require.NoError(t, c.Set(ctx, "k", 2, 0).Err(), "it strikes once")
 
-	p.CutEachAfter()
+	p.CutAfter()
 	conn := raw(t, p.Addr())
 	say(t, conn, "INCR n", "INCR n")
 	_, err := conn.Read(make([]byte, 1))
@@ -234,7 +234,7 @@ func TestFaultsMaySwitchUnderTraffic(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	switches := []func(){
-		p.Hang, p.Resume, p.CutBefore, p.CutAfter, p.CutEachAfter, p.DropReplies, p.Refuse, p.Heal, p.Heal,
+		p.Hang, p.Resume, p.CutBefore, p.CutAfter, p.CutEachBefore, p.DropReplies, p.Refuse, p.Heal, p.Heal,
 		func() { p.Delay(time.Millisecond, time.Millisecond) }, func() { _ = p.String() },
 	}
 	var running sync.WaitGroup
