@@ -50,9 +50,8 @@ func TestALateRenewalDoesNotReviveALostLock(t *testing.T) {
 
 func TestAReplyThatWakesAStoppedHolderDoesNotReviveItsLock(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
 		machine := &sleepy{}
-		l.clock = machine.now
+		l := w.open(withClocks(machine.now, time.Now))
 		k := w.hold(l, "orders", 10*time.Second)
 		time.Sleep(5 * time.Second)
 		w.all(func(f *fakeNode) { f.Delay(50 * time.Millisecond) })
@@ -95,9 +94,8 @@ func TestAStoppedClockOfTheHolderCountsFromBeforeTheSend(t *testing.T) {
 	for _, stopped := range []time.Duration{9 * time.Second, 9898 * time.Millisecond, time.Minute} {
 		t.Run(fmt.Sprint(stopped), func(t *testing.T) {
 			inWorld(t, 3, func(t *testing.T, w *world) {
-				l := w.open()
 				machine := &sleepy{}
-				l.clock = machine.now
+				l := w.open(withClocks(machine.now, time.Now))
 				w.all(func(f *fakeNode) { f.Delay(20 * time.Millisecond) })
 				time.AfterFunc(10*time.Millisecond, func() { machine.sleeps(stopped) })
 				k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
@@ -178,13 +176,17 @@ func TestALockThatIsValidStandsOnAQuorum(t *testing.T) {
 // Everything that a former holder may still have under way: renewals and releases in slow networks,
 // releases owed, an undo; and what it may call.
 func TestNothingAFormerHolderDoesTouchesTheNextHoldersKey(t *testing.T) {
-	for name, last := range map[string]func(t *testing.T, k *Lock){
-		"nothing": func(*testing.T, *Lock) {},
-		"release": func(t *testing.T, k *Lock) { require.ErrorIs(t, k.Release(t.Context()), ErrLost) },
-		"renew":   func(t *testing.T, k *Lock) { require.ErrorIs(t, k.Renew(t.Context(), time.Minute), ErrLost) },
-		"close":   func(t *testing.T, k *Lock) { require.NoError(t, k.locker.Close()) },
-		"acquire again": func(t *testing.T, k *Lock) {
-			_, err := k.locker.TryAcquire(t.Context(), "orders", time.Minute, Owner(k.Owner()))
+	for name, last := range map[string]func(t *testing.T, l *Locker, k *Lock){
+		"nothing": func(*testing.T, *Locker, *Lock) {},
+		"release": func(t *testing.T, _ *Locker, k *Lock) {
+			require.ErrorIs(t, k.Release(t.Context()), ErrLost)
+		},
+		"renew": func(t *testing.T, _ *Locker, k *Lock) {
+			require.ErrorIs(t, k.Renew(t.Context(), time.Minute), ErrLost)
+		},
+		"close": func(t *testing.T, l *Locker, _ *Lock) { require.NoError(t, l.Close()) },
+		"acquire again": func(t *testing.T, l *Locker, k *Lock) {
+			_, err := l.TryAcquire(t.Context(), "orders", time.Minute, Owner(k.Owner()))
 			require.ErrorIs(t, err, ErrNotAcquired)
 		},
 	} {
@@ -201,7 +203,7 @@ func TestNothingAFormerHolderDoesTouchesTheNextHoldersKey(t *testing.T) {
 				time.Sleep(time.Second)
 				b := w.open()
 				next := w.hold(b, "orders", 10*time.Second)
-				last(t, k)
+				last(t, a, k)
 				for i := range 8 {
 					require.Equal(t, 3, w.count("orders", next.Token()))
 					for _, f := range w.nodes {
@@ -425,9 +427,8 @@ func TestAStalledProcessSeesInTheTraceHowLateItsRenewalsAre(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		var r recorder
 		var l *Locker
-		l = w.open(WithTrace(r.trace(&l)))
 		machine := &sleepy{}
-		l.clock = machine.now
+		l = w.open(WithTrace(r.trace(&l)), withClocks(machine.now, time.Now))
 		k := w.hold(l, "orders", 10*time.Second, AutoRenew())
 		time.Sleep(time.Second)
 		machine.sleeps(2 * time.Second)

@@ -58,7 +58,7 @@ func TestCloseLeavesTheKeyOfAFunctionThatStillRuns(t *testing.T) {
 		cancel()
 		begin := time.Now()
 		require.NoError(t, l.Close())
-		require.LessOrEqual(t, time.Since(begin), 4*l.cfg.nodeTimeout)
+		require.LessOrEqual(t, time.Since(begin), 4*defaultNodeTimeout)
 		requireClasses(t, k.Err(), ErrLost, ErrClosed)
 		time.Sleep(9 * time.Second)
 		require.Equal(t, 3, w.count("job", k.Token()))

@@ -354,7 +354,7 @@ func TestASubscriptionThatWasForgottenCostsABackoffStepAndIsMadeAnew(t *testing.
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		holder, l := w.open(), w.open()
 		gate := w.gateOf(l, "orders")
-		for round, most := range []time.Duration{defaultConfig().backoffMax + 100*time.Millisecond, handoverTime} {
+		for round, most := range []time.Duration{defaultBackoffMax + 100*time.Millisecond, handoverTime} {
 			k := w.hold(holder, "orders", time.Hour)
 			next := w.waits(l, "orders")
 			if round == 0 {
@@ -523,8 +523,6 @@ func TestMoreCallersNeverMeanLessWorkAndHeldLocksLive(t *testing.T) {
 	})
 }
 
-func owed(n *node) int { return n.Stats().Debts }
-
 func TestConcurrentCallsShareRoundTrips(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open()
@@ -587,7 +585,7 @@ func TestADeadNodeIsProbedAFewTimesASecondAndCostsNothing(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		require.Less(t, w.nodes[1].Dials()-dials, 60, "in half a minute")
-		require.Less(t, owed(l.nodes[1]), 10, "nothing was sent, so nothing is owed")
+		require.Less(t, l.Stats().Nodes[1].Debts, 10, "nothing was sent, so nothing is owed")
 
 		w.nodes[1].StartEmpty()
 		w.nodes[2].Resume()
@@ -688,7 +686,7 @@ func TestDebtsThatExpiredAreNotPaid(t *testing.T) {
 		w.nodes[2].StartEmpty()
 		time.Sleep(3 * time.Second)
 		require.Empty(t, w.nodes[2].Commands("orders")[1:], "the acquire alone")
-		require.Zero(t, owed(l.nodes[2]))
+		require.Zero(t, l.Stats().Nodes[2].Debts)
 	})
 }
 

@@ -25,18 +25,18 @@ func requireClasses(t *testing.T, err error, want ...error) {
 }
 
 func (w *world) hangQuorum() {
-	for _, n := range w.nodes[:majority(len(w.nodes))] {
+	for _, n := range w.nodes[:len(w.nodes)/2+1] {
 		n.Hang()
 	}
 }
 
 // errorsOfWork returns errors that work under k can meet. It leaves a quorum hanging, and k held.
-func errorsOfWork(w *world, k *Lock) map[string]error {
+func errorsOfWork(w *world, l *Locker, k *Lock) map[string]error {
 	ctx, errs := w.t.Context(), map[string]error{"nil": nil, "own": io.EOF}
-	other := w.hold(k.locker, "other", time.Minute)
-	_, errs["held"] = k.locker.TryAcquire(ctx, "other", time.Minute)
+	other := w.hold(l, "other", time.Minute)
+	_, errs["held"] = l.TryAcquire(ctx, "other", time.Minute)
 	w.hangQuorum()
-	_, errs["no quorum"] = k.locker.TryAcquire(ctx, "third", time.Minute)
+	_, errs["no quorum"] = l.TryAcquire(ctx, "third", time.Minute)
 	errs["renew"] = fmt.Errorf("step 2: %w", k.Renew(ctx, 10*time.Second))
 	errs["release"] = other.Release(ctx)
 	errs["released"] = other.Err()
@@ -55,7 +55,7 @@ func TestALossIsTheOnlyClassWhateverTheWorkReturns(t *testing.T) {
 				}
 				var errs map[string]error
 				err := do(t.Context(), "job", 10*time.Second, func(ctx context.Context, k *Lock) error {
-					errs = errorsOfWork(w, k)
+					errs = errorsOfWork(w, l, k)
 					<-ctx.Done()
 					errs["ctx"], errs["cause"], errs["both"] = ctx.Err(), context.Cause(ctx), errors.Join(k.Err(), errs["held"])
 					return errs[name]
@@ -87,7 +87,7 @@ func TestTheClassesOfWorkThatFailsUnderAHeldLock(t *testing.T) {
 				}
 				var result error
 				err := do(t.Context(), "job", 10*time.Second, func(_ context.Context, k *Lock) error {
-					result = errorsOfWork(w, k)[name]
+					result = errorsOfWork(w, l, k)[name]
 					return result
 				})
 				requireClasses(t, err, classes...)

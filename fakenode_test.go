@@ -19,6 +19,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -68,7 +69,7 @@ func (w *world) open(opts ...Option) *Locker {
 // is busy between the two readings is late with the answer.
 func virtualNow() clock.Instant { return clock.At(time.Now(), 0) }
 
-// openNow makes a locker as Open does, over in-memory connections.
+// openNow makes a locker over in-memory connections.
 func (w *world) openNow(opts ...Option) *Locker {
 	w.t.Helper()
 	return w.openBy(virtualNow, opts...)
@@ -77,38 +78,62 @@ func (w *world) openNow(opts ...Option) *Locker {
 // openBy is openNow with another clock.
 func (w *world) openBy(now func() clock.Instant, opts ...Option) *Locker {
 	w.t.Helper()
-	cfg := w.configured(opts)
-	l := start(cfg, w.endpoints(cfg), now)
+	return w.openAt(w.endpoints(), append([]Option{withClocks(now, time.Now)}, opts...)...)
+}
+
+// withClocks replaces the clock for elapsed time, and that for the time of day.
+func withClocks(now func() clock.Instant, wallClock func() time.Time) Option {
+	return seam.WithClocks(now, wallClock).(Option)
+}
+
+// dialed is a node as one Locker knows it.
+type dialed struct {
+	addr string
+	dial remote.DialFunc
+}
+
+func (w *world) endpoints() (endpoints []dialed) {
+	for _, f := range w.nodes {
+		endpoints = append(endpoints, dialed{addr: f.Addr, dial: f.Dial})
+	}
+	return endpoints
+}
+
+// openAt is openNow with other names for the nodes, or other ways to them.
+func (w *world) openAt(endpoints []dialed, opts ...Option) *Locker {
+	w.t.Helper()
+	if strconv.IntSize < 64 && hasFencing(opts) {
+		wide(w.t)
+	}
+	var clients []redis.UniversalClient
+	for _, e := range endpoints {
+		// An untuned client would look its address up. New sets the timeouts anew.
+		c := redis.NewClient(address.Tuned(&redis.Options{Addr: e.addr, Dialer: e.dial}, defaultNodeTimeout))
+		w.t.Cleanup(func() { _ = c.Close() })
+		clients = append(clients, c)
+	}
+	l, err := New(clients, append([]Option{withClocks(virtualNow, time.Now)}, opts...)...)
+	require.NoError(w.t, err)
 	w.closeAtEnd(l)
 	return l
 }
+
+// hasFencing reports whether opts include WithFencing. Without it, New refuses WithFenceLife before it misses
+// the clients.
+func hasFencing(opts []Option) bool {
+	life := WithFenceLife(time.Hour)
+	_, unfenced := New(nil, life)
+	_, err := New(nil, append([]Option{life}, opts...)...)
+	return err.Error() != unfenced.Error()
+}
+
+const defaultNodeTimeout = 200 * time.Millisecond
 
 // wide skips a test of large numbers where an int has 32 bits: the nodes in memory cut them to that.
 func wide(t *testing.T) {
 	if strconv.IntSize < 64 {
 		t.Skip("the nodes in memory know no numbers above 32 bits here")
 	}
-}
-
-func (w *world) configured(opts []Option) config {
-	w.t.Helper()
-	cfg, err := newConfig(opts)
-	require.NoError(w.t, err)
-	if cfg.fencing {
-		wide(w.t)
-	}
-	return cfg
-}
-
-func (w *world) endpoints(cfg config) (endpoints []endpoint) {
-	for _, f := range w.nodes {
-		endpoints = append(endpoints, dialedBy(f.Dial, f.Addr, cfg))
-	}
-	return endpoints
-}
-
-func dialedBy(dial remote.DialFunc, addr string, cfg config) endpoint {
-	return endpoint{name: addr, settings: address.Tuned(&redis.Options{Addr: addr, Dialer: dial}, cfg.nodeTimeout)}
 }
 
 // deafNode has no worker, so calls stay in its queue.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,11 @@ func (f *fakeNode) setNumber(t *testing.T, key string, n int64) {
 
 // ahead returns the time of day d from now, as a fence.
 func ahead(d time.Duration) int64 { return time.Now().Add(d).UnixMicro() }
+
+// wallClockAhead makes a locker's time of day wrong by d.
+func wallClockAhead(d time.Duration) Option {
+	return withClocks(virtualNow, func() time.Time { return time.Now().Add(d) })
+}
 
 func TestFencesGrowFromGrantToGrant(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
@@ -81,8 +87,8 @@ func TestNumbersThatDifferAreRaisedToOneOnAQuorum(t *testing.T) {
 
 func TestGrantsOfTheSameMicrosecondHaveDifferentFences(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		l, now := w.open(WithFencing()), time.Now()
-		l.today = func() time.Time { return now }
+		now := time.Now()
+		l := w.open(WithFencing(), withClocks(virtualNow, func() time.Time { return now }))
 		for i := range int64(3) {
 			k := w.hold(l, "orders", time.Minute)
 			require.Equal(t, now.UnixMicro()+i, k.Fence())
@@ -146,8 +152,8 @@ func TestCloseEndsAnAcquireThatWouldRaiseItsFence(t *testing.T) {
 
 func TestFencesGrowWhileAMinorityForgets(t *testing.T) {
 	inWorld(t, 5, func(t *testing.T, w *world) {
-		fast, slow := w.open(WithFencing(), WithRestartGuard(GuardOff)), w.open(WithFencing(), WithRestartGuard(GuardOff))
-		slow.today = func() time.Time { return time.Now().Add(-time.Second) }
+		fast := w.open(WithFencing(), WithRestartGuard(GuardOff))
+		slow := w.open(WithFencing(), WithRestartGuard(GuardOff), wallClockAhead(-time.Second))
 		last := int64(0)
 		for i := range 60 {
 			l := fast
@@ -322,8 +328,7 @@ func TestNumbersLiveAsLongAsTheOptionSaysButNoShorterThanTheLock(t *testing.T) {
 func TestTheNumberOfAClockThatWasAheadIsKeptUntilTheOthersHaveCaughtUp(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		life := WithFenceLife(7 * day) // as the default is in real days
-		fast, l := w.open(WithFencing(), life), w.open(WithFencing(), life)
-		fast.today = func() time.Time { return time.Now().Add(10 * day) }
+		fast, l := w.open(WithFencing(), life, wallClockAhead(10*day)), w.open(WithFencing(), life)
 		last := int64(0)
 		grant := func(l *Locker) {
 			t.Helper()
@@ -359,8 +364,7 @@ func TestEachRenewalKeepsTheNumberAlive(t *testing.T) {
 			w.numbersLive(7 * time.Minute)
 			w.all(func(f *fakeNode) { require.Equal(t, k.Fence(), f.number("orders")) })
 		}
-		fast := w.open(WithFencing(), WithFenceLife(7*time.Minute))
-		fast.today = func() time.Time { return time.Now().Add(100 * time.Minute) }
+		fast := w.open(WithFencing(), WithFenceLife(7*time.Minute), wallClockAhead(100*time.Minute))
 		require.NoError(t, k.Release(t.Context()))
 		k = w.hold(fast, "orders", 6*time.Minute)
 		time.Sleep(time.Minute)
@@ -452,9 +456,11 @@ func TestTheLargestNumberIsGivenAndNoneAfterIt(t *testing.T) {
 
 func TestAClockBeyondTheLargestNumberGetsNoLock(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		l, plain := w.open(WithFencing()), w.open()
+		var year atomic.Int32
+		year.Store(2300)
+		today := func() time.Time { return time.Date(int(year.Load()), 1, 1, 0, 0, 0, 0, time.UTC) }
+		l, plain := w.open(WithFencing(), withClocks(virtualNow, today)), w.open()
 		k := w.hold(plain, "orders", time.Minute)
-		l.today = func() time.Time { return time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC) }
 		_, err := l.TryAcquire(t.Context(), "free", time.Minute)
 		require.ErrorContains(t, err, "set this machine's clock")
 		_, err = l.Resume(t.Context(), "orders", k.Token(), time.Minute)
@@ -463,7 +469,7 @@ func TestAClockBeyondTheLargestNumberGetsNoLock(t *testing.T) {
 			require.Empty(t, f.Value(fenceName("free")))
 			require.Empty(t, f.Value(fenceName("orders")))
 		})
-		l.today = func() time.Time { return time.Date(1969, 1, 1, 0, 0, 0, 0, time.UTC) }
+		year.Store(1969)
 		require.EqualValues(t, 1, w.hold(l, "free", time.Minute).Fence())
 	})
 }

@@ -49,7 +49,7 @@ func TestRestartedEmptyNodesDoNotGrantAKeyThatIsHeld(t *testing.T) {
 					k, err := other.TryAcquire(t.Context(), "orders", ttl)
 					return err == nil && k.Release(t.Context()) == nil
 				}, ttl+2*time.Second-time.Since(restarted), 50*time.Millisecond)
-				require.NoError(t, k.locker.Close())
+				require.NoError(t, holder.Close())
 			})
 		}
 	}

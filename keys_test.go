@@ -105,15 +105,17 @@ func TestAnotherHolderOfOneOfTheKeysIsNeverTouched(t *testing.T) {
 }
 
 func TestBadListsOfKeysAreNamedAndNothingIsSent(t *testing.T) {
-	l := deafLocker(t)
-	for want, keys := range map[string][]string{
-		"keys: none given": {}, "key is empty": {""}, "keys[1]: is empty": {"a", ""}, `keys[0] and keys[2]: both are "a"`: {"a", "b", "a"},
-	} {
-		_, err := l.TryAcquireAll(t.Context(), keys, time.Second)
-		requireNames(t, err, want)
-		_, err = l.AcquireAll(t.Context(), keys, time.Second)
-		requireNames(t, err, want)
-	}
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		l := w.openSilent()
+		for want, keys := range map[string][]string{
+			"keys: none given": {}, "key is empty": {""}, "keys[1]: is empty": {"a", ""}, `keys[0] and keys[2]: both are "a"`: {"a", "b", "a"},
+		} {
+			_, err := l.TryAcquireAll(t.Context(), keys, time.Second)
+			requireNames(t, err, want)
+			_, err = l.AcquireAll(t.Context(), keys, time.Second)
+			requireNames(t, err, want)
+		}
+	})
 }
 
 func TestDebtsOfSeveralKeysArePaid(t *testing.T) {
@@ -309,18 +311,22 @@ func refuses(t *testing.T, l *Locker, key string, parts ...string) {
 }
 
 func TestNoLockHasTheNameOfAKeyBesideALock(t *testing.T) {
-	l := deafLocker(t, WithFencing())
-	for _, key := range []string{
-		"{k}:redlock-fence", "{k}:redlock-waiters", ":redlock-fence", "a{b}c:redlock-waiters", fenceName("{k}:1"), listName("k"),
-	} {
-		refuses(t, l, key, fmt.Sprintf("%q", key), "redlock keeps names that end in")
-	}
-	prefixed := deafLocker(t, WithKeyPrefix("app:redlock-"))
-	refuses(t, prefixed, "fence", `"fence"`, `":redlock-fence"`)
-	refuses(t, prefixed, "waiters", `"waiters"`, `":redlock-waiters"`)
-	for _, n := range l.nodes {
-		require.Zero(t, n.Stats().Queued, "nothing is sent")
-	}
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		// Not w.open, which skips fences on 32 bits: no number reaches a node here.
+		l := w.openDefault(WithFencing())
+		prefixed := w.open(WithKeyPrefix("app:redlock-"))
+		w.expectSilence()
+		for _, key := range []string{
+			"{k}:redlock-fence", "{k}:redlock-waiters", ":redlock-fence", "a{b}c:redlock-waiters", fenceName("{k}:1"), listName("k"),
+		} {
+			refuses(t, l, key, fmt.Sprintf("%q", key), "redlock keeps names that end in")
+		}
+		refuses(t, prefixed, "fence", `"fence"`, `":redlock-fence"`)
+		refuses(t, prefixed, "waiters", `"waiters"`, `":redlock-waiters"`)
+		for _, n := range l.Stats().Nodes {
+			require.Zero(t, n.Queued, "nothing is sent")
+		}
+	})
 }
 
 func TestALockNamedAsNumbersOnceWereIsLeftAlone(t *testing.T) {
@@ -337,15 +343,16 @@ func TestALockNamedAsNumbersOnceWereIsLeftAlone(t *testing.T) {
 }
 
 func TestALockHasAThousandKeysAtMost(t *testing.T) {
-	l := deafLocker(t)
 	keys := make([]string, 1_000_000)
 	for i := range keys {
 		keys[i] = fmt.Sprint("order:", i)
 	}
 	for n, count := range map[int]string{1001: "1,001", 30_000: "30,000", 1_000_000: "1,000,000"} {
-		begin := time.Now()
-		_, err := l.TryAcquireAll(t.Context(), keys[:n], time.Minute)
-		require.EqualError(t, err, "redlock: keys: "+count+" given; a lock has at most 1,000")
+		begin := time.Now() // in real time
+		inWorld(t, 1, func(t *testing.T, w *world) {
+			_, err := w.openSilent().TryAcquireAll(t.Context(), keys[:n], time.Minute)
+			require.EqualError(t, err, "redlock: keys: "+count+" given; a lock has at most 1,000")
+		})
 		require.Less(t, time.Since(begin), time.Second)
 	}
 }

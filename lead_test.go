@@ -197,9 +197,16 @@ func TestLeadReturnsOnlyRealFailuresAfterAShutdown(t *testing.T) {
 				return result
 			})
 		}
+		w.hold(l, "busy", time.Minute)
+		ctx, giveUp := context.WithCancel(t.Context())
+		time.AfterFunc(100*time.Millisecond, giveUp)
+		_, givenUp := l.Acquire(ctx, "busy", time.Minute)
+		require.IsType(t, &QuorumError{}, givenUp)
+		require.ErrorIs(t, givenUp, ErrHeld)
+		require.ErrorIs(t, givenUp, context.Canceled)
 		for _, result := range []error{
 			nil, context.Canceled, cause, fmt.Errorf("step 2: %w", cause), errors.Join(context.Canceled, cause),
-			&QuorumError{Op: opAcquire, class: ErrHeld, cause: context.Canceled},
+			givenUp,
 		} {
 			require.NoError(t, shutDownWith(result))
 		}

@@ -187,7 +187,7 @@ func TestThousandsOfAcquireRenewReleaseLeaveNoKey(t *testing.T) {
 		for i := range 7 {
 			w.keyless(fmt.Sprintf("k%d", i))
 		}
-		require.Empty(t, l.held)
+		require.Zero(t, l.Stats().Holding)
 	})
 }
 
@@ -202,9 +202,8 @@ func (s *sleepy) sleeps(d time.Duration) { s.slept.Store(int64(d)) }
 
 func TestASuspendedMachineFindsItsLocksLost(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
 		machine := &sleepy{}
-		l.clock = machine.now
+		l := w.open(withClocks(machine.now, time.Now))
 		k := w.hold(l, "orders", 10*time.Second)
 		machine.sleeps(9 * time.Second)
 		require.InDelta(t, 0.9, k.Validity().Seconds(), 0.1)
@@ -737,11 +736,13 @@ func TestCallersOfThisLockerWaitForTheEndOfMinHoldToo(t *testing.T) {
 }
 
 func TestMinHoldIsBounded(t *testing.T) {
-	l := deafLocker(t, WithMaxTTL(time.Minute))
-	for _, d := range []time.Duration{0, -time.Second, time.Minute + 1} {
-		_, err := l.TryAcquire(t.Context(), "nightly", time.Second, MinHold(d))
-		requireNames(t, err, "MinHold", "1ms … 1m0s")
-	}
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		l := w.openSilent(WithMaxTTL(time.Minute))
+		for _, d := range []time.Duration{0, -time.Second, time.Minute + 1} {
+			_, err := l.TryAcquire(t.Context(), "nightly", time.Second, MinHold(d))
+			requireNames(t, err, "MinHold", "1ms … 1m0s")
+		}
+	})
 }
 
 func TestANodeThatLoadsItsDataAtTheEndOfMinHoldGetsTheReleaseLater(t *testing.T) {

@@ -73,8 +73,8 @@ func TestJumpOfTheWallClockEndsOnlyLocksThatHaveExpired(t *testing.T) {
 	for paused, want := range map[bool]error{false: nil, true: ErrLost} {
 		inWorld(t, 3, func(t *testing.T, w *world) {
 			var jump atomic.Int64
-			l := w.open()
-			l.today = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+			today := func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+			l := w.open(withClocks(virtualNow, today))
 			k := w.hold(l, "orders", time.Minute)
 			time.Sleep(time.Second)
 			if paused {
@@ -117,8 +117,8 @@ func TestSecondLossOfTimeIsVerifiedToo(t *testing.T) {
 func TestLocksAreVerifiedWhenTheNetworkIsBackAfterAPause(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		var jump atomic.Int64
-		l := w.open()
-		l.today = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+		today := func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
+		l := w.open(withClocks(virtualNow, today))
 		k := w.hold(l, "orders", time.Minute)
 		time.Sleep(1100 * time.Millisecond)
 		w.all(func(f *fakeNode) { f.Server().FastForward(time.Hour); f.Refuse(io.EOF) })

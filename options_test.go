@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
@@ -60,7 +61,7 @@ func TestEveryOptionOutOfRangeIsAnErrorThatNamesItAndItsRange(t *testing.T) {
 		{"owner with DEL", WithOwner("a\x7f"), []string{"WithOwner", "control characters"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			_, err := newConfig([]Option{c.bad})
+			_, err := Open([]string{"redis://" + closedPort}, c.bad)
 			requireNames(t, err, c.parts...)
 
 			l, fromOpen := Open([]string{"redis://" + closedPort}, WithWait(time.Second), c.bad)
@@ -92,8 +93,7 @@ func TestTheLimitsOfEveryOptionAreAccepted(t *testing.T) {
 		WithKeyPrefix(""),
 		WithKeyPrefix("any thing\n"),
 	} {
-		_, err := newConfig([]Option{good})
-		require.NoError(t, err)
+		inWorld(t, 1, func(_ *testing.T, w *world) { w.open(good) }) // it fails the test if New fails
 	}
 }
 
@@ -111,27 +111,36 @@ func TestTheDefaultsAreThoseOfTheDocumentation(t *testing.T) {
 }
 
 func TestTheLastOfTwoOptionsCounts(t *testing.T) {
-	c, err := newConfig([]Option{WithWait(-1), WithWait(time.Second), WithOwner(""), WithOwner("me")})
-	require.NoError(t, err)
-	require.Equal(t, time.Second, c.wait)
-	require.Equal(t, "me", c.owner)
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		l := w.open(WithWait(-1), WithWait(time.Second), WithOwner(""), WithOwner("me"))
+		k, err := l.Acquire(t.Context(), "orders", time.Minute)
+		require.NoError(t, err)
+		begin := time.Now()
+		_, err = l.Acquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, ErrHeld)
+		require.Equal(t, time.Second, time.Since(begin))
+		require.Equal(t, "me", k.Owner())
+	})
 }
 
 func TestAnOwnerHasNoSpacesOrControlCharactersOfAnyKind(t *testing.T) {
 	for _, owner := range []string{"a\u00a0b", "a\u2003b", "a\u2028b", "a\u0085b", "a\u009bb", "a\u3000b"} {
-		require.Error(t, checkOwner("WithOwner", owner), "%q", owner)
+		_, err := Open([]string{"redis://" + closedPort}, WithOwner(owner))
+		require.ErrorContains(t, err, "WithOwner", "%q", owner)
 	}
 }
 
 func TestANilOptionIsAnErrorAndNoPanic(t *testing.T) {
 	require.NotPanics(t, func() {
-		_, err := newConfig([]Option{nil})
+		_, err := Open([]string{"redis://" + closedPort}, nil)
 		require.Error(t, err)
 	})
-	c := defaultConfig()
-	require.NotPanics(t, func() {
-		_, err := c.forAcquire(time.Second, []AcquireOption{nil})
-		require.Error(t, err)
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		l := w.openSilent()
+		require.NotPanics(t, func() {
+			_, err := l.TryAcquire(t.Context(), "k", time.Second, nil)
+			require.Error(t, err)
+		})
 	})
 }
 
@@ -143,6 +152,23 @@ func deafLocker(t *testing.T, opts ...Option) *Locker {
 	l := &Locker{nodeSet: nodeSet{cfg: cfg, clock: virtualNow, quorum: 1, observer: &observer{}}, held: make(map[any]*Lock)}
 	l.nodes = []*node{deafNode("a:1", cfg.nodeTimeout, virtualNow)}
 	t.Cleanup(func() { require.Zero(t, l.nodes[0].Stats().Queued, "something was sent") })
+	return l
+}
+
+// expectSilence fails the test if a node gets a command between now and the end of the test.
+func (w *world) expectSilence() {
+	w.all((*fakeNode).Record)
+	w.t.Cleanup(func() {
+		time.Sleep(10 * time.Millisecond) // for what is on its way
+		w.all(func(f *fakeNode) { require.Empty(w.t, f.Commands(""), "something was sent") })
+	})
+}
+
+// openSilent makes a locker that must send nothing after its first contact.
+func (w *world) openSilent(opts ...Option) *Locker {
+	w.t.Helper()
+	l := w.open(opts...)
+	w.expectSilence()
 	return l
 }
 
@@ -177,39 +203,46 @@ func TestEveryBadArgumentOfAnAcquireIsNamedAndNothingIsSent(t *testing.T) {
 		{"Owner with tab", nil, "k", ttl, []AcquireOption{Owner("a\tb")}, []string{"Owner", `"a\tb"`, "control characters"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			l := deafLocker(t, c.locker...)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second) // nobody answers what is sent by mistake
-			defer cancel()
-			k, err := l.TryAcquire(ctx, c.key, c.ttl, c.options...)
-			requireNames(t, err, c.parts...)
-			require.Nil(t, k)
-			require.NotErrorIs(t, err, ErrNotAcquired, "a mistake is not worth a second try")
+			inWorld(t, 1, func(t *testing.T, w *world) {
+				l := w.openSilent(c.locker...)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				k, err := l.TryAcquire(ctx, c.key, c.ttl, c.options...)
+				requireNames(t, err, c.parts...)
+				require.Nil(t, k)
+				require.NotErrorIs(t, err, ErrNotAcquired, "a mistake is not worth a second try")
 
-			k, again := l.Acquire(ctx, c.key, c.ttl, c.options...)
-			require.Equal(t, err, again)
-			require.Nil(t, k)
+				k, again := l.Acquire(ctx, c.key, c.ttl, c.options...)
+				require.Equal(t, err, again)
+				require.Nil(t, k)
 
-			again = l.Do(ctx, c.key, c.ttl, func(context.Context, *Lock) error { panic("it ran") }, c.options...)
-			require.Equal(t, err, again)
+				again = l.Do(ctx, c.key, c.ttl, func(context.Context, *Lock) error { panic("it ran") }, c.options...)
+				require.Equal(t, err, again)
+			})
 		})
 	}
 }
 
 func TestTryAcquireRefusesToWait(t *testing.T) {
 	for _, wait := range []time.Duration{0, time.Second} {
-		_, err := deafLocker(t).TryAcquire(t.Context(), "k", time.Second, Wait(wait))
-		requireNames(t, err, "Wait", "TryAcquire does not wait", "Acquire")
+		inWorld(t, 1, func(t *testing.T, w *world) {
+			_, err := w.openSilent().TryAcquire(t.Context(), "k", time.Second, Wait(wait))
+			requireNames(t, err, "Wait", "TryAcquire does not wait", "Acquire")
+		})
 	}
 }
 
 func TestABadTTLOfARenewalIsNamedAndNothingIsSent(t *testing.T) {
-	l := deafLocker(t, WithNodeTimeout(50*time.Millisecond))
-	k := l.newLock(t.Context(), &request{keys: []string{"k"}, ttl: time.Second}, nil, clock.Instant{})
-	for ttl, part := range map[time.Duration]string{
-		0: "10ms … 8784h0m0s", maxTTL + 1: "10ms … 8784h0m0s", minTTL: "node timeout of 50ms",
-	} {
-		requireNames(t, k.Renew(t.Context(), ttl), "ttl", part)
-	}
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		l := w.open(WithNodeTimeout(50 * time.Millisecond))
+		k := w.hold(l, "k", time.Second)
+		w.expectSilence()
+		for ttl, part := range map[time.Duration]string{
+			0: "10ms … 8784h0m0s", maxTTL + 1: "10ms … 8784h0m0s", minTTL: "node timeout of 50ms",
+		} {
+			requireNames(t, k.Renew(t.Context(), ttl), "ttl", part)
+		}
+	})
 }
 
 func TestATTLIsRoundedDownToWholeMilliseconds(t *testing.T) {
@@ -264,9 +297,23 @@ func TestOpenAndNewRefuseToBeWithoutNodes(t *testing.T) {
 }
 
 func TestOpenNeedsNoNodeThatIsUp(t *testing.T) {
-	l, err := Open([]string{"redis://" + closedPort, "redis://127.0.0.1:2", "redis://127.0.0.1:3"})
+	var urls []string
+	var servers []*miniredis.Miniredis
+	for range 3 {
+		s := miniredis.RunT(t)
+		urls, servers = append(urls, "redis://"+s.Addr()), append(servers, s)
+	}
+	for _, s := range servers {
+		s.Close()
+	}
+	l, err := Open(urls)
 	require.NoError(t, err)
-	require.Equal(t, 2, l.quorum)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = l.TryAcquire(ended, "orders", time.Minute)
+	var failure *QuorumError
+	require.ErrorAs(t, err, &failure)
+	require.Equal(t, 2, failure.Quorum)
 	require.NoError(t, l.Close())
 }
 

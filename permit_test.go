@@ -234,8 +234,8 @@ func TestSilentGatesKeepNoPermit(t *testing.T) {
 				f.Resume()
 			}
 			time.Sleep(5 * time.Second)
-			for _, name := range permitNames("exports", 9) {
-				w.keyless(name)
+			for i := range 9 {
+				w.keyless(wire.PermitName("exports", i))
 			}
 		})
 	}

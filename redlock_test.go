@@ -587,7 +587,7 @@ func TestGoroutinesDoNotGrowWithTheNumberOfLocks(t *testing.T) {
 		time.Sleep(70 * time.Second) // over two renewals
 		synctest.Wait()
 		require.LessOrEqual(t, goroutinesInBubble(), before+1)
-		require.Len(t, l.held, 201)
+		require.Equal(t, 201, l.Stats().Holding)
 	})
 }
 

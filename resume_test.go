@@ -239,20 +239,22 @@ func TestKeepTokenKeepsTheFence(t *testing.T) {
 }
 
 func TestBadArgumentsOfResumeAreNamedAndNothingIsSent(t *testing.T) {
-	l := deafLocker(t)
-	for want, call := range map[string]func() error{
-		"key is empty": func() error { _, err := l.Resume(t.Context(), "", "t", time.Second); return err },
-		"token: 1,048,577 bytes long; a token has at most 1,048,576": func() error {
-			_, err := l.Resume(t.Context(), "k", strings.Repeat("t", 1<<20+1), time.Second)
-			return err
-		},
-		"token is empty": func() error { _, err := l.Resume(t.Context(), "k", "", time.Second); return err },
-		"ttl":            func() error { _, err := l.Resume(t.Context(), "k", "t", 0); return err },
-		"Wait":           func() error { _, err := l.Resume(t.Context(), "k", "t", time.Second, Wait(1)); return err },
-		"Owner":          func() error { _, err := l.Resume(t.Context(), "k", "t", time.Second, Owner("me")); return err },
-	} {
-		requireNames(t, call(), want)
-	}
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		l := w.openSilent()
+		for want, call := range map[string]func() error{
+			"key is empty": func() error { _, err := l.Resume(t.Context(), "", "t", time.Second); return err },
+			"token: 1,048,577 bytes long; a token has at most 1,048,576": func() error {
+				_, err := l.Resume(t.Context(), "k", strings.Repeat("t", 1<<20+1), time.Second)
+				return err
+			},
+			"token is empty": func() error { _, err := l.Resume(t.Context(), "k", "", time.Second); return err },
+			"ttl":            func() error { _, err := l.Resume(t.Context(), "k", "t", 0); return err },
+			"Wait":           func() error { _, err := l.Resume(t.Context(), "k", "t", time.Second, Wait(1)); return err },
+			"Owner":          func() error { _, err := l.Resume(t.Context(), "k", "t", time.Second, Owner("me")); return err },
+		} {
+			requireNames(t, call(), want)
+		}
+	})
 }
 
 func TestTheOwnerOfATokenOfThisLibrary(t *testing.T) {

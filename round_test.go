@@ -16,6 +16,7 @@ import (
 
 	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -136,14 +137,11 @@ func TestAFirstContactHoldsUpAnAcquireForHalfOfItsTTLAtMost(t *testing.T) {
 // openNamed makes a locker with one node for each of servers, which are indexes of w.nodes.
 func (w *world) openNamed(servers []int, opts ...Option) *Locker {
 	w.t.Helper()
-	cfg := w.configured(opts)
-	endpoints := make([]endpoint, len(servers))
+	endpoints := make([]dialed, len(servers))
 	for i, server := range servers {
-		endpoints[i] = dialedBy(w.nodes[server].Dial, fmt.Sprintf("name%d:6379", i), cfg)
+		endpoints[i] = dialed{addr: fmt.Sprintf("name%d:6379", i), dial: w.nodes[server].Dial}
 	}
-	l := start(cfg, endpoints, virtualNow)
-	w.closeAtEnd(l)
-	return l
+	return w.openAt(endpoints, opts...)
 }
 
 func TestAFreeKeyOfAServerWithTwoNamesIsNotCalledHeld(t *testing.T) {
@@ -222,7 +220,7 @@ func TestAShorterRenewalUnderTwoNamesRaisesNoAlarm(t *testing.T) {
 				require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 			}
 			require.NoError(t, k.Release(t.Context()))
-			for i := range l.nodes {
+			for i := range l.Stats().Nodes {
 				require.Zero(t, l.Stats().Nodes[i].LostTime)
 			}
 		})
@@ -275,7 +273,7 @@ func TestEveryScriptIsCutOutOfItsSectionAloneWithoutComments(t *testing.T) {
 }
 
 func TestTheNameOfAScriptIsTheSHA1OfWhatIsLoaded(t *testing.T) {
-	for _, s := range allScripts {
+	for _, s := range seam.Scripts {
 		require.Equal(t, fmt.Sprintf("%x", sha1.Sum([]byte(s.Body))), s.SHA)
 		require.Len(t, s.SHA, 40)
 	}
@@ -378,7 +376,7 @@ func TestAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
 				}
 				require.NoError(t, err)
 				require.Equal(t, 2, w.count("orders", k.Token()))
-				require.Equal(t, l.cfg.fencing, k.Fence() > 0)
+				require.Equal(t, strings.Contains(name, "with fences"), k.Fence() > 0)
 				require.NoError(t, k.Release(t.Context()))
 			})
 		})

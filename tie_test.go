@@ -22,17 +22,20 @@ import (
 // openAway makes a locker with links of its own to the nodes.
 func (w *world) openAway(links func(node int) (up, down time.Duration), opts ...Option) *Locker {
 	w.t.Helper()
-	cfg := w.configured(opts)
-	endpoints := make([]endpoint, len(w.nodes))
+	return w.openAt(w.endpointsAway(links), opts...)
+}
+
+// endpointsAway returns the nodes behind new links.
+func (w *world) endpointsAway(links func(node int) (up, down time.Duration)) []dialed {
+	endpoints := w.endpoints()
 	for i, f := range w.nodes {
 		up, down := links(i)
 		upLink, downLink := fakenode.NewLink(up), fakenode.NewLink(down)
-		dial := func(context.Context, string, string) (net.Conn, error) { return f.DialOver(upLink, downLink) }
-		endpoints[i] = dialedBy(dial, f.Addr, cfg)
+		endpoints[i].dial = func(context.Context, string, string) (net.Conn, error) {
+			return f.DialOver(upLink, downLink)
+		}
 	}
-	l := start(cfg, endpoints, virtualNow)
-	w.closeAtEnd(l)
-	return l
+	return endpoints
 }
 
 // race is a number of lockers at some distance from the nodes.
@@ -429,16 +432,21 @@ func TestATieIsSettledBetweenLockersWithDifferentGates(t *testing.T) {
 		w.nodes[2].Stop()
 		var lockers []*Locker
 		for near := range 2 {
-			l := w.openAway(func(node int) (up, down time.Duration) {
+			endpoints := w.endpointsAway(func(node int) (up, down time.Duration) {
 				if node == near {
 					return time.Millisecond, time.Millisecond
 				}
 				return 10 * time.Millisecond, 10 * time.Millisecond
 			})
+			l := w.openAt(endpoints)
 			time.Sleep(time.Second)
-			if l.gate("job", l.clock()) != near { // as if it spelled the addresses differently
-				l.nodes[0].hash, l.nodes[1].hash = l.nodes[1].hash, l.nodes[0].hash
+			if gateIndex(l, "job") != near { // so it has to spell the addresses differently
+				require.NoError(t, l.Close())
+				endpoints[0].addr, endpoints[1].addr = endpoints[1].addr, endpoints[0].addr
+				l = w.openAt(endpoints)
+				time.Sleep(time.Second)
 			}
+			require.Equal(t, near, gateIndex(l, "job"))
 			lockers = append(lockers, l)
 		}
 		for range 50 {
@@ -459,9 +467,9 @@ func TestATieIsSettledIfTheSilentNodeBreaksAtTheLastMoment(t *testing.T) {
 	inWorld(t, 3, func(t *testing.T, w *world) {
 		l := w.open()
 		w.all(func(f *fakeNode) { f.Delay(10 * time.Millisecond) })
-		w.nodes[1].store("job", "a rival's attempt", l.cfg.nodeTimeout)
+		w.nodes[1].store("job", "a rival's attempt", defaultNodeTimeout)
 		w.nodes[2].Hang()
-		time.AfterFunc(l.cfg.nodeTimeout-time.Millisecond, w.nodes[2].Stop)
+		time.AfterFunc(defaultNodeTimeout-time.Millisecond, w.nodes[2].Stop)
 		w.hold(l, "job", time.Minute)
 	})
 }

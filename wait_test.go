@@ -151,7 +151,7 @@ func TestContendersMakeProgressOneAtATime(t *testing.T) {
 // keyAt returns a key whose gate is the given node.
 func keyAt(l *Locker, gate int) string {
 	for i := 0; ; i++ {
-		if key := fmt.Sprint("key", i); l.gate(key, l.clock()) == gate {
+		if key := fmt.Sprint("key", i); gateIndex(l, key) == gate {
 			return key
 		}
 	}

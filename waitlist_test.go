@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"fmt"
+	"hash/fnv"
 	"strings"
 	"sync"
 	"testing"
@@ -10,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/address"
 	remote "github.com/redlock-go/redlock/internal/node"
-
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -59,7 +60,28 @@ func (a *acquiring) granted(t *testing.T) *Lock {
 }
 
 // gateOf returns the node at which l would queue for key.
-func (w *world) gateOf(l *Locker, key string) *fakeNode { return w.nodes[l.gate(key, l.clock())] }
+func (w *world) gateOf(l *Locker, key string) *fakeNode { return w.nodes[gateIndex(l, key)] }
+
+// gateIndex returns the position of that node: of those that are up, the one with the largest hash of key and
+// address. All versions of the library must choose the same, so the tests can work it out for themselves.
+func gateIndex(l *Locker, key string) int {
+	hash := func(s string) uint64 {
+		h := fnv.New64a()
+		_, _ = h.Write([]byte(s))
+		return h.Sum64()
+	}
+	gate, largest := 0, uint64(0)
+	for i, n := range l.Stats().Nodes {
+		score := hash(wire.KeyOf(key)) ^ hash(address.Canonical(n.Node))
+		score = (score ^ score>>30) * 0xbf58476d1ce4e5b9 // the finalizer of SplitMix64
+		score = (score ^ score>>27) * 0x94d049bb133111eb
+		score ^= score >> 31
+		if n.Up && score > largest {
+			gate, largest = i, score
+		}
+	}
+	return gate
+}
 
 // listed returns how many channels wait for key at a node.
 func (f *fakeNode) listed(key string) int {
@@ -76,6 +98,8 @@ func (w *world) unlisted(key string) {
 		require.Zero(w.t, f.listed(key), "%s still has a waiting list of %q", f.Addr, key)
 	}
 }
+
+const defaultBackoffMax = 500 * time.Millisecond
 
 // handoverTime is a few round trips: the fake nodes answer after 0.2 ms.
 const handoverTime = 2 * time.Millisecond
@@ -268,17 +292,18 @@ func TestWhoeverGivesUpLeavesTheList(t *testing.T) {
 }
 
 func TestALockThatWasWaitedForLeavesNothingInTheList(t *testing.T) {
-	for name, end := range map[string]func(k *Lock){
-		"released": func(k *Lock) { require.NoError(t, k.Release(context.Background())) },
-		"lost":     func(k *Lock) { <-k.Done() },
-		"closed":   func(k *Lock) { require.NoError(t, k.locker.Close()) },
+	for name, end := range map[string]func(l *Locker, k *Lock){
+		"released": func(_ *Locker, k *Lock) { require.NoError(t, k.Release(context.Background())) },
+		"lost":     func(_ *Locker, k *Lock) { <-k.Done() },
+		"closed":   func(l *Locker, _ *Lock) { require.NoError(t, l.Close()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 3, func(t *testing.T, w *world) {
 				k := w.hold(w.open(), "orders", time.Minute)
-				next := w.waits(w.open(), "orders")
+				l := w.open()
+				next := w.waits(l, "orders")
 				require.NoError(t, k.Release(t.Context()))
-				end(next.granted(t))
+				end(l, next.granted(t))
 				time.Sleep(10 * time.Millisecond)
 				w.unlisted("orders")
 			})
@@ -430,14 +455,16 @@ func TestAGateThatRefusesEverythingCostsABackoffStepOnce(t *testing.T) {
 func TestAReleaseReleasesWithoutAnyRightToLists(t *testing.T) {
 	for _, right := range []string{"Z", "ZREM", "ZPOPMIN", "PUBLISH", "TIME", "ZADD"} {
 		inWorld(t, 3, func(t *testing.T, w *world) {
-			k := w.hold(w.open(), "orders", time.Minute)
+			holder := w.open()
+			k := w.hold(holder, "orders", time.Minute)
 			w.all(func(f *fakeNode) { f.Fail(forbidding(right)) })
-			next := w.waits(w.open(), "orders")
-			for range 2 {
+			waiter := w.open()
+			next := w.waits(waiter, "orders")
+			for _, l := range []*Locker{holder, waiter} {
 				require.NoError(t, k.Release(t.Context()))
 				time.Sleep(time.Millisecond)
 				require.Zero(t, w.count("orders", k.Token()), right)
-				for _, n := range k.locker.Stats().Nodes {
+				for _, n := range l.Stats().Nodes {
 					require.Zero(t, n.Debts, right)
 				}
 				k = next.granted(t)
@@ -480,7 +507,7 @@ func TestTheVoteOfARestartedGateIsWithheld(t *testing.T) {
 		holder, l := w.open(), w.open()
 		k := w.hold(holder, "orders", 10*time.Second)
 		next := w.waits(l, "orders")
-		gate := l.gate("orders", l.clock())
+		gate := gateIndex(l, "orders")
 		w.nodes[(gate+1)%3].Server().Del("orders") // as if it had been away: a lock on a bare quorum
 		w.nodes[gate].Stop()
 		w.nodes[gate].StartEmpty()
@@ -512,7 +539,7 @@ func TestALockerThatSawOthersWaitJoinsTheListAtOnce(t *testing.T) {
 		l, other := w.open(), w.open()
 		k, err := l.Acquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
-		gate := l.gate("orders", l.clock())
+		gate := gateIndex(l, "orders")
 		elsewhere := w.nodes[(gate+1)%3]
 		next := w.waits(other, "orders")
 		require.NoError(t, k.Release(t.Context()))
@@ -544,12 +571,14 @@ func forbidding(command string) func(string) string {
 
 func TestLockersThatDisagreeAboutTheGateWaitABackoffStep(t *testing.T) {
 	inWorld(t, 5, func(t *testing.T, w *world) {
-		a, b := w.open(), w.open()
-		for i, n := range b.nodes { // as if b had other names for the nodes
-			n.hash = hashOf(fmt.Sprintf("redis-%d.internal:6379", 10-i))
+		renamed := w.endpoints()
+		for i := range renamed {
+			renamed[i].addr = fmt.Sprintf("redis-%d.internal:6379", 10-i)
 		}
+		b := w.openAt(renamed)
+		a := w.open() // meanwhile b meets its nodes too
 		key := ""
-		for i := 0; key == "" || a.gate(key, a.clock()) == b.gate(key, b.clock()); i++ {
+		for i := 0; key == "" || gateIndex(a, key) == gateIndex(b, key); i++ {
 			key = fmt.Sprint("orders", i)
 		}
 		k := w.hold(a, key, time.Minute)
@@ -593,7 +622,7 @@ func TestAnAttemptThroughASlowGateHasANodeTimeoutForTheOthersToo(t *testing.T) {
 		w.all(func(f *fakeNode) { f.Server().Del("orders") }) // without a wake-up
 		k := next.granted(t)
 		require.LessOrEqual(t, k.Validity(), 10*time.Second-300*time.Millisecond-102*time.Millisecond, "counted from before the gate was asked")
-		require.Equal(t, 2, len(b.nodes)-1)
+		require.Equal(t, 2, len(b.Stats().Nodes)-1)
 	})
 }
 
@@ -684,7 +713,9 @@ func TestOneSubscriptionForALockerAndNodeWhileSomebodyWaits(t *testing.T) {
 		holder, l := w.open(), w.open()
 		subscriptions := func() (n int) {
 			for _, f := range w.nodes {
-				n += f.Server().PubSubNumSub(l.channel)[l.channel]
+				for _, channel := range f.Server().PubSubChannels("") { // only l waits
+					n += f.Server().PubSubNumSub(channel)[channel]
+				}
 			}
 			return n
 		}
@@ -695,7 +726,7 @@ func TestOneSubscriptionForALockerAndNodeWhileSomebodyWaits(t *testing.T) {
 			key := fmt.Sprint("orders", i)
 			held = append(held, w.hold(holder, key, time.Hour))
 			waiting = append(waiting, w.waits(l, key))
-			gates[l.gate(key, l.clock())] = true
+			gates[gateIndex(l, key)] = true
 		}
 		require.Len(t, gates, 3)
 		require.Equal(t, 3, subscriptions())
@@ -706,7 +737,7 @@ func TestOneSubscriptionForALockerAndNodeWhileSomebodyWaits(t *testing.T) {
 		require.Equal(t, 3, subscriptions(), "kept for a while")
 		time.Sleep(2*remote.ListenPeriod + time.Millisecond)
 		require.Zero(t, subscriptions())
-		require.NoError(t, held[0].locker.Close())
+		require.NoError(t, holder.Close())
 	})
 }
 
