@@ -1,4 +1,4 @@
-package redlock
+package docs
 
 import (
 	"io/fs"
@@ -12,6 +12,7 @@ import (
 )
 
 const (
+	root          = "../../.." // of the repository
 	repositoryURL = "https://github.com/redlock-go/redlock/blob/main/"
 	userPages     = `^(README|docs/.*)\.md$`
 )
@@ -31,7 +32,7 @@ var (
 func readFiles(t *testing.T, pattern string) map[string]string {
 	t.Helper()
 	wanted, texts := regexp.MustCompile(pattern), make(map[string]string)
-	require.NoError(t, fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
+	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -40,7 +41,7 @@ func readFiles(t *testing.T, pattern string) map[string]string {
 		case entry.IsDir() || !wanted.MatchString(name):
 			return nil
 		}
-		text, err := os.ReadFile(name)
+		text, err := os.ReadFile(path.Join(root, name))
 		texts[name] = strings.ReplaceAll(string(text), "\r\n", "\n")
 		return err
 	}))
@@ -52,7 +53,7 @@ func readFiles(t *testing.T, pattern string) map[string]string {
 func resolves(pages map[string]string, target string) bool {
 	file, anchor, _ := strings.Cut(target, "#")
 	if anchor == "" {
-		_, err := os.Stat(file)
+		_, err := os.Stat(path.Join(root, file))
 		return err == nil
 	}
 	text := pages[file] + pages[path.Join(file, "README.md")] // a folder shows its README
