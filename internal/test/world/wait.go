@@ -1,0 +1,115 @@
+package world
+
+import (
+	"context"
+	"hash/fnv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// HandoverTime is a few round trips: the nodes answer after 0.2 ms.
+const HandoverTime = 2 * time.Millisecond
+
+// Patient Lockers make no attempt after a back-off, which may be lucky and overtake the list.
+var Patient = redlock.WithBackoff(time.Hour, time.Hour)
+
+// Acquiring is a call of Acquire on its way. The other fields may be read once Done is closed.
+type Acquiring struct {
+	Done chan struct{}
+	Lock *redlock.Lock
+	Err  error
+	At   time.Time // when it came back
+}
+
+func startAcquiring(call func() (*redlock.Lock, error)) *Acquiring {
+	a := &Acquiring{Done: make(chan struct{})}
+	go func() {
+		defer close(a.Done)
+		a.Lock, a.Err = call()
+		a.At = time.Now()
+	}()
+	return a
+}
+
+// StartAcquire calls Acquire in a goroutine.
+func (w *World) StartAcquire(
+	ctx context.Context, l *redlock.Locker, key string, ttl time.Duration, opts ...redlock.AcquireOption,
+) *Acquiring {
+	return startAcquiring(func() (*redlock.Lock, error) { return l.Acquire(ctx, key, ttl, opts...) })
+}
+
+// StartAcquireAll calls AcquireAll in a goroutine. It asks for a minute, and only ctx limits its waiting.
+func (w *World) StartAcquireAll(ctx context.Context, l *redlock.Locker, keys ...string) *Acquiring {
+	return startAcquiring(func() (*redlock.Lock, error) {
+		return l.AcquireAll(ctx, keys, time.Minute, redlock.Wait(0))
+	})
+}
+
+// StartWaiting is StartAcquire for a key that is held. The caller asks for ten seconds, waits without limit, and is
+// in the list when StartWaiting returns.
+func (w *World) StartWaiting(l *redlock.Locker, key string, opts ...redlock.AcquireOption) *Acquiring {
+	w.T.Helper()
+	opts = append([]redlock.AcquireOption{redlock.Wait(0)}, opts...)
+	a := w.StartAcquire(w.T.Context(), l, key, 10*time.Second, opts...)
+	time.Sleep(10 * time.Millisecond)
+	require.False(w.T, a.IsOver(), "did not have to wait")
+	return a
+}
+
+// IsOver reports whether the call has come back.
+func (a *Acquiring) IsOver() bool {
+	select {
+	case <-a.Done:
+		return true
+	default:
+		return false
+	}
+}
+
+// Granted waits for the call, which must succeed, and returns its lock.
+func (a *Acquiring) Granted(t *testing.T) *redlock.Lock {
+	t.Helper()
+	<-a.Done
+	require.NoError(t, a.Err)
+	return a.Lock
+}
+
+// RequireNoWaiters asserts that no node has a waiting list of key.
+func (w *World) RequireNoWaiters(key string) {
+	w.T.Helper()
+	for _, f := range w.Nodes {
+		require.Zero(w.T, f.Waiters(key), "%s still has a waiting list of %q", f.Addr, key)
+	}
+}
+
+// GateOf returns the node at which l would queue for key.
+func (w *World) GateOf(l *redlock.Locker, key string) *Node { return w.Nodes[GateIndex(l, key)] }
+
+// GateIndex returns the position of the node at which l would queue for a key, which is given as stored. Of the nodes
+// that l finds up, it is the one with the largest hash of key and address. All versions of the library must choose
+// the same, so the tests can work it out for themselves.
+func GateIndex(l *redlock.Locker, key string) int {
+	gate, largest := 0, uint64(0)
+	for i, n := range l.Stats().Nodes {
+		score := hash(wire.KeyOf(key)) ^ hash(address.Canonical(n.Node))
+		score = (score ^ score>>30) * 0xbf58476d1ce4e5b9 // the finalizer of SplitMix64
+		score = (score ^ score>>27) * 0x94d049bb133111eb
+		score ^= score >> 31
+		if n.Up && score > largest {
+			gate, largest = i, score
+		}
+	}
+	return gate
+}
+
+func hash(s string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(s))
+	return h.Sum64()
+}
