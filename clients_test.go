@@ -1,4 +1,4 @@
-package redlock
+package redlock_test
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -18,47 +17,50 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // openGiven makes a locker with New over a client for the first node. change adjusts its options.
-func (w *world) openGiven(hides bool, change func(*redis.Options), opts ...Option) *Locker {
-	w.t.Helper()
+func openGiven(w *world.World, hides bool, change func(*redis.Options), opts ...redlock.Option) *redlock.Locker {
+	w.T.Helper()
 	// Waiting for a place in the pool would use timers that go-redis shares between bubbles.
-	o := &redis.Options{Addr: w.nodes[0].Addr, Dialer: w.nodes[0].Dial, PoolSize: 1000}
+	o := &redis.Options{Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial, PoolSize: 1000}
 	change(o)
 	var client redis.UniversalClient = redis.NewClient(o)
-	w.t.Cleanup(func() {
+	w.T.Cleanup(func() {
 		_ = client.Close()
 		time.Sleep(time.Minute) // its dials must end before the bubble does
 	})
 	if hides {
-		client = hidden{client}
+		client = world.HiddenClient{UniversalClient: client}
 	}
-	l, err := New([]redis.UniversalClient{client}, opts...)
-	require.NoError(w.t, err)
-	w.closeAtEnd(l)
+	l, err := redlock.New([]redis.UniversalClient{client}, opts...)
+	require.NoError(w.T, err)
+	w.CloseAtEnd(l)
 	return l
 }
 
 // onBothClients runs a test with one node, for clients that show and that hide their settings.
-func onBothClients(t *testing.T, name string, test func(t *testing.T, w *world, hides bool)) {
+func onBothClients(t *testing.T, name string, test func(t *testing.T, w *world.World, hides bool)) {
 	for _, hides := range []bool{false, true} {
 		t.Run(fmt.Sprint(name, ", hidden ", hides), func(t *testing.T) {
-			inWorld(t, 1, func(t *testing.T, w *world) { test(t, w, hides) })
+			world.Run(t, 1, func(t *testing.T, w *world.World) { test(t, w, hides) })
 		})
 	}
 }
 
 // passKey lets l wait for a key of holder, and returns how soon after the release it got it.
-func (w *world) passKey(holder, l *Locker) time.Duration {
-	w.t.Helper()
-	k := w.hold(holder, "orders", time.Minute)
-	next := w.waits(l, "orders")
+func passKey(w *world.World, holder, l *redlock.Locker) time.Duration {
+	w.T.Helper()
+	k := w.Hold(holder, "orders", time.Minute)
+	next := w.StartWaiting(l, "orders")
 	time.Sleep(10 * time.Second)
 	released := time.Now()
-	require.NoError(w.t, k.Release(w.t.Context()))
-	require.NoError(w.t, next.granted(w.t).Release(w.t.Context()))
-	return next.at.Sub(released)
+	require.NoError(w.T, k.Release(w.T.Context()))
+	require.NoError(w.T, next.Granted(w.T).Release(w.T.Context()))
+	return next.At.Sub(released)
 }
 
 // logbook keeps the lines of a logger.
@@ -109,13 +111,13 @@ func (v *vault) rotate(password string) (listeners int) {
 }
 
 func TestStreamedCredentialsReachTheNode(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		f, v := w.nodes[0], &vault{onSubscribe: func() {}, onUnsubscribe: func() {}}
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		f, v := w.Nodes[0], &vault{onSubscribe: func() {}, onUnsubscribe: func() {}}
 		streams := func(o *redis.Options) { o.StreamingCredentialsProvider = v }
 		f.Server().RequireAuth("first")
 		v.rotate("first")
-		l := w.openGiven(false, streams)
-		k := w.hold(l, "stock", time.Minute)
+		l := openGiven(w, false, streams)
+		k := w.Hold(l, "stock", time.Minute)
 
 		f.Server().RequireAuth("second")
 		v.rotate("second")
@@ -125,8 +127,8 @@ func TestStreamedCredentialsReachTheNode(t *testing.T) {
 		f.Cut()
 		require.NoError(t, k.Release(t.Context()))
 
-		other := w.openGiven(false, streams)
-		require.Less(t, w.passKey(other, l), handoverTime)
+		other := openGiven(w, false, streams)
+		require.Less(t, passKey(w, other, l), world.HandoverTime)
 		require.NoError(t, errors.Join(l.Close(), other.Close()))
 		require.Zero(t, v.rotate("third"), "listeners are left")
 	})
@@ -187,27 +189,27 @@ func TestPanicsOfAClientAreErrorsOfItsNode(t *testing.T) {
 		}
 	}
 	for name, plant := range places {
-		onBothClients(t, name, func(t *testing.T, w *world, hides bool) {
+		onBothClients(t, name, func(t *testing.T, w *world.World, hides bool) {
 			var broken atomic.Bool
-			l := w.openGiven(hides, func(o *redis.Options) {
+			l := openGiven(w, hides, func(o *redis.Options) {
 				plant(o, func() {
 					if broken.Load() {
 						panic("a bug")
 					}
 				})
 			})
-			k := w.hold(l, "orders", time.Hour)
+			k := w.Hold(l, "orders", time.Hour)
 			broken.Store(true)
-			w.nodes[0].Cut()
-			_, err := l.Acquire(t.Context(), "orders", time.Hour, Wait(2*time.Second)) // it starts a listener
-			require.ErrorIs(t, err, ErrNotAcquired)
+			w.Nodes[0].Cut()
+			_, err := l.Acquire(t.Context(), "orders", time.Hour, redlock.Wait(2*time.Second)) // it starts a listener
+			require.ErrorIs(t, err, redlock.ErrNotAcquired)
 			if name != "Close" {
 				require.ErrorContains(t, l.Stats().Nodes[0].Err, "panic")
 			}
 			_ = k.Release(t.Context())
 			broken.Store(false)
 			time.Sleep(3 * time.Second)
-			w.hold(l, "orders", time.Hour)
+			w.Hold(l, "orders", time.Hour)
 		})
 	}
 }
@@ -220,7 +222,8 @@ func TestAPanicInTheTLSHandshakeIsAnErrorOfTheNode(t *testing.T) {
 	server, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = server.Close() }()
-	l, err := Open([]string{"rediss://" + server.Addr().String()}, WithTLS(&tls.Config{Rand: buggyReader{}}))
+	l, err := redlock.Open([]string{"rediss://" + server.Addr().String()},
+		redlock.WithTLS(&tls.Config{Rand: buggyReader{}}))
 	require.NoError(t, err)
 	defer func() { _ = l.Close() }()
 	require.Eventually(t, func() bool {
@@ -228,44 +231,20 @@ func TestAPanicInTheTLSHandshakeIsAnErrorOfTheNode(t *testing.T) {
 	}, time.Minute, time.Millisecond)
 }
 
-// traceCalling returns a Trace in which every function calls f.
-func traceCalling(f func()) *Trace {
-	var trace Trace
-	for _, field := range reflect.ValueOf(&trace).Elem().Fields() {
-		field.Set(reflect.MakeFunc(field.Type(), func([]reflect.Value) []reflect.Value { f(); return nil }))
-	}
-	return &trace
-}
-
-func TestEveryTraceFunctionMayPanic(t *testing.T) {
-	var book logbook
-	calls := 0
-	joined := JoinTraces(traceCalling(func() { panic("a bug") }), traceCalling(func() { calls++ }))
-	for field, f := range reflect.ValueOf(newObserver(*joined, book.logger()).trace).Fields() {
-		var args []reflect.Value
-		for in := range f.Type().Ins() {
-			args = append(args, reflect.Zero(in))
-		}
-		calls = 0
-		f.Call(args)
-		f.Call(args)
-		require.Equal(t, 2, calls, "%s of the second trace", field.Name)
-		require.Equal(t, 1, book.count("Trace."+field.Name+" panicked"))
-	}
-}
-
 type buggyWriter struct{}
 
 func (buggyWriter) Write([]byte) (int, error) { panic("a bug that this test has planted") }
 
 func TestPanicsInTraceAndLoggerLeaveNoKey(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithLogger(slog.New(slog.NewTextHandler(buggyWriter{}, nil))),
-			WithTrace(&Trace{AttemptDone: func(context.Context, AttemptInfo) { panic("a bug") }}))
-		w.nodes[0].Stop()
-		require.NoError(t, l.Do(t.Context(), "orders", time.Minute, func(context.Context, *Lock) error { return nil }))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithLogger(slog.New(slog.NewTextHandler(buggyWriter{}, nil))),
+			redlock.WithTrace(&redlock.Trace{AttemptDone: func(context.Context, redlock.AttemptInfo) { panic("a bug") }}))
+		w.Nodes[0].Stop()
+		require.NoError(t, l.Do(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
+			return nil
+		}))
 		time.Sleep(time.Second)
-		w.keyless("orders")
+		w.RequireNoKey("orders")
 	})
 }
 
@@ -285,13 +264,13 @@ func slowDials(o *redis.Options, open *atomic.Int32, delay func() time.Duration)
 }
 
 func TestASlowNameServerKeepsNoNodeOut(t *testing.T) {
-	onBothClients(t, "3s", func(t *testing.T, w *world, hides bool) {
-		l := w.openGiven(hides, func(o *redis.Options) {
+	onBothClients(t, "3s", func(t *testing.T, w *world.World, hides bool) {
+		l := openGiven(w, hides, func(o *redis.Options) {
 			slowDials(o, new(atomic.Int32), func() time.Duration { return 3 * time.Second })
 		})
-		_, err := l.Acquire(t.Context(), "stock", time.Minute, Wait(6*time.Second))
+		_, err := l.Acquire(t.Context(), "stock", time.Minute, redlock.Wait(6*time.Second))
 		require.NoError(t, err)
-		require.Less(t, w.passKey(w.open(), l), handoverTime)
+		require.Less(t, passKey(w, w.Open(), l), world.HandoverTime)
 	})
 }
 
@@ -301,10 +280,10 @@ func TestAHolderMeetsANodeSoonAfterAPowerCut(t *testing.T) {
 	for _, hangs := range []string{"dial", "greeting"} {
 		for _, timeout := range []time.Duration{200 * ms, 5000 * ms} {
 			for _, outage := range []time.Duration{0, 900 * ms, 1600 * ms, 3100 * ms, 30_000 * ms} {
-				onBothClients(t, fmt.Sprint(hangs, " ", timeout, outage), func(t *testing.T, w *world, hides bool) {
+				onBothClients(t, fmt.Sprint(hangs, " ", timeout, outage), func(t *testing.T, w *world.World, hides bool) {
 					var off atomic.Bool
 					var open atomic.Int32
-					l := w.openGiven(hides, func(o *redis.Options) {
+					l := openGiven(w, hides, func(o *redis.Options) {
 						o.DialerRetries, o.PipelinePoolSize = 1, -1 // a small pool would soon refuse to dial
 						slowDials(o, &open, func() time.Duration {
 							if off.Load() && hangs == "dial" {
@@ -314,15 +293,15 @@ func TestAHolderMeetsANodeSoonAfterAPowerCut(t *testing.T) {
 						})
 						wrapConns(o, func(c net.Conn) net.Conn {
 							if off.Load() {
-								w.nodes[0].Deafen()
+								w.Nodes[0].Deafen()
 							}
 							return c
 						})
-					}, WithNodeTimeout(timeout))
-					w.hold(l, "orders", time.Hour)
+					}, redlock.WithNodeTimeout(timeout))
+					w.Hold(l, "orders", time.Hour)
 					off.Store(true)
-					w.nodes[0].Deafen()
-					w.nodes[0].SetRunID("after the power cut")
+					w.Nodes[0].Deafen()
+					w.Nodes[0].SetRunID("after the power cut")
 					time.Sleep(outage)
 					require.Less(t, open.Load(), int32(60))
 					off.Store(false)
@@ -338,7 +317,7 @@ func TestAHolderMeetsANodeSoonAfterAPowerCut(t *testing.T) {
 }
 
 // forbid takes the rights to commands away, also from scripts.
-func (f *fakeNode) forbid(names ...string) {
+func forbid(f *world.Node, names ...string) {
 	f.Fail(func(command string) string {
 		if name, _, _ := strings.Cut(command, " "); slices.Contains(names, name) {
 			return "NOPERM no right to " + name
@@ -349,10 +328,10 @@ func (f *fakeNode) forbid(names ...string) {
 
 func TestLocksNeedOnlyOneWayToCallScripts(t *testing.T) {
 	for _, forbidden := range []string{"SCRIPT", "EVAL", "EVALSHA", "SCRIPT EVALSHA"} {
-		onBothClients(t, "no "+forbidden, func(t *testing.T, w *world, hides bool) {
-			f := w.nodes[0]
-			f.forbid(strings.Fields(forbidden)...)
-			k := w.hold(w.openGiven(hides, func(*redis.Options) {}), "orders", time.Minute)
+		onBothClients(t, "no "+forbidden, func(t *testing.T, w *world.World, hides bool) {
+			f := w.Nodes[0]
+			forbid(f, strings.Fields(forbidden)...)
+			k := w.Hold(openGiven(w, hides, func(*redis.Options) {}), "orders", time.Minute)
 			f.Record()
 			for range 3 {
 				require.NoError(t, k.Renew(t.Context(), time.Minute))
@@ -361,36 +340,36 @@ func TestLocksNeedOnlyOneWayToCallScripts(t *testing.T) {
 				require.Len(t, f.Commands("EVAL "), 1)
 				require.Len(t, f.Commands("EVALSHA "), 2)
 			}
-			f.forbid()
+			forbid(f)
 			f.FlushScripts()
-			f.forbid(strings.Fields(forbidden)...)
+			forbid(f, strings.Fields(forbidden)...)
 			require.NoError(t, k.Renew(t.Context(), time.Minute))
 			require.NoError(t, k.Release(t.Context()))
-			w.keyless("orders")
+			w.RequireNoKey("orders")
 		})
 	}
 }
 
 // A proxy may load scripts on another server than that of the key.
 func TestEvalFollowsWhenLoadingDoesNotHelp(t *testing.T) {
-	onBothClients(t, "proxy", func(t *testing.T, w *world, hides bool) {
-		w.nodes[0].Fail(func(command string) string {
+	onBothClients(t, "proxy", func(t *testing.T, w *world.World, hides bool) {
+		w.Nodes[0].Fail(func(command string) string {
 			if strings.HasPrefix(command, "EVALSHA") && strings.Contains(command, "orders") {
 				return "NOSCRIPT No matching script"
 			}
 			return ""
 		})
-		require.NoError(t, w.hold(w.openGiven(hides, func(*redis.Options) {}), "orders", time.Minute).Release(t.Context()))
-		w.keyless("orders")
+		require.NoError(t, w.Hold(openGiven(w, hides, func(*redis.Options) {}), "orders", time.Minute).Release(t.Context()))
+		w.RequireNoKey("orders")
 	})
 }
 
 func TestANodeThatLosesAllWaysToCallScriptsGoesDown(t *testing.T) {
-	onBothClients(t, "flushed", func(t *testing.T, w *world, hides bool) {
-		l := w.openGiven(hides, func(*redis.Options) {})
-		k := w.hold(l, "orders", time.Minute)
-		w.nodes[0].FlushScripts()
-		w.nodes[0].forbid("SCRIPT", "EVAL")
+	onBothClients(t, "flushed", func(t *testing.T, w *world.World, hides bool) {
+		l := openGiven(w, hides, func(*redis.Options) {})
+		k := w.Hold(l, "orders", time.Minute)
+		w.Nodes[0].FlushScripts()
+		forbid(w.Nodes[0], "SCRIPT", "EVAL")
 		require.Error(t, k.Renew(t.Context(), time.Minute))
 		_, err := l.TryAcquire(t.Context(), "stock", time.Minute)
 		require.ErrorContains(t, err, "may not call scripts")
@@ -399,112 +378,83 @@ func TestANodeThatLosesAllWaysToCallScriptsGoesDown(t *testing.T) {
 
 func TestPollingIsToldOnceWithItsCause(t *testing.T) {
 	for _, forbidden := range []string{"SUBSCRIBE", "PUBLISH", "ZADD", "ZPOPMIN"} {
-		onBothClients(t, "no "+forbidden, func(t *testing.T, w *world, hides bool) {
+		onBothClients(t, "no "+forbidden, func(t *testing.T, w *world.World, hides bool) {
 			var book logbook
-			holder, l := w.open(), w.openGiven(hides, func(*redis.Options) {}, WithLogger(book.logger()))
-			w.nodes[0].forbid(forbidden)
+			holder, l := w.Open(), openGiven(w, hides, func(*redis.Options) {}, redlock.WithLogger(book.logger()))
+			forbid(w.Nodes[0], forbidden)
 			for range 2 {
-				w.passKey(holder, l)
+				passKey(w, holder, l)
 				time.Sleep(10 * time.Second) // the listener ends
 			}
 			require.Contains(t, l.Stats().Nodes[0].Polling, "no right to "+forbidden)
 			require.Equal(t, 1, book.count("no right to "+forbidden))
 
-			w.nodes[0].forbid()
-			require.Less(t, w.passKey(holder, l), handoverTime)
+			forbid(w.Nodes[0])
+			require.Less(t, passKey(w, holder, l), world.HandoverTime)
 			require.Empty(t, l.Stats().Nodes[0].Polling)
 		})
 	}
 }
 
 func TestAnOutageIsNotToldAsPolling(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		var book logbook
-		time.AfterFunc(time.Second, func() { w.nodes[0].Refuse(errors.New("no route")) })
-		time.AfterFunc(6*time.Second, func() { w.nodes[0].Refuse(nil) })
-		w.passKey(w.open(), w.open(WithLogger(book.logger())))
+		time.AfterFunc(time.Second, func() { w.Nodes[0].Refuse(errors.New("no route")) })
+		time.AfterFunc(6*time.Second, func() { w.Nodes[0].Refuse(nil) })
+		passKey(w, w.Open(), w.Open(redlock.WithLogger(book.logger())))
 		require.Zero(t, book.count("poll"))
 	})
 }
 
 func TestWaitersBehindConnectionsWithoutDeadlinesAreWokenOrTold(t *testing.T) {
-	onBothClients(t, "ssh", func(t *testing.T, w *world, hides bool) {
-		l := w.openGiven(hides, func(o *redis.Options) {
+	onBothClients(t, "ssh", func(t *testing.T, w *world.World, hides bool) {
+		l := openGiven(w, hides, func(o *redis.Options) {
 			o.ReadTimeout, o.WriteTimeout = -2, -2
 			wrapConns(o, func(c net.Conn) net.Conn { return timeless{c} })
 		})
-		took := w.passKey(w.open(), l)
+		took := passKey(w, w.Open(), l)
 		if hides {
 			require.Contains(t, l.Stats().Nodes[0].Polling, errNoDeadline.Error())
 			return
 		}
-		require.Less(t, took, handoverTime)
-		w.nodes[0].Deafen()
-		w.hold(l, "stock", time.Minute)
+		require.Less(t, took, world.HandoverTime)
+		w.Nodes[0].Deafen()
+		w.Hold(l, "stock", time.Minute)
 	})
 }
 
 func TestBusyHolderRestoresBehindAProxyThatKeepsItsConnections(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		k := w.hold(l, "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", time.Minute)
 		time.Sleep(5 * time.Second)
-		w.all(func(f *fakeNode) { f.Server().FlushAll(); f.SetRunID("behind " + f.Addr); f.StartedAgo(0) })
+		w.Each(func(f *world.Node) { f.Server().FlushAll(); f.SetRunID("behind " + f.Addr); f.StartedAgo(0) })
 		for range 7 {
 			_, _ = l.Inspect(t.Context(), "stock")
 			time.Sleep(100 * time.Millisecond)
 		}
 		require.NoError(t, k.Err())
-		require.Equal(t, 3, w.count("orders", k.Token()))
+		require.Equal(t, 3, w.Count("orders", k.Token()))
 	})
 }
 
 func TestPowerCutThatSwallowsDialsGrantsNoLockTwice(t *testing.T) {
 	for _, timeout := range []time.Duration{200 * time.Millisecond, time.Second, 5 * time.Second} {
 		for outage := 5 * time.Second; outage < 12*time.Second; outage += 1300 * time.Millisecond {
-			inWorld(t, 1, func(t *testing.T, w *world) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
 				var dialTime atomic.Int64
-				k := w.hold(w.openGiven(false, func(o *redis.Options) {
+				k := w.Hold(openGiven(w, false, func(o *redis.Options) {
 					slowDials(o, new(atomic.Int32), func() time.Duration { return time.Duration(dialTime.Load()) })
-				}, WithNodeTimeout(timeout)), "orders", time.Minute)
+				}, redlock.WithNodeTimeout(timeout)), "orders", time.Minute)
 				dialTime.Store(int64(time.Hour))
-				w.nodes[0].Deafen()
+				w.Nodes[0].Deafen()
 				time.Sleep(outage)
-				w.nodes[0].Move()
+				w.Nodes[0].Move()
 				dialTime.Store(0)
-				_, err := w.open().TryAcquire(t.Context(), "orders", time.Minute)
-				require.ErrorIs(t, err, ErrHeld, "timeout %v, outage %v", timeout, outage)
+				_, err := w.Open().TryAcquire(t.Context(), "orders", time.Minute)
+				require.ErrorIs(t, err, redlock.ErrHeld, "timeout %v, outage %v", timeout, outage)
 				require.NoError(t, k.Err())
 			})
 		}
 	}
-}
-
-// The server has the release script, but lacks the one that heals.
-func TestHealingThatTheReleaseOvertakesIsTakenBack(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		k := w.hold(w.open(), "orders", time.Minute)
-		var missed atomic.Bool
-		w.nodes[0].Fail(func(command string) string {
-			if strings.HasPrefix(command, "EVALSHA "+renewScript.SHA) && !missed.Swap(true) {
-				return "NOSCRIPT No matching script"
-			}
-			return ""
-		})
-		k.heal(0)
-		time.Sleep(time.Microsecond)
-		require.NoError(t, k.Release(t.Context()))
-		time.Sleep(10 * time.Millisecond)
-		w.keyless("orders")
-	})
-}
-
-// The uptime in a reply that has waited for seconds says too little about when the server started.
-func TestLateReplyDoesNotIdentifyANewServer(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		const info = "run_id:new\r\nuptime_in_seconds:0\r\n"
-		l := w.open()
-		require.False(t, l.identify(l.nodes[0], info, nil, l.clock().Add(-3*time.Second)))
-		require.True(t, l.identify(l.nodes[0], info, nil, l.clock()))
-	})
 }

@@ -1,4 +1,4 @@
-package redlock
+package redlock_test
 
 import (
 	"context"
@@ -14,7 +14,9 @@ import (
 	"github.com/redis/go-redis/v9/auth"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // Every part of these credentials has the mark, so that a fragment is found too.
@@ -32,7 +34,7 @@ func (s *transcript) add(err error) {
 	for ; err != nil; err = errors.Unwrap(err) {
 		_, _ = fmt.Fprintln(s, err)
 		switch e := err.(type) {
-		case *QuorumError:
+		case *redlock.QuorumError:
 			for _, n := range e.Nodes {
 				s.add(n.Err)
 			}
@@ -49,15 +51,16 @@ func transcriptOf(t *testing.T, client redis.UniversalClient, opened func()) str
 	t.Helper()
 	defer func() { _ = client.Close() }()
 	var s transcript
-	l, err := New([]redis.UniversalClient{client}, WithNodeTimeout(5*time.Second), WithRestartGuard(GuardOff),
-		WithLogger(s.logger()), WithTrace(&Trace{
+	l, err := redlock.New([]redis.UniversalClient{client}, redlock.WithNodeTimeout(5*time.Second),
+		redlock.WithRestartGuard(redlock.GuardOff),
+		redlock.WithLogger(s.logger()), redlock.WithTrace(&redlock.Trace{
 			NodeDown: func(_ string, err error) { s.add(err) },
-			NodeDone: func(n NodeInfo) { s.add(n.Err) },
+			NodeDone: func(n redlock.NodeInfo) { s.add(n.Err) },
 		}))
 	require.NoError(t, err)
 	defer func() { _ = l.Close() }()
 	opened()
-	_, err = l.Acquire(t.Context(), "orders", time.Minute, Wait(100*time.Millisecond))
+	_, err = l.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(100*time.Millisecond))
 	s.add(err)
 	report, err := l.Check(t.Context())
 	require.NoError(t, err)
@@ -79,30 +82,30 @@ func (s secretStream) Subscribe(l auth.CredentialsListener) (auth.Credentials, a
 	return auth.NewBasicCredentials(secretUser, secretPassword), func() error { return nil }, nil
 }
 
-func secretOptions(f *fakeNode) *redis.Options {
+func secretOptions(f *world.Node) *redis.Options {
 	return &redis.Options{Addr: f.Addr, Dialer: f.Dial, Username: secretUser, Password: secretPassword, PoolSize: 100}
 }
 
 // secretClients has the ways in which a client can get its credentials.
-var secretClients = map[string]func(*fakeNode) redis.UniversalClient{
-	"client": func(f *fakeNode) redis.UniversalClient { return redis.NewClient(secretOptions(f)) },
-	"wrapper": func(f *fakeNode) redis.UniversalClient {
+var secretClients = map[string]func(*world.Node) redis.UniversalClient{
+	"client": func(f *world.Node) redis.UniversalClient { return redis.NewClient(secretOptions(f)) },
+	"wrapper": func(f *world.Node) redis.UniversalClient {
 		return struct{ *redis.Client }{redis.NewClient(secretOptions(f))}
 	},
-	"ring": func(f *fakeNode) redis.UniversalClient {
+	"ring": func(f *world.Node) redis.UniversalClient {
 		return redis.NewRing(&redis.RingOptions{
 			Addrs: map[string]string{"one": f.Addr}, Dialer: f.Dial, Password: secretPassword, PoolSize: 100,
 		})
 	},
-	"cluster": func(f *fakeNode) redis.UniversalClient {
+	"cluster": func(f *world.Node) redis.UniversalClient {
 		return redis.NewClusterClient(&redis.ClusterOptions{
 			Addrs: []string{f.Addr}, Dialer: f.Dial, Password: secretPassword, PoolSize: 100,
 		})
 	},
-	"provider": func(f *fakeNode) redis.UniversalClient {
+	"provider": func(f *world.Node) redis.UniversalClient {
 		return redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial, StreamingCredentialsProvider: secretStream(nil)})
 	},
-	"OnConnect": func(f *fakeNode) redis.UniversalClient {
+	"OnConnect": func(f *world.Node) redis.UniversalClient {
 		logIn := func(ctx context.Context, c *redis.Conn) error { return c.Auth(ctx, secretPassword).Err() }
 		return redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial, OnConnect: logIn})
 	},
@@ -118,7 +121,7 @@ var quotingReplies = map[string]string{
 }
 
 // quoteLogins makes a node answer each command with credentials in this format.
-func quoteLogins(f *fakeNode, format string) {
+func quoteLogins(f *world.Node, format string) {
 	f.Answer(func(c *server.Peer, command string) bool {
 		name, args, _ := strings.Cut(command, " ")
 		if !strings.Contains(args, secretMark) {
@@ -133,10 +136,10 @@ func TestARefusedLoginShowsNoCredentials(t *testing.T) {
 	for kind, client := range secretClients {
 		for name, format := range quotingReplies {
 			t.Run(kind+"/"+name, func(t *testing.T) {
-				inWorld(t, 1, func(t *testing.T, w *world) {
-					quoteLogins(w.nodes[0], format)
-					text := transcriptOf(t, client(w.nodes[0]), func() {})
-					require.NotEmpty(t, w.nodes[0].Commands(secretMark))
+				world.Run(t, 1, func(t *testing.T, w *world.World) {
+					quoteLogins(w.Nodes[0], format)
+					text := transcriptOf(t, client(w.Nodes[0]), func() {})
+					require.NotEmpty(t, w.Nodes[0].Commands(secretMark))
 					require.Contains(t, text, "no quorum")
 					require.NotContains(t, text, secretMark)
 				})
@@ -149,8 +152,8 @@ func TestARefusedLoginShowsNoCredentials(t *testing.T) {
 func TestLaterLoginsShowNoCredentials(t *testing.T) {
 	for name, format := range quotingReplies {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, 1, func(t *testing.T, w *world) {
-				f, stream := w.nodes[0], make(secretStream, 1)
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				f, stream := w.Nodes[0], make(secretStream, 1)
 				f.Server().RequireUserAuth(secretUser, secretPassword)
 				require.NoError(t, f.Server().Set("orders", "rival"))
 				client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial, StreamingCredentialsProvider: stream})
@@ -173,8 +176,8 @@ func TestErrorsOfOtherCommandsShowNoCredentials(t *testing.T) {
 		"@backend is down":         "ERR redis://:" + secretPassword + "@backend is down",
 		"NOAUTH":                   "NOAUTH " + secretPassword[:5] + " has expired",
 	} {
-		inWorld(t, 1, func(t *testing.T, w *world) {
-			f := w.nodes[0]
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			f := w.Nodes[0]
 			f.Server().RequireUserAuth(secretUser, secretPassword)
 			f.Fail(refusing(reply, "SET"))
 			text := transcriptOf(t, redis.NewClient(secretOptions(f)), func() {})
@@ -186,19 +189,19 @@ func TestErrorsOfOtherCommandsShowNoCredentials(t *testing.T) {
 
 // The dialer of a failover client logs in to the Sentinels.
 func TestErrorsOfADialerShowNoCredentials(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		dial := func(context.Context, string, string) (net.Conn, error) {
 			return nil, errors.New("no Sentinel: ERR unknown command `auth`, with args beginning with: " + secretPassword)
 		}
-		text := transcriptOf(t, redis.NewClient(&redis.Options{Addr: w.nodes[0].Addr, Dialer: dial}), func() {})
+		text := transcriptOf(t, redis.NewClient(&redis.Options{Addr: w.Nodes[0].Addr, Dialer: dial}), func() {})
 		require.Contains(t, text, "no Sentinel")
 		require.NotContains(t, text, secretMark)
 	})
 }
 
 func TestAServerWithoutHELLOTellsTheRealReason(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		f := w.nodes[0]
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		f := w.Nodes[0]
 		f.Fail(func(command string) string {
 			if strings.HasPrefix(command, "AUTH") {
 				return "ERR invalid password"

@@ -5,16 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
-
-	"github.com/redlock-go/redlock/internal/clock"
 )
 
 var allClasses = []error{ErrNotAcquired, ErrHeld, ErrNoQuorum, ErrLost, ErrReleased, ErrClosed}
@@ -148,33 +144,4 @@ func TestTheUnwrappedErrorsOfAQuorumErrorAreNeverNil(t *testing.T) {
 	require.Equal(t, []error{ErrHeld}, (&QuorumError{class: ErrHeld}).Unwrap())
 	require.Equal(t, []error{io.EOF}, (&QuorumError{cause: io.EOF}).Unwrap())
 	require.Equal(t, []error{ErrHeld, io.EOF}, (&QuorumError{class: ErrHeld, cause: io.EOF}).Unwrap())
-}
-
-func TestANodeErrorIsItsCause(t *testing.T) {
-	e := NodeError{Node: "10.0.0.1:6379", Err: fmt.Errorf("read: %w", io.EOF)}
-	require.EqualError(t, e, "10.0.0.1:6379: read: EOF")
-	require.ErrorIs(t, e, io.EOF)
-	require.NoError(t, NodeError{Node: "a:1"}.Unwrap())
-}
-
-func TestDurationsForPeopleHaveAboutThreeDigits(t *testing.T) {
-	for in, want := range map[time.Duration]string{
-		0:                         "0s",
-		1:                         "1ns",
-		999:                       "999ns",
-		1234:                      "1.23µs",
-		9996:                      "10µs",
-		312_345_678:               "312ms",
-		1_234_567_890:             "1.23s",
-		59_960 * time.Millisecond: "1m0s",
-		61_234 * time.Millisecond: "1m1.2s",
-	} {
-		require.Equal(t, want, clock.Rounded(in).String(), "%d", in)
-	}
-	rapid.Check(t, func(t *rapid.T) {
-		d := time.Duration(rapid.Int64Range(0, math.MaxInt64-int64(time.Hour)).Draw(t, "d"))
-		got := clock.Rounded(d)
-		require.LessOrEqual(t, (got - d).Abs(), d/200+1, "%v for %v", got, d)
-		require.Equal(t, got, clock.Rounded(got), "rounded twice")
-	})
 }

@@ -1,8 +1,7 @@
-package redlock
+package redlock_test
 
 import (
 	"fmt"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -10,87 +9,78 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
-
-// number returns what a node stores as the fence of key, 0 for nothing.
-func (f *fakeNode) number(key string) int64 {
-	n, _ := strconv.ParseInt(f.Value(fenceName(key)), 10, 64)
-	return n
-}
-
-func (f *fakeNode) setNumber(t *testing.T, key string, n int64) {
-	t.Helper()
-	require.NoError(t, f.Server().Set(fenceName(key), strconv.FormatInt(n, 10)))
-}
 
 // ahead returns the time of day d from now, as a fence.
 func ahead(d time.Duration) int64 { return time.Now().Add(d).UnixMicro() }
 
 // wallClockAhead makes a locker's time of day wrong by d.
-func wallClockAhead(d time.Duration) Option {
-	return withClocks(virtualNow, func() time.Time { return time.Now().Add(d) })
+func wallClockAhead(d time.Duration) redlock.Option {
+	return world.WithClocks(world.Now, func() time.Time { return time.Now().Add(d) })
 }
 
 func TestFencesGrowFromGrantToGrant(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		lockers := []*Locker{w.open(WithFencing()), w.open(WithFencing())}
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		lockers := []*redlock.Locker{w.Open(redlock.WithFencing()), w.Open(redlock.WithFencing())}
 		last := int64(0)
 		for i := range 50 {
-			k := w.hold(lockers[i%2], "orders", time.Minute)
+			k := w.Hold(lockers[i%2], "orders", time.Minute)
 			require.Greater(t, k.Fence(), last)
 			last = k.Fence()
 			require.NoError(t, k.Release(t.Context()))
 		}
 		require.InDelta(t, ahead(0), last, 1e6, "a time of day in µs")
-		require.InDelta(t, defaultFenceLife, w.nodes[0].TTL(fenceName("orders")), float64(time.Second))
-		require.Zero(t, w.hold(w.open(), "other", time.Minute).Fence(), "without the option")
+		require.InDelta(t, defaultFenceLife, w.Nodes[0].TTL(fenceName("orders")), float64(time.Second))
+		require.Zero(t, w.Hold(w.Open(), "other", time.Minute).Fence(), "without the option")
 	})
 }
 
 func TestAFenceCostsOneRoundTripWhereTheNodesAgree(t *testing.T) {
-	inWorld(t, 5, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
 		for range 10 {
 			begin := time.Now()
-			k := w.hold(l, "orders", time.Minute)
+			k := w.Hold(l, "orders", time.Minute)
 			require.Less(t, time.Since(begin), 250*time.Microsecond)
 			require.NoError(t, k.Release(t.Context()))
 			time.Sleep(time.Millisecond)
 		}
-		require.Empty(t, w.nodes[0].Commands(renewScript.SHA))
+		require.Empty(t, w.Nodes[0].Commands(world.RenewScript.SHA))
 	})
 }
 
 func TestNumbersThatDifferAreRaisedToOneOnAQuorum(t *testing.T) {
 	for knows := range 3 { // the node that is heard first, second, or last
-		inWorld(t, 5, func(t *testing.T, w *world) {
-			l := w.open(WithFencing())
+		world.Run(t, 5, func(t *testing.T, w *world.World) {
+			l := w.Open(redlock.WithFencing())
 			high := ahead(time.Hour) // of a locker whose clock runs ahead; only one node that is heard knows it
-			w.nodes[knows].setNumber(t, "orders", high)
-			k := w.hold(l, "orders", time.Minute)
+			w.Nodes[knows].SetFence(t, "orders", high)
+			k := w.Hold(l, "orders", time.Minute)
 			require.Equal(t, high+1, k.Fence())
 			time.Sleep(time.Millisecond)
 			stored := 0
-			for _, f := range w.nodes {
-				if f.number("orders") == high+1 {
+			for _, f := range w.Nodes {
+				if f.Fence("orders") == high+1 {
 					stored++
 				}
 			}
 			require.GreaterOrEqual(t, stored, 3)
 			require.NoError(t, k.Release(t.Context()))
-			w.nodes[knows].Stop() // who alone knew it: the others go on from there
-			require.Greater(t, w.hold(l, "orders", time.Minute).Fence(), high+1)
+			w.Nodes[knows].Stop() // who alone knew it: the others go on from there
+			require.Greater(t, w.Hold(l, "orders", time.Minute).Fence(), high+1)
 		})
 	}
 }
 
 func TestGrantsOfTheSameMicrosecondHaveDifferentFences(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		now := time.Now()
-		l := w.open(WithFencing(), withClocks(virtualNow, func() time.Time { return now }))
+		l := w.Open(redlock.WithFencing(), world.WithClocks(world.Now, func() time.Time { return now }))
 		for i := range int64(3) {
-			k := w.hold(l, "orders", time.Minute)
+			k := w.Hold(l, "orders", time.Minute)
 			require.Equal(t, now.UnixMicro()+i, k.Fence())
 			require.NoError(t, k.Release(t.Context()))
 			time.Sleep(time.Millisecond)
@@ -99,68 +89,68 @@ func TestGrantsOfTheSameMicrosecondHaveDifferentFences(t *testing.T) {
 }
 
 func TestTheValidityOfARaisedFenceCountsFromTheFirstRound(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
-		w.all(func(f *fakeNode) { f.Delay(50 * time.Millisecond) })
-		w.nodes[0].setNumber(t, "orders", ahead(time.Hour))
-		w.nodes[1].setNumber(t, "orders", ahead(2*time.Hour))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
+		w.Each(func(f *world.Node) { f.Delay(50 * time.Millisecond) })
+		w.Nodes[0].SetFence(t, "orders", ahead(time.Hour))
+		w.Nodes[1].SetFence(t, "orders", ahead(2*time.Hour))
 		begin := time.Now()
-		k := w.hold(l, "orders", 10*time.Second)
+		k := w.Hold(l, "orders", 10*time.Second)
 		require.Greater(t, time.Since(begin), 100*time.Millisecond, "two rounds")
 		require.Equal(t, begin.Add(10*time.Second-102*time.Millisecond).Round(time.Millisecond), k.Until().Round(time.Millisecond))
 	})
 }
 
 func TestAFenceThatCannotBeRaisedIsNoLock(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
-		for i, f := range w.nodes {
-			f.setNumber(t, "orders", ahead(time.Duration(i+1)*time.Hour))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
+		for i, f := range w.Nodes {
+			f.SetFence(t, "orders", ahead(time.Duration(i+1)*time.Hour))
 			f.Fail(func(command string) string {
-				if len(command) > 50 && command[:7] == "EVALSHA" && command[8:48] == renewScript.SHA {
+				if len(command) > 50 && command[:7] == "EVALSHA" && command[8:48] == world.RenewScript.SHA {
 					return "ERR no"
 				}
 				return ""
 			})
 		}
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.ErrorIs(t, err, ErrNoQuorum)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.ErrorContains(t, err, "acquire")
 		time.Sleep(time.Second)
-		w.keyless("orders")
+		w.RequireNoKey("orders")
 		require.Zero(t, l.Stats().Holding)
 	})
 }
 
 func TestCloseEndsAnAcquireThatWouldRaiseItsFence(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
-		for i, f := range w.nodes {
-			f.setNumber(t, "orders", ahead(time.Duration(i+1)*time.Hour))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
+		for i, f := range w.Nodes {
+			f.SetFence(t, "orders", ahead(time.Duration(i+1)*time.Hour))
 			f.Delay(150 * time.Millisecond)
 		}
-		acquiring := underWay(func() error { _, err := l.TryAcquire(t.Context(), "orders", time.Minute); return err })
+		acquiring := world.Go(func() error { _, err := l.TryAcquire(t.Context(), "orders", time.Minute); return err })
 		time.Sleep(10 * time.Millisecond)
-		closed := underWay(l.Close)
+		closed := world.Go(l.Close)
 		err := <-acquiring
-		require.ErrorIs(t, err, ErrClosed)
-		require.ErrorIs(t, err, ErrNotAcquired)
+		require.ErrorIs(t, err, redlock.ErrClosed)
+		require.ErrorIs(t, err, redlock.ErrNotAcquired)
 		require.NoError(t, <-closed)
-		w.keyless("orders")
+		w.RequireNoKey("orders")
 	})
 }
 
 func TestFencesGrowWhileAMinorityForgets(t *testing.T) {
-	inWorld(t, 5, func(t *testing.T, w *world) {
-		fast := w.open(WithFencing(), WithRestartGuard(GuardOff))
-		slow := w.open(WithFencing(), WithRestartGuard(GuardOff), wallClockAhead(-time.Second))
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		fast := w.Open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff))
+		slow := w.Open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff), wallClockAhead(-time.Second))
 		last := int64(0)
 		for i := range 60 {
 			l := fast
 			if i%3 > 0 {
 				l = slow
 			}
-			k, err := l.Acquire(t.Context(), "orders", time.Minute, Wait(10*time.Second))
+			k, err := l.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(10*time.Second))
 			require.NoError(t, err)
 			require.Greater(t, k.Fence(), last, "grant %d", i)
 			last = k.Fence()
@@ -168,11 +158,11 @@ func TestFencesGrowWhileAMinorityForgets(t *testing.T) {
 			require.NoError(t, k.Release(t.Context()))
 			time.Sleep(time.Millisecond)
 			for _, j := range []int{i % 5, (i + 2) % 5} {
-				w.nodes[j].Stop()
-				w.nodes[j].StartEmpty()
+				w.Nodes[j].Stop()
+				w.Nodes[j].StartEmpty()
 			}
 			time.Sleep(time.Second)
-			k, err = fast.Acquire(t.Context(), "orders", time.Minute, Wait(10*time.Second)) // stores it on them again
+			k, err = fast.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(10*time.Second)) // stores it on them again
 			require.NoError(t, err)
 			require.Greater(t, k.Fence(), last)
 			last = k.Fence()
@@ -183,72 +173,72 @@ func TestFencesGrowWhileAMinorityForgets(t *testing.T) {
 }
 
 func TestFencesGoOnFromTheTimeOfDayWhenAllIsForgotten(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing(), WithRestartGuard(GuardOff))
-		k := w.hold(l, "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff))
+		k := w.Hold(l, "orders", time.Minute)
 		first := k.Fence()
 		require.NoError(t, k.Release(t.Context()))
-		w.all(func(f *fakeNode) { f.Stop(); f.StartEmpty() })
+		w.Each(func(f *world.Node) { f.Stop(); f.StartEmpty() })
 		time.Sleep(time.Second)
-		k, err := l.Acquire(t.Context(), "orders", time.Minute, Wait(10*time.Second))
+		k, err := l.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(10*time.Second))
 		require.NoError(t, err)
 		require.Greater(t, k.Fence(), first)
 	})
 }
 
 func TestRenewalsRepairTheNumbersOfNodes(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing(), WithRestartGuard(GuardOff))
-		k := w.hold(l, "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff))
+		k := w.Hold(l, "orders", time.Minute)
 		time.Sleep(time.Millisecond)
-		w.nodes[1].Server().Del(fenceName("orders"))
-		w.nodes[2].Stop()
-		w.nodes[2].StartEmpty()
+		w.Nodes[1].Server().Del(fenceName("orders"))
+		w.Nodes[2].Stop()
+		w.Nodes[2].StartEmpty()
 		time.Sleep(time.Second)
 		_ = k.Renew(t.Context(), time.Minute)
 		time.Sleep(3 * time.Second)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		time.Sleep(time.Millisecond)
-		for _, f := range w.nodes {
-			require.Equal(t, k.Fence(), f.number("orders"))
+		for _, f := range w.Nodes {
+			require.Equal(t, k.Fence(), f.Fence("orders"))
 		}
 	})
 }
 
 func TestSeveralKeysHaveOneFenceAboveAllOfTheirs(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
 		high := ahead(time.Hour)
-		w.all(func(f *fakeNode) { f.setNumber(t, "b", high) })
-		k := w.holdAll(l, []string{"a", "b"}, time.Minute)
+		w.Each(func(f *world.Node) { f.SetFence(t, "b", high) })
+		k := w.HoldAll(l, []string{"a", "b"}, time.Minute)
 		require.Equal(t, high+1, k.Fence())
 		require.NoError(t, k.Release(t.Context()))
-		require.Greater(t, w.hold(l, "a", time.Minute).Fence(), high+1)
-		require.Greater(t, w.hold(l, "b", time.Minute).Fence(), high+1)
+		require.Greater(t, w.Hold(l, "a", time.Minute).Fence(), high+1)
+		require.Greater(t, w.Hold(l, "b", time.Minute).Fence(), high+1)
 	})
 }
 
 func TestLocksThatWereWaitedForHaveFencesToo(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		k := w.hold(w.open(WithFencing()), "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(redlock.WithFencing()), "orders", time.Minute)
 		last := k.Fence()
 		for range 5 {
-			next := w.waits(w.open(WithFencing()), "orders")
+			next := w.StartWaiting(w.Open(redlock.WithFencing()), "orders")
 			require.NoError(t, k.Release(t.Context()))
-			k = next.granted(t)
+			k = next.Granted(t)
 			require.Greater(t, k.Fence(), last)
 			last = k.Fence()
 			time.Sleep(time.Millisecond)
-			for _, f := range w.nodes {
-				require.Equal(t, last, f.number("orders"), "the gate has it too")
-				require.Empty(t, f.Commands(renewScript.SHA), "without another round")
+			for _, f := range w.Nodes {
+				require.Equal(t, last, f.Fence("orders"), "the gate has it too")
+				require.Empty(t, f.Commands(world.RenewScript.SHA), "without another round")
 			}
 		}
 	})
 }
 
 func TestAFenceGuardRefusesWhoeverIsOlderThanTheLast(t *testing.T) {
-	var g FenceGuard
+	var g redlock.FenceGuard
 	for _, c := range []struct {
 		key   string
 		fence int64
@@ -286,110 +276,98 @@ func TestAFenceGuardRefusesWhoeverIsOlderThanTheLast(t *testing.T) {
 // long even in virtual time.
 const day = 24 * time.Minute
 
-func TestTheLifeOfNumbersIsBounded(t *testing.T) {
-	for _, d := range []time.Duration{0, -1, time.Second - 1, maxTTL + 1} {
-		_, err := newConfig([]Option{WithFencing(), WithFenceLife(d)})
-		requireNames(t, err, "WithFenceLife", d.String(), "1s … 8784h0m0s")
-		_, err = newConfig([]Option{WithFenceLife(d)})
-		requireNames(t, err, "WithFenceLife", "without WithFencing")
-	}
-	for _, d := range []time.Duration{time.Second, maxTTL} {
-		c, err := newConfig([]Option{WithFenceLife(d), WithFencing()})
-		require.NoError(t, err)
-		require.Equal(t, d, c.fenceLife)
-	}
-}
-
 // numbersLive checks how long all nodes will keep the number of orders.
-func (w *world) numbersLive(life time.Duration) {
-	w.t.Helper()
+func numbersLive(w *world.World, life time.Duration) {
+	w.T.Helper()
 	time.Sleep(time.Millisecond)
-	w.all(func(f *fakeNode) {
-		require.InDelta(w.t, life, f.TTL(fenceName("orders")), float64(100*time.Millisecond), "%v", f.TTL(fenceName("orders")))
+	w.Each(func(f *world.Node) {
+		require.InDelta(w.T, life, f.TTL(fenceName("orders")), float64(100*time.Millisecond), "%v", f.TTL(fenceName("orders")))
 	})
 }
 
 func TestNumbersLiveAsLongAsTheOptionSaysButNoShorterThanTheLock(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing(), WithFenceLife(time.Hour))
-		k := w.hold(l, "orders", time.Minute)
-		w.numbersLive(time.Hour)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing(), redlock.WithFenceLife(time.Hour))
+		k := w.Hold(l, "orders", time.Minute)
+		numbersLive(w, time.Hour)
 		require.NoError(t, k.Renew(t.Context(), 3*time.Hour))
-		w.numbersLive(3 * time.Hour)
+		numbersLive(w, 3*time.Hour)
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(time.Millisecond)
-		k = w.hold(l, "orders", 2*time.Hour)
-		w.numbersLive(2 * time.Hour)
+		k = w.Hold(l, "orders", 2*time.Hour)
+		numbersLive(w, 2*time.Hour)
 		require.NoError(t, k.Release(t.Context()))
 	})
 }
 
 // One client's clock is ten days ahead, once.
 func TestTheNumberOfAClockThatWasAheadIsKeptUntilTheOthersHaveCaughtUp(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		life := WithFenceLife(7 * day) // as the default is in real days
-		fast, l := w.open(WithFencing(), life, wallClockAhead(10*day)), w.open(WithFencing(), life)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		life := redlock.WithFenceLife(7 * day) // as the default is in real days
+		fast, l := w.Open(redlock.WithFencing(), life, wallClockAhead(10*day)), w.Open(redlock.WithFencing(), life)
 		last := int64(0)
-		grant := func(l *Locker) {
+		grant := func(l *redlock.Locker) {
 			t.Helper()
-			k := w.hold(l, "orders", time.Second)
+			k := w.Hold(l, "orders", time.Second)
 			require.Greater(t, k.Fence(), last)
 			last = k.Fence()
 			require.NoError(t, k.Release(t.Context()))
 			time.Sleep(time.Millisecond)
 		}
 		grant(fast)
-		w.numbersLive(17 * day)
+		numbersLive(w, 17*day)
 		grant(l)
-		w.numbersLive(17 * day)
+		numbersLive(w, 17*day)
 		time.Sleep(7*day + time.Second)
 		grant(l)
-		w.numbersLive(10*day - time.Second)
+		numbersLive(w, 10*day-time.Second)
 		time.Sleep(10*day - 2*time.Second)
 		grant(l)
-		w.numbersLive(7 * day)
+		numbersLive(w, 7*day)
 		time.Sleep(7*day + time.Second)
-		w.all(func(f *fakeNode) { require.Empty(t, f.Value(fenceName("orders")), "it is kept no longer than needed") })
+		w.Each(func(f *world.Node) {
+			require.Empty(t, f.Value(fenceName("orders")), "it is kept no longer than needed")
+		})
 		grant(l)
 	})
 }
 
 func TestEachRenewalKeepsTheNumberAlive(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing(), WithFenceLife(7*time.Minute))
-		k := w.hold(l, "orders", 6*time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing(), redlock.WithFenceLife(7*time.Minute))
+		k := w.Hold(l, "orders", 6*time.Minute)
 		for range 2 { // together longer than the number lives
 			time.Sleep(4 * time.Minute)
 			require.NoError(t, k.Renew(t.Context(), 6*time.Minute))
-			w.numbersLive(7 * time.Minute)
-			w.all(func(f *fakeNode) { require.Equal(t, k.Fence(), f.number("orders")) })
+			numbersLive(w, 7*time.Minute)
+			w.Each(func(f *world.Node) { require.Equal(t, k.Fence(), f.Fence("orders")) })
 		}
-		fast := w.open(WithFencing(), WithFenceLife(7*time.Minute), wallClockAhead(100*time.Minute))
+		fast := w.Open(redlock.WithFencing(), redlock.WithFenceLife(7*time.Minute), wallClockAhead(100*time.Minute))
 		require.NoError(t, k.Release(t.Context()))
-		k = w.hold(fast, "orders", 6*time.Minute)
+		k = w.Hold(fast, "orders", 6*time.Minute)
 		time.Sleep(time.Minute)
 		require.NoError(t, k.Renew(t.Context(), 6*time.Minute))
-		w.numbersLive(106 * time.Minute)
+		numbersLive(w, 106*time.Minute)
 		require.NoError(t, k.Release(t.Context()))
-		k = w.hold(fast, "orders", 6*time.Minute)
-		w.nodes[0].Server().Del(fenceName("orders"))
+		k = w.Hold(fast, "orders", 6*time.Minute)
+		w.Nodes[0].Server().Del(fenceName("orders"))
 		require.NoError(t, k.Renew(t.Context(), 6*time.Minute))
-		w.numbersLive(107 * time.Minute)
+		numbersLive(w, 107*time.Minute)
 		_, err := l.Resume(t.Context(), "orders", k.Token(), 6*time.Minute)
 		require.NoError(t, err)
-		w.numbersLive(107 * time.Minute)
+		numbersLive(w, 107*time.Minute)
 	})
 }
 
 func TestNumbersLiveLongWhereTheNodesDoNotTellTheTime(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.all(func(f *fakeNode) { f.Fail(forbidding("TIME")) })
-		l := w.open(WithFencing())
-		k := w.hold(l, "orders", time.Minute)
-		w.numbersLive(373 * 24 * time.Hour)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Each(func(f *world.Node) { f.Fail(forbidding("TIME")) })
+		l := w.Open(redlock.WithFencing())
+		k := w.Hold(l, "orders", time.Minute)
+		numbersLive(w, 373*24*time.Hour)
 		time.Sleep(30 * time.Second)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
-		w.numbersLive(373 * 24 * time.Hour)
+		numbersLive(w, 373*24*time.Hour)
 	})
 }
 
@@ -402,19 +380,19 @@ func TestOnlyValuesThatCannotBeCountedOnFromFailAVote(t *testing.T) {
 		"9007199254740991": true, "9007199254740992": true, "9007199254740993": true, "1.0e300": true,
 		"2000000000000000.5": false, "9007199254740000": false,
 	} {
-		inWorld(t, 3, func(t *testing.T, w *world) {
-			l := w.open(WithFencing())
-			w.all(func(f *fakeNode) { require.NoError(t, f.Server().Set(fenceName("orders"), value)) })
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open(redlock.WithFencing())
+			w.Each(func(f *world.Node) { require.NoError(t, f.Server().Set(fenceName("orders"), value)) })
 			last := ahead(-time.Second)
 			for range 3 {
 				k, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 				if full {
-					require.ErrorIs(t, err, ErrNoQuorum, "%q", value)
+					require.ErrorIs(t, err, redlock.ErrNoQuorum, "%q", value)
 					require.ErrorContains(t, err, "2^53")
 					require.ErrorContains(t, err, "set this machine's clock if it is wrong; or else delete {key}:redlock-fence")
 					time.Sleep(time.Second)
-					w.keyless("orders")
-					require.Equal(t, 3, w.count(fenceName("orders"), value), "it is left alone")
+					w.RequireNoKey("orders")
+					require.Equal(t, 3, w.Count(fenceName("orders"), value), "it is left alone")
 					continue
 				}
 				require.NoError(t, err, "%q", value)
@@ -422,7 +400,7 @@ func TestOnlyValuesThatCannotBeCountedOnFromFailAVote(t *testing.T) {
 				last = k.Fence()
 				require.NoError(t, k.Renew(t.Context(), time.Minute))
 				time.Sleep(time.Millisecond)
-				require.Equal(t, 3, w.count(fenceName("orders"), fmt.Sprint(last)), "%q", value)
+				require.Equal(t, 3, w.Count(fenceName("orders"), fmt.Sprint(last)), "%q", value)
 				require.NoError(t, k.Release(t.Context()))
 			}
 		})
@@ -431,21 +409,21 @@ func TestOnlyValuesThatCannotBeCountedOnFromFailAVote(t *testing.T) {
 
 // Lua cannot count beyond 2⁵³, and a fence that started over would be rejected by the resource.
 func TestTheLargestNumberIsGivenAndNoneAfterIt(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
-		w.all(func(f *fakeNode) { f.setNumber(t, "orders", wire.MaxFence-1) })
-		k := w.hold(l, "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
+		w.Each(func(f *world.Node) { f.SetFence(t, "orders", wire.MaxFence-1) })
+		k := w.Hold(l, "orders", time.Minute)
 		require.Equal(t, int64(wire.MaxFence), k.Fence())
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		time.Sleep(time.Millisecond)
 		_, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute)
 		require.ErrorContains(t, err, "2^53")
-		again, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute, KeepToken())
+		again, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute, redlock.KeepToken())
 		require.NoError(t, err)
 		require.Equal(t, k.Fence(), again.Fence())
 		require.NoError(t, again.Release(t.Context()))
 		time.Sleep(time.Millisecond)
-		for _, f := range w.nodes {
+		for _, f := range w.Nodes {
 			require.Equal(t, fmt.Sprint(int64(wire.MaxFence)), f.Value(fenceName("orders")))
 			require.Greater(t, f.TTL(fenceName("orders")), 200*365*24*time.Hour)
 		}
@@ -455,43 +433,43 @@ func TestTheLargestNumberIsGivenAndNoneAfterIt(t *testing.T) {
 }
 
 func TestAClockBeyondTheLargestNumberGetsNoLock(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		var year atomic.Int32
 		year.Store(2300)
 		today := func() time.Time { return time.Date(int(year.Load()), 1, 1, 0, 0, 0, 0, time.UTC) }
-		l, plain := w.open(WithFencing(), withClocks(virtualNow, today)), w.open()
-		k := w.hold(plain, "orders", time.Minute)
+		l, plain := w.Open(redlock.WithFencing(), world.WithClocks(world.Now, today)), w.Open()
+		k := w.Hold(plain, "orders", time.Minute)
 		_, err := l.TryAcquire(t.Context(), "free", time.Minute)
 		require.ErrorContains(t, err, "set this machine's clock")
 		_, err = l.Resume(t.Context(), "orders", k.Token(), time.Minute)
 		require.ErrorContains(t, err, "set this machine's clock")
-		w.all(func(f *fakeNode) {
+		w.Each(func(f *world.Node) {
 			require.Empty(t, f.Value(fenceName("free")))
 			require.Empty(t, f.Value(fenceName("orders")))
 		})
 		year.Store(1969)
-		require.EqualValues(t, 1, w.hold(l, "free", time.Minute).Fence())
+		require.EqualValues(t, 1, w.Hold(l, "free", time.Minute).Fence())
 	})
 }
 
 func TestANumberThatIsTooLargeEndsNoLockThatIsHeld(t *testing.T) {
 	for _, value := range []string{"9007199254740992", "1000000000000000000", "1.0e300"} {
-		inWorld(t, 3, func(t *testing.T, w *world) {
-			l := w.open(WithFencing())
-			k := w.hold(l, "orders", time.Minute)
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open(redlock.WithFencing())
+			k := w.Hold(l, "orders", time.Minute)
 			time.Sleep(time.Millisecond)
-			w.all(func(f *fakeNode) { require.NoError(t, f.Server().Set(fenceName("orders"), value)) })
+			w.Each(func(f *world.Node) { require.NoError(t, f.Server().Set(fenceName("orders"), value)) })
 			for range 3 {
 				time.Sleep(30 * time.Second)
 				require.NoError(t, k.Renew(t.Context(), time.Minute), "%q", value)
 				time.Sleep(time.Millisecond)
-				require.Equal(t, 3, w.count(fenceName("orders"), value), "no smaller one takes the place of %q: %q, %v", value, w.nodes[0].Value(fenceName("orders")), w.nodes[0].TTL(fenceName("orders")))
+				require.Equal(t, 3, w.Count(fenceName("orders"), value), "no smaller one takes the place of %q: %q, %v", value, w.Nodes[0].Value(fenceName("orders")), w.Nodes[0].TTL(fenceName("orders")))
 			}
 			_, err := l.Resume(t.Context(), "orders", k.Token(), time.Hour)
-			require.ErrorIs(t, err, ErrNoQuorum)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.ErrorContains(t, err, "number of key 1 of 1 (sorted) is 2^53 or more")
 			require.ErrorContains(t, err, "delete {key}:redlock-fence")
-			w.all(func(f *fakeNode) { require.Less(t, f.TTL("orders"), time.Hour, "nothing is done") })
+			w.Each(func(f *world.Node) { require.Less(t, f.TTL("orders"), time.Hour, "nothing is done") })
 			require.NoError(t, k.Err())
 			require.NoError(t, k.Release(t.Context()))
 		})
@@ -499,20 +477,20 @@ func TestANumberThatIsTooLargeEndsNoLockThatIsHeld(t *testing.T) {
 }
 
 func TestFenceOfTheFirstFormatIsContinued(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
 		for key, first := range map[string]string{"orders": "{orders}:fence", "{a}b": "{a}b:fence"} {
 			for _, number := range []int64{1 << 52, 1<<52 + 9} { // a client of that format goes on counting
-				w.all(func(f *fakeNode) { f.store(first, fmt.Sprint(number), time.Hour) })
-				k := w.hold(l, key, time.Minute)
+				w.Each(func(f *world.Node) { f.Store(first, fmt.Sprint(number), time.Hour) })
+				k := w.Hold(l, key, time.Minute)
 				require.Equal(t, number+1, k.Fence())
 				require.NoError(t, k.Release(t.Context()))
-				require.Equal(t, 3, w.count(first, fmt.Sprint(number+1)))
+				require.Equal(t, 3, w.Count(first, fmt.Sprint(number+1)))
 			}
 		}
-		w.nodes[0].store("{garden}:fence", "wooden", time.Hour)
-		w.hold(l, "garden", time.Minute)
-		require.Equal(t, "wooden", w.nodes[0].Value("{garden}:fence"))
-		require.Empty(t, w.nodes[1].Value("{garden}:fence"))
+		w.Nodes[0].Store("{garden}:fence", "wooden", time.Hour)
+		w.Hold(l, "garden", time.Minute)
+		require.Equal(t, "wooden", w.Nodes[0].Value("{garden}:fence"))
+		require.Empty(t, w.Nodes[1].Value("{garden}:fence"))
 	})
 }

@@ -1,4 +1,4 @@
-package redlock
+package redlock_test
 
 import (
 	"bytes"
@@ -15,98 +15,91 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	remote "github.com/redlock-go/redlock/internal/node"
-	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
-func (w *world) holdAll(l *Locker, keys []string, ttl time.Duration, opts ...AcquireOption) *Lock {
-	w.t.Helper()
-	k, err := l.TryAcquireAll(w.t.Context(), keys, ttl, opts...)
-	require.NoError(w.t, err)
-	return k
-}
-
 func TestSeveralKeysAreOneLock(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithKeyPrefix("lock:"))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithKeyPrefix("lock:"))
 		keys := []string{"b", "a", "c"}
-		k := w.holdAll(l, keys, 10*time.Second)
+		k := w.HoldAll(l, keys, 10*time.Second)
 		require.Equal(t, "b", k.Key())
 		require.Equal(t, keys, k.Keys())
 		require.Equal(t, 1, l.Stats().Holding)
 		time.Sleep(time.Millisecond)
 		require.Equal(t, 3, k.Nodes())
 		for _, key := range keys {
-			require.Equal(t, 3, w.count("lock:"+key, k.Token()))
+			require.Equal(t, 3, w.Count("lock:"+key, k.Token()))
 			_, err := l.TryAcquire(t.Context(), key, 10*time.Second)
-			require.ErrorIs(t, err, ErrHeld)
+			require.ErrorIs(t, err, redlock.ErrHeld)
 		}
 		time.Sleep(5 * time.Second)
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 		for _, key := range keys {
-			require.InDelta(t, 10*time.Second, w.nodes[0].TTL("lock:"+key), float64(time.Millisecond))
+			require.InDelta(t, 10*time.Second, w.Nodes[0].TTL("lock:"+key), float64(time.Millisecond))
 		}
 		require.NoError(t, k.Release(t.Context()))
 		require.ErrorContains(t, k.Err(), `"b", "a", "c": lock released`)
 		for _, key := range keys {
-			w.keyless("lock:" + key)
+			w.RequireNoKey("lock:" + key)
 		}
 	})
 }
 
 func TestAllKeysAreTakenOnANodeOrNone(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		other := w.hold(l, "b", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		other := w.Hold(l, "b", time.Minute)
 		_, err := l.TryAcquireAll(t.Context(), []string{"a", "b", "c"}, time.Minute)
-		require.ErrorIs(t, err, ErrHeld)
+		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.ErrorContains(t, err, `"a", "b", "c"`)
-		w.keyless("a")
-		w.keyless("c")
-		require.Equal(t, 3, w.count("b", other.Token()))
-		for _, f := range w.nodes {
+		w.RequireNoKey("a")
+		w.RequireNoKey("c")
+		require.Equal(t, 3, w.Count("b", other.Token()))
+		for _, f := range w.Nodes {
 			require.Empty(t, f.Commands("SET a"), "not even for a moment")
 		}
 	})
 }
 
 func TestAKeyLostOnANodeLosesThatNodeForAllAndIsHealed(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		k := w.holdAll(w.open(), []string{"a", "b"}, 10*time.Second)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.HoldAll(w.Open(), []string{"a", "b"}, 10*time.Second)
 		time.Sleep(time.Millisecond)
-		w.nodes[1].Server().Del("b")
+		w.Nodes[1].Server().Del("b")
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 		time.Sleep(time.Millisecond)
-		require.Equal(t, 3, w.count("b", k.Token()))
-		w.nodes[0].Server().Del("a")
-		w.nodes[1].Server().Del("b")
-		require.ErrorIs(t, k.Renew(t.Context(), 10*time.Second), ErrLost)
-		require.ErrorIs(t, k.Release(t.Context()), ErrLost)
-		w.keyless("a")
-		w.keyless("b")
+		require.Equal(t, 3, w.Count("b", k.Token()))
+		w.Nodes[0].Server().Del("a")
+		w.Nodes[1].Server().Del("b")
+		require.ErrorIs(t, k.Renew(t.Context(), 10*time.Second), redlock.ErrLost)
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+		w.RequireNoKey("a")
+		w.RequireNoKey("b")
 	})
 }
 
 func TestAnotherHolderOfOneOfTheKeysIsNeverTouched(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		k := w.holdAll(l, []string{"a", "b"}, 10*time.Second)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.HoldAll(l, []string{"a", "b"}, 10*time.Second)
 		time.Sleep(time.Millisecond)
-		for _, f := range w.nodes {
+		for _, f := range w.Nodes {
 			require.NoError(t, f.Server().Set("b", "theirs"))
 			f.Server().SetTTL("b", time.Minute)
 		}
-		require.ErrorIs(t, k.Renew(t.Context(), 20*time.Second), ErrLost)
-		require.LessOrEqual(t, w.nodes[0].TTL("a"), 10*time.Second, "none of the keys is renewed")
-		require.ErrorIs(t, k.Release(t.Context()), ErrLost)
-		require.Equal(t, 3, w.count("b", "theirs"))
-		w.keyless("a")
+		require.ErrorIs(t, k.Renew(t.Context(), 20*time.Second), redlock.ErrLost)
+		require.LessOrEqual(t, w.Nodes[0].TTL("a"), 10*time.Second, "none of the keys is renewed")
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+		require.Equal(t, 3, w.Count("b", "theirs"))
+		w.RequireNoKey("a")
 	})
 }
 
 func TestBadListsOfKeysAreNamedAndNothingIsSent(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		l := w.openSilent()
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := openSilent(w)
 		for want, keys := range map[string][]string{
 			"keys: none given": {}, "key is empty": {""}, "keys[1]: is empty": {"a", ""}, `keys[0] and keys[2]: both are "a"`: {"a", "b", "a"},
 		} {
@@ -119,34 +112,34 @@ func TestBadListsOfKeysAreNamedAndNothingIsSent(t *testing.T) {
 }
 
 func TestDebtsOfSeveralKeysArePaid(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		k := w.holdAll(w.open(), []string{"a", "b"}, time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.HoldAll(w.Open(), []string{"a", "b"}, time.Minute)
 		time.Sleep(time.Millisecond)
-		w.nodes[2].Fail(forbidding("EVALSHA " + releaseScript.SHA))
+		w.Nodes[2].Fail(forbidding("EVALSHA " + world.ReleaseScript.SHA))
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(time.Millisecond)
-		require.Equal(t, k.Token(), w.nodes[2].Value("b"))
-		w.nodes[2].Fail(nil)
+		require.Equal(t, k.Token(), w.Nodes[2].Value("b"))
+		w.Nodes[2].Fail(nil)
 		time.Sleep(3 * time.Second)
-		w.keyless("a")
-		w.keyless("b")
+		w.RequireNoKey("a")
+		w.RequireNoKey("b")
 	})
 }
 
 func TestSeveralKeysInOppositeOrdersNeverDeadlock(t *testing.T) {
 	for _, lockers := range []int{1, 2} {
-		inWorld(t, 3, func(t *testing.T, w *world) {
-			ls := []*Locker{w.open()}
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			ls := []*redlock.Locker{w.Open()}
 			ls = append(ls, ls[0])
 			if lockers == 2 {
-				ls[1] = w.open()
+				ls[1] = w.Open()
 			}
 			var group sync.WaitGroup
 			begin := time.Now()
 			for i, keys := range [][]string{{"a", "b"}, {"b", "a"}, {"b"}, {"c", "a"}} {
 				group.Go(func() {
 					for range 20 {
-						k, err := ls[i%2].AcquireAll(t.Context(), keys, time.Minute, Wait(0))
+						k, err := ls[i%2].AcquireAll(t.Context(), keys, time.Minute, redlock.Wait(0))
 						require.NoError(t, err)
 						time.Sleep(time.Millisecond)
 						require.NoError(t, k.Release(t.Context()))
@@ -157,22 +150,24 @@ func TestSeveralKeysInOppositeOrdersNeverDeadlock(t *testing.T) {
 			t.Logf("80 grants in %v", time.Since(begin))
 			require.Less(t, time.Since(begin), 5*time.Second)
 			time.Sleep(time.Second)
-			w.unlisted("a")
-			w.unlisted("b")
+			w.RequireNoWaiters("a")
+			w.RequireNoWaiters("b")
 		})
 	}
 }
 
 func TestWhoeverFreesTheLastOfSeveralKeysWakesWhoWaitsForAll(t *testing.T) {
 	for _, last := range []string{"a", "b"} {
-		inWorld(t, 5, func(t *testing.T, w *world) {
-			l := w.open()
-			held := map[string]*Lock{"a": w.hold(w.open(), "a", time.Minute), "b": w.hold(w.open(), "b", time.Minute)}
-			next := &acquiring{done: make(chan struct{})}
+		world.Run(t, 5, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			held := map[string]*redlock.Lock{
+				"a": w.Hold(w.Open(), "a", time.Minute), "b": w.Hold(w.Open(), "b", time.Minute),
+			}
+			next := &world.Acquiring{Done: make(chan struct{})}
 			go func() {
-				defer close(next.done)
-				next.lock, next.err = l.AcquireAll(t.Context(), []string{"b", "a"}, time.Minute, Wait(0))
-				next.at = time.Now()
+				defer close(next.Done)
+				next.Lock, next.Err = l.AcquireAll(t.Context(), []string{"b", "a"}, time.Minute, redlock.Wait(0))
+				next.At = time.Now()
 			}()
 			time.Sleep(time.Second)
 			for key, k := range held {
@@ -181,26 +176,26 @@ func TestWhoeverFreesTheLastOfSeveralKeysWakesWhoWaitsForAll(t *testing.T) {
 				}
 			}
 			time.Sleep(time.Second)
-			require.False(t, next.over())
+			require.False(t, next.IsOver())
 			released := time.Now()
 			require.NoError(t, held[last].Release(t.Context()))
-			next.granted(t)
-			require.Less(t, next.at.Sub(released), 2*handoverTime)
+			next.Granted(t)
+			require.Less(t, next.At.Sub(released), 2*world.HandoverTime)
 		})
 	}
 }
 
 func TestTheReleaseOfSeveralKeysWakesWhoWaitsForOne(t *testing.T) {
-	inWorld(t, 5, func(t *testing.T, w *world) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
 		for range 5 {
-			l := w.open()
-			k := w.holdAll(l, []string{"a", "b"}, time.Minute)
+			l := w.Open()
+			k := w.HoldAll(l, []string{"a", "b"}, time.Minute)
 			for i := range 2 { // the second lock has places in lines, the first has not
-				single := w.waits(w.open(), "b")
+				single := w.StartWaiting(w.Open(), "b")
 				released := time.Now()
 				require.NoError(t, k.Release(t.Context()))
-				one := single.granted(t)
-				require.Less(t, single.at.Sub(released), handoverTime)
+				one := single.Granted(t)
+				require.Less(t, single.At.Sub(released), world.HandoverTime)
 				require.NoError(t, one.Release(t.Context()))
 				if i == 0 {
 					var err error
@@ -210,31 +205,31 @@ func TestTheReleaseOfSeveralKeysWakesWhoWaitsForOne(t *testing.T) {
 			}
 		}
 		time.Sleep(10 * time.Millisecond)
-		w.unlisted("a")
-		w.unlisted("b")
+		w.RequireNoWaiters("a")
+		w.RequireNoWaiters("b")
 	})
 }
 
 func TestTheReleaseOfSeveralKeysWakesACallerOfTheSameLocker(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
 		for range 10 {
-			k := w.holdAll(l, []string{"a", "b"}, time.Minute) // it has no place in the local queue
-			next := w.waits(l, "b")
+			k := w.HoldAll(l, []string{"a", "b"}, time.Minute) // it has no place in the local queue
+			next := w.StartWaiting(l, "b")
 			released := time.Now()
 			require.NoError(t, k.Release(t.Context()))
-			one := next.granted(t)
-			require.Less(t, next.at.Sub(released), handoverTime)
+			one := next.Granted(t)
+			require.Less(t, next.At.Sub(released), world.HandoverTime)
 			require.NoError(t, one.Release(t.Context()))
 		}
 		time.Sleep(10 * time.Millisecond)
-		w.unlisted("b")
+		w.RequireNoWaiters("b")
 	})
 }
 
 func TestCancelledAcquiresOfSeveralKeysLeaveNothing(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
 		for i := range 50 {
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(time.Duration(i)*11*time.Microsecond, cancel)
@@ -246,16 +241,16 @@ func TestCancelledAcquiresOfSeveralKeysLeaveNothing(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		for _, key := range []string{"a", "b"} {
-			w.keyless(key)
-			w.unlisted(key)
+			w.RequireNoKey(key)
+			w.RequireNoWaiters(key)
 		}
-		w.holdAll(l, []string{"a", "b"}, time.Minute)
+		w.HoldAll(l, []string{"a", "b"}, time.Minute)
 	})
 }
 
 func TestRandomPairsOfKeysAreHeldByOneAtATime(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		lockers := []*Locker{w.open(), w.open(), w.open()}
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		lockers := []*redlock.Locker{w.Open(), w.Open(), w.Open()}
 		held := make(map[string]bool)
 		var mu sync.Mutex
 		mark := func(keys []string, is bool) {
@@ -273,7 +268,7 @@ func TestRandomPairsOfKeysAreHeldByOneAtATime(t *testing.T) {
 				for range 10 {
 					keys := []string{fmt.Sprint("key", rng.IntN(5)), fmt.Sprint("key", 5+rng.IntN(5))}
 					rng.Shuffle(2, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-					k, err := lockers[i%3].AcquireAll(t.Context(), keys, time.Minute, Wait(0))
+					k, err := lockers[i%3].AcquireAll(t.Context(), keys, time.Minute, redlock.Wait(0))
 					require.NoError(t, err)
 					mark(keys, true)
 					time.Sleep(time.Millisecond)
@@ -287,7 +282,7 @@ func TestRandomPairsOfKeysAreHeldByOneAtATime(t *testing.T) {
 }
 
 // refuses checks that every call that takes a key refuses this one by name and sends nothing.
-func refuses(t *testing.T, l *Locker, key string, parts ...string) {
+func refuses(t *testing.T, l *redlock.Locker, key string, parts ...string) {
 	t.Helper()
 	ctx := t.Context()
 	for name, call := range map[string]func() error{
@@ -298,7 +293,7 @@ func refuses(t *testing.T, l *Locker, key string, parts ...string) {
 		"Resume":        func() error { _, err := l.Resume(ctx, key, "token", time.Minute); return err },
 		"Inspect":       func() error { _, err := l.Inspect(ctx, key); return err },
 		"Do": func() error {
-			return l.Do(ctx, key, time.Minute, func(context.Context, *Lock) error { return errors.New("it ran") })
+			return l.Do(ctx, key, time.Minute, func(context.Context, *redlock.Lock) error { return errors.New("it ran") })
 		},
 	} {
 		err := call()
@@ -311,11 +306,11 @@ func refuses(t *testing.T, l *Locker, key string, parts ...string) {
 }
 
 func TestNoLockHasTheNameOfAKeyBesideALock(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		// Not w.open, which skips fences on 32 bits: no number reaches a node here.
-		l := w.openDefault(WithFencing())
-		prefixed := w.open(WithKeyPrefix("app:redlock-"))
-		w.expectSilence()
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		// Not w.Open, which skips fences on 32 bits: no number reaches a node here.
+		l := w.OpenDefault(redlock.WithFencing())
+		prefixed := w.Open(redlock.WithKeyPrefix("app:redlock-"))
+		expectSilence(w)
 		for _, key := range []string{
 			"{k}:redlock-fence", "{k}:redlock-waiters", ":redlock-fence", "a{b}c:redlock-waiters", fenceName("{k}:1"), listName("k"),
 		} {
@@ -330,14 +325,14 @@ func TestNoLockHasTheNameOfAKeyBesideALock(t *testing.T) {
 }
 
 func TestALockNamedAsNumbersOnceWereIsLeftAlone(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithFencing())
-		victim := w.hold(l, "{k}:fence", time.Minute)
-		k := w.hold(l, "k", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
+		victim := w.Hold(l, "{k}:fence", time.Minute)
+		k := w.Hold(l, "k", time.Minute)
 		time.Sleep(time.Second)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		require.NoError(t, k.Release(t.Context()))
-		require.Equal(t, 3, w.count("{k}:fence", victim.Token()))
+		require.Equal(t, 3, w.Count("{k}:fence", victim.Token()))
 		require.NoError(t, victim.Renew(t.Context(), time.Minute))
 	})
 }
@@ -349,54 +344,31 @@ func TestALockHasAThousandKeysAtMost(t *testing.T) {
 	}
 	for n, count := range map[int]string{1001: "1,001", 30_000: "30,000", 1_000_000: "1,000,000"} {
 		begin := time.Now() // in real time
-		inWorld(t, 1, func(t *testing.T, w *world) {
-			_, err := w.openSilent().TryAcquireAll(t.Context(), keys[:n], time.Minute)
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			_, err := openSilent(w).TryAcquireAll(t.Context(), keys[:n], time.Minute)
 			require.EqualError(t, err, "redlock: keys: "+count+" given; a lock has at most 1,000")
 		})
 		require.Less(t, time.Since(begin), time.Second)
 	}
 }
 
-func TestErrorsShortenLongKeysAndLongLists(t *testing.T) {
-	keys := make([]string, 1000)
-	for i := range keys {
-		keys[i] = fmt.Sprint("k", i)
-	}
-	e := &QuorumError{Op: "acquire", Keys: keys, Quorum: 2, class: ErrHeld}
-	require.Less(t, len(e.Error()), 200)
-}
-
-// The node tells of a third key where the lock has two.
-func TestAReplyWithAnIndexThatNoKeyHasIsAFailure(t *testing.T) {
-	for index, vote := range map[int64]vote{1: refused, 2: refused, 0: failed, 3: failed, 99: failed, -1: failed, 1 << 40: failed} {
-		reply, _ := wire.Of([]any{int64(0), index, int64(5), "", "me/x"})
-		got := acquireCmd.answerTo(&remote.Answer{Reply: reply}, 2)
-		require.Equal(t, vote, got.vote)
-		if vote == refused {
-			require.EqualValues(t, index-1, got.Blocked)
-		} else {
-			require.ErrorContains(t, got.err, "unexpected reply")
-		}
-	}
-}
-
 // Texts end in logs, line by line, whatever keys callers choose and whatever nodes say.
 func TestTextsStayShort(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		var log bytes.Buffer
 		key := strings.Repeat("\x01", 1<<20)
-		l := w.open(WithNodeTimeout(5*time.Second), WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
-		k := w.hold(l, key, 30*time.Second)
+		l := w.Open(redlock.WithNodeTimeout(5*time.Second), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		k := w.Hold(l, key, 30*time.Second)
 		_, held := l.TryAcquire(t.Context(), key, 30*time.Second)
-		require.ErrorIs(t, held, ErrHeld)
-		for _, f := range w.nodes {
+		require.ErrorIs(t, held, redlock.ErrHeld)
+		for _, f := range w.Nodes {
 			f.Fail(func(string) string { return "ERR odd " + strings.Repeat("x", 60_000) + " end" })
 		}
 		renewal := k.Renew(t.Context(), 30*time.Second)
 		require.ErrorContains(t, renewal, "ERR odd xxx")
 		for range 5 {
 			_, err := l.TryAcquire(t.Context(), "others", 20*time.Second)
-			require.ErrorIs(t, err, ErrNoQuorum)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		}
 		<-k.Done()
 		synctest.Wait()

@@ -1,4 +1,4 @@
-package redlock
+package redlock_test
 
 import (
 	"context"
@@ -13,26 +13,29 @@ import (
 	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // Each machine's process exits after its call, so the nodes alone remember the job.
 func TestThirtyNightsHaveThirtyRuns(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, hold := range []time.Duration{5 * time.Minute, time.Hour, 12 * time.Hour, day - 5*time.Minute} {
-		inWorld(t, 3, func(t *testing.T, w *world) {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			random := rand.New(rand.NewPCG(1, uint64(hold)))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
-			w.all((*fakeNode).RestartEmpty)
+			w.Each((*world.Node).RestartEmpty)
 			var runs atomic.Int32
 			machine := func(late time.Duration) {
 				time.Sleep(late)
-				l := w.openNow()
-				err := l.TryDo(t.Context(), "report", 20*time.Second, func(context.Context, *Lock) error {
+				l := w.OpenNow()
+				err := l.TryDo(t.Context(), "report", 20*time.Second, func(context.Context, *redlock.Lock) error {
 					runs.Add(1)
 					time.Sleep(time.Second)
 					return nil
-				}, MinHold(hold))
-				assert.True(t, err == nil || errors.Is(err, ErrHeld), "%v", err)
+				}, redlock.MinHold(hold))
+				assert.True(t, err == nil || errors.Is(err, redlock.ErrHeld), "%v", err)
 				assert.NoError(t, l.Close())
 			}
 			for night := range 30 {
@@ -43,7 +46,7 @@ func TestThirtyNightsHaveThirtyRuns(t *testing.T) {
 				if night%5 == 0 { // the machines split the votes
 					spread = time.Microsecond
 				}
-				time.AfterFunc(restart, w.nodes[random.IntN(3)].RestartEmpty)
+				time.AfterFunc(restart, w.Nodes[random.IntN(3)].RestartEmpty)
 				var machines sync.WaitGroup
 				for range 5 {
 					late := upTo(spread)
@@ -59,29 +62,31 @@ func TestThirtyNightsHaveThirtyRuns(t *testing.T) {
 
 func TestTheHoldReachesEveryNodeAndEndsOnTime(t *testing.T) {
 	const hold = time.Minute
-	type fault struct{ begin, end func(*fakeNode) }
+	type fault struct{ begin, end func(*world.Node) }
 	for name, fault := range map[string]fault{
-		"silent":      {(*fakeNode).Hang, (*fakeNode).Resume},
-		"unreachable": {func(f *fakeNode) { f.Refuse(errors.New("no route")) }, func(f *fakeNode) { f.Refuse(nil) }},
-		"busy":        {func(f *fakeNode) { f.Fail(func(string) string { return "BUSY" }) }, func(f *fakeNode) { f.Fail(nil) }},
+		"silent":      {(*world.Node).Hang, (*world.Node).Resume},
+		"unreachable": {func(f *world.Node) { f.Refuse(errors.New("no route")) }, func(f *world.Node) { f.Refuse(nil) }},
+		"busy": {func(f *world.Node) {
+			f.Fail(func(string) string { return "BUSY" })
+		}, func(f *world.Node) { f.Fail(nil) }},
 	} {
 		for _, ttl := range []time.Duration{3 * time.Second, time.Hour} {
 			for _, faulty := range []int{1, 3} {
-				inWorld(t, 3, func(t *testing.T, w *world) {
-					w.nodes[2].store("job", "a rival's attempt", 7*time.Second)
-					l := w.open()
+				world.Run(t, 3, func(t *testing.T, w *world.World) {
+					w.Nodes[2].Store("job", "a rival's attempt", 7*time.Second)
+					l := w.Open()
 					begin := time.Now()
-					k := w.hold(l, "job", ttl, MinHold(hold))
-					for _, f := range w.nodes[:faulty] {
+					k := w.Hold(l, "job", ttl, redlock.MinHold(hold))
+					for _, f := range w.Nodes[:faulty] {
 						fault.begin(f)
 					}
 					time.Sleep(time.Second)
-					require.ErrorIs(t, k.Release(t.Context()), ErrNoQuorum, name)
+					require.ErrorIs(t, k.Release(t.Context()), redlock.ErrNoQuorum, name)
 					time.Sleep(4 * time.Second)
-					w.all(fault.end)
+					w.Each(fault.end)
 					time.Sleep(3 * time.Second)
-					require.Equal(t, 3, w.count("job", released(k)), name)
-					for i, f := range w.nodes {
+					require.Equal(t, 3, w.Count("job", released(k)), name)
+					for i, f := range w.Nodes {
 						require.InDelta(t, hold, time.Since(begin)+f.TTL("job"), float64(2*time.Millisecond), name)
 						require.Zero(t, l.Stats().Nodes[i].Debts, name)
 					}
@@ -92,51 +97,51 @@ func TestTheHoldReachesEveryNodeAndEndsOnTime(t *testing.T) {
 }
 
 func TestCloseSendsTheHoldToANodeThatDidNotVote(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.nodes[0].store("job", "a rival's attempt", time.Second)
-		l := w.open()
-		k := w.hold(l, "job", time.Minute, MinHold(time.Hour))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("job", "a rival's attempt", time.Second)
+		l := w.Open()
+		k := w.Hold(l, "job", time.Minute, redlock.MinHold(time.Hour))
 		require.NoError(t, k.Release(t.Context()))
-		time.AfterFunc(50*time.Millisecond, func() { w.nodes[0].Server().Del("job") })
+		time.AfterFunc(50*time.Millisecond, func() { w.Nodes[0].Server().Del("job") })
 		require.NoError(t, l.Close())
-		require.Equal(t, 3, w.count("job", released(k)))
+		require.Equal(t, 3, w.Count("job", released(k)))
 	})
 }
 
 func TestAHoldThatWasDeletedThroughItsLockerIsNoLongerOwed(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.nodes[0].store("job", "a rival's attempt", time.Second)
-		l := w.open()
-		k := w.hold(l, "job", time.Minute, MinHold(time.Hour))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("job", "a rival's attempt", time.Second)
+		l := w.Open()
+		k := w.Hold(l, "job", time.Minute, redlock.MinHold(time.Hour))
 		require.NoError(t, k.Release(t.Context()))
-		hold, err := l.Resume(t.Context(), "job", released(k), time.Minute, KeepToken())
+		hold, err := l.Resume(t.Context(), "job", released(k), time.Minute, redlock.KeepToken())
 		require.NoError(t, err)
 		require.NoError(t, hold.Release(t.Context()))
 		time.Sleep(2 * time.Second)
-		w.keyless("job")
+		w.RequireNoKey("job")
 	})
 }
 
 func TestAHoldThatEndsDuringTheReleaseHidesNoLoss(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		k := w.hold(w.open(), "job", time.Minute, MinHold(20*time.Millisecond))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Minute, redlock.MinHold(20*time.Millisecond))
 		time.Sleep(10 * time.Millisecond)
-		w.all(func(f *fakeNode) { f.Server().FlushAll(); f.Delay(30 * time.Millisecond) })
-		require.ErrorIs(t, k.Release(t.Context()), ErrLost)
+		w.Each(func(f *world.Node) { f.Server().FlushAll(); f.Delay(30 * time.Millisecond) })
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
 	})
 }
 
 func TestAHoldThatExpiresBetweenTheRoundsOfItsReleaseIsNoLoss(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.nodes[0].store("job", "a rival's attempt", time.Minute)
-		k := w.hold(w.open(), "job", time.Minute, MinHold(10*time.Millisecond))
-		w.nodes[2].Delay(10 * time.Millisecond)
-		w.nodes[2].Answer(func(_ *server.Peer, command string) bool {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("job", "a rival's attempt", time.Minute)
+		k := w.Hold(w.Open(), "job", time.Minute, redlock.MinHold(10*time.Millisecond))
+		w.Nodes[2].Delay(10 * time.Millisecond)
+		w.Nodes[2].Answer(func(_ *server.Peer, command string) bool {
 			if strings.Contains(command, " reset ") {
-				time.AfterFunc(time.Millisecond, w.nodes[2].Cut)
+				time.AfterFunc(time.Millisecond, w.Nodes[2].Cut)
 			}
 			return false
 		})
-		require.NotErrorIs(t, k.Release(t.Context()), ErrLost)
+		require.NotErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
 	})
 }

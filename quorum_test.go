@@ -298,17 +298,6 @@ func TestAnswersAfterTheVerdictChangePlacesButNoVotes(t *testing.T) {
 	require.Equal(t, 1, r.token.holders())
 }
 
-func TestAnErrorNamesEachNodeThatIsDown(t *testing.T) {
-	inWorld(t, 5, func(t *testing.T, w *world) {
-		l := w.open()
-		w.all(func(f *fakeNode) { f.Stop() })
-		time.Sleep(time.Second)
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
-		require.ErrorIs(t, err, ErrNoQuorum)
-		w.all(func(f *fakeNode) { require.ErrorContains(t, err, f.Addr) })
-	})
-}
-
 func TestNodesThatAreSilentAtTheTimeoutHaveFailed(t *testing.T) {
 	r := deafRound(t, setCmd, 3)
 	r.sendAll()

@@ -1,4 +1,4 @@
-package redlock
+package redlock_test
 
 import (
 	"context"
@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 func TestHungNodeLeavesTimeToRepeatARound(t *testing.T) {
@@ -15,12 +18,12 @@ func TestHungNodeLeavesTimeToRepeatARound(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, 3, func(t *testing.T, w *world) {
-				l := w.open()
-				k := w.hold(l, "orders", time.Minute)
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				k := w.Hold(l, "orders", time.Minute)
 				time.Sleep(10 * time.Millisecond)
-				w.nodes[2].Hang()
-				w.nodes[0].Deafen()
+				w.Nodes[2].Hang()
+				w.Nodes[0].Deafen()
 				require.NoError(t, call(t.Context(), l, k, time.Minute))
 			})
 		})
@@ -28,21 +31,21 @@ func TestHungNodeLeavesTimeToRepeatARound(t *testing.T) {
 }
 
 func TestAcquireIsRepeatedIfItsConfirmationFails(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		w.nodes[1].Delay(20 * time.Millisecond)
-		w.nodes[2].Deafen()
-		time.AfterFunc(2*time.Millisecond, w.nodes[2].Cut)
-		time.AfterFunc(5*time.Millisecond, w.nodes[0].Stop)
-		w.hold(l, "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Nodes[1].Delay(20 * time.Millisecond)
+		w.Nodes[2].Deafen()
+		time.AfterFunc(2*time.Millisecond, w.Nodes[2].Cut)
+		time.AfterFunc(5*time.Millisecond, w.Nodes[0].Stop)
+		w.Hold(l, "orders", time.Minute)
 	})
 }
 
 func TestRenewalThatHeardTooFewNodesHealsNone(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		k := w.hold(w.open(), "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
 		time.Sleep(10 * time.Millisecond)
-		for i, f := range w.nodes {
+		for i, f := range w.Nodes {
 			f.Server().FlushAll()
 			f.Delay(time.Duration(i) * 10 * time.Millisecond)
 		}
@@ -50,16 +53,16 @@ func TestRenewalThatHeardTooFewNodesHealsNone(t *testing.T) {
 		defer cancel()
 		require.ErrorIs(t, k.Renew(ctx, time.Minute), context.DeadlineExceeded)
 		time.Sleep(100 * time.Millisecond)
-		w.keyless("orders")
-		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), ErrLost)
+		w.RequireNoKey("orders")
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrLost)
 	})
 }
 
 func TestRenewalDoesNotSpinOnNodesThatCannotBeHealed(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		k := w.hold(w.open(), "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
 		time.Sleep(5 * time.Second)
-		w.all(func(f *fakeNode) {
+		w.Each(func(f *world.Node) {
 			f.Fail(func(command string) string {
 				if strings.HasPrefix(command, "SET ") {
 					return "OOM"
@@ -69,27 +72,27 @@ func TestRenewalDoesNotSpinOnNodesThatCannotBeHealed(t *testing.T) {
 			f.RestartEmpty()
 		})
 		require.ErrorContains(t, k.Renew(t.Context(), time.Minute), "had lost the key in a restart")
-		require.Less(t, len(w.nodes[0].Commands(" extend ")), 10)
+		require.Less(t, len(w.Nodes[0].Commands(" extend ")), 10)
 	})
 }
 
 func TestRepeatedReleaseWithinMinHoldNeedsAQuorumThatKeepsTheKey(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.nodes[2].store("nightly", "other", time.Minute)
-		k := w.hold(w.open(), "nightly", time.Second, MinHold(time.Minute))
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[2].Store("nightly", "other", time.Minute)
+		k := w.Hold(w.Open(), "nightly", time.Second, redlock.MinHold(time.Minute))
 		time.Sleep(10 * time.Millisecond)
-		w.nodes[0].Deafen()
-		time.AfterFunc(5*time.Millisecond, w.nodes[0].Stop)
-		require.ErrorIs(t, k.Release(t.Context()), ErrNoQuorum)
+		w.Nodes[0].Deafen()
+		time.AfterFunc(5*time.Millisecond, w.Nodes[0].Stop)
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrNoQuorum)
 	})
 }
 
 func TestFirstContactAndItsRoundsTakeHalfOfTheTTLAtMost(t *testing.T) {
 	for trip := 20 * time.Millisecond; trip < 200*time.Millisecond; trip += 30 * time.Millisecond {
-		inWorld(t, 3, func(t *testing.T, w *world) {
-			w.all(func(f *fakeNode) { f.Delay(trip) })
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			w.Each(func(f *world.Node) { f.Delay(trip) })
 			begin := time.Now()
-			_, _ = w.openNow().TryAcquire(t.Context(), "orders", 400*time.Millisecond)
+			_, _ = w.OpenNow().TryAcquire(t.Context(), "orders", 400*time.Millisecond)
 			require.LessOrEqual(t, time.Since(begin), 200*time.Millisecond)
 		})
 	}

@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"context"
-	"io"
 	"testing"
 	"time"
 
@@ -59,31 +58,6 @@ func TestReleasedLockIsNotHealed(t *testing.T) {
 	})
 }
 
-func TestRestoredKeyOutlastsItsLockByTheDriftAllowance(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		k := w.hold(l, "orders", time.Minute)
-		time.Sleep(time.Second)
-		w.all((*fakeNode).RestartEmpty)
-		time.Sleep(time.Second)
-		state, err := l.Inspect(t.Context(), "orders")
-		require.NoError(t, err)
-		require.Greater(t, state.TTL, k.Validity()*101/100)
-	})
-}
-
-func TestLateRestoreWithAFenceIsALoss(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		k := w.hold(w.open(WithFencing()), "orders", time.Minute)
-		time.Sleep(time.Second)
-		w.all(func(f *fakeNode) { f.RestartEmpty(); f.Refuse(io.EOF) })
-		time.Sleep(5 * time.Second)
-		w.all(func(f *fakeNode) { f.Refuse(nil) })
-		time.Sleep(time.Second)
-		require.ErrorIs(t, k.Err(), ErrLost)
-	})
-}
-
 func TestServerThatRanBesideTheFormerHasNoVote(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		l := w.open()
@@ -94,41 +68,6 @@ func TestServerThatRanBesideTheFormerHasNoVote(t *testing.T) {
 		l.identify(l.nodes[0], "run_id:another\nuptime_in_seconds:3", nil, l.clock())
 		_, err = l.TryAcquire(t.Context(), "free", time.Second)
 		require.ErrorContains(t, err, "vote withheld")
-	})
-}
-
-func TestTimeLostOnABareQuorumEndsALock(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		witness, k := w.hold(l, "witness", time.Minute), w.hold(l, "orders", 10*time.Second)
-		time.Sleep(time.Second)
-		for _, f := range w.nodes[:2] {
-			f.Server().FastForward(20 * time.Second)
-		}
-		require.NoError(t, witness.Renew(t.Context(), time.Minute))
-		time.Sleep(10 * time.Millisecond)
-		require.ErrorIs(t, k.Err(), ErrLost)
-	})
-}
-
-func TestMeetingEndsOnceAQuorumCanVote(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.nodes[2].Hang()
-		begin := time.Now()
-		w.hold(w.openNow(), "orders", time.Minute)
-		require.Less(t, time.Since(begin), 20*time.Millisecond)
-	})
-}
-
-func TestWaitForANewDeploymentEndsWithTheContext(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.all(func(f *fakeNode) { f.StartedAgo(0) })
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		defer cancel()
-		begin := time.Now()
-		_, err := w.openNow().TryAcquire(ctx, "orders", time.Minute)
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.Equal(t, 100*time.Millisecond, time.Since(begin))
 	})
 }
 
@@ -270,18 +209,6 @@ func TestDriftWithinTheAllowanceIsNotLostTime(t *testing.T) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		require.Zero(t, l.doubted, "nor is it blamed on this machine")
-	})
-}
-
-func TestFormerHandleLearnsOfItsHeirAfterOneRestart(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		former := w.hold(w.open(), "orders", time.Minute)
-		_, err := w.open().Resume(t.Context(), "orders", former.Token(), time.Minute)
-		require.NoError(t, err)
-		time.Sleep(time.Second)
-		w.nodes[0].RestartEmpty()
-		time.Sleep(3 * time.Second)
-		require.ErrorIs(t, former.Err(), ErrLost)
 	})
 }
 

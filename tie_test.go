@@ -1,4 +1,4 @@
-package redlock
+package redlock_test
 
 import (
 	"context"
@@ -16,22 +16,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // openAway makes a locker with links of its own to the nodes.
-func (w *world) openAway(links func(node int) (up, down time.Duration), opts ...Option) *Locker {
-	w.t.Helper()
-	return w.openAt(w.endpointsAway(links), opts...)
+func openAway(w *world.World, links func(node int) (up, down time.Duration), opts ...redlock.Option) *redlock.Locker {
+	w.T.Helper()
+	return w.OpenAt(endpointsAway(w, links), opts...)
 }
 
 // endpointsAway returns the nodes behind new links.
-func (w *world) endpointsAway(links func(node int) (up, down time.Duration)) []dialed {
-	endpoints := w.endpoints()
-	for i, f := range w.nodes {
+func endpointsAway(w *world.World, links func(node int) (up, down time.Duration)) []world.Endpoint {
+	endpoints := w.Endpoints()
+	for i, f := range w.Nodes {
 		up, down := links(i)
 		upLink, downLink := fakenode.NewLink(up), fakenode.NewLink(down)
-		endpoints[i].dial = func(context.Context, string, string) (net.Conn, error) {
+		endpoints[i].Dial = func(context.Context, string, string) (net.Conn, error) {
 			return f.DialOver(upLink, downLink)
 		}
 	}
@@ -49,11 +51,11 @@ func (c race) String() string {
 	return fmt.Sprintf("%d lockers, %d nodes, %v away, zones %v", c.lockers, c.nodes, c.away, c.zones)
 }
 
-func (c race) open(w *world, seed uint64, opts ...Option) []*Locker {
+func (c race) open(w *world.World, seed uint64, opts ...redlock.Option) []*redlock.Locker {
 	dice := rand.New(rand.NewPCG(seed, 1))
-	lockers := make([]*Locker, c.lockers)
+	lockers := make([]*redlock.Locker, c.lockers)
 	for j := range lockers {
-		lockers[j] = w.openAway(func(i int) (up, down time.Duration) {
+		lockers[j] = openAway(w, func(i int) (up, down time.Duration) {
 			// What wakes at the same virtual instant runs in any order.
 			least := time.Duration(50_000 + dice.IntN(20_000))
 			switch {
@@ -74,7 +76,9 @@ func (c race) open(w *world, seed uint64, opts ...Option) []*Locker {
 
 // ask lets all lockers ask at the same moment, and returns the locks and the other errors than
 // ErrHeld.
-func ask(lockers []*Locker, acquire func(j int, l *Locker) (*Lock, error)) (locks []*Lock, errs []error, longest time.Duration) {
+func ask(
+	lockers []*redlock.Locker, acquire func(j int, l *redlock.Locker) (*redlock.Lock, error),
+) (locks []*redlock.Lock, errs []error, longest time.Duration) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	begin := time.Now()
@@ -87,7 +91,7 @@ func ask(lockers []*Locker, acquire func(j int, l *Locker) (*Lock, error)) (lock
 			switch {
 			case err == nil:
 				locks = append(locks, k)
-			case !errors.Is(err, ErrHeld):
+			case !errors.Is(err, redlock.ErrHeld):
 				errs = append(errs, err)
 			}
 		})
@@ -117,19 +121,19 @@ func TestOfCallersThatAskTogetherForAFreeKeyOneGetsIt(t *testing.T) {
 		if seeds == 0 && n%5 != 0 {
 			continue
 		}
-		inWorld(t, c.nodes, func(t *testing.T, w *world) {
+		world.Run(t, c.nodes, func(t *testing.T, w *world.World) {
 			lockers := c.open(w, uint64(n))
-			fenced := c.open(w, uint64(n), WithFencing())
+			fenced := c.open(w, uint64(n), redlock.WithFencing())
 			for round := range 5 {
 				key := fmt.Sprint("key", round)
-				locks, errs, longest := ask(lockers, func(j int, l *Locker) (*Lock, error) {
+				locks, errs, longest := ask(lockers, func(j int, l *redlock.Locker) (*redlock.Lock, error) {
 					switch round {
 					case 1:
 						return fenced[j].TryAcquire(t.Context(), key, 10*time.Second)
 					case 2:
 						return l.TryAcquireAll(t.Context(), [][]string{{"a", "b", "c"}, {"c", "b", "a"}}[j%2], 10*time.Second)
 					case 3:
-						return l.Acquire(t.Context(), key, 10*time.Second, Wait(time.Millisecond))
+						return l.Acquire(t.Context(), key, 10*time.Second, redlock.Wait(time.Millisecond))
 					}
 					return l.TryAcquire(t.Context(), key, 10*time.Second)
 				})
@@ -153,13 +157,13 @@ func TestOfCallersThatAskTogetherForAFreeKeyOneGetsIt(t *testing.T) {
 func TestATieIsSettledWithAMinorityDown(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		for _, lockers := range []int{3, 12} {
-			inWorld(t, nodes, func(t *testing.T, w *world) {
-				for _, f := range w.nodes[:nodes/2] {
+			world.Run(t, nodes, func(t *testing.T, w *world.World) {
+				for _, f := range w.Nodes[:nodes/2] {
 					f.Stop()
 				}
 				all := race{lockers, nodes, time.Millisecond, true}.open(w, 1)
 				for i := range 5 {
-					locks, errs, _ := ask(all, func(_ int, l *Locker) (*Lock, error) {
+					locks, errs, _ := ask(all, func(_ int, l *redlock.Locker) (*redlock.Lock, error) {
 						return l.TryAcquire(t.Context(), fmt.Sprint("key", i), 10*time.Second)
 					})
 					require.Len(t, locks, 1)
@@ -173,19 +177,19 @@ func TestATieIsSettledWithAMinorityDown(t *testing.T) {
 
 // Three others have a vote each, and give it up. The gate hangs, and a new process does not know that.
 func TestATieIsSettledThoughTheGateHangsDuringTheFirstContact(t *testing.T) {
-	inWorld(t, 5, func(t *testing.T, w *world) {
-		gate := w.gateOf(w.open(), "job")
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		gate := w.GateOf(w.Open(), "job")
 		gate.Hang()
 		others := 0
-		for _, f := range w.nodes {
+		for _, f := range w.Nodes {
 			if f != gate && others < 3 {
 				others++
-				f.store("job", fmt.Sprint("other", others), 20*time.Millisecond)
+				f.Store("job", fmt.Sprint("other", others), 20*time.Millisecond)
 				f.Delay(time.Millisecond) // the vote of the fourth comes first
 			}
 		}
-		l, begin := w.openNow(), time.Now()
-		w.hold(l, "job", 10*time.Second)
+		l, begin := w.OpenNow(), time.Now()
+		w.Hold(l, "job", 10*time.Second)
 		require.Less(t, time.Since(begin), 100*time.Millisecond)
 	})
 }
@@ -202,22 +206,22 @@ func TestAHeldKeyIsRefusedAtOnceAndAfterAVoteOneRoundTripLater(t *testing.T) {
 		"on a quorum, not that": {[]int{0, 2}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, 5, func(t *testing.T, w *world) {
-				holder, l := w.open(), w.open()
-				k := w.hold(holder, "orders", time.Minute)
+			world.Run(t, 5, func(t *testing.T, w *world.World) {
+				holder, l := w.Open(), w.Open()
+				k := w.Hold(holder, "orders", time.Minute)
 				time.Sleep(time.Second)
 				for _, i := range c.missing {
-					w.nodes[i].Server().Del("orders")
+					w.Nodes[i].Server().Del("orders")
 				}
-				w.all(func(f *fakeNode) { f.Delay(10 * time.Millisecond) })
+				w.Each(func(f *world.Node) { f.Delay(10 * time.Millisecond) })
 				begin := time.Now()
 				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-				require.ErrorIs(t, err, ErrHeld)
+				require.ErrorIs(t, err, redlock.ErrHeld)
 				require.InDelta(t, time.Duration(c.roundTrips)*10*time.Millisecond, time.Since(begin), float64(time.Millisecond))
 				time.Sleep(time.Second)
-				require.Equal(t, 5-len(c.missing), w.count("orders", k.Token()))
+				require.Equal(t, 5-len(c.missing), w.Count("orders", k.Token()))
 				for _, i := range c.missing {
-					require.Empty(t, w.nodes[i].Value("orders"), "what was tried is undone")
+					require.Empty(t, w.Nodes[i].Value("orders"), "what was tried is undone")
 				}
 			})
 		})
@@ -227,27 +231,27 @@ func TestAHeldKeyIsRefusedAtOnceAndAfterAVoteOneRoundTripLater(t *testing.T) {
 // Two tokens of others share the nodes for good, as of callers that crashed: nobody wins, and
 // nobody waits for long.
 func TestATieThatCannotBeSettledEndsAfterTheNodeTimeout(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
 		for i, token := range []string{"x/1", "y/2"} {
-			require.NoError(t, w.nodes[1+i].Server().Set("orders", token))
+			require.NoError(t, w.Nodes[1+i].Server().Set("orders", token))
 		}
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.ErrorIs(t, err, ErrHeld)
+		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.GreaterOrEqual(t, time.Since(begin), 200*time.Millisecond)
 		require.Less(t, time.Since(begin), 250*time.Millisecond)
-		require.Less(t, len(w.nodes[0].Commands("orders")), 200, "it tries ever more slowly")
+		require.Less(t, len(w.Nodes[0].Commands("orders")), 200, "it tries ever more slowly")
 		time.Sleep(time.Second)
-		require.Empty(t, w.nodes[0].Value("orders"))
+		require.Empty(t, w.Nodes[0].Value("orders"))
 	})
 }
 
 // Nodes that answer with an error leave no quorum that could be shared.
 func TestWithoutAQuorumOfVotesThereIsNoTie(t *testing.T) {
-	inWorld(t, 5, func(t *testing.T, w *world) {
-		l := w.open()
-		for _, f := range w.nodes[2:] {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		for _, f := range w.Nodes[2:] {
 			f.Delay(2 * time.Millisecond)
 			f.Fail(func(command string) string {
 				if strings.HasPrefix(command, "SET") {
@@ -256,20 +260,20 @@ func TestWithoutAQuorumOfVotesThereIsNoTie(t *testing.T) {
 				return ""
 			})
 		}
-		require.NoError(t, w.nodes[1].Server().Set("orders", "x/1"))
+		require.NoError(t, w.Nodes[1].Server().Set("orders", "x/1"))
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.ErrorIs(t, err, ErrNoQuorum)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.ErrorContains(t, err, "1 of 3 needed (refused: 10.0.0.2:6379; failed: 10.0.0.3:6379: OOM")
 		require.Less(t, time.Since(begin), 3*time.Millisecond, "one round trip")
 	})
 }
 
 func TestAnAttemptThatCameTooLateIsNoTie(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open(WithDrift(0.9, 2*time.Millisecond))
-		require.NoError(t, w.nodes[0].Server().Set("orders", "x/1"))
-		for i, f := range w.nodes {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithDrift(0.9, 2*time.Millisecond))
+		require.NoError(t, w.Nodes[0].Server().Set("orders", "x/1"))
+		for i, f := range w.Nodes {
 			f.Delay(time.Duration(80+5*i) * time.Millisecond)
 		}
 		begin := time.Now()
@@ -282,19 +286,19 @@ func TestAnAttemptThatCameTooLateIsNoTie(t *testing.T) {
 // The error tells what the nodes said, whether the first attempt is ended or the settling.
 func TestWhatEndsACallInATieStandsBesideWhatTheNodesSaid(t *testing.T) {
 	for _, after := range []time.Duration{5 * time.Millisecond, 50 * time.Millisecond} {
-		for _, cause := range []error{context.Canceled, ErrClosed} {
-			inWorld(t, 3, func(t *testing.T, w *world) {
-				l := w.open()
+		for _, cause := range []error{context.Canceled, redlock.ErrClosed} {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
 				for i, token := range []string{"x/1", "y/2"} {
-					require.NoError(t, w.nodes[1+i].Server().Set("orders", token))
+					require.NoError(t, w.Nodes[1+i].Server().Set("orders", token))
 				}
-				w.nodes[2].Delay(40 * time.Millisecond)
+				w.Nodes[2].Delay(40 * time.Millisecond)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				closed := make(chan struct{})
 				time.AfterFunc(after, func() {
 					defer close(closed)
-					if cause == ErrClosed {
+					if cause == redlock.ErrClosed {
 						_ = l.Close()
 					}
 					cancel()
@@ -323,26 +327,26 @@ func TestAVoteThatIsDueIsHeardAndAFarNodeHoldsUpNobody(t *testing.T) {
 		"far":             {30 * time.Millisecond, 30 * time.Millisecond, false, 10 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, 3, func(t *testing.T, w *world) {
-				l := w.open()
-				w.all(func(f *fakeNode) { f.Delay(10 * time.Millisecond) })
-				w.nodes[2].Delay(c.usual)
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				w.Each(func(f *world.Node) { f.Delay(10 * time.Millisecond) })
+				w.Nodes[2].Delay(c.usual)
 				for range 50 { // the nodes' usual round trips are known then
-					require.NoError(t, w.hold(l, "other", 10*time.Second).Release(t.Context()))
+					require.NoError(t, w.Hold(l, "other", 10*time.Second).Release(t.Context()))
 					time.Sleep(50 * time.Millisecond)
 				}
 				for i, token := range []string{"x/1", "y/2"} {
-					require.NoError(t, w.nodes[i].Server().Set("orders", token))
+					require.NoError(t, w.Nodes[i].Server().Set("orders", token))
 				}
-				w.nodes[2].Delay(c.now)
+				w.Nodes[2].Delay(c.now)
 				begin := time.Now()
-				time.AfterFunc(50*time.Millisecond, func() { w.nodes[0].Server().Del("orders") })
+				time.AfterFunc(50*time.Millisecond, func() { w.Nodes[0].Server().Del("orders") })
 				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 				if c.hears {
 					require.NoError(t, err, "the tie was settled")
 					return
 				}
-				require.ErrorIs(t, err, ErrHeld)
+				require.ErrorIs(t, err, redlock.ErrHeld)
 				require.InDelta(t, c.after, time.Since(begin), float64(time.Millisecond))
 			})
 		})
@@ -354,24 +358,24 @@ func TestAVoteThatIsDueIsHeardAndAFarNodeHoldsUpNobody(t *testing.T) {
 func TestOfCallersThatAskAtAboutTheSameTimeOneGetsTheKey(t *testing.T) {
 	for _, nodes := range []int{1, 2, 3, 4, 5} {
 		for _, callers := range []int{2, 3, 12} {
-			inWorld(t, nodes, func(t *testing.T, w *world) {
+			world.Run(t, nodes, func(t *testing.T, w *world.World) {
 				dice := rand.New(rand.NewPCG(uint64(nodes), uint64(callers)))
 				spread := []time.Duration{100 * time.Microsecond, time.Millisecond, 15 * time.Millisecond}[dice.IntN(3)]
-				w.all(func(f *fakeNode) { f.Up.Spread(spread); f.Down.Spread(spread) })
-				lockers := make([]*Locker, callers)
+				w.Each(func(f *world.Node) { f.Up.Spread(spread); f.Down.Spread(spread) })
+				lockers := make([]*redlock.Locker, callers)
 				for i := range lockers {
-					lockers[i] = w.open()
+					lockers[i] = w.Open()
 				}
 				time.Sleep(time.Second)
 				for round := range 6 {
 					ways := [3]time.Duration{0, 5 * time.Millisecond, 45 * time.Millisecond}
-					locks, _, longest := ask(lockers, func(_ int, l *Locker) (*Lock, error) {
+					locks, _, longest := ask(lockers, func(_ int, l *redlock.Locker) (*redlock.Lock, error) {
 						if round%2 == 1 {
 							l = lockers[0]
 						}
 						time.Sleep(time.Duration(rand.Int64N(int64(spread))))
 						if wait := ways[round%3]; wait > 0 {
-							return l.Acquire(t.Context(), "orders", 10*time.Second, Wait(wait))
+							return l.Acquire(t.Context(), "orders", 10*time.Second, redlock.Wait(wait))
 						}
 						return l.TryAcquire(t.Context(), "orders", 10*time.Second)
 					})
@@ -389,20 +393,20 @@ func TestOfCallersThatAskAtAboutTheSameTimeOneGetsTheKey(t *testing.T) {
 }
 
 func TestTheEndOfCtxEndsASettling(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
 		for i, token := range []string{"x/1", "y/2"} {
-			require.NoError(t, w.nodes[1+i].Server().Set("orders", token))
+			require.NoError(t, w.Nodes[1+i].Server().Set("orders", token))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		begin := time.Now()
 		_, err := l.TryAcquire(ctx, "orders", 10*time.Second)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.ErrorIs(t, err, ErrNotAcquired)
+		require.ErrorIs(t, err, redlock.ErrNotAcquired)
 		require.Equal(t, 50*time.Millisecond, time.Since(begin))
 		time.Sleep(time.Second)
-		require.Empty(t, w.nodes[0].Value("orders"))
+		require.Empty(t, w.Nodes[0].Value("orders"))
 	})
 }
 
@@ -410,11 +414,11 @@ func TestTheEndOfCtxEndsASettling(t *testing.T) {
 func TestADeadTokenAtTheGateLetsATieBeSettled(t *testing.T) {
 	none := 0
 	for seed := range 40 {
-		inWorld(t, 5, func(t *testing.T, w *world) {
+		world.Run(t, 5, func(t *testing.T, w *world.World) {
 			lockers := race{lockers: 2, nodes: 5, away: time.Millisecond}.open(w, uint64(seed))
-			gate := w.gateOf(lockers[0], "orders")
+			gate := w.GateOf(lockers[0], "orders")
 			require.NoError(t, gate.Server().Set("orders", "host:1/AAAAAAAAAAAAAAAAAAAAAA"))
-			locks, errs, _ := ask(lockers, func(_ int, l *Locker) (*Lock, error) {
+			locks, errs, _ := ask(lockers, func(_ int, l *redlock.Locker) (*redlock.Lock, error) {
 				return l.TryAcquire(t.Context(), "orders", 10*time.Second)
 			})
 			require.Empty(t, errs)
@@ -428,29 +432,29 @@ func TestADeadTokenAtTheGateLetsATieBeSettled(t *testing.T) {
 
 // Each Locker is close to one voter, which it takes for the gate, so their attempts overlap again and again.
 func TestATieIsSettledBetweenLockersWithDifferentGates(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		w.nodes[2].Stop()
-		var lockers []*Locker
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[2].Stop()
+		var lockers []*redlock.Locker
 		for near := range 2 {
-			endpoints := w.endpointsAway(func(node int) (up, down time.Duration) {
+			endpoints := endpointsAway(w, func(node int) (up, down time.Duration) {
 				if node == near {
 					return time.Millisecond, time.Millisecond
 				}
 				return 10 * time.Millisecond, 10 * time.Millisecond
 			})
-			l := w.openAt(endpoints)
+			l := w.OpenAt(endpoints)
 			time.Sleep(time.Second)
-			if gateIndex(l, "job") != near { // so it has to spell the addresses differently
+			if world.GateIndex(l, "job") != near { // so it has to spell the addresses differently
 				require.NoError(t, l.Close())
-				endpoints[0].addr, endpoints[1].addr = endpoints[1].addr, endpoints[0].addr
-				l = w.openAt(endpoints)
+				endpoints[0].Addr, endpoints[1].Addr = endpoints[1].Addr, endpoints[0].Addr
+				l = w.OpenAt(endpoints)
 				time.Sleep(time.Second)
 			}
-			require.Equal(t, near, gateIndex(l, "job"))
+			require.Equal(t, near, world.GateIndex(l, "job"))
 			lockers = append(lockers, l)
 		}
 		for range 50 {
-			granted := make(chan *Lock)
+			granted := make(chan *redlock.Lock)
 			for _, l := range lockers {
 				go func() {
 					k, _ := l.TryAcquire(t.Context(), "job", time.Second)
@@ -464,12 +468,12 @@ func TestATieIsSettledBetweenLockersWithDifferentGates(t *testing.T) {
 }
 
 func TestATieIsSettledIfTheSilentNodeBreaksAtTheLastMoment(t *testing.T) {
-	inWorld(t, 3, func(t *testing.T, w *world) {
-		l := w.open()
-		w.all(func(f *fakeNode) { f.Delay(10 * time.Millisecond) })
-		w.nodes[1].store("job", "a rival's attempt", defaultNodeTimeout)
-		w.nodes[2].Hang()
-		time.AfterFunc(defaultNodeTimeout-time.Millisecond, w.nodes[2].Stop)
-		w.hold(l, "job", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Each(func(f *world.Node) { f.Delay(10 * time.Millisecond) })
+		w.Nodes[1].Store("job", "a rival's attempt", world.DefaultNodeTimeout)
+		w.Nodes[2].Hang()
+		time.AfterFunc(world.DefaultNodeTimeout-time.Millisecond, w.Nodes[2].Stop)
+		w.Hold(l, "job", time.Minute)
 	})
 }
