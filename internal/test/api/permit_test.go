@@ -1,0 +1,291 @@
+package api
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// holdPermits takes all n permits of "exports", and returns them by number.
+func holdPermits(w *world.World, l *redlock.Locker, n int, opts ...redlock.AcquireOption) []*redlock.Lock {
+	w.T.Helper()
+	locks := make([]*redlock.Lock, n)
+	for range n {
+		k := w.Hold(l, "exports", time.Minute, append(opts, redlock.Permits(n))...)
+		require.Nil(w.T, locks[k.Permit()])
+		locks[k.Permit()] = k
+	}
+	time.Sleep(world.HandoverTime)
+	return locks
+}
+
+func TestEachPermitHasOneHolder(t *testing.T) {
+	for nodes := 1; nodes <= 5; nodes++ {
+		world.Run(t, nodes, func(t *testing.T, w *world.World) {
+			l := w.Open(redlock.WithKeyPrefix("app:"), redlock.WithFencing())
+			locks := holdPermits(w, l, 3)
+			for n := 1; n <= 3; n++ {
+				_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(n))
+				require.ErrorIs(t, err, redlock.ErrHeld)
+				require.ErrorContains(t, err, `acquire "exports": `)
+			}
+			states, err := l.InspectPermits(t.Context(), "exports", 4)
+			require.NoError(t, err)
+			require.False(t, states[3].Held)
+			for i, name := range []string{"app:exports", "{app:exports}:redlock-permit-1", "{app:exports}:redlock-permit-2"} {
+				k := locks[i]
+				require.Equal(t, nodes, w.Count(name, k.Token()))
+				require.Equal(t, []any{"exports", k.Token(), k.Fence()}, []any{k.Key(), states[i].Token, states[i].Fence})
+				require.NoError(t, k.Renew(t.Context(), time.Minute))
+				require.NoError(t, k.Release(t.Context()))
+				next := w.Hold(l, "exports", time.Minute, redlock.Permits(3))
+				require.Equal(t, i, next.Permit())
+				require.Greater(t, next.Fence(), k.Fence())
+			}
+			require.Equal(t, 3, w.Hold(l, "exports", time.Minute, redlock.Permits(4)).Permit(),
+				"the largest n is the limit")
+		})
+	}
+}
+
+func TestPermitsTakeTwoRoundTrips(t *testing.T) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		const trip = 10 * time.Millisecond
+		a, b := w.Open(), w.Open(world.Patient)
+		for _, f := range w.Nodes {
+			f.Delay(trip)
+		}
+		ask := func(l *redlock.Locker) (calls []*world.Acquiring) {
+			for range 5 {
+				calls = append(calls, w.StartAcquire(t.Context(), l, "exports", time.Minute, redlock.Permits(5),
+					redlock.Wait(0)))
+			}
+			time.Sleep(time.Second)
+			return calls
+		}
+		begin := time.Now()
+		holders, waiters := ask(a), ask(b)
+		released := time.Now()
+		for _, h := range holders {
+			k := h.Granted(t)
+			require.Less(t, h.At.Sub(begin), 2*trip+trip/2)
+			go func() { _ = k.Release(t.Context()) }()
+		}
+		for _, next := range waiters {
+			next.Granted(t)
+			require.Less(t, next.At.Sub(released), 3*trip+trip/2, "the release itself takes one")
+		}
+	})
+}
+
+func TestReleaseWakesTheFirstWaiterThatCanUseThePermit(t *testing.T) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		locks := holdPermits(w, l, 3)
+		var waiters []*world.Acquiring
+		for _, n := range []int{1, 2, 3, 3, 3} {
+			waiters = append(waiters, w.StartWaiting(w.Open(world.Patient), "exports", redlock.Permits(n)))
+		}
+		for _, step := range []struct{ permit, waiter int }{{2, 2}, {1, 1}, {1, 3}, {2, 4}, {0, 0}} {
+			require.Positive(t, w.GateOf(l, "exports").Server().TTL(listName("exports")))
+			require.NoError(t, locks[step.permit].Release(t.Context()))
+			time.Sleep(world.HandoverTime)
+			require.True(t, waiters[step.waiter].IsOver(), "%+v", step)
+			locks[step.permit] = waiters[step.waiter].Granted(t)
+			require.Equal(t, step.permit, locks[step.permit].Permit())
+		}
+	})
+}
+
+func TestWaiterThatCannotUseItsPermitWakesTheNext(t *testing.T) {
+	const trip = 10 * time.Millisecond
+	for name, keys := range map[string][]string{"gives up in its round": {"exports"}, "needs another key": {"exports", "x"}} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l, first := w.Open(), w.Open(world.Patient)
+				locks := holdPermits(w, l, 2)
+				w.Hold(l, "x", time.Minute/2, redlock.Permits(2))
+				w.Hold(l, "x", time.Minute/2, redlock.Permits(2))
+				ctx, giveUp := context.WithCancel(t.Context())
+				defer giveUp()
+				go func() { _, _ = first.AcquireAll(ctx, keys, time.Minute, redlock.Permits(2), redlock.WaitForever()) }()
+				time.Sleep(trip)
+				second := w.StartWaiting(w.Open(world.Patient), "exports", redlock.Permits(2))
+				for _, f := range w.Nodes {
+					f.Delay(trip)
+				}
+				if len(keys) == 1 {
+					time.AfterFunc(2*trip+trip/2, giveUp)
+				}
+				require.NoError(t, locks[1].Release(t.Context()))
+				time.Sleep(10 * trip)
+				require.True(t, second.IsOver())
+			})
+		})
+	}
+}
+
+func TestFreePermitIsGrantedWhateverTheGateDoes(t *testing.T) {
+	for name, spoil := range map[string]func(gate *world.Node){
+		"hangs":    func(gate *world.Node) { gate.Hang() },
+		"is down":  func(gate *world.Node) { gate.Stop() },
+		"restarts": func(gate *world.Node) { gate.Stop(); gate.StartEmpty(); time.Sleep(time.Second) },
+		"forgets":  func(gate *world.Node) { gate.Server().FlushAll() },
+		"has only a dead token": func(gate *world.Node) {
+			gate.Server().FlushAll()
+			_ = gate.Server().Set(wire.PermitName("exports", 3), newToken("dead"))
+		},
+		"keeps a dead token": func(gate *world.Node) {
+			_ = gate.Server().Set(wire.PermitName("exports", 3), newToken("dead"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 5, func(t *testing.T, w *world.World) {
+				l, other := w.Open(), w.Open()
+				require.NoError(t, holdPermits(w, l, 5)[3].Release(t.Context()))
+				time.Sleep(world.HandoverTime)
+				spoil(w.GateOf(l, "exports"))
+				k := w.Hold(other, "exports", time.Minute, redlock.Permits(5))
+				require.Equal(t, 3, k.Permit())
+				_, err := other.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(5))
+				require.ErrorIs(t, err, redlock.ErrHeld)
+
+				next := w.StartWaiting(l, "exports", redlock.Permits(5))
+				time.Sleep(time.Second)
+				require.NoError(t, k.Release(t.Context()))
+				time.Sleep(askAllPeriod + backoffStep)
+				require.True(t, next.IsOver())
+				require.Equal(t, 3, next.Granted(t).Permit())
+				w.RequireNoWaiters("exports")
+			})
+		})
+	}
+}
+
+func TestGateThatForgotTheHoldersChoosesAgainInTheSameAttempt(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, k := w.Open(), holdPermits(w, w.Open(), 5)[3]
+		w.GateOf(l, "exports").Server().FlushAll()
+		const times = 6 // its first choice may be right by chance
+		for range times {
+			require.NoError(t, k.Release(t.Context()))
+			time.Sleep(world.HandoverTime)
+			k = w.Hold(l, "exports", time.Minute, redlock.Permits(5))
+		}
+		require.EqualValues(t, times, l.Stats().Attempts)
+	})
+}
+
+func TestGateWithoutAVoteKeepsWaitersForPermitsInOrder(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.GateOf(w.Open(), "exports").RestartEmpty()
+		k := holdPermits(w, w.Open(), 2)[1]
+		var waiters []*world.Acquiring
+		for range 4 {
+			waiters = append(waiters, w.StartWaiting(w.Open(world.Patient), "exports", redlock.Permits(2)))
+		}
+		for i, next := range waiters {
+			require.NoError(t, k.Release(t.Context()))
+			time.Sleep(world.HandoverTime)
+			require.True(t, next.IsOver(), "waiter %d", i)
+			k = next.Granted(t)
+		}
+	})
+}
+
+func TestSilentGatesKeepNoPermit(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		world.Run(t, nodes, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			for _, f := range w.Nodes {
+				f.Hang()
+			}
+			_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(9))
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			for _, f := range w.Nodes {
+				f.Resume()
+			}
+			time.Sleep(5 * time.Second)
+			for i := range 9 {
+				w.RequireNoKey(wire.PermitName("exports", i))
+			}
+		})
+	}
+}
+
+func TestCallersThatAskAtOnceGetAllPermits(t *testing.T) {
+	for down := range 3 {
+		world.Run(t, 5, func(t *testing.T, w *world.World) {
+			for _, f := range w.Nodes[:down] {
+				f.Stop()
+			}
+			lockers := []*redlock.Locker{w.Open(), w.Open(), w.Open(), w.Open()}
+			got := make(chan int, 20)
+			var callers sync.WaitGroup
+			for i := range cap(got) {
+				callers.Go(func() {
+					if k, err := lockers[i%4].TryAcquire(t.Context(), "exports", time.Minute,
+						redlock.Permits(5)); err == nil {
+						got <- k.Permit()
+					}
+				})
+			}
+			callers.Wait()
+			require.Len(t, got, 5)
+			require.ElementsMatch(t, []int{0, 1, 2, 3, 4}, []int{<-got, <-got, <-got, <-got, <-got})
+		})
+	}
+}
+
+func TestPermitsAreResumedRestoredAndKeptForMinHold(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, heir := w.Open(), w.Open()
+		locks := holdPermits(w, l, 3, redlock.MinHold(30*time.Second))
+		k, err := heir.Resume(t.Context(), "exports", locks[2].Token(), time.Minute, redlock.Permits(3))
+		require.NoError(t, err)
+		require.Equal(t, 2, k.Permit())
+		_, err = heir.Resume(t.Context(), "exports", locks[2].Token(), time.Minute, redlock.Permits(3))
+		require.ErrorIs(t, err, redlock.ErrLost)
+		require.ErrorIs(t, locks[2].Renew(t.Context(), time.Minute), redlock.ErrLost)
+		require.NoError(t, locks[1].Release(t.Context()))
+
+		for _, f := range w.Nodes {
+			f.Stop()
+		}
+		_, err = heir.Resume(t.Context(), "exports", k.Token(), time.Minute, redlock.Permits(3))
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		for _, f := range w.Nodes {
+			f.StartEmpty()
+		}
+		_, err = w.Open().TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(3))
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		time.Sleep(30 * time.Second)
+		require.Equal(t, 1, w.Hold(l, "exports", time.Minute, redlock.Permits(3)).Permit())
+	})
+}
+
+func TestSeveralKeysHaveTheSamePermit(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
+		w.Hold(l, "a", time.Minute)
+		locks := holdPermits(w, l, 2)
+		require.NoError(t, locks[0].Release(t.Context()))
+		time.AfterFunc(100*time.Millisecond, func() { _ = locks[1].Release(t.Context()) })
+		k, err := l.AcquireAll(t.Context(), []string{"exports", "a"}, time.Minute, redlock.Permits(2),
+			redlock.Wait(time.Second))
+		require.NoError(t, err)
+		require.Equal(t, []string{"exports", "a"}, k.Keys())
+		time.Sleep(world.HandoverTime)
+		for _, key := range k.Keys() {
+			require.Equal(t, 3, w.Count(wire.PermitName(key, k.Permit()), k.Token()))
+		}
+	})
+}

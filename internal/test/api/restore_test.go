@@ -1,0 +1,438 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// refusedToNewProcesses starts a process every 20 ms for d, or 20 in all if d is long.
+// None of them may get the key.
+func refusedToNewProcesses(w *world.World, key string, ttl, d time.Duration) {
+	var calls []<-chan error
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(max(20*time.Millisecond, d/20)) {
+		l := w.OpenNow()
+		calls = append(calls, world.Go(func() error {
+			defer func() { _ = l.Close() }()
+			_, err := l.TryAcquire(w.T.Context(), key, ttl)
+			return err
+		}))
+	}
+	for _, call := range calls {
+		require.ErrorIs(w.T, <-call, redlock.ErrNotAcquired)
+	}
+}
+
+// RESTART_RUNS=1000 tries each combination many times.
+func TestCommonRestartCostsNoLockAndGrantsNoneTwice(t *testing.T) {
+	const ttl = 30 * time.Second
+	runs, _ := strconv.Atoi(os.Getenv("RESTART_RUNS"))
+	for run := range max(16, runs) {
+		nodes, down := 3+run%2*2, []time.Duration{0, 700, 3000, 10000}[run/2%4]*time.Millisecond
+		opts := [][]redlock.AcquireOption{nil, {redlock.AutoRenew()}}[run/8%2]
+		if runs == 0 && run%5 != 0 {
+			continue
+		}
+		t.Run(fmt.Sprint(run), func(t *testing.T) {
+			world.Run(t, nodes, func(t *testing.T, w *world.World) {
+				random := rand.New(rand.NewPCG(uint64(run), 0))
+				k, idle := w.Hold(w.Open(), "orders", ttl, opts...), w.Open()
+				time.Sleep(time.Duration(random.Int64N(int64(14 * time.Second))))
+				w.Each((*world.Node).Stop)
+				time.Sleep(down)
+				w.Each(func(f *world.Node) {
+					time.Sleep(time.Duration(random.Int64N(int64(50 * time.Millisecond))))
+					f.StartEmpty()
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				defer cancel()
+				fresh := w.OpenNow()
+				byNew := world.Go(func() error { _, err := fresh.TryAcquire(ctx, "free", ttl); return err })
+				byOld := world.Go(func() error { _, err := idle.Acquire(ctx, "vacant", ttl); return err })
+				refusedToNewProcesses(w, "orders", ttl, 2200*time.Millisecond)
+				require.NoError(t, <-byNew)
+				require.NoError(t, <-byOld)
+				require.Equal(t, nodes, w.Count("orders", k.Token()))
+				require.NoError(t, k.Renew(t.Context(), ttl))
+			})
+		})
+	}
+}
+
+func TestRollingRestartCostsNoLockAndTellsWhenFreeKeysAreGranted(t *testing.T) {
+	for _, opts := range [][]redlock.AcquireOption{nil, {redlock.AutoRenew()}} {
+		for _, nodes := range []int{3, 5} {
+			world.Run(t, nodes, func(t *testing.T, w *world.World) {
+				k := w.Hold(w.Open(), "orders", time.Minute, opts...)
+				w.Each(func(f *world.Node) {
+					f.RestartEmpty()
+					refusedToNewProcesses(w, "orders", time.Minute, 40*time.Millisecond)
+					time.Sleep(7 * time.Second)
+				})
+				require.NoError(t, k.Renew(t.Context(), time.Minute))
+				l := w.Open()
+				_, err := l.TryAcquire(t.Context(), "free", time.Minute)
+				var text string
+				_, scanned := fmt.Sscanf(err.Error(), `redlock: acquire "free": no quorum for %s`, &text)
+				require.NoError(t, scanned, err)
+				wait, err := time.ParseDuration(text[:len(text)-1])
+				require.NoError(t, err)
+				time.Sleep(wait - 100*time.Millisecond)
+				_, err = l.TryAcquire(t.Context(), "free", time.Minute)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				time.Sleep(200 * time.Millisecond)
+				w.Hold(l, "free", time.Minute)
+			})
+		}
+	}
+}
+
+func TestFirstCallIsServedByNodesOfEveryAge(t *testing.T) {
+	for _, nodes := range []int{1, 3, 5} {
+		world.Run(t, nodes, func(t *testing.T, w *world.World) {
+			for _, age := range []time.Duration{0, 500, 1000, 2000, 2500, 3000, 6000, 10000} {
+				for _, ttl := range []time.Duration{100, 1000, 2000, 5000, 60000} {
+					w.Each(func(f *world.Node) { f.StartedAgo(age * time.Millisecond) })
+					l, begin := w.OpenNow(), time.Now()
+					require.NoError(t, w.Hold(l, "orders", ttl*time.Millisecond).Release(t.Context()))
+					require.Less(t, time.Since(begin), min(2*time.Second, ttl*1020*time.Microsecond)+50*time.Millisecond)
+					require.NoError(t, l.Close())
+				}
+			}
+		})
+	}
+}
+
+func TestWaitLimitCountsFromTheFirstVotesOfANewDeployment(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Each((*world.Node).RestartEmpty)
+		lockers := []*redlock.Locker{w.OpenNow(), w.OpenNow()}
+		var calls []<-chan error
+		for i := range 6 {
+			calls = append(calls, world.Go(func() error {
+				return lockers[i%2].Do(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
+					time.Sleep(20 * time.Millisecond)
+					return nil
+				})
+			}))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := lockers[0].TryAcquire(ctx, "stock", time.Minute)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		for _, call := range calls {
+			require.NoError(t, <-call)
+		}
+	})
+}
+
+func TestCallsRightAfterARestartSucceed(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", time.Minute)
+		for _, call := range []func() error{
+			func() error { return k.Renew(t.Context(), time.Minute) },
+			func() error { return k.Release(t.Context()) },
+		} {
+			time.Sleep(5 * time.Second)
+			w.Each((*world.Node).RestartEmpty)
+			require.NoError(t, call())
+		}
+		time.Sleep(time.Second)
+		w.RequireNoKey("orders")
+		require.Zero(t, l.Stats().RenewFailed)
+	})
+}
+
+func TestKeyThatVanishesAfterItsRestoreIsLost(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		time.Sleep(time.Second)
+		w.Each((*world.Node).RestartEmpty)
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) { f.Server().FlushAll() })
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrLost)
+	})
+}
+
+// openBehind makes a locker whose dials fail while cut is set.
+func openBehind(w *world.World, cut *atomic.Bool) *redlock.Locker {
+	var clients []redis.UniversalClient
+	for _, f := range w.Nodes {
+		c := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if cut.Load() {
+				return nil, syscall.ENETUNREACH
+			}
+			return f.Dial(ctx, network, addr)
+		}})
+		w.T.Cleanup(func() { _ = c.Close() })
+		clients = append(clients, c)
+	}
+	l, err := redlock.New(clients)
+	require.NoError(w.T, err)
+	w.CloseAtEnd(l)
+	return l
+}
+
+func TestLateRestoreLosesTheLockOnlyAfterACommonRestart(t *testing.T) {
+	for restarted, want := range map[int]error{2: nil, 3: redlock.ErrLost} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			var cut atomic.Bool
+			k := w.Hold(openBehind(w, &cut), "orders", time.Minute)
+			time.Sleep(time.Second)
+			cut.Store(true)
+			for _, f := range w.Nodes[:restarted] {
+				f.RestartEmpty()
+			}
+			time.Sleep(2100 * time.Millisecond)
+			cut.Store(false)
+			time.Sleep(300 * time.Millisecond)
+			require.ErrorIs(t, k.Err(), want)
+		})
+	}
+}
+
+func TestRestartLongAgoCostsALockerThatWasCutOffNothing(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var cut atomic.Bool
+		l := openBehind(w, &cut)
+		time.Sleep(time.Second)
+		cut.Store(true)
+		w.Each(func(f *world.Node) { f.RestartEmpty(); time.Sleep(15 * time.Second) })
+		cut.Store(false)
+		time.Sleep(time.Second)
+		w.Hold(l, "orders", 10*time.Second)
+	})
+}
+
+func TestRestoreNeverOverwritesAndIsOwedUntilDone(t *testing.T) {
+	for stays, want := range map[time.Duration]error{time.Second: nil, time.Minute: redlock.ErrLost} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			k := w.Hold(w.Open(), "orders", time.Minute)
+			time.Sleep(time.Second)
+			w.Each(func(f *world.Node) { f.RestartEmpty(); f.Store("orders", "from the disk", stays) })
+			time.Sleep(900 * time.Millisecond)
+			require.Equal(t, 3, w.Count("orders", "from the disk"))
+			time.Sleep(1300 * time.Millisecond)
+			require.ErrorIs(t, k.Err(), want)
+			require.Equal(t, want == nil, w.Count("orders", k.Token()) == 3)
+		})
+	}
+}
+
+func TestRestoreThatArrivesAfterTheReleaseIsUndone(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k, f := w.Hold(w.Open(), "orders", time.Minute), w.Nodes[0]
+		time.Sleep(1100 * time.Millisecond)
+		f.RestartEmpty()
+		f.Fail(func(string) string { return "OOM" })
+		time.Sleep(20 * time.Millisecond)
+		f.Fail(nil)
+		f.Up.Delay(300 * time.Millisecond) // for the next try
+		time.Sleep(30 * time.Millisecond)
+		f.Up.Delay(0)
+		time.Sleep(120 * time.Millisecond)
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(200 * time.Millisecond)
+		require.Equal(t, k.Token(), f.Value("orders"), "the late command")
+		time.Sleep(time.Second)
+		w.RequireNoKey("orders")
+	})
+}
+
+// The restore is for the old until, so the vote must not give the lock a new one.
+func TestVoteOfARenewalEndsWithItsConnection(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", 10*time.Second)
+		w.Nodes[2].Stop()
+		time.Sleep(1100 * time.Millisecond)
+		w.Nodes[1].Delay(40 * time.Millisecond)
+		time.AfterFunc(5*time.Millisecond, w.Nodes[0].RestartEmpty)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		require.Greater(t, w.Nodes[0].TTL("orders"), k.Validity())
+	})
+}
+
+func TestFormerHandleDoesNotWinItsKeyBackByRestarts(t *testing.T) {
+	for _, apart := range []time.Duration{0, 7 * time.Second} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			former := w.Hold(w.Open(), "orders", time.Minute)
+			var cut atomic.Bool
+			heir, err := openBehind(w, &cut).Resume(t.Context(), "orders", former.Token(), time.Minute)
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+			cut.Store(true) // the former handle comes first
+			time.AfterFunc(300*time.Millisecond, func() { cut.Store(false) })
+			w.Each(func(f *world.Node) { f.RestartEmpty(); time.Sleep(apart) })
+			time.Sleep(3 * time.Second)
+			require.Equal(t, 3, w.Count("orders", heir.Token()))
+			require.NoError(t, heir.Err())
+			if apart > 0 {
+				require.ErrorIs(t, former.Err(), redlock.ErrLost)
+			}
+		})
+	}
+}
+
+func TestHolderNoticesARestartBehindAProxyThatKeepsItsConnection(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) {
+			f.Server().FlushAll()
+			f.SetRunID("behind " + f.Addr)
+			f.StartedAgo(0)
+		})
+		time.Sleep(600 * time.Millisecond)
+		require.Equal(t, 3, w.Count("orders", k.Token()))
+	})
+}
+
+func TestGateWithoutAVoteStillWakesWaiters(t *testing.T) {
+	for i := range 3 {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			w.Nodes[i].RestartEmpty()
+			k := w.Hold(w.Open(), "orders", time.Minute)
+			next := w.StartWaiting(w.Open(), "orders")
+			time.Sleep(3 * time.Second)
+			free := time.Now()
+			require.NoError(t, k.Release(t.Context()))
+			next.Granted(t)
+			require.Less(t, next.At.Sub(free), world.HandoverTime)
+			require.Empty(t, w.Nodes[i].Commands("SET orders"))
+		})
+	}
+}
+
+func TestNodesReplacedOneByOneCostNoLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", 20*time.Second, redlock.AutoRenew())
+		for _, f := range w.Nodes[:2] {
+			time.Sleep(time.Second)
+			f.Stop()
+			f.StartEmpty()
+			f.StartedAgo(time.Minute) // the successor was started before the switch
+			time.Sleep(2 * time.Minute)
+			require.NoError(t, k.Err())
+		}
+	})
+}
+
+func TestFormerHandleKeepsNothingForItsMinHold(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		former := w.Hold(w.Open(), "orders", time.Minute, redlock.MinHold(time.Minute))
+		var cut atomic.Bool
+		heir, err := openBehind(w, &cut).Resume(t.Context(), "orders", former.Token(), time.Minute)
+		require.NoError(t, err)
+		require.ErrorIs(t, former.Release(t.Context()), redlock.ErrLost)
+		time.Sleep(time.Second)
+		cut.Store(true)
+		w.Each((*world.Node).RestartEmpty)
+		time.Sleep(50 * time.Millisecond)
+		cut.Store(false)
+		time.Sleep(3 * time.Second)
+		require.NoError(t, heir.Err())
+	})
+}
+
+func TestKeyReleasedByAnotherHandleIsNotRestored(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		first := w.Hold(l, "orders", time.Minute)
+		second, err := l.Resume(t.Context(), "orders", first.Token(), time.Minute, redlock.KeepToken())
+		require.NoError(t, err)
+		require.NoError(t, second.Release(t.Context()))
+		time.Sleep(time.Second)
+		w.Each((*world.Node).RestartEmpty)
+		time.Sleep(3 * time.Second)
+		w.RequireNoKey("orders")
+	})
+}
+
+func TestLateRestoreIsALossWhileTheRestartMayHaveBeenCommon(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var cut atomic.Bool
+		k := w.Hold(openBehind(w, &cut), "orders", time.Minute)
+		time.Sleep(time.Second)
+		cut.Store(true)
+		w.Each((*world.Node).RestartEmpty)
+		require.NoError(t, w.Hold(w.Open(), "orders", time.Minute).Release(t.Context()))
+		w.Nodes[2].Stop()
+		cut.Store(false)
+		time.Sleep(time.Second)
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrLost, "another client has held it")
+	})
+}
+
+func TestFormerHandleWithAutoRenewEndsInARollingRestart(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		former := w.Hold(w.Open(), "orders", time.Minute, redlock.AutoRenew())
+		heir, err := w.Open().Resume(t.Context(), "orders", former.Token(), time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, heir.Release(t.Context()))
+		w.Each(func(f *world.Node) { time.Sleep(7 * time.Second); f.RestartEmpty() })
+		time.Sleep(3 * time.Minute)
+		require.ErrorIs(t, former.Err(), redlock.ErrLost)
+	})
+}
+
+// The obstacle goes between two tries of the restore, at about the time when the nodes begin to vote.
+func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
+	for name, obstruct := range map[string]func(f *world.Node, d time.Duration){
+		"a former holder's token": func(f *world.Node, d time.Duration) { f.Store("job", newToken("former"), d) },
+		"a full node": func(f *world.Node, d time.Duration) {
+			end := time.Now().Add(d)
+			f.Fail(func(command string) string {
+				if strings.HasPrefix(command, "SET job") && time.Now().Before(end) {
+					return "OOM command not allowed"
+				}
+				return ""
+			})
+		},
+	} {
+		for d := 900 * time.Millisecond; d < 2300*time.Millisecond; d += 37 * time.Millisecond {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				k, rival := w.Hold(w.Open(), "job", 20*time.Second, redlock.AutoRenew()), w.Open()
+				time.Sleep(time.Second)
+				w.Each(func(f *world.Node) { f.RestartEmpty(); obstruct(f, d) })
+				time.Sleep(d)
+				if _, err := rival.TryAcquire(t.Context(), "job", 20*time.Second); err == nil {
+					require.ErrorIs(t, k.Err(), redlock.ErrLost, "%s for %v", name, d)
+				}
+				if d < 1300*time.Millisecond {
+					require.NoError(t, k.Err(), "%s for %v", name, d)
+				}
+			})
+		}
+	}
+}
+
+func TestALockWhoseRestoreWasRefusedEndsWithoutAnotherAnswer(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var cut atomic.Bool
+		k := w.Hold(openBehind(w, &cut), "job", time.Minute)
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) { f.RestartEmpty(); f.Store("job", newToken("former"), time.Second) })
+		rival := w.Open()
+		time.Sleep(500 * time.Millisecond)
+		cut.Store(true)
+		w.Each((*world.Node).Cut)
+		time.Sleep(time.Second)
+		w.Hold(rival, "job", time.Minute)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}
