@@ -5,9 +5,8 @@ BENCH    ?= -spawn 5 -c 64 -d 10s
 PEERS    ?=
 SEEDS    ?= 10000
 FOR      ?= 10m
-ONLY     ?=
 
-.PHONY: check lint test race contrib windows fuzz bench peers sim controls mutants soak model
+.PHONY: check lint test race contrib windows fuzz bench peers sim controls soak model
 
 # Everything that CI does.
 check:
@@ -59,10 +58,6 @@ sim:
 # All negative controls of the simulator.
 controls:
 	SIM_CONTROLS=all go test -count=1 -timeout 30m -run TestBrokenLibrariesAreFoundOut ./internal/test/sim
-
-# Small changes of the library, which the tests must notice; ONLY=lock.go chooses by number, file or folder.
-mutants:
-	SIM_MUTANTS=1 go test -count=1 -timeout 0 -cpu 1 -parallel 2 -v -run '^TestMutants$$/$(subst /,.,$(ONLY))' ./internal/test/sim
 
 # The models of the protocol, with more restarts and finer ticks than in CI.
 model:

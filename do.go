@@ -29,7 +29,7 @@ func (l *Locker) Do(
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
 ) error {
 	if l.enter() { // so that Close waits for fn and the release
-		defer l.leave()
+		defer l.nodes.Leave()
 	}
 	k, err := l.Acquire(ctx, key, ttl, append(slices.Clip(opts), AutoRenew())...)
 	if err != nil {
@@ -50,7 +50,7 @@ func (l *Locker) TryDo(
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
 ) error {
 	if l.enter() { // so that Close waits for fn and the release
-		defer l.leave()
+		defer l.nodes.Leave()
 	}
 	k, err := l.TryAcquire(ctx, key, ttl, append(slices.Clip(opts), AutoRenew())...)
 	if err != nil {
@@ -61,14 +61,10 @@ func (l *Locker) TryDo(
 
 // work calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.
 func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (lost, err error) {
-	k.mu.Lock()
-	k.shutdown = ctx.Done()
-	k.mu.Unlock()
+	k.lease.LingerAfter(ctx.Done())
 	defer func() {
 		_ = k.Release(ctx) // fn may have made the first call
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		lost = cmp.Or(lost, k.lostBefore)
+		lost = cmp.Or(lost, k.lease.LossAtRelease())
 	}()
 	inner, cancel := k.Context(ctx)
 	defer cancel()
@@ -92,3 +88,120 @@ func outcome(lost, err error) error {
 	}
 	return err
 }
+
+// Lead runs fn each time this process becomes the leader, that is the holder of key. After a loss
+// it tries again, until ctx ends.
+//
+// It waits for the key in order of arrival, without a limit, and through outages; pass OnWait to
+// learn why it waits. Then it runs fn and renews the lock in the background. When fn returns, Lead
+// releases the lock, and the next process leads one round trip later.
+//
+// The context of fn ends with the lock and with ctx. Then fn should return, because somebody else
+// may lead after a loss. Lead waits for fn, so one call never runs fn twice at the same time. After
+// a loss it drops fn's result. It lets others go first for the base delay of WithBackoff, and then
+// waits for the key again.
+//
+// If the leader crashes, there is no leader for at most ttl and one second. This assumes the
+// default back-off, and answers from a quorum of nodes.
+//
+// Lead returns when
+//   - ctx ends: nil, because that is the normal shutdown. The lock has been released. If fn then
+//     fails with anything but ctx's error or cause, Lead returns that error;
+//   - fn returns before its context ends: fn's result as from Do, so ErrLost if the release finds a loss;
+//   - the Locker is closed: ErrClosed, with ErrLost if fn was running;
+//   - an argument is out of range. Wait is refused, because Lead waits until ctx ends.
+//
+// As with Do, an unconfirmed release is not an error of the call. If fn panics, the lock is released
+// and the panic continues. MinHold delays the next leader.
+//
+// With MaxHold, leaders take turns. The context of fn ends about ttl/3 before the lock does, and if
+// fn returns in that time, the lock is released and not lost. Lead drops fn's result and waits again.
+func (l *Locker) Lead(
+	ctx context.Context, key string, ttl time.Duration,
+	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
+) error {
+	if l.isZero() {
+		return errNoLocker
+	}
+	given, err := l.cfg.forAcquire(ttl, opts)
+	if err != nil {
+		return err
+	}
+	if given.waitSet {
+		return errors.New("redlock: Wait: Lead waits until its ctx ends")
+	}
+	if l.enter() { // so that Close waits for fn and the release
+		defer l.nodes.Leave()
+	}
+	opts = append([]AcquireOption{AutoRenew(), WaitForever()}, opts...)
+	for {
+		lock, err := l.Acquire(endless{ctx}, key, ttl, opts...)
+		if err != nil {
+			if ctx.Err() != nil && errors.Is(err, ErrNotAcquired) {
+				return nil
+			}
+			return err
+		}
+		if again, err := lock.serveTerm(ctx, ttl, given.maxHold, fn); !again {
+			return err
+		}
+		select {
+		case <-time.After(l.cfg.backoffBase): // the release has woken others, and they go first
+		case <-ctx.Done():
+		case <-l.nodes.Context().Done():
+		}
+	}
+}
+
+var errTermOver = errors.New("redlock: the leader's MaxHold is about to end")
+
+// serveTerm runs fn once and releases the lock. Unless Lead should wait for the key again, err is its result.
+func (k *Lock) serveTerm(
+	ctx context.Context, ttl, maxHold time.Duration, fn func(ctx context.Context, lock *Lock) error,
+) (again bool, err error) {
+	interrupted := false // by a loss or by MaxHold, so fn's result says nothing about its work
+	lost, err := k.work(ctx, func(ctx context.Context, k *Lock) error {
+		term, endTerm := context.WithCancelCause(ctx)
+		defer endTerm(nil)
+		if maxHold > 0 {
+			ttl = ttl.Truncate(time.Millisecond)
+			allowance := k.locker.cfg.drift.Allowance(ttl)
+			notice := (ttl - allowance) / 3
+			end := k.lease.Start().Add(maxHold - allowance - notice)
+			timer := time.AfterFunc(end.Left(k.locker.nodes.Now()), func() { endTerm(errTermOver) })
+			defer timer.Stop()
+		}
+		err := fn(term, k)
+		interrupted = errors.Is(k.Err(), ErrLost) || context.Cause(term) == errTermOver
+		return err
+	})
+	switch {
+	case ctx.Err() != nil && (interrupted || err == nil || isShutdown(ctx, err)):
+		return false, nil
+	case errors.Is(lost, ErrClosed):
+		return false, lost
+	case interrupted:
+		return true, nil
+	}
+	return false, outcome(lost, err)
+}
+
+// isShutdown reports whether err says only that ctx has ended. errors.Is alone would also accept a
+// real failure that is joined with ctx's error.
+func isShutdown(ctx context.Context, err error) bool {
+	cause := context.Cause(ctx)
+	for e := err; e != nil && !errors.Is(cause, e); e = errors.Unwrap(e) {
+		switch e := e.(type) {
+		case *QuorumError: // its class is a result of its cause
+		case interface{ Unwrap() []error }:
+			return !slices.ContainsFunc(e.Unwrap(), func(part error) bool { return !isShutdown(ctx, part) })
+		}
+	}
+	return errors.Is(err, ctx.Err()) || errors.Is(err, cause)
+}
+
+// endless hides the deadline of a ctx, so Acquire waits until ctx ends. If the machine was
+// suspended, Acquire would find the deadline over before ctx ends.
+type endless struct{ context.Context }
+
+func (endless) Deadline() (deadline time.Time, ok bool) { return time.Time{}, false }

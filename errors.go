@@ -9,7 +9,9 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
-	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/round"
 )
 
 // Classes of errors, for errors.Is. If the error came from a round over the nodes, errors.As finds
@@ -34,14 +36,14 @@ var (
 	// out, a quorum no longer holds the token, or the Locker was closed. Your work may overlap with
 	// the work of another holder. If an outage caused the loss, the error is not an ErrNoQuorum, but
 	// the *QuorumError in it is.
-	ErrLost = errors.New("lock lost")
+	ErrLost = lease.ErrLost
 
 	// ErrReleased means that Release was called before. A Lock that was never acquired returns it
 	// too.
-	ErrReleased = errors.New("lock released")
+	ErrReleased = lease.ErrReleased
 
 	// ErrClosed means that the Locker was closed.
-	ErrClosed = errors.New("locker closed")
+	ErrClosed = nodeset.ErrClosed
 )
 
 // kind is an error class within a wider class.
@@ -88,31 +90,6 @@ var errAwaited error = &kind{"the key is held or awaited by this process", ErrHe
 // errNoLocker is the error of a zero Locker.
 var errNoLocker = fmt.Errorf("redlock: a Locker that was not made by Open or New: %w", ErrClosed)
 
-// Reasons why a node did not grant, which the text of a QuorumError groups.
-var (
-	errOtherToken = errors.New("holds another token")
-	errMissing    = errors.New("did not have the key")
-	errUnheard    = errors.New("not heard before the decision")
-	errUnasked    = errors.New("not asked before the decision") // the gate came first
-)
-
-// withheldError is the reason why the restart guard gives a node no vote.
-type withheldError struct{ error }
-
-// timeoutError is the failure of a node that was silent for so long.
-type timeoutError time.Duration
-
-func (e timeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
-
-// The operations, as QuorumError.Op names them.
-const (
-	opAcquire = "acquire"
-	opResume  = "resume"
-	opRenew   = "renew"
-	opRelease = "release"
-	opInspect = "inspect"
-)
-
 // QuorumError says why a round over the nodes failed. errors.Is and errors.As find its class and
 // its cause. They do not find the errors of single nodes: look for these in Nodes.
 type QuorumError struct {
@@ -124,12 +101,9 @@ type QuorumError struct {
 	TTL                      time.Duration // asked for; 0 for inspect, and for release without MinHold
 	Nodes                    []NodeError   // one per configured node, in their order; nil if no node was asked
 
-	gate    *wire.Result  // what the gate said; nil unless an acquire went through it
-	blocked string        // the key that was not free, as stored
-	trip    time.Duration // how long the last round took
-	lasts   time.Duration // how long the restart guard leaves no quorum
-	class   error         // ErrHeld, ErrNoQuorum, ErrLost …
-	cause   error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
+	lasts time.Duration // how long the restart guard leaves no quorum
+	class error         // ErrHeld, ErrNoQuorum, ErrLost …
+	cause error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 }
 
 // NodeError is the outcome of one node. If Err is nil, the node granted.
@@ -141,36 +115,25 @@ type NodeError struct {
 func (e NodeError) Error() string { return fmt.Sprintf("%s: %v", e.Node, e.Err) }
 func (e NodeError) Unwrap() error { return e.Err }
 
-// after returns a copy of e with the elapsed time of a whole call of several attempts. If cause is
-// not nil, it ended the call.
-func (e *QuorumError) after(elapsed time.Duration, cause error) *QuorumError {
-	last := *e
-	last.Elapsed = elapsed
-	if cause != nil {
-		last.cause = cause
+// quorumError returns a failure as users get it. It keeps keys.
+func (l *Locker) quorumError(keys []string, f *lease.Failure) error {
+	e := &QuorumError{
+		Op: string(f.Op), Keys: keys, Quorum: l.nodes.Quorum,
+		Granted: f.Tally.Granted, Refused: f.Tally.Refused, Failed: f.Tally.Failed,
+		Elapsed: f.Elapsed, TTL: f.TTL, lasts: f.QuorumIn, class: classOf(f), cause: f.Cause,
 	}
-	return &last
+	if f.Reasons != nil {
+		e.Nodes = make([]NodeError, len(f.Reasons))
+	}
+	for i, reason := range f.Reasons {
+		e.Nodes[i] = NodeError{Node: l.nodes.Node(i).Name, Err: reason}
+	}
+	return e
 }
 
-// has reports whether a node gave this reason.
-func (e *QuorumError) has(reason error) bool {
-	return slices.ContainsFunc(e.Nodes, func(n NodeError) bool { return n.Err == reason })
-}
-
-func (e *QuorumError) refusedAtGate() bool { return e.gate != nil && e.gate.Outcome == wire.OtherToken }
-
-// isTied reports whether callers may have shared the votes of an attempt. That is so if this caller
-// got some votes, others got some, and together these are a quorum. An attempt is no tie if it came
-// too late, or if something else ended it.
-func (e *QuorumError) isTied() bool {
-	return e.cause == nil && e.Granted > 0 && e.Refused > 0 && e.Granted+e.Refused >= e.Quorum
-}
-
-// as returns a copy with another class.
-func (e *QuorumError) as(class error) *QuorumError {
-	other := *e
-	other.class = class
-	return &other
+// requestError is quorumError for the keys of a request, which belong to the caller.
+func (l *Locker) requestError(q *request, f *lease.Failure) error {
+	return l.quorumError(slices.Clone(q.keys), f)
 }
 
 // Error names the operation, the keys, the reason and every node that refused or failed.
@@ -202,14 +165,14 @@ func (e *QuorumError) reasons() string {
 	var refused, lost, failed, open []string
 	for _, n := range e.Nodes {
 		switch n.Err {
-		case nil, errUnasked:
-		case errUnheard:
+		case nil, round.ErrNotAsked:
+		case round.ErrNotHeard:
 			if (e.class == ErrNoQuorum || e.class == nil) && e.cause != nil {
 				open = append(open, n.Node)
 			}
-		case errOtherToken:
+		case lease.ErrOtherToken:
 			refused = append(refused, n.Node)
-		case errMissing:
+		case lease.ErrMissing:
 			lost = append(lost, n.Error())
 		default:
 			failed = append(failed, n.Error())
@@ -231,7 +194,8 @@ func (e *QuorumError) reasons() string {
 // must not look like the caller's.
 func (e *QuorumError) Unwrap() []error {
 	var errs []error
-	if acquires := e.Op == opAcquire || e.Op == opResume; e.class == ErrNoQuorum && !acquires {
+	acquires := e.Op == string(lease.OpAcquire) || e.Op == string(lease.OpResume)
+	if e.class == ErrNoQuorum && !acquires {
 		errs = append(errs, errUnconfirmed)
 	} else if e.class != nil {
 		errs = append(errs, e.class)
@@ -240,12 +204,4 @@ func (e *QuorumError) Unwrap() []error {
 		errs = append(errs, e.cause)
 	}
 	return errs
-}
-
-// tooLateError is the cause of a failed attempt that a quorum granted too late: its validity was
-// already over.
-type tooLateError struct{ elapsed, ttl time.Duration }
-
-func (e *tooLateError) Error() string {
-	return fmt.Sprintf("answered after %v of a %v ttl", clock.Rounded(e.elapsed), e.ttl)
 }

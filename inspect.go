@@ -1,13 +1,13 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -80,152 +80,50 @@ func (l *Locker) InspectPermits(ctx context.Context, key string, n int) ([]*Stat
 	if !l.enter() {
 		return nil, fmt.Errorf("redlock: inspect %s: %w", keyname.Quote(key), ErrClosed)
 	}
-	defer l.leave()
+	defer l.nodes.Leave()
 
-	start := l.clock()
-	seen, err := l.look(ctx, permitNames(l.cfg.prefix+key, n), l.cfg.nodeTimeout, nil)
+	start := l.nodes.Now()
+	permits, err := l.nodes.Inspect(ctx, wire.PermitNames(l.cfg.prefix+key, n), l.cfg.nodeTimeout, nil)
 	if err != nil {
 		return nil, fmt.Errorf("redlock: inspect %s: %w", keyname.Quote(key), err)
 	}
 	states := make([]*State, n)
-	for permit, s := range seen {
-		states[permit] = stateOf(key, l.quorum, s.readings)
-		for i, n := range l.nodes {
-			states[permit].Nodes[i].Node = n.name
-		}
-		if e := l.shortfall(key, s.readings); e != nil {
-			e.Elapsed, err = l.clock().Since(start), e
+	for permit, readings := range permits {
+		states[permit] = l.stateOf(key, readings)
+		if failure := l.shortfall(readings); failure != nil {
+			failure.Elapsed = l.nodes.Now().Since(start)
+			err = l.quorumError([]string{key}, failure)
 		}
 	}
 	return states, err
 }
 
-// permitNames returns the names of the first n permits of a stored key.
-func permitNames(key string, n int) []string {
-	names := make([]string, n)
-	for i := range names {
-		names[i] = wire.PermitName(key, i)
-	}
-	return names
-}
-
-// sighting is what the nodes have said about one key.
-type sighting struct {
-	readings []wire.Reading // by node
-	open     int
-}
-
-// look asks all nodes who holds the keys. It waits for them until the timeout. If enough is not nil, it
-// is asked after each answer whether to stop, and Close ends the wait too. The error is that of ctx, or
-// ErrClosed.
-func (s *nodeSet) look(
-	ctx context.Context, keys []string, timeout time.Duration, enough func(seen []sighting, latest int) bool,
-) ([]sighting, error) {
-	type arrival struct {
-		key, node int
-		reading   wire.Reading
-	}
-	seen, arrivals := make([]sighting, len(keys)), make(chan arrival, len(keys)*len(s.nodes))
-	for k, key := range keys {
-		seen[k] = sighting{slices.Repeat([]wire.Reading{{Err: timeoutError(timeout)}}, len(s.nodes)), len(s.nodes)}
-		args := wire.InspectArgs(inspectScript, key)
-		for i, n := range s.nodes {
-			n.query(args, s.clock(), func(reply wire.Value, err error) {
-				arrivals <- arrival{k, i, wire.ReadInspection(reply, err)}
-			})
-		}
-	}
-	var closed <-chan struct{}
-	if enough != nil {
-		closed = s.life.Done()
-	}
-	limit := s.pulse.Timer(timeout)
-	defer limit.Stop()
-	for open := cap(arrivals); open > 0; {
-		select {
-		case a := <-arrivals:
-			seen[a.key].readings[a.node] = a.reading
-			seen[a.key].open--
-			if open--; enough != nil && enough(seen, a.key) {
-				return seen, nil
-			}
-		case <-limit.C:
-			if limit.Over() {
-				return seen, nil
-			}
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-closed:
-			return nil, ErrClosed
-		}
-	}
-	return seen, nil
-}
-
-// areHeld reports whether each key is seen to have one token on a quorum within the timeout.
-func (s *nodeSet) areHeld(ctx context.Context, keys []string, timeout time.Duration) bool {
-	held := make(map[int]bool)
-	_, _ = s.look(ctx, keys, timeout, func(seen []sighting, k int) bool {
-		most := len(agreeing(seen[k].readings))
-		if most >= s.quorum {
-			held[k] = true
-		}
-		return len(held) == len(keys) || most+seen[k].open < s.quorum
-	})
-	return len(held) == len(keys)
-}
-
-// agreeing returns the readings with the most common token.
-func agreeing(readings []wire.Reading) (most []wire.Reading) {
-	byToken := make(map[string][]wire.Reading)
-	for _, r := range readings {
-		if r.Holds {
-			if byToken[r.Token] = append(byToken[r.Token], r); len(byToken[r.Token]) > len(most) {
-				most = byToken[r.Token]
-			}
-		}
-	}
-	return most
-}
-
 // stateOf makes the State from the answers of the nodes.
-func stateOf(key string, quorum int, readings []wire.Reading) *State {
-	s := &State{Key: key, Nodes: make([]NodeState, len(readings))}
-	for i, r := range readings {
-		s.Nodes[i] = NodeState{Token: r.Token, TTL: r.Left, Err: r.Err}
+func (l *Locker) stateOf(key string, readings nodeset.Readings) *State {
+	holder := readings.OnQuorum(l.nodes.Quorum)
+	s := &State{
+		Key: key, Held: holder.Holds, Token: holder.Token, Owner: wire.OwnerOf(holder.Token),
+		TTL: holder.Left, Fence: holder.Fence, Nodes: make([]NodeState, l.nodes.Len()),
 	}
-	holders := agreeing(readings)
-	if len(holders) < quorum {
-		return s
+	for i, r := range readings.ByNode {
+		s.Nodes[i] = NodeState{Node: l.nodes.Node(i).Name, Token: r.Token, TTL: r.Left, Err: r.Err}
 	}
-	s.Held, s.Token, s.Owner = true, holders[0].Token, ownerOf(holders[0].Token)
-	slices.SortFunc(holders, func(a, b wire.Reading) int {
-		return cmp.Compare(uint64(b.Left), uint64(a.Left)) // -1 is the longest
-	})
-	s.TTL = holders[quorum-1].Left
-	slices.SortFunc(holders, func(a, b wire.Reading) int { return cmp.Compare(b.Fence, a.Fence) })
-	s.Fence = holders[quorum-1].Fence
 	return s
 }
 
-// shortfall returns the error of an Inspect with answers from fewer than a quorum of nodes, else
+// shortfall returns the failure of an inspection that fewer than a quorum of nodes have answered, and otherwise
 // nil. Every answer counts as a grant, whatever the node holds.
-func (s *nodeSet) shortfall(key string, readings []wire.Reading) *QuorumError {
-	e := &QuorumError{
-		Op: opInspect, Keys: []string{key}, Quorum: s.quorum,
-		Nodes: make([]NodeError, len(s.nodes)), class: ErrNoQuorum,
-	}
-	for i, r := range readings {
-		e.Nodes[i].Node = s.nodes[i].name
-		if r.Answered {
-			e.Granted++
-			continue
-		}
-		e.Failed++
-		e.Nodes[i].Err = r.Err
-	}
-	if e.Granted >= s.quorum {
+func (l *Locker) shortfall(readings nodeset.Readings) *lease.Failure {
+	answered := readings.Answered()
+	if answered >= l.nodes.Quorum {
 		return nil
 	}
-	return e
+	f := &lease.Failure{Op: "inspect", Reasons: make([]error, l.nodes.Len())}
+	f.Tally.Granted, f.Tally.Failed = answered, l.nodes.Len()-answered
+	for i, r := range readings.ByNode {
+		if !r.Answered {
+			f.Reasons[i] = r.Err
+		}
+	}
+	return f
 }

@@ -1,71 +1,191 @@
 package redlock
 
 import (
-	"context"
-	"sync"
-	"sync/atomic"
+	"errors"
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"golang.org/x/sync/errgroup"
 
-	remote "github.com/redlock-go/redlock/internal/node"
-	"github.com/redlock-go/redlock/internal/pacer"
+	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Locker acquires locks on a quorum of its nodes. It is safe for concurrent use. One Locker per
 // process and set of nodes is enough for any number of keys. The zero Locker has no nodes and
 // behaves like a closed one.
 type Locker struct {
-	nodeSet
-
-	workers   errgroup.Group         // one per node, and those of listeners
-	listeners []*remote.Listener     // one per node
-	renewals  *pacer.Renewals[*Lock] // automatic ones
-	own       []*redis.Client        // made by Open, closed by Close
-	end       context.CancelFunc     // of nodeSet.life
-	kept      atomic.Int32           // released locks in held
-	sharing   atomic.Bool            // KeepToken has been used, so a release must look for other handles
-
-	mu      sync.Mutex
-	calls   int                // under way; none is added once closed
-	quiet   chan struct{}      // closed when no calls are left
-	held    map[any]*Lock      // by Lock.id; with the released locks that are within MinHold
-	shared  map[string][]*Lock // those of them with KeepToken, by token
-	watcher *time.Timer        // nil while no locks are held
-	doubted clockStep          // when our clock was last doubted
-
-	closed bool
+	cfg      config
+	nodes    *nodeset.Set
+	leases   *lease.Table   // of the locks that are held
+	lines    *waiting.Lines // of the callers that wait
+	observer *observer
 }
 
-// enter begins a call, and Close waits for its end. It returns false once the Locker is closed.
-func (l *Locker) enter() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed || l.isZero() {
-		return false
+// Open makes a Locker and its own clients, tuned for locks. Each URL names one node:
+//
+//	redis://[user:password@]host[:port][/database]    rediss:// for TLS; valkey:// and valkeys:// are the same
+//	unix://[user:password@]/path/to/socket[?db=number]
+//
+// Open understands the parameters ?db=, ?client_name= and, with TLS, ?skip_verify=. WithTLS sets
+// client certificates and roots. Open does not wait for connections. A node that is down is retried
+// in the background and is not an error.
+//
+// Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
+// same address. Errors show no more of a URL than host and port. Close the Locker to free its
+// connections and goroutines.
+func Open(urls []string, opts ...Option) (*Locker, error) {
+	cfg, err := newConfig(opts)
+	if err != nil {
+		return nil, err
 	}
-	l.calls++
-	return true
+	clientOptions, err := address.Parse(urls, cfg.nodeTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if err := address.WithTLS(clientOptions, cfg.tls); err != nil {
+		return nil, err
+	}
+	endpoints := make([]nodeset.Endpoint, len(clientOptions))
+	for i, o := range clientOptions {
+		endpoints[i] = nodeset.Endpoint{Name: o.Addr, Settings: o}
+	}
+	return newLocker(cfg, endpoints), nil
 }
 
-// leave ends a call begun with enter.
-func (l *Locker) leave() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.calls--
-	if l.closed && l.calls == 0 {
-		close(l.quiet)
+// New makes a Locker over clients that you own, and never closes them. Each client must lead to one
+// independent node. The node timeout limits every round, whatever the client's timeouts and retries
+// are. The client never repeats a lock command.
+//
+// A *redis.Client shows how to reach its server: address, dialer, TLS and credentials. The Locker
+// makes its own connection with these settings, and is as fast as with Open. Hooks of the client do
+// not see that connection, and its settings for pools, retries, caches and its Limiter do not apply.
+// New credentials from a StreamingCredentialsProvider reach the connection at once.
+//
+// Other clients (Ring, ClusterClient, wrappers) do not show their settings. The Locker sends
+// pipelines through them, one at a time for each node. The node may have restarted unnoticed, so
+// every batch of lock commands costs one more question to it. An acquire that takes more than 10 ms
+// costs a second round trip. GuardOff saves both.
+//
+// A panic in a dialer, provider or hook is an error of its node. The exception is code that a Ring or
+// ClusterClient runs on goroutines of its own, where the Locker cannot recover.
+//
+// New fails if there are no clients, if an option is invalid, or if two clients are the same or
+// have the same address. A nil client and a Ring of several servers are refused too. Close the
+// Locker before the clients.
+func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
+	cfg, err := newConfig(opts)
+	if err != nil {
+		return nil, err
 	}
+	if cfg.tls != nil {
+		return nil, errors.New("redlock: WithTLS: clients that are given to New have settings of their own")
+	}
+	names, err := address.NamesOf(clients)
+	if err != nil {
+		return nil, err
+	}
+	endpoints := make([]nodeset.Endpoint, len(clients))
+	for i, c := range clients {
+		endpoints[i] = nodeset.EndpointOf(names[i], c, cfg.nodeTimeout)
+	}
+	return newLocker(cfg, endpoints), nil
 }
 
-// spawn starts a goroutine, and Close waits for its end. It returns false once the Locker is
-// closed.
-func (l *Locker) spawn(f func() error) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.closed {
-		l.workers.Go(f)
+// newLocker joins the layers, and starts the nodes.
+func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
+	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger)}
+	channel := wire.NewToken("redlock")
+	l.lines = waiting.New(cfg.now, cfg.backoffMax, channel,
+		func(key, entry string, gate int) { l.nodes.Node(gate).Withdraw(key, entry) })
+	l.nodes = nodeset.New(nodeset.Config{
+		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout,
+		Guard: guard.Settings{
+			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict,
+			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance,
+		},
+		Scripts: scripts, Channel: channel, Now: cfg.now, Hooks: l.nodeHooks(),
+	}, endpoints)
+	l.leases = lease.NewTable(l.nodes, lease.Config{
+		Drift: cfg.drift, Scripts: scripts, Prefix: cfg.prefix, MinTTL: minTTL, MaxTTL: cfg.longestTTL(),
+		Fencing: cfg.fencing, FenceLife: cfg.fenceLife, WallClock: cfg.wallClock,
+		BackoffBase: cfg.backoffBase, BackoffMax: cfg.backoffMax, Lines: l.lines, Channel: channel,
+		Observer: l.observer, Error: l.quorumError,
+	})
+	l.nodes.Start() // last, because the hooks use the leases
+	return l
+}
+
+// nodeHooks returns what the Locker does about the events of its nodes.
+func (l *Locker) nodeHooks() nodeset.Hooks {
+	o := l.observer
+	hooks := nodeset.Hooks{
+		Started:   func(n *nodeset.Node, run int32) { l.leases.Restore(n, run) },
+		Restarted: o.nodeRestarted,
+		Down: func(n *nodeset.Node, err error) {
+			o.nodeDown(n, err)
+			l.lines.WakeAll(n.Index)
+		},
+		Up:        o.nodeUp,
+		Refusing:  o.nodeRefusing,
+		Duplicate: o.nodeDuplicate,
+		Wake:      l.lines.Wake,
+		Missed:    func(n *nodeset.Node) { l.lines.WakeAll(n.Index) },
+		Polling:   o.nodePolling,
 	}
-	return !l.closed
+	if paid := o.trace.DebtPaid; paid != nil {
+		hooks.Paid = func(n *nodeset.Node, key string) { paid(n.Name, key) }
+	}
+	if done := o.trace.NodeDone; done != nil {
+		hooks.Sent = func(n *nodeset.Node, calls int, elapsed time.Duration, err error) {
+			done(NodeInfo{Node: n.Name, Calls: calls, Elapsed: elapsed, Err: err})
+		}
+	}
+	return hooks
+}
+
+// Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held
+// lock ends as lost: its Err is both ErrLost and ErrClosed. Its key stays for the rest of the TTL,
+// so release locks first if their keys should become free immediately. Close still sends owed
+// releases, and the holds of MinHold, to the nodes that answer.
+//
+// The functions of Do, TryDo and Lead get three node timeouts to return. The lock of one that does is
+// released, and the key of one that does not stays for its TTL. If the ctx of such a call ended before
+// Close, as in a normal shutdown, its lock stays held meanwhile, for a second at most.
+//
+// Close waits for all that, at most four node timeouts. You may call it from a function of Trace;
+// the limit is the same. With clients given to New, a client may still be busy after that time.
+// Then the error names its node. Further calls do nothing.
+func (l *Locker) Close() error {
+	if l.isZero() || !l.nodes.Shutdown() {
+		return nil
+	}
+	begin, timeout := time.Now(), l.cfg.nodeTimeout
+	l.leases.Close(3 * timeout)
+	left := max(timeout, 4*timeout-time.Since(begin)) // a late timer must not take the workers' share
+	return l.nodes.Stop(min(left, 3*timeout))
+}
+
+// enter begins a call that Close waits for, and that must end with l.nodes.Leave. It returns false once the
+// Locker is closed.
+func (l *Locker) enter() bool { return !l.isZero() && l.nodes.Enter() }
+
+func (l *Locker) isZero() bool { return l.nodes == nil }
+
+// The tests of this module reach behind the public API only through these.
+func init() {
+	seam.Scripts = scripts
+	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
+		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })
+	}
+	seam.LayersOf = func(locker any) seam.Layers {
+		l := locker.(*Locker)
+		return seam.Layers{Nodes: l.nodes, Leases: l.leases, Lines: l.lines}
+	}
+	seam.LeaseOf = func(lock any) *lease.Lease { return &lock.(*Lock).lease }
 }

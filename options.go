@@ -3,17 +3,15 @@ package redlock
 import (
 	"cmp"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Option sets up a Locker. Open and New check all options.
@@ -39,8 +37,10 @@ type config struct {
 	trace          Trace
 	logger         *slog.Logger
 	nilArgument    string // the option that was given a nil pointer
-	now            func() clock.Instant
-	wallClock      func() time.Time
+
+	// Only tests replace these.
+	now       func() clock.Instant
+	wallClock func() time.Time
 }
 
 // defaultFenceLife is how long the nodes remember the fence of a key after its last grant or
@@ -62,32 +62,13 @@ func defaultConfig() config {
 	}
 }
 
-func init() {
-	seam.Scripts = allScripts
-	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
-		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })
-	}
-}
-
 func defaultOwner() string {
 	host, err := os.Hostname()
 	if err != nil {
 		host = "unknown"
 	}
-	return allowedOwner(fmt.Sprintf("%s:%d", host, os.Getpid()))
+	return wire.CleanOwner(fmt.Sprintf("%s:%d", host, os.Getpid())) // a host name may contain anything
 }
-
-// allowedOwner replaces characters not allowed in an owner, because a host name may contain any.
-func allowedOwner(s string) string {
-	return strings.Map(func(r rune) rune {
-		if notInOwner(r) {
-			return '-'
-		}
-		return r
-	}, s)
-}
-
-func notInOwner(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
 
 // WithDrift sets the drift allowance: factor × ttl + constant. It is taken off every validity. The
 // default is 0.01 and 2 ms. Both can only be increased, and factor must be below 1. On Windows
@@ -271,124 +252,11 @@ func (c *config) check() error {
 const maxOwner = 1_000
 
 func checkOwner(option, owner string) error {
-	if owner == "" || len(owner) > maxOwner || strings.ContainsFunc(owner, notInOwner) {
+	if owner == "" || len(owner) > maxOwner || strings.ContainsFunc(owner, wire.NotInOwner) {
 		return fmt.Errorf("redlock: %s: %s must be non-empty, without spaces and control characters, "+
 			"and of %s bytes at most", option, keyname.Quote(owner), keyname.Grouped(maxOwner))
 	}
 	return nil
-}
-
-// AcquireOption sets up one call that acquires or resumes a lock.
-type AcquireOption func(*acquireConfig)
-
-type acquireConfig struct {
-	wait      time.Duration
-	waitSet   bool
-	owner     string
-	ownerSet  bool
-	autoRenew bool
-	maxHold   time.Duration
-	holdSet   bool
-	minHold   time.Duration
-	minSet    bool
-	resumes   bool // the call is Resume
-	keepToken bool
-	permits   int
-	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
-}
-
-func resuming(c *acquireConfig) { c.resumes = true }
-
-// KeepToken makes Resume return another handle for the same token and fence, instead of taking the
-// lock over. It is for one holder that acts through several processes in turn, like a script that
-// renews and releases by the token it was given. The nodes cannot tell such handles apart, so use
-// one at a time, and without AutoRenew on the others. Within one Locker, a release or swap of the token
-// ends them all. Other calls refuse this option.
-func KeepToken() AcquireOption { return func(c *acquireConfig) { c.keepToken = true } }
-
-// Wait limits how long this call of Acquire or Do waits. If ctx has a deadline, the earlier of the
-// two ends the waiting. TryAcquire, TryDo, Lead and Resume refuse this option.
-//
-// Wait(0) is WaitForever. That is the opposite of the command's --wait 0, which does not wait at all:
-// for that, use TryAcquire or TryDo.
-func Wait(d time.Duration) AcquireOption {
-	return func(c *acquireConfig) { c.wait, c.waitSet = d, true }
-}
-
-// WaitForever makes this call of Acquire or Do wait until it has the lock, ctx ends or the Locker is
-// closed. It is the same as Wait(0), and as the command's --wait forever.
-func WaitForever() AcquireOption { return Wait(0) }
-
-// OnWait tells why a call of Acquire, Do or Lead is waiting, so that an outage or a wrong password does
-// not look like standing by. The reason is ErrHeld or ErrNoQuorum, as a *QuorumError.
-//
-// report is called when the waiting begins, when the class of the reason changes, and every ten seconds
-// while there is no quorum. It runs on the caller's goroutine and delays the next attempt. A panic in it
-// is logged, like one in a Trace. Calls that never wait refuse this option.
-func OnWait(report func(reason error)) AcquireOption {
-	return func(c *acquireConfig) { c.onWait = &report }
-}
-
-// Owner overrides WithOwner for this lock.
-func Owner(s string) AcquireOption { return func(c *acquireConfig) { c.owner, c.ownerSet = s, true } }
-
-// AutoRenew renews the lock in the background until it is released or lost, or MaxHold ends.
-//
-// The next renewal is due after 0.4 to 0.5 of the TTL, at random. So locks acquired together are
-// not all renewed together. If more renewals are due than the nodes can answer, the lock that ends
-// first goes first. If a renewal fails in an outage, it is repeated with jitter until the validity
-// ends. If a quorum no longer holds the token, the lock ends at once. After a longer renewal by
-// hand (Lock.Renew), the automatic ones do not shorten the validity.
-func AutoRenew() AcquireOption { return func(c *acquireConfig) { c.autoRenew = true } }
-
-// MaxHold ends the lock as lost when d has passed since its acquire began, even if it is renewed.
-// So a stuck worker does not keep it for ever. d must be at least the TTL. The function of Do or
-// TryDo may use all of that time, whereas Lead tells its function early enough to stop.
-func MaxHold(d time.Duration) AcquireOption {
-	return func(c *acquireConfig) { c.maxHold, c.holdSet = d, true }
-}
-
-// MinHold keeps the key until d has passed since its acquire began, even if you call Release
-// earlier. So a short scheduled job runs once, although machines start it at different moments.
-//
-// Release ends the handle at once, as always. On the nodes the key stays for the rest of d, even if
-// that is longer than the TTL, and nobody is woken. d is 1 ms to 366 days, and at most WithMaxTTL
-// if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
-// lock, the key stays for the TTL at most.
-//
-// After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
-// by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed
-// it or restart. After Close, a majority that restarts without its keys forgets the finished job;
-// see GuardStrict.
-func MinHold(d time.Duration) AcquireOption {
-	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
-}
-
-func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireConfig, error) {
-	if len(opts) == 0 { // nothing to check; this path allocates nothing
-		return acquireConfig{owner: c.owner, permits: 1}, nil
-	}
-	a := acquireConfig{owner: c.owner, permits: 1}
-	for i, opt := range opts {
-		if opt == nil {
-			return a, fmt.Errorf("redlock: opts[%d]: the option is nil", i)
-		}
-		opt(&a)
-	}
-	switch {
-	case a.keepToken && !a.resumes:
-		return a, errors.New("redlock: KeepToken: only Resume has a token to keep")
-	case a.onWait != nil && *a.onWait == nil:
-		return a, errors.New("redlock: OnWait: nil; leave the option out")
-	case a.waitSet && (a.wait < 0 || a.wait > maxTTL):
-		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, maxTTL)
-	case a.holdSet && (a.maxHold < ttl || a.maxHold > maxTTL):
-		return a, fmt.Errorf("redlock: MaxHold: %v is outside ttl (%v) … %v", a.maxHold, ttl, maxTTL)
-	}
-	if most := cmp.Or(c.maxTTL, maxTTL); a.minSet && (a.minHold < time.Millisecond || a.minHold > most) {
-		return a, fmt.Errorf("redlock: MinHold: %v is outside 1ms … %v", a.minHold, most)
-	}
-	return a, checkOwner("Owner", a.owner)
 }
 
 // checkTTL refuses a TTL that these settings do not allow. It rounds the TTL down to whole
@@ -400,12 +268,15 @@ func (c *config) checkTTL(ttl time.Duration) (time.Duration, error) {
 	if c.maxTTLSet && ttl > c.maxTTL {
 		return 0, fmt.Errorf("redlock: ttl %v is above the %v of WithMaxTTL", ttl, c.maxTTL)
 	}
-	ttl = wholeMillis(ttl)
+	ttl = ttl.Truncate(time.Millisecond)
 	if c.nodeTimeoutSet && c.nodeTimeout >= ttl {
 		return 0, fmt.Errorf("redlock: ttl %v must be above the node timeout of %v", ttl, c.nodeTimeout)
 	}
-	if allowance := c.drift.allowance(ttl); allowance >= ttl {
+	if allowance := c.drift.Allowance(ttl); allowance >= ttl {
 		return 0, fmt.Errorf("redlock: ttl %v must be above the drift allowance of %v", ttl, allowance)
 	}
 	return ttl, nil
 }
+
+// longestTTL returns the longest TTL that any client may use.
+func (c *config) longestTTL() time.Duration { return cmp.Or(c.maxTTL, maxTTL) }

@@ -5,6 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/round"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -30,93 +33,94 @@ func (k *Lock) Permit() int {
 	if k.isZero() {
 		return 0
 	}
-	_, permit := wire.SplitPermit(k.keys[0].(string))
-	return permit
+	return k.lease.Permit()
 }
 
-// askAny is ask for any permit of the request. A gate chooses one, and the round for it is that of any
+// takePermit takes any permit of the request. A gate chooses one, and the round for it is that of any
 // lock, so safety does not depend on the choice. The gate may be wrong both ways. If it lacks the token
 // of a holder, the others refuse its choice, and it chooses again among the rest. If it keeps a dead
 // token, the next node takes its role, until too few are left for a quorum.
-func (l *Locker) askAny(ctx context.Context, q *request, via route) (*Lock, *QuorumError) {
-	if q.permits == 1 {
-		return l.ask(ctx, q, via)
+func (l *Locker) takePermit(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
+	s := permitSearch{nodes: l.nodes, key: l.leases.StoredKeys(q.keys)[0]}
+	place := via.List
+	trustsGate := via.Gate != lease.NoGate && !via.AtOnce
+	via.Permits = rand.Perm(q.permits)
+	via.AtOnce = false
+	if via.Gate == lease.NoGate {
+		via.Gate = s.nextGate()
 	}
-	s := search{nodeSet: &l.nodeSet, key: l.stored(q.keys)[0]}
-	place, trustsGate := via.list, via.gate != noGate && !via.atOnce
-	via.choice, via.atOnce = rand.Perm(q.permits), false
-	if via.gate == noGate {
-		via.gate = s.nextGate()
-	}
-	for len(via.choice) > 0 {
-		k, failure := l.ask(ctx, q, via)
+	for len(via.Permits) > 0 {
+		k, failure := l.runRounds(ctx, q, via)
 		switch {
 		case failure == nil:
-			if place != via.list { // only its own gate takes it off the list
+			if place != via.List { // only its own gate takes it off the list
 				place.Leave()
 			}
 			return k, nil
-		case failure.cause != nil:
+		case failure.Cause != nil:
 			return nil, failure
-		case failure.gate != nil && failure.Granted == 0:
-			if s.gateFailed(via.gate, failure, trustsGate) {
+		case failure.Gate != nil && failure.Tally.Granted == 0:
+			if s.gateFailed(via.Gate, failure, trustsGate) {
 				return nil, s.failure()
 			}
-			via.gate, via.list = s.nextGate(), nil
-		case failure.class != ErrHeld && failure.Refused == 0:
+			via.Gate, via.List = s.nextGate(), nil
+		case !failure.Denied && failure.Tally.Refused == 0:
 			return nil, failure
 		default:
-			_, refused := wire.SplitPermit(failure.blocked)
-			via.choice = slices.DeleteFunc(via.choice, func(permit int) bool { return permit == refused })
+			_, refused := wire.SplitPermit(failure.Key)
+			via.Permits = slices.DeleteFunc(via.Permits, func(permit int) bool { return permit == refused })
 			s.lost = failure
 		}
 	}
 	return nil, s.failure()
 }
 
-// search is what askAny has heard so far.
-type search struct {
-	*nodeSet
+// permitSearch is what takePermit has heard so far.
+type permitSearch struct {
+	nodes *nodeset.Set
 	key   string
-	gates *QuorumError // the answers of the gates that gave no permit
-	lost  *QuorumError // of the latest permit that a gate gave and the others refused
+	gates *lease.Failure // the answers of the gates that gave no permit
+	lost  *lease.Failure // of the latest permit that a gate gave and the others refused
 }
 
 // nextGate returns a node that has not been the gate yet, if possible one that answers.
-func (s *search) nextGate() int {
-	now := s.clock()
-	unasked := func(n *node) bool { return s.gates == nil || s.gates.Nodes[n.Index].Err == errUnasked }
-	ready := func(n *node) bool { return unasked(n) && n.Answers(now) && n.Introduced() }
-	if gate := s.gateAmong(s.key, ready); ready(s.nodes[gate]) {
+func (s *permitSearch) nextGate() int {
+	now := s.nodes.Now()
+	unasked := func(n *nodeset.Node) bool { return s.gates == nil || s.gates.Reasons[n.Index] == round.ErrNotAsked }
+	ready := func(n *nodeset.Node) bool { return unasked(n) && n.Answers(now) && n.Introduced() }
+	if gate := s.nodes.GateAmong(s.key, ready); ready(s.nodes.Node(gate)) {
 		return gate
 	}
-	return s.gateAmong(s.key, unasked)
+	return s.nodes.GateAmong(s.key, unasked)
 }
 
 // gateFailed records that a gate gave no permit, and reports whether that ends the search. With trusted,
 // one refusal does. So does a promise, because the next gate would take the permit from the waiter.
-func (s *search) gateFailed(gate int, f *QuorumError, trusted bool) (over bool) {
+func (s *permitSearch) gateFailed(gate int, f *lease.Failure, trusted bool) (over bool) {
 	if s.gates == nil {
-		s.gates = f.as(ErrNoQuorum)
-		s.gates.Refused, s.gates.Failed = 0, 0
+		first := *f
+		first.Denied = false
+		first.Tally.Refused, first.Tally.Failed = 0, 0
+		s.gates = &first
 	}
 	all := s.gates
-	all.Nodes[gate] = f.Nodes[gate]
-	if f.refusedAtGate() && !all.refusedAtGate() {
-		f.gate.Since = all.gate.Since // only the first gate has the waiting list
-		all.gate, all.blocked = f.gate, f.blocked
+	all.Reasons[gate] = f.Reasons[gate]
+	if f.RefusedAtGate() && !all.RefusedAtGate() {
+		f.Gate.Since = all.Gate.Since // only the first gate has the waiting list
+		all.Gate, all.Key = f.Gate, f.Key
 	}
-	all.Refused, all.Failed = all.Refused+f.Refused, all.Failed+f.Failed
-	spare := len(s.nodes) - s.quorum
-	if all.Refused > spare || f.refusedAtGate() && (trusted || f.gate.Holder == wire.Promised) {
-		all.class = ErrHeld
+	all.Tally.Refused += f.Tally.Refused
+	all.Tally.Failed += f.Tally.Failed
+	if all.Tally.Blocked() || f.RefusedAtGate() && (trusted || f.Gate.Holder == wire.Promised) {
+		all.Denied = true
 	}
-	_, young := f.Nodes[gate].Err.(withheldError) // only the others can show that all have started together
-	return all.class == ErrHeld || all.Failed > spare && !young || !all.has(errUnasked)
+	_, young := f.Reasons[gate].(nodeset.WithheldError) // only the others can show that all have started together
+	tooManyFailed := all.Tally.Failed > s.nodes.Len()-s.nodes.Quorum && !young
+	return all.Denied || tooManyFailed || !all.Has(round.ErrNotAsked)
 }
 
 // failure prefers a lost round, because its permit may have been tied, or about to be free.
-func (s *search) failure() *QuorumError {
+func (s *permitSearch) failure() *lease.Failure {
 	if s.lost != nil {
 		return s.lost
 	}

@@ -1,86 +1,92 @@
 package redlock
 
-// majority returns the quorum for this many configured nodes, whether or not they answer.
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// majority returns the quorum for this many configured nodes, whether or not they answer. Any two majorities
+// share a node, and a node holds one token for a key, so two clients cannot both have a quorum.
+//
+// A round (internal/round) counts each node as granted, refused or failed, and silence is a failure. It is won
+// at the quorum-th grant, without waiting for the other nodes. With five nodes, an acquire ends like this:
+//
+//	granted  refused  failed
+//	3        any      any     won
+//	any      3        any     ErrHeld: refusals alone rule out a quorum
+//	1        1        3       ErrNoQuorum: failures decide
+//	2        2        1       a tie: rivals may have split the votes, see settleTie
 func majority(nodes int) int { return nodes/2 + 1 }
 
-// vote is the outcome of one call.
-type vote uint8
-
-const (
-	unheard vote = iota
-	granted
-	refused
-	failed
-)
-
-// tally counts the votes of one round.
-type tally struct {
-	nodes, quorum            int
-	granted, refused, failed int
-}
-
-func (t *tally) count(v vote) {
-	switch v {
-	case granted:
-		t.granted++
-	case refused:
-		t.refused++
-	case failed:
-		t.failed++
-	}
-}
-
-// verdict is the result of the votes of a round.
-type verdict uint8
-
-const (
-	pending verdict = iota + 1
-	won
-	lost
-)
-
-// verdict returns won at the quorum-th grant. It returns lost when a quorum is out of reach and the
-// open votes cannot change the reason. So the order of the answers does not decide whether the key
-// counts as held.
-func (t tally) verdict() verdict {
-	open := t.nodes - t.granted - t.refused - t.failed
-	spare := t.nodes - t.quorum
+// classOf returns the class of the error for an operation that has found no quorum.
+func classOf(f *lease.Failure) error {
 	switch {
-	case t.granted >= t.quorum:
-		return won
-	case t.granted+open >= t.quorum, t.refused <= spare && t.refused+open > spare:
-		return pending
-	default:
-		return lost
+	case errors.Is(f.Cause, ErrLost) || errors.Is(f.Cause, ErrReleased):
+		return nil // the lock ended before the nodes had answered, and the cause says how
+	case f.Op == lease.OpAcquire && f.Reasons == nil && f.Denied:
+		return errAwaited
+	case f.Op == lease.OpAcquire && f.Reasons == nil:
+		return ErrNotAcquired
+	case !f.Denied:
+		return ErrNoQuorum
+	case f.Op == lease.OpAcquire:
+		return ErrHeld
 	}
+	return ErrLost
 }
 
-// blocked reports whether refusals alone prevent a quorum.
-func (t tally) blocked() bool { return t.refused > t.nodes-t.quorum }
-
-// mayTie reports whether the open votes of a lost acquire can still show that callers have shared a
-// quorum of the votes.
-func (t tally) mayTie() bool {
-	voted := t.granted + t.refused
-	open := t.nodes - voted - t.failed
-	return t.refused > 0 && (t.granted > 0 || t.nodes == 2) && voted < t.quorum && voted+open >= t.quorum
+// awaitVoters follows a round that has failed. If it lacked the votes of nodes that are still connecting, or
+// have all just started, it waits for them and reports whether another round is worth it. If ctx or Close ends
+// the wait, that becomes the cause of the failure.
+func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Contact, f *lease.Failure) (again bool) {
+	if f.Denied || f.Cause != nil {
+		return false
+	}
+	again, f.Cause = l.nodes.AwaitVoters(ctx, r, c, f.Reasons)
+	return again
 }
 
-// fenceTally finds the largest fence among the grants of a round, and how many nodes have stored it.
-type fenceTally struct {
-	largest  int64
-	stored   int
-	smallest int64 // without the nodes that have none
-}
-
-func (t *fenceTally) count(fence int64) {
-	if fence > t.largest {
-		t.largest, t.stored = fence, 0
+// settleTie follows an attempt that has split the votes with other callers, in a call that started at begin.
+// For one node timeout, all of them try again through the key's gate: they ask that one node first, and go on
+// only if it grants, so one caller is ahead. The refusals may also come from a holder that lacks some nodes, so
+// settleTie looks for one before each attempt.
+func (l *Locker) settleTie(
+	ctx context.Context, q *request, failure *lease.Failure, begin clock.Instant,
+) (k *Lock, _ *lease.Failure) {
+	timeout, trip := l.nodes.TimeoutFor(q.ttl), failure.RoundTime
+	end := l.nodes.Now().Add(timeout)
+	for n := 0; failure.Cause == nil && (failure.Denied || failure.IsTie()); n++ {
+		permits := wire.PermitNames(wire.KeyOf(failure.Key), q.permits)
+		if l.nodes.AreHeld(ctx, permits, min(max(trip+trip/2, time.Millisecond), end.Left(l.nodes.Now()))) {
+			failure.Denied = true
+			break
+		}
+		if n > 0 {
+			_ = l.nodes.Sleep(ctx, waiting.Backoff(max(trip, time.Millisecond)/2, timeout/8, n-1, rand.Float64()))
+		}
+		failure.Cause = l.nodes.Err(ctx)
+		if failure.Cause != nil || n > 0 && end.Over(l.nodes.Now()) {
+			break
+		}
+		gate := l.nodes.ConnectedGate(failure.Key, l.nodes.Now())
+		if n > 0 {
+			gate = l.nodes.TieGate(failure.Key, q.forGuard(), l.nodes.Now())
+		}
+		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
+		k, failure = l.attempt(ctx, q, lease.Route{Gate: gate, AtOnce: n%4 == 3})
+		if failure == nil {
+			return k, nil
+		}
 	}
-	if fence > 0 && (t.smallest == 0 || fence < t.smallest) {
-		t.smallest = fence
-	}
-	if fence == t.largest {
-		t.stored++
-	}
+	failure.Elapsed = l.nodes.Now().Since(begin)
+	return nil, failure
 }

@@ -2,114 +2,34 @@ package redlock
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
-	remote "github.com/redlock-go/redlock/internal/node"
-	"github.com/redlock-go/redlock/internal/pacer"
-	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Open makes a Locker and its own clients, tuned for locks. Each URL names one node:
+// This file is the Redlock algorithm.
 //
-//	redis://[user:password@]host[:port][/database]    rediss:// for TLS; valkey:// and valkeys:// are the same
-//	unix://[user:password@]/path/to/socket[?db=number]
+// To acquire a key (see runRound):
 //
-// Open understands the parameters ?db=, ?client_name= and, with TLS, ?skip_verify=. WithTLS sets
-// client certificates and roots. Open does not wait for connections. A node that is down is retried
-// in the background and is not an error.
+//  1. Read the clock, and draw a token that no other attempt has.
+//  2. Send SET key token NX PX ttl to all nodes at once, and wait until a majority has stored it (quorum.go).
+//  3. The lock is valid for ttl − elapsed time − drift (drift.go). If nothing is left, the attempt has failed.
+//  4. After a failure, roll back: delete the token on every node that may have it.
 //
-// Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
-// same address. Errors show no more of a URL than host and port. Close the Locker to free its
-// connections and goroutines.
-func Open(urls []string, opts ...Option) (*Locker, error) {
-	cfg, err := newConfig(opts)
-	if err != nil {
-		return nil, err
-	}
-	clientOptions, err := address.Parse(urls, cfg.nodeTimeout)
-	if err != nil {
-		return nil, err
-	}
-	if err := address.WithTLS(clientOptions, cfg.tls); err != nil {
-		return nil, err
-	}
-	endpoints := make([]endpoint, len(clientOptions))
-	for i, o := range clientOptions {
-		endpoints[i] = endpoint{name: o.Addr, settings: o}
-	}
-	return start(cfg, endpoints, cfg.now), nil
-}
+// Renew and Release run a script on all nodes (scripts.lua). It extends or deletes the key only if that still
+// holds the token, so a client that has lost its lock cannot touch the next holder's.
+//
+// Package internal/lease does each step, and deals with replies that are late or lost, and with restarts.
 
-// New makes a Locker over clients that you own, and never closes them. Each client must lead to one
-// independent node. The node timeout limits every round, whatever the client's timeouts and retries
-// are. The client never repeats a lock command.
-//
-// A *redis.Client shows how to reach its server: address, dialer, TLS and credentials. The Locker
-// makes its own connection with these settings, and is as fast as with Open. Hooks of the client do
-// not see that connection, and its settings for pools, retries, caches and its Limiter do not apply.
-// New credentials from a StreamingCredentialsProvider reach the connection at once.
-//
-// Other clients (Ring, ClusterClient, wrappers) do not show their settings. The Locker sends
-// pipelines through them, one at a time for each node. The node may have restarted unnoticed, so
-// every batch of lock commands costs one more question to it. An acquire that takes more than 10 ms
-// costs a second round trip. GuardOff saves both.
-//
-// A panic in a dialer, provider or hook is an error of its node. The exception is code that a Ring or
-// ClusterClient runs on goroutines of its own, where the Locker cannot recover.
-//
-// New fails if there are no clients, if an option is invalid, or if two clients are the same or
-// have the same address. A nil client and a Ring of several servers are refused too. Close the
-// Locker before the clients.
-func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
-	cfg, err := newConfig(opts)
-	if err != nil {
-		return nil, err
-	}
-	if cfg.tls != nil {
-		return nil, errors.New("redlock: WithTLS: clients that are given to New have settings of their own")
-	}
-	names, err := address.NamesOf(clients)
-	if err != nil {
-		return nil, err
-	}
-	endpoints := make([]endpoint, len(clients))
-	for i, c := range clients {
-		endpoints[i] = endpointOf(names[i], c, cfg.nodeTimeout)
-	}
-	return start(cfg, endpoints, cfg.now), nil
-}
+//go:embed scripts.lua
+var scriptsLua string
 
-func start(cfg config, endpoints []endpoint, now func() clock.Instant) *Locker {
-	l := &Locker{
-		nodeSet: nodeSet{
-			cfg: cfg, channel: newToken("redlock"),
-			quorum: majority(len(endpoints)), clock: now, today: cfg.wallClock,
-			pulse: remote.NewPulse(now, cfg.nodeTimeout), drift: cfg.drift, guard: cfg.newGuard(endpoints, now()),
-			observer: newObserver(cfg.trace, cfg.logger),
-		},
-		held: make(map[any]*Lock), shared: make(map[string][]*Lock), quiet: make(chan struct{}),
-	}
-	l.timeLost = l.judgeTime
-	l.contact.Store(new(make(chan struct{})))
-	l.unmet.Store(int32(len(endpoints)))
-	l.life, l.end = context.WithCancel(context.Background())
-	l.lines = waiting.New(now, cfg.backoffMax, l.channel,
-		func(key, entry string, gate int) { l.nodes[gate].Withdraw(key, entry) })
-	l.renewals = pacer.NewRenewals(now,
-		func(k *Lock) *int32 { return &k.renewal.place }, func(k *Lock) { go k.renewItself() })
-	for _, e := range endpoints {
-		l.addNode(e)
-	}
-	for _, n := range l.nodes {
-		l.workers.Go(n.Run)
-	}
-	return l
-}
+var scripts = wire.SplitScripts(scriptsLua)
 
 // TryAcquire locks key for ttl if nobody holds it. It does not wait for a holder. Normally it
 // returns after one round trip, as soon as a quorum has voted. It waits for the nodes no longer
@@ -159,15 +79,154 @@ func (l *Locker) TryAcquireAll(
 	if q.onWait != nil {
 		return nil, errors.New("redlock: OnWait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
 	}
-	k, failure := l.attempt(ctx, &q, route{gate: noGate})
-	if failure != nil && failure.isTied() {
-		begin := l.clock().Add(-failure.Elapsed)
-		if k, failure = l.breakTie(ctx, &q, failure); failure != nil {
-			failure = failure.after(l.clock().Since(begin), nil)
-		}
+	k, failure := l.attempt(ctx, &q, lease.Route{Gate: lease.NoGate})
+	if failure != nil && failure.IsTie() {
+		k, failure = l.settleTie(ctx, &q, failure, l.nodes.Now().Add(-failure.Elapsed))
 	}
 	if failure != nil {
+		return nil, l.requestError(&q, failure)
+	}
+	return k, nil
+}
+
+// attempt finds out whether the keys are free, and takes them if so. If nodes cannot vote yet because they are
+// connecting or have just started, it waits for them and asks once more.
+func (l *Locker) attempt(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
+	if err := ctx.Err(); err != nil {
+		return nil, q.notAsked(err)
+	}
+	if !l.enter() {
+		return nil, q.notAsked(ErrClosed)
+	}
+	defer l.nodes.Leave()
+
+	begin := l.nodes.Now()
+	contact := l.nodes.AwaitContact(ctx, q.forGuard(), begin, q.ttl)
+	k, failure := l.take(ctx, q, via)
+	if failure != nil && l.awaitVoters(ctx, q.forGuard(), contact, failure) {
+		k, failure = l.take(ctx, q, via)
+	}
+	elapsed := l.nodes.Now().Since(begin)
+	if failure != nil {
+		failure.Elapsed = elapsed
+		failure.QuorumIn = l.nodes.QuorumIn(q.forGuard())
+	}
+	l.attemptDone(ctx, q, elapsed, failure)
+	return k, failure
+}
+
+// take takes the keys, or any one of their permits.
+func (l *Locker) take(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
+	if q.permits > 1 {
+		return l.takePermit(ctx, q, via)
+	}
+	return l.runRounds(ctx, q, via)
+}
+
+// runRounds repeats runRound for up to a node timeout while it fails for transient reasons, such as a broken
+// connection.
+func (l *Locker) runRounds(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
+	start := l.nodes.Now()
+	by := l.nodes.Deadline(start, l.nodes.TimeoutFor(q.ttl))
+	var tie *lease.Failure
+	for {
+		k, failure := l.runRound(ctx, q, via, start, &by)
+		if failure == nil {
+			return k, nil
+		}
+		if failure.IsTie() {
+			tie = failure
+		}
+		if !failure.Transient || l.nodes.Left(by) <= 0 {
+			if tie != nil && !failure.Denied && failure.Cause == nil {
+				return nil, tie // a repeated round may have had too little time to show it
+			}
+			return nil, failure
+		}
+		start = l.nodes.Now()
+		via.AtOnce = true // the gate has had its turn
+	}
+}
+
+// runRound takes the four steps of an acquire. start was read before anything is sent, so no node can have
+// started the TTL earlier.
+func (l *Locker) runRound(
+	ctx context.Context, q *request, via lease.Route, start clock.Instant, by *nodeset.Deadline,
+) (*Lock, *lease.Failure) {
+	// 1. A fresh token, so that neither late commands nor the rollback can touch another round's key.
+	k := l.newLock(ctx, q, via.Permits, start)
+
+	// 2. SET key token NX PX ttl on all nodes, until a majority has stored it or cannot any more.
+	grants, failure := k.lease.Set(ctx, via, by)
+
+	// 3. The lock ends at start + ttl − drift. Begin fails if that has passed.
+	if failure == nil {
+		until := l.cfg.drift.Until(start, q.ttl)
+		failure = k.lease.Begin(ctx, grants, until)
+	}
+
+	// 4. Roll back, also on nodes that have not answered: they may have stored the token all the same.
+	if failure != nil {
+		k.lease.Undo(ctx, via)
 		return nil, failure
 	}
 	return k, nil
+}
+
+// Renew resets the TTL of the lock to ttl, counted from now, on every node that holds the token. It
+// returns nil if a quorum still held it. Nodes that lost the key get it back one round trip later.
+//
+// Until is then start + ttl − drift, where start is the first send of this renewal. Until is
+// earlier if a previous renewal with a shorter TTL was cut off and may still arrive. Renew first
+// waits for renewals in flight, one after the other, and then for the votes. Each takes at most the
+// node timeout. If nodes have restarted, or connections broke, it asks again within
+// that time. The end of ctx ends the call.
+//
+// Errors: ErrLost if the validity is over (nothing is sent), or if a quorum no longer holds the
+// token (the lock ends at once). ErrReleased after Release. ErrNoQuorum if too few nodes answered,
+// or if ctx ended while Renew waited for the votes; the error then wraps ctx's error too. If ctx
+// ended before that, the error wraps only ctx's error, and nothing is sent.
+//
+// After ErrNoQuorum or ctx's error, the lock stays held until Until, and you may call Renew again.
+// A failed renewal never moves Until later. A shorter ttl moves Until earlier at once, because the
+// nodes may have it before they answer.
+//
+// ttl is rounded down to milliseconds and has the limits of TryAcquire. MaxHold shortens it.
+func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
+	if k.isZero() {
+		return errNoLock
+	}
+	ttl, err := k.locker.cfg.checkTTL(ttl)
+	if err != nil {
+		return err
+	}
+	return k.lease.Renew(ctx, ttl)
+}
+
+// Release ends the lock. The handle is released locally and at once. Then Release deletes the token
+// on all nodes that may have it. On each node the deletion comes after all earlier commands for the
+// token. Release returns when a quorum has confirmed, and after the node timeout at the latest.
+// Unreachable nodes get the deletion later, or let the key expire. With MinHold the keys stay for
+// the rest of that time.
+//
+// Release ignores the end of ctx: a cancelled caller must not leave its keys behind. So "defer
+// lock.Release(ctx)" is always safe.
+//
+// Errors: ErrLost if the lock was lost before, or if its token was gone on a quorum before Until.
+// Your work may have overlapped with the work of another holder. ErrNoQuorum if too few nodes
+// confirmed. The lock is released all the same; on the other nodes the key lives on for its TTL at
+// most, or for the rest of MinHold. ErrReleased from the second call on.
+func (k *Lock) Release(ctx context.Context) error {
+	if k.isZero() {
+		return errNoLock
+	}
+	l := k.locker
+	now := l.nodes.Now()
+	err := k.lease.Release(now)
+	if !errors.Is(err, ErrReleased) {
+		l.observer.releaseDone(ctx, ReleaseInfo{
+			Key: k.Key(), Held: now.Since(k.lease.Start()), Elapsed: l.nodes.Now().Since(now), Err: err,
+		})
+	}
+	return err
 }

@@ -1,55 +1,167 @@
 package redlock
 
 import (
-	"slices"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/lease"
 )
 
-// request is one acquire, checked.
+// An option for one call is a field of acquireConfig, a function that sets it, and a check in forAcquire. If it
+// matters after the acquire, terms passes it on to the lease.
+
+// request is one call that acquires or resumes a lock, with its arguments checked.
 type request struct {
 	acquireConfig
 	keys []string
 	ttl  time.Duration
 }
 
-func (s *nodeSet) newRequest(keys []string, ttl time.Duration, opts []AcquireOption) (request, error) {
-	if s.isZero() {
+func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOption) (request, error) {
+	if l.isZero() {
 		return request{}, errNoLocker
 	}
-	if err := keyname.Check(keys, s.cfg.prefix); err != nil {
+	if err := keyname.Check(keys, l.cfg.prefix); err != nil {
 		return request{}, err
 	}
-	ttl, err := s.cfg.checkTTL(ttl)
+	ttl, err := l.cfg.checkTTL(ttl)
 	if err != nil {
 		return request{}, err
 	}
-	a, err := s.cfg.forAcquire(ttl, opts)
+	a, err := l.cfg.forAcquire(ttl, opts)
 	if err == nil {
-		err = keyname.CheckPermits(keys, s.cfg.prefix, a.permits)
+		err = keyname.CheckPermits(keys, l.cfg.prefix, a.permits)
 	}
 	return request{acquireConfig: a, keys: keys, ttl: ttl}, err
 }
 
-// lease is what the restart guard needs to know of a request.
-func (q *request) lease() guard.Lease { return guard.Lease{TTL: q.ttl, MinHold: q.minHold} }
-
-// notAsked returns the error of an acquire that ended before any node was asked.
-func (s *nodeSet) notAsked(q *request, class, cause error) *QuorumError {
-	return &QuorumError{
-		Op: opAcquire, Keys: slices.Clone(q.keys), Quorum: s.quorum, TTL: q.ttl, class: class, cause: cause,
+// terms returns what the lease needs to know of a request.
+func (q *request) terms() lease.Terms {
+	return lease.Terms{
+		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.minHold, MaxHold: q.maxHold, AutoRenew: q.autoRenew,
 	}
 }
 
-// stored returns the keys as the nodes have them, with the prefix and sorted. The order makes
-// callers of the same keys agree on the first blocked one.
-func (s *nodeSet) stored(keys []string) []string {
-	sorted := make([]string, len(keys))
-	for i, key := range keys {
-		sorted[i] = s.cfg.prefix + key
+// forGuard returns what the restart guard needs to know of a request.
+func (q *request) forGuard() guard.Request { return guard.Request{TTL: q.ttl, MinHold: q.minHold} }
+
+// notAsked returns the failure of an acquire that ended before any node was asked.
+func (q *request) notAsked(cause error) *lease.Failure {
+	return &lease.Failure{Op: lease.OpAcquire, TTL: q.ttl, Cause: cause}
+}
+
+// AcquireOption sets up one call that acquires or resumes a lock.
+type AcquireOption func(*acquireConfig)
+
+type acquireConfig struct {
+	wait      time.Duration
+	waitSet   bool
+	owner     string
+	ownerSet  bool
+	autoRenew bool
+	maxHold   time.Duration
+	holdSet   bool
+	minHold   time.Duration
+	minSet    bool
+	resumes   bool // the call is Resume
+	keepToken bool
+	permits   int
+	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
+}
+
+func resuming(c *acquireConfig) { c.resumes = true }
+
+// KeepToken makes Resume return another handle for the same token and fence, instead of taking the
+// lock over. It is for one holder that acts through several processes in turn, like a script that
+// renews and releases by the token it was given. The nodes cannot tell such handles apart, so use
+// one at a time, and without AutoRenew on the others. Within one Locker, a release or swap of the token
+// ends them all. Other calls refuse this option.
+func KeepToken() AcquireOption { return func(c *acquireConfig) { c.keepToken = true } }
+
+// Wait limits how long this call of Acquire or Do waits. If ctx has a deadline, the earlier of the
+// two ends the waiting. TryAcquire, TryDo, Lead and Resume refuse this option.
+//
+// Wait(0) is WaitForever. That is the opposite of the command's --wait 0, which does not wait at all:
+// for that, use TryAcquire or TryDo.
+func Wait(d time.Duration) AcquireOption {
+	return func(c *acquireConfig) { c.wait, c.waitSet = d, true }
+}
+
+// WaitForever makes this call of Acquire or Do wait until it has the lock, ctx ends or the Locker is
+// closed. It is the same as Wait(0), and as the command's --wait forever.
+func WaitForever() AcquireOption { return Wait(0) }
+
+// OnWait tells why a call of Acquire, Do or Lead is waiting, so that an outage or a wrong password does
+// not look like standing by. The reason is ErrHeld or ErrNoQuorum, as a *QuorumError.
+//
+// report is called when the waiting begins, when the class of the reason changes, and every ten seconds
+// while there is no quorum. It runs on the caller's goroutine and delays the next attempt. A panic in it
+// is logged, like one in a Trace. Calls that never wait refuse this option.
+func OnWait(report func(reason error)) AcquireOption {
+	return func(c *acquireConfig) { c.onWait = &report }
+}
+
+// Owner overrides WithOwner for this lock.
+func Owner(s string) AcquireOption { return func(c *acquireConfig) { c.owner, c.ownerSet = s, true } }
+
+// AutoRenew renews the lock in the background until it is released or lost, or MaxHold ends.
+//
+// The next renewal is due after 0.4 to 0.5 of the TTL, at random. So locks acquired together are
+// not all renewed together. If more renewals are due than the nodes can answer, the lock that ends
+// first goes first. If a renewal fails in an outage, it is repeated with jitter until the validity
+// ends. If a quorum no longer holds the token, the lock ends at once. After a longer renewal by
+// hand (Lock.Renew), the automatic ones do not shorten the validity.
+func AutoRenew() AcquireOption { return func(c *acquireConfig) { c.autoRenew = true } }
+
+// MaxHold ends the lock as lost when d has passed since its acquire began, even if it is renewed.
+// So a stuck worker does not keep it for ever. d must be at least the TTL. The function of Do or
+// TryDo may use all of that time, whereas Lead tells its function early enough to stop.
+func MaxHold(d time.Duration) AcquireOption {
+	return func(c *acquireConfig) { c.maxHold, c.holdSet = d, true }
+}
+
+// MinHold keeps the key until d has passed since its acquire began, even if you call Release
+// earlier. So a short scheduled job runs once, although machines start it at different moments.
+//
+// Release ends the handle at once, as always. On the nodes the key stays for the rest of d, even if
+// that is longer than the TTL, and nobody is woken. d is 1 ms to 366 days, and at most WithMaxTTL
+// if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
+// lock, the key stays for the TTL at most.
+//
+// After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
+// by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed
+// it or restart. After Close, a majority that restarts without its keys forgets the finished job;
+// see GuardStrict.
+func MinHold(d time.Duration) AcquireOption {
+	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
+}
+
+func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireConfig, error) {
+	if len(opts) == 0 { // nothing to check; this path allocates nothing
+		return acquireConfig{owner: c.owner, permits: 1}, nil
 	}
-	slices.Sort(sorted)
-	return sorted
+	a := acquireConfig{owner: c.owner, permits: 1}
+	for i, opt := range opts {
+		if opt == nil {
+			return a, fmt.Errorf("redlock: opts[%d]: the option is nil", i)
+		}
+		opt(&a)
+	}
+	switch {
+	case a.keepToken && !a.resumes:
+		return a, errors.New("redlock: KeepToken: only Resume has a token to keep")
+	case a.onWait != nil && *a.onWait == nil:
+		return a, errors.New("redlock: OnWait: nil; leave the option out")
+	case a.waitSet && (a.wait < 0 || a.wait > maxTTL):
+		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, maxTTL)
+	case a.holdSet && (a.maxHold < ttl || a.maxHold > maxTTL):
+		return a, fmt.Errorf("redlock: MaxHold: %v is outside ttl (%v) … %v", a.maxHold, ttl, maxTTL)
+	}
+	if most := c.longestTTL(); a.minSet && (a.minHold < time.Millisecond || a.minHold > most) {
+		return a, fmt.Errorf("redlock: MinHold: %v is outside 1ms … %v", a.minHold, most)
+	}
+	return a, checkOwner("Owner", a.owner)
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/keyname"
-	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/round"
 	"github.com/redlock-go/redlock/internal/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -65,135 +67,99 @@ func (l *Locker) Resume(
 			keyname.Quote(key), ErrLost)
 	}
 	if !l.enter() {
-		return nil, l.notResumed(q, ErrClosed)
+		return nil, l.requestError(&q, q.notResumed(ErrClosed))
 	}
-	defer l.leave()
+	defer l.nodes.Leave()
 	if err := ctx.Err(); err != nil {
-		return nil, l.notResumed(q, err)
+		return nil, l.requestError(&q, q.notResumed(err))
 	}
-	begin := l.clock()
-	contact := l.contactDeadline(begin, q.ttl)
-	unmet := l.meet(ctx, guard.Lease{}, l.quorum, contact)
+	q.owner = cmp.Or(wire.OwnerOf(token), q.owner)
+	begin := l.nodes.Now()
+	contact := l.nodes.AwaitContact(ctx, guard.Request{}, begin, q.ttl)
 	k, failure := l.takeOver(ctx, &q, token, begin)
-	if failure != nil && l.awaitVotes(ctx, guard.Lease{}, unmet, contact, failure) {
+	if failure != nil && l.awaitVoters(ctx, guard.Request{}, contact, failure) {
 		k, failure = l.takeOver(ctx, &q, token, begin)
 	}
 	if failure != nil {
-		return nil, failure.after(l.clock().Since(begin), nil)
+		failure.Elapsed = l.nodes.Now().Since(begin)
+		return nil, l.requestError(&q, failure)
 	}
 	return k, nil
 }
 
-func (l *Locker) notResumed(q request, cause error) *QuorumError {
-	e := l.notAsked(&q, ErrNoQuorum, cause)
-	e.Op = opResume
-	return e
+// notResumed returns the failure of a Resume that ended before any node was asked.
+func (q *request) notResumed(cause error) *lease.Failure {
+	return &lease.Failure{Op: lease.OpResume, TTL: q.ttl, Cause: cause}
 }
 
 // takeOver swaps the token, with a fresh one for each round. It goes on for a node timeout while
-// connections break, or other callers with this token may have shared the votes.
-func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin clock.Instant) (*Lock, *QuorumError) {
-	timeout := l.nodeTimeout(q.ttl)
+// connections break, or other callers with this token may have split the votes.
+func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin clock.Instant) (*Lock, *lease.Failure) {
 	permit, failure := l.findPermit(ctx, q, token)
 	if failure != nil {
 		return nil, failure
 	}
-	for n, end := 0, l.deadline(l.clock(), timeout); ; n++ {
-		k := l.newHeir(ctx, q, permit, token, begin)
-		first := k.swap(ctx, n == 0 && !q.keepToken)
-		r := k.establish(ctx, first, resumeCmd)
-		if r.won() {
-			if !q.keepToken {
-				l.endOthers(k, token, "Resume has taken it over")
-			}
-			if first.outlasts {
+	timeout := l.nodes.TimeoutFor(q.ttl)
+	end := l.nodes.Deadline(l.nodes.Now(), timeout)
+	for n := 0; ; n++ {
+		k := l.newLock(ctx, q, []int{permit}, begin)
+		from := lease.Takeover{Token: token, KeepToken: q.keepToken, GateFirst: n == 0 && !q.keepToken}
+		grants, failure := k.lease.Swap(ctx, from)
+		if failure == nil {
+			failure = k.lease.Begin(ctx, grants, l.cfg.drift.Until(begin, q.ttl))
+		}
+		if failure == nil {
+			k.lease.EndFormer()
+			if grants.Outlast {
 				// This may shorten the TTL, so the lock was taken over even if it ends meanwhile: after an
 				// error the former holder would go on.
 				_ = k.Renew(ctx, q.ttl)
 			}
 			return k, nil
 		}
-		k.swapBack()
-		if r.repeats(end) {
+		k.lease.SwapBack()
+
+		switch {
+		case l.nodes.Left(end) <= 0:
+			return nil, failure
+		case failure.Transient:
 			continue
-		}
-		failure := r.failure(k.Keys())
-		rivals := !q.keepToken && failure.has(errOtherToken) && (failure.Granted > 0 || failure.has(errUnheard))
-		if !rivals || failure.cause != nil || l.left(end) <= 0 {
+		case q.keepToken || !mayHaveRivals(failure):
 			return nil, failure
 		}
 		trip := min(max(failure.Elapsed, time.Millisecond), timeout/8)
-		_ = l.pause(ctx, trip+waiting.Backoff(2*trip, timeout/4, n, rand.Float64())) // the next round notices an end
+		_ = l.nodes.Sleep(ctx, trip+waiting.Backoff(2*trip, timeout/4, n, rand.Float64())) // the next round notices an end
 	}
+}
+
+// mayHaveRivals reports whether other callers with the same token may have split the votes of a swap.
+func mayHaveRivals(f *lease.Failure) bool {
+	return f.Cause == nil && f.Has(lease.ErrOtherToken) && (f.Tally.Granted > 0 || f.Has(round.ErrNotHeard))
 }
 
 // findPermit returns the number of the permit that has the token. If a quorum answers and none has, it
 // returns 0, and the swap finds the lock lost.
-func (l *Locker) findPermit(ctx context.Context, q *request, token string) (int, *QuorumError) {
+func (l *Locker) findPermit(ctx context.Context, q *request, token string) (int, *lease.Failure) {
 	if q.permits == 1 {
 		return 0, nil
 	}
-	has := func(s sighting) bool {
-		return slices.ContainsFunc(s.readings, func(r wire.Reading) bool { return r.Token == token })
+	hasToken := func(r nodeset.Readings) bool {
+		return slices.ContainsFunc(r.ByNode, func(r wire.Reading) bool { return r.Token == token })
 	}
-	seen, err := l.look(ctx, permitNames(l.cfg.prefix+q.keys[0], q.permits), l.nodeTimeout(q.ttl),
-		func(seen []sighting, latest int) bool { return has(seen[latest]) })
+	names := wire.PermitNames(l.cfg.prefix+q.keys[0], q.permits)
+	permits, err := l.nodes.Inspect(ctx, names, l.nodes.TimeoutFor(q.ttl),
+		func(permits []nodeset.Readings, latest int) bool { return hasToken(permits[latest]) })
 	if err != nil {
-		return 0, l.notResumed(*q, err)
+		return 0, q.notResumed(err)
 	}
-	if i := slices.IndexFunc(seen, has); i >= 0 {
+	if i := slices.IndexFunc(permits, hasToken); i >= 0 {
 		return i, nil
 	}
-	for _, s := range seen {
-		if failure := l.shortfall(q.keys[0], s.readings); failure != nil {
-			failure.Op, failure.TTL = opResume, q.ttl
+	for _, readings := range permits {
+		if failure := l.shortfall(readings); failure != nil {
+			failure.Op, failure.TTL = lease.OpResume, q.ttl
 			return 0, failure
 		}
 	}
 	return 0, nil
-}
-
-// newHeir makes the lock that will follow the one with this token.
-func (l *Locker) newHeir(ctx context.Context, q *request, permit int, token string, begin clock.Instant) *Lock {
-	q.owner = cmp.Or(ownerOf(token), q.owner)
-	k := l.newLock(ctx, q, []int{permit}, begin)
-	k.longest = cmp.Or(l.cfg.maxTTL, maxTTL) // the TTL of the former holder is unknown
-	if !q.keepToken {
-		k.former = token
-		return k
-	}
-	k.value, k.shared = token, true
-	for i := range k.on {
-		k.on[i].place = maybe
-	}
-	return k
-}
-
-// swap runs the first round of Resume. With gated it asks the gate first, so that one of several callers
-// with this token is ahead. The token may be missing just there, so a refusal only delays the others.
-func (k *Lock) swap(ctx context.Context, gated bool) *round {
-	timeout := k.nodeTimeout(k.ttl)
-	r := k.newRound(resumeCmd, k.script(k.value, k.former, k.ttl, wire.Extends), k.clock(), k.ttl)
-	if gated && len(k.nodes) > 1 {
-		r.gate = k.metGate(k.keys[0], r.start)
-		if !r.askGate(ctx, k.deadline(r.start, timeout/4)) {
-			_ = k.pause(ctx, 2*k.clock().Since(r.start)) // the round notices an end
-		}
-	}
-	r.run(ctx, k.deadline(k.clock(), timeout))
-	return r
-}
-
-// swapBack ends a failed Resume. Every node that may have the new token is owed the former one.
-func (k *Lock) swapBack() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.stage = dropped
-	k.withdraw()
-	for i, p := range k.on {
-		if k.former != nil && p.mayHold() {
-			args := k.script(k.former, k.value, time.Millisecond, wire.Extends)
-			k.nodes[i].Owe(remote.Debt{Key: k.keys[0], Token: k.value, Args: args, Late: true, Expires: k.expiry()})
-		}
-	}
 }

@@ -1,54 +1,20 @@
+-- The scripts that run on the nodes. A plain acquire needs none: it is SET key token NX PX ttl. What
+-- follows must first compare the token, in one step with the change, because the key may have expired
+-- and gone to another client meanwhile. For a plain lock, the first two scripts come down to this:
+--
+--   renew     if GET key == token then PEXPIRE key ttl
+--   release   if GET key == token then DEL key
+--
+-- The rest of them serves options (several keys, fences, permits) and wakes waiting clients.
+--
+--   acquire   replaces SET NX for those options, and for a client that waits
+--   inspect   tells who holds a key
+--
+-- Each section starts at "-- script: name". wire.SplitScripts cuts the file there, and puts the helpers
+-- of the last two sections before the scripts that use them.
+--
 -- KEYS are the keys of one lock, followed by the keys of their fence numbers if the lock has a
--- fence. For release, KEYS are the keys of many locks. ARGV begins with the token; for release,
--- with one token per key. inspect needs none. Each section starts at "-- script: name", and
--- scripts.go splits the file there.
-
--- script: fences
--- This section is put before renew and acquire.
---
--- readFence returns the number under the key of a fence, at most 2^53, and 0 for none. The first
--- format has it under {key}:fence. While a number is there too, the larger one counts, and
--- writeFence writes both. That key is not in KEYS, because the node's user may have no right to it.
-local first = {}
-local function readFence(key)
-	local number = tonumber(redis.call('GET', key) or '') or 0
-	number = number > 0 and math.min(math.floor(number), 2 ^ 53) or 0 -- Lua reads 'nan' as a number
-	local name = string.sub(key, 1, -14) .. 'fence'
-	local text = redis.pcall('GET', name)
-	if type(text) == 'string' and #text < 17 and string.find(text, '^%d+$') and tonumber(text) < 2 ^ 53 then
-		first[key] = name
-		number = math.max(number, tonumber(text))
-	end
-	return number
-end
--- A number lives for life plus its lead on the node's clock, and at least for ttl.
-local function writeFence(key, number, now, life, ttl)
-	local lead = 31622400000 -- 366 days, where the node does not tell the time
-	if now[1] then
-		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
-	end
-	life = string.format('%.0f', math.max(tonumber(life) + lead, tonumber(ttl)))
-	if number == 0 or number == 2 ^ 53 then
-		return redis.call('PEXPIRE', key, life)
-	end
-	redis.call('SET', key, string.format('%.0f', number), 'PX', life)
-	if first[key] then
-		redis.pcall('SET', first[key], string.format('%.0f', number), 'PX', life)
-	end
-end
-
--- script: permits
--- This section is put before release and acquire.
---
--- A caller that takes any of n permits has the entry "channel n id" in a waiting list. With several
--- holders there is nearly always a hand-over under way, and newcomers would overtake the list all the
--- time. So the gate promises a released permit to the waiter that it wakes, for a moment.
-local function permitOf(key)
-	return string.match(key, ':redlock%-permit%-(%d+)$') or '0'
-end
-local function promiseOf(list, permit)
-	return string.sub(list, 1, -8) .. 'permit-' .. permit .. ':redlock-waiters'
-end
+-- fence. ARGV[1] is the token. release and inspect differ, as their sections say.
 
 -- script: renew
 -- ARGV[2] = ttl in ms
@@ -350,3 +316,50 @@ if type(first) == 'string' and #first < 17 and string.find(first, '^[1-9]%d*$') 
 	fence = first
 end
 return {1, value, redis.call('PTTL', KEYS[1]), fence}
+
+-- script: fences
+-- This section is put before renew and acquire.
+--
+-- readFence returns the number under the key of a fence, at most 2^53, and 0 for none. The first
+-- format has it under {key}:fence. While a number is there too, the larger one counts, and
+-- writeFence writes both. That key is not in KEYS, because the node's user may have no right to it.
+local first = {}
+local function readFence(key)
+	local number = tonumber(redis.call('GET', key) or '') or 0
+	number = number > 0 and math.min(math.floor(number), 2 ^ 53) or 0 -- Lua reads 'nan' as a number
+	local name = string.sub(key, 1, -14) .. 'fence'
+	local text = redis.pcall('GET', name)
+	if type(text) == 'string' and #text < 17 and string.find(text, '^%d+$') and tonumber(text) < 2 ^ 53 then
+		first[key] = name
+		number = math.max(number, tonumber(text))
+	end
+	return number
+end
+-- A number lives for life plus its lead on the node's clock, and at least for ttl.
+local function writeFence(key, number, now, life, ttl)
+	local lead = 31622400000 -- 366 days, where the node does not tell the time
+	if now[1] then
+		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
+	end
+	life = string.format('%.0f', math.max(tonumber(life) + lead, tonumber(ttl)))
+	if number == 0 or number == 2 ^ 53 then
+		return redis.call('PEXPIRE', key, life)
+	end
+	redis.call('SET', key, string.format('%.0f', number), 'PX', life)
+	if first[key] then
+		redis.pcall('SET', first[key], string.format('%.0f', number), 'PX', life)
+	end
+end
+
+-- script: permits
+-- This section is put before release and acquire.
+--
+-- A caller that takes any of n permits has the entry "channel n id" in a waiting list. With several
+-- holders there is nearly always a hand-over under way, and newcomers would overtake the list all the
+-- time. So the gate promises a released permit to the waiter that it wakes, for a moment.
+local function permitOf(key)
+	return string.match(key, ':redlock%-permit%-(%d+)$') or '0'
+end
+local function promiseOf(list, permit)
+	return string.sub(list, 1, -8) .. 'permit-' .. permit .. ':redlock-waiters'
+end

@@ -1,11 +1,11 @@
 package redlock
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -64,22 +64,16 @@ func (l *Locker) Stats() Stats {
 	if l.isZero() {
 		return Stats{}
 	}
-	l.mu.Lock()
-	holding := max(0, len(l.held)-int(l.kept.Load()))
-	l.mu.Unlock()
 	o := l.observer
 	s := Stats{
-		Holding: holding, Waiting: int(o.waiting.Load()),
+		Holding: l.leases.Len(), Waiting: int(o.waiting.Load()),
 		Acquired: o.acquired.Load(), Held: o.held.Load(), NoQuorum: o.noQuorum.Load(),
 		Renewed: o.renewed.Load(), RenewFailed: o.failed.Load(), Lost: o.lost.Load(), Released: o.released.Load(),
 		Waited: o.waited.Load(), WaitTime: time.Duration(o.waitTime.Load()), ReleaseFailed: o.unconfirmed.Load(),
 	}
 	s.Attempts = s.Acquired + s.Held + s.NoQuorum
-	for i, n := range l.nodes {
-		s.Nodes = append(s.Nodes, n.stats())
-		if cause := l.listeners[i].Polling(); cause != nil {
-			s.Nodes[i].Polling = cause.Error()
-		}
+	for _, n := range l.nodes.All() {
+		s.Nodes = append(s.Nodes, statsOf(n))
 	}
 	return s
 }
@@ -87,23 +81,27 @@ func (l *Locker) Stats() Stats {
 // HeldKeys returns the Key of each lock that this Locker holds now, sorted. A key appears once for each
 // of its permits that is held. It does no I/O, but its time grows with the number of locks.
 func (l *Locker) HeldKeys() []string {
+	if l.isZero() {
+		return nil
+	}
 	var keys []string
-	for _, k := range l.locks() {
-		if k.Validity() > 0 {
-			keys = append(keys, k.Key())
+	for _, held := range l.leases.All() {
+		if held.Validity() > 0 {
+			keys = append(keys, held.Key())
 		}
 	}
 	slices.Sort(keys)
 	return keys
 }
 
-func (n *node) stats() NodeStats {
-	s := n.Stats()
-	bad := cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
-	lost := cmp.Or(n.lostTime.Load(), &clockStep{})
-	return NodeStats{
-		Node: n.name, Up: bad == nil, Err: bad, RoundTrip: s.RoundTrip,
-		Queued: s.Queued, Debts: s.Debts, Restarts: max(0, int(n.guard.Identity(n.Index).Runs)-1),
-		LostTime: lost.size,
+func statsOf(n *nodeset.Node) NodeStats {
+	s, err := n.Stats(), n.Err()
+	stats := NodeStats{
+		Node: n.Name, Up: err == nil, Err: err, RoundTrip: s.RoundTrip, Queued: s.Queued, Debts: s.Debts,
+		Restarts: max(0, int(n.Identity().Runs)-1), LostTime: n.LostTime(),
 	}
+	if cause := n.Listener.Polling(); cause != nil {
+		stats.Polling = cause.Error()
+	}
+	return stats
 }

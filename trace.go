@@ -2,12 +2,7 @@ package redlock
 
 import (
 	"context"
-	"errors"
-	"log/slog"
-	"sync/atomic"
 	"time"
-
-	"github.com/redlock-go/redlock/internal/keyname"
 )
 
 // Trace is a set of functions. The Locker calls them when things happen. Any of them may be nil.
@@ -91,172 +86,51 @@ type NodeInfo struct {
 	Err     error
 }
 
-// observer counts, traces and logs. If nobody listens, it costs no more than the counters.
-type observer struct {
-	trace Trace
-	log   *slog.Logger
-
-	waiting, waitTime                               atomic.Int64
-	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
-	released, unconfirmed, waited                   atomic.Uint64
-}
-
-// lifeFor returns the parent context for the life of a lock. It has the caller's values if a Trace
-// function needs them.
-func (o *observer) lifeFor(ctx context.Context) context.Context {
-	if o.trace.Renewed == nil && o.trace.Lost == nil {
-		return context.Background()
-	}
-	return context.WithoutCancel(ctx)
-}
-
-func (o *observer) attemptDone(ctx context.Context, key string, elapsed time.Duration, failure *QuorumError) {
-	switch {
-	case failure == nil:
-		o.acquired.Add(1)
-	case failure.class == ErrHeld:
-		o.held.Add(1)
-	default:
-		o.noQuorum.Add(1)
-	}
-	if o.trace.AttemptDone != nil {
-		info := AttemptInfo{Key: key, Elapsed: elapsed}
-		if failure != nil {
-			info.Err = failure
+// JoinTraces joins several traces into one, for example for metrics and spans together. Each
+// function of the result calls the functions of all traces, in this order. If no trace has a
+// function, it stays nil and costs nothing. Nil traces are ignored. If one function panics, the
+// others are still called.
+func JoinTraces(traces ...*Trace) *Trace {
+	var j Trace
+	for _, t := range traces {
+		if t == nil {
+			continue
 		}
-		o.trace.AttemptDone(ctx, info)
-	}
-}
-
-func (o *observer) waitsFor(ctx context.Context, info WaitInfo, first bool) {
-	if first {
-		o.waiting.Add(1)
-	}
-	if o.trace.Waiting != nil {
-		o.trace.Waiting(ctx, info)
-	}
-}
-
-func (o *observer) waitDone(ctx context.Context, info WaitedInfo) {
-	o.waiting.Add(-1)
-	if info.Err == nil {
-		o.waited.Add(1)
-		o.waitTime.Add(int64(info.Elapsed))
-	}
-	if o.trace.Waited != nil {
-		o.trace.Waited(ctx, info)
-	}
-}
-
-func (o *observer) renewalDone(ctx context.Context, info RenewalInfo) {
-	if info.Err == nil {
-		o.renewed.Add(1)
-	} else {
-		o.failed.Add(1)
-	}
-	if o.trace.Renewed != nil {
-		o.trace.Renewed(ctx, info)
-	}
-}
-
-func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
-	o.released.Add(1)
-	if info.Err != nil && !errors.Is(info.Err, ErrLost) {
-		o.unconfirmed.Add(1)
-		if o.log != nil {
-			o.log.Warn("redlock: release not confirmed", "key", keyname.Shorten(info.Key), "error", info.Err)
+		j.AttemptDone = both(j.AttemptDone, t.AttemptDone)
+		j.Waiting = both(j.Waiting, t.Waiting)
+		j.Waited = both(j.Waited, t.Waited)
+		j.Renewed = both(j.Renewed, t.Renewed)
+		if a, b := j.Lost, t.Lost; a == nil {
+			j.Lost = b
+		} else if b != nil {
+			j.Lost = func(ctx context.Context, key string, err error) { defer b(ctx, key, err); a(ctx, key, err) }
 		}
-	}
-	if o.trace.Released != nil {
-		o.trace.Released(ctx, info)
-	}
-}
-
-// lockLost reports a loss on its own goroutine, because the caller holds the mutex of the lock.
-func (o *observer) lockLost(ctx context.Context, key string, err error) {
-	o.lost.Add(1)
-	if o.trace.Lost == nil && o.log == nil {
-		return
-	}
-	go func() {
-		if o.log != nil {
-			o.log.Error("redlock: lock lost", "key", keyname.Shorten(key), "error", err)
+		j.Released = both(j.Released, t.Released)
+		if a, b := j.NodeDone, t.NodeDone; a == nil {
+			j.NodeDone = b
+		} else if b != nil {
+			j.NodeDone = func(info NodeInfo) { defer b(info); a(info) }
 		}
-		if o.trace.Lost != nil {
-			o.trace.Lost(ctx, key, err)
+		j.NodeDown = both(j.NodeDown, t.NodeDown)
+		j.NodeUp = both(j.NodeUp, t.NodeUp)
+		if a, b := j.VoteWithheld, t.VoteWithheld; a == nil {
+			j.VoteWithheld = b
+		} else if b != nil {
+			j.VoteWithheld = func(node, key string, err error) { defer b(node, key, err); a(node, key, err) }
 		}
-	}()
+		j.DebtPaid = both(j.DebtPaid, t.DebtPaid)
+	}
+	return &j
 }
 
-func (o *observer) nodeDown(node string, err error) {
-	if o.log != nil {
-		o.log.Warn("redlock: node down", "node", node, "error", err)
-	}
-	if o.trace.NodeDown != nil {
-		o.trace.NodeDown(node, err)
-	}
-}
-
-func (o *observer) nodeUp(node string, down time.Duration) {
-	if o.log != nil {
-		o.log.Info("redlock: node up", "node", node, "down", down)
-	}
-	if o.trace.NodeUp != nil {
-		o.trace.NodeUp(node, down)
-	}
-}
-
-// nodeRefusing reports a node that answers every command with an error. If err is nil, the node
-// answers commands again.
-func (o *observer) nodeRefusing(node string, err error) {
+// both returns a function that calls a and then b, even if a panics. If one is nil, it returns the
+// other.
+func both[A, B any](a, b func(A, B)) func(A, B) {
 	switch {
-	case err == nil && o.log != nil:
-		o.log.Info("redlock: node answers commands again", "node", node)
-	case o.log != nil:
-		o.log.Warn("redlock: node answers every command with an error", "node", node, "error", err)
+	case a == nil:
+		return b
+	case b == nil:
+		return a
 	}
-	o.tellHealth(node, err)
-}
-
-// nodePaired reports two nodes that are one server. If err is nil, the node has its own server
-// again.
-func (o *observer) nodePaired(node string, err error) {
-	switch {
-	case err == nil && o.log != nil:
-		o.log.Info("redlock: node has a server of its own again", "node", node)
-	case o.log != nil:
-		o.log.Warn("redlock: two nodes are one server", "node", node, "error", err)
-	}
-	o.tellHealth(node, err)
-}
-
-// tellHealth tells Trace about a node that is reachable but useless. If err is nil, the node is
-// useful again.
-func (o *observer) tellHealth(node string, err error) {
-	switch {
-	case err == nil && o.trace.NodeUp != nil:
-		o.trace.NodeUp(node, 0)
-	case err != nil && o.trace.NodeDown != nil:
-		o.trace.NodeDown(node, err)
-	}
-}
-
-func (o *observer) nodeRestarted(node string) {
-	if o.log != nil {
-		o.log.Warn("redlock: node restarted: it may have lost keys", "node", node)
-	}
-}
-
-func (o *observer) nodeLostTime(node string, missing time.Duration) {
-	if o.log != nil {
-		o.log.Warn("redlock: a node's clock runs ahead, or a TTL was changed there by hand",
-			"node", node, "missing", missing)
-	}
-}
-
-func (o *observer) ownLostTime(missing time.Duration) {
-	if o.log != nil {
-		o.log.Warn("redlock: a key expires too early on a quorum: this machine's clock may have lost time",
-			"missing", missing)
-	}
+	return func(x A, y B) { defer b(x, y); a(x, y) }
 }

@@ -1,12 +1,15 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/round"
 	"github.com/redlock-go/redlock/internal/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -52,23 +55,24 @@ func (l *Locker) AcquireAll(
 		return nil, err
 	}
 	if !l.enter() {
-		return nil, l.notAsked(&q, ErrNotAcquired, ErrClosed)
+		return nil, l.requestError(&q, q.notAsked(ErrClosed))
 	}
-	defer l.leave()
-	begin, limit := l.clock(), l.cfg.wait
+	defer l.nodes.Leave()
+	begin, limit := l.nodes.Now(), l.cfg.wait
 	if q.waitSet {
 		limit = q.wait
 	}
 	w := &waiter{
-		Caller: waiting.NewCaller(l.stored(keys), q.permits), Locker: l, ctx: ctx, request: q, begin: begin, gate: noGate,
-		pace: waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
+		locker: l, ctx: ctx, request: q, begin: begin, gate: lease.NoGate,
+		caller: waiting.NewCaller(l.leases.StoredKeys(keys), q.permits),
+		pace:   waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
 	}
 	k, failure := w.acquire()
 	if failure != nil {
-		err = failure
+		err = l.requestError(&q, failure)
 	}
 	if w.waits {
-		info := WaitedInfo{Key: keys[0], Attempts: w.attempts, Elapsed: l.clock().Since(begin), Err: err}
+		info := WaitedInfo{Key: keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Since(begin), Err: err}
 		l.observer.waitDone(ctx, info)
 	}
 	return k, err
@@ -76,13 +80,13 @@ func (l *Locker) AcquireAll(
 
 // waiter is one call of Acquire.
 type waiter struct {
-	waiting.Caller
-	*Locker
-	request
+	locker   *Locker
 	ctx      context.Context
+	request  request
 	begin    clock.Instant
+	caller   waiting.Caller // its places in the lines of this process
 	pace     waiting.Pace
-	gate     int // where it listens, or noGate
+	gate     int // where it listens, or NoGate
 	attempts int
 	waits    bool
 	freed    bool // the key may be free: ask all nodes next, and not only the gate
@@ -91,141 +95,150 @@ type waiter struct {
 	reportedAt clock.Instant
 }
 
-// askAllPeriod is how often one waiter of this process asks all nodes, while all of them meet the
-// same token at the gate. The process of this token may have ended, and the key may be free on a
-// quorum.
-const askAllPeriod = 2 * time.Second
+const (
+	// askAllPeriod is how often one waiter of this process asks all nodes, while all of them meet the same
+	// token at the gate. The process of this token may have ended, and the key may be free on a quorum.
+	askAllPeriod = 2 * time.Second
 
-func (w *waiter) acquire() (*Lock, *QuorumError) {
+	// outageReportPeriod is how often OnWait hears of an outage, whose causes may change while it lasts.
+	outageReportPeriod = 10 * time.Second
+)
+
+func (w *waiter) acquire() (*Lock, *lease.Failure) {
 	k, failure := w.makeAttempts()
-	w.listenAt(noGate)
+	w.listenAt(lease.NoGate)
 	if failure == nil {
 		return k, nil // the lock keeps the places
 	}
-	w.lines.Quit(&w.Caller)
-	if failure.isTied() && w.ended() == nil {
-		k, failure = w.breakTie(w.ctx, &w.request, failure)
+	w.locker.lines.Quit(&w.caller)
+	if failure.IsTie() && w.ended() == nil {
+		return w.locker.settleTie(w.ctx, &w.request, failure, w.begin)
 	}
-	if failure != nil {
-		return nil, failure.after(w.clock().Since(w.begin), failure.cause)
-	}
-	return k, nil
+	failure.Elapsed = w.now().Since(w.begin)
+	return nil, failure
 }
 
 // makeAttempts makes attempts until it wins or the time is over. Before each attempt it needs the
-// places in all lines. It returns the error of the last attempt, but prefers one that was not cut
-// short. Without any attempt, the error says that others were first.
-func (w *waiter) makeAttempts() (*Lock, *QuorumError) {
-	var last *QuorumError
+// places in all lines. It returns the failure of the last attempt, but prefers one that was not cut
+// short. Without any attempt, the failure says that others were first.
+func (w *waiter) makeAttempts() (*Lock, *lease.Failure) {
+	var last *lease.Failure
 	for {
-		if !w.lines.Seat(&w.Caller) {
+		if !w.locker.lines.Seat(&w.caller) {
 			if last == nil {
-				last = w.notAsked(&w.request, errAwaited, nil)
+				last = w.request.notAsked(nil)
+				last.Denied = true
 			}
 			w.report(last)
-			if seated, cause := w.queue(); !seated {
-				return nil, last.after(0, cause)
+			if !w.queue() {
+				break
 			}
 		}
 		k, failure := w.try()
 		if failure == nil {
 			return k, nil
 		}
-		cause := w.ended()
-		if last == nil || cause == nil {
+		ended := w.ended() != nil
+		if last == nil || !ended {
 			last = failure
 		}
-		if cause != nil || !w.rest(failure) {
-			return nil, last.after(0, w.ended())
+		if ended || !w.rest(failure) {
+			break
 		}
 	}
+	last.Cause = cmp.Or(w.ended(), last.Cause)
+	return nil, last
 }
 
-// queue waits for the places in the local queue. If it does not get them, it returns the cause. The
-// cause is nil if the wait limit ended the waiting.
-func (w *waiter) queue() (seated bool, cause error) {
-	w.listenAt(noGate)
+// queue waits for the places in the local queue. It returns false if the wait limit, ctx or Close has ended
+// the waiting.
+func (w *waiter) queue() (seated bool) {
+	w.listenAt(lease.NoGate)
 	w.pace.Restart()
-	w.announce(0, noGate)
+	w.announce(0, lease.NoGate)
 	var over <-chan time.Time
 	if w.pace.IsBounded() {
-		timer := time.NewTimer(w.pace.Rest(w.clock()))
+		timer := time.NewTimer(w.pace.Rest(w.now()))
 		defer timer.Stop()
 		over = timer.C
 	}
 	select {
-	case <-w.Turn:
-		return true, nil
+	case <-w.caller.Turn:
+		return true
 	case <-over:
-		if w.postpone() {
-			return w.queue()
-		}
+		return w.postpone() && w.queue()
 	case <-w.ctx.Done():
-	case <-w.life.Done():
+	case <-w.locker.nodes.Context().Done():
 	}
-	return false, w.ended()
+	return false
 }
+
+func (w *waiter) now() clock.Instant { return w.locker.nodes.Now() }
 
 // ended returns ErrClosed or ctx's error if one of them has ended the call. It does not consider
 // the wait limit.
-func (w *waiter) ended() error { return w.endOf(w.ctx) }
+func (w *waiter) ended() error { return w.locker.nodes.Err(w.ctx) }
 
 // postpone lets the wait limit count from when nodes that were started together get their votes. It
 // reports whether that has moved the limit.
-func (w *waiter) postpone() bool { return w.pace.CountFrom(w.guard.Opens(w.lease(), w.clock())) }
+func (w *waiter) postpone() bool {
+	return w.pace.CountFrom(w.locker.nodes.Guard.Opens(w.request.forGuard(), w.now()))
+}
 
 // announce reports the start of the waiting, or its next stretch of length d.
 func (w *waiter) announce(d time.Duration, gate int) {
-	info := WaitInfo{Key: w.keys[0], Attempts: w.attempts, Delay: d}
-	if gate != noGate {
-		info.Gate = w.nodes[gate].name
+	info := WaitInfo{Key: w.request.keys[0], Attempts: w.attempts, Delay: d}
+	if gate != lease.NoGate {
+		info.Gate = w.locker.nodes.Node(gate).Name
 	}
-	w.observer.waitsFor(w.ctx, info, !w.waits)
+	w.locker.observer.waitsFor(w.ctx, info, !w.waits)
 	w.waits = true
 }
 
 // try makes one attempt. The first attempt asks all nodes at once, unless others are known to wait.
 // The others go through the gate, and now and then to all nodes too.
-func (w *waiter) try() (*Lock, *QuorumError) {
-	now := w.clock()
+func (w *waiter) try() (*Lock, *lease.Failure) {
+	now := w.now()
 	queues := w.attempts > 0 || w.findsQueue(now)
-	p := w.List
-	via := route{gate: noGate, places: w.Places}
+	place := w.caller.List
+	via := lease.Route{Gate: lease.NoGate, Places: w.caller.Places}
 	if queues {
-		via.gate, via.atOnce, via.list = w.nodeSet.gate(p.Key, now), w.freed, p
+		via.Gate = w.locker.nodes.Gate(place.Key, now)
+		via.AtOnce = w.freed
+		via.List = place
 	}
 	w.freed = false
 	w.attempts++
-	w.listenAt(via.gate)
+	w.listenAt(via.Gate)
 	select {
-	case <-p.Notice: // an old wake-up; this attempt asks the gate anyway
+	case <-place.Notice: // an old wake-up; this attempt asks the gate anyway
 	default:
 	}
-	return w.attempt(w.ctx, &w.request, via)
+	return w.locker.attempt(w.ctx, &w.request, via)
 }
 
 // findsQueue reports whether others wait for one of the keys at its gate. If so, it chooses the
 // line of that key.
 func (w *waiter) findsQueue(now clock.Instant) bool {
-	i := slices.IndexFunc(w.Places, func(p *waiting.Place) bool { return p.IsQueue(now) })
+	i := slices.IndexFunc(w.caller.Places, func(p *waiting.Place) bool { return p.IsQueue(now) })
 	if i >= 0 {
-		w.List = w.Places[i]
+		w.caller.List = w.caller.Places[i]
 	}
 	return i >= 0
 }
 
 // rest waits until the next attempt should begin. Meanwhile it keeps only its place in the line of
 // the blocked key. It reports whether there should be another attempt.
-func (w *waiter) rest(failure *QuorumError) bool {
+func (w *waiter) rest(failure *lease.Failure) bool {
 	moved := w.moveTo(failure)
 	w.postpone()
-	now := w.clock()
+	now := w.now()
 	delay, over := w.pace.Next(w.lossOf(failure, moved, now), now, rand.Float64)
 	if w.freed && !over {
 		delay = 0
 	}
 	if delay > 0 {
-		w.lines.Keep(&w.Caller)
+		w.locker.lines.Keep(&w.caller)
 		w.announce(delay, w.gate)
 		w.report(failure)
 	}
@@ -234,61 +247,64 @@ func (w *waiter) rest(failure *QuorumError) bool {
 }
 
 // moveTo chooses the line of the blocked key for the next attempt.
-func (w *waiter) moveTo(failure *QuorumError) (moved bool) {
-	if len(w.Places) == 1 || failure.class != ErrHeld {
+func (w *waiter) moveTo(failure *lease.Failure) (moved bool) {
+	places := w.caller.Places
+	if len(places) == 1 || !failure.Denied {
 		return false
 	}
-	p := w.Places[slices.IndexFunc(w.Places, func(p *waiting.Place) bool { return p.Key == wire.KeyOf(failure.blocked) })]
-	moved = p != w.List
-	w.List = p
+	place := places[slices.IndexFunc(places, func(p *waiting.Place) bool { return p.Key == wire.KeyOf(failure.Key) })]
+	moved = place != w.caller.List
+	w.caller.List = place
 	return moved
 }
 
 // lossOf returns why an attempt was lost, in the terms needed to plan the next one.
-func (w *waiter) lossOf(f *QuorumError, moved bool, now clock.Instant) waiting.Loss {
-	l := waiting.Loss{Held: f.class == ErrHeld, Gated: f.gate != nil && w.gate != noGate, Foreign: waiting.NotForeign, Elapsed: f.Elapsed}
-	if !l.Gated || !f.refusedAtGate() {
-		if l.Gated && w.permits > 1 { // the gate may also have refused permits that are free
-			_, w.freed = w.List.Sighted("", now, askAllPeriod)
+func (w *waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting.Loss {
+	loss := waiting.Loss{
+		Held: f.Denied, Gated: f.Gate != nil && w.gate != lease.NoGate, Foreign: waiting.NotForeign, Elapsed: f.Elapsed,
+	}
+	if !loss.Gated || !f.RefusedAtGate() {
+		if loss.Gated && w.request.permits > 1 { // the gate may also have refused permits that are free
+			_, w.freed = w.caller.List.Sighted("", now, askAllPeriod)
 		}
-		return l
+		return loss
 	}
-	a := f.gate
-	long, askAll := w.List.Sighted(a.Holder, now, askAllPeriod)
+	seenFor, askAll := w.caller.List.Sighted(f.Gate.Holder, now, askAllPeriod)
 	w.freed = askAll
-	l.Refused, l.Listed = !moved, a.Since > 0 && w.isHearing()
-	l.Timed, l.Left = a.Timed, a.Left
-	if ownerOf(a.Holder) == "" { // not a token of this library: its release will not wake us
-		l.Foreign = long
+	loss.Refused = !moved
+	loss.Listed = f.Gate.Since > 0 && w.locker.nodes.Node(w.gate).Listener.IsHearing()
+	loss.Timed, loss.Left = f.Gate.Timed, f.Gate.Left
+	if wire.OwnerOf(f.Gate.Holder) == "" { // not a token of this library: its release will not wake us
+		loss.Foreign = seenFor
 	}
-	return l
+	return loss
 }
 
-// listenAt moves to the listener of another node, or to none for noGate.
+// listenAt moves to the listener of another node, or to none for NoGate.
 func (w *waiter) listenAt(gate int) {
 	if gate == w.gate {
 		return
 	}
-	if w.gate != noGate {
-		w.listeners[w.gate].Quit()
+	nodes := w.locker.nodes
+	if w.gate != lease.NoGate {
+		nodes.Node(w.gate).Listener.Quit()
 	}
-	if w.gate = gate; gate != noGate {
-		w.listeners[gate].Join(w.List.Key, w.spawn)
+	w.gate = gate
+	if gate != lease.NoGate {
+		nodes.Node(gate).Listener.Join(w.caller.List.Key, nodes.Go)
 	}
 }
-
-func (w *waiter) isHearing() bool { return w.gate != noGate && w.listeners[w.gate].IsHearing() }
 
 // sleep returns after d, after a wake-up, or at the end of the call. Once the time to wait is over,
 // wake-ups are ignored: ctx is about to end the call.
 func (w *waiter) sleep(d time.Duration) (woken bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
-	notice := w.List.Notice
+	notice := w.caller.List.Notice
 	for {
 		select {
 		case w.freed = <-notice:
-			if !w.pace.IsOver(w.clock()) {
+			if !w.pace.IsOver(w.now()) {
 				return true
 			}
 			notice = nil
@@ -296,35 +312,48 @@ func (w *waiter) sleep(d time.Duration) (woken bool) {
 			return false
 		case <-w.ctx.Done():
 			return false
-		case <-w.life.Done():
+		case <-w.locker.nodes.Context().Done():
 			return false
 		}
 	}
 }
 
-// breakTie follows an attempt that has shared the votes with other callers. It does what Acquire does,
-// for one node timeout: all of them go through the gate, so one is first. The refusals may also come
-// from a holder that lacks some nodes, so it looks for one before each attempt.
-func (l *Locker) breakTie(ctx context.Context, q *request, failure *QuorumError) (k *Lock, _ *QuorumError) {
-	timeout, trip := l.nodeTimeout(q.ttl), failure.trip
-	end := l.clock().Add(timeout)
-	for n := 0; failure != nil && failure.cause == nil && (failure.class == ErrHeld || failure.isTied()); n++ {
-		permits := permitNames(wire.KeyOf(failure.blocked), q.permits)
-		if l.areHeld(ctx, permits, min(max(trip+trip/2, time.Millisecond), end.Left(l.clock()))) {
-			return nil, failure.as(ErrHeld)
-		}
-		if n > 0 {
-			_ = l.pause(ctx, waiting.Backoff(max(trip, time.Millisecond)/2, timeout/8, n-1, rand.Float64()))
-		}
-		if cause := l.endOf(ctx); cause != nil || n > 0 && end.Over(l.clock()) {
-			return nil, failure.after(0, cause)
-		}
-		gate := l.metGate(failure.blocked, l.clock())
-		if n > 0 {
-			gate = l.tieGate(failure.blocked, q.lease(), l.clock())
-		}
-		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
-		k, failure = l.attempt(ctx, q, route{gate: gate, atOnce: n%4 == 3})
+// report gives OnWait the reason for waiting, unless that is known already.
+func (w *waiter) report(failure *lease.Failure) {
+	if w.request.onWait == nil {
+		return
 	}
-	return k, failure
+	if failure.Denied {
+		failure = cmp.Or(w.outage(), failure)
+	}
+	now, class := w.now(), ErrNoQuorum
+	if failure.Denied {
+		class = ErrHeld
+	}
+	if class == w.reported && (class == ErrHeld || now.Since(w.reportedAt) < outageReportPeriod) {
+		return
+	}
+	w.reported, w.reportedAt = class, now
+	reason := *failure
+	reason.Elapsed = now.Since(w.begin)
+	s := shield{name: "OnWait", log: w.locker.cfg.logger} // a panic would leave the local queue blocked
+	defer s.catch()
+	(*w.request.onWait)(w.locker.requestError(&w.request, &reason))
+}
+
+// outage returns a failure if too few nodes could vote now, and otherwise nil. The gate's refusal does not
+// show that, so a standby that could never take over would look healthy.
+func (w *waiter) outage() *lease.Failure {
+	nodes, f := w.locker.nodes, w.request.notAsked(nil)
+	for i, n := range nodes.All() {
+		err := cmp.Or(n.Err(), nodes.Guard.Withheld(i, w.request.forGuard(), w.now()))
+		if err != nil {
+			f.Tally.Failed++
+		}
+		f.Reasons = append(f.Reasons, cmp.Or(err, round.ErrNotAsked))
+	}
+	if nodes.Len()-f.Tally.Failed >= nodes.Quorum {
+		return nil
+	}
+	return f
 }

@@ -22,12 +22,12 @@ const (
 // Settings control how a guard judges.
 type Settings struct {
 	Off, Strict bool
-	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Lease
+	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Request
 	Allowance   func(ttl time.Duration) time.Duration // for drift
 }
 
-// Lease is what a caller asks for, and so what other clients may hold.
-type Lease struct{ TTL, MinHold time.Duration }
+// Request is what a caller asks for, and so what other clients may hold.
+type Request struct{ TTL, MinHold time.Duration }
 
 // Identity is what is known of a node and of its present run.
 type Identity struct {
@@ -86,11 +86,11 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 }
 
 // votesIn is the rule of age. It returns how long a node has no vote yet; 0 or less if it has one.
-func (s *Settings) votesIn(n *Identity, l Lease, now clock.Instant) time.Duration {
+func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Duration {
 	age := now.Ago(n.Started)
-	longest := max(l.TTL, s.MaxTTL)
+	longest := max(r.TTL, s.MaxTTL)
 	if s.Strict {
-		longest = max(longest, l.MinHold)
+		longest = max(longest, r.MinHold)
 	}
 	left := s.window(longest) - age
 	if !n.Together || !s.mayExcept(n) {

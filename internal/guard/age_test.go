@@ -8,7 +8,7 @@ import (
 )
 
 func TestYoungNodeVotesEarlyOnlyAfterACommonStart(t *testing.T) {
-	lease, start, later := Lease{TTL: time.Hour}, after(0), after(time.Minute)
+	lease, start, later := Request{TTL: time.Hour}, after(0), after(time.Minute)
 	for name, c := range map[string]struct {
 		then  func(g *Guard)
 		votes bool
@@ -36,7 +36,7 @@ func TestCallsDoNotWaitForAMissingMinority(t *testing.T) {
 	g, now := newGuard(3, after(0)), after(0)
 	g.Met(0, young("a"), now, now)
 	g.Met(1, young("b"), now, now)
-	require.LessOrEqual(t, g.Opens(Lease{TTL: time.Hour}, now).Since(now), Grace)
+	require.LessOrEqual(t, g.Opens(Request{TTL: time.Hour}, now).Since(now), Grace)
 }
 
 func TestTimeToRestoreCountsFromTheEarliestPossibleStart(t *testing.T) {

@@ -4,7 +4,7 @@
 // The locker passes on each node's reply to INFO, and asks the guard before it sends an acquire:
 //
 //	started, paired := g.Met(node, guard.ParseInfo(reply), sent, now)
-//	why := g.Withheld(node, guard.Lease{TTL: ttl}, now)
+//	why := g.Withheld(node, guard.Request{TTL: ttl}, now)
 //
 // The rules are the pure functions of age.go. [Guard] keeps what they need, and is safe for
 // concurrent use. The package does no I/O, reads no clock and knows no key.

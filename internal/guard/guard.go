@@ -67,7 +67,7 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 }
 
 // Withheld returns why a node has no vote on an acquire, or nil if it has one.
-func (g *Guard) Withheld(node int, l Lease, now clock.Instant) error {
+func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 	n := g.Identity(node)
 	if g.Off || n.Runs == 0 {
 		return nil
@@ -76,7 +76,7 @@ func (g *Guard) Withheld(node int, l Lease, now clock.Instant) error {
 		return errors.New("it told its run_id before and does not any more (INFO), so it may have restarted: " +
 			"its votes count when it tells it again")
 	}
-	left := g.votesIn(n, l, now)
+	left := g.votesIn(n, r, now)
 	if left <= 0 {
 		return nil
 	}
@@ -88,9 +88,9 @@ func (g *Guard) Withheld(node int, l Lease, now clock.Instant) error {
 }
 
 // VotesIn returns how long a node is still too young to vote.
-func (g *Guard) VotesIn(node int, l Lease, now clock.Instant) time.Duration {
+func (g *Guard) VotesIn(node int, r Request, now clock.Instant) time.Duration {
 	if n := g.Identity(node); !g.Off && n.Runs > 0 {
-		return max(0, g.votesIn(n, l, now))
+		return max(0, g.votesIn(n, r, now))
 	}
 	return 0
 }
@@ -98,11 +98,11 @@ func (g *Guard) VotesIn(node int, l Lease, now clock.Instant) time.Duration {
 // Opens returns when the last node of a common start gets, or got, its vote. Nodes that need longer
 // than the Grace are left out. While it is not clear whether a start was common, Opens assumes so.
 // Without a common start the result is long ago.
-func (g *Guard) Opens(l Lease, now clock.Instant) (opens clock.Instant) {
+func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	nodes := *g.nodes.Load()
 	for i := range nodes {
 		n := &nodes[i]
-		switch left := g.votesIn(n, l, now); {
+		switch left := g.votesIn(n, r, now); {
 		case g.Off || n.Runs == 0 || !g.mayExcept(n):
 		case n.Together && left <= Grace:
 			opens = clock.Later(opens, now.Add(left))

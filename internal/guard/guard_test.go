@@ -49,8 +49,8 @@ func TestNodesThatWereStartedTogetherVoteAtEveryAgeAndTTL(t *testing.T) {
 				}
 				for _, ttl := range []time.Duration{100 * time.Millisecond, time.Second, 2 * time.Second,
 					3 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute} {
-					require.LessOrEqual(t, g.Opens(Lease{TTL: ttl}, now).Since(now), Grace)
-					require.NoError(t, g.Withheld(0, Lease{TTL: ttl}, g.Opens(Lease{TTL: ttl}, now)), "seed %d, %d nodes, %v old, ttl %v", seed, nodes, age,
+					require.LessOrEqual(t, g.Opens(Request{TTL: ttl}, now).Since(now), Grace)
+					require.NoError(t, g.Withheld(0, Request{TTL: ttl}, g.Opens(Request{TTL: ttl}, now)), "seed %d, %d nodes, %v old, ttl %v", seed, nodes, age,
 						ttl)
 				}
 			}
@@ -70,7 +70,7 @@ func TestNodesThatWereRestartedOneByOneAreToldFromANewDeployment(t *testing.T) {
 			ofDay := time.Unix(1_000_000, rng.Int64N(1e9))
 			g.Met(i, infoAt("a", ofDay.Add(-age), ofDay, seed%2 == 0), now, now)
 		}
-		require.Error(t, g.Withheld(0, Lease{TTL: time.Minute}, now.Add(Grace)), "seed %d", seed)
+		require.Error(t, g.Withheld(0, Request{TTL: time.Minute}, now.Add(Grace)), "seed %d", seed)
 	}
 }
 
@@ -117,11 +117,11 @@ func TestTheWindowIsCountedFromTheLatestPossibleStart(t *testing.T) {
 	g := newGuard(3, now)
 	g.Met(0, Info{RunID: "a", AtLeast: 2 * time.Second, AtMost: 4 * time.Second}, now, now)
 	g.Met(1, old("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, Lease{TTL: 3 * time.Second}, now),
+	require.ErrorContains(t, g.Withheld(0, Request{TTL: 3 * time.Second}, now),
 		"started 2s ago and may have forgotten keys; its vote counts in 1.06s")
-	require.NoError(t, g.Withheld(0, Lease{TTL: 3 * time.Second}, now.Add(1064*time.Millisecond)))
-	require.NoError(t, g.Withheld(1, Lease{TTL: 3 * time.Second}, now))
-	require.NoError(t, g.Withheld(2, Lease{TTL: 3 * time.Second}, now), "unknown")
+	require.NoError(t, g.Withheld(0, Request{TTL: 3 * time.Second}, now.Add(1064*time.Millisecond)))
+	require.NoError(t, g.Withheld(1, Request{TTL: 3 * time.Second}, now))
+	require.NoError(t, g.Withheld(2, Request{TTL: 3 * time.Second}, now), "unknown")
 }
 
 func TestARestartIsOfOneNodeAlone(t *testing.T) {
@@ -131,24 +131,24 @@ func TestARestartIsOfOneNodeAlone(t *testing.T) {
 		g.Met(i, young(id), now, now)
 	}
 	later := now.Add(2500 * time.Millisecond)
-	require.NoError(t, g.Withheld(0, Lease{TTL: 4 * time.Second}, later), "they were started together")
+	require.NoError(t, g.Withheld(0, Request{TTL: 4 * time.Second}, later), "they were started together")
 	g.Met(1, young("b2"), later, later)
-	require.NoError(t, g.Withheld(0, Lease{TTL: 4 * time.Second}, later), "another's restart is not this one's")
-	require.ErrorContains(t, g.Withheld(1, Lease{TTL: 4 * time.Second}, later), "restarted 0s ago, vote withheld for 4.08s")
+	require.NoError(t, g.Withheld(0, Request{TTL: 4 * time.Second}, later), "another's restart is not this one's")
+	require.ErrorContains(t, g.Withheld(1, Request{TTL: 4 * time.Second}, later), "restarted 0s ago, vote withheld for 4.08s")
 }
 
 func TestANodeThatToldItsRunIDCountsAgainOnlyWithOne(t *testing.T) {
 	now := after(time.Hour)
 	g := newGuard(1, now)
 	g.Met(0, old("a"), now, now)
-	require.NoError(t, g.Withheld(0, Lease{TTL: time.Second}, now))
+	require.NoError(t, g.Withheld(0, Request{TTL: time.Second}, now))
 	g.Met(0, Info{}, now, now)
-	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Second}, now.Add(time.Hour)), "told its run_id before")
+	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Second}, now.Add(time.Hour)), "told its run_id before")
 	g.Met(0, old("a"), now, now)
-	require.NoError(t, g.Withheld(0, Lease{TTL: time.Second}, now))
+	require.NoError(t, g.Withheld(0, Request{TTL: time.Second}, now))
 	g.Met(0, Info{}, now, now)
 	g.Met(0, old("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Second}, now), "restarted", "while it was silent")
+	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Second}, now), "restarted", "while it was silent")
 }
 
 func TestAWallClockThatIsSetForwardEndsNoWindow(t *testing.T) {
@@ -157,12 +157,12 @@ func TestAWallClockThatIsSetForwardEndsNoWindow(t *testing.T) {
 	g.Met(0, old("a"), now, now)
 	g.Met(0, old("b"), now, now)
 	slept := afterSleep(time.Hour, time.Hour) // or it was set, where the two cannot be told apart
-	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Second}, slept), "vote withheld")
+	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Second}, slept), "vote withheld")
 
 	g = newGuard(3, now)
 	g.Met(0, young("a"), now, now)
 	g.Met(1, young("b"), now, now)
-	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Hour}, slept.Add(Grace)), "may have forgotten keys", "the third node is still awaited")
+	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Hour}, slept.Add(Grace)), "may have forgotten keys", "the third node is still awaited")
 }
 
 func TestANodeThatAnswersAndDoesNotTellItsAgeMayBeOld(t *testing.T) {
@@ -171,7 +171,7 @@ func TestANodeThatAnswersAndDoesNotTellItsAgeMayBeOld(t *testing.T) {
 	g.Met(0, young("a"), now, now)
 	g.Met(1, young("b"), now, now)
 	g.Met(2, Info{}, now, now)
-	require.ErrorContains(t, g.Withheld(0, Lease{TTL: time.Hour}, now.Add(2*absentAfter)), "may have forgotten keys")
+	require.ErrorContains(t, g.Withheld(0, Request{TTL: time.Hour}, now.Add(2*absentAfter)), "may have forgotten keys")
 }
 
 func TestNamesThatNoLongerLeadToOneServerVoteAgain(t *testing.T) {
@@ -217,19 +217,19 @@ func TestWhatStartsLaterDoesNotMakeANewDeploymentOld(t *testing.T) {
 				g.Met(i, young(id), opened, opened)
 			}
 			now := opened.Add(absentAfter + 5*time.Second)
-			require.NoError(t, g.Withheld(0, Lease{TTL: time.Hour}, now))
+			require.NoError(t, g.Withheld(0, Request{TTL: time.Hour}, now))
 			node := happens(g, now)
 			for i := range 3 {
-				require.NoError(t, g.Withheld(i, Lease{TTL: time.Hour}, now))
+				require.NoError(t, g.Withheld(i, Request{TTL: time.Hour}, now))
 			}
-			require.ErrorContains(t, g.Withheld(node, Lease{TTL: time.Hour}, now.Add(Grace)), "started")
-			require.NoError(t, g.Withheld(node, Lease{TTL: time.Hour}, now.Add(2*time.Hour)))
+			require.ErrorContains(t, g.Withheld(node, Request{TTL: time.Hour}, now.Add(Grace)), "started")
+			require.NoError(t, g.Withheld(node, Request{TTL: time.Hour}, now.Add(2*time.Hour)))
 		})
 	}
 }
 
 func TestRestartIsDatedByUptimeUnlessTheServerRanBesideTheFormer(t *testing.T) {
-	lease := Lease{TTL: time.Minute}
+	lease := Request{TTL: time.Minute}
 	for heard, votes := range map[time.Duration]bool{8 * time.Hour: true, 9*time.Hour + time.Second: false} {
 		g, now := newGuard(1, after(0)), after(10*time.Hour)
 		g.Met(0, old("a"), after(0), after(0))
@@ -253,20 +253,20 @@ func TestGraceBeginsWhenANodeTakesCommands(t *testing.T) {
 	} {
 		g := newGuard(1, after(0))
 		g.Met(0, ParseInfo(server+persistence), after(0), after(0))
-		require.Equal(t, wait, max(0, g.Opens(Lease{TTL: lease}, after(0)).Since(after(0))), persistence)
+		require.Equal(t, wait, max(0, g.Opens(Request{TTL: lease}, after(0)).Since(after(0))), persistence)
 	}
 	g, ready := newGuard(1, after(0)), after(10*time.Second)
 	g.Met(0, ParseInfo(server+"loading:1"), after(0), after(0))
-	require.Error(t, g.Withheld(0, Lease{TTL: lease}, ready))
+	require.Error(t, g.Withheld(0, Request{TTL: lease}, ready))
 	g.Met(0, ParseInfo(server+"loading:0"), ready, ready)
-	require.Error(t, g.Withheld(0, Lease{TTL: lease}, ready.Add(Grace-1)))
-	require.NoError(t, g.Withheld(0, Lease{TTL: lease}, ready.Add(Grace)))
+	require.Error(t, g.Withheld(0, Request{TTL: lease}, ready.Add(Grace-1)))
+	require.NoError(t, g.Withheld(0, Request{TTL: lease}, ready.Add(Grace)))
 }
 
 func TestOpaqueClientWaitsTheWholeWindowAfterARestartThatItHasSeen(t *testing.T) {
 	g := New(newGuard(1, after(0)).Settings, []string{"a"}, after(0), 0)
 	g.Met(0, young("a"), after(0), after(0))
-	require.NoError(t, g.Withheld(0, Lease{TTL: time.Minute}, after(Grace)))
+	require.NoError(t, g.Withheld(0, Request{TTL: time.Minute}, after(Grace)))
 	g.Met(0, young("b"), after(time.Hour), after(time.Hour))
-	require.Error(t, g.Withheld(0, Lease{TTL: time.Minute}, after(time.Hour+time.Minute)))
+	require.Error(t, g.Withheld(0, Request{TTL: time.Minute}, after(time.Hour+time.Minute)))
 }

@@ -30,6 +30,3 @@ func (g *Guard) SameServer(node int) error {
 	}
 	return nil
 }
-
-// Name returns the name of a node.
-func (g *Guard) Name(node int) string { return g.names[node] }

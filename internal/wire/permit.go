@@ -62,3 +62,12 @@ func PermitEntry(channel string, permits int, id uint64) string {
 // Promised is the Holder of a free permit that the gate keeps for a waiter it has just woken. It has the
 // shape of a token.
 const Promised = "redlock/promised-to-the-waiter"
+
+// PermitNames returns the names of the first n permits of a key.
+func PermitNames(key string, n int) []string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = PermitName(key, i)
+	}
+	return names
+}

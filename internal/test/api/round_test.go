@@ -273,7 +273,7 @@ func TestEveryScriptIsCutOutOfItsSectionAloneWithoutComments(t *testing.T) {
 }
 
 func TestTheNameOfAScriptIsTheSHA1OfWhatIsLoaded(t *testing.T) {
-	for _, s := range seam.Scripts {
+	for _, s := range seam.Scripts.All() {
 		require.Equal(t, fmt.Sprintf("%x", sha1.Sum([]byte(s.Body))), s.SHA)
 		require.Len(t, s.SHA, 40)
 	}

@@ -1,19 +1,35 @@
 // Package seam gives this module's tests the little that the public API does not offer. Package redlock sets
-// the variables when it is initialized, and never reads them.
+// the variables when it is initialized, and never reads them. Because it imports this package, its types
+// appear here as any.
 package seam
 
 import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
+// Layers are the parts behind a Locker.
+type Layers struct {
+	Nodes  *nodeset.Set
+	Leases *lease.Table
+	Lines  *waiting.Lines
+}
+
 var (
 	// WithClocks returns a redlock.Option that replaces the clock for elapsed time, and that for the time of day.
-	// This package cannot name the type, because package redlock imports it.
 	WithClocks func(now func() clock.Instant, wallClock func() time.Time) any
 
+	// LayersOf returns the parts behind a *redlock.Locker.
+	LayersOf func(locker any) Layers
+
+	// LeaseOf returns the state behind a *redlock.Lock.
+	LeaseOf func(lock any) *lease.Lease
+
 	// Scripts are the scripts that a Locker loads on its nodes.
-	Scripts []wire.Script
+	Scripts wire.Scripts
 )

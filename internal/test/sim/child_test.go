@@ -25,7 +25,7 @@ const module = "github.com/redlock-go/redlock"
 // of its workers come from package jitter.
 var seeding = []mutation{
 	{anyGo, `"math/rand/v2"`, `rand "` + module + `/internal/test/sim/jitter"`},
-	{"wait.go", "rand.Float64)", "func() float64 { return rand.Float64For(w.owner) })"},
+	{"wait.go", "rand.Float64)", "func() float64 { return rand.Float64For(w.request.owner) })"},
 	{"internal/node/worker.go", "import (\n", "import (\n	rand \"" + module + "/internal/test/sim/jitter\"\n"},
 	{"internal/node/worker.go", "runtime.Gosched()", "rand.Yield(runtime.Gosched, n.Index)"},
 	// at the start
@@ -53,12 +53,12 @@ type child struct {
 // build compiles the tests with a copy of the library, changed by the mutations and by seeding.
 func build(t *testing.T, race bool, mutations ...mutation) *child {
 	t.Helper()
-	return &child{t, compile(t, "internal/test/sim", race, seeded, mutations...)}
+	return &child{t, compile(t, race, seeded, mutations...)}
 }
 
-// compile compiles the tests of a package over a copy of the library. change returns the new text of each
+// compile compiles these tests over a copy of the library. change returns the new text of each
 // file, before the mutations.
-func compile(t *testing.T, room string, race bool, change func(t *testing.T, file, text string) string,
+func compile(t *testing.T, race bool, change func(t *testing.T, file, text string) string,
 	mutations ...mutation) (binary string) {
 	t.Helper()
 	if _, err := exec.LookPath("go"); err != nil {
@@ -72,7 +72,6 @@ func compile(t *testing.T, room string, race bool, change func(t *testing.T, fil
 		args = append(args, "-race")
 	}
 	cmd := exec.CommandContext(t.Context(), "go", append(args, ".")...)
-	cmd.Dir = filepath.Join(root, room)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, output)
 	}

@@ -25,7 +25,7 @@ var controls = slices.Concat(basicControls, episodeControls, permitControls, rec
 var basicControls = []control{
 	{name: "drift 0", rule: OneHolder, mutations: []mutation{{
 		"drift.go",
-		"return start.Add(ttl - d.allowance(ttl))",
+		"return start.Add(ttl - d.Allowance(ttl))",
 		"return start.Add(ttl)",
 	}}},
 	{name: "quorum N/2", rule: OneHolder, mutations: []mutation{{
@@ -34,14 +34,14 @@ var basicControls = []control{
 		"return max(1, nodes/2)",
 	}}},
 	{name: "start read after the answers", rule: OneHolder, from: 262, mutations: []mutation{{
-		"acquire.go",
-		"k.drift.until(k.begun, r.ttl)",
-		"k.drift.until(now, r.ttl)",
+		"redlock.go",
+		"drift.Until(start, q.ttl)",
+		"drift.Until(l.nodes.Now(), q.ttl)",
 	}}},
 	{name: "undo skipped", rule: KeysEnd, from: 13, mutations: []mutation{{
-		"acquire.go",
-		"k.undo(leaves || via.list == nil)",
-		"_ = leaves",
+		"redlock.go",
+		"k.lease.Undo(ctx, via)",
+		"",
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
 		"internal/node/debt.go",
@@ -49,7 +49,7 @@ var basicControls = []control{
 		"func(Debt) {}(",
 	}}},
 	{name: "renewals count healed nodes", rule: RenewalHolds, from: 24, mutations: []mutation{{
-		"renew.go",
+		"internal/lease/renew.go",
 		"renewCmd, wire.Extends",
 		"renewCmd, wire.Heals",
 	}, {
@@ -58,19 +58,19 @@ var basicControls = []control{
 		"return Result{Outcome: Done}",
 	}}},
 	{name: "loss not signalled", rule: LossIsTold, mutations: []mutation{{
-		"lock.go",
+		"internal/lease/end.go",
 		"return max(0, next.Left(now))",
 		"return time.Minute",
 	}}},
 	{name: "release waits for all it asked", rule: CallsReturn, mutations: []mutation{{
-		"release.go",
-		"k.deadline(now, k.nodeTimeout(k.ttl))",
-		"k.deadline(now, 100*k.nodeTimeout(k.ttl))",
+		"internal/lease/release.go",
+		"l.nodes.TimeoutFor(l.ttl)",
+		"100*l.nodes.TimeoutFor(l.ttl)",
 	}}},
 	{name: "guard window of a short ttl", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
-		"max(l.TTL, s.MaxTTL)",
-		"l.TTL / 2",
+		"max(r.TTL, s.MaxTTL)",
+		"r.TTL / 2",
 	}}},
 	{name: "window without drift", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
@@ -83,9 +83,9 @@ var basicControls = []control{
 		"if m.Runs > 0 && now.Ago(m.Started) > time.Hour {",
 	}}},
 	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
-		"clients.go",
-		"	s := guard.ParseInfo(info)",
-		"	if known && n.Opaque() {\n		return true\n	}\n	s := guard.ParseInfo(info)",
+		"internal/nodeset/node.go",
+		"	info := guard.ParseInfo(reply)",
+		"	if known && n.Opaque() {\n		return true\n	}\n	info := guard.ParseInfo(reply)",
 	}}},
 	{name: "guard that does not heed new connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/guard/age.go",
@@ -93,12 +93,12 @@ var basicControls = []control{
 		"s.RunID != \"\" && n.Runs == 0",
 	}}},
 	{name: "a node that stops telling its run_id counts", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
-		"clients.go",
-		"if err != nil && (known || notNow(err)) {",
-		"if err != nil && notNow(err) {",
+		"internal/nodeset/node.go",
+		"if err != nil && (known || mayTellLater(err)) {",
+		"if err != nil && mayTellLater(err) {",
 	}, {
-		"clients.go",
-		"(s.RunID != \"\" || !known)",
+		"internal/nodeset/node.go",
+		"(info.RunID != \"\" || !known)",
 		"true",
 	}, {
 		"internal/guard/guard.go",
@@ -106,9 +106,9 @@ var basicControls = []control{
 		"	if false {",
 	}}},
 	{name: "a failed resumption shortens a life", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
-		"resume.go",
-		"k.ttl, wire.Extends)",
-		"k.ttl, wire.Resets)",
+		"internal/lease/resume.go",
+		"l.ttl, wire.Extends)",
+		"l.ttl, wire.Resets)",
 	}}},
 	{name: "release wakes nobody", rule: WakingWorks, mutations: []mutation{{
 		"scripts.lua",
@@ -126,8 +126,8 @@ var basicControls = []control{
 		"delay = time.Hour",
 	}}},
 	{name: "lost locks keep their place", rule: KeyIsTaken, mutations: []mutation{{
-		"lock.go",
-		"k.lines.Abandon(k.places)",
+		"internal/lease/end.go",
+		"l.table.cfg.Lines.Abandon(l.places)",
 		"",
 	}}},
 	{name: "list without expiry", rule: WaitersLeave, mutations: []mutation{{
@@ -156,14 +156,14 @@ var basicControls = []control{
 		"p.since = 0",
 	}}},
 	{name: "numbers are not raised", rule: FencesGrow, from: 164, mutations: []mutation{{
-		"fence.go",
-		"return grants.stored >= k.quorum",
+		"internal/lease/fence.go",
+		"return grants.stored >= l.nodes.Quorum",
 		"return true",
 	}}},
 	{name: "some number instead of the largest", rule: FencesGrow, mutations: []mutation{{
-		"vote.go",
-		"r.fences.count(a.Fence)",
-		"if r.fences.largest == 0 || a.Fence <= r.fences.largest { r.fences.count(a.Fence) }",
+		"internal/lease/exchange.go",
+		"x.fences.add(a.Fence)",
+		"if x.fences.largest == 0 || a.Fence <= x.fences.largest { x.fences.add(a.Fence) }",
 	}}},
 	{name: "the proposal instead of a larger number", rule: FencesGrow, mutations: []mutation{{
 		"scripts.lua",
@@ -197,8 +197,8 @@ var basicControls = []control{
 	}}},
 	{name: "a resumption that fails is undone", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
 		"resume.go",
-		"k.swapBack()",
-		"k.undo(false)",
+		"k.lease.SwapBack()",
+		"k.lease.Undo(ctx, lease.Route{List: new(waiting.Place)})",
 	}}},
 	{name: "resumption where the token is missing", rule: RenewalHolds, mutations: []mutation{{
 		"internal/wire/results.go",
@@ -206,26 +206,26 @@ var basicControls = []control{
 		"	case numbers[0] == 3:\n		return Result{Outcome: Done}",
 	}}},
 	{name: "a command that was cut off is a grant", rule: OneHolder, mutations: []mutation{{
-		"command.go",
-		"delivery: cutOff, vote: failed, err: from.Err",
-		"delivery: cutOff, vote: granted",
+		"internal/lease/command.go",
+		"return failed(cutOff, from.Err)",
+		"return answer{delivery: cutOff, vote: round.Granted}",
 	}, {
-		"vote.go",
-		"a.vote == granted && cmd.class == remote.Acquire",
-		"a.Outcome == wire.Done && cmd.class == remote.Acquire",
+		"internal/lease/exchange.go",
+		"a.vote != round.Granted || x.cmd.class",
+		"a.Outcome != wire.Done || x.cmd.class",
 	}, {
-		"round.go",
-		"c.epoch == n.epoch() && ",
+		"internal/round/result.go",
+		"!r.IsStale(i) && ",
 		"",
 	}}},
 	{name: "an undo misses a command that was cut off", rule: KeysEnd, from: 53, mutations: []mutation{{
-		"presence.go",
+		"internal/lease/presence.go",
 		"p.late = true",
-		"p.place = absent",
+		"p.token = absent",
 	}}},
 	{name: "queued calls outlive their rounds", rule: KeysEnd, mutations: []mutation{{
-		"vote.go",
-		"if t.latest != r {",
+		"internal/round/round.go",
+		"if r.withdrawn {",
 		"if false {",
 	}, {
 		"internal/node/queue.go",
@@ -234,12 +234,12 @@ var basicControls = []control{
 	}}},
 	{name: "ties are not settled", rule: TieIsSettled, from: 56, mutations: []mutation{{
 		"redlock.go",
-		"failure != nil && failure.isTied()",
+		"failure != nil && failure.IsTie()",
 		"failure != nil && len(keys) == 0",
 	}}},
 	{name: "renewals heal no nodes", rule: LocksLive, episode: "heirs", mutations: []mutation{{
-		"heal.go",
-		"(&healing{token: t, node: i}).submit()",
+		"internal/lease/heal.go",
+		"(&healing{lease: l, node: i}).submit()",
 		"",
 	}}},
 	{name: "half of an even number is a quorum", rule: OneHolder, from: 14, mutations: []mutation{{
@@ -258,7 +258,7 @@ var basicControls = []control{
 		"return 2*ttl + time.Hour",
 	}}},
 	{name: "renewals come too late", rule: LocksLive, from: 18, mutations: []mutation{{
-		"drift.go",
+		"internal/lease/autorenew.go",
 		"return validity/2 - time.Duration(random*float64(validity/10))",
 		"return validity - time.Duration(random*float64(validity/100))",
 	}}},

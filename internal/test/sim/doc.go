@@ -47,8 +47,8 @@
 // time, because timers follow true time.
 //
 // A suspended machine sends and receives nothing, and its clock shows the gap afterwards. Its
-// goroutines go on. The simulator cannot stop a process inside the library. The tests of the root
-// package do that.
+// goroutines go on. The simulator cannot stop a process inside the library. The tests of package
+// api do that.
 //
 // # Rules
 //
@@ -92,6 +92,4 @@
 // A violation prints the log of its run and the command that repeats it. A negative control is the
 // library with one line broken (controls_test.go). The simulator must notice each of them within
 // 1,000 seeds.
-//
-// Mutants (mutants.txt) are smaller changes. Any test may notice them: see make mutants.
 package sim

@@ -3,14 +3,14 @@ package sim
 // permitControls break the rules for keys with several permits.
 var permitControls = []control{
 	{name: "each node chooses a permit for itself", rule: AtMostN, from: 319, mutations: []mutation{{
-		"acquire.go",
-		"	width := r.atGate.listing.Width\n",
-		"	width, all := r.atGate.listing.Width, t.keys\n",
+		"internal/lease/acquire.go",
+		"	width := a.gate.listing.Width\n",
+		"	width, all := a.gate.listing.Width, l.keys\n",
 	}, {
-		"acquire.go",
-		"r.propose(r.atGate.proposal)",
-		"r.cmd, r.args = acquireCmd, wire.AcquireArgs(acquireScript, all, t.value, r.ttl, r.atGate.proposal, " +
-			"t.cfg.fenceLife, wire.Listing{Name: r.atGate.listing.Name, Width: width})",
+		"internal/lease/acquire.go",
+		"a.chooseCommand(a.gate.proposal)",
+		"a.cmd, a.args = acquireCmd, wire.AcquireArgs(l.table.cfg.Scripts.Acquire, all, l.token, a.ttl, " +
+			"a.gate.proposal, l.table.cfg.FenceLife, wire.Listing{Name: a.gate.listing.Name, Width: width})",
 	}}},
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
 		"permit.go",

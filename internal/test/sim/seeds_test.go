@@ -23,13 +23,12 @@ const (
 	envPart     = "SIM_PART"     // run only this part of each seed: faults, or the name of an episode
 	envControl  = "SIM_CONTROL"  // replay under this negative control
 	envControls = "SIM_CONTROLS" // all, half, quarter, or none of them, which is the default
-	envMutants  = "SIM_MUTANTS"  // 1: run the tests on every mutant
-	envMutant   = "SIM_MUTANT"   // its number, for the tests that run
 
-	envChild = "SIM_CHILD" // this is a child: the library is a copy with seeded jitter
-	envShare = "SIM_SHARE" // i/n: run each n-th seed, from the i-th
-	envWant  = "SIM_WANT"  // stop at the first violation of this rule, ignore others
-	envDir   = "SIM_DIR"   // write the logs there
+	envChild  = "SIM_CHILD"  // this is a child: the library is a copy with seeded jitter
+	envShare  = "SIM_SHARE"  // i/n: run each n-th seed, from the i-th
+	envWant   = "SIM_WANT"   // stop at the first violation of this rule, ignore others
+	envMutant = "SIM_MUTANT" // the number of the control that is switched on
+	envDir    = "SIM_DIR"    // write the logs there
 )
 
 // usualSeeds is how many seeds go test runs, with the race detector as without it.

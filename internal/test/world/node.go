@@ -12,12 +12,12 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// The library's scripts, in the order of seam.Scripts. Tests recognise commands by their SHA.
+// The library's scripts. Tests recognise commands by their SHA.
 var (
-	RenewScript   = seam.Scripts[0]
-	ReleaseScript = seam.Scripts[1]
-	AcquireScript = seam.Scripts[2]
-	InspectScript = seam.Scripts[3]
+	RenewScript   = seam.Scripts.Renew
+	ReleaseScript = seam.Scripts.Release
+	AcquireScript = seam.Scripts.Acquire
+	InspectScript = seam.Scripts.Inspect
 )
 
 // Node is a node in memory that records commands, and knows where the library keeps things.
@@ -25,7 +25,7 @@ type Node struct{ *fakenode.Node }
 
 // NewNode starts the node with the number i. Run does that for the nodes of a World; other callers must End it.
 func NewNode(t testing.TB, i int) *Node {
-	f := &Node{fakenode.New(t, i, seam.Scripts...)}
+	f := &Node{fakenode.New(t, i, seam.Scripts.All()...)}
 	f.Record()
 	return f
 }

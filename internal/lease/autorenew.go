@@ -1,0 +1,82 @@
+package lease
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pacer"
+)
+
+// planRenewal sets the time of the next automatic renewal, after a round that began at start has set the TTL.
+// The caller holds l.mu.
+func (l *Lease) planRenewal(start clock.Instant, ttl time.Duration) {
+	validity := l.table.cfg.Drift.Until(start, ttl).Since(start)
+	l.renewal.next = start.Add(renewalDelay(validity, rand.Float64()))
+}
+
+// renewalDelay is between 0.4 and 0.5 of the validity. random, in [0, 1), keeps leases from renewing in step.
+func renewalDelay(validity time.Duration, random float64) time.Duration {
+	return validity/2 - time.Duration(random*float64(validity/10))
+}
+
+func (s *renewalState) isPlanned() bool { return s.auto && !s.final && !s.running && !s.queued }
+
+// isDue reports whether an automatic renewal should begin. The caller holds l.mu.
+func (l *Lease) isDue(now clock.Instant) bool {
+	return l.stage == held && l.renewal.isPlanned() && l.renewal.next.Over(now)
+}
+
+// onTimer runs when the validity is over or a renewal is due. If too many renewals are in flight, the pacer
+// calls autoRenew later.
+func (l *Lease) onTimer() {
+	l.mu.Lock()
+	now, admitted := l.nodes.Now(), false
+	l.checkTime(now)
+	if l.isDue(now) {
+		l.renewal.queued = true
+		admitted = l.table.renewals.Enter(l, l.until)
+	}
+	l.setTimer(now)
+	l.mu.Unlock()
+	if admitted {
+		l.autoRenew()
+	}
+}
+
+// autoRenew is an automatic renewal that the pacer has admitted. After a longer renewal by hand, it keeps what
+// is left of that.
+func (l *Lease) autoRenew() {
+	if l.nodes.Enter() { // so that Close waits for it
+		defer l.nodes.Leave()
+	}
+	l.mu.Lock()
+	now := l.nodes.Now()
+	l.leavePacer()
+	l.checkTime(now)
+	if !l.isDue(now) { // it has ended, or a renewal by hand came first
+		l.mu.Unlock()
+		l.table.renewals.Done(pacer.Ending{})
+		return
+	}
+	l.renewal.running = true
+	late := now.Since(l.renewal.next)
+	ttl := max(l.ttl, l.table.cfg.Drift.TTLFor(l.until.Left(now)))
+	l.mu.Unlock()
+
+	result := l.renew(l.values, ttl)
+	l.table.renewals.Done(pacer.Ending{
+		Start: now, Elapsed: result.Elapsed, Timeout: l.nodes.TimeoutFor(ttl),
+		Won: result.Err == nil, Failed: result.Err != nil && l.Err() == nil,
+	})
+	result.Late = late
+	l.table.cfg.Observer.RenewalDone(l.values, result)
+}
+
+// leavePacer takes the lease out of the pacer's queue. The caller holds l.mu.
+func (l *Lease) leavePacer() {
+	if l.renewal.queued {
+		l.renewal.queued = false
+		l.table.renewals.Leave(l)
+	}
+}

@@ -1,0 +1,90 @@
+package lease
+
+import (
+	"context"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Grants is a won round of Set or Swap.
+type Grants struct {
+	exchange *exchange
+
+	// Outlast means that Swap has left a key with more than the TTL of the lease.
+	Outlast bool
+}
+
+// Begin makes the lease held up to until. It fails if until has passed, or after the shutdown of the nodes.
+//
+// Normally it sends nothing. But if a connection that carried a grant has ended, or the nodes have stored
+// different fences, Begin first confirms the token in another round, because undoing it would give the key away.
+// That takes up to a node timeout, and ends with ctx.
+func (l *Lease) Begin(ctx context.Context, grants Grants, until clock.Instant) *Failure {
+	first := grants.exchange
+	if l.chooseFence(ctx, first.fences) {
+		err := l.accept(first, until)
+		if err == nil {
+			first.retire()
+			return nil
+		}
+		if err != round.ErrStale {
+			return first.kind.failure()
+		}
+	}
+	if first.cmd == resumeCmd {
+		return l.confirm(ctx, resumeCmd, until)
+	}
+	return l.confirm(ctx, confirmCmd, until)
+}
+
+// confirm sends renewals that carry the fence until one stands, and then begins the lease.
+func (l *Lease) confirm(ctx context.Context, cmd *command, until clock.Instant) *Failure {
+	by := l.nodes.Deadline(l.nodes.Now(), l.nodes.TimeoutFor(l.ttl))
+	for {
+		l.mu.Lock()
+		e := l.newExtension(cmd, l.nodes.Now(), l.ttl, wire.Extends)
+		l.mu.Unlock()
+		e.round.Run(ctx, by)
+		if e.round.Won() && l.accept(&e.exchange, until) == nil {
+			return nil
+		}
+		if e.shouldRepeat(by) {
+			continue
+		}
+		f := e.failure()
+		if cmd == confirmCmd && f.Cause == nil && f.Has(ErrMissing) {
+			f.Transient = true // the nodes that lacked the token may vote for a fresh one
+		}
+		return f
+	}
+}
+
+// accept begins the lease after a won round. If it cannot, it overrules the round and returns the cause.
+func (l *Lease) accept(x *exchange, until clock.Instant) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.nodes.Now()
+	l.until = until // MaxHold ends no sooner
+	switch {
+	case until.Over(now):
+		err = &tooLateError{now.Since(l.start), l.ttl}
+	case !l.table.add(l): // first, so that a restart is either seen by stands or finds the lease to restore
+		err = nodeset.ErrClosed
+	case !x.stands(now):
+		l.table.remove(l)
+		err = round.ErrStale
+	}
+	if err != nil {
+		x.round.Overrule(err)
+		return err
+	}
+	l.planRenewal(l.start, l.ttl)
+	l.hold(now)
+	if x.cmd != resumeCmd {
+		x.healMissing()
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package lease
+
+import (
+	"errors"
+
+	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// command is one kind of request to the nodes, and the strict reading of its reply.
+type command struct {
+	op     Op
+	class  node.Class // its priority in a node's queue; the restart guard may withhold an Acquire
+	effect effect
+	read   func(reply wire.Value, keys int) wire.Result
+}
+
+var (
+	setCmd     = &command{OpAcquire, node.Acquire, takes, readSet}          // SET NX PX
+	acquireCmd = &command{OpAcquire, node.Acquire, takes, wire.ReadAcquire} // several keys, a fence, a gate
+	confirmCmd = &command{OpAcquire, node.Acquire, extends, readRenewal}
+	resumeCmd  = &command{OpResume, node.Acquire, extends, readRenewal}
+	renewCmd   = &command{OpRenew, node.Renew, extends, readRenewal}
+	shortenCmd = &command{OpRenew, node.Renew, shortens, readRenewal} // a renewal with a shorter TTL
+	releaseCmd = &command{OpRelease, node.Release, deletes, wire.ReadReleases}
+	recheckCmd = &command{OpRelease, node.Release, deletes, wire.ReadReleases} // a release that is repeated
+	keepCmd    = &command{OpRelease, node.Renew, keeps, readRenewal}           // a release within MinHold
+)
+
+func readSet(v wire.Value, _ int) wire.Result     { return wire.ReadSet(v) }
+func readRenewal(v wire.Value, _ int) wire.Result { return wire.ReadRenewal(v) }
+
+// answer is the outcome of a command on one node.
+type answer struct {
+	wire.Result
+	delivery delivery
+	vote     round.Vote
+	err      error // nil only for a grant
+}
+
+// answerTo reads what came back for a command about so many keys.
+func (c *command) answerTo(from *node.Answer, keys int) answer {
+	switch {
+	case from.Unsent:
+		return failed(unsent, from.Err)
+	case from.Err != nil:
+		return failed(cutOff, from.Err)
+	case from.Reply.Kind == wire.Failure:
+		return failed(answered, wire.Explain(from.Reply.Err()))
+	}
+	result := c.read(from.Reply, keys)
+	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // no round heals
+		return failed(answered, wire.Unexpected(from.Reply, string(c.op)))
+	}
+	vote, err := c.vote(result.Outcome)
+	return answer{Result: result, vote: vote, err: err}
+}
+
+// vote returns how an outcome counts, and why it is not a grant.
+func (c *command) vote(outcome wire.Outcome) (round.Vote, error) {
+	switch {
+	case outcome == wire.Done:
+		return round.Granted, nil
+	case c == recheckCmd: // the first release may have freed the key, and the next holder may have it
+		return round.Granted, nil
+	case outcome == wire.OtherToken:
+		return round.Refused, ErrOtherToken
+	case c == confirmCmd: // a refusal would say that another client holds the key
+		return round.Failed, ErrMissing
+	}
+	return round.Refused, ErrMissing
+}
+
+func failed(d delivery, err error) answer {
+	if isTransient(err) {
+		return answer{delivery: d, vote: round.Retry, err: err}
+	}
+	return answer{delivery: d, vote: round.Failed, err: err}
+}
+
+// isTransient reports whether a node that failed for this reason is worth asking again at once.
+func isTransient(err error) bool { return err == errForgot || errors.Is(err, node.ErrBroken) }

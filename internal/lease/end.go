@@ -1,0 +1,142 @@
+package lease
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/nodeset"
+)
+
+// The caller of each unexported method in this file holds l.mu.
+
+// hold begins the lease. A lease at rest has this timer, but no goroutine.
+func (l *Lease) hold(now clock.Instant) {
+	l.stage = held
+	l.timer = time.AfterFunc(l.nextEventIn(now), l.onTimer)
+}
+
+// setTimer sets the timer of a held lease anew.
+func (l *Lease) setTimer(now clock.Instant) {
+	if l.stage == held {
+		l.timer.Reset(l.nextEventIn(now))
+	}
+}
+
+// nextEventIn returns the time to the end of the validity, or to an automatic renewal that is due before.
+func (l *Lease) nextEventIn(now clock.Instant) time.Duration {
+	next := l.until
+	if l.renewal.isPlanned() && !l.nodes.IsClosed() {
+		next = clock.Earlier(next, l.renewal.next)
+	}
+	return max(0, next.Left(now))
+}
+
+// checkTime ends the lease if its validity is over.
+func (l *Lease) checkTime(now clock.Instant) {
+	if l.stage != held || !l.until.Over(now) {
+		return
+	}
+	if l.nodes.IsClosed() {
+		l.endByClose()
+		return
+	}
+	why := "its validity ran out"
+	slack := l.table.cfg.Drift.Allowance(min(l.longest, l.maxHold)) + time.Millisecond // TTLs are rounded
+	if l.maxHold > 0 && l.maxHoldEnd().Since(l.until) <= slack {
+		why = fmt.Sprintf("its MaxHold of %v is over", l.maxHold)
+	}
+	l.end(dropped, &endError{lease: l, class: ErrLost, why: why, renewal: l.renewal.err})
+}
+
+func (l *Lease) maxHoldEnd() clock.Instant { return l.start.Add(l.maxHold) }
+
+// lose ends a held lease as lost.
+func (l *Lease) lose(why string) { l.end(dropped, &endError{lease: l, class: ErrLost, why: why}) }
+
+// LingerAfter says that the holder stops its work and releases the lease once done is closed. If it is closed
+// by the time of Table.Close, the lease stays held for up to a second, instead of ending at once.
+func (l *Lease) LingerAfter(done <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.shutdown = done
+}
+
+// beginClose ends the lease, unless it may linger. Then it is no longer renewed or restored, so it must end
+// before restarted nodes could vote.
+func (l *Lease) beginClose() {
+	select {
+	case <-l.shutdown:
+		if now := l.nodes.Now(); l.stage == held {
+			l.until = clock.Earlier(l.until, now.Add(guard.Grace/2))
+			l.setTimer(now)
+		}
+	default:
+		l.endByClose()
+	}
+}
+
+// endByClose ends a lease of a closed Locker, or the timer of its MinHold.
+func (l *Lease) endByClose() {
+	if l.stage == kept {
+		l.timer.Stop()
+	}
+	l.end(dropped, fmt.Errorf("redlock: %s: %w: %w", keyname.List(l.Keys()), ErrLost, nodeset.ErrClosed))
+}
+
+// end ends the lease if it is held. It sends nothing: Release frees the keys, or they expire.
+func (l *Lease) end(next stage, cause error) {
+	if l.stage != held {
+		return
+	}
+	l.stage = next
+	l.err = cause
+	l.timer.Stop()
+	if l.lifetime != nil {
+		l.lifetime.cancel(cause)
+	}
+	l.leavePacer()
+	if l.latest != nil {
+		l.latest.round.Cancel(cause) // a caller of Renew learns why
+		l.withdraw()
+	}
+	if next != kept {
+		l.table.remove(l)
+	}
+	if next != freed && len(l.places) > 0 { // the next caller finds the keys taken, so there is nobody to wake
+		l.table.cfg.Lines.Abandon(l.places)
+		l.places = nil
+	}
+	if next == dropped {
+		l.table.cfg.Observer.LockLost(l.values, l.Key(), cause)
+	}
+}
+
+// endError is the reason why a lease has ended. Its text is built only when it is read.
+type endError struct {
+	lease   *Lease
+	class   error
+	why     string
+	renewal error // of the last renewal, if that failed
+}
+
+func (e *endError) Error() string {
+	text := fmt.Sprintf("redlock: %s: %v", keyname.List(e.lease.Keys()), e.class)
+	if e.why != "" {
+		text += ": " + e.why
+	}
+	if e.renewal != nil {
+		text += "; the last renewal failed: " + strings.TrimPrefix(e.renewal.Error(), "redlock: ")
+	}
+	return text
+}
+
+func (e *endError) Unwrap() error { return e.class }
+
+// As finds the error of the last renewal. Unwrap leaves it out, because its class and the error of its ctx are
+// not those of the lease.
+func (e *endError) As(target any) bool { return e.renewal != nil && errors.As(e.renewal, target) }

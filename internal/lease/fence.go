@@ -1,0 +1,79 @@
+package lease
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// fenceTally finds the largest fence among the grants of a round, and how many nodes have stored it.
+type fenceTally struct {
+	largest  int64
+	stored   int
+	smallest int64 // without the nodes that have none
+}
+
+func (t *fenceTally) add(fence int64) {
+	if fence > t.largest {
+		t.largest, t.stored = fence, 0
+	}
+	if fence > 0 && (t.smallest == 0 || fence < t.smallest) {
+		t.smallest = fence
+	}
+	if fence == t.largest {
+		t.stored++
+	}
+}
+
+// proposeFence returns the time of day in µs. It keeps fences growing after the nodes have lost theirs.
+func (l *Lease) proposeFence() int64 { return max(1, l.table.cfg.WallClock().UnixMicro()) }
+
+// chooseFence gives the lease the largest number among the grants of its first round. It reports whether a quorum
+// has stored that: every later quorum shares a node with this one, so later fences are larger. If not, another
+// round must raise the numbers.
+func (l *Lease) chooseFence(ctx context.Context, grants fenceTally) (final bool) {
+	switch {
+	case !l.table.cfg.Fencing:
+		return true
+	case grants.largest == 0 || l.former != nil: // Swap has only read the numbers
+		l.fence = max(grants.largest+1, l.proposeFence())
+		return false
+	case l.keepsToken && grants.stored < l.nodes.Quorum:
+		l.fence = cmp.Or(l.findFence(ctx), grants.smallest)
+		return false
+	}
+	l.fence = grants.largest
+	return grants.stored >= l.nodes.Quorum
+}
+
+// findFence asks all nodes for the fence that a token was granted with. It returns 0 if they do not tell.
+func (l *Lease) findFence(ctx context.Context) int64 {
+	readings, err := l.nodes.Inspect(ctx, []string{l.storedKey(0)}, l.nodes.TimeoutFor(l.ttl), nil)
+	if err != nil { // the next round notices the end of ctx
+		return 0
+	}
+	lacksToken := func(r wire.Reading) bool { return r.Token != l.Token() }
+	holders := slices.DeleteFunc(readings[0].ByNode, lacksToken)
+	if len(holders) < l.nodes.Quorum {
+		return 0
+	}
+	return fenceOf(holders, l.nodes.Quorum)
+}
+
+// fenceOf returns a holder's fence, given the nodes with its token. That is the number on a quorum, or else the
+// smallest: renewals raise smaller numbers, but a node that once lacked the token keeps the larger one of a
+// rival's failed attempt.
+func fenceOf(holders []wire.Reading, quorum int) int64 {
+	var all fenceTally
+	nodes := make(map[int64]int)
+	for _, r := range holders {
+		all.add(r.Fence)
+		nodes[r.Fence]++
+		if nodes[r.Fence] == quorum {
+			return r.Fence
+		}
+	}
+	return all.smallest
+}

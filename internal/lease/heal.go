@@ -1,0 +1,151 @@
+package lease
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// healMissing gives the token back to the nodes that lacked it in this closed round, or say so later. They count
+// from the next renewal on. The caller holds lease.mu.
+func (x *exchange) healMissing() {
+	x.heals = true
+	for i := range x.lease.on {
+		if reason := x.round.Reason(i); reason != nil && x.shouldHeal(reason) {
+			x.lease.heal(i)
+		}
+	}
+	if x.round.Won() {
+		for _, i := range x.lacking {
+			x.lease.heal(i)
+		}
+	}
+}
+
+// healLate takes an answer of node i that came after the verdict. The caller holds lease.mu.
+func (x *exchange) healLate(i int, reason error) {
+	switch {
+	case reason == nil:
+	case x.heals && (reason == errForgot || x.round.Won() && x.shouldHeal(reason)):
+		x.lease.heal(i)
+	case reason == ErrMissing || isTransient(reason): // healMissing may still come
+		x.lacking = append(x.lacking, i)
+	}
+}
+
+// shouldHeal reports whether a node that failed for this reason should be healed. After a lost round that could
+// hide the loss of the lease, so it takes replies from a quorum, and no connection may have broken.
+func (x *exchange) shouldHeal(reason error) bool {
+	if x.round.Won() {
+		return reason == ErrMissing || isTransient(reason)
+	}
+	tally := x.round.Tally()
+	conclusive := x.round.Cause() == nil && !x.lostConnection() && tally.Granted+tally.Refused >= tally.Quorum
+	return reason == errForgot || reason == ErrMissing && conclusive
+}
+
+func (x *exchange) lostConnection() bool {
+	for i := range x.lease.on {
+		if errors.Is(x.round.Reason(i), node.ErrBroken) {
+			return true
+		}
+	}
+	return false
+}
+
+// healing is one try to store a token again on a node that lacks it, for the time that its lease has left. It
+// never overwrites another token, moves no until, and is not a vote.
+type healing struct {
+	lease  *Lease
+	node   int
+	plain  bool            // SET NX, which costs the server a fraction of the script
+	owed   bool            // it comes from the node's ledger, and returns there if it fails
+	group  *sync.WaitGroup // nil if nobody waits for it
+	stored bool            // the result: the node has what it should have
+
+	stage stage // of the lease, when the command was sent
+	event event
+}
+
+// heal gives the token back to node i. It never blocks.
+func (l *Lease) heal(i int) { (&healing{lease: l, node: i}).submit() }
+
+func (h *healing) submit() {
+	nodes := h.lease.nodes
+	if nodes.Node(h.node).Submit(&node.Call{Owner: h, Class: node.Renew}, nodes.Now()) != nil {
+		h.end()
+	}
+}
+
+func (h *healing) end() {
+	if h.group != nil {
+		h.group.Done()
+	}
+}
+
+// Take returns the command, if the lease is still held, or within its MinHold, when it is sent.
+func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
+	l, now := h.lease, h.lease.nodes.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	token, former := l.token, l.former
+	left := l.until.Left(now)
+	mode, effect, ttl := wire.Heals, takes, l.table.cfg.Drift.TTLFor(left)
+	if l.stage == kept {
+		token, former = l.holdToken(), l.token
+		left = l.minHoldEnd().Left(now)
+		mode, effect, ttl = wire.Holds, keeps, l.holdTTL(now)
+	}
+	if left <= 0 || l.stage != held && l.stage != kept || l.nodes.Guard.SameServer(h.node) != nil {
+		h.stored = true
+		h.end()
+		return cmd, false
+	}
+	l.on[h.node].open++
+	h.stage = l.stage
+	h.event = event{effect: effect, open: true, set: now.Since(l.start), ttl: ttl}
+	if h.plain {
+		return wire.Command{Set: wire.Set{Key: l.keys[0], Token: token, TTL: ttl}}, true
+	}
+	return wire.Command{Args: l.renewArgs(token, former, ttl, mode)}, true
+}
+
+// Answer takes the node's answer. If SET NX finds the key, the script must tell whose it is.
+func (h *healing) Answer(_ *node.Call, from node.Answer) {
+	l, e := h.lease, h.event
+	switch {
+	case from.Unsent:
+		e.delivery = unsent
+	case from.Err != nil:
+		e.delivery = cutOff
+	case !h.plain:
+		e.outcome = wire.ReadRenewal(from.Reply).Outcome
+	case wire.ReadSet(from.Reply).Outcome == wire.Done:
+		e.outcome = wire.Healed
+	}
+	l.mu.Lock()
+	if e.outcome != wire.Unknown && l.forgot(h.node) {
+		l.noteGap(h.node, e.outcome)
+	}
+	if e.outcome == wire.Healed && l.stage == freed && !h.plain {
+		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken it
+	}
+	switch owed := l.learn(h.node, &e); owed {
+	case releaseNow, releaseAgain:
+		l.owe(h.node, owed, listDuty{})
+	case holdNow, holdAgain:
+		if h.owed && !l.nodes.Node(h.node).Stopping() { // a restore repeats itself
+			l.oweHold(h.node, owed)
+		}
+	}
+	h.stored = (e.outcome == wire.Done || e.outcome == wire.Healed) && l.stage == h.stage
+	l.mu.Unlock()
+	if h.plain && from.Err == nil && from.Reply.Kind == wire.Nil {
+		h.plain, h.event = false, event{}
+		h.submit()
+		return
+	}
+	h.end()
+}

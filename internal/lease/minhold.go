@@ -1,0 +1,126 @@
+package lease
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A release within MinHold leaves a hold: a value that marks the job as finished. Its process may exit
+// at once, so the hold goes to every node, and survives the restart of a minority without help.
+
+// holdToken returns the token of the hold.
+func (l *Lease) holdToken() string {
+	return wire.Released(cmp.Or(wire.OwnerOf(l.Token()), "redlock"), l.Token())
+}
+
+func (l *Lease) minHoldEnd() clock.Instant { return l.start.Add(l.minHold) }
+
+// holdTTL returns the rest of MinHold, rounded up. No work relies on a hold, so it has no drift allowance,
+// which would make it last into the next period of a schedule.
+func (l *Lease) holdTTL(now clock.Instant) time.Duration {
+	return wholeMillis(max(0, l.minHoldEnd().Left(now))) + time.Millisecond
+}
+
+// holdMayBeOver reports whether a hold that the present release has stored may have expired again.
+func (l *Lease) holdMayBeOver(now clock.Instant) bool {
+	return l.minHoldEnd().Left(now) <= l.table.cfg.Drift.Allowance(l.nodes.Timeout())
+}
+
+// beginHold begins the hold of a lease that has ended. The round of the release reaches the nodes that may have
+// the token, and the others are owed the hold. The caller holds l.mu.
+func (l *Lease) beginHold() {
+	l.stage = kept
+	l.table.kept.Add(1)
+	for i, p := range l.on {
+		if !p.mayHold() && !l.forgot(i) {
+			l.oweHold(i, holdNow)
+		}
+	}
+}
+
+// planEndOfHold follows the rounds of the release. Any earlier, the deletions at the end of a short hold
+// could overtake them, and hide whether the token was still there.
+func (l *Lease) planEndOfHold() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stage != kept || l.nodes.IsClosed() {
+		return
+	}
+	l.timer = time.AfterFunc(l.minHoldEnd().Left(l.nodes.Now()), func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.endHold()
+	})
+}
+
+// oweHold enters the hold in the ledger of node i. The caller holds l.mu.
+func (l *Lease) oweHold(i int, owed debt) {
+	h := &healing{lease: l, node: i, owed: true}
+	d := node.Debt{Call: &node.Call{Owner: h, Class: node.Renew}, Expires: l.minHoldEnd()}
+	if owed == holdAgain {
+		l.nodes.Node(i).OweAgain(d)
+	} else {
+		l.nodes.Node(i).Owe(d)
+	}
+}
+
+// spreadHolds is the last chance of a closing Locker to store its holds on all nodes that are up. When
+// machines start together, a rival's failed attempt often blocks a node for a moment longer than the job.
+func spreadHolds(leases []*Lease, limit time.Duration) {
+	end := time.Now().Add(limit)
+	for pause := time.Millisecond; time.Until(end) > 0; pause *= 2 {
+		leases = slices.DeleteFunc(leases, (*Lease).spreadHold)
+		if len(leases) == 0 {
+			return
+		}
+		time.Sleep(min(pause, time.Until(end)))
+	}
+}
+
+// spreadHold sends the hold to the nodes that are up and have not confirmed it, and reports whether there
+// are none.
+func (l *Lease) spreadHold() (done bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stage != kept || l.minHoldEnd().Over(l.nodes.Now()) {
+		return true
+	}
+	done = true
+	for i, p := range l.on {
+		if p.kept && !l.forgot(i) || l.nodes.Node(i).IsDown() {
+			continue
+		}
+		done = false
+		if p.open == 0 {
+			l.heal(i)
+		}
+	}
+	return done
+}
+
+// endHold ends the hold, and deletes the keys on the nodes where they may outlive it. After a loss it
+// deletes them everywhere, because they would be in the next holder's way. The caller holds l.mu.
+func (l *Lease) endHold() {
+	if l.stage != kept {
+		return
+	}
+	l.stage = freed
+	l.timer.Stop()
+	l.table.remove(l)
+	l.table.kept.Add(-1)
+	for i, p := range l.on {
+		confirmed := p.kept && !p.late && p.open == 0
+		if confirmed && l.lossAtRelease == nil || !p.mayHold() {
+			continue
+		}
+		for _, key := range l.keys {
+			l.nodes.Node(i).Owe(node.Debt{Key: key, Token: l.token, Expires: l.expiry(), Late: true})
+			l.nodes.Node(i).Owe(node.Debt{Key: key, Token: l.holdToken(), Expires: l.expiry(), Late: true})
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package lease
+
+import (
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// presence is what is known of one token on one node. Its methods are pure. The zero value is a node
+// that was never sent the token.
+type presence struct {
+	token  certainty    // according to the latest answer
+	late   bool         // a command was cut off, and may still arrive
+	kept   bool         // it has confirmed the hold
+	owes   bool         // a release was entered in its ledger, and may overtake that of the round
+	gap    wire.Outcome // what was found after a restart, if that was too late to keep other clients out
+	open   int32        // commands that were sent and not answered yet, without releases
+	run    int32        // the run of the node that last had the token
+	missed int32        // the latest run of the node on which a restore has failed
+
+	set time.Duration // when the key's present TTL was sent, since the token's first command …
+	ttl time.Duration // … and that TTL; 0 if it is not known
+	cut time.Duration // the shortest TTL that a late command may still set; 0 for none
+}
+
+// certainty tells whether a node has the token.
+type certainty uint8
+
+const (
+	absent certainty = iota
+	maybe
+	present
+)
+
+// effect is what a command does to a token on a node.
+type effect uint8
+
+const (
+	takes    effect = iota + 1 // stores it if the keys are free
+	extends                    // makes it last for the TTL at least
+	shortens                   // sets its TTL, even to less
+	keeps                      // replaces it for the rest of MinHold
+	deletes
+)
+
+// delivery is how far a command got.
+type delivery uint8
+
+const (
+	answered delivery = iota
+	unsent
+	cutOff // no reply will come, but it may have run or may still run
+)
+
+// event is the end of one command on one node.
+type event struct {
+	effect   effect
+	delivery delivery
+	outcome  wire.Outcome // Unknown without a reply, and for an error
+	open     bool         // it is one of the open commands
+	several  bool         // it was about several keys, so a refusal may be about just one of them
+	run      int32
+	set, ttl time.Duration
+}
+
+// after returns what is known after an event.
+func (p presence) after(e *event) presence {
+	if e.open {
+		p.open--
+	}
+	switch {
+	case e.delivery == unsent:
+		if e.effect != takes { // a node that missed a renewal does not count as a holder
+			p.token = min(p.token, maybe)
+		}
+	case e.outcome == wire.Unknown:
+		p.token, p.ttl = maybe, 0
+	case e.effect == deletes:
+		p.token = absent
+	case e.outcome == wire.Done || e.outcome == wire.Healed:
+		p.token, p.run, p.set, p.ttl = present, e.run, e.set, e.ttl
+	case e.effect == takes: // the keys were not free, and nothing has changed
+	case e.several:
+		p.token, p.ttl = maybe, 0
+	default:
+		p.token, p.ttl = absent, 0
+	}
+	if e.effect == keeps {
+		p.kept = p.token == present
+	}
+	if e.delivery == cutOff && e.effect != deletes {
+		p.late = true
+	}
+	if e.delivery == cutOff && e.effect == shortens {
+		p.cut = p.promise(e.ttl)
+	}
+	return p
+}
+
+// mayHold reports whether the node has the token, or may have it now or later.
+func (p presence) mayHold() bool { return p.token != absent || p.open > 0 || p.late }
+
+// promise returns for how long the node can be believed when it confirms this TTL.
+func (p presence) promise(ttl time.Duration) time.Duration {
+	if p.cut > 0 {
+		return min(ttl, p.cut)
+	}
+	return ttl
+}
+
+// debt is the kind of command that a node is owed.
+type debt uint8
+
+const (
+	noDebt       debt = iota
+	releaseNow        // as soon as the node answers
+	releaseAgain      // once more after a while, in case a late command has undone the release
+	holdNow           // the hold, as soon as the node answers
+	holdAgain         // the hold after a while, because the node has refused it
+)
+
+// owed returns what the node is owed after an event that has led to p. freed means that the token was
+// released or undone.
+func (p presence) owed(e *event, freed bool) debt {
+	switch {
+	case e.effect == keeps && !p.kept && !freed:
+		if e.delivery == answered && e.outcome != wire.Missing {
+			return holdAgain
+		}
+		return holdNow
+	case e.effect == deletes && e.outcome == wire.Unknown, e.delivery == cutOff && freed:
+		return releaseNow
+	case e.effect == deletes && p.late:
+		return releaseAgain
+	}
+	return noDebt
+}
+
+// learn records the end of a command on node i, and returns what the node is owed for it. The caller holds l.mu.
+func (l *Lease) learn(i int, e *event) debt {
+	e.several = len(l.keys) > 1
+	e.run = l.nodes.Guard.Identity(i).Runs
+	l.on[i] = l.on[i].after(e)
+	return l.on[i].owed(e, l.stage == freed)
+}
+
+// listDuty is what a release must do for the waiting list on its node. The zero value is nothing.
+type listDuty struct {
+	wakes  bool   // wake the first waiter
+	leaves string // take this entry off the list
+}
+
+// owe enters a debt for each key in the ledger of node i. The caller holds l.mu.
+func (l *Lease) owe(i int, owed debt, list listDuty) {
+	switch owed {
+	case noDebt:
+		return
+	case holdNow, holdAgain:
+		l.oweHold(i, owed)
+		return
+	}
+	l.on[i].owes = true
+	for _, key := range l.keys {
+		d := node.Debt{
+			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late,
+			Listed: list.wakes, Channel: list.leaves,
+		}
+		if owed == releaseNow {
+			l.nodes.Node(i).Owe(d)
+		} else {
+			l.nodes.Node(i).OweAgain(d)
+		}
+	}
+}
+
+// expiry returns when the keys have expired on every node, even by a slow clock, if nothing more is sent. The
+// caller holds l.mu.
+func (l *Lease) expiry() clock.Instant {
+	return l.nodes.Now().Add(l.longest + l.table.cfg.Drift.Allowance(l.longest))
+}
+
+// forgot reports whether node i has restarted since it last had the token. The caller holds l.mu.
+func (l *Lease) forgot(i int) bool {
+	return l.on[i].run != l.nodes.Guard.Identity(i).Runs && l.nodes.Guard.StartedSince(i, l.start)
+}

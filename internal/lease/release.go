@@ -1,0 +1,202 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Release ends the lease at now, and deletes its token wherever it may be. It returns when a quorum has
+// confirmed, and after the node timeout at the latest; the other nodes are owed the release.
+// redlock.Lock.Release has the whole contract.
+func (l *Lease) Release(now clock.Instant) error {
+	l.mu.Lock()
+	if l.stage == kept || l.stage == freed {
+		l.mu.Unlock()
+		return fmt.Errorf("redlock: release %s: %w", keyname.List(l.Keys()), ErrReleased)
+	}
+	l.checkTime(now)
+	lost, overrun := l.err, now.Since(l.until)
+	d, h := l.endByRelease(now)
+	l.mu.Unlock()
+
+	by := l.nodes.Deadline(now, l.nodes.TimeoutFor(l.ttl))
+	if l.table.sharing.Load() {
+		l.endOthers(l.Token(), "another handle of its token was released")
+	}
+	if d.cmd == keepCmd {
+		defer l.planEndOfHold()
+	}
+	d.round.SendAll()
+	if d.cmd == releaseCmd && len(l.keys) > 1 {
+		l.table.wakeNext(l.keys, h)
+	}
+	err := l.awaitRelease(d, by)
+	if h != nil {
+		h.passBy(by)
+	}
+	switch {
+	case lost != nil && overrun > 0:
+		return fmt.Errorf("%w; released %v after its validity", lost, clock.Rounded(overrun))
+	case lost != nil:
+		return lost
+	case errors.Is(err, ErrLost): // it has not been noticed before
+		l.mu.Lock()
+		l.lossAtRelease = err
+		l.endHold()
+		l.mu.Unlock()
+		l.table.cfg.Observer.LockLost(l.values, l.Key(), err)
+	}
+	return err
+}
+
+// LossAtRelease returns the error of Release if only that has found the lease lost, and otherwise nil.
+func (l *Lease) LossAtRelease() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lossAtRelease
+}
+
+// endByRelease ends the lease first, so that no queued command can store the token any more, and then makes the
+// round. The handover is nil if no caller of this process can be waiting. The caller holds l.mu.
+func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
+	l.releaseFormer()
+	cause := &endError{lease: l, class: ErrReleased}
+	// After a loss others may hold the key, and the rest of MinHold would be in their way.
+	valid := l.stage == held || errors.Is(l.err, nodeset.ErrClosed) && !l.until.Over(now)
+	if valid && l.minHold > 0 && !l.minHoldEnd().Over(now) {
+		l.end(kept, cause)
+		l.beginHold()
+		return l.newDeletion(keepCmd, NoGate, now), nil
+	}
+	l.end(freed, cause)
+	l.stage = freed // also if it had ended before
+	if len(l.places) > 0 {
+		h = &handover{table: l.table, released: now, places: l.places, pending: len(l.keys)}
+		l.places = nil
+	}
+	if len(l.keys) > 1 { // each has a gate of its own
+		return l.newDeletion(releaseCmd, NoGate, now), h
+	}
+	d = l.newDeletion(releaseCmd, l.nodes.Gate(l.storedKey(0), now), now)
+	d.handover = h
+	if h != nil && h.places[0].Release(d.gate) {
+		d.leaves = h.places[0].Entry
+	}
+	return d, h
+}
+
+// awaitRelease waits until a quorum has confirmed a release, and repeats it while connections break.
+func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
+	d.round.Run(context.Background(), by)
+	for d.shouldRepeat(by) {
+		l.mu.Lock()
+		if l.holdMayBeOver(l.nodes.Now()) { // a node without the key no longer counts against the lease
+			l.endHold()
+		}
+		cmd := recheckCmd
+		if l.stage == kept {
+			cmd = keepCmd
+		}
+		d = l.newDeletion(cmd, NoGate, l.nodes.Now()) // a gate that has not answered is owed the wake-up
+		l.mu.Unlock()
+		d.round.Run(context.Background(), by)
+	}
+	defer d.retire()
+	if !d.round.Won() {
+		return l.userError(d.failure())
+	}
+	return nil
+}
+
+// deletion is a round that deletes the token, or replaces it by a hold for the rest of MinHold.
+type deletion struct {
+	exchange
+	gate     int       // it also wakes the next waiter; or NoGate
+	leaves   string    // the entry that it takes off the waiting list; "" for none
+	handover *handover // waits for the answer of the gate; may be nil
+}
+
+// newDeletion makes a round that goes to the gate, and to the nodes that may have the token. The caller
+// holds l.mu.
+func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion {
+	d, _ := l.table.deletions.Get().(*deletion)
+	if d == nil {
+		d = new(deletion)
+	}
+	*d = deletion{exchange: exchange{round: d.round, pool: &l.table.deletions}, gate: gate} // the round keeps its memory
+	d.begin(l, d, cmd, now, 0)
+	switch {
+	case cmd == keepCmd:
+		d.ttl = l.holdTTL(now)
+		d.args = l.renewArgs(l.holdToken(), l.token, d.ttl, wire.Resets)
+	case len(l.keys) > 1:
+		d.args = wire.ReleaseAllArgs(l.table.cfg.Scripts.Release, l.keys, l.token)
+	}
+	for i, p := range l.on {
+		if !p.mayHold() && i != gate && !l.forgot(i) {
+			vote, reason := cmd.vote(wire.Missing)
+			d.round.Skip(i, vote, reason)
+		}
+	}
+	return d
+}
+
+// Take returns the command for a node. The release of a single key may share a command with others.
+func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
+	if d.args != nil {
+		return wire.Command{Args: d.args}, true
+	}
+	cmd.Release = wire.Release{
+		Key: d.lease.keys[0], Token: d.lease.token, Listed: int(c.Index) == d.gate, Channel: d.leaves,
+	}
+	return cmd, true
+}
+
+// Answer counts the vote of a node. If the release may have missed it, the node is owed another.
+func (d *deletion) Answer(c *node.Call, from node.Answer) {
+	i, l := int(c.Index), d.lease
+	isGate, h := i == d.gate, d.handover
+	reply := d.read(i, d.cmd, &from)
+
+	l.mu.Lock()
+	if d.isHarmless(i, &reply) {
+		reply.vote, reply.err = round.Granted, nil
+	}
+	loss := d.noteLostTime(i, &reply)
+	d.record(i, &reply, listDuty{wakes: isGate, leaves: d.leaves})
+	complete := d.round.IsComplete()
+	d.recycle()
+	l.mu.Unlock()
+
+	if isGate && h != nil {
+		h.onReply(0, reply.Woke)
+	}
+	l.table.judgeLostTime(loss, complete)
+}
+
+// isHarmless reports whether node i lacked the token for a reason other than a loss. It may have restarted
+// without giving the key to another client. The key may have expired since the call of Release, or an earlier
+// copy of the release may have removed it. The caller holds lease.mu.
+func (d *deletion) isHarmless(i int, reply *answer) bool {
+	l := d.lease
+	if reply.Outcome == wire.Missing && l.forgot(i) {
+		l.noteGap(i, wire.Missing)
+		if !l.hasGap(i, true) {
+			return true
+		}
+	}
+	if reply.vote != round.Refused {
+		return false
+	}
+	now, p := l.nodes.Now(), &l.on[i]
+	holdExpired := d.cmd == keepCmd && (p.kept || p.late) && l.holdMayBeOver(now)
+	return l.until.Over(now) || p.owes || holdExpired
+}

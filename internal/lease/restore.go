@@ -1,0 +1,177 @@
+package lease
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// After a restart, the guard withholds a node's vote while holders restore their keys on it. A node that was
+// restored too late has a gap, in which it may have granted the key to another client. A lease with gaps on a
+// quorum is lost.
+
+const (
+	restoreBatch    = 2048 // under way to one node; renewals queue behind no more than these
+	restorePauseMin = 5 * time.Millisecond
+	restorePauseMax = 100 * time.Millisecond
+)
+
+// watchNodes makes the nodes look out for restarts, or ends that. The caller holds t.mu.
+func (t *Table) watchNodes(on bool) {
+	for _, n := range t.nodes.All() {
+		n.Watch(on && !t.nodes.Guard.Off)
+	}
+}
+
+// Restore puts the keys of all leases back on a node that has begun a new run, in the order in which they end.
+// It works in the background until each lease is restored or over, the node starts again, or the nodes are shut
+// down. A restore is not a renewal: it moves no until, and is not a vote.
+func (t *Table) Restore(n *nodeset.Node, run int32) {
+	t.spawn(func() { t.restore(n, run) })
+}
+
+// spawn runs f on a goroutine that Close waits for, unless that has begun.
+func (t *Table) spawn(f func()) {
+	t.nodes.Go(func() error {
+		f()
+		return nil
+	})
+}
+
+// sleep waits for d, and returns false if the shutdown of the nodes has ended the wait.
+func (t *Table) sleep(d time.Duration) bool { return t.nodes.Sleep(t.nodes.Context(), d) == nil }
+
+func (t *Table) restore(n *nodeset.Node, run int32) {
+	owed := slices.DeleteFunc(t.All(), func(l *Lease) bool { return !t.nodes.Guard.StartedSince(n.Index, l.start) })
+	if leases := slices.Clone(owed); len(leases) > 0 {
+		t.spawn(func() { t.endTakenOver(n, leases) })
+	}
+	for pause := restorePauseMin; len(owed) > 0; pause = min(2*pause, restorePauseMax) {
+		if t.nodes.IsClosed() || n.Identity().Runs != run {
+			return
+		}
+		first := pause == restorePauseMin
+		if first || !n.IsDown() {
+			owed = restoreOnce(n, run, owed)
+		}
+		if missed := owed; first && len(missed) > 0 {
+			t.spawn(func() { t.endUnrestored(n, run, missed) })
+		}
+		t.sleep(pause)
+	}
+}
+
+// restoreOnce tries once to restore each lease, and returns those that are still owed.
+func restoreOnce(n *nodeset.Node, run int32, leases []*Lease) (owed []*Lease) {
+	for batch := range slices.Chunk(leases, restoreBatch) {
+		var group sync.WaitGroup
+		group.Add(len(batch))
+		tries := make([]healing, len(batch))
+		for i, l := range batch {
+			tries[i] = healing{lease: l, node: n.Index, plain: len(l.keys) == 1 && l.fence == 0, group: &group}
+			tries[i].submit()
+		}
+		group.Wait()
+		for i, l := range batch {
+			l.mu.Lock()
+			if !tries[i].stored {
+				l.on[n.Index].missed = max(l.on[n.Index].missed, run)
+				owed = append(owed, l)
+			}
+			l.checkGaps(false)
+			l.mu.Unlock()
+		}
+	}
+	return owed
+}
+
+// endTakenOver asks the nodes that did not restart with n whether these leases are still ours. One that was
+// resumed or released elsewhere would win its key back node by node in a rolling restart.
+func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
+	t.sleep(2 * watchPeriod) // by then we know which nodes have restarted
+	if !n.Identity().Together {
+		t.verify(leases, 0)
+	}
+}
+
+// endUnrestored judges the leases whose first restore has failed, just before other clients may count the
+// node's vote. The next restore would be too late for that, since the key can become free at any moment.
+func (t *Table) endUnrestored(n *nodeset.Node, run int32, leases []*Lease) {
+	for n.Identity().Runs == run {
+		left := t.exposedAt(n.Index).Left(t.nodes.Now()) // it moves while the node loads its data
+		if left <= 0 {
+			break
+		}
+		if !t.sleep(left) {
+			return
+		}
+	}
+	for _, l := range leases {
+		l.mu.Lock()
+		l.checkGaps(false)
+		l.mu.Unlock()
+	}
+}
+
+// exposedAt returns the earliest time at which another client counts node i's vote after a common restart.
+func (t *Table) exposedAt(i int) clock.Instant {
+	return t.nodes.Guard.Identity(i).Exposed.Add(-2 * t.cfg.Drift.Allowance(guard.Grace))
+}
+
+// isExposed reports whether node i still lacks the token after a failed restore, and the time for that is over.
+// The caller holds l.mu.
+func (l *Lease) isExposed(i int) bool {
+	return l.on[i].missed == l.nodes.Guard.Identity(i).Runs && l.forgot(i) && l.table.exposedAt(i).Over(l.nodes.Now())
+}
+
+// noteGap records what a command found on a node that had forgotten the token, if it came too late to keep other
+// clients out. The caller holds l.mu.
+func (l *Lease) noteGap(i int, found wire.Outcome) {
+	l.on[i].gap = wire.Unknown
+	if found != wire.Done && l.nodes.Guard.Identity(i).RestoreBy.Over(l.nodes.Now()) {
+		l.on[i].gap = found
+	}
+}
+
+// hasGap reports whether node i may have given the key to another client before it was restored. A node that
+// restarted alone has not, because it had no vote. If that is not known yet, the result is inDoubt. The caller
+// holds l.mu.
+func (l *Lease) hasGap(i int, inDoubt bool) bool {
+	switch l.on[i].gap {
+	case wire.Unknown:
+		if !l.isExposed(i) {
+			return false
+		}
+		inDoubt = true // other clients do not wait until we know
+	case wire.OtherToken:
+		return true
+	}
+	id := l.nodes.Guard.Identity(i)
+	return id.Together || id.Replaced || inDoubt && !l.nodes.Guard.StartedAlone(i)
+}
+
+// checkGaps ends the lease if a quorum may have granted its key meanwhile. A renewal cannot wait until all nodes
+// are identified, so its verdict is final. The caller holds l.mu.
+func (l *Lease) checkGaps(final bool) {
+	gaps, sound := 0, 0
+	for i, p := range l.on {
+		if l.hasGap(i, final) {
+			gaps++
+		} else if p.token == present && !l.forgot(i) {
+			sound++
+		}
+	}
+	switch {
+	case gaps >= l.nodes.Quorum:
+		l.lose("the nodes restarted, and its key was not restored in time")
+	case final && sound >= l.nodes.Quorum:
+		for i := range l.on {
+			l.on[i].gap = wire.Unknown
+		}
+	}
+}

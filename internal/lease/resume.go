@@ -1,0 +1,116 @@
+package lease
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Takeover says which held token a lease should continue.
+type Takeover struct {
+	Token     string
+	KeepToken bool // become another handle for Token, instead of replacing it by the fresh one
+	GateFirst bool // ask the gate before the others, so that one of several callers with Token is ahead
+}
+
+// Swap is the counterpart of Set for a key that is held: it replaces the token of the holder wherever that is
+// found, and shortens no TTL. It returns as soon as a quorum has done so, and fails when a quorum is out of reach,
+// after the node timeout, or with ctx.
+//
+// Begin must follow a success, and SwapBack any failure.
+func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
+	l.longest = l.table.cfg.MaxTTL // the TTL of the former holder is unknown
+	if from.KeepToken {
+		l.token = from.Token
+		l.keepsToken = true
+		for i := range l.on {
+			l.on[i].token = maybe
+		}
+	} else {
+		l.former = from.Token
+	}
+
+	start, timeout := l.nodes.Now(), l.nodes.TimeoutFor(l.ttl)
+	e := l.newExtension(resumeCmd, start, l.ttl, wire.Extends) // no other goroutine knows the lease yet
+	if from.GateFirst && l.nodes.Len() > 1 {
+		gate := l.nodes.ConnectedGate(l.storedKey(0), start)
+		// The token may be missing just there, so a refusal only delays the others.
+		if !e.askFirst(ctx, gate, l.nodes.Deadline(start, timeout/4)) {
+			_ = l.nodes.Sleep(ctx, 2*l.nodes.Now().Since(start)) // the round notices an end
+		}
+	}
+	e.round.Run(ctx, l.nodes.Deadline(l.nodes.Now(), timeout))
+	if !e.round.Won() {
+		return Grants{}, e.failure()
+	}
+	return Grants{exchange: &e.exchange, Outlast: e.outlasts}, nil
+}
+
+// SwapBack ends a failed takeover. Every node that may have the new token is owed the former one. It does not
+// wait.
+func (l *Lease) SwapBack() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stage = dropped
+	l.withdraw()
+	for i, p := range l.on {
+		if l.former != nil && p.mayHold() {
+			args := l.renewArgs(l.former, l.token, time.Millisecond, wire.Extends)
+			l.nodes.Node(i).Owe(node.Debt{Key: l.keys[0], Token: l.token, Args: args, Late: true, Expires: l.expiry()})
+		}
+	}
+}
+
+// EndFormer follows a takeover that has begun, and ends this table's handles of the token that it has replaced.
+func (l *Lease) EndFormer() {
+	if l.former != nil {
+		l.endOthers(l.former.(string), "Resume has taken it over")
+	}
+}
+
+// releaseFormer deletes the former token on the nodes that may have missed the swap. The caller holds l.mu.
+func (l *Lease) releaseFormer() {
+	for i, p := range l.on {
+		if l.former != nil && p.token != present {
+			l.nodes.Node(i).Owe(node.Debt{Key: l.keys[0], Token: l.former, Expires: l.expiry()})
+		}
+	}
+}
+
+// endOthers ends the other handles of a token that l has replaced or is releasing, and a hold with that token.
+func (l *Lease) endOthers(token, why string) {
+	for _, other := range l.table.handlesOf(token) {
+		// Each key of a lease is resumed by itself, so handles of one token may have different keys.
+		sharesKey := slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(l.keys, key) })
+		if other == l || !sharesKey {
+			continue
+		}
+		other.mu.Lock()
+		other.lose(why)
+		if wire.IsReleased(token) {
+			other.endHold() // or a retry would store it again
+		}
+		other.mu.Unlock()
+	}
+}
+
+// handlesOf returns the leases whose keys have this token.
+func (t *Table) handlesOf(token string) []*Lease {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	handles := slices.Clone(t.shared[token])
+	if l := t.leases[token]; l != nil {
+		handles = append(handles, l)
+	}
+	if wire.IsReleased(token) {
+		for _, l := range t.list() {
+			if l.minHold > 0 && l.holdToken() == token {
+				handles = append(handles, l)
+			}
+		}
+	}
+	return handles
+}

@@ -1,0 +1,212 @@
+package lease
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/pacer"
+	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Config holds what all leases of a Table share.
+type Config struct {
+	Drift          Drift
+	Scripts        wire.Scripts
+	Prefix         string        // of every key
+	MinTTL, MaxTTL time.Duration // that any client may use
+
+	Fencing   bool
+	FenceLife time.Duration
+	WallClock func() time.Time // for fences, and as a sign of a pause
+
+	BackoffBase, BackoffMax time.Duration // between automatic renewals that fail
+
+	Lines   *waiting.Lines // in which the callers of this process wait
+	Channel string         // on which they are woken
+
+	Observer Observer
+	Error    func(keys []string, f *Failure) error // makes the error that users get; it may keep keys
+}
+
+// Drift allows for clocks that run at different rates.
+type Drift interface {
+	Allowance(ttl time.Duration) time.Duration                  // what it takes off a TTL
+	Constant() time.Duration                                    // the configured part of that for a TTL of 0
+	Until(start clock.Instant, ttl time.Duration) clock.Instant // start + ttl − allowance
+	TTLFor(validity time.Duration) time.Duration                // the inverse of Until, rounded up
+}
+
+// Observer is told what happens to leases. LockLost is called with the mutex of the lease held.
+type Observer interface {
+	Detach(ctx context.Context) context.Context // returns the ctx for the events of a lease that ctx acquires
+	RenewalDone(ctx context.Context, r Renewal)
+	LockLost(ctx context.Context, key string, err error)
+	VoteWithheld(node, key string, reason error)
+	NodeLostTime(node string, missing time.Duration)
+	ClockLostTime(missing time.Duration)
+}
+
+// Table keeps the leases of one Locker from Begin to their end, so that it can restore, verify and close them.
+// It is safe for concurrent use.
+type Table struct {
+	cfg      Config
+	nodes    *nodeset.Set
+	rounds   *round.Runner
+	renewals *pacer.Renewals[*Lease] // automatic ones
+
+	acquisitions, deletions sync.Pool // rounds would be half of what a lease allocates
+
+	kept    atomic.Int32 // leases in the table that are released, but within MinHold
+	sharing atomic.Bool  // shared has been used, so a release must look for other handles
+
+	mu      sync.Mutex
+	leases  map[string]*Lease   // by token
+	shared  map[string][]*Lease // instead, for those that keep a token which others may have too
+	watcher *time.Timer         // nil while the table is empty
+	doubted clockDoubt          // the latest
+}
+
+// NewTable returns an empty Table for these nodes.
+func NewTable(nodes *nodeset.Set, cfg Config) *Table {
+	return &Table{
+		cfg: cfg, nodes: nodes, rounds: round.NewRunner(nodes),
+		renewals: pacer.NewRenewals(nodes.Now,
+			func(l *Lease) *int32 { return &l.renewal.position },
+			func(l *Lease) { go l.autoRenew() }),
+		leases: make(map[string]*Lease), shared: make(map[string][]*Lease),
+	}
+}
+
+// StoredKeys returns keys as the nodes have them, with the prefix and sorted. The order makes callers of the
+// same keys agree on the first one that is not free.
+func (t *Table) StoredKeys(keys []string) []string {
+	stored := make([]string, len(keys))
+	for i, key := range keys {
+		stored[i] = t.cfg.Prefix + key
+	}
+	slices.Sort(stored)
+	return stored
+}
+
+// Len returns how many leases are held.
+func (t *Table) Len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := len(t.leases)
+	for _, handles := range t.shared {
+		n += len(handles)
+	}
+	return max(0, n-int(t.kept.Load()))
+}
+
+// All returns the leases that are held or within MinHold, ordered by Until.
+func (t *Table) All() []*Lease {
+	type entry struct {
+		lease *Lease
+		until clock.Instant
+	}
+	t.mu.Lock()
+	leases := t.list()
+	t.mu.Unlock()
+
+	entries := make([]entry, 0, len(leases))
+	for _, l := range leases {
+		l.mu.Lock()
+		if l.stage != acquiring { // or its votes did not stand
+			entries = append(entries, entry{l, l.until})
+		}
+		l.mu.Unlock()
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.until.Since(b.until), 0) })
+	leases = leases[:0]
+	for _, e := range entries {
+		leases = append(leases, e.lease)
+	}
+	return leases
+}
+
+// list returns all entries. The caller holds t.mu.
+func (t *Table) list() []*Lease {
+	leases := make([]*Lease, 0, len(t.leases))
+	for _, l := range t.leases {
+		leases = append(leases, l)
+	}
+	for _, handles := range t.shared {
+		leases = append(leases, handles...)
+	}
+	return leases
+}
+
+// add enters a lease. It returns false after the shutdown of the nodes, because Close might miss the lease.
+func (t *Table) add(l *Lease) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes.IsClosed() {
+		return false
+	}
+	if token := l.Token(); l.keepsToken {
+		t.shared[token] = append(t.shared[token], l)
+		t.sharing.Store(true)
+	} else {
+		t.leases[token] = l
+	}
+	if t.watcher == nil {
+		t.watchNodes(true)
+		t.watchClock(t.nodes.Now(), t.cfg.WallClock())
+	}
+	return true
+}
+
+func (t *Table) remove(l *Lease) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	token := l.Token()
+	if !l.keepsToken {
+		delete(t.leases, token)
+		return
+	}
+	t.shared[token] = slices.DeleteFunc(t.shared[token], func(other *Lease) bool { return other == l })
+	if len(t.shared[token]) == 0 {
+		delete(t.shared, token)
+	}
+}
+
+// Close follows the shutdown of the nodes, and ends every lease as lost. It waits up to limit for the calls
+// under way, which may release their leases, and for the last holds to be stored.
+func (t *Table) Close(limit time.Duration) {
+	end := time.Now().Add(limit)
+	leases := t.clear()
+	for _, l := range leases {
+		l.mu.Lock()
+		l.beginClose()
+		l.mu.Unlock()
+	}
+	t.nodes.AwaitCalls(limit)
+	for _, l := range leases {
+		l.mu.Lock()
+		l.endByClose()
+		l.mu.Unlock()
+	}
+	spreadHolds(leases, min(t.nodes.Timeout(), time.Until(end)))
+}
+
+// clear empties the table, and returns what it held.
+func (t *Table) clear() []*Lease {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.watcher != nil {
+		t.watcher.Stop()
+	}
+	leases := t.list()
+	t.leases = nil
+	clear(t.shared)
+	return leases
+}

@@ -1,0 +1,52 @@
+package nodeset
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// Deadline is the end of a timeout. All rounds that repeat a command share one.
+type Deadline struct {
+	At      time.Duration // by Set.Pulse
+	Timeout time.Duration // its whole length
+}
+
+// TimeoutError is the failure of a node that was silent for so long.
+type TimeoutError time.Duration
+
+func (e TimeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
+
+// Deadline returns the end of a timeout that begins at now.
+func (s *Set) Deadline(now clock.Instant, timeout time.Duration) Deadline {
+	return Deadline{At: s.Pulse.At(now) + timeout, Timeout: timeout}
+}
+
+// Left returns the time to a deadline. None is left after Shutdown.
+func (s *Set) Left(d Deadline) time.Duration {
+	if s.IsClosed() {
+		return 0
+	}
+	return d.At - s.Pulse.Now()
+}
+
+// Timeout returns the node timeout.
+func (s *Set) Timeout() time.Duration { return s.cfg.Timeout }
+
+// TimeoutFor returns how long a round for this TTL waits for the nodes: the node timeout, but at most a
+// quarter of the TTL, or a slow node could use up the validity granted by the quick ones.
+func (s *Set) TimeoutFor(ttl time.Duration) time.Duration { return min(s.cfg.Timeout, ttl/4) }
+
+// Sleep returns after d, or when ctx or Shutdown ends the call. Its result is that of Err.
+func (s *Set) Sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	case <-s.ctx.Done():
+	}
+	return s.Err(ctx)
+}

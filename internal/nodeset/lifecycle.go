@@ -1,0 +1,149 @@
+package nodeset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+)
+
+// ErrClosed is the error of calls after Shutdown.
+var ErrClosed = errors.New("locker closed")
+
+// Start runs one worker for each node. It does not wait for them to connect.
+func (s *Set) Start() {
+	for _, n := range s.nodes {
+		s.workers.Go(n.Run)
+	}
+}
+
+// Context returns a context that ends with Shutdown.
+func (s *Set) Context() context.Context { return s.ctx }
+
+// IsClosed reports whether Shutdown has been called.
+func (s *Set) IsClosed() bool { return s.ctx.Err() != nil }
+
+// Err returns why a call with this ctx must end: ErrClosed, or the error of ctx. It returns nil if the
+// call may go on.
+func (s *Set) Err(ctx context.Context) error {
+	if s.IsClosed() {
+		return ErrClosed
+	}
+	return ctx.Err()
+}
+
+// Enter begins a call that AwaitCalls waits for, and that must end with Leave. After Shutdown it returns
+// false instead.
+func (s *Set) Enter() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.IsClosed() {
+		return false
+	}
+	s.calls++
+	return true
+}
+
+// Leave ends a call begun with Enter.
+func (s *Set) Leave() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.calls--
+	if s.calls == 0 && s.IsClosed() {
+		close(s.idle)
+	}
+}
+
+// Go runs f on a goroutine that Stop waits for. After Shutdown it returns false instead.
+func (s *Set) Go(f func() error) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.IsClosed() {
+		return false
+	}
+	s.workers.Go(f)
+	return true
+}
+
+// Shutdown refuses new calls and ends Context. The nodes take commands until Stop. Only the first call
+// returns true.
+func (s *Set) Shutdown() (first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.IsClosed() {
+		return false
+	}
+	s.cancel()
+	if s.calls == 0 {
+		close(s.idle)
+	}
+	return true
+}
+
+// AwaitCalls follows Shutdown, and waits until the calls under way have left. The limit is needed because
+// they run the application's functions, which may even be the callers of Close.
+func (s *Set) AwaitCalls(limit time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	awaitClosed(ctx, s.idle)
+}
+
+// Stop follows Shutdown. It lets the workers send what is queued or owed, waits up to limit for them, and
+// closes the connections. The error names the nodes whose client is still busy by then.
+func (s *Set) Stop(limit time.Duration) error {
+	for _, n := range s.nodes {
+		n.Stop()
+	}
+	exited, stuck := s.awaitWorkers(limit)
+	s.Pulse.Rest()
+	var errs []error
+	for _, c := range s.subscribers {
+		if err := c.Close(); !errors.Is(err, net.ErrClosed) { // a busy worker may have closed the connection first
+			errs = append(errs, err)
+		}
+	}
+	if len(stuck) > 0 {
+		names := strings.Join(stuck, ", ")
+		errs = append(errs, fmt.Errorf("redlock: close: no answer yet to a command sent to %s", names))
+	}
+	if exited {
+		errs = append(errs, s.workers.Wait())
+	}
+	return errors.Join(errs...)
+}
+
+// awaitWorkers reports whether all workers and listeners have exited in time. It names the nodes
+// with a call still busy in the client.
+func (s *Set) awaitWorkers(limit time.Duration) (exited bool, stuck []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	exited = true
+	for _, n := range s.nodes {
+		working := !awaitClosed(ctx, n.Exited())
+		listening := !awaitClosed(ctx, n.Listener.Running())
+		if working || listening {
+			exited = false
+		}
+		if listening || working && n.InClient() {
+			stuck = append(stuck, n.Name)
+		}
+	}
+	return exited, stuck
+}
+
+// awaitClosed waits until c is closed or ctx ends. It reports whether c is closed.
+func awaitClosed(ctx context.Context, c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+	}
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

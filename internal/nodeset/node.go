@@ -1,0 +1,140 @@
+package nodeset
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/node"
+)
+
+// Node is one member of a Set: a [node.Node], which carries calls and debts, with a name and an identity.
+type Node struct {
+	*node.Node
+	Name     string
+	Listener *node.Listener // hears its wake-ups
+
+	hash     uint64 // of its address, for the order of gates
+	guard    *guard.Guard
+	lostTime atomic.Pointer[lostTime] // the latest; nil for none
+}
+
+type lostTime struct {
+	at      clock.Instant
+	missing time.Duration
+}
+
+// IsDown reports whether the node cannot be reached.
+func (n *Node) IsDown() bool { return n.Stats().Fault != nil }
+
+// Err returns why the node is unreachable or useless, and nil if it is up.
+func (n *Node) Err() error {
+	s := n.Stats()
+	return cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
+}
+
+// Identity returns what is known of the node's present run.
+func (n *Node) Identity() *guard.Identity { return n.guard.Identity(n.Index) }
+
+// Epoch changes whenever the node may have forgotten its votes: with each connection that ends, and with
+// each new run_id.
+func (n *Node) Epoch() uint32 { return n.Ended() + uint32(n.Identity().Runs) }
+
+// SetLostTime records that a key was found to expire too early by so much on this node alone.
+func (n *Node) SetLostTime(missing time.Duration) { n.lostTime.Store(&lostTime{n.Clock(), missing}) }
+
+// LostTime returns the latest value of SetLostTime, or 0.
+func (n *Node) LostTime() time.Duration {
+	if lost := n.lostTime.Load(); lost != nil {
+		return lost.missing
+	}
+	return 0
+}
+
+// newNode makes node i and its listener. Neither runs yet.
+func (s *Set) newNode(i int, e Endpoint) *Node {
+	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
+	options := node.Options{
+		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Hooks: s.hooksOf(n),
+		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Closed: ErrClosed, Trusted: s.Guard.Off,
+	}
+	subscriber := e.Client
+	if e.Client != nil {
+		n.Node = node.Over(options, e.Client)
+	} else {
+		if e.Settings.Dialer == nil {
+			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)
+		}
+		own := node.NewSubscriber(e.Settings)
+		s.subscribers = append(s.subscribers, own)
+		subscriber = own
+		n.Node = node.Open(options, e.Settings)
+	}
+	hooks := s.cfg.Hooks
+	n.Listener = &node.Listener{
+		Node: n.Node, Client: subscriber, Ctx: node.Subscribing(s.ctx), Channel: s.cfg.Channel,
+		Wake:   hooks.Wake,
+		Missed: func() { hooks.Missed(n) },
+		Polls:  func(cause error) { hooks.Polling(n, cause) },
+	}
+	return n
+}
+
+// hooksOf passes the events of one node on to the hooks of the set.
+func (s *Set) hooksOf(n *Node) node.Hooks {
+	h := s.cfg.Hooks
+	hooks := node.Hooks{
+		Met:        func(info string, err error, sent clock.Instant) bool { return s.identify(n, info, err, sent) },
+		Introduced: s.endFirstContact,
+		Down:       func(err error) { h.Down(n, err) },
+		Up:         func(down time.Duration) { h.Up(n, down) },
+		Refusing:   func(err error) { h.Refusing(n, err) },
+	}
+	if h.Paid != nil {
+		hooks.Paid = func(key string) { h.Paid(n, key) }
+	}
+	if h.Sent != nil {
+		hooks.Sent = func(calls int, elapsed time.Duration, err error) { h.Sent(n, calls, elapsed, err) }
+	}
+	return hooks
+}
+
+// identify takes the node's reply to INFO, which was asked for at sent. This is where a restart is noticed.
+// It returns false if the node can tell its identity, but not now; then its grants do not count until it does.
+func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool) {
+	known := n.Identity().Runs > 0
+	if err != nil && (known || mayTellLater(err)) {
+		return false
+	}
+	info := guard.ParseInfo(reply)
+	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
+		return false // this process was stopped, and the age is too vague to compare: ask again
+	}
+	started, duplicates := s.Guard.Met(n.Index, info, sent, s.Now())
+	if started {
+		s.cfg.Hooks.Started(n, n.Identity().Runs)
+	}
+	if started && known {
+		s.cfg.Hooks.Restarted(n)
+	}
+	for _, i := range duplicates {
+		s.cfg.Hooks.Duplicate(s.nodes[i], s.Guard.SameServer(i))
+	}
+	return !info.Loading && (info.RunID != "" || !known)
+}
+
+// mayTellLater reports whether a node that answered INFO with err is worth asking again. Other errors come
+// from servers without INFO, or without the right to use it. Such a node stays unknown, and its votes count.
+func mayTellLater(err error) bool {
+	for _, prefix := range []string{"BUSY", "LOADING", "MASTERDOWN", "NOAUTH", "WRONGPASS"} {
+		if redis.HasErrorPrefix(err, prefix) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,127 @@
+package nodeset
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Config holds the settings of a Set.
+type Config struct {
+	Quorum  int
+	Timeout time.Duration // the node timeout
+	Guard   guard.Settings
+	Scripts wire.Scripts
+	Channel string               // on which releases wake the waiters of this process
+	Now     func() clock.Instant // elapsed time, including suspensions
+	Hooks   Hooks
+}
+
+// Hooks report what happens to the nodes, on the goroutine of the event and without a mutex held. Only
+// Paid and Sent may be nil.
+type Hooks struct {
+	Started   func(n *Node, run int32)          // it has a new run_id, or has told its first; run counts them
+	Restarted func(n *Node)                     // follows Started, unless the run_id was the first
+	Down      func(n *Node, err error)          // calls to it fail from now on
+	Up        func(n *Node, down time.Duration) // it takes calls again
+	Refusing  func(n *Node, err error)          // it answers every command with err; nil: no longer
+	Duplicate func(n *Node, err error)          // it is a second name of another node's server; nil: no longer
+	Paid      func(n *Node, key string)         // an owed release has reached it
+	Sent      func(n *Node, calls int, elapsed time.Duration, err error)
+
+	Wake    func(message string)       // a wake-up has arrived on Config.Channel
+	Missed  func(n *Node)              // wake-ups from this node may have been lost
+	Polling func(n *Node, cause error) // waiters cannot be woken by this node; once
+}
+
+// Endpoint says how to reach a node: by Settings, or else through a Client that hides them.
+type Endpoint struct {
+	Name     string
+	Settings *redis.Options // tuned for locks
+	Client   redis.UniversalClient
+}
+
+// EndpointOf returns the endpoint for a client of the application. If the client shows its settings,
+// the node makes its own connections with them.
+func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
+	single, ok := client.(*redis.Client)
+	if !ok {
+		return Endpoint{Name: name, Client: client}
+	}
+	settings := address.Tuned(address.SettingsOf(single), timeout)
+	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // given as -2: no deadlines
+		settings.Dialer = node.WithDeadlines(settings.Dialer)
+	}
+	return Endpoint{Name: name, Settings: settings}
+}
+
+// Set is the nodes of one Locker. Its exported fields do not change.
+type Set struct {
+	Quorum int
+	Guard  *guard.Guard // knows which votes must not count
+	Pulse  *node.Pulse  // the clock for timeouts; it stands still while this process does
+
+	cfg         Config
+	nodes       []*Node
+	subscribers []*redis.Client // made for the listeners, closed by Stop
+	workers     errgroup.Group  // one for each node, and the goroutines of Go
+
+	ctx    context.Context // ends with Shutdown, under mu
+	cancel context.CancelFunc
+
+	connecting atomic.Int32                  // nodes whose first contact is under way
+	contacted  atomic.Pointer[chan struct{}] // closed and replaced when one of these ends
+
+	mu    sync.Mutex
+	calls int           // between Enter and Leave
+	idle  chan struct{} // closed when no calls are left after Shutdown
+}
+
+// New makes a Set. It does not connect, and calls no hook, before Start.
+func New(cfg Config, endpoints []Endpoint) *Set {
+	s := &Set{
+		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: node.NewPulse(cfg.Now, cfg.Timeout),
+		cfg: cfg, idle: make(chan struct{}),
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.connecting.Store(int32(len(endpoints)))
+	s.contacted.Store(new(make(chan struct{})))
+	for i, e := range endpoints {
+		s.nodes = append(s.nodes, s.newNode(i, e))
+	}
+	return s
+}
+
+func newGuard(cfg Config, endpoints []Endpoint) *guard.Guard {
+	names := make([]string, len(endpoints))
+	var opaque []int
+	for i, e := range endpoints {
+		names[i] = e.Name
+		if e.Client != nil {
+			opaque = append(opaque, i)
+		}
+	}
+	return guard.New(cfg.Guard, names, cfg.Now(), opaque...)
+}
+
+// Len returns the number of nodes.
+func (s *Set) Len() int { return len(s.nodes) }
+
+// Node returns node i.
+func (s *Set) Node(i int) *Node { return s.nodes[i] }
+
+// All returns the nodes in the order of their endpoints. The caller must not change the slice.
+func (s *Set) All() []*Node { return s.nodes }
+
+// Now reads the clock by which validity is measured.
+func (s *Set) Now() clock.Instant { return s.cfg.Now() }

@@ -1,0 +1,147 @@
+package round
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/nodeset"
+)
+
+// Condition tells whether a caller has waited long enough. It is called with the mutex held, after each vote.
+// Use a plain function: the round keeps it, so a closure would be allocated.
+type Condition func(*Round) bool
+
+// NoNode stands for no particular node.
+const NoNode = -1
+
+// Run is the usual course of a round: it sends all calls, waits for the verdict and closes the round.
+func (r *Round) Run(ctx context.Context, by nodeset.Deadline) {
+	r.SendAll()
+	r.AwaitVerdict(ctx, by, isDecided, NoNode)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Close(by)
+}
+
+// Await blocks until ready holds, the round is closed, or the deadline has passed. The end of ctx cancels the
+// round, and so does the shutdown of the set, with nodeset.ErrClosed.
+func (r *Round) Await(ctx context.Context, by nodeset.Deadline, ready Condition) {
+	r.await(ctx, by, goal{ready, NoNode})
+}
+
+// AwaitVote is Await for the vote of node i.
+func (r *Round) AwaitVote(ctx context.Context, by nodeset.Deadline, i int) {
+	r.await(ctx, by, goal{always, i})
+}
+
+// AwaitVerdict is Await for a round that the caller would repeat. ready must imply that the tally is Decided.
+// Unless node is NoNode, the call also waits for the vote of that node.
+//
+// Once the votes suggest another round, the silent nodes get only a quarter of the remaining time, because a
+// hung one would leave none for it.
+func (r *Round) AwaitVerdict(ctx context.Context, by nodeset.Deadline, ready Condition, node int) {
+	r.Await(ctx, by, isDecidedOrStuck)
+	g := goal{ready, node}
+	r.mu.Lock()
+	over := r.reached(g)
+	stuck := !r.tally.Decided()
+	r.mu.Unlock()
+	if over {
+		return
+	}
+	if stuck {
+		by.At -= max(0, r.runner.nodes.Left(by)) * 3 / 4
+	}
+	r.await(ctx, by, g)
+}
+
+func always(*Round) bool             { return true }
+func isDecided(r *Round) bool        { return r.tally.Decided() }
+func isDecidedOrStuck(r *Round) bool { return r.tally.Decided() || r.tally.stuck() }
+
+// goal is what a caller waits for.
+type goal struct {
+	ready Condition
+	node  int // must have voted too; or NoNode
+}
+
+func (r *Round) reached(g goal) bool {
+	return r.closed || g.ready(r) && (g.node == NoNode || r.calls[g.node].vote != Pending)
+}
+
+// waiter is a caller inside await. Waking it too early does no harm, so waiters are reused with their timers
+// running, and most rounds set none.
+type waiter struct {
+	goal  goal
+	woken chan struct{} // 1 place
+	timer *time.Timer
+	due   time.Duration // of the timer, by the pulse; 0 once it has fired
+}
+
+func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
+	w, _ := r.runner.waiters.Get().(*waiter)
+	if w == nil {
+		w = &waiter{woken: make(chan struct{}, 1), timer: time.NewTimer(by.Timeout)}
+	}
+	defer r.runner.waiters.Put(w)
+	w.goal = g
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for !r.reached(g) {
+		left := by.At - r.runner.nodes.Pulse.Now() // not Set.Left, because some rounds outlast the shutdown
+		if left <= 0 {
+			return
+		}
+		r.waiter = w
+		r.mu.Unlock()
+		w.wakeBy(by, left)
+		cause := r.sleep(ctx, w)
+		r.mu.Lock()
+		r.waiter = nil
+		if cause != nil {
+			r.Cancel(cause)
+		}
+	}
+}
+
+// wakeBy makes sure that the timer fires by the deadline, which is left from now.
+func (w *waiter) wakeBy(by nodeset.Deadline, left time.Duration) {
+	// An overdue timer would fire inside the select. Under synctest, several of these at once crash Go's
+	// race detector.
+	overdue := w.due <= by.At-left
+	if overdue || w.due > by.At {
+		w.due = by.At
+		w.timer.Reset(left)
+	}
+}
+
+func (r *Round) sleep(ctx context.Context, w *waiter) (cause error) {
+	var shutdown <-chan struct{}
+	if !r.mustArrive {
+		shutdown = r.runner.nodes.Context().Done()
+	}
+	select {
+	case <-w.woken:
+	case <-w.timer.C:
+		w.due = 0
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-shutdown:
+		return nodeset.ErrClosed
+	}
+	return nil
+}
+
+// wake ends the caller's wait if it has reached its goal.
+func (r *Round) wake() {
+	w := r.waiter
+	if w == nil || !r.reached(w.goal) {
+		return
+	}
+	r.waiter = nil
+	select {
+	case w.woken <- struct{}{}:
+	default:
+	}
+}

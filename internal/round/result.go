@@ -1,0 +1,65 @@
+package round
+
+import "github.com/redlock-go/redlock/internal/clock"
+
+// Start returns Spec.Start.
+func (r *Round) Start() clock.Instant { return r.start }
+
+// Tally returns the votes counted so far.
+func (r *Round) Tally() Tally { return r.tally }
+
+// Cause returns why the round was cancelled or overruled, or nil.
+func (r *Round) Cause() error { return r.cause }
+
+// Won reports whether a quorum has granted, and the round was neither cancelled nor overruled.
+func (r *Round) Won() bool { return r.cause == nil && r.tally.Won() }
+
+// IsClosed reports whether the counting has ended.
+func (r *Round) IsClosed() bool { return r.closed }
+
+// IsComplete reports whether every call has ended, so that no node refers to the round any more.
+func (r *Round) IsComplete() bool { return r.unanswered == 0 }
+
+// IsWorthRepeating reports whether a closed round was lost for a reason that the next one is unlikely to meet.
+func (r *Round) IsWorthRepeating() bool {
+	if r.cause != nil {
+		return r.cause == ErrStale
+	}
+	return r.tally.Retry > 0 && !r.tally.Won() && !r.tally.Blocked()
+}
+
+// Stands reports whether a quorum of the grants still counts. A node forgets its vote in a restart, and a
+// restart ends its connections, so a vote ends with the connection that brought it. Opaque nodes hide that
+// end; their grants count only with trustOpaque.
+func (r *Round) Stands(trustOpaque bool) bool {
+	count := 0
+	for i, n := range r.runner.nodes.All() {
+		if r.calls[i].vote == Granted && !r.IsStale(i) && (trustOpaque || !n.Opaque()) {
+			count++
+		}
+	}
+	return count >= r.tally.Quorum
+}
+
+// IsStale reports whether node i has lost its connection or restarted since its call departed. The owner's
+// Answer for that node may ask this without the mutex.
+func (r *Round) IsStale(i int) bool { return r.calls[i].epoch != r.runner.nodes.Node(i).Epoch() }
+
+// HasDeparted reports whether Depart has let the call to node i go.
+func (r *Round) HasDeparted(i int) bool { return r.calls[i].departed }
+
+// Vote returns how node i was counted.
+func (r *Round) Vote(i int) Vote { return r.calls[i].vote }
+
+// Reason returns why node i did not grant, and nil if it did.
+func (r *Round) Reason(i int) error {
+	switch c := &r.calls[i]; {
+	case c.vote == Granted:
+		return nil
+	case c.vote != Pending:
+		return r.reasons[i]
+	case c.asked:
+		return ErrNotHeard
+	}
+	return ErrNotAsked
+}

@@ -1,0 +1,65 @@
+package round
+
+// Vote is how the call to one node counts.
+type Vote uint8
+
+const (
+	Pending Vote = iota // the node has not answered
+	Granted
+	Refused
+	Failed // an error, an unknown reply or silence
+	Retry  // a failure that another round is unlikely to meet, such as a broken connection
+)
+
+// Tally is the count of a round's votes. Its methods are pure.
+type Tally struct {
+	Nodes, Quorum            int
+	Granted, Refused, Failed int
+	Retry                    int // those of the failures that are worth another round
+}
+
+func (t *Tally) add(v Vote) {
+	switch v {
+	case Granted:
+		t.Granted++
+	case Refused:
+		t.Refused++
+	case Failed:
+		t.Failed++
+	case Retry:
+		t.Failed++
+		t.Retry++
+	}
+}
+
+// Won reports whether a quorum has granted.
+func (t Tally) Won() bool { return t.Granted >= t.Quorum }
+
+// Blocked reports whether refusals alone rule out a quorum.
+func (t Tally) Blocked() bool { return t.Refused > t.spare() }
+
+// Decided reports whether the round is won, or lost for a reason that the pending votes cannot change. So the
+// order of the answers does not determine whether a lost round is Blocked.
+func (t Tally) Decided() bool {
+	mayWin := t.Granted+t.pending() >= t.Quorum
+	mayBlock := !t.Blocked() && t.Refused+t.pending() > t.spare()
+	return t.Won() || !mayWin && !mayBlock
+}
+
+// Tied reports whether grants and refusals make up a quorum together, as they do when rivals split the votes.
+func (t Tally) Tied() bool { return t.Granted > 0 && t.Refused > 0 && t.Granted+t.Refused >= t.Quorum }
+
+// MayTie reports whether the pending votes of a lost round can still make it Tied.
+func (t Tally) MayTie() bool {
+	voted := t.Granted + t.Refused
+	mayBeSplit := t.Refused > 0 && (t.Granted > 0 || t.Nodes == 2)
+	return mayBeSplit && voted < t.Quorum && voted+t.pending() >= t.Quorum
+}
+
+// stuck reports whether the nodes that are worth another round would complete a quorum of replies.
+func (t Tally) stuck() bool { return t.Retry > 0 && t.Granted+t.Refused+t.Retry >= t.Quorum }
+
+func (t Tally) pending() int { return t.Nodes - t.Granted - t.Refused - t.Failed }
+
+// spare is how many nodes a quorum can do without.
+func (t Tally) spare() int { return t.Nodes - t.Quorum }

@@ -1,0 +1,282 @@
+package redlock
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+)
+
+// observer counts, traces and logs; its exported methods are those of lease.Observer. If nobody
+// listens, it costs no more than the counters.
+type observer struct {
+	trace Trace
+	log   *slog.Logger
+
+	waiting, waitTime                               atomic.Int64
+	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
+	released, unconfirmed, waited                   atomic.Uint64
+}
+
+// newObserver returns an observer that never panics. A panic in a trace or a log handler would end the
+// process on a goroutine of the Locker, and on that of a caller it would leave a lock without a holder.
+func newObserver(t Trace, log *slog.Logger) *observer {
+	named := func(name string) *shield { return &shield{name: "Trace." + name, log: log} }
+	t.AttemptDone = shielded2(named("AttemptDone"), t.AttemptDone)
+	t.Waiting = shielded2(named("Waiting"), t.Waiting)
+	t.Waited = shielded2(named("Waited"), t.Waited)
+	t.Renewed = shielded2(named("Renewed"), t.Renewed)
+	t.Lost = shielded3(named("Lost"), t.Lost)
+	t.Released = shielded2(named("Released"), t.Released)
+	t.NodeDone = shielded1(named("NodeDone"), t.NodeDone)
+	t.NodeDown = shielded2(named("NodeDown"), t.NodeDown)
+	t.NodeUp = shielded2(named("NodeUp"), t.NodeUp)
+	t.VoteWithheld = shielded3(named("VoteWithheld"), t.VoteWithheld)
+	t.DebtPaid = shielded2(named("DebtPaid"), t.DebtPaid)
+	if log == nil {
+		return &observer{trace: t}
+	}
+	return &observer{trace: t, log: shieldedLogger(log)}
+}
+
+// Detach returns the context for the events of a lock. It has the caller's values if a Trace
+// function needs them.
+func (o *observer) Detach(ctx context.Context) context.Context {
+	if o.trace.Renewed == nil && o.trace.Lost == nil {
+		return context.Background()
+	}
+	return context.WithoutCancel(ctx)
+}
+
+// attemptDone reports an attempt. Its failure becomes an error only if a Trace wants it.
+func (l *Locker) attemptDone(ctx context.Context, q *request, elapsed time.Duration, failure *lease.Failure) {
+	o := l.observer
+	switch {
+	case failure == nil:
+		o.acquired.Add(1)
+	case failure.Denied:
+		o.held.Add(1)
+	default:
+		o.noQuorum.Add(1)
+	}
+	if o.trace.AttemptDone != nil {
+		info := AttemptInfo{Key: q.keys[0], Elapsed: elapsed}
+		if failure != nil {
+			info.Err = l.requestError(q, failure)
+		}
+		o.trace.AttemptDone(ctx, info)
+	}
+}
+
+func (o *observer) waitsFor(ctx context.Context, info WaitInfo, first bool) {
+	if first {
+		o.waiting.Add(1)
+	}
+	if o.trace.Waiting != nil {
+		o.trace.Waiting(ctx, info)
+	}
+}
+
+func (o *observer) waitDone(ctx context.Context, info WaitedInfo) {
+	o.waiting.Add(-1)
+	if info.Err == nil {
+		o.waited.Add(1)
+		o.waitTime.Add(int64(info.Elapsed))
+	}
+	if o.trace.Waited != nil {
+		o.trace.Waited(ctx, info)
+	}
+}
+
+func (o *observer) RenewalDone(ctx context.Context, info lease.Renewal) {
+	if info.Err == nil {
+		o.renewed.Add(1)
+	} else {
+		o.failed.Add(1)
+	}
+	if o.trace.Renewed != nil {
+		o.trace.Renewed(ctx, RenewalInfo(info))
+	}
+}
+
+func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
+	o.released.Add(1)
+	if info.Err != nil && !errors.Is(info.Err, ErrLost) {
+		o.unconfirmed.Add(1)
+		if o.log != nil {
+			o.log.Warn("redlock: release not confirmed", "key", keyname.Shorten(info.Key), "error", info.Err)
+		}
+	}
+	if o.trace.Released != nil {
+		o.trace.Released(ctx, info)
+	}
+}
+
+// LockLost reports a loss on its own goroutine, because the caller holds the mutex of the lock.
+func (o *observer) LockLost(ctx context.Context, key string, err error) {
+	o.lost.Add(1)
+	if o.trace.Lost == nil && o.log == nil {
+		return
+	}
+	go func() {
+		if o.log != nil {
+			o.log.Error("redlock: lock lost", "key", keyname.Shorten(key), "error", err)
+		}
+		if o.trace.Lost != nil {
+			o.trace.Lost(ctx, key, err)
+		}
+	}()
+}
+
+func (o *observer) nodeDown(n *nodeset.Node, err error) {
+	if o.log != nil {
+		o.log.Warn("redlock: node down", "node", n.Name, "error", err)
+	}
+	if o.trace.NodeDown != nil {
+		o.trace.NodeDown(n.Name, err)
+	}
+}
+
+func (o *observer) nodeUp(n *nodeset.Node, down time.Duration) {
+	if o.log != nil {
+		o.log.Info("redlock: node up", "node", n.Name, "down", down)
+	}
+	if o.trace.NodeUp != nil {
+		o.trace.NodeUp(n.Name, down)
+	}
+}
+
+// nodeRefusing reports a node that answers every command with an error. If err is nil, the node
+// answers commands again.
+func (o *observer) nodeRefusing(n *nodeset.Node, err error) {
+	switch {
+	case err == nil && o.log != nil:
+		o.log.Info("redlock: node answers commands again", "node", n.Name)
+	case o.log != nil:
+		o.log.Warn("redlock: node answers every command with an error", "node", n.Name, "error", err)
+	}
+	o.tellHealth(n, err)
+}
+
+// nodeDuplicate reports two nodes that are one server. If err is nil, the node has its own server
+// again.
+func (o *observer) nodeDuplicate(n *nodeset.Node, err error) {
+	switch {
+	case err == nil && o.log != nil:
+		o.log.Info("redlock: node has a server of its own again", "node", n.Name)
+	case o.log != nil:
+		o.log.Warn("redlock: two nodes are one server", "node", n.Name, "error", err)
+	}
+	o.tellHealth(n, err)
+}
+
+// tellHealth tells Trace about a node that is reachable but useless. If err is nil, the node is
+// useful again.
+func (o *observer) tellHealth(n *nodeset.Node, err error) {
+	switch {
+	case err == nil && o.trace.NodeUp != nil:
+		o.trace.NodeUp(n.Name, 0)
+	case err != nil && o.trace.NodeDown != nil:
+		o.trace.NodeDown(n.Name, err)
+	}
+}
+
+func (o *observer) nodeRestarted(n *nodeset.Node) {
+	if o.log != nil {
+		o.log.Warn("redlock: node restarted: it may have lost keys", "node", n.Name)
+	}
+}
+
+func (o *observer) nodePolling(n *nodeset.Node, cause error) {
+	if o.log != nil {
+		o.log.Warn("redlock: waiting callers cannot be woken, so they poll", "node", n.Name, "error", cause)
+	}
+}
+
+func (o *observer) VoteWithheld(node, key string, reason error) {
+	if o.trace.VoteWithheld != nil {
+		o.trace.VoteWithheld(node, key, reason)
+	}
+}
+
+func (o *observer) NodeLostTime(node string, missing time.Duration) {
+	if o.log != nil {
+		o.log.Warn("redlock: a node's clock runs ahead, or a TTL was changed there by hand",
+			"node", node, "missing", missing)
+	}
+}
+
+func (o *observer) ClockLostTime(missing time.Duration) {
+	if o.log != nil {
+		o.log.Warn("redlock: a key expires too early on a quorum: this machine's clock may have lost time",
+			"missing", missing)
+	}
+}
+
+// shield stops the panics of one function. It logs only the first, because there may be thousands a
+// second.
+type shield struct {
+	name   string
+	log    *slog.Logger // nil: the default
+	logged atomic.Bool
+}
+
+// catch must be deferred.
+func (s *shield) catch() {
+	if value := recover(); value != nil && !s.logged.Swap(true) {
+		shieldedLogger(cmp.Or(s.log, slog.Default())).Error("redlock: "+s.name+" panicked",
+			"panic", fmt.Sprint(value), "stack", string(debug.Stack()))
+	}
+}
+
+func shielded1[A any](s *shield, f func(A)) func(A) {
+	if f == nil {
+		return nil
+	}
+	return func(a A) { defer s.catch(); f(a) }
+}
+
+func shielded2[A, B any](s *shield, f func(A, B)) func(A, B) {
+	if f == nil {
+		return nil
+	}
+	return func(a A, b B) { defer s.catch(); f(a, b) }
+}
+
+func shielded3[A, B, C any](s *shield, f func(A, B, C)) func(A, B, C) {
+	if f == nil {
+		return nil
+	}
+	return func(a A, b B, c C) { defer s.catch(); f(a, b, c) }
+}
+
+// shieldedLogger returns a logger that reports a panic of its handler to standard error.
+func shieldedLogger(log *slog.Logger) *slog.Logger {
+	s := &shield{name: "the log handler", log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	return slog.New(shieldedHandler{log.Handler(), s})
+}
+
+// shieldedHandler shields the methods that the Locker uses. It derives no loggers.
+type shieldedHandler struct {
+	slog.Handler
+	shield *shield
+}
+
+func (h shieldedHandler) Enabled(ctx context.Context, level slog.Level) bool {
+	defer h.shield.catch()
+	return h.Handler.Enabled(ctx, level)
+}
+
+func (h shieldedHandler) Handle(ctx context.Context, r slog.Record) error {
+	defer h.shield.catch()
+	return h.Handler.Handle(ctx, r)
+}
