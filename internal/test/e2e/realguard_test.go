@@ -144,7 +144,7 @@ func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
 		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute,
 	}
 	if runs == 0 {
-		// A round gets a quarter of its TTL, so short ones need a quiet machine, or the root package's virtual time.
+		// A round gets a quarter of its TTL, so short ones need a quiet machine, or the virtual time of package api.
 		runs, ages, every, ttls = 1, 3*time.Second, 140*time.Millisecond, []time.Duration{8 * time.Second, time.Minute}
 	}
 	for _, n := range slices.Repeat([]int{1, 3, 5}, runs) {

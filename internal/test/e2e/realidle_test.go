@@ -125,7 +125,7 @@ func TestRealServersConnectionsThatDiedWhileIdleFailNoCall(t *testing.T) {
 	t.Parallel()
 	for _, kind := range idleKinds {
 		for _, name := range slices.Sorted(maps.Keys(waysToDie)) {
-			if kind.opaque && name != "forgotten" { // the hardest way; the root package tries the others on such a client
+			if kind.opaque && name != "forgotten" { // the hardest way; package api tries the others on such a client
 				continue
 			}
 			t.Run(kind.name+", "+name, func(t *testing.T) {
