@@ -44,7 +44,7 @@ type Drift interface {
 	TTLFor(validity time.Duration) time.Duration                // the inverse of Until, rounded up
 }
 
-// Observer is told what happens to leases. LockLost is called with the mutex of the lease held.
+// Observer is told what happens to leases. LockLost may be called with the mutex of the lease held.
 type Observer interface {
 	Detach(ctx context.Context) context.Context // returns the ctx for the events of a lease that ctx acquires
 	RenewalDone(ctx context.Context, r Renewal)

@@ -18,6 +18,6 @@
 // # Locking
 //
 // A round has no mutex of its own. It borrows that of its owner, so that the owner can change its state and
-// the round's in one step. The methods that send or wait (Run, Send…, Await…) lock it themselves. All others
-// need it held, except that the caller may read the result of a closed round without it.
+// the round's in one step. The methods that send or wait (Run, Send…, Await…) must be called without it. The
+// others need it held, unless they say otherwise, or only read the result of a closed round.
 package round

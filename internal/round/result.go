@@ -2,7 +2,7 @@ package round
 
 import "github.com/redlock-go/redlock/internal/clock"
 
-// Start returns Spec.Start.
+// Start returns Spec.Start. It needs no mutex.
 func (r *Round) Start() clock.Instant { return r.start }
 
 // Tally returns the votes counted so far.

@@ -39,8 +39,8 @@ type Spec struct {
 	MustArrive bool
 }
 
-// Round is one call to each node, and the count of their votes. Once it is closed, its result changes only
-// by Overrule.
+// Round is one call to each node, and the count of their votes. Once it is closed, later answers do not
+// change its result.
 type Round struct {
 	runner     *Runner
 	mu         *sync.Mutex
@@ -103,7 +103,8 @@ func (r *Round) SendAll() {
 	}
 }
 
-// Skip counts a vote that is known without asking node i.
+// Skip counts a vote that is known without asking node i. It must come before the first Send, and counts even
+// beyond the quorum.
 func (r *Round) Skip(i int, v Vote, reason error) {
 	r.calls[i].asked = true
 	r.unanswered--
@@ -138,7 +139,9 @@ func (r *Round) count(i int, v Vote, reason error) {
 	r.calls[i].vote = v
 	r.tally.add(v)
 	if v == Granted {
-		r.closed = r.tally.Won()
+		if r.tally.Won() {
+			r.closed = true
+		}
 		return
 	}
 	if r.reasons == nil {
@@ -174,7 +177,7 @@ func (r *Round) Cancel(cause error) {
 	r.Withdraw()
 }
 
-// Withdraw stops the calls that have not departed. Their owner gets no Answer for them.
+// Withdraw stops the calls that have not departed. Those in a queue are dropped without an Answer.
 func (r *Round) Withdraw() {
 	if r.withdrawn || r.mustArrive {
 		return
