@@ -4,10 +4,13 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"flag"
 	"fmt"
 	"os/signal"
+	"strconv"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
@@ -15,6 +18,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // An order that is delivered twice is charged once. The worker that comes second while the
@@ -731,4 +735,12 @@ func ExampleLocker_Resume() {
 	_ = old.Close() // or it would restore the old token on nodes that restart
 	fmt.Println("held, acquired by", lock.Owner())
 	// Output: held, acquired by worker:1
+}
+
+func TestMain(m *testing.M) {
+	if strconv.IntSize < 64 {
+		flag.Parse()
+		_ = flag.Set("test.skip", "^Example.*Fence") // see world.SkipOn32Bits
+	}
+	world.Main(m)
 }

@@ -7,18 +7,24 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -457,4 +463,57 @@ func TestPowerCutThatSwallowsDialsGrantsNoLockTwice(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAClosedLockerIsForgottenByItsClients(t *testing.T) {
+	f := world.NewNode(t, 0)
+	client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial})
+	t.Cleanup(func() { f.End() })
+	defer func() { _ = client.Close() }()
+	var gone weak.Pointer[nodeset.Node]
+	for range 2 {
+		func() {
+			l, err := redlock.New([]redis.UniversalClient{client})
+			require.NoError(t, err)
+			n := seam.LayersOf(l).Nodes.Node(0)
+			require.Eventually(t, n.Introduced, time.Minute, time.Millisecond)
+			gone = weak.Make(n)
+			require.NoError(t, l.Close())
+		}()
+		require.Eventually(t, func() bool { runtime.GC(); return gone.Value() == nil }, 5*time.Second, 10*time.Millisecond,
+			"the client keeps the node of a closed locker, with all that it points to")
+	}
+}
+
+// traceCalling returns a Trace in which every function calls f with its name.
+func traceCalling(f func(name string)) *redlock.Trace {
+	var trace redlock.Trace
+	for field, value := range reflect.ValueOf(&trace).Elem().Fields() {
+		value.Set(reflect.MakeFunc(field.Type, func([]reflect.Value) []reflect.Value { f(field.Name); return nil }))
+	}
+	return &trace
+}
+
+func TestEveryTraceFunctionMayPanic(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var book, first, second logbook
+		joined := redlock.JoinTraces(
+			traceCalling(func(name string) { _, _ = first.Write([]byte("<" + name + ">")); panic("a bug") }),
+			traceCalling(func(name string) { _, _ = second.Write([]byte("<" + name + ">")) }))
+		l := w.Open(redlock.WithTrace(joined), redlock.WithLogger(book.logger()))
+		for range 2 {
+			w.Hold(l, "auto", 10*time.Second, redlock.AutoRenew())
+			eventful(w, l, w.Hold(l, "orders", time.Minute))
+			w.Each(func(f *world.Node) { f.Refuse(nil) })
+			time.Sleep(2 * time.Minute) // the keys expire, and the node that has restarted votes again
+		}
+		require.NoError(t, l.Close())
+		synctest.Wait()
+		for field := range reflect.TypeFor[redlock.Trace]().Fields() {
+			panics := first.count("<" + field.Name + ">")
+			require.GreaterOrEqual(t, panics, 2, field.Name)
+			require.Equal(t, panics, second.count("<"+field.Name+">"), "%s of the second trace", field.Name)
+			require.Equal(t, 1, book.count("Trace."+field.Name+" panicked"), field.Name)
+		}
+	})
 }

@@ -14,7 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -351,5 +353,15 @@ func TestCloseSendsAllReleasesThatAreOwed(t *testing.T) {
 		for i := range many {
 			w.RequireNoKey(fmt.Sprint("order", i))
 		}
+	})
+}
+
+func TestCloseNamesANodeThatHangsWhenItIsPaidWhatIsOwed(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.OpenHidden() // whose clients sit out a hang for 5 s
+		time.Sleep(time.Second)
+		seam.LayersOf(l).Nodes.Node(1).OweAgain(node.Debt{Key: "orders", Token: "me"})
+		w.Nodes[1].Hang()
+		require.ErrorContains(t, l.Close(), "node 1")
 	})
 }

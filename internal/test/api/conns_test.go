@@ -12,13 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
 	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // lockCalls are the calls of a lock that is held, and acquires of other keys.
@@ -891,5 +894,66 @@ func TestAClosedLockerRunsNoTimers(t *testing.T) {
 		readings.Store(0)
 		time.Sleep(2 * time.Minute)
 		require.Zero(t, readings.Load())
+	})
+}
+
+// A call reads the clock, is stopped for 300 ms, and only then looks at its nodes.
+func TestAnInstantFromBeforeAStallBlamesNoNode(t *testing.T) {
+	for _, age := range []time.Duration{5 * time.Millisecond, 500 * time.Millisecond} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			machine := &world.Machine{}
+			l := w.OpenWithClock(machine.Now)
+			time.Sleep(age)
+			k, begin := w.Hold(l, "orders", time.Minute), machine.Now()
+			machine.SetSlept(300 * time.Millisecond)
+			time.Sleep(20 * time.Millisecond)
+			for _, n := range seam.LayersOf(l).Nodes.All() {
+				require.True(t, n.Answers(begin))
+				require.Less(t, n.Pulse.Now()-n.Pulse.At(begin), 25*time.Millisecond)
+			}
+			require.NoError(t, k.Release(t.Context()))
+		})
+	}
+}
+
+// The connection breaks while an acquire is on its way. It arrives after the attempt was lost, or even after the TTL.
+func TestAnAcquireThatArrivesAfterItsUndoIsTakenBack(t *testing.T) {
+	for _, outage := range []time.Duration{10 * time.Millisecond, 10 * time.Second} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			w.Nodes[2].Answer(func(c *server.Peer, command string) bool {
+				if command == "TIME" {
+					c.WriteRaw("nonsense\r\n")
+				}
+				return command == "TIME"
+			})
+			require.NoError(t, seam.LayersOf(l).Nodes.Node(2).Ask([]any{"time"}, world.Now(), func(wire.Value, error) {}))
+			time.Sleep(10 * time.Microsecond)
+			w.Each(func(f *world.Node) { f.Up.Hold() })
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			_, err := l.TryAcquire(ctx, "stock", 5*time.Second)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			time.Sleep(outage)
+			w.Each(func(f *world.Node) { f.Up.Free() })
+			time.Sleep(3 * time.Second)
+			w.RequireNoKey("stock")
+		})
+	}
+}
+
+func TestConnectionsThatBreakWhileADebtIsPaidFailNoCall(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		time.Sleep(time.Hour)
+		w.Each(func(f *world.Node) { f.Delay(20 * time.Millisecond) })
+		for _, n := range seam.LayersOf(l).Nodes.All() {
+			n.Owe(remote.Debt{Key: "other", Token: "t", Expires: world.Now().Add(time.Minute)})
+		}
+		time.Sleep(5 * time.Millisecond)
+		w.Each((*world.Node).Cut)
+		time.Sleep(5 * time.Millisecond)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.NoError(t, err)
 	})
 }

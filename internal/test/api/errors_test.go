@@ -58,3 +58,14 @@ func TestAnErrorNamesEachNodeThatIsDown(t *testing.T) {
 		w.Each(func(f *world.Node) { require.ErrorContains(t, err, f.Addr) })
 	})
 }
+
+func TestAGrantThatComesTooLateTellsHowLongItTook(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		l := w.OpenWithClock(machine.Now)
+		time.Sleep(time.Second)
+		time.AfterFunc(time.Microsecond, func() { machine.SetSlept(312 * time.Millisecond) })
+		_, err := l.TryAcquire(t.Context(), "orders", 300*time.Millisecond)
+		require.EqualError(t, err, `redlock: acquire "orders": answered after 312ms of a 300ms ttl: 1 of 1 needed`)
+	})
+}

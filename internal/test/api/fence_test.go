@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -493,4 +494,23 @@ func TestFenceOfTheFirstFormatIsContinued(t *testing.T) {
 		require.Equal(t, "wooden", w.Nodes[0].Value("{garden}:fence"))
 		require.Empty(t, w.Nodes[1].Value("{garden}:fence"))
 	})
+}
+
+func TestTheLifeOfNumbersIsBounded(t *testing.T) {
+	for _, d := range []time.Duration{0, -1, time.Second - 1, maxTTL + 1} {
+		_, err := redlock.New(nil, redlock.WithFencing(), redlock.WithFenceLife(d))
+		requireNames(t, err, "WithFenceLife", d.String(), "1s … 8784h0m0s")
+		_, err = redlock.New(nil, redlock.WithFenceLife(d))
+		requireNames(t, err, "WithFenceLife", "without WithFencing")
+	}
+	for _, d := range []time.Duration{time.Second, maxTTL} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			l := w.OpenDefault(redlock.WithFenceLife(d), redlock.WithFencing())
+			if strconv.IntSize < 64 {
+				return // the option is accepted, but the nodes in memory cannot store a fence
+			}
+			w.Hold(l, "orders", 500*time.Millisecond)
+			require.InDelta(t, d, w.Nodes[0].TTL(fenceName("orders")), float64(time.Millisecond))
+		})
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Nothing listens there: should a test send anything after all, it reaches nobody.
@@ -294,4 +295,47 @@ func TestWithTLSIsForTheNodesThatAreReachedByTLS(t *testing.T) {
 	defer func() { _ = client.Close() }()
 	_, err = redlock.New([]redis.UniversalClient{client}, redlock.WithTLS(mine))
 	requireNames(t, err, "WithTLS", "New")
+}
+
+func TestADefaultNodeTimeoutGivesWayToAShortTTL(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Hold(l, "orders", minTTL)
+		w.Nodes[0].Hang()
+		begin := time.Now()
+		_, err := l.TryAcquire(t.Context(), "stock", minTTL)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.Equal(t, minTTL/4, time.Since(begin))
+	})
+}
+
+func TestTheOptionsOfAnAcquireOverrideThoseOfTheLocker(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithOwner("locker"), redlock.WithWait(100*time.Millisecond))
+		plain := w.Hold(l, "orders", time.Second)
+		require.Equal(t, "locker", plain.Owner())
+		_, err := l.Acquire(t.Context(), "orders", time.Second)
+		require.ErrorIs(t, err, redlock.ErrHeld, "there is one permit, and the Locker's limit ends the wait")
+
+		k, err := l.Acquire(t.Context(), "orders", time.Second,
+			redlock.Owner("call"), redlock.Wait(0), redlock.MaxHold(3*time.Second), redlock.AutoRenew())
+		require.NoError(t, err)
+		require.ErrorIs(t, plain.Err(), redlock.ErrLost, "it was not renewed")
+		require.Equal(t, "call", k.Owner())
+		require.Zero(t, k.Permit())
+		time.Sleep(2900 * time.Millisecond)
+		require.NoError(t, k.Err(), "it renews itself")
+		time.Sleep(100 * time.Millisecond)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost, "until MaxHold")
+
+		other := w.Hold(l, "stock", time.Second, redlock.MaxHold(time.Second)) // as short as the TTL
+		require.Equal(t, "locker", other.Owner(), "options last for one call")
+	})
+}
+
+func TestTheDefaultOwnerHasOnlyWhatAnOwnerMayHave(t *testing.T) {
+	require.Equal(t, "my-laptop-of-mine:1", wire.CleanOwner("my laptop\tof mine:1"))
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Open(redlock.WithOwner(wire.CleanOwner("a b:1"))) // fails if the owner is refused
+	})
 }

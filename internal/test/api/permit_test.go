@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -287,5 +288,43 @@ func TestSeveralKeysHaveTheSamePermit(t *testing.T) {
 		for _, key := range k.Keys() {
 			require.Equal(t, 3, w.Count(wire.PermitName(key, k.Permit()), k.Token()))
 		}
+	})
+}
+
+func TestWokenWaiterKeepsItsPermitOrPassesItOn(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, slow := w.Open(), w.Open(world.Patient)
+		for _, n := range seam.LayersOf(slow).Nodes.All() {
+			n.Listener.Wake = func(string) {}
+		}
+		locks := holdPermits(w, l, 2)
+		ctx, giveUp := context.WithCancel(t.Context())
+		w.StartAcquire(ctx, slow, "exports", time.Minute, redlock.Permits(2), redlock.Wait(0))
+		time.Sleep(10 * time.Millisecond)
+		second := w.StartWaiting(w.Open(world.Patient), "exports", redlock.Permits(2))
+		require.NoError(t, locks[1].Release(t.Context()))
+		_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(2))
+		require.ErrorIs(t, err, redlock.ErrHeld, "a newcomer does not overtake")
+		giveUp()
+		time.Sleep(world.HandoverTime)
+		require.True(t, second.IsOver())
+
+		w.StartWaiting(slow, "exports", redlock.Permits(2))
+		require.NoError(t, second.Granted(t).Release(t.Context()))
+		time.Sleep(260 * time.Millisecond)
+		w.Hold(l, "exports", time.Minute, redlock.Permits(2))
+	})
+}
+
+func TestPermitCountsOutOfRangeAndPermitNamesAsKeysAreRefused(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		for _, n := range []int{-1, 0, 1001} {
+			_, err := l.Acquire(t.Context(), "x", time.Minute, redlock.Permits(n))
+			require.ErrorContains(t, err, "is outside 1 … 1,000")
+		}
+		w.Hold(l, "x", time.Minute, redlock.Permits(1000))
+		_, err := l.TryAcquire(t.Context(), "{x}:redlock-permit-1", time.Minute)
+		require.ErrorContains(t, err, "keeps names")
 	})
 }

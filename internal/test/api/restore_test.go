@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -435,4 +436,35 @@ func TestALockWhoseRestoreWasRefusedEndsWithoutAnotherAnswer(t *testing.T) {
 		w.Hold(rival, "job", time.Minute)
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 	})
+}
+
+func TestRestoreIsNoRenewalAndCarriesFencesAndMinHold(t *testing.T) {
+	for name, restart := range map[string]func(*world.Node){"closed": (*world.Node).RestartEmpty, "silent": (*world.Node).Move} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open(redlock.WithFencing())
+				k, err := l.TryAcquireAll(t.Context(), []string{"a", "b"}, time.Minute)
+				require.NoError(t, err)
+				job := w.Hold(l, "job", time.Second, redlock.MinHold(20*time.Second))
+				require.NoError(t, job.Release(t.Context()))
+				require.NoError(t, w.Hold(l, "over", time.Minute).Release(t.Context()))
+				until := k.Until()
+				time.Sleep(10 * time.Second)
+				w.Each(restart)
+				time.Sleep(time.Second)
+				require.Equal(t, until, k.Until())
+				require.Equal(t, 1, l.Stats().Holding)
+				require.Equal(t, 3, w.Count("job", released(job)))
+				w.RequireNoKey("over")
+				w.Each(func(f *world.Node) {
+					require.Equal(t, k.Fence(), f.Fence("b"))
+					require.Equal(t, job.Fence(), f.Fence("job"))
+					require.InDelta(t, k.Validity()*101/100, f.TTL("b"), float64(50*time.Millisecond))
+				})
+				time.Sleep(10 * time.Second)
+				w.RequireNoKey("job")
+				require.Len(t, seam.LayersOf(l).Leases.All(), 1)
+			})
+		})
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -458,5 +462,224 @@ func TestAGateThatIsTooSlowForTheTTLKeepsNobodyFromAFreeKey(t *testing.T) {
 		require.NoError(t, err)
 		require.Less(t, time.Since(begin), 2*time.Second)
 		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
+// requireForgotten asserts that a locker remembers no caller, and that no node has a list of the keys.
+func requireForgotten(w *world.World, l *redlock.Locker, keys ...string) {
+	w.T.Helper()
+	time.Sleep(time.Second) // crowded lines are forgotten by then
+	for _, key := range keys {
+		w.RequireNoWaiters(key)
+	}
+	require.Zero(w.T, seam.LayersOf(l).Lines.Len())
+}
+
+func TestNoNodeIsAskedForSeveralKeysWhileOneOfThemIsHeldInTheProcess(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k, err := l.Acquire(t.Context(), "b", time.Minute)
+		require.NoError(t, err)
+		_, err = l.AcquireAll(t.Context(), []string{"a", "b"}, time.Minute)
+		require.EqualError(t, err, `redlock: acquire "a", "b": the key is held or awaited by this process: no node was asked`)
+		require.Equal(t, uint64(1), l.Stats().Attempts)
+		next := w.StartAcquireAll(t.Context(), l, "a", "b")
+		time.Sleep(time.Second)
+		released := time.Now()
+		require.NoError(t, k.Release(t.Context()))
+		k = next.Granted(t)
+		require.Less(t, next.At.Sub(released), world.HandoverTime)
+
+		waiting := []*world.Acquiring{w.StartWaiting(l, "b"), w.StartWaiting(l, "a")} // the lock keeps the places of both its keys
+		require.NoError(t, k.Release(t.Context()))
+		for _, a := range waiting {
+			require.NoError(t, a.Granted(t).Release(t.Context()))
+		}
+		requireForgotten(w, l, "a", "b")
+	})
+}
+
+func TestOneOfSeveralKeysThatWasTakenMeanwhileIsTheOneToWaitFor(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, other := w.Open(world.Patient), w.Open()
+		held := w.Hold(other, "b", time.Minute)
+		next := w.StartAcquireAll(t.Context(), l, "a", "b")
+		time.Sleep(time.Second)
+		require.Equal(t, 1, w.GateOf(l, "b").Waiters("b"))
+		k, err := l.Acquire(t.Context(), "a", time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, held.Release(t.Context())) // wakes it, and a is taken by then
+		time.Sleep(10 * time.Millisecond)
+		require.False(t, next.IsOver())
+		w.RequireNoWaiters("b")
+		require.NoError(t, acquireAtOnce(w, l, "b").Release(t.Context()))
+		attempts := l.Stats().Attempts
+		time.Sleep(time.Hour / 100)
+		require.Equal(t, attempts, l.Stats().Attempts, "it waits for its own process and asks no node")
+		released := time.Now()
+		require.NoError(t, k.Release(t.Context()))
+		require.NoError(t, next.Granted(t).Release(t.Context()))
+		require.Less(t, next.At.Sub(released), world.HandoverTime)
+		requireForgotten(w, l, "a", "b")
+	})
+}
+
+// acquireAtOnce acquires a key that is free.
+func acquireAtOnce(w *world.World, l *redlock.Locker, key string) *redlock.Lock {
+	w.T.Helper()
+	begin := time.Now()
+	k, err := l.Acquire(w.T.Context(), key, time.Minute)
+	require.NoError(w.T, err)
+	require.Less(w.T, time.Since(begin), 2*world.HandoverTime)
+	return k
+}
+
+func TestManyCallersWithOverlappingKeysAllGetTheirTurn(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		lockers := []*redlock.Locker{w.Open(), w.Open()}
+		names := []string{"a", "b", "c", "d", "e"}
+		var mu sync.Mutex
+		held := make(map[string]bool)
+		mark := func(keys []string, is bool) {
+			mu.Lock()
+			defer mu.Unlock()
+			for _, key := range keys {
+				require.NotEqual(t, is, held[key], "%v", keys)
+				held[key] = is
+			}
+		}
+		begin := time.Now()
+		var group sync.WaitGroup
+		for i := range 40 {
+			rng := rand.New(rand.NewPCG(uint64(i), 7))
+			group.Go(func() {
+				for range 10 {
+					keys := slices.Clone(names)
+					rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+					keys = keys[:1+rng.IntN(len(keys))]
+					k, err := lockers[i%2].AcquireAll(t.Context(), keys, time.Minute, redlock.Wait(0))
+					require.NoError(t, err)
+					mark(keys, true)
+					time.Sleep(time.Duration(rng.IntN(3)) * time.Millisecond)
+					mark(keys, false)
+					require.NoError(t, k.Release(t.Context()))
+				}
+			})
+		}
+		group.Wait()
+		attempts := lockers[0].Stats().Attempts + lockers[1].Stats().Attempts
+		t.Logf("400 grants in %v by %d attempts", time.Since(begin), attempts)
+		require.Less(t, time.Since(begin), 10*time.Second)
+		require.Less(t, attempts, uint64(400*10))
+		for _, l := range lockers {
+			requireForgotten(w, l, names...)
+		}
+	})
+}
+
+func TestOppositeOrdersInOneProcessCostOneAttemptForEachGrant(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		var group sync.WaitGroup
+		begin := time.Now()
+		for _, keys := range [][]string{{"a", "b"}, {"b", "a"}, {"b", "c"}, {"c", "b", "a"}, {"a", "c"}, {"c", "a"}} {
+			group.Go(func() {
+				for range 20 {
+					k, err := l.AcquireAll(t.Context(), keys, time.Minute, redlock.Wait(0))
+					require.NoError(t, err)
+					time.Sleep(time.Millisecond)
+					require.NoError(t, k.Release(t.Context()))
+				}
+			})
+		}
+		group.Wait()
+		require.Equal(t, uint64(120), l.Stats().Attempts, "the callers do not chase each other from line to line")
+		require.Less(t, time.Since(begin), 120*5*time.Millisecond)
+		requireForgotten(w, l, "a", "b", "c")
+	})
+}
+
+func TestCancelledWaitersForSeveralKeysLeaveNothingInAnyLine(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, other := w.Open(), w.Open()
+		for i := range 40 {
+			time.Sleep(10 * time.Millisecond) // the last undo is through
+			foreign := w.Hold(other, "c", time.Hour)
+			own := w.Hold(other, "b", time.Hour)
+			var group sync.WaitGroup
+			for j, keys := range [][]string{{"a", "b"}, {"b", "c"}, {"c", "a"}, {"a", "b", "c"}, {"b"}} {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(1+i*5*j)*200*time.Microsecond)
+				defer cancel()
+				group.Go(func() {
+					if k, err := l.AcquireAll(ctx, keys, time.Minute); err == nil {
+						require.NoError(t, k.Release(ctx))
+					} else {
+						require.ErrorIs(t, err, context.DeadlineExceeded)
+					}
+				})
+			}
+			time.Sleep(time.Duration(i) * 300 * time.Microsecond)
+			require.NoError(t, own.Release(t.Context()))
+			time.Sleep(time.Duration(i) * 100 * time.Microsecond)
+			require.NoError(t, foreign.Release(t.Context()))
+			group.Wait()
+		}
+		requireForgotten(w, l, "a", "b", "c")
+		for _, key := range []string{"a", "b", "c"} {
+			w.RequireNoKey(key)
+		}
+	})
+}
+
+// attemptVia runs one round for "orders" on a route that the test chooses. It returns nil if the key was granted.
+func attemptVia(ctx context.Context, l *redlock.Locker, via lease.Route) *lease.Failure {
+	layers := seam.LayersOf(l)
+	start := layers.Nodes.Now()
+	by := layers.Nodes.Deadline(start, layers.Nodes.Timeout())
+	var k lease.Lease
+	k.Init(ctx, layers.Leases, lease.Terms{Keys: []string{"orders"}, Owner: "me", TTL: time.Minute}, nil, start)
+	grants, failure := k.Set(ctx, via, &by)
+	if failure == nil {
+		failure = k.Begin(ctx, grants, start.Add(59*time.Second))
+	}
+	if failure != nil {
+		k.Undo(ctx, via)
+	}
+	return failure
+}
+
+func TestAttemptAsksTheOtherNodesUnlessTheGateRefuses(t *testing.T) {
+	taken := func(f *world.Node) { f.Store("orders", "other", time.Minute) }
+	for name, c := range map[string]struct {
+		gate          func(*world.Node)
+		atOnce, asked bool
+	}{
+		"granted":  {func(*world.Node) {}, false, true},
+		"withheld": {(*world.Node).RestartEmpty, false, true},
+		"silent":   {(*world.Node).Hang, false, true},
+		"down":     {(*world.Node).Stop, false, true},
+		"refused":  {taken, false, false},
+		"woken":    {taken, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				c.gate(w.Nodes[1])
+				failure := attemptVia(t.Context(), l, lease.Route{Gate: 1, AtOnce: c.atOnce})
+				require.Equal(t, c.asked, failure == nil)
+				require.Equal(t, c.asked, len(w.Nodes[0].Commands("orders")) > 0)
+			})
+		})
+	}
+}
+
+// The gate tells when the key expires.
+func TestWokenAttemptIsLostOnlyAfterTheGatesAnswer(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Hold(l, "orders", time.Minute)
+		w.Nodes[1].Delay(20 * time.Millisecond)
+		failure := attemptVia(t.Context(), l, lease.Route{Gate: 1, AtOnce: true})
+		require.Greater(t, failure.Gate.Left, 59*time.Second)
 	})
 }

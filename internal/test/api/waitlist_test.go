@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -700,5 +701,50 @@ func TestLockersFarFromTheGateAreNotStarved(t *testing.T) {
 		for _, n := range grants {
 			require.Greater(t, n, 30, "%v", grants)
 		}
+	})
+}
+
+func TestWhoGivesUpInTheLocalQueueIsToldSo(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k, err := l.Acquire(t.Context(), "orders", time.Minute)
+		require.NoError(t, err)
+		begin := time.Now()
+		_, err = l.Acquire(t.Context(), "orders", time.Minute)
+		require.Equal(t, 750*time.Millisecond, time.Since(begin))
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.ErrorIs(t, err, redlock.ErrNotAcquired)
+		require.EqualError(t, err, `redlock: acquire "orders": the key is held or awaited by this process: no node was asked`)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		_, err = l.Acquire(ctx, "orders", time.Minute)
+		require.Equal(t, 2750*time.Millisecond, time.Since(begin))
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+
+		last := w.StartWaiting(l, "orders") // whoever gave up in front of it does not hold it up
+		require.NoError(t, k.Release(t.Context()))
+		require.NoError(t, last.Granted(t).Release(t.Context()))
+		time.Sleep(time.Second)
+		require.Zero(t, seam.LayersOf(l).Lines.Len(), "the queue vanishes with its last caller")
+	})
+}
+
+func TestADeadSubscriptionIsFoundAndMadeAnew(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		holder, l := w.Open(), w.Open()
+		gate := w.GateOf(l, "orders")
+		k := w.Hold(holder, "orders", time.Hour)
+		next := w.StartWaiting(l, "orders")
+		dials := gate.Dials()
+		gate.Cut()
+		time.Sleep(time.Second)
+		require.Less(t, gate.Dials()-dials, 8)
+		require.True(t, seam.LayersOf(l).Nodes.Node(world.GateIndex(l, "orders")).Listener.IsHearing())
+		released := time.Now()
+		require.NoError(t, k.Release(t.Context()))
+		next.Granted(t)
+		require.Less(t, next.At.Sub(released), world.HandoverTime)
 	})
 }

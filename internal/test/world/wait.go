@@ -2,15 +2,13 @@ package world
 
 import (
 	"context"
-	"hash/fnv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/address"
-	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/test/seam"
 )
 
 // HandoverTime is a few round trips: the nodes answer after 0.2 ms.
@@ -91,25 +89,8 @@ func (w *World) RequireNoWaiters(key string) {
 // GateOf returns the node at which l would queue for key.
 func (w *World) GateOf(l *redlock.Locker, key string) *Node { return w.Nodes[GateIndex(l, key)] }
 
-// GateIndex returns the position of the node at which l would queue for a key, which is given as stored. Of the nodes
-// that l finds up, it is the one with the largest hash of key and address. All versions of the library must choose
-// the same, so the tests can work it out for themselves.
+// GateIndex returns the position of the node at which l would queue for a key, which is given as stored.
 func GateIndex(l *redlock.Locker, key string) int {
-	gate, largest := 0, uint64(0)
-	for i, n := range l.Stats().Nodes {
-		score := hash(wire.KeyOf(key)) ^ hash(address.Canonical(n.Node))
-		score = (score ^ score>>30) * 0xbf58476d1ce4e5b9 // the finalizer of SplitMix64
-		score = (score ^ score>>27) * 0x94d049bb133111eb
-		score ^= score >> 31
-		if n.Up && score > largest {
-			gate, largest = i, score
-		}
-	}
-	return gate
-}
-
-func hash(s string) uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write([]byte(s))
-	return h.Sum64()
+	nodes := seam.LayersOf(l).Nodes
+	return nodes.Gate(key, nodes.Now())
 }

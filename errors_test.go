@@ -1,0 +1,126 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/round"
+)
+
+var allClasses = []error{ErrNotAcquired, ErrHeld, ErrNoQuorum, ErrLost, ErrReleased, ErrClosed}
+
+func TestErrHeldAndErrNoQuorumAreErrNotAcquiredAndNoOtherClassIsAnother(t *testing.T) {
+	wider := map[error]error{ErrHeld: ErrNotAcquired, ErrNoQuorum: ErrNotAcquired}
+	for _, err := range allClasses {
+		for _, class := range allClasses {
+			want := err == class || wider[err] == class
+			require.Equal(t, want, errors.Is(err, class), "%v is %v", err, class)
+			require.Equal(t, want, errors.Is(fmt.Errorf("%w", err), class), "%v is %v", err, class)
+			require.Equal(t, want, errors.Is(&QuorumError{Op: "acquire", class: err}, class), "%v is %v", err, class)
+		}
+	}
+}
+
+func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
+	ioTimeout := errors.New("i/o timeout")
+	for _, c := range []struct {
+		name string
+		err  *QuorumError
+		want string
+	}{
+		{"held", &QuorumError{
+			Op: "acquire", Keys: []string{"orders"}, Quorum: 2, Refused: 2, Failed: 1,
+			Nodes: []NodeError{{"a:1", lease.ErrOtherToken}, {"b:1", lease.ErrOtherToken}, {"c:1", ioTimeout}},
+			class: ErrHeld,
+		}, `redlock: acquire "orders": the key is held: 0 of 2 needed (refused: a:1, b:1; failed: c:1: i/o timeout)`},
+		{"no quorum", &QuorumError{
+			Op: "acquire", Keys: []string{"orders"}, Quorum: 3, Granted: 2, Refused: 1, Failed: 2,
+			Nodes: []NodeError{{"a:1", nil}, {"b:1", lease.ErrOtherToken}, {"c:1", ioTimeout}, {"d:1", errors.New("connection refused")}, {"e:1", nil}},
+			class: ErrNoQuorum,
+		}, `redlock: acquire "orders": no quorum: 2 of 3 needed (refused: b:1; failed: c:1: i/o timeout, d:1: connection refused)`},
+		{"cancelled", &QuorumError{
+			Op: "acquire", Keys: []string{"orders"}, Quorum: 2, Granted: 1,
+			Nodes: []NodeError{{"a:1", nil}, {"b:1", round.ErrNotHeard}, {"c:1", round.ErrNotHeard}},
+			class: ErrNoQuorum, cause: context.Canceled,
+		}, `redlock: acquire "orders": context canceled: no quorum: 1 of 2 needed (no answer yet: b:1, c:1)`},
+		{"not asked", &QuorumError{
+			Op: "acquire", Keys: []string{"orders"}, Quorum: 2, class: ErrNotAcquired, cause: ErrClosed,
+		}, `redlock: acquire "orders": locker closed: no node was asked`},
+		{"too late", &QuorumError{
+			Op: "acquire", Keys: []string{"orders"}, Quorum: 1, Granted: 1, Nodes: []NodeError{{"a:1", nil}},
+			class: ErrNoQuorum, cause: errors.New("answered after 312ms of a 300ms ttl"),
+		}, `redlock: acquire "orders": answered after 312ms of a 300ms ttl: 1 of 1 needed`},
+		{"renewal of healed nodes", &QuorumError{
+			Op: "renew", Keys: []string{"orders"}, Quorum: 2, Refused: 3,
+			Nodes: []NodeError{{"a:1", lease.ErrMissing}, {"b:1", lease.ErrMissing}, {"c:1", lease.ErrOtherToken}},
+			class: ErrLost,
+		}, `redlock: renew "orders": lock lost: 0 of 2 needed (refused: c:1; not holding: a:1: did not have the key, b:1: did not have the key)`},
+		{"release found nothing", &QuorumError{
+			Op: "release", Keys: []string{"orders"}, Quorum: 2, Granted: 1, Refused: 2,
+			Nodes: []NodeError{{"a:1", nil}, {"b:1", lease.ErrMissing}, {"c:1", lease.ErrOtherToken}},
+			class: ErrLost,
+		}, `redlock: release "orders": lock lost: 1 of 2 needed (refused: c:1; not holding: b:1: did not have the key)`},
+		{"release not confirmed", &QuorumError{
+			Op: "release", Keys: []string{"orders"}, Quorum: 2, Failed: 2,
+			Nodes: []NodeError{{"a:1", ioTimeout}, {"node 1", io.EOF}, {"c:1", round.ErrNotHeard}},
+			class: ErrNoQuorum,
+		}, `redlock: release "orders": no quorum: 0 of 2 needed (failed: a:1: i/o timeout, node 1: EOF)`},
+		{"several keys with odd characters", &QuorumError{
+			Op: "acquire", Keys: []string{"a b", "c\n"}, Quorum: 1, class: ErrHeld, Refused: 1,
+			Nodes: []NodeError{{"a:1", lease.ErrOtherToken}},
+		}, `redlock: acquire "a b", "c\n": the key is held: 0 of 1 needed (refused: a:1)`},
+		{"zero value", &QuorumError{}, `redlock:  : no node was asked`},
+	} {
+		t.Run(c.name, func(t *testing.T) { require.EqualError(t, c.err, c.want) })
+	}
+}
+
+func TestErrorsShortenLongKeysAndLongLists(t *testing.T) {
+	keys := make([]string, 1000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("k", i)
+	}
+	e := &QuorumError{Op: "acquire", Keys: keys, Quorum: 2, class: ErrHeld}
+	require.Less(t, len(e.Error()), 200)
+}
+
+func TestAQuorumErrorIsItsClassAndItsCauseButNoneOfItsNodesErrors(t *testing.T) {
+	timeout := &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded}
+	inNodes := []error{context.DeadlineExceeded, context.Canceled, timeout, io.EOF, os.ErrDeadlineExceeded, ErrClosed, ErrReleased}
+	e := &QuorumError{Op: "acquire", class: ErrNoQuorum}
+	for _, err := range inNodes {
+		e.Nodes = append(e.Nodes, NodeError{"a:1", fmt.Errorf("dial: %w", err)})
+	}
+	wrapped := fmt.Errorf("job: %w", e)
+	for _, err := range inNodes {
+		require.NotErrorIs(t, wrapped, err)
+	}
+	_, isTimeout := errors.AsType[net.Error](wrapped)
+	require.False(t, isTimeout)
+	_, isNode := errors.AsType[NodeError](wrapped)
+	require.False(t, isNode)
+	found, ok := errors.AsType[*QuorumError](wrapped)
+	require.True(t, ok)
+	require.Same(t, e, found)
+
+	e.cause = context.DeadlineExceeded
+	require.ErrorIs(t, wrapped, context.DeadlineExceeded, "this one is the caller's")
+	require.ErrorIs(t, wrapped, ErrNoQuorum)
+	require.ErrorIs(t, wrapped, ErrNotAcquired)
+	require.NotErrorIs(t, wrapped, ErrHeld)
+}
+
+func TestTheUnwrappedErrorsOfAQuorumErrorAreNeverNil(t *testing.T) {
+	require.Empty(t, (&QuorumError{}).Unwrap())
+	require.Equal(t, []error{ErrHeld}, (&QuorumError{class: ErrHeld}).Unwrap())
+	require.Equal(t, []error{io.EOF}, (&QuorumError{cause: io.EOF}).Unwrap())
+	require.Equal(t, []error{ErrHeld, io.EOF}, (&QuorumError{class: ErrHeld, cause: io.EOF}).Unwrap())
+}
