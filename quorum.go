@@ -21,10 +21,10 @@ import (
 // at the quorum-th grant, without waiting for the other nodes. With five nodes, an acquire ends like this:
 //
 //	granted  refused  failed
-//	3        any      any     won
-//	any      3        any     ErrHeld: refusals alone rule out a quorum
+//	3        1        1       won
+//	0        3        2       ErrHeld: refusals alone rule out a quorum
 //	1        1        3       ErrNoQuorum: failures decide
-//	2        2        1       a tie: rivals may have split the votes, see settleTie
+//	2        3        0       a tie: there may be a holder, or rivals have split the votes; see settleTie
 func majority(nodes int) int { return nodes/2 + 1 }
 
 // classOf returns the class of the error for an operation that has found no quorum.

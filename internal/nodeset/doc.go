@@ -4,7 +4,7 @@
 //
 //	nodes := nodeset.New(config, endpoints)
 //	nodes.Start()
-//	if nodes.Enter() { // a call that Stop should wait for
+//	if nodes.Enter() { // a call that AwaitCalls should wait for
 //		defer nodes.Leave()
 //		contact := nodes.AwaitContact(ctx, request, nodes.Now(), ttl)
 //		…

@@ -91,7 +91,8 @@ func (s *Set) AwaitCalls(limit time.Duration) {
 }
 
 // Stop follows Shutdown. It lets the workers send what is queued or owed, waits up to limit for them, and
-// closes the connections. The error names the nodes whose client is still busy by then.
+// closes the connections. The error names the nodes whose client is still busy by then. If the workers have
+// exited, Stop also waits for the goroutines of Go, which must end with Context.
 func (s *Set) Stop(limit time.Duration) error {
 	for _, n := range s.nodes {
 		n.Stop()
