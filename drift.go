@@ -17,7 +17,8 @@ const (
 //
 //	validity = ttl − elapsed − allowance
 //
-// With the defaults, a TTL of 10 s has an allowance of 102 ms. If the quorum took 3 ms, 9.895 s are left.
+// With the defaults of 1 % and 2 ms, a TTL of 10 s has an allowance of 102 ms. If the quorum took 3 ms,
+// 9.895 s are left.
 type drift struct {
 	factor   float64       // of the TTL, for the difference in rate
 	constant time.Duration // for the resolution of expiry on the nodes
@@ -35,11 +36,12 @@ func (d drift) Allowance(ttl time.Duration) time.Duration {
 	return time.Duration(math.Ceil(d.factor*float64(ttl))) + d.constant + d.step
 }
 
-// TTLFor returns the TTL that gives this validity, rounded up to whole milliseconds.
+// TTLFor returns the TTL that gives this validity, rounded up to whole milliseconds. A key that is stored
+// again after a restart gets it.
 func (d drift) TTLFor(validity time.Duration) time.Duration {
 	ttl := float64(validity+d.constant+d.step) / (1 - d.factor)
 	return time.Duration(ttl).Truncate(time.Millisecond) + time.Millisecond
 }
 
-// Constant returns the constant of WithDrift.
+// Constant returns the constant of WithDrift, by which a TTL that a node reports may be off.
 func (d drift) Constant() time.Duration { return d.constant }

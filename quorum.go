@@ -24,17 +24,20 @@ import (
 //	3        1        1       won
 //	0        3        2       ErrHeld: refusals alone rule out a quorum
 //	1        1        3       ErrNoQuorum: failures decide
-//	2        3        0       a tie: there may be a holder, or rivals have split the votes; see settleTie
+//
+// The exception is a tie: there are grants and refusals, and together they make a quorum. Rivals may have split
+// the votes for a free key, so settleTie finds out before the call returns.
 func majority(nodes int) int { return nodes/2 + 1 }
 
 // classOf returns the class of the error for an operation that has found no quorum.
 func classOf(f *lease.Failure) error {
+	noNodeAsked := f.Reasons == nil
 	switch {
 	case errors.Is(f.Cause, ErrLost) || errors.Is(f.Cause, ErrReleased):
 		return nil // the lock ended before the nodes had answered, and the cause says how
-	case f.Op == lease.OpAcquire && f.Reasons == nil && f.Denied:
-		return errAwaited
-	case f.Op == lease.OpAcquire && f.Reasons == nil:
+	case f.Op == lease.OpAcquire && noNodeAsked && f.Denied:
+		return errAwaited // other callers of this Locker came first
+	case f.Op == lease.OpAcquire && noNodeAsked:
 		return ErrNotAcquired
 	case !f.Denied:
 		return ErrNoQuorum
@@ -56,7 +59,7 @@ func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Con
 }
 
 // settleTie follows an attempt that has split the votes with other callers, in a call that started at begin.
-// For one node timeout, all of them try again through the key's gate: they ask that one node first, and go on
+// For one node timeout, all of them try again through a gate: they ask the same node first, and go on
 // only if it grants, so one caller is ahead. The refusals may also come from a holder that lacks some nodes, so
 // settleTie looks for one before each attempt.
 func (l *Locker) settleTie(
@@ -66,7 +69,8 @@ func (l *Locker) settleTie(
 	end := l.nodes.Now().Add(timeout)
 	for n := 0; failure.Cause == nil && (failure.Denied || failure.IsTie()); n++ {
 		permits := wire.PermitNames(wire.KeyOf(failure.Key), q.permits)
-		if l.nodes.AreHeld(ctx, permits, min(max(trip+trip/2, time.Millisecond), end.Left(l.nodes.Now()))) {
+		patience := max(trip+trip/2, time.Millisecond) // a hung node must not use up the time for the tie
+		if l.nodes.AreHeld(ctx, permits, min(patience, end.Left(l.nodes.Now()))) {
 			failure.Denied = true
 			break
 		}
@@ -78,7 +82,7 @@ func (l *Locker) settleTie(
 			break
 		}
 		gate := l.nodes.ConnectedGate(failure.Key, l.nodes.Now())
-		if n > 0 {
+		if n > 0 { // the rivals may disagree about the key's gate
 			gate = l.nodes.TieGate(failure.Key, q.forGuard(), l.nodes.Now())
 		}
 		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.

@@ -14,17 +14,20 @@ import (
 
 // This file is the Redlock algorithm.
 //
-// To acquire a key (see runRound):
+// To acquire a key (runRound has these four steps, and is the place to start reading):
 //
-//  1. Read the clock, and draw a token that no other attempt has.
+//  1. Read the clock, and draw a token that was never used before.
 //  2. Send SET key token NX PX ttl to all nodes at once, and wait until a majority has stored it (quorum.go).
 //  3. The lock is valid for ttl − elapsed time − drift (drift.go). If nothing is left, the attempt has failed.
 //  4. After a failure, roll back: delete the token on every node that may have it.
 //
 // Renew and Release run a script on all nodes (scripts.lua). It extends or deletes the key only if that still
-// holds the token, so a client that has lost its lock cannot touch the next holder's.
+// holds the token, so a client that has lost its lock cannot touch the next holder's. A renewal needs a majority
+// too, and gives a validity in the same way. A holder also heals nodes that lack its key by storing it again,
+// but that never counts as a vote.
 //
-// Package internal/lease does each step, and deals with replies that are late or lost, and with restarts.
+// The packages below do each step, and deal with replies that are late or lost, and with restarts. To check them,
+// read round.Tally (the count), and in package lease accept (too late?) and applyRenewal (the new validity).
 
 //go:embed scripts.lua
 var scriptsLua string
@@ -89,6 +92,31 @@ func (l *Locker) TryAcquireAll(
 	return k, nil
 }
 
+// runRound takes the four steps of an acquire. start was read before anything is sent, so no node can have
+// started the TTL earlier. via matters only for waiting, ties and permits, which ask one node before the others.
+func (l *Locker) runRound(
+	ctx context.Context, q *request, via lease.Route, start clock.Instant, by *nodeset.Deadline,
+) (*Lock, *lease.Failure) {
+	// 1. A fresh token, so that neither late commands nor the rollback can touch another round's key.
+	k := l.newLock(ctx, q, via.Permits, start)
+
+	// 2. SET key token NX PX ttl on all nodes, until a majority has stored it or cannot any more.
+	grants, failure := k.lease.Set(ctx, via, by)
+
+	// 3. The lock ends at start + ttl − drift. Begin fails if that has passed.
+	if failure == nil {
+		until := l.cfg.drift.Until(start, q.ttl)
+		failure = k.lease.Begin(ctx, grants, until)
+	}
+
+	// 4. Roll back, also on nodes that have not answered: they may have stored the token all the same.
+	if failure != nil {
+		k.lease.Undo(ctx, via)
+		return nil, failure
+	}
+	return k, nil
+}
+
 // attempt finds out whether the keys are free, and takes them if so. If nodes cannot vote yet because they are
 // connecting or have just started, it waits for them and asks once more.
 func (l *Locker) attempt(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
@@ -146,31 +174,6 @@ func (l *Locker) runRounds(ctx context.Context, q *request, via lease.Route) (*L
 		start = l.nodes.Now()
 		via.AtOnce = true // the gate has had its turn
 	}
-}
-
-// runRound takes the four steps of an acquire. start was read before anything is sent, so no node can have
-// started the TTL earlier.
-func (l *Locker) runRound(
-	ctx context.Context, q *request, via lease.Route, start clock.Instant, by *nodeset.Deadline,
-) (*Lock, *lease.Failure) {
-	// 1. A fresh token, so that neither late commands nor the rollback can touch another round's key.
-	k := l.newLock(ctx, q, via.Permits, start)
-
-	// 2. SET key token NX PX ttl on all nodes, until a majority has stored it or cannot any more.
-	grants, failure := k.lease.Set(ctx, via, by)
-
-	// 3. The lock ends at start + ttl − drift. Begin fails if that has passed.
-	if failure == nil {
-		until := l.cfg.drift.Until(start, q.ttl)
-		failure = k.lease.Begin(ctx, grants, until)
-	}
-
-	// 4. Roll back, also on nodes that have not answered: they may have stored the token all the same.
-	if failure != nil {
-		k.lease.Undo(ctx, via)
-		return nil, failure
-	}
-	return k, nil
 }
 
 // Renew resets the TTL of the lock to ttl, counted from now, on every node that holds the token. It

@@ -10,8 +10,10 @@ import (
 	"github.com/redlock-go/redlock/internal/lease"
 )
 
-// An option for one call is a field of acquireConfig, a function that sets it, and a check in forAcquire. If it
-// matters after the acquire, terms passes it on to the lease.
+// An option for one call is a field of acquireConfig, a function that sets it, and a check of its value in
+// forAcquire. A call that cannot honour it refuses it itself, as TryAcquireAll does with Wait. If the option
+// matters after the acquire, terms passes it to Lease.Init, which copies it into the lease. docs/use.md lists
+// all options.
 
 // request is one call that acquires or resumes a lock, with its arguments checked.
 type request struct {
@@ -109,7 +111,7 @@ func Owner(s string) AcquireOption { return func(c *acquireConfig) { c.owner, c.
 
 // AutoRenew renews the lock in the background until it is released or lost, or MaxHold ends.
 //
-// The next renewal is due after 0.4 to 0.5 of the TTL, at random. So locks acquired together are
+// The next renewal is due after 0.4 to 0.5 of the validity, at random. So locks acquired together are
 // not all renewed together. If more renewals are due than the nodes can answer, the lock that ends
 // first goes first. If a renewal fails in an outage, it is repeated with jitter until the validity
 // ends. If a quorum no longer holds the token, the lock ends at once. After a longer renewal by

@@ -5,7 +5,8 @@
 --   renew     if GET key == token then PEXPIRE key ttl
 --   release   if GET key == token then DEL key
 --
--- The rest of them serves options (several keys, fences, permits) and wakes waiting clients.
+-- renew also heals: a holder may ask it to store a missing key again, which never counts as a vote.
+-- The rest serves options (several keys, fences, permits) and wakes waiting clients.
 --
 --   acquire   replaces SET NX for those options, and for a client that waits
 --   inspect   tells who holds a key

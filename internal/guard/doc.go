@@ -1,7 +1,7 @@
 // Package guard decides which nodes may vote on an acquire. A node may have lost keys in a restart
 // (the Redlock description calls for delayed restarts), or be a second name of another node's server.
 //
-// The locker passes on each node's reply to INFO, and asks the guard before it sends an acquire:
+// A Locker passes on each node's reply to INFO, and asks the guard before it sends an acquire:
 //
 //	started, paired := g.Met(node, guard.ParseInfo(reply), sent, now)
 //	why := g.Withheld(node, guard.Request{TTL: ttl}, now)

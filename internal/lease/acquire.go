@@ -27,10 +27,10 @@ type Route struct {
 	Permits []int            // those that the gate chooses from, as given to Init; nil for a plain lock
 }
 
-// Set sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys, a fence
-// or a gate. It returns as soon as a quorum has granted, and fails when a quorum is out of reach, at the
-// deadline, or with ctx. If the gate is asked first, the other nodes get a timeout of their own, and by moves
-// to its end.
+// Set sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys or a
+// fence; a gate always gets the script. It returns as soon as a quorum has granted, and fails when a quorum is out
+// of reach, at the deadline, or with ctx. If the gate is asked first, the other nodes get a timeout of their own,
+// and by moves to its end.
 //
 // Begin must follow a success, and Undo any failure.
 func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grants, *Failure) {
@@ -92,8 +92,8 @@ func (l *Lease) Undo(ctx context.Context, via Route) {
 // acquisition is the round that stores a fresh token.
 type acquisition struct {
 	exchange
-	gate    *gateRequest // nil without a gate
-	blocked int          // index of the key that was not free; guarded by lease.mu
+	gate     *gateRequest // nil without a gate
+	takenKey int          // index of the key that was not free; guarded by lease.mu
 }
 
 // gateRequest is what an acquire asks the gate instead of the command for the other nodes. The gate has one
@@ -218,7 +218,7 @@ func (a *acquisition) grantDueIn() time.Duration {
 // failure describes an acquisition that is closed and not won.
 func (a *acquisition) failure() *Failure {
 	f := a.exchange.failure()
-	f.Key = a.lease.storedKey(a.blocked)
+	f.Key = a.lease.storedKey(a.takenKey)
 	if a.gate != nil {
 		f.Gate = &a.gate.result
 		f.Denied = f.Denied || f.RefusedAtGate()
@@ -269,7 +269,7 @@ func (a *acquisition) Answer(c *node.Call, from node.Answer) {
 			a.gate.result = reply.Result
 		}
 		if reply.vote == round.Refused {
-			a.blocked = reply.Blocked
+			a.takenKey = reply.Blocked
 		}
 	} else {
 		a.healLate(i, reply.err)

@@ -27,23 +27,6 @@ func (l *Lease) isDue(now clock.Instant) bool {
 	return l.stage == held && l.renewal.isPlanned() && l.renewal.next.Over(now)
 }
 
-// onTimer runs when the validity is over or a renewal is due. If too many renewals are in flight, the pacer
-// calls autoRenew later.
-func (l *Lease) onTimer() {
-	l.mu.Lock()
-	now, admitted := l.nodes.Now(), false
-	l.checkTime(now)
-	if l.isDue(now) {
-		l.renewal.queued = true
-		admitted = l.table.renewals.Enter(l, l.until)
-	}
-	l.setTimer(now)
-	l.mu.Unlock()
-	if admitted {
-		l.autoRenew()
-	}
-}
-
 // autoRenew is an automatic renewal that the pacer has admitted. After a longer renewal by hand, it keeps what
 // is left of that.
 func (l *Lease) autoRenew() {

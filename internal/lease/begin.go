@@ -82,7 +82,8 @@ func (l *Lease) accept(x *exchange, until clock.Instant) (err error) {
 		return err
 	}
 	l.planRenewal(l.start, l.ttl)
-	l.hold(now)
+	l.stage = held
+	l.startTimer(now)
 	if x.cmd != resumeCmd {
 		x.healMissing()
 	}

@@ -14,28 +14,6 @@ import (
 
 // The caller of each unexported method in this file holds l.mu.
 
-// hold begins the lease. A lease at rest has this timer, but no goroutine.
-func (l *Lease) hold(now clock.Instant) {
-	l.stage = held
-	l.timer = time.AfterFunc(l.nextEventIn(now), l.onTimer)
-}
-
-// setTimer sets the timer of a held lease anew.
-func (l *Lease) setTimer(now clock.Instant) {
-	if l.stage == held {
-		l.timer.Reset(l.nextEventIn(now))
-	}
-}
-
-// nextEventIn returns the time to the end of the validity, or to an automatic renewal that is due before.
-func (l *Lease) nextEventIn(now clock.Instant) time.Duration {
-	next := l.until
-	if l.renewal.isPlanned() && !l.nodes.IsClosed() {
-		next = clock.Earlier(next, l.renewal.next)
-	}
-	return max(0, next.Left(now))
-}
-
 // checkTime ends the lease if its validity is over.
 func (l *Lease) checkTime(now clock.Instant) {
 	if l.stage != held || !l.until.Over(now) {

@@ -13,7 +13,7 @@ import (
 )
 
 // exchange is one round of a lease, with what all its kinds have in common. Each kind is the node.Owner of its
-// calls, so the workers of the nodes call its Take and then its Answer, even long after the round was closed.
+// calls, so the nodes call its Take and then its Answer on their goroutines, even after the round was closed.
 type exchange struct {
 	lease *Lease
 	round round.Round

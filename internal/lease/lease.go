@@ -13,7 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Terms are what the caller of an acquire has asked for.
+// Terms are what the caller of an acquire has asked for. Init copies them.
 type Terms struct {
 	Keys      []string // as given, without the prefix
 	Owner     string
@@ -106,7 +106,7 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 	}
 }
 
-// Key returns the first of Terms.Keys.
+// Key returns the first key as it was given.
 func (l *Lease) Key() string {
 	if l.given != nil {
 		return (*l.given)[0]
@@ -114,7 +114,7 @@ func (l *Lease) Key() string {
 	return l.keyName(0)
 }
 
-// Keys returns a copy of Terms.Keys.
+// Keys returns the keys as they were given, in a new slice.
 func (l *Lease) Keys() []string {
 	if l.given != nil {
 		return slices.Clone(*l.given)

@@ -15,7 +15,7 @@ type presence struct {
 	late   bool         // a command was cut off, and may still arrive
 	kept   bool         // it has confirmed the hold
 	owes   bool         // a release was entered in its ledger, and may overtake that of the round
-	gap    wire.Outcome // what was found after a restart, if that was too late to keep other clients out
+	gap    wire.Outcome // what was found after a restart, if too late to keep other clients out; else Unknown
 	open   int32        // commands that were sent and not answered yet, without releases
 	run    int32        // the run of the node that last had the token
 	missed int32        // the latest run of the node on which a restore has failed

@@ -11,9 +11,13 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// After a restart, the guard withholds a node's vote while holders restore their keys on it. A node that was
-// restored too late has a gap, in which it may have granted the key to another client. A lease with gaps on a
-// quorum is lost.
+// While the table has leases, each node is asked for its run_id twice a second. A new one starts a restore, which
+// heals every lease on that node (heal.go). Meanwhile other clients must not get the keys there:
+//
+//   - If the node has restarted alone, the guard withholds its vote on acquires for a whole TTL, so the restore
+//     cannot be too late.
+//   - If all nodes have restarted together, they vote after guard.Grace. A node that is restored later has a gap,
+//     in which it may have granted the key to another client. A lease with gaps on a quorum is lost.
 
 const (
 	restoreBatch    = 2048 // under way to one node; renewals queue behind no more than these
@@ -47,27 +51,27 @@ func (t *Table) spawn(f func()) {
 func (t *Table) sleep(d time.Duration) bool { return t.nodes.Sleep(t.nodes.Context(), d) == nil }
 
 func (t *Table) restore(n *nodeset.Node, run int32) {
-	owed := slices.DeleteFunc(t.All(), func(l *Lease) bool { return !t.nodes.Guard.StartedSince(n.Index, l.start) })
-	if leases := slices.Clone(owed); len(leases) > 0 {
+	unrestored := slices.DeleteFunc(t.All(), func(l *Lease) bool { return !t.nodes.Guard.StartedSince(n.Index, l.start) })
+	if leases := slices.Clone(unrestored); len(leases) > 0 {
 		t.spawn(func() { t.endTakenOver(n, leases) })
 	}
-	for pause := restorePauseMin; len(owed) > 0; pause = min(2*pause, restorePauseMax) {
+	for pause := restorePauseMin; len(unrestored) > 0; pause = min(2*pause, restorePauseMax) {
 		if t.nodes.IsClosed() || n.Identity().Runs != run {
 			return
 		}
 		first := pause == restorePauseMin
 		if first || !n.IsDown() {
-			owed = restoreOnce(n, run, owed)
+			unrestored = restoreOnce(n, run, unrestored)
 		}
-		if missed := owed; first && len(missed) > 0 {
+		if missed := unrestored; first && len(missed) > 0 {
 			t.spawn(func() { t.endUnrestored(n, run, missed) })
 		}
 		t.sleep(pause)
 	}
 }
 
-// restoreOnce tries once to restore each lease, and returns those that are still owed.
-func restoreOnce(n *nodeset.Node, run int32, leases []*Lease) (owed []*Lease) {
+// restoreOnce tries once to restore each lease, and returns those that are still unrestored.
+func restoreOnce(n *nodeset.Node, run int32, leases []*Lease) (unrestored []*Lease) {
 	for batch := range slices.Chunk(leases, restoreBatch) {
 		var group sync.WaitGroup
 		group.Add(len(batch))
@@ -81,19 +85,19 @@ func restoreOnce(n *nodeset.Node, run int32, leases []*Lease) (owed []*Lease) {
 			l.mu.Lock()
 			if !tries[i].stored {
 				l.on[n.Index].missed = max(l.on[n.Index].missed, run)
-				owed = append(owed, l)
+				unrestored = append(unrestored, l)
 			}
 			l.checkGaps(false)
 			l.mu.Unlock()
 		}
 	}
-	return owed
+	return unrestored
 }
 
 // endTakenOver asks the nodes that did not restart with n whether these leases are still ours. One that was
 // resumed or released elsewhere would win its key back node by node in a rolling restart.
 func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
-	t.sleep(2 * watchPeriod) // by then we know which nodes have restarted
+	t.sleep(time.Second) // by then each node has been asked twice whether it has restarted
 	if !n.Identity().Together {
 		t.verify(leases, 0)
 	}
@@ -139,28 +143,28 @@ func (l *Lease) noteGap(i int, found wire.Outcome) {
 }
 
 // hasGap reports whether node i may have given the key to another client before it was restored. A node that
-// restarted alone has not, because it had no vote. If that is not known yet, the result is inDoubt. The caller
-// holds l.mu.
-func (l *Lease) hasGap(i int, inDoubt bool) bool {
+// restarted alone has not, because it had no vote. If that is not known yet, the result is assumeWorst. The
+// caller holds l.mu.
+func (l *Lease) hasGap(i int, assumeWorst bool) bool {
 	switch l.on[i].gap {
 	case wire.Unknown:
 		if !l.isExposed(i) {
 			return false
 		}
-		inDoubt = true // other clients do not wait until we know
+		assumeWorst = true // other clients do not wait until we know
 	case wire.OtherToken:
 		return true
 	}
 	id := l.nodes.Guard.Identity(i)
-	return id.Together || id.Replaced || inDoubt && !l.nodes.Guard.StartedAlone(i)
+	return id.Together || id.Replaced || assumeWorst && !l.nodes.Guard.StartedAlone(i)
 }
 
 // checkGaps ends the lease if a quorum may have granted its key meanwhile. A renewal cannot wait until all nodes
-// are identified, so its verdict is final. The caller holds l.mu.
-func (l *Lease) checkGaps(final bool) {
+// are identified, so a won one must assume the worst, and settles the matter. The caller holds l.mu.
+func (l *Lease) checkGaps(assumeWorst bool) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {
-		if l.hasGap(i, final) {
+		if l.hasGap(i, assumeWorst) {
 			gaps++
 		} else if p.token == present && !l.forgot(i) {
 			sound++
@@ -169,7 +173,7 @@ func (l *Lease) checkGaps(final bool) {
 	switch {
 	case gaps >= l.nodes.Quorum:
 		l.lose("the nodes restarted, and its key was not restored in time")
-	case final && sound >= l.nodes.Quorum:
+	case assumeWorst && sound >= l.nodes.Quorum:
 		for i := range l.on {
 			l.on[i].gap = wire.Unknown
 		}

@@ -127,7 +127,8 @@ func leaseOnHandSetClock(like *Table, ttl time.Duration) (*Lease, *clock.Instant
 	now := like.nodes.Now()
 	l := newLease(deafTable(like, func() clock.Instant { return now }), "orders", ttl)
 	l.until = like.cfg.Drift.Until(now, ttl)
-	l.hold(now)
+	l.stage = held
+	l.startTimer(now)
 	l.timer.Stop() // time passes by hand alone
 	return l, &now
 }

@@ -5,7 +5,7 @@
 // of reach, at its deadline, or when it is cancelled. The operation that starts it owns the calls: as their
 // [node.Owner] it writes each command, reads each reply, and tells the round how that node voted.
 //
-//	caller                          the worker of node i, through the owner
+//	caller                          node i, through the owner
 //
 //	runner.Begin(&r, spec)
 //	r.SendAll()                     Take:    r.Depart(i), and return the command

@@ -58,7 +58,7 @@ var basicControls = []control{
 		"return Result{Outcome: Done}",
 	}}},
 	{name: "loss not signalled", rule: LossIsTold, mutations: []mutation{{
-		"internal/lease/end.go",
+		"internal/lease/timer.go",
 		"return max(0, next.Left(now))",
 		"return time.Minute",
 	}}},

@@ -4,8 +4,8 @@ package sim
 var episodeControls = []control{
 	{name: "holders do not restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"internal/lease/restore.go",
-		"owed = restoreOnce(n, run, owed)",
-		"owed = nil",
+		"unrestored = restoreOnce(n, run, unrestored)",
+		"unrestored = nil",
 	}}},
 	{name: "no time to restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"internal/guard/age.go",
