@@ -34,7 +34,7 @@ func TestRealServersAClientsSettingsReachItsServer(t *testing.T) {
 			return new(net.Dialer).DialContext(ctx, "tcp", s.Addr())
 		},
 	})
-	defer client.Close()
+	defer func() { _ = client.Close() }()
 	l := overClients(t, []redis.UniversalClient{client})
 	k, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 	require.NoError(t, err)
