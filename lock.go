@@ -55,6 +55,15 @@ func (k *Lock) Owner() string {
 	return wire.OwnerOf(k.Token())
 }
 
+// Permit returns the number of the permit that this lock holds, and 0 without Permits. No other holder
+// of the key has this number at the same time, so it can serve as the number of a worker or shard.
+func (k *Lock) Permit() int {
+	if k.isZero() {
+		return 0
+	}
+	return k.lease.Permit()
+}
+
 // Until returns the last instant at which the holder may act. Each successful renewal moves it. A
 // failed renewal may move it to an earlier instant (see Renew). After the end of the lock it does
 // not change. To decide whether to act, ask Err or Validity. Do not compare Until with the time:

@@ -101,8 +101,11 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger)}
 	channel := wire.NewToken("redlock")
-	l.lines = waiting.New(cfg.now, cfg.backoffMax, channel,
-		func(key, entry string, gate int) { l.nodes.Node(gate).Withdraw(key, entry) })
+	l.lines = waiting.New(waiting.Config{
+		Now: cfg.now, Backoff: cfg.backoffMax, Channel: channel,
+		Leave:  func(key, entry string, gate int) { l.nodes.Node(gate).Withdraw(key, entry) },
+		Verify: func(key string, tokens []string) { l.leases.Verify(key, tokens) },
+	})
 	l.nodes = nodeset.New(nodeset.Config{
 		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout,
 		Guard: guard.Settings{
@@ -134,7 +137,7 @@ func (l *Locker) nodeHooks() nodeset.Hooks {
 		Up:        o.nodeUp,
 		Refusing:  o.nodeRefusing,
 		Duplicate: o.nodeDuplicate,
-		Wake:      l.lines.Wake,
+		Wake:      func(n *nodeset.Node, message string) { l.lines.Wake(n.Index, message) },
 		Missed:    func(n *nodeset.Node) { l.lines.WakeAll(n.Index) },
 		Polling:   o.nodePolling,
 	}

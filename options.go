@@ -86,7 +86,8 @@ func WithNodeTimeout(d time.Duration) Option {
 
 // WithBackoff sets the delays between the attempts of Acquire, and between the retries of a failed
 // automatic renewal. Each delay is a random part of base × 2ⁿ, or of max if that is smaller (full
-// jitter). The defaults are 50 ms and 500 ms; 1 ms ≤ base ≤ max.
+// jitter). The defaults are 50 ms and 500 ms; 1 ms ≤ base ≤ max. A waiter that hears wake-ups needs
+// no retries, so it starts at about max, and slows down to 8 × max.
 func WithBackoff(base, max time.Duration) Option {
 	return func(c *config) { c.backoffBase, c.backoffMax = base, max }
 }

@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lease"
 	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/round"
 	"github.com/redlock-go/redlock/internal/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -45,6 +47,23 @@ func classOf(f *lease.Failure) error {
 		return ErrHeld
 	}
 	return ErrLost
+}
+
+// outage returns a failure if too few nodes could vote now, and otherwise nil. The gate's refusal does not
+// show that, so a standby that could never take over would look healthy.
+func (l *Locker) outage(q *request) *lease.Failure {
+	nodes, f := l.nodes, q.notAsked(nil)
+	for i, n := range nodes.All() {
+		err := cmp.Or(n.Err(), nodes.Guard.Withheld(i, q.forGuard(), nodes.Now()))
+		if err != nil {
+			f.Tally.Failed++
+		}
+		f.Reasons = append(f.Reasons, cmp.Or(err, round.ErrNotAsked))
+	}
+	if nodes.Len()-f.Tally.Failed >= nodes.Quorum {
+		return nil
+	}
+	return f
 }
 
 // awaitVoters follows a round that has failed. If it lacked the votes of nodes that are still connecting, or
@@ -86,7 +105,9 @@ func (l *Locker) settleTie(
 			gate = l.nodes.TieGate(failure.Key, q.forGuard(), l.nodes.Now())
 		}
 		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
-		k, failure = l.attempt(ctx, q, lease.Route{Gate: gate, AtOnce: n%4 == 3})
+		a := approach{via: lease.Route{Gate: gate}, persists: always, end: end}
+		a.via.AtOnce = q.permits == 1 && n%4 == 3
+		k, failure = l.attempt(ctx, q, a)
 		if failure == nil {
 			return k, nil
 		}

@@ -82,7 +82,7 @@ func (l *Locker) TryAcquireAll(
 	if q.onWait != nil {
 		return nil, errors.New("redlock: OnWait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
 	}
-	k, failure := l.attempt(ctx, &q, lease.Route{Gate: lease.NoGate})
+	k, failure := l.attempt(ctx, &q, approach{via: lease.Route{Gate: lease.NoGate}, persists: always})
 	if failure != nil && failure.IsTie() {
 		k, failure = l.settleTie(ctx, &q, failure, l.nodes.Now().Add(-failure.Elapsed))
 	}
@@ -111,7 +111,7 @@ func (l *Locker) runRound(
 
 	// 4. Roll back, also on nodes that have not answered: they may have stored the token all the same.
 	if failure != nil {
-		k.lease.Undo(ctx, via)
+		k.lease.Undo(via)
 		return nil, failure
 	}
 	return k, nil
@@ -119,7 +119,7 @@ func (l *Locker) runRound(
 
 // attempt finds out whether the keys are free, and takes them if so. If nodes cannot vote yet because they are
 // connecting or have just started, it waits for them and asks once more.
-func (l *Locker) attempt(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
+func (l *Locker) attempt(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
 	if err := ctx.Err(); err != nil {
 		return nil, q.notAsked(err)
 	}
@@ -130,9 +130,9 @@ func (l *Locker) attempt(ctx context.Context, q *request, via lease.Route) (*Loc
 
 	begin := l.nodes.Now()
 	contact := l.nodes.AwaitContact(ctx, q.forGuard(), begin, q.ttl)
-	k, failure := l.take(ctx, q, via)
+	k, failure := l.take(ctx, q, a)
 	if failure != nil && l.awaitVoters(ctx, q.forGuard(), contact, failure) {
-		k, failure = l.take(ctx, q, via)
+		k, failure = l.take(ctx, q, a)
 	}
 	elapsed := l.nodes.Now().Since(begin)
 	if failure != nil {
@@ -143,12 +143,12 @@ func (l *Locker) attempt(ctx context.Context, q *request, via lease.Route) (*Loc
 	return k, failure
 }
 
-// take takes the keys, or any one of their permits.
-func (l *Locker) take(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
-	if q.permits > 1 {
-		return l.takePermit(ctx, q, via)
+// take takes the keys. A caller that waits, or has a choice of permits, must first find out whose turn it is.
+func (l *Locker) take(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
+	if q.permits == 1 && a.via.List == nil {
+		return l.runRounds(ctx, q, a.via)
 	}
-	return l.runRounds(ctx, q, via)
+	return l.search(ctx, q, a)
 }
 
 // runRounds repeats runRound for up to a node timeout while it fails for transient reasons, such as a broken

@@ -129,7 +129,7 @@ func MaxHold(d time.Duration) AcquireOption {
 // earlier. So a short scheduled job runs once, although machines start it at different moments.
 //
 // Release ends the handle at once, as always. On the nodes the key stays for the rest of d, even if
-// that is longer than the TTL, and nobody is woken. d is 1 ms to 366 days, and at most WithMaxTTL
+// that is longer than the TTL, and then goes to the next waiter. d is 1 ms to 366 days, and at most WithMaxTTL
 // if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
 // lock, the key stays for the TTL at most.
 //
@@ -140,6 +140,20 @@ func MaxHold(d time.Duration) AcquireOption {
 func MinHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
 }
+
+// Permits lets up to n clients hold the key at a time. Each gets one of the permits 0 … n−1 for itself
+// (Lock.Permit). A permit is a lock like any other, with its own token, TTL and fences. Permit 0 is the
+// key itself, so Permits(1) is the default. n is at most 1,024, divided by the number of keys. A lock
+// with several keys has the same permit of each, and its caller is woken by releases of one of them only.
+//
+// Callers may use different n, for example while a new limit is rolled out. Each takes only permits
+// below its own n, so the largest n in use is the limit. A call without this option excludes only the
+// holder of permit 0.
+//
+// A free permit costs two round trips, because one node chooses it before the others vote. A refusal by
+// TryAcquire takes two or three, and a silent node may add a node timeout until it counts as down. Callers
+// that wait take turns as for a plain lock, and TryAcquire does not overtake them unless its n is 1.
+func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = n } }
 
 func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireConfig, error) {
 	if len(opts) == 0 { // nothing to check; this path allocates nothing

@@ -9,13 +9,14 @@
 -- The rest serves options (several keys, fences, permits) and wakes waiting clients.
 --
 --   acquire   replaces SET NX for those options, and for a client that waits
---   inspect   tells who holds a key
+--   inspect   tells who holds a key, and survey does so for many
 --
--- Each section starts at "-- script: name". wire.SplitScripts cuts the file there, and puts the helpers
--- of the last two sections before the scripts that use them.
+-- Each section starts at "-- script: name". wire.SplitScripts cuts the file there, and joins the
+-- sections of each script with the helpers that it uses, "fences" and "turns". A script has its plain
+-- case first, and returns early from that.
 --
 -- KEYS are the keys of one lock, followed by the keys of their fence numbers if the lock has a
--- fence. ARGV[1] is the token. release and inspect differ, as their sections say.
+-- fence. ARGV[1] is the token. release, inspect and survey differ, as their sections say.
 
 -- script: renew
 -- ARGV[2] = ttl in ms
@@ -77,213 +78,254 @@ end
 return {1, left, largest}
 
 -- script: release
--- KEYS are any number of keys, each a separate lock. ARGV has one token per key. Then it has the
--- names of the waiting lists of the last m keys, and m entries to take off these lists ('' for
--- none).
+-- KEYS are any number of keys, each a separate lock, and ARGV begins with a token for each. The last
+-- m keys are at their gate, and have three more arguments each:
+--   m lists     the name of the waiting list
+--   m entries   the caller's entry in it, or ''
+--   m flags     'always' wakes the next waiter even if the key holds another token here
 --
--- Returns OK if every key was deleted and nobody waits. That is the usual case. Else returns for each
--- key:
--- 1: the key was deleted
--- 2: the key was missing, or it held another of the given tokens and was deleted too
--- 0: the key holds another token
--- the text of the error, if the key cannot be read
---
--- If the key is free now, the script wakes the first waiter in its list that can use this permit, and
--- adds 4 to the result. It drops waiters that no longer listen. A waiter that leaves passes on what it
--- was promised. The lists are not in KEYS, and errors about them are ignored:
--- a release must work even without rights to the lists.
-local keys, args, try = KEYS, ARGV, redis.pcall
-local n = #keys
-local m = (#args - n) / 2
-if n == 0 then -- a trial
+-- Returns OK if every key was deleted and nobody waits. That is the usual case. Otherwise it returns for
+-- each key the text of an error, or one of the results below, plus 4 if a waiter was woken.
+local otherToken, deleted, missing = 0, 1, 2
+local try, count = redis.pcall, #KEYS
+local m = (#ARGV - count) / 3
+local lists, entries, flags = count, count + m, count + 2 * m -- where they begin in ARGV
+if count == 0 then -- a trial
 	return {}
 end
-local values = try('MGET', unpack(keys)) -- costs less than a GET for each, but may be refused where that is not
-local quiet = m == 0 or try('EXISTS', unpack(args, n + 1, n + m)) == 0 -- one question for all lists
-local same = 0
-while same < n and values[same + 1] == args[same + 1] do
-	same = same + 1
-end
-if quiet and same == n then
-	redis.call('DEL', unpack(keys))
-	return {ok = 'OK'}
-end
-local results, ours, deleted = {}, {}, {}
-for i = 1, n do
-	local value = values[i]
-	if values.err then
-		value = try('GET', keys[i])
-	end
-	if value == args[i] then
-		ours[#ours + 1] = keys[i]
-		deleted[keys[i]] = true
-		results[i] = 1
-	elseif not value then
-		results[i] = 2
-	elseif type(value) == 'table' then
-		results[i] = value.err
-	else
-		results[i] = 0
-	end
-end
-if #ours > 0 then
-	redis.call('DEL', unpack(ours))
-end
-local function wake(list, key, permit)
-	local woke, skipped = false, {}
-	local first = try('ZPOPMIN', list)
-	while first[1] do
-		local channel, permits = string.match(first[1], '^(%S+) (%d+) ')
-		if tonumber(permit) >= tonumber(permits or 1) then
-			skipped[#skipped + 1] = first
-		elseif try('PUBLISH', channel or first[1], channel and first[1] or key) ~= 0 then
-			woke = true
-			if channel then
-				try('SET', promiseOf(list, permit), first[1], 'PX', '250')
-			end
-			break
-		end
-		first = try('ZPOPMIN', list)
-	end
-	for i = 1, #skipped do
-		try('ZADD', list, skipped[i][2], skipped[i][1])
-	end
-	if skipped[1] and try('PTTL', list) == -1 then -- the list was empty for a moment
-		try('PEXPIRE', list, '30000')
-	end
-	return woke
+local values = try('MGET', unpack(KEYS)) -- costs less than a GET for each, but may be refused where that is not
+local allOurs, quiet = true, true
+for i = 1, count do
+	allOurs = allOurs and values[i] == ARGV[i]
 end
 for i = 1, m do
-	local k, list, entry = n - m + i, args[n + i], args[n + m + i]
-	if entry ~= '' and not quiet then
-		try('ZREM', list, entry)
-	end
-	if results[k] == 0 and deleted[keys[k]] and not quiet then
-		results[k] = 2
-	end
-	local permits = entry == args[k] and string.match(entry, ' (%d+) ')
-	for permit = 0, tonumber(permits or 0) - 1 do
-		if try('GET', promiseOf(list, permit)) == entry then
-			try('DEL', promiseOf(list, permit))
-			wake(list, keys[k], permit)
+	quiet = quiet and ARGV[entries + i] == '' -- a caller with an entry may have a promise to give back
+end
+quiet = quiet and (m == 0 or try('EXISTS', unpack(ARGV, lists + 1, lists + m)) == 0)
+if allOurs and quiet then
+	redis.call('DEL', unpack(KEYS))
+	return {ok = 'OK'}
+end
+
+-- script: release and wake
+-- deleteOurs deletes the keys that hold their token, and returns the result for each.
+local function deleteOurs()
+	local results, ours, gone = {}, {}, {}
+	for i = 1, count do
+		local value = values[i]
+		if values.err then
+			value = try('GET', KEYS[i])
+		end
+		if value == ARGV[i] then
+			ours[#ours + 1] = KEYS[i]
+			gone[KEYS[i]] = true
+			results[i] = deleted
+		elseif type(value) == 'table' then
+			results[i] = value.err
+		else
+			results[i] = value and otherToken or missing
 		end
 	end
-	local free = results[k] == 1 or results[k] == 2
-	if free and not quiet and not permits and wake(list, keys[k], permitOf(keys[k])) then
-		results[k] = results[k] + 4
+	if #ours > 0 then
+		redis.call('DEL', unpack(ours))
 	end
+	return results, gone
+end
+-- passTurn gives up the caller's promise, and reports whether it has woken the next waiter. If due, a
+-- lock has just ended, so a promise to anybody else is out of date too.
+local function passTurn(list, key, entry, due, result)
+	local promise = promiseOf(list, key)
+	local heir = not due and try('GET', promise)
+	if type(heir) == 'string' and heir ~= entry then
+		return false
+	end
+	try('DEL', promise)
+	return (due or result == missing) and wake(list, key, math.huge, result == otherToken)
+end
+local results, gone = deleteOurs()
+if quiet then
+	return results
+end
+for i = 1, m do -- first, so that none of these callers is woken
+	if ARGV[entries + i] ~= '' then
+		try('ZREM', ARGV[lists + i], ARGV[entries + i])
+	end
+end
+local woken = {}
+for i = 1, m do
+	local at = count - m + i
+	local key, result = KEYS[at], results[at]
+	if result == otherToken and gone[key] then -- it held another of the given tokens
+		result = missing
+	end
+	if type(result) == 'number' and not woken[key] then
+		local due = result == deleted or ARGV[flags + i] == 'always'
+		woken[key] = passTurn(ARGV[lists + i], key, ARGV[entries + i], due, result)
+		result = woken[key] and result + 4 or result
+	end
+	results[at] = result
 end
 return results
 
 -- script: acquire
--- ARGV[2] = ttl in ms; '0' to take nothing, at a gate that has no vote
--- ARGV[3] = the proposal for the fence; '' for none
--- ARGV[4] = how long the numbers live, in ms
--- At a gate also:
--- ARGV[5] = the name of the waiting list
--- ARGV[6] = the caller's entry; '' if it does not wait
--- ARGV[7] = when it first entered the list, in µs; '' if it enters now
--- ARGV[8] = how long a new list lives, in ms
--- ARGV[9] = if given, KEYS are a choice of permits with so many keys each
+-- Takes all keys if they are free, or none. With a proposal it stores one fence for all of them: the
+-- proposal, or a larger number if a stored one is not below it. It lives as long as in renew. A
+-- number of 2^53 or more is an error, and nothing is done: Lua cannot count exactly from there.
 --
--- Takes all keys if they are free, or none. Stores the same number for each key: the proposal, or a
--- larger one if a stored number is not below it. The number lives as long as in renew. A number of
--- 2^53 or more is an error, and nothing is done: Lua cannot count exactly from there.
---
--- Returns {1, number, when entered}, or {0, index of the first key that is not free, its PTTL, when
--- entered, its token}. The token is cut to 1,024 bytes, and is '' if the key holds no string.
---
--- Of several permits it takes the one promised to the caller, or else the first free one, and returns
--- {1, number, how many keys stand before it, when entered} if any do. It refuses with the permit that
--- is free soonest. A caller that gets one leaves the list, where it would swallow the next wake-up.
---
--- A waiting caller enters the list even if it took the keys here, because other nodes may still
--- refuse it. A release takes its channel off the list. Entering does not extend the life of the
--- list, so no entry outlives it. Callers that still wait then enter again, with their old place.
-local keys, args, call = KEYS, ARGV, redis.call
-local proposal = tonumber(args[3])
-local n = proposal and #keys / 2 or #keys
-local effects = proposal and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
-local width, offset, promised = tonumber(args[9] or ''), 0, nil
-if width then
+-- Returns one of these, followed by three values about the waiting list (see reply):
+--   {1, fence, how many keys stand before those that were taken}
+--   {0, index of a key that is not free, its PTTL, its token}
+-- The token is cut to 1,024 bytes, and is '' if the key holds no string.
+local token = ARGV[1]
+local ttl = ARGV[2] -- in ms; '0' takes nothing, at a gate that has no vote
+local proposal = tonumber(ARGV[3]) -- nil without fences
+local fenceLife = ARGV[4] -- in ms
+local list = ARGV[5] -- the waiting list; nil except at a gate
+local try, count = redis.pcall, proposal and #KEYS / 2 or #KEYS
+local effects = (proposal or list) and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
+-- findTaken returns the index and PTTL of the first of these keys that is not free, or nothing.
+local function findTaken(first, last)
+	for i = first, last do
+		local left = redis.call('PTTL', KEYS[i])
+		if left ~= -2 then
+			return i, left
+		end
+	end
+end
+local function holderOf(i)
+	local holder = try('GET', KEYS[i])
+	return type(holder) == 'string' and string.sub(holder, 1, 1024) or ''
+end
+-- take stores the token under these keys. It returns their fence, or nil and an error.
+local function take(first, last)
+	local fence = proposal or 0
+	for i = first, proposal and last or 0 do
+		fence = math.max(fence, readFence(KEYS[count + i]) + 1)
+		if fence >= 2 ^ 53 then
+			local which = (i - first + 1) .. ' of ' .. (last - first + 1)
+			return nil, {err = 'FENCEFULL the next number of key ' .. which .. ' (sorted) would be 2^53 or more'}
+		end
+	end
+	local now = proposal and effects and try('TIME') or {}
+	for i = first, last do
+		redis.call('SET', KEYS[i], token, 'PX', ttl)
+		if proposal then
+			writeFence(KEYS[count + i], fence, now, fenceLife, ttl)
+		end
+	end
+	return fence
+end
+-- reply ends a result with the caller's time of arrival, the PTTL of the list, and 1 if the caller was
+-- added to it. The PTTL is -1 if the caller has made the list, and -2 if the caller is not in it.
+local function reply(result, since, left, added)
+	local n = #result
+	result[n + 1], result[n + 2], result[n + 3] = since or '', left or -2, added or 0
+	return result
+end
+if not list then
+	local taken, left = findTaken(1, count)
+	if taken then
+		return reply({0, taken, left, holderOf(taken)})
+	end
+	local fence, failure = take(1, count)
+	return failure or reply({1, fence, 0})
+end
+
+-- script: acquire in turn
+-- At a gate, KEYS are a choice of permits, of which a plain lock has one. The caller takes the first
+-- that is free, unless that is another waiter's turn. Otherwise it enters the list, and is refused with
+-- the permit that may be free soonest.
+local entry = ARGV[6] -- '' if the caller does not wait
+local since = ARGV[7] -- when it first entered the list, in µs; '' for now
+local polls = ARGV[8] == 'polls' -- it cannot hear wake-ups
+local claim = ARGV[9] -- to the first permit: 'now' ignores turns; 'yielded' has waited out a promise
+local width = tonumber(ARGV[10]) -- keys in each permit
+local listed = tonumber(ARGV[11]) -- how many of them stand before the key of the list
+local callersTime = ARGV[12] -- in µs, for a node that does not tell its own
+local others = 13 -- from here on: since and entry of the process's other waiters, if they must enter again
+local votes = ttl ~= '0'
+if entry ~= '' and since == '' then
+	local now = effects and try('TIME') or {}
+	since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or callersTime
+end
+-- promisedFor returns for how many ms a free key is another waiter's, or nil if the caller may have it.
+-- A key that has expired is promised to nobody yet, so this wakes a waiter that came before the caller.
+local function promisedFor(key, claim)
+	if claim == 'now' then
+		return nil
+	end
+	local promise = promiseOf(list, key)
+	local heir = try('GET', promise)
+	if type(heir) == 'string' then
+		return heir ~= entry and try('PTTL', promise) or nil
+	end
+	return votes and claim ~= 'yielded' and wake(list, key, tonumber(since) or math.huge) and promiseLife or nil
+end
+-- choose returns where the caller's permit begins, or nil and the refusal.
+local function choose()
 	local soonest
-	for at = 0, n - 1, width do
-		local left = -2
-		for i = at + 1, at + width do
-			local ends = call('PTTL', keys[i])
-			left = math.max(left, ends == -1 and 2 ^ 53 or ends)
+	for first = 1, count, width do
+		local taken, left = findTaken(first, first + width - 1)
+		left = left or promisedFor(KEYS[first + listed], first == 1 and claim)
+		if not left then
+			return first
 		end
-		local promise = promiseOf(args[5], permitOf(keys[at + 1]))
-		local heir = redis.pcall('GET', promise)
-		if left == -2 and heir == args[6] then
-			redis.pcall('DEL', promise)
-			left = -3
-		elseif left == -2 and type(heir) == 'string' then
-			left = -1
-		end
-		if not soonest or left < soonest then
-			soonest, offset, promised = left, at, left == -1 and promise
+		local ends = left == -1 and math.huge or left
+		if not soonest or ends < soonest.ends then
+			soonest = {ends = ends, left = left, index = taken or first + listed, promised = not taken}
 		end
 	end
-	keys = {unpack(KEYS, offset + 1, offset + width)}
-	for i = 1, proposal and width or 0 do
-		keys[width + i] = KEYS[n + offset + i]
-	end
-	n = width
+	return nil, soonest
 end
-local number = proposal or 0
-for i = n + 1, #keys do
-	local stored = readFence(keys[i])
-	if stored >= number then
-		number = stored + 1
+-- handOut promises the free permits from here on to the other waiters, for as long as there are any.
+local function handOut(from)
+	if from > count or try('EXISTS', list) ~= 1 then
+		return
 	end
-	if number >= 2 ^ 53 then
-		return {err = 'FENCEFULL the next number of key ' .. i - n .. ' of ' .. n .. ' (sorted) would be 2^53 or more'}
-	end
-end
-local blocked, takes = nil, args[2] ~= '0'
-if promised then
-	blocked = 1
-elseif n == 1 and takes then
-	blocked = not call('SET', keys[1], args[1], 'NX', 'PX', args[2]) and 1 or nil
-else
-	for i = n, 1, -1 do
-		if call('EXISTS', keys[i]) == 1 then
-			blocked = i
+	for first = from, count, width do
+		local key = KEYS[first + listed]
+		local open = not findTaken(first, first + width - 1) and not try('GET', promiseOf(list, key))
+		if open and not wake(list, key, math.huge) then
+			return
 		end
 	end
-	for i = 1, takes and not blocked and n or 0 do
-		call('SET', keys[i], args[1], 'PX', args[2])
-	end
 end
-if proposal and not blocked then
-	local now = effects and redis.pcall('TIME') or {}
-	for i = n + 1, #keys do
-		writeFence(keys[i], number, now, args[4], args[2])
+local function enter(result)
+	local added = entry ~= '' and try('ZADD', list, polls and since .. '.5' or since, entry)
+	if type(added) ~= 'number' then
+		return reply(result, since)
 	end
+	return reply(result, since, limitLife(list), added)
 end
-local since = args[7] or ''
-if args[6] and args[6] ~= '' then
-	if since == '' then
-		local now = redis.pcall('TIME')
-		since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or '0'
+if ARGV[others] then
+	try('ZADD', list, unpack(ARGV, others))
+	limitLife(list)
+end
+local first, refusal = choose()
+-- A woken waiter that meets a short hold keeps its promise beyond it. Otherwise one that has yielded might find
+-- the key free first.
+if refusal then
+	if claim == 'now' and entry ~= '' and refusal.ends < promiseLife then
+		try('SET', promiseOf(list, KEYS[refusal.index]), entry, 'XX', 'PX', refusal.left + promiseLife)
 	end
-	if width and takes and not blocked then
-		redis.pcall('ZREM', args[5], args[6])
-	elseif redis.pcall('ZADD', args[5], 'NX', since, args[6]) == 1 and redis.pcall('PTTL', args[5]) == -1 then
-		redis.pcall('PEXPIRE', args[5], args[8])
-	end
+	local holder = refusal.promised and 'redlock/promised-to-the-waiter' or holderOf(refusal.index)
+	return enter({0, refusal.index, refusal.left, holder})
+elseif not votes then
+	return enter({1, 0, first - 1})
 end
-if promised then
-	return {0, offset + 1, call('PTTL', promised), since, 'redlock/promised-to-the-waiter'}
-elseif blocked then
-	local holder = redis.pcall('GET', keys[blocked])
-	holder = type(holder) == 'string' and string.sub(holder, 1, 1024) or ''
-	return {0, offset + blocked, call('PTTL', keys[blocked]), since, holder}
-elseif offset > 0 then
-	return {1, number, offset, since}
+local fence, failure = take(first, first + width - 1)
+if failure or entry == '' then
+	return failure or reply({1, fence, first - 1})
 end
-return {1, number, since}
+-- The other nodes may still refuse the caller. Its promise then keeps the next waiters from taking turns
+-- at a gate that lacks the holder's token, which leaves the holder room to store it.
+try('SET', promiseOf(list, KEYS[first + listed]), entry, 'NX', 'PX', promiseLife)
+if permitsOf(entry) == 1 then -- only its own release can free the key, and that takes it off the list
+	return enter({1, fence, first - 1})
+end
+try('ZREM', list, entry)
+handOut(first + width)
+return reply({1, fence, first - 1}, since)
 
 -- script: inspect
 -- KEYS has one key. ARGV[1] is the key of its fence number. Changes nothing.
@@ -318,8 +360,22 @@ if type(first) == 'string' and #first < 17 and string.find(first, '^[1-9]%d*$') 
 end
 return {1, value, redis.call('PTTL', KEYS[1]), fence}
 
+-- script: survey
+-- KEYS are any number of keys. Changes nothing. Returns for each '' if it is free, and otherwise '=' and
+-- the end of its token.
+local values = redis.pcall('MGET', unpack(KEYS))
+local holders = {}
+for i = 1, #KEYS do
+	local value = values[i]
+	if values.err then
+		value = redis.pcall('GET', KEYS[i])
+	end
+	holders[i] = value and '=' .. (type(value) == 'string' and string.sub(value, -32) or '') or ''
+end
+return holders
+
 -- script: fences
--- This section is put before renew and acquire.
+-- Helpers of renew and acquire.
 --
 -- readFence returns the number under the key of a fence, at most 2^53, and 0 for none. The first
 -- format has it under {key}:fence. While a number is there too, the larger one counts, and
@@ -352,15 +408,89 @@ local function writeFence(key, number, now, life, ttl)
 	end
 end
 
--- script: permits
--- This section is put before release and acquire.
+-- script: turns
+-- Helpers of release and acquire.
 --
--- A caller that takes any of n permits has the entry "channel n id" in a waiting list. With several
--- holders there is nearly always a hand-over under way, and newcomers would overtake the list all the
--- time. So the gate promises a released permit to the waiter that it wakes, for a moment.
+-- A waiting list is a sorted set of entries, by the time of their arrival in µs. Half a µs more marks a
+-- waiter that polls because it cannot hear wake-ups. An entry is the channel of the waiter's process,
+-- or "channel n id+" if the waiter takes any of n > 1 permits. A free key is promised to the first
+-- waiter for a moment, so that a nearer one cannot overtake it.
+--
+-- Lists and promises are not in KEYS, and errors about them are ignored, because locks must work without
+-- the right to them.
+local listLife, promiseLife = 30000, 250 -- in ms
+local function permitsOf(entry)
+	return tonumber(string.match(entry, '^%S+ (%d+) ') or 1)
+end
 local function permitOf(key)
 	return string.match(key, ':redlock%-permit%-(%d+)$') or '0'
 end
-local function promiseOf(list, permit)
-	return string.sub(list, 1, -8) .. 'permit-' .. permit .. ':redlock-waiters'
+local function promiseOf(list, key)
+	return string.sub(list, 1, -#'waiters' - 1) .. 'permit-' .. permitOf(key) .. ':redlock-waiters'
+end
+-- limitLife gives a new list its expiry, and returns the PTTL that it had. The life is never extended,
+-- so the entries of crashed waiters end with it. The others enter again, with their old time.
+local function limitLife(list)
+	local left = try('PTTL', list)
+	if left == -1 then
+		try('PEXPIRE', list, listLife)
+	end
+	return type(left) == 'number' and left or -2
+end
+-- publish tells a waiter about a key. Entries without a + come from versions that expect only the entry.
+local function publish(entry, key, suffix)
+	local channel, message = string.match(entry, '^%S*'), entry
+	if channel == entry then
+		message = key
+	elseif string.sub(entry, -1) == '+' then
+		message = entry .. key
+	end
+	return try('PUBLISH', channel, message .. suffix)
+end
+-- notifyFirst pops entries until it has notified a waiter that can use the key, and returns that one.
+-- It drops those that no longer listen, adds the others to stay, and stops at the time before.
+local function notifyFirst(list, key, before, suffix, stay)
+	while true do
+		local waiter = try('ZPOPMIN', list)
+		local entry, arrival = waiter[1], tonumber(waiter[2] or 0) or 0
+		if not entry then
+			return nil
+		elseif arrival >= before then
+			stay[#stay + 1] = waiter
+			return nil
+		elseif tonumber(permitOf(key)) >= permitsOf(entry) then
+			stay[#stay + 1] = waiter
+		else
+			local listeners = publish(entry, key, suffix)
+			if arrival % 1 > 0 or type(listeners) == 'number' and listeners > 0 then
+				return waiter
+			elseif listeners ~= 0 then -- this user may not PUBLISH, but another one may
+				stay[#stay + 1] = waiter
+			end
+		end
+	end
+end
+-- wake promises a key to the first waiter that arrived before a time, and reports whether there was
+-- one. The second is told to try when the promise ends, in case the first is frozen. Without the right
+-- to store the promise, the first waiter stays in the list, where it keeps later ones out too.
+-- So does a waiter for permits if this one is still taken, as within MinHold: it would miss another that
+-- is free meanwhile.
+local function wake(list, key, before, taken)
+	local stay = {}
+	local first = notifyFirst(list, key, before, '', stay)
+	if first then
+		local second = notifyFirst(list, key, before, ':redlock-waiters', stay)
+		stay[#stay + 1] = second
+		local waitsOn = taken and permitsOf(first[1]) > 1
+		if waitsOn or try('SET', promiseOf(list, key), first[1], 'PX', promiseLife).err then
+			stay[#stay + 1] = first
+		end
+	end
+	for i = 1, #stay do
+		try('ZADD', list, stay[i][2], stay[i][1])
+	end
+	if stay[1] then -- the list may have been empty for a moment
+		limitLife(list)
+	end
+	return first ~= nil
 end

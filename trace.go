@@ -47,7 +47,7 @@ type AttemptInfo struct {
 
 // WaitInfo is one stretch of waiting. The next attempt comes after Delay at the latest. It comes
 // sooner if a release wakes the caller from the waiting list at Gate. If Gate is empty, the caller
-// is in no such list. If Delay is 0 too, it waits for other callers of this Locker.
+// is in no such list. If Delay is 0, it waits for other callers of this Locker, or leaves polling to one.
 type WaitInfo struct {
 	Key      string
 	Attempts int // made so far

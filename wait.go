@@ -3,13 +3,13 @@ package redlock
 import (
 	"cmp"
 	"context"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/round"
 	"github.com/redlock-go/redlock/internal/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -23,11 +23,13 @@ import (
 // than the limit, or six if an attempt needs a second round (see TryAcquire). The end of ctx ends
 // the call at once. If all nodes have just started together, the limit counts from when they vote.
 //
-// Waiting callers get the key in order of arrival, about one round trip after it is free. Callers
-// of one Locker queue among themselves. Lockers queue in a list on one of the nodes, the gate of
-// the key. A release wakes the first of them. A first attempt, or a retry after a back-off, may
-// occasionally get ahead of the queue. If a wake-up gets lost, the next attempt comes after a
-// back-off with full jitter (WithBackoff), or when the key's TTL is over.
+// Waiting callers take turns in order of arrival, however far they are from the nodes, and get the key
+// about one round trip after it is free. Callers of one Locker queue among themselves. Lockers queue in
+// a list on one of the nodes, the gate of the key. A release wakes the first of them, and the gate keeps
+// the key for it for 250 ms. A first attempt may still get ahead of the queue in that moment.
+//
+// In case a wake-up gets lost, a waiter also asks when the key's TTL is over, and at the limit of
+// WithBackoff. After a long wait it asks up to eight times more rarely.
 //
 // Clients of other libraries release without waking anybody. Behind such a holder the first waiter
 // of each Locker polls the gate every 10 to 100 ms. The interval is about a quarter of the time
@@ -36,7 +38,9 @@ import (
 //
 // The errors are those of TryAcquire, with the reason of the last attempt. If ctx ended the
 // waiting, the error also wraps ctx's error. Elapsed in the *QuorumError is the time of the whole
-// call. If other callers of this Locker came first and no node was asked, the error is ErrHeld too.
+// call. If other callers of this Locker came first, the error is ErrHeld too, unless too few nodes are
+// known to work. A caller that waits for a lock of its own Locker has that lock verified, so it gets a key that
+// was deleted meanwhile.
 func (l *Locker) Acquire(ctx context.Context, key string, ttl time.Duration, opts ...AcquireOption) (*Lock, error) {
 	return l.AcquireAll(ctx, []string{key}, ttl, opts...)
 }
@@ -89,20 +93,13 @@ type waiter struct {
 	gate     int // where it listens, or NoGate
 	attempts int
 	waits    bool
-	freed    bool // the key may be free: ask all nodes next, and not only the gate
+	polls    bool // its latest attempt was for its whole line
+	woken    bool // … or was its turn
+	asked    bool // it has made that attempt since it last waited for other callers of this Locker
 
 	reported   error // the class of the latest reason given to OnWait
 	reportedAt clock.Instant
 }
-
-const (
-	// askAllPeriod is how often one waiter of this process asks all nodes, while all of them meet the same
-	// token at the gate. The process of this token may have ended, and the key may be free on a quorum.
-	askAllPeriod = 2 * time.Second
-
-	// outageReportPeriod is how often OnWait hears of an outage, whose causes may change while it lasts.
-	outageReportPeriod = 10 * time.Second
-)
 
 func (w *waiter) acquire() (*Lock, *lease.Failure) {
 	k, failure := w.makeAttempts()
@@ -111,7 +108,9 @@ func (w *waiter) acquire() (*Lock, *lease.Failure) {
 		return k, nil // the lock keeps the places
 	}
 	w.locker.lines.Quit(&w.caller)
-	if failure.IsTie() && w.ended() == nil {
+	// A tie may take three node timeouts, and the call may exceed its limit by five.
+	inTime := !w.pace.IsOver(w.now().Add(-2 * w.locker.nodes.TimeoutFor(w.request.ttl)))
+	if failure.IsTie() && w.ended() == nil && inTime {
 		return w.locker.settleTie(w.ctx, &w.request, failure, w.begin)
 	}
 	failure.Elapsed = w.now().Since(w.begin)
@@ -129,8 +128,7 @@ func (w *waiter) makeAttempts() (*Lock, *lease.Failure) {
 				last = w.request.notAsked(nil)
 				last.Denied = true
 			}
-			w.report(last)
-			if !w.queue() {
+			if !w.queue(last) {
 				break
 			}
 		}
@@ -146,31 +144,40 @@ func (w *waiter) makeAttempts() (*Lock, *lease.Failure) {
 			break
 		}
 	}
+	if !w.asked && !w.locker.nodes.IsClosed() { // what it knows may be out of date
+		last = cmp.Or(w.locker.outage(&w.request), last)
+	}
 	last.Cause = cmp.Or(w.ended(), last.Cause)
 	return nil, last
 }
 
 // queue waits for the places in the local queue. It returns false if the wait limit, ctx or Close has ended
 // the waiting.
-func (w *waiter) queue() (seated bool) {
+func (w *waiter) queue(last *lease.Failure) (seated bool) {
+	w.asked = false
+	w.report(last)
 	w.listenAt(lease.NoGate)
-	w.pace.Restart()
 	w.announce(0, lease.NoGate)
-	var over <-chan time.Time
-	if w.pace.IsBounded() {
-		timer := time.NewTimer(w.pace.Rest(w.now()))
-		defer timer.Stop()
-		over = timer.C
+	timer := time.NewTimer(w.pace.Rest(w.now()))
+	defer timer.Stop()
+	for {
+		select {
+		case <-w.caller.Turn:
+			return true
+		case <-w.nextReport():
+			w.report(last)
+			continue
+		case <-timer.C:
+			if w.postpone() {
+				timer.Reset(w.pace.Rest(w.now()))
+				w.announce(0, lease.NoGate)
+				continue
+			}
+		case <-w.ctx.Done():
+		case <-w.locker.nodes.Context().Done():
+		}
+		return false
 	}
-	select {
-	case <-w.caller.Turn:
-		return true
-	case <-over:
-		return w.postpone() && w.queue()
-	case <-w.ctx.Done():
-	case <-w.locker.nodes.Context().Done():
-	}
-	return false
 }
 
 func (w *waiter) now() clock.Instant { return w.locker.nodes.Now() }
@@ -195,26 +202,51 @@ func (w *waiter) announce(d time.Duration, gate int) {
 	w.waits = true
 }
 
-// try makes one attempt. The first attempt asks all nodes at once, unless others are known to wait.
-// The others go through the gate, and now and then to all nodes too.
+// try makes one attempt. The first one does not enter the waiting list, unless others are known to wait.
 func (w *waiter) try() (*Lock, *lease.Failure) {
 	now := w.now()
-	queues := w.attempts > 0 || w.findsQueue(now)
-	place := w.caller.List
-	via := lease.Route{Gate: lease.NoGate, Places: w.caller.Places}
-	if queues {
-		via.Gate = w.locker.nodes.Gate(place.Key, now)
-		via.AtOnce = w.freed
-		via.List = place
+	if !w.asked {
+		w.pace.Restart(now)
 	}
-	w.freed = false
+	a := approach{via: lease.Route{Gate: lease.NoGate, Places: w.caller.Places}}
+	w.asked, w.polls, w.woken = true, false, false
+	if w.attempts > 0 || w.findsQueue(now) {
+		w.throughGate(&a, now)
+	}
+	if a.via.List != nil || w.request.permits > 1 {
+		a.persists, a.end = w.persists, w.pace.After(searchTimeouts*w.locker.nodes.TimeoutFor(w.request.ttl))
+	}
 	w.attempts++
+	return w.locker.attempt(w.ctx, &w.request, a)
+}
+
+// throughGate makes an attempt enter the waiting list, and act on the latest notice from there.
+func (w *waiter) throughGate(a *approach, now clock.Instant) {
+	place, via := w.caller.List, &a.via
+	via.Gate, via.List = w.locker.nodes.Gate(place.Key, now), place
 	w.listenAt(via.Gate)
-	select {
-	case <-place.Notice: // an old wake-up; this attempt asks the gate anyway
-	default:
+	w.polls = len(w.request.keys) > 1 || place.Poll() // the free permits of several keys are not those of a line
+	via.Polls = w.polls && w.isDeaf()
+
+	notice := place.TakeNotice()
+	if notice.Permit != waiting.NoPermit {
+		via.Permits = []int{notice.Permit}
+		via.AtOnce, via.Yielded = notice.Turn, notice.HasYielded(now)
 	}
-	return w.locker.attempt(w.ctx, &w.request, via)
+	w.woken = via.AtOnce
+	a.offerAll = w.polls || notice.Turn
+}
+
+// persists reports whether an attempt that the gate has refused should go on, in case the gate is wrong. The poller
+// of a line does so now and then, and before it gives up.
+func (w *waiter) persists(refusal *lease.Failure) bool {
+	now, place := w.now(), w.caller.List
+	if !w.polls {
+		return w.pace.IsOver(now)
+	}
+	place.Sighted(refusal.Gate.Holder, now)
+	firstForPermit := w.request.permits > 1 && w.attempts <= 2 // that for a plain lock has asked all nodes
+	return place.ShouldLook(now) || w.pace.IsLast(now) || firstForPermit
 }
 
 // findsQueue reports whether others wait for one of the keys at its gate. If so, it chooses the
@@ -232,18 +264,45 @@ func (w *waiter) findsQueue(now clock.Instant) bool {
 func (w *waiter) rest(failure *lease.Failure) bool {
 	moved := w.moveTo(failure)
 	w.postpone()
-	now := w.now()
-	delay, over := w.pace.Next(w.lossOf(failure, moved, now), now, rand.Float64)
-	if w.freed && !over {
-		delay = 0
+	if w.mayFollow(failure) {
+		return w.follow(failure)
 	}
+	now, place := w.now(), w.caller.List
+	loss := w.lossOf(failure, moved, now)
+	delay := w.pace.Delay(loss, now, rand.Float64)
+	if loss.Refused && failure.Gate.Holder == wire.Promised {
+		_, permit := wire.SplitPermit(failure.Key)
+		place.Yield(permit, loss.Left)
+	}
+	delay, over := w.pace.Fit(place.PlanPoll(delay), now, rand.Float64())
 	if delay > 0 {
 		w.locker.lines.Keep(&w.caller)
 		w.announce(delay, w.gate)
 		w.report(failure)
 	}
-	woken := delay > 0 && w.sleep(delay)
+	woken := delay > 0 && w.sleep(delay, failure)
 	return w.ended() == nil && (woken || !over)
+}
+
+// mayFollow reports whether the caller can leave further attempts to the poller of its line. One that has lost its
+// turn to the other nodes must first enter the list again.
+func (w *waiter) mayFollow(f *lease.Failure) bool {
+	return !w.polls && w.gate != lease.NoGate && f.Denied && (f.RefusedAtGate() || !w.woken)
+}
+
+// follow sleeps until the caller is woken, or becomes the poller. It reports whether there should be another attempt.
+func (w *waiter) follow(f *lease.Failure) bool {
+	pollIn := time.Duration(math.MaxInt64)
+	if f.RefusedAtGate() && f.Gate.Timed {
+		pollIn = f.Gate.Left
+	}
+	if !w.caller.List.Follow(pollIn) {
+		return !w.pace.IsOver(w.now())
+	}
+	w.asked = false
+	w.announce(0, w.gate)
+	w.report(f)
+	return w.sleep(w.pace.Rest(w.now()), f)
 }
 
 // moveTo chooses the line of the blocked key for the next attempt.
@@ -264,20 +323,23 @@ func (w *waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting
 		Held: f.Denied, Gated: f.Gate != nil && w.gate != lease.NoGate, Foreign: waiting.NotForeign, Elapsed: f.Elapsed,
 	}
 	if !loss.Gated || !f.RefusedAtGate() {
-		if loss.Gated && w.request.permits > 1 { // the gate may also have refused permits that are free
-			_, w.freed = w.caller.List.Sighted("", now, askAllPeriod)
-		}
 		return loss
 	}
-	seenFor, askAll := w.caller.List.Sighted(f.Gate.Holder, now, askAllPeriod)
-	w.freed = askAll
+	listener, listed := w.locker.nodes.Node(w.gate).Listener, w.caller.List.IsListed()
 	loss.Refused = !moved
-	loss.Listed = f.Gate.Since > 0 && w.locker.nodes.Node(w.gate).Listener.IsHearing()
+	loss.Deaf = listed && w.isDeaf()
+	loss.Listed = listed && listener.IsHearing() && !loss.Deaf
 	loss.Timed, loss.Left = f.Gate.Timed, f.Gate.Left
+	seenFor := w.caller.List.Sighted(f.Gate.Holder, now)
 	if wire.OwnerOf(f.Gate.Holder) == "" { // not a token of this library: its release will not wake us
 		loss.Foreign = seenFor
 	}
 	return loss
+}
+
+// isDeaf reports whether wake-ups from the gate are known not to arrive.
+func (w *waiter) isDeaf() bool {
+	return w.locker.nodes.Node(w.gate).Listener.Polling() != nil || w.caller.List.HasMissedTurn()
 }
 
 // listenAt moves to the listener of another node, or to none for NoGate.
@@ -295,19 +357,25 @@ func (w *waiter) listenAt(gate int) {
 	}
 }
 
-// sleep returns after d, after a wake-up, or at the end of the call. Once the time to wait is over,
-// wake-ups are ignored: ctx is about to end the call.
-func (w *waiter) sleep(d time.Duration) (woken bool) {
+// sleep returns after d, when a notice is due, or at the end of the call. Once the time to wait is over,
+// notices are ignored: ctx is about to end the call.
+func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
-	notice := w.caller.List.Notice
+	place := w.caller.List
 	for {
-		select {
-		case w.freed = <-notice:
-			if !w.pace.IsOver(w.now()) {
+		var due <-chan time.Time
+		if notice, now := place.Notice(), w.now(); !notice.IsZero() && !w.pace.IsOver(now) {
+			if notice.Due.Over(now) {
 				return true
 			}
-			notice = nil
+			due = time.After(notice.Due.Left(now))
+		}
+		select {
+		case <-place.Signal:
+		case <-due:
+		case <-w.nextReport():
+			w.report(last)
 		case <-timer.C:
 			return false
 		case <-w.ctx.Done():
@@ -316,44 +384,4 @@ func (w *waiter) sleep(d time.Duration) (woken bool) {
 			return false
 		}
 	}
-}
-
-// report gives OnWait the reason for waiting, unless that is known already.
-func (w *waiter) report(failure *lease.Failure) {
-	if w.request.onWait == nil {
-		return
-	}
-	if failure.Denied {
-		failure = cmp.Or(w.outage(), failure)
-	}
-	now, class := w.now(), ErrNoQuorum
-	if failure.Denied {
-		class = ErrHeld
-	}
-	if class == w.reported && (class == ErrHeld || now.Since(w.reportedAt) < outageReportPeriod) {
-		return
-	}
-	w.reported, w.reportedAt = class, now
-	reason := *failure
-	reason.Elapsed = now.Since(w.begin)
-	s := shield{name: "OnWait", log: w.locker.cfg.logger} // a panic would leave the local queue blocked
-	defer s.catch()
-	(*w.request.onWait)(w.locker.requestError(&w.request, &reason))
-}
-
-// outage returns a failure if too few nodes could vote now, and otherwise nil. The gate's refusal does not
-// show that, so a standby that could never take over would look healthy.
-func (w *waiter) outage() *lease.Failure {
-	nodes, f := w.locker.nodes, w.request.notAsked(nil)
-	for i, n := range nodes.All() {
-		err := cmp.Or(n.Err(), nodes.Guard.Withheld(i, w.request.forGuard(), w.now()))
-		if err != nil {
-			f.Tally.Failed++
-		}
-		f.Reasons = append(f.Reasons, cmp.Or(err, round.ErrNotAsked))
-	}
-	if nodes.Len()-f.Tally.Failed >= nodes.Quorum {
-		return nil
-	}
-	return f
 }

@@ -123,6 +123,9 @@ func (c *checkup) meet() error {
 	if answered(t.Err, "NOAUTH", "WRONGPASS") {
 		return t.Err
 	}
+	if t.lost() == nil {
+		c.time = t.Err
+	}
 	c.readClock(t)
 	return t.lost()
 }
@@ -156,11 +159,11 @@ func (c *checkup) describe() error {
 	readConfig(config, answers[1].Reply)
 	readConfig(config, answers[2].Reply)
 	readConfig(config, answers[4].Reply)
-	before := c.NodeReport
+	before, timeErr := c.NodeReport, c.time
 	c.facts = factsOf(parseInfo(text), config)
 	c.facts.Node, c.RoundTrip = before.Node, before.RoundTrip
 	c.ClockOffset, c.ClockError = before.ClockOffset, before.ClockError
-	c.info, c.publish = answers[0].Err, answers[3].Err
+	c.info, c.publish, c.time = answers[0].Err, answers[3].Err, timeErr
 	return nil
 }
 
@@ -202,8 +205,7 @@ func (c *checkup) tryKey() error {
 	}()
 	set := c.put(wire.Set{Key: key, Token: token, TTL: probeTTL}.Args()...)
 	left := c.put("pttl", key)
-	fence, waiters := c.put("get", wire.FenceName(key)), c.put("zcard", wire.ListName(key))
-	waking := c.put(wire.WakingProbeArgs(key)...)
+	hearBeside := c.tryBeside(key)
 
 	s, p := set(), left()
 	if s.lost() != nil {
@@ -215,13 +217,9 @@ func (c *checkup) tryKey() error {
 	if p.lost() != nil {
 		return p.Err
 	}
-	f, w, probe := fence(), waiters(), waking()
-	if lost := cmp.Or(f.lost(), w.lost(), probe.lost()); lost != nil {
-		return lost
+	if err := hearBeside(); err != nil {
+		return err
 	}
-	c.fence, c.waiters = f.Err, w.Err
-	refusal, _ := probe.Reply.(string)
-	c.waking = wire.ReadWakingProbe(refusal)
 	if millis, ok := p.Reply.(int64); ok && c.facts.set == nil {
 		c.expiry = expiry{known: true, millis: millis, within: p.Heard.Since(s.Sent)}
 	}
@@ -241,6 +239,27 @@ func (c *checkup) tryKey() error {
 	del := c.ask("del", key)
 	gone = del.Err == nil
 	return del.lost()
+}
+
+// tryBeside tries the rights to the keys that belong to the probe key, and changes none of them. hear
+// waits for the answers, and returns an error if the node stops answering.
+func (c *checkup) tryBeside(key string) (hear func() error) {
+	fence, waiters := c.put("get", wire.FenceName(key)), c.put("zcard", wire.ListName(key))
+	waking := c.put(wire.WakingProbeArgs(key)...)
+	promise := wire.PromiseName(key, 0)
+	getPromise := c.put("get", promise)
+	setPromise := c.put("set", promise, "", "xx", "px", wire.PromiseLife.Milliseconds()) // XX: the key does not exist
+	return func() error {
+		f, w, probe, get, set := fence(), waiters(), waking(), getPromise(), setPromise()
+		if lost := cmp.Or(f.lost(), w.lost(), probe.lost(), get.lost(), set.lost()); lost != nil {
+			return lost
+		}
+		c.fence, c.waiters = f.Err, w.Err
+		c.getPromise, c.setPromise = get.Err, set.Err
+		refusal, _ := probe.Reply.(string)
+		c.waking = wire.ReadWakingProbe(refusal)
+		return nil
+	}
 }
 
 // connect finds out whether new connections reach the same server, and whether they may subscribe.

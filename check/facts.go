@@ -29,11 +29,13 @@ type facts struct {
 	servers          int  // how many run_ids were seen behind the address
 	seen             Suspicions
 
-	publish, waking       error // the error that the node answered; nil if there was none
-	info, subscribe       error // the same for INFO and SUBSCRIBE
-	fence, waiters        error // the same for reading the fence and the waiting list of the probe key
-	set, renewal, release error // of the probe key
-	expiry                expiry
+	publish, waking        error // the error that the node answered; nil if there was none
+	info, subscribe        error // the same for INFO and SUBSCRIBE
+	fence, waiters         error // the same for reading the fence and the waiting list of the probe key
+	getPromise, setPromise error // the same for the key under which it would be promised to a waiter
+	time                   error // the same for TIME
+	set, renewal, release  error // of the probe key
+	expiry                 expiry
 }
 
 // expiry is the remaining life of the probe key. The answer came at most within after the key was

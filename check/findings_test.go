@@ -192,6 +192,12 @@ var findingCases = map[string][]findingCase{
 		{name: "no fence, fencing", spoil: func(s *survey) { s.Fencing, s.nodes[0].fence = true, replied(noKey) }, want: []string{"critical no-permission-beside 0"}},
 		{name: "no fence, without fencing", spoil: onNode(0, func(f *facts) { f.fence = replied(noKey) })},
 		{name: "no list", spoil: onNode(0, func(f *facts) { f.waiters = replied(noKey) }), want: []string{"warning no-permission-beside 0"}},
+		{name: "no promise", spoil: onNode(0, func(f *facts) { f.getPromise, f.setPromise = replied(noKey), replied(noKey) }), want: []string{"warning no-permission-beside 0"}},
+		{name: "a read-only promise", spoil: onNode(0, func(f *facts) { f.setPromise = replied(noKey) }), want: []string{"warning no-permission-beside 0"}},
+		{name: "no memory for a promise", spoil: onNode(0, func(f *facts) { f.setPromise = replied("OOM command not allowed") })},
+		{name: "no promise, and no key either", spoil: onNode(0, func(f *facts) { f.set, f.setPromise = replied(noKey), replied(noKey) }), want: []string{"warning no-key-permission 0"}},
+		{name: "no TIME", spoil: onNode(0, func(f *facts) { f.time = replied(noRun) }), want: []string{"warning no-permission-beside 0"}},
+		{name: "TIME while loading", spoil: onNode(0, func(f *facts) { f.time = replied("LOADING Redis is loading the dataset in memory") })},
 		{name: "no ZCARD", spoil: onNode(0, func(f *facts) { f.waiters = replied(noRun) })},
 	},
 	"no-publish-permission": {
@@ -365,6 +371,8 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"no-script-permission", 3, onNode(0, func(f *facts) { f.renewal = replied(noRun) }), "may not run a command of the renew script (" + noRun + ")"},
 		{"no-script-permission", 3, onNode(0, func(f *facts) { f.renewal = replied("ERR Unknown Redis command called from script") }), "lacks a command of the renew script, or has renamed it (ERR"},
 		{"no-key-permission", 3, onNode(0, func(f *facts) { f.set = replied("ERR unknown command 'set'") }), "lacks SET, or has renamed it (ERR"},
+		{"no-permission-beside", 3, func(s *survey) { s.Prefix, s.nodes[0].setPromise = "{app}:", replied(noKey) }, "allow keys like ~{app}:*:redlock-permit-0:redlock-waiters"},
+		{"no-permission-beside", 3, onNode(0, func(f *facts) { f.time = replied("ERR unknown command 'time'") }), "lacks TIME, or has renamed it"},
 		{"probe-failed", 3, onNode(0, func(f *facts) { f.set = replied("OOM command not allowed") }), "SET ended with: OOM command not allowed (the node is out of memory)"},
 
 		{"restarted-recently", 3, onNode(0, func(f *facts) { f.Uptime = 7 * time.Second }), "was started 7s ago: it has no vote"},

@@ -2,6 +2,8 @@ package check
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -79,7 +81,7 @@ func barred(command string, err error) string {
 	return "the node's user may not run " + command
 }
 
-// noPermissionBeside is about the keys of fences and waiting lists.
+// noPermissionBeside is about the keys of fences, and about what waiters need to take turns.
 func (s *survey) noPermissionBeside(f *facts) remark {
 	pattern := "~{" + s.Prefix + "*"
 	switch {
@@ -90,8 +92,38 @@ func (s *survey) noPermissionBeside(f *facts) remark {
 	case denialIn(f.waiters) == keyDenied && denialIn(f.set) == allowed:
 		return warning("the node's user may not use {key}%s, the waiting lists: "+
 			"waiting callers are not woken and retry; allow keys like %s", wire.ListSuffix, pattern)
+	case denialIn(f.set) == allowed:
+		lacks := slices.DeleteFunc([]string{s.noPromises(f), f.noArrivalTimes()}, func(text string) bool { return text == "" })
+		return warning("%s", strings.Join(lacks, "; also, "))
 	}
 	return remark{}
+}
+
+// noPromises describes a missing right to the key under which a gate keeps a plain lock for the next waiter. It
+// returns "" if none is missing.
+func (s *survey) noPromises(f *facts) string {
+	var verb string
+	switch read, write := denialIn(f.getPromise) == keyDenied, denialIn(f.setPromise) == keyDenied; {
+	case read && write:
+		verb = "use"
+	case read:
+		verb = "read"
+	case write:
+		verb = "write"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("the node's user may not %s %s, which reserves a released key for the next waiter: "+
+		"locks work, but waiting callers may be served out of order; allow keys like ~%s",
+		verb, wire.PromiseName("key", 0), wire.PromiseName(s.Prefix+"*", 0))
+}
+
+// noArrivalTimes describes a refusal of TIME, by which a gate sorts its waiting lists. It returns "" if there was none.
+func (f *facts) noArrivalTimes() string {
+	if denialIn(f.time) != commandDenied {
+		return ""
+	}
+	return barred("TIME", f.time) + ": locks work, but waiting callers are put in order by their own clocks; allow TIME"
 }
 
 func (s *survey) noPublishPermission(f *facts) remark {

@@ -51,14 +51,30 @@ func TestRunGivesTheCommandAFreePermit(t *testing.T) {
 
 func TestWrongHoldersAreRefused(t *testing.T) {
 	for line, text := range map[string]string{
-		"run --holders 0 a -- true":         "--holders 0 is outside 1 … 1000",
-		"acquire --ttl 5s --holders 1001 a": "--holders 1001 is outside 1 … 1000",
-		"run --holders 501 a b -- true":     "--holders 501 times 2 keys is above 1000",
+		"run --holders 0 a -- true":         "--holders 0 is outside 1 … 1024",
+		"acquire --ttl 5s --holders 1025 a": "--holders 1025 is outside 1 … 1024",
+		"run --holders 513 a b -- true":     "--holders 513 times 2 keys is above 1024",
 	} {
 		got := invocation{}.run(t, strings.Fields(line)...)
 		assert.Equal(t, cli.ExitUsage, got.status, line)
 		assert.Contains(t, got.err, text)
 	}
+}
+
+func TestTheLastOfTheMostHoldersIsFound(t *testing.T) {
+	servers, i := embedded(t, 1)
+	got := i.patiently(t, "acquire --ttl 1m --holders 1024 other")
+	require.Zero(t, got.status, got.err)
+
+	put(t, wire.PermitName("job", 1023), token, time.Minute, servers...)
+	for _, line := range []string{"status", "status job", "release job --token " + token} {
+		got := i.patiently(t, line)
+		require.Zero(t, got.status, got.err)
+		if strings.HasPrefix(line, "status") {
+			assert.Contains(t, got.out, "1023", line)
+		}
+	}
+	assert.Zero(t, holders(wire.PermitName("job", 1023), servers))
 }
 
 func TestStatusAndTTLFindAllHolders(t *testing.T) {

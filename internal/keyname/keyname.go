@@ -17,6 +17,7 @@ const (
 	MaxBytes = 1 << 20 // of one key
 
 	maxKeys     = 1000
+	maxPermits  = 1024 // ten bits, as for the worker's number in an ID
 	maxAllBytes = 8 << 20
 )
 
@@ -55,13 +56,13 @@ func reserved(keys []string, i int, suffix string) error {
 		argument(keys, i), Quote(keys[i]), suffix)
 }
 
-// CheckPermits refuses more permits than fit into one command, because the gate is sent all of them.
+// CheckPermits refuses more permits than fit into one command, because the gate may be sent all of them.
 func CheckPermits(keys []string, prefix string, permits int) error {
 	all := 0
 	for _, key := range keys {
 		all += len(prefix) + len(key)
 	}
-	if most := min(maxKeys/len(keys), maxAllBytes/all); permits < 1 || permits > most {
+	if most := min(maxPermits/len(keys), maxAllBytes/all); permits < 1 || permits > most {
 		return fmt.Errorf("redlock: Permits: %d is outside 1 … %s", permits, Grouped(most))
 	}
 	return nil

@@ -17,14 +17,28 @@ import (
 const NoGate = waiting.NoGate
 
 // Route is the way of an acquire: to all nodes at once, or through the gate of one of its keys. Then the other
-// nodes are asked only if the gate does not refuse, so one of many waiters takes the key and the votes are not
-// split.
+// nodes are asked only if the gate does not refuse, so only the waiter whose turn it is takes the key.
 type Route struct {
 	Gate    int              // or NoGate
-	AtOnce  bool             // the key is probably free: ask the others without waiting for the gate
-	List    *waiting.Place   // the caller enters this key's waiting list at the gate; nil for none
+	AtOnce  bool             // it is the caller's turn: ask the others without waiting for the gate
 	Places  []*waiting.Place // in this process's lines; a lease that begins keeps them until it ends
 	Permits []int            // those that the gate chooses from, as given to Init; nil for a plain lock
+
+	List    *waiting.Place // the caller enters this key's waiting list at the gate; nil for none
+	Polls   bool           // it cannot hear wake-ups there
+	Yielded bool           // it has waited out another waiter's promise of the first permit
+}
+
+// claim returns the right of the caller to the first permit. A plain call that does not wait ignores turns at a
+// gate, as it does on its way to all nodes.
+func (via *Route) claim() wire.Claim {
+	switch {
+	case via.AtOnce && len(via.Permits) <= 1, via.List == nil && via.Permits == nil:
+		return wire.Now
+	case via.Yielded:
+		return wire.Yielded
+	}
+	return wire.InTurn
 }
 
 // Set sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys or a
@@ -37,11 +51,12 @@ func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grant
 	l.places = via.Places
 	a := l.newAcquisition(via)
 	gateFirst := via.Gate != NoGate && !via.AtOnce
+	gateChooses := len(via.Permits) > 1
 	passed := true
-	if gateFirst || via.Permits != nil {
+	if gateFirst || gateChooses {
 		passed = a.askFirst(ctx, via.Gate, *by)
 	}
-	if via.Permits != nil {
+	if gateChooses {
 		passed = a.takeChosenPermit(*by)
 	}
 	if gateFirst {
@@ -55,7 +70,11 @@ func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grant
 	l.mu.Unlock()
 
 	if a.gate != nil && via.List != nil && a.gate.result.Outcome != wire.Unknown {
-		via.List.Entered(a.gate.result.Since)
+		granted := waiting.NoPermit
+		if a.round.Vote(via.Gate) == round.Granted {
+			granted = l.Permit()
+		}
+		via.List.Entered(a.gate.result.Place, granted)
 	}
 	if !a.round.Won() {
 		return Grants{}, a.failure()
@@ -63,13 +82,11 @@ func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grant
 	return Grants{exchange: &a.exchange}, nil
 }
 
-// Undo releases a failed acquire on every node that may have its token. It does not wait, and the end of ctx
-// does not stop it.
-func (l *Lease) Undo(ctx context.Context, via Route) {
+// Undo releases a failed acquire on every node that may have its token. It does not wait.
+func (l *Lease) Undo(via Route) {
 	// The attempt may have kept waiters from the key at its gate. A caller that waits itself must not wake
-	// them: while other nodes hold the key, the waiters would wake each other without end. The exception is
-	// one that gives up a permit, because its promise is used up and so its withdrawal wakes nobody.
-	wakes := via.List == nil || via.Permits != nil && l.nodes.Err(ctx) != nil
+	// them: while other nodes hold the key, the waiters would wake each other without end.
+	wakes := via.List == nil
 	now, gate := l.nodes.Now(), NoGate
 
 	l.mu.Lock()
@@ -85,7 +102,7 @@ func (l *Lease) Undo(ctx context.Context, via Route) {
 
 	d.round.SendAll()
 	if wakesAll {
-		l.table.wakeNext(l.keys, nil)
+		l.table.wakeNext(l.keys, nil, false)
 	}
 }
 
@@ -119,22 +136,28 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	if l.table.cfg.Fencing {
 		proposal = strconv.FormatInt(l.proposeFence(), 10)
 	}
-	var listing wire.Listing
-	if via.Permits == nil {
+	if len(via.Permits) <= 1 {
 		a.chooseCommand(proposal)
-	} else {
-		listing.Name = wire.ListName(l.storedKey(0))
-		listing.Width = len(l.keys) / len(via.Permits)
-	}
-	if via.List != nil {
-		listing.Name = wire.ListName(via.List.Key)
-		listing.Channel = via.List.Entry
-		listing.Since = via.List.Enter(via.Gate)
 	}
 	if via.Gate != NoGate {
-		a.gate = &gateRequest{node: via.Gate, proposal: proposal, listing: listing}
+		a.gate = &gateRequest{node: via.Gate, proposal: proposal, listing: l.listing(&via)}
 	}
 	return a
+}
+
+// listing returns what to ask the gate.
+func (l *Lease) listing(via *Route) wire.Listing {
+	at := wire.Listing{Polls: via.Polls, Claim: via.claim(), Width: len(l.keys) / max(1, len(via.Permits))}
+	if via.List != nil {
+		at.Caller, at.Others = via.List.Enter(via.Gate)
+		at.Time = max(1, l.table.cfg.WallClock().UnixMicro())
+		at.Index = slices.IndexFunc(l.keys, func(key any) bool { return wire.KeyOf(key.(string)) == via.List.Key })
+	}
+	if via.Polls {
+		at.Others = nil // they would not hear their turn
+	}
+	at.Name = wire.ListName(l.storedKey(at.Index))
+	return at
 }
 
 // chooseCommand makes the round use the script, unless SET NX is enough for its keys.
@@ -233,7 +256,7 @@ func (a *acquisition) isGate(i int) bool { return a.gate != nil && a.gate.node =
 func (a *acquisition) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	i, l := int(c.Index), a.lease
 	switch why := a.withheld(i); {
-	case why != nil && a.isGate(i) && a.gate.listing.Channel != "": // it keeps the waiting list all the same
+	case why != nil && a.isGate(i) && a.gate.listing.Caller.Entry != "": // it keeps the waiting list all the same
 		a.gate.withheld = why
 		cmd.Args = l.acquireArgs(0, "", a.gate.listing)
 	case why != nil:

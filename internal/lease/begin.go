@@ -84,6 +84,9 @@ func (l *Lease) accept(x *exchange, until clock.Instant) (err error) {
 	l.planRenewal(l.start, l.ttl)
 	l.stage = held
 	l.startTimer(now)
+	if len(l.places) > 0 {
+		l.table.cfg.Lines.Hold(l.places, l.Token(), l.Permit())
+	}
 	if x.cmd != resumeCmd {
 		x.healMissing()
 	}

@@ -44,7 +44,7 @@ func TestAReplyWithAnIndexThatNoKeyHasIsAFailure(t *testing.T) {
 		1: round.Refused, 2: round.Refused,
 		0: round.Failed, 3: round.Failed, 99: round.Failed, -1: round.Failed, 1 << 40: round.Failed,
 	} {
-		reply, _ := wire.Of([]any{int64(0), index, int64(5), "", "me/x"})
+		reply, _ := wire.Of([]any{int64(0), index, int64(5), "me/x", "", int64(-2), int64(0)})
 		got := acquireCmd.answerTo(&node.Answer{Reply: reply}, 2)
 		require.Equal(t, vote, got.vote)
 		if vote == round.Refused {

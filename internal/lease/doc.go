@@ -10,7 +10,7 @@
 //		failure = l.Begin(ctx, grants, until)
 //	}
 //	if failure != nil {
-//		l.Undo(ctx, via)
+//		l.Undo(via)
 //	}
 //
 // Resume has the same steps with [Lease.Swap] and [Lease.SwapBack]. From Begin on, the lease is safe for
@@ -27,6 +27,6 @@
 // renew.go and release.go are the three operations. Each runs rounds through an exchange (exchange.go), which
 // reads the replies (command.go) and updates the state. begin.go makes a lease held, and end.go ends it.
 //
-// The rest can wait: restarts (restore.go, heal.go), clocks (losttime.go), waiters (handover.go), and the
+// The rest can wait: restarts (restore.go, heal.go), clocks (losttime.go, verify.go), waiters (handover.go), and the
 // options (timer.go, autorenew.go, fence.go, minhold.go, resume.go).
 package lease

@@ -85,7 +85,7 @@ func (l *Lease) end(next stage, cause error) {
 	if next != kept {
 		l.table.remove(l)
 	}
-	if next != freed && len(l.places) > 0 { // the next caller finds the keys taken, so there is nobody to wake
+	if next == dropped && len(l.places) > 0 { // a release passes them on
 		l.table.cfg.Lines.Abandon(l.places)
 		l.places = nil
 	}

@@ -32,7 +32,7 @@ func TestQueuedCallsEndWithATimeoutOrTheNextRound(t *testing.T) {
 		require.False(t, e.depart(0))
 
 		l, a := sentAcquire(t, w.Open())
-		l.Undo(t.Context(), waits)
+		l.Undo(waits)
 		require.False(t, a.depart(0))
 	})
 }

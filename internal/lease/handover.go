@@ -11,7 +11,8 @@ import (
 )
 
 // handover keeps the places of a released lease in this process's lines until its gates have answered.
-// Otherwise the next caller of this process could reach a gate before the waiter that was woken in another one.
+// Only the answer tells whether others wait. If they do, the next caller of this process must enter the list
+// behind them, instead of asking all nodes and overtaking the waiter that was woken.
 type handover struct {
 	table    *Table
 	released clock.Instant
@@ -19,28 +20,18 @@ type handover struct {
 	mu      sync.Mutex
 	places  []*waiting.Place // nil once they are passed on
 	pending int              // gates that have not answered
-	woke    bool
 }
 
-// onReply takes the answer of the gate of key i. If a waiter was woken, the places are kept for one more round
-// trip: that of the waiter, which may be as far from the gate as we are from our furthest node.
+// onReply takes the answer of the gate of key i.
 func (h *handover) onReply(i int, woke bool) {
 	h.mu.Lock()
 	if woke && h.places != nil {
 		h.places[i].Crowd()
 	}
 	h.pending--
-	h.woke = h.woke || woke
-	last, waits := h.pending == 0, h.woke
+	last := h.pending == 0
 	h.mu.Unlock()
-	switch {
-	case last && waits:
-		trip := h.table.nodes.Now().Since(h.released)
-		for _, n := range h.table.nodes.All() {
-			trip = max(trip, n.RoundTrip()*5/4)
-		}
-		time.AfterFunc(trip, h.pass)
-	case last:
+	if last {
 		h.pass()
 	}
 }
@@ -71,19 +62,19 @@ func (h *handover) pass() {
 	h.places = nil
 }
 
-// wakeNext wakes the next waiter of each of several keys that were freed together. With a handover this process
+// wakeNext wakes the next waiter of each key: always, or only if the key is free. With a handover this process
 // also leaves their lists. Without one, a caller of this process may be the one to wake.
-func (t *Table) wakeNext(keys []any, h *handover) {
+func (t *Table) wakeNext(keys []any, h *handover, always bool) {
 	for i, key := range keys {
 		name, now := key.(string), t.nodes.Now()
 		gate := t.nodes.Node(t.nodes.Gate(name, now))
 		if h == nil {
-			gate.WakeNext(name, t.cfg.Channel)
+			gate.WakeNext(name, t.cfg.Channel, always)
 			continue
 		}
 		place := h.places[i] // they are passed on only after the last gate was asked
 		place.Release(gate.Index)
-		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry}}
+		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry, Always: always}}
 		refused := gate.Ask(wire.ReleaseArgs(nil, t.cfg.Scripts.Release, leave), now, func(reply wire.Value, _ error) {
 			part, _ := wire.ReplyToRelease(reply, 0, 1)
 			h.onReply(i, wire.ReadRelease(part).Woke)

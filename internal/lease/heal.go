@@ -3,6 +3,7 @@ package lease
 import (
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -30,7 +31,7 @@ func (x *exchange) healLate(i int, reason error) {
 	case reason == nil:
 	case x.heals && (reason == errForgot || x.round.Won() && x.shouldHeal(reason)):
 		x.lease.heal(i)
-	case reason == ErrMissing || isTransient(reason): // healMissing may still come
+	case x.round.Won() && x.shouldHeal(reason): // healMissing is still to come
 		x.lacking = append(x.lacking, i)
 	}
 }
@@ -39,7 +40,7 @@ func (x *exchange) healLate(i int, reason error) {
 // hide the loss of the lease, so it takes replies from a quorum, and no connection may have broken.
 func (x *exchange) shouldHeal(reason error) bool {
 	if x.round.Won() {
-		return reason == ErrMissing || isTransient(reason)
+		return reason == ErrMissing || reason == ErrOtherToken || isTransient(reason)
 	}
 	tally := x.round.Tally()
 	conclusive := x.round.Cause() == nil && !x.lostConnection() && tally.Granted+tally.Refused >= tally.Quorum
@@ -65,12 +66,20 @@ type healing struct {
 	group  *sync.WaitGroup // nil if nobody waits for it
 	stored bool            // the result: the node has what it should have
 
-	stage stage // of the lease, when the command was sent
-	event event
+	retryIn time.Duration // if it meets another token; 0 for no retry
+	stage   stage         // of the lease, when the command was sent
+	event   event
 }
 
+// Another token on a minority is usually that of a rival's attempt, which is about to be undone. A lease that
+// stayed on a bare quorum because of it would be lost with the next node, so healing has four retries.
+const (
+	firstHealRetry = 32 * time.Millisecond
+	lastHealRetry  = 256 * time.Millisecond
+)
+
 // heal gives the token back to node i. It never blocks.
-func (l *Lease) heal(i int) { (&healing{lease: l, node: i}).submit() }
+func (l *Lease) heal(i int) { (&healing{lease: l, node: i, retryIn: firstHealRetry}).submit() }
 
 func (h *healing) submit() {
 	nodes := h.lease.nodes
@@ -141,6 +150,9 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		}
 	}
 	h.stored = (e.outcome == wire.Done || e.outcome == wire.Healed) && l.stage == h.stage
+	if e.outcome == wire.OtherToken && l.stage == held && h.retryIn > 0 && h.retryIn <= lastHealRetry {
+		time.AfterFunc(h.retryIn, (&healing{lease: l, node: h.node, retryIn: 2 * h.retryIn}).submit)
+	}
 	l.mu.Unlock()
 	if h.plain && from.Err == nil && from.Reply.Kind == wire.Nil {
 		h.plain, h.event = false, event{}

@@ -4,12 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/round"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // If this machine stands still with its clock, or its clock is being slowed down, keys expire sooner than their
@@ -133,81 +129,4 @@ func (l *Lease) renewNow() {
 		l.renewal.next = now
 		l.setTimer(now)
 	}
-}
-
-// verify asks the nodes how long they really keep these leases, until a quorum has told it. Simply taking lost
-// off each lease would let an EXPIRE by hand on one key end all the others.
-func (t *Table) verify(leases []*Lease, lost time.Duration) {
-	for ; len(leases) > 0 && !t.nodes.IsClosed(); lost = 0 {
-		var group errgroup.Group
-		group.SetLimit(64)
-		for i, l := range leases {
-			group.Go(func() error {
-				if l.verify(lost) {
-					leases[i] = nil
-				}
-				return nil
-			})
-		}
-		_ = group.Wait()
-		leases = slices.DeleteFunc(leases, func(l *Lease) bool { return l == nil })
-		if len(leases) > 0 {
-			t.sleep(watchPeriod / 2)
-		}
-	}
-}
-
-// verify moves until back to what a quorum promises. It returns false if too few nodes answered.
-func (l *Lease) verify(lost time.Duration) (done bool) {
-	l.mu.Lock()
-	start, believed, ended := l.nodes.Now(), l.until, l.stage != held
-	l.mu.Unlock()
-	if ended {
-		return true
-	}
-	readings, err := l.nodes.Inspect(l.nodes.Context(), []string{l.storedKey(0)}, l.nodes.Timeout(), nil)
-	if err != nil { // closed
-		return true
-	}
-	until := start.Add(l.keptFor(readings[0].ByNode, start, believed.Left(start), lost))
-
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now, renewed := l.nodes.Now(), l.until != believed // a renewal knows better
-	if l.stage == held && !renewed && !believed.Over(until) {
-		l.until = until
-		l.renewal.next, l.renewal.final = now, false
-		l.setTimer(now)
-		if until.Over(now) {
-			l.lose("a quorum no longer holds its token")
-		}
-	}
-	return readings[0].Answered() >= l.nodes.Quorum
-}
-
-// keptFor returns for how much of the believed validity a quorum keeps the token, counted from start. A node
-// that cannot tell is taken to keep it for lost less.
-func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, lost time.Duration) time.Duration {
-	drift := l.table.cfg.Drift
-	enough := drift.TTLFor(valid) - drift.Constant() - l.nodes.Now().Since(start)
-	promises := make([]time.Duration, len(readings))
-	for i, r := range readings {
-		switch {
-		case r.Token == l.Token() && (r.Left < 0 || r.Left >= enough):
-			promises[i] = valid
-		case r.Err != nil || l.mayBeRestored(i, start):
-			promises[i] = valid - lost
-		case r.Token == l.Token():
-			promises[i] = r.Left - drift.Allowance(r.Left)
-		}
-	}
-	slices.Sort(promises)
-	return promises[len(promises)-l.nodes.Quorum]
-}
-
-// mayBeRestored reports whether a question to node i, sent at start, may have come before a restore.
-func (l *Lease) mayBeRestored(i int, start clock.Instant) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.forgot(i) || l.nodes.Guard.StartedSince(i, start.Add(-guard.Grace))
 }

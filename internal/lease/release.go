@@ -35,8 +35,8 @@ func (l *Lease) Release(now clock.Instant) error {
 		defer l.planEndOfHold()
 	}
 	d.round.SendAll()
-	if d.cmd == releaseCmd && len(l.keys) > 1 {
-		l.table.wakeNext(l.keys, h)
+	if d.gate == NoGate { // several keys have several gates, and the waiter after a hold must learn when it ends
+		l.table.wakeNext(l.keys, h, lost == nil)
 	}
 	err := l.awaitRelease(d, by)
 	if h != nil {
@@ -68,25 +68,25 @@ func (l *Lease) LossAtRelease() error {
 // round. The handover is nil if no caller of this process can be waiting. The caller holds l.mu.
 func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 	l.releaseFormer()
+	if len(l.places) > 0 {
+		h = &handover{table: l.table, released: now, places: l.places, pending: len(l.keys)}
+		l.places = nil
+	}
 	cause := &endError{lease: l, class: ErrReleased}
 	// After a loss others may hold the key, and the rest of MinHold would be in their way.
 	valid := l.stage == held || errors.Is(l.err, nodeset.ErrClosed) && !l.until.Over(now)
 	if valid && l.minHold > 0 && !l.minHoldEnd().Over(now) {
 		l.end(kept, cause)
 		l.beginHold()
-		return l.newDeletion(keepCmd, NoGate, now), nil
+		return l.newDeletion(keepCmd, NoGate, now), h
 	}
 	l.end(freed, cause)
 	l.stage = freed // also if it had ended before
-	if len(l.places) > 0 {
-		h = &handover{table: l.table, released: now, places: l.places, pending: len(l.keys)}
-		l.places = nil
-	}
-	if len(l.keys) > 1 { // each has a gate of its own
+	if len(l.keys) > 1 {
 		return l.newDeletion(releaseCmd, NoGate, now), h
 	}
 	d = l.newDeletion(releaseCmd, l.nodes.Gate(l.storedKey(0), now), now)
-	d.handover = h
+	d.handover, d.endsTurn = h, valid
 	if h != nil && h.places[0].Release(d.gate) {
 		d.leaves = h.places[0].Entry
 	}
@@ -121,6 +121,7 @@ type deletion struct {
 	exchange
 	gate     int       // it also wakes the next waiter; or NoGate
 	leaves   string    // the entry that it takes off the waiting list; "" for none
+	endsTurn bool      // the lease was held, so the next waiter is woken even if the gate has another token
 	handover *handover // waits for the answer of the gate; may be nil
 }
 
@@ -155,7 +156,8 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 		return wire.Command{Args: d.args}, true
 	}
 	cmd.Release = wire.Release{
-		Key: d.lease.keys[0], Token: d.lease.token, Listed: int(c.Index) == d.gate, Channel: d.leaves,
+		Key: d.lease.keys[0], Token: d.lease.token,
+		Listed: int(c.Index) == d.gate, Channel: d.leaves, Always: d.endsTurn,
 	}
 	return cmd, true
 }

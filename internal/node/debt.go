@@ -19,6 +19,7 @@ type Debt struct {
 	Call       *Call         // if set, this is sent instead, once; its owner decides whether it is still owed then
 
 	due      clock.Instant // when to repeat it
+	always   bool          // see WakeNext
 	again    bool          // it has been paid once; this is the second payment
 	courtesy bool          // it is sent once, and may get lost
 }
@@ -50,8 +51,10 @@ func (n *Node) Withdraw(key, channel string) {
 	n.hint(Debt{Key: key, Token: channel, Channel: channel})
 }
 
-// WakeNext wakes the first waiter in the list of a key, if the key is free. Nobody has the token.
-func (n *Node) WakeNext(key, token string) { n.hint(Debt{Key: key, Token: token}) }
+// WakeNext wakes the first waiter in the list of a key: always, or only if the key is free. Nobody has the token.
+func (n *Node) WakeNext(key, token string, always bool) {
+	n.hint(Debt{Key: key, Token: token, always: always})
+}
 
 // hint is sent once. On the wire it is a release of a token nobody has.
 func (n *Node) hint(d Debt) {
@@ -104,7 +107,8 @@ func (p *payment) Take(*Call) (wire.Command, bool) {
 	if d.Args != nil {
 		return wire.Command{Args: d.Args}, true
 	}
-	return wire.Command{Release: wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel}}, true
+	release := wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel, Always: d.always}
+	return wire.Command{Release: release}, true
 }
 
 func (p *payment) Answer(_ *Call, a Answer) {

@@ -26,13 +26,13 @@ type Subscriber interface {
 
 // Listener hears wake-ups: messages on a channel of one node. It connects for the first waiter
 // there, and disconnects when there has been none for a while. Nothing depends on it: without a
-// wake-up, a waiter tries again after a back-off step.
+// wake-up, a waiter tries again at its next poll.
 type Listener struct {
 	Node    *Node
 	Client  Subscriber
 	Ctx     context.Context // ends the listening
 	Channel string
-	Wake    func(key string)
+	Wake    func(message string)
 	Missed  func()            // wake-ups may have been lost
 	Polls   func(cause error) // waiters cannot be woken at this node; called once
 

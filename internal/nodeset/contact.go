@@ -65,15 +65,15 @@ func (s *Set) census(r guard.Request) (voters, down int, connecting []int) {
 			connecting = append(connecting, i)
 		case n.IsDown():
 			down++
-		case s.canVote(i, r):
+		case s.CanVote(i, r):
 			voters++
 		}
 	}
 	return voters, down, connecting
 }
 
-// canVote reports whether node i can vote on an acquire now.
-func (s *Set) canVote(i int, r guard.Request) bool {
+// CanVote reports whether node i can vote on an acquire now.
+func (s *Set) CanVote(i int, r guard.Request) bool {
 	n := s.nodes[i]
 	return n.Introduced() && !n.IsDown() && s.Guard.SameServer(i) == nil && s.Guard.Withheld(i, r, s.Now()) == nil
 }
@@ -106,7 +106,7 @@ func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reaso
 	if err := s.Err(ctx); err != nil {
 		return false, err
 	}
-	return slices.ContainsFunc(late, func(i int) bool { return s.canVote(i, r) }), nil
+	return slices.ContainsFunc(late, func(i int) bool { return s.CanVote(i, r) }), nil
 }
 
 // QuorumIn returns how long the nodes that are up are too young for a quorum, or 0 if their age is

@@ -20,5 +20,5 @@
 //
 // set.go makes the set and lifecycle.go ends it. node.go is one member, with its identity across
 // restarts. deadline.go has the timeouts, contact.go the wait for new nodes, and gate.go the order of
-// the nodes for a key. inspect.go and check.go ask questions that change no lock.
+// the nodes for a key. The other files ask questions that change no lock.
 package nodeset

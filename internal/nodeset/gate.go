@@ -26,7 +26,7 @@ func (s *Set) ConnectedGate(key string, now clock.Instant) int {
 func (s *Set) TieGate(key string, r guard.Request, now clock.Instant) int {
 	gate, largest := s.ConnectedGate(key, now), ""
 	for i, n := range s.nodes {
-		if id := n.Identity().RunID(); id > largest && n.Answers(now) && s.canVote(i, r) {
+		if id := n.Identity().RunID(); id > largest && n.Answers(now) && s.CanVote(i, r) {
 			gate, largest = i, id
 		}
 	}

@@ -14,8 +14,7 @@ import (
 
 // Readings is what the nodes have said about one key.
 type Readings struct {
-	ByNode  []wire.Reading // a node that has not answered has a TimeoutError
-	pending int
+	ByNode []wire.Reading // a node that has not answered has a TimeoutError
 }
 
 // OnQuorum returns the token that a quorum holds, with the quorum-th largest TTL and fence of the nodes that
@@ -66,61 +65,71 @@ func (r Readings) Answered() (n int) {
 func (s *Set) Inspect(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(all []Readings, latest int) bool,
 ) ([]Readings, error) {
-	type arrival struct {
-		key, node int
-		reading   wire.Reading
-	}
 	all := make([]Readings, len(keys))
-	arrivals := make(chan arrival, len(keys)*len(s.nodes))
+	commands := make([][]any, len(keys))
 	for k, key := range keys {
 		all[k].ByNode = slices.Repeat([]wire.Reading{{Err: TimeoutError(timeout)}}, len(s.nodes))
-		all[k].pending = len(s.nodes)
-		args := wire.InspectArgs(s.cfg.Scripts.Inspect, key)
-		for i, n := range s.nodes {
-			n.query(args, s.Now(), func(reply wire.Value, err error) {
-				arrivals <- arrival{k, i, wire.ReadInspection(reply, err)}
-			})
-		}
+		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key)
 	}
-	var closed <-chan struct{}
-	if enough != nil {
-		closed = s.ctx.Done()
+	q := questions[wire.Reading]{
+		commands: commands, timeout: timeout, endsWithShutdown: enough != nil, read: wire.ReadInspection,
+		record: func(k, node int, reading wire.Reading) bool {
+			all[k].ByNode[node] = reading
+			return enough != nil && enough(all, k)
+		},
 	}
-	limit := s.Pulse.Timer(timeout)
-	defer limit.Stop()
-	for pending := cap(arrivals); pending > 0; {
-		select {
-		case a := <-arrivals:
-			all[a.key].ByNode[a.node] = a.reading
-			all[a.key].pending--
-			pending--
-			if enough != nil && enough(all, a.key) {
-				return all, nil
-			}
-		case <-limit.C:
-			if limit.Over() {
-				return all, nil
-			}
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-closed:
-			return nil, ErrClosed
-		}
+	if err := q.ask(ctx, s); err != nil {
+		return nil, err
 	}
 	return all, nil
 }
 
-// AreHeld reports whether each key is seen to have one token on a quorum within the timeout.
-func (s *Set) AreHeld(ctx context.Context, keys []string, timeout time.Duration) bool {
-	held := make(map[int]bool)
-	_, _ = s.Inspect(ctx, keys, timeout, func(all []Readings, k int) bool {
-		most := len(all[k].holders())
-		if most >= s.Quorum {
-			held[k] = true
+// questions are commands that change nothing, each for all nodes.
+type questions[T any] struct {
+	commands         [][]any
+	timeout          time.Duration
+	endsWithShutdown bool
+	read             func(reply wire.Value, err error) T             // on a goroutine of the node
+	record           func(command, node int, answer T) (enough bool) // on that of the caller
+}
+
+// ask returns when all answers are recorded, when they are enough, or at the timeout. The error is that of ctx,
+// or ErrClosed.
+func (q questions[T]) ask(ctx context.Context, s *Set) error {
+	type arrival struct {
+		command, node int
+		answer        T
+	}
+	arrivals := make(chan arrival, len(q.commands)*len(s.nodes))
+	for c, args := range q.commands {
+		for i, n := range s.nodes {
+			n.query(args, s.Now(), func(reply wire.Value, err error) { arrivals <- arrival{c, i, q.read(reply, err)} })
 		}
-		return len(held) == len(keys) || most+all[k].pending < s.Quorum
-	})
-	return len(held) == len(keys)
+	}
+	var closed <-chan struct{}
+	if q.endsWithShutdown {
+		closed = s.ctx.Done()
+	}
+	limit := s.Pulse.Timer(q.timeout)
+	defer limit.Stop()
+	for pending := cap(arrivals); pending > 0; {
+		select {
+		case a := <-arrivals:
+			pending--
+			if q.record(a.command, a.node, a.answer) {
+				return nil
+			}
+		case <-limit.C:
+			if limit.Over() {
+				return nil
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-closed:
+			return ErrClosed
+		}
+	}
+	return nil
 }
 
 // query queues a question, and repeats it for a node timeout while connections break. It calls onReply once,

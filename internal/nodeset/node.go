@@ -78,7 +78,7 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 	hooks := s.cfg.Hooks
 	n.Listener = &node.Listener{
 		Node: n.Node, Client: subscriber, Ctx: node.Subscribing(s.ctx), Channel: s.cfg.Channel,
-		Wake:   hooks.Wake,
+		Wake:   func(message string) { hooks.Wake(n, message) },
 		Missed: func() { hooks.Missed(n) },
 		Polls:  func(cause error) { hooks.Polling(n, cause) },
 	}

@@ -39,9 +39,9 @@ type Hooks struct {
 	Paid      func(n *Node, key string)         // an owed release has reached it
 	Sent      func(n *Node, calls int, elapsed time.Duration, err error)
 
-	Wake    func(message string)       // a wake-up has arrived on Config.Channel
-	Missed  func(n *Node)              // wake-ups from this node may have been lost
-	Polling func(n *Node, cause error) // waiters cannot be woken by this node; once
+	Wake    func(n *Node, message string) // a wake-up has arrived on Config.Channel
+	Missed  func(n *Node)                 // wake-ups from this node may have been lost
+	Polling func(n *Node, cause error)    // waiters cannot be woken by this node; once
 }
 
 // Endpoint says how to reach a node: by Settings, or else through a Client that hides them.

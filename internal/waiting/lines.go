@@ -13,12 +13,23 @@ import (
 // NoGate means that there is no gate. It is used in place of a node's number.
 const NoGate = -1
 
+// Config holds the settings of Lines. Its functions must not block.
+type Config struct {
+	Now     func() clock.Instant
+	Backoff time.Duration // the longest one; a key also counts as crowded for so long after others waited for it
+	Channel string        // on which this process is woken
+
+	// Leave takes an entry off the waiting list at a gate, and passes on what it was promised of the key, which
+	// names a permit. The calls come in the order in which the process enters and leaves the lists.
+	Leave func(key, entry string, gate int)
+
+	// Verify ends those of the locks with these tokens that have lost their permit of the key.
+	Verify func(key string, tokens []string)
+}
+
 // Lines are the lines of one process. Its methods are safe for concurrent use and never block.
 type Lines struct {
-	now     func() clock.Instant
-	memory  time.Duration
-	channel string
-	leave   func(key, entry string, gate int)
+	cfg Config
 
 	mu      sync.Mutex
 	byKey   map[lineID]*line
@@ -26,15 +37,9 @@ type Lines struct {
 	serial  uint64            // numbers arrivals and entries
 }
 
-// New makes the lines of a process that is woken on channel. If somebody else was seen waiting for a
-// key, the key counts as crowded for the duration memory. leave takes an entry off the waiting list of
-// a key at a node. It must not block. The calls of leave come in the order in which the process enters
-// and leaves the lists.
-func New(now func() clock.Instant, memory time.Duration, channel string, leave func(key, entry string, gate int)) *Lines {
-	return &Lines{
-		now: now, memory: memory, channel: channel, leave: leave,
-		byKey: make(map[lineID]*line), byEntry: make(map[string]*Place),
-	}
+// New makes the lines of a process.
+func New(cfg Config) *Lines {
+	return &Lines{cfg: cfg, byKey: make(map[lineID]*line), byEntry: make(map[string]*Place)}
 }
 
 type lineID struct {
@@ -55,21 +60,39 @@ type line struct {
 	crowded clock.Instant // when others were last seen waiting for the key
 	fading  bool          // a timer will check whether they still wait
 
-	holder string        // the token that callers met at the gate last …
-	seen   clock.Instant // … when they met it there first; zero after a lock of this process …
-	asked  clock.Instant // … and when they last asked all nodes because of it
+	poller   *Place        // polls the gate for the whole line; nil for none
+	nextPoll clock.Instant // at the latest
+	reenter  clock.Instant // when the list expires, or has lost the places that follow the poller
+
+	holder string        // the token that the poller met at the gate last …
+	seen   clock.Instant // … when it met it there first; zero after a lock of this process …
+	looked clock.Instant // … and when it last looked past the gate because of it
+
+	verifier    *time.Timer // runs while callers are queued
+	verifyDelay time.Duration
+	verified    clock.Instant
 }
 
 // Place is a place at the head of a line.
 type Place struct {
 	*line
-	Entry  string    // its name in the waiting list at the gate
-	Notice chan bool // 1 place: its caller should try again; true: a release has woken it
+	Entry  string        // its name in the waiting list at the gate
+	Signal chan struct{} // 1 place: it has a new Notice
 
 	// Guarded by Lines.mu.
-	taken bool
-	gate  int   // it may be in the waiting list of this node; or NoGate
-	since int64 // when it entered that list, as told by the node; 0: not known
+	taken   bool
+	token   string        // of the lock that has it; "" while a caller has it
+	granted clock.Instant // when that lock began
+	follows bool          // its caller sleeps until it gets a Notice, and leaves polling to the poller
+	notice  Notice
+
+	gate   int   // it may be in the waiting list of this node; or NoGate
+	listed bool  // the gate's latest answer says that it is
+	since  int64 // when it entered that list, as told by the node; 0: not known
+	permit int   // the latest one that it was promised or has taken there
+
+	expected bool          // the attempt under way should find it in the list
+	missed   clock.Instant // when it last found that it had been taken off without hearing of it
 }
 
 // Caller is one call waiting for keys. While it is queued, its fields belong to the Lines.
@@ -138,9 +161,28 @@ func (s *Lines) Quit(c *Caller) {
 	if ln := c.queued; ln != nil {
 		i, _ := ln.find(c)
 		ln.queue, c.queued = slices.Delete(ln.queue, i, i+1), nil
+		ln.stopVerifying()
 	}
 	s.free(c.Places)
 	c.Places = nil
+}
+
+// Hold gives a caller's places to the lock that it has acquired.
+func (s *Lines) Hold(places []*Place, token string, permit int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range places {
+		p.token, p.granted = token, s.cfg.Now()
+		p.resign()
+		if p.notice.Turn && p.notice.Permit != NoPermit && p.notice.Permit != permit {
+			p.decline(p.notice.Permit, p.gate)
+		}
+		p.notice = Notice{}
+		if p.listed && p.permits > 1 { // it would get the wake-ups for other permits
+			p.leaveList()
+		}
+		p.permit = permit
+	}
 }
 
 // Pass gives up the places of a released lock.
@@ -153,8 +195,8 @@ func (s *Lines) Pass(places []*Place) {
 	s.free(places)
 }
 
-// Abandon gives up the places of a lock after its loss, or if its keys stay on the nodes. It also
-// takes the process off the waiting lists, because no release does so.
+// Abandon gives up the places of a lock after its loss. It also takes the process off the waiting lists,
+// because no release does so.
 func (s *Lines) Abandon(places []*Place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -215,11 +257,11 @@ func (ln *line) vacancy() *Place {
 		return ln.places[i]
 	}
 	s := ln.lines
-	p := &Place{line: ln, Entry: s.channel, Notice: make(chan bool, 1), gate: NoGate}
+	s.serial++
+	entry := wire.Entry(s.cfg.Channel, ln.permits, s.serial)
+	p := &Place{line: ln, Entry: entry, Signal: make(chan struct{}, 1), gate: NoGate}
 	if ln.permits > 1 {
-		s.serial++
-		p.Entry = wire.PermitEntry(s.channel, ln.permits, s.serial)
-		s.byEntry[p.Entry] = p
+		s.byEntry[entry] = p
 	}
 	ln.places = append(ln.places, p)
 	return p
@@ -230,6 +272,7 @@ func (ln *line) enqueue(c *Caller) {
 	i, _ := ln.find(c)
 	ln.queue = slices.Insert(ln.queue, i, c)
 	c.queued = ln
+	ln.verifySoon()
 }
 
 func (ln *line) find(c *Caller) (i int, found bool) {
@@ -239,7 +282,8 @@ func (ln *line) find(c *Caller) (i int, found bool) {
 // free gives up places. It frees all of them before another caller gets one. mu is held.
 func (s *Lines) free(places []*Place) {
 	for _, p := range places {
-		p.taken = false
+		p.taken, p.token, p.follows = false, "", false
+		p.resign()
 	}
 	for _, p := range places {
 		s.serve(p)
@@ -262,7 +306,9 @@ func (s *Lines) serve(p *Place) {
 		s.sit(c)
 		c.Turn <- struct{}{}
 	}
+	ln.stopVerifying()
 	if !p.taken {
+		p.notice = Notice{}
 		p.leaveList()
 		s.drop(ln)
 	}
@@ -273,14 +319,14 @@ func (s *Lines) drop(ln *line) {
 	switch {
 	case ln.used() > 0:
 	case s.byKey[ln.lineID] != ln: // forgotten before; the key may have a new line
-	case !ln.isCrowded(s.now()):
+	case !ln.isCrowded(s.cfg.Now()):
 		delete(s.byKey, ln.lineID)
 		for _, p := range ln.places {
 			delete(s.byEntry, p.Entry)
 		}
 	case !ln.fading:
 		ln.fading = true
-		time.AfterFunc(s.memory, func() {
+		time.AfterFunc(s.cfg.Backoff, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			ln.fading = false

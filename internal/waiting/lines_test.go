@@ -11,9 +11,16 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
-func newLines() *Lines { return New(clock.Now, 0, "me", func(string, string, int) {}) }
+func newLines() *Lines { return linesWithBackoff(0) }
+
+func linesWithBackoff(backoff time.Duration) *Lines {
+	return New(Config{
+		Now: clock.Now, Backoff: backoff, Channel: "me", Leave: func(string, string, int) {}, Verify: func(string, []string) {},
+	})
+}
 
 // crew is callers of one process that come, sleep at a gate, get locks and go, in any order.
 type crew struct {
@@ -100,9 +107,9 @@ func TestCallersHaveAllTheirPlacesOrWaitWithOneAtMost(t *testing.T) {
 // callers and later ones would have a place each.
 func TestALineThatWasForgottenDoesNotTakeTheNextOneWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := New(clock.Now, time.Second, "me", func(string, string, int) {})
+		s := linesWithBackoff(time.Second)
 		id := lineID{"orders", 1}
-		first := &line{lines: s, lineID: id, crowded: s.now()}
+		first := &line{lines: s, lineID: id, crowded: s.cfg.Now()}
 		next := &line{lines: s, lineID: id}
 		s.mu.Lock()
 		s.byKey[id] = first
@@ -111,7 +118,7 @@ func TestALineThatWasForgottenDoesNotTakeTheNextOneWithIt(t *testing.T) {
 		s.drop(first)
 		s.byKey[id] = next
 		s.mu.Unlock()
-		time.Sleep(2 * s.memory)
+		time.Sleep(2 * s.cfg.Backoff)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		require.Same(t, next, s.byKey[id])
@@ -120,18 +127,18 @@ func TestALineThatWasForgottenDoesNotTakeTheNextOneWithIt(t *testing.T) {
 
 func TestAKeyIsCrowdedForAWhileAfterOthersWereSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := New(clock.Now, time.Second, "me", func(string, string, int) {})
+		s := linesWithBackoff(time.Second)
 		w := NewCaller([]string{"orders"}, 1)
 		require.True(t, s.Seat(&w))
-		require.False(t, w.List.IsQueue(s.now()))
+		require.False(t, w.List.IsQueue(s.cfg.Now()))
 		w.List.Crowd()
 		s.Quit(&w)
 		time.Sleep(time.Second - 1)
 		again := NewCaller([]string{"orders"}, 1)
 		require.True(t, s.Seat(&again))
-		require.True(t, again.List.IsQueue(s.now()), "the line is remembered")
+		require.True(t, again.List.IsQueue(s.cfg.Now()), "the line is remembered")
 		time.Sleep(time.Nanosecond)
-		require.False(t, again.List.IsQueue(s.now()))
+		require.False(t, again.List.IsQueue(s.cfg.Now()))
 		s.Quit(&again)
 		time.Sleep(2 * time.Second)
 		require.Zero(t, s.Len())
@@ -145,15 +152,20 @@ func TestAListIsLeftWhenAnotherIsEnteredAndAtTheEnd(t *testing.T) {
 		gate int
 	}
 	var all []left
-	s := New(clock.Now, 0, "me", func(key, _ string, gate int) { all = append(all, left{key, gate}) })
+	s := newLines()
+	s.cfg.Leave = func(key, _ string, gate int) { all = append(all, left{key, gate}) }
 	w := NewCaller([]string{"orders"}, 1)
 	require.True(t, s.Seat(&w))
-	require.Zero(t, w.List.Enter(1))
-	w.List.Entered(17)
-	require.EqualValues(t, 17, w.List.Enter(1), "it keeps its place")
+	enter := func(gate int) int64 {
+		caller, _ := w.List.Enter(gate)
+		return caller.Since
+	}
+	require.Zero(t, enter(1))
+	w.List.Entered(wire.Place{Since: 17, Listed: true}, NoPermit)
+	require.EqualValues(t, 17, enter(1), "it keeps its place")
 	require.Empty(t, all)
 	require.True(t, w.List.IsQueue(clock.Now()), "whoever comes next asks the gate, too")
-	require.Zero(t, w.List.Enter(2), "another list")
+	require.Zero(t, enter(2), "another list")
 	require.Equal(t, []left{{"orders", 1}}, all)
 	require.True(t, w.List.Release(2), "the release takes it off")
 	require.False(t, w.List.Release(2))
@@ -168,24 +180,23 @@ func TestAListIsLeftWhenAnotherIsEnteredAndAtTheEnd(t *testing.T) {
 func TestTheTimeOfAHolderIsCountedAnewForEachToken(t *testing.T) {
 	ln := &Place{line: &line{lines: newLines()}}
 	for _, c := range []struct {
-		at     time.Duration
-		token  string
-		long   time.Duration
-		askAll bool
+		at    time.Duration
+		token string
+		long  time.Duration
+		look  bool
 	}{
 		{0, "theirs", 0, false},
-		{5, "theirs", 5, false},
-		{10, "theirs", 10, true},
-		{11, "theirs", 11, false},
+		{1, "theirs", 1, false},
+		{2, "theirs", 2, true},
+		{3, "theirs", 3, false},
 		{12, "", 0, false},
 		{13, "theirs", 0, false},
 	} {
-		long, askAll := ln.Sighted(c.token, after(c.at*time.Second), 10*time.Second)
-		require.Equal(t, c.long*time.Second, long, "at %d", c.at)
-		require.Equal(t, c.askAll, askAll, "at %d", c.at)
+		now := after(c.at * time.Second)
+		require.Equal(t, c.long*time.Second, ln.Sighted(c.token, now), "at %d", c.at)
+		require.Equal(t, c.look, ln.ShouldLook(now), "at %d", c.at)
 	}
 	ln.lines.Pass([]*Place{ln})
-	long, askAll := ln.Sighted("theirs", after(23*time.Second), 10*time.Second)
-	require.Zero(t, long, "a lock was there in between")
-	require.True(t, askAll)
+	require.Zero(t, ln.Sighted("theirs", after(15*time.Second)), "a lock was there in between")
+	require.True(t, ln.ShouldLook(after(15*time.Second)))
 }

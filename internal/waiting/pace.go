@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Pace spreads the attempts of one call over its waiting time.
@@ -20,14 +21,15 @@ type Pace struct {
 	slack   time.Duration // added to the last sleep, because ctx will end it
 	final   bool          // the last attempt has been planned
 
-	held, split, failed int // lost attempts in a row, by reason
+	restarted           clock.Instant // since when it has polled
+	held, split, failed int           // lost attempts in a row, by reason
 }
 
 // NewPace returns the pace of a call. The call began at begin. It waits until ctx's deadline, and
 // no longer than limit; 0 is no limit. If nobody asked for the limit, it applies only to a ctx
 // without a deadline. base and most are those of Backoff.
 func NewPace(ctx context.Context, begin clock.Instant, limit time.Duration, asked bool, base, most time.Duration) Pace {
-	p := Pace{base: base, most: most, begin: begin}
+	p := Pace{base: base, most: most, begin: begin, restarted: begin}
 	deadline, hasDeadline := ctx.Deadline()
 	if limit > 0 && (asked || !hasDeadline) {
 		p.bounded, p.end, p.limit = true, begin.Add(limit), limit
@@ -53,19 +55,33 @@ func (p *Pace) CountFrom(then clock.Instant) (later bool) {
 	return later
 }
 
-// IsBounded reports whether the waiting ends by itself.
-func (p *Pace) IsBounded() bool { return p.bounded }
-
 // IsOver reports whether the time to wait is over.
 func (p *Pace) IsOver(now clock.Instant) bool { return p.bounded && p.end.Over(now) }
 
 // Rest returns the longest sleep before the call gives up.
 func (p *Pace) Rest(now clock.Instant) time.Duration {
+	if !p.bounded {
+		return math.MaxInt64
+	}
 	return min(max(0, p.end.Left(now)), math.MaxInt64-p.slack) + p.slack
 }
 
-// Restart begins the back-off anew, after a wait in a line.
-func (p *Pace) Restart() { p.held, p.split, p.failed = 0, 0, 0 }
+// After returns the instant d after the time to wait is over, or zero if it has no end.
+func (p *Pace) After(d time.Duration) clock.Instant {
+	if !p.bounded {
+		return clock.Instant{}
+	}
+	return p.end.Add(d)
+}
+
+// IsLast reports whether an attempt that is under way is the last one, unless a wake-up comes.
+func (p *Pace) IsLast(now clock.Instant) bool { return p.final || p.IsOver(now) }
+
+// Restart begins the back-off anew, after a wait for other callers of the process.
+func (p *Pace) Restart(now clock.Instant) {
+	p.restarted = now
+	p.held, p.split, p.failed = 0, 0, 0
+}
 
 // Loss is the reason for a lost attempt, as far as the next delay depends on it.
 type Loss struct {
@@ -73,6 +89,7 @@ type Loss struct {
 	Gated   bool          // it asked the gate first …
 	Refused bool          // … and was refused there, for a key the caller still waits for
 	Listed  bool          // this process is in the list at the gate, and hears its wake-ups
+	Deaf    bool          // it is in the list, but must find out by polling when its turn comes
 	Timed   bool          // the key ends there …
 	Left    time.Duration // … after this time
 	Foreign time.Duration // how long another library's token has been seen there, or NotForeign
@@ -82,14 +99,16 @@ type Loss struct {
 // NotForeign means that the holder wakes waiting callers, or is not known.
 const NotForeign = time.Duration(-1)
 
-// Next returns the delay before the next attempt. If over is true, the call gives up after the
-// delay instead. random returns numbers in [0, 1).
-func (p *Pace) Next(l Loss, now clock.Instant, random func() float64) (delay time.Duration, over bool) {
-	delay = p.backoff(l, random())
+// Delay returns the time from a lost attempt to the next one. random returns numbers in [0, 1).
+func (p *Pace) Delay(l Loss, now clock.Instant, random func() float64) time.Duration {
+	delay := p.backoff(l, now, random())
 	if l.Foreign != NotForeign {
 		delay = min(delay, foreignPoll(l.Foreign, random()))
 	}
-	return p.fit(delay, now, random())
+	if l.Deaf {
+		delay = min(delay, deafPoll)
+	}
+	return delay
 }
 
 const (
@@ -99,25 +118,32 @@ const (
 	// clockGrain replaces a round trip of 0. The clock of Windows may move only every 15.6 ms, so a
 	// round trip may seem to take no time. Delays growing from 0 would stay 0.
 	clockGrain = time.Millisecond
+
+	// deafPoll leaves a round trip of 100 ms within a promise.
+	deafPoll = wire.PromiseLife - 100*time.Millisecond
+
+	// standbyFactor is how much longer than the longest back-off a caller may sleep that hears wake-ups.
+	standbyFactor = 8
 )
 
 // backoff returns the delay after a lost attempt. It depends on the reason for the loss.
 //
-// After a refusal at the gate, the caller is in the list there. If it hears wake-ups, the back-off
-// is only a precaution and begins at its limit. The caller tries again at the latest when the
-// remaining life of the key is over.
+// After a refusal at the gate, the caller is in the list there. If it hears wake-ups, polling is
+// only a precaution: it begins at the limit of the back-off, and slows down to half of the time that
+// the caller has waited. The caller tries again at the latest when the remaining life of the key is over.
 //
 // After a refusal elsewhere, the caller may share the votes with others. It tries again at the pace
 // of the round trips, but more and more slowly, because the gate may have lost the key of a holder.
 //
 // After the first few attempts, no delay is below clockGrain, whatever a node answers. So a caller
 // never spins.
-func (p *Pace) backoff(l Loss, random float64) time.Duration {
+func (p *Pace) backoff(l Loss, now clock.Instant, random float64) time.Duration {
 	switch {
 	case l.Refused:
 		delay := Backoff(p.base, p.most, p.held, random)
 		if l.Listed {
-			delay = Backoff(p.most, p.most, 0, random)
+			longest := min(max(p.most, now.Since(p.restarted)/2), standbyFactor*p.most)
+			delay = longest/2 + time.Duration(random*float64(longest/2))
 		}
 		if l.Timed {
 			delay = min(delay, l.Left+expiryGrain)
@@ -140,10 +166,10 @@ func (p *Pace) backoff(l Loss, random float64) time.Duration {
 	}
 }
 
-// fit shortens the last delay. If the delay is longer than the time left, the call makes one last
-// attempt, at a random moment of that time. After this attempt, or when no time is left, the call
-// is over.
-func (p *Pace) fit(delay time.Duration, now clock.Instant, random float64) (fitted time.Duration, over bool) {
+// Fit shortens the last delay. If the delay is longer than the time left, the call makes one last
+// attempt, at a random moment within the last back-off of that time. After this attempt, or when no
+// time is left, over is true: the call gives up after the delay.
+func (p *Pace) Fit(delay time.Duration, now clock.Instant, random float64) (fitted time.Duration, over bool) {
 	delay = max(0, delay)
 	if !p.bounded {
 		return delay, false
@@ -154,7 +180,8 @@ func (p *Pace) fit(delay time.Duration, now clock.Instant, random float64) (fitt
 		return delay, false
 	case left > 0 && !p.final:
 		p.final = true
-		return time.Duration(random * float64(left)), false
+		last := min(left, p.most)
+		return left - last + time.Duration(random*float64(last)), false
 	default:
 		return p.Rest(now), true
 	}

@@ -88,11 +88,11 @@ func playOut(t require.TestingT, p *Pace, took, wanted func() time.Duration, ran
 		now = now.Add(took())
 		left := max(0, p.end.Left(now))
 		full := wanted()
-		delay, over := p.fit(full, now, random())
+		delay, over := p.Fit(full, now, random())
 		if over {
 			require.Equal(t, left+p.slack, delay, "what is left at the end is waited for")
 			w.unused = left
-			again, stillOver := p.fit(wanted(), now.Add(delay), random())
+			again, stillOver := p.Fit(wanted(), now.Add(delay), random())
 			require.True(t, stillOver, "over once is over for good")
 			require.Equal(t, p.slack, again)
 			return w
@@ -115,7 +115,7 @@ func TestEveryDelayOfAPaceEndsWithinItsBoundWithOneLastAttemptBeforeItIsOver(t *
 			return time.Duration(rapid.Int64Range(least*int64(time.Millisecond), most*int64(time.Millisecond)).Draw(t, name))
 		}
 		wait := ms("wait", 1, 1500)
-		p := &Pace{bounded: true, end: after(wait), slack: rapid.SampledFrom([]time.Duration{0, time.Second}).Draw(t, "slack")}
+		p := &Pace{most: ms("most", 1, 2000), bounded: true, end: after(wait), slack: rapid.SampledFrom([]time.Duration{0, time.Second}).Draw(t, "slack")}
 		took := func() time.Duration { return ms("took", 1, 50) }
 		wanted := func() time.Duration { return ms("wanted", 0, 1000) }
 		random := func() float64 { return rapid.Float64Range(0, almostOne).Draw(t, "random") }
@@ -132,11 +132,15 @@ func TestEveryDelayOfAPaceEndsWithinItsBoundWithOneLastAttemptBeforeItIsOver(t *
 }
 
 func TestAPaceWhoseFirstDelayIsTooLongStillTriesOnceMore(t *testing.T) {
-	p := &Pace{bounded: true, end: after(100 * time.Millisecond)}
-	delay, over := p.fit(time.Second, after(0), 0.53)
+	p := &Pace{most: time.Second, bounded: true, end: after(4 * time.Second)}
+	delay, _ := p.Fit(time.Minute, after(0), 0.5)
+	require.Equal(t, 3500*time.Millisecond, delay, "within the last back-off, even after a long sleep")
+
+	p = &Pace{most: time.Second, bounded: true, end: after(100 * time.Millisecond)}
+	delay, over := p.Fit(time.Second, after(0), 0.53)
 	require.False(t, over)
 	require.Equal(t, 53*time.Millisecond, delay, "a random moment of the 100 ms that are left")
-	delay, over = p.fit(time.Second, after(60*time.Millisecond), 0.5)
+	delay, over = p.Fit(time.Second, after(60*time.Millisecond), 0.5)
 	require.True(t, over)
 	require.Equal(t, 40*time.Millisecond, delay)
 }
@@ -148,14 +152,14 @@ func TestAPaceIsOverAtOnceWhenNothingIsLeft(t *testing.T) {
 		clock.At(beginning.Add(time.Millisecond), time.Hour), // suspended meanwhile
 	} {
 		p := &Pace{bounded: true, end: after(time.Second), slack: time.Minute}
-		delay, over := p.fit(time.Millisecond, now, 0.5)
+		delay, over := p.Fit(time.Millisecond, now, 0.5)
 		require.True(t, over)
 		require.Equal(t, time.Minute, delay)
 	}
 }
 
 func TestAnUnboundedPaceIsNeverOver(t *testing.T) {
-	delay, over := new(Pace).fit(time.Minute, after(time.Hour), 0.5)
+	delay, over := new(Pace).Fit(time.Minute, after(time.Hour), 0.5)
 	require.False(t, over)
 	require.Equal(t, time.Minute, delay)
 }
@@ -190,8 +194,8 @@ func TestTheWaitIsBoundedByTheEarlierOfCtxAndWait(t *testing.T) {
 			}
 			begin := after(0)
 			p := NewPace(ctx, begin, c.limit, c.asked, 1, 1)
-			require.Equal(t, c.want != none, p.IsBounded())
-			if p.IsBounded() {
+			require.Equal(t, c.want != none, p.bounded)
+			if p.bounded {
 				require.InDelta(t, c.want.Seconds(), p.end.Left(begin).Seconds(), 0.1)
 			}
 			require.Equal(t, c.byCtx, p.slack > 0, "only ctx may still end the last sleep")
@@ -213,16 +217,19 @@ func TestTheDelayAfterALostAttemptFollowsItsReason(t *testing.T) {
 	elsewhere := Loss{Held: true, Gated: true, Elapsed: time.Millisecond}
 	outage := Loss{}
 
-	p := Pace{base: base, most: most}
-	next := func(l Loss) time.Duration { return p.backoff(l, almostOne) }
+	p := Pace{base: base, most: most, restarted: after(0)}
+	next := func(l Loss) time.Duration { return p.backoff(l, after(0), almostOne) }
 	near := func(want, got time.Duration) { t.Helper(); require.InDelta(t, want, got, 2) }
 	require.Zero(t, next(Loss{Held: true}), "from a first attempt on to the gate")
 	near(most, next(listed))
+	near(most/2, p.backoff(listed, after(0), 0))
+	near(2*most, p.backoff(listed, after(4*most), almostOne))
+	near(8*most, p.backoff(listed, after(time.Hour), almostOne))
 	near(most, next(ending(time.Minute, true)))
 	near(102*time.Millisecond, next(ending(100*time.Millisecond, true)))
 	near(expiryGrain, next(ending(0, true)))
 
-	p.Restart()
+	p.Restart(after(0))
 	for _, want := range []time.Duration{base, 2 * base, 4 * base, 8 * base, most, most} { // nobody would wake it
 		near(want, next(ending(time.Minute, false)))
 	}
@@ -237,7 +244,7 @@ func TestTheDelayAfterALostAttemptFollowsItsReason(t *testing.T) {
 	}
 	near(most, next(elsewhere))
 
-	p.Restart()
+	p.Restart(after(0))
 	unseen := elsewhere
 	unseen.Elapsed = 0 // by a clock that stood still meanwhile
 	near(time.Millisecond, next(unseen))
@@ -269,7 +276,7 @@ func anyLoss(t *rapid.T) Loss {
 	bit := rapid.Bool()
 	l := Loss{
 		Held: bit.Draw(t, "held"), Gated: bit.Draw(t, "gated"), Refused: bit.Draw(t, "refused"), Listed: bit.Draw(t, "listed"),
-		Timed: bit.Draw(t, "timed"), Foreign: NotForeign,
+		Deaf: bit.Draw(t, "deaf"), Timed: bit.Draw(t, "timed"), Foreign: NotForeign,
 		Left:    time.Duration(rapid.OneOf(rapid.Int64Min(0), rapid.Just(int64(0))).Draw(t, "left")),
 		Elapsed: time.Duration(rapid.Int64Range(0, int64(time.Second)).Draw(t, "elapsed")),
 	}
@@ -302,7 +309,7 @@ func checkPaceEnds(t *rapid.T) {
 			l = anyLoss(t)
 			l.Gated = true // as all but the first
 		}
-		delay, over := p.Next(l, now, random)
+		delay, over := p.Fit(p.Delay(l, now, random), now, random())
 		require.GreaterOrEqual(t, delay, time.Duration(0))
 		if over {
 			require.LessOrEqual(t, now.Add(delay).Since(begin), wait+took+slack)

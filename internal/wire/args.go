@@ -63,6 +63,7 @@ type Release struct {
 	Key, Token any    // strings
 	Listed     bool   // it also concerns the waiting list of the key
 	Channel    string // is taken off this list; "" for none
+	Always     bool   // wake the next waiter even if the key holds another token
 }
 
 // RenewArgs returns the arguments to renew a lock. fence is "" for a lock without a fence, and "0"
@@ -83,34 +84,25 @@ const (
 	Holds   Mode = "hold"   // … and stores missing keys again
 )
 
-// ListLife is how long a waiting list lives. So a crashed waiter stays in it no longer than this. A
-// live waiter enters again within a back-off step.
-const ListLife = 30 * time.Second
-
-// Listing is what an acquire asks of a gate.
-type Listing struct {
-	Name    string // of the waiting list
-	Channel string // the caller's entry there; "" if it does not wait
-	Since   int64  // 0: now
-	Width   int    // if not 0, the keys are a choice of permits with so many keys each
-}
-
 // AcquireArgs returns the arguments to acquire by script. A script is needed for several keys, for
 // a fence, and to go through the gate of a key. With a ttl of 0 it only enters the list.
 func AcquireArgs(s Script, keys []any, token any, ttl time.Duration, proposal string, fenceLife time.Duration,
 	at Listing) []any {
-	args := scriptArgs(s, keys, proposal != "", 9)
+	args := scriptArgs(s, keys, proposal != "", 12+2*len(at.Others))
 	args = append(args, token, ttl.Milliseconds(), proposal, fenceLife.Milliseconds())
 	if at.Name == "" {
 		return args
 	}
-	first := ""
-	if at.Since > 0 {
-		first = strconv.FormatInt(at.Since, 10)
+	since, polls := "", ""
+	if at.Caller.Since > 0 {
+		since = strconv.FormatInt(at.Caller.Since, 10)
 	}
-	args = append(args, at.Name, at.Channel, first, ListLife.Milliseconds())
-	if at.Width > 0 {
-		args = append(args, at.Width)
+	if at.Polls {
+		polls = "polls"
+	}
+	args = append(args, at.Name, at.Caller.Entry, since, polls, string(at.Claim), at.Width, at.Index, at.Time)
+	for _, w := range at.Others {
+		args = append(args, w.Since, w.Entry)
 	}
 	return args
 }
@@ -146,14 +138,14 @@ func ReleaseAllArgs(s Script, keys []any, token any) []any {
 // arguments are stored in room if it is large enough.
 func ReleaseArgs(room []any, s Script, releases []Release) []any {
 	listed, n := listedOf(releases), len(releases)
-	args := slices.Grow(room[:0], 3+2*n+2*listed)[:3+2*n+2*listed]
+	args := slices.Grow(room[:0], 3+2*n+3*listed)[:3+2*n+3*listed]
 	args[0], args[1], args[2] = "evalsha", s.SHA, n
 	for i, r := range releases {
 		args[3+i], args[3+n+i] = r.Key, r.Token
 	}
 	lists := args[3+2*n:]
 	for i, r := range releases[n-listed:] {
-		lists[i], lists[listed+i] = ListName(r.Key.(string)), r.Channel
+		lists[i], lists[listed+i], lists[2*listed+i] = ListName(r.Key.(string)), r.Channel, r.flag()
 	}
 	return args
 }
@@ -161,7 +153,7 @@ func ReleaseArgs(room []any, s Script, releases []Release) []any {
 // AppendReleases appends the command of ReleaseArgs to b.
 func AppendReleases(b []byte, s Script, releases []Release) []byte {
 	listed, n := listedOf(releases), len(releases)
-	b = appendHead(b, '*', int64(3+2*n+2*listed))
+	b = appendHead(b, '*', int64(3+2*n+3*listed))
 	b = appendInt(appendText(appendText(b, "evalsha"), s.SHA), int64(n))
 	for i := range releases {
 		b = appendArg(b, releases[i].Key)
@@ -175,7 +167,17 @@ func AppendReleases(b []byte, s Script, releases []Release) []byte {
 	for _, r := range releases[n-listed:] {
 		b = appendText(b, r.Channel)
 	}
+	for _, r := range releases[n-listed:] {
+		b = appendText(b, r.flag())
+	}
 	return b
+}
+
+func (r *Release) flag() string {
+	if r.Always {
+		return "always"
+	}
+	return ""
 }
 
 func listedOf(releases []Release) (n int) {

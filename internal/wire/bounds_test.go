@@ -20,7 +20,7 @@ func anyBound() *rapid.Generator[Value] {
 		rapid.SampledFrom([]Value{{}, {Kind: Status, Text: "OK"}, {Kind: Failure, Text: "ERR no"}, list(),
 			list(number(1))}),
 	)
-	return rapid.OneOf(part, rapid.Map(rapid.SliceOfN(part, 0, 6), func(items []Value) Value { return list(items...) }))
+	return rapid.OneOf(part, rapid.Map(rapid.SliceOfN(part, 0, 7), func(items []Value) Value { return list(items...) }))
 }
 
 func checkBounds(t *rapid.T) {
@@ -31,7 +31,7 @@ func checkBounds(t *rapid.T) {
 		}
 		require.True(t, r.Blocked >= 0 && r.Blocked < keys, "key %d of %d", r.Blocked, keys)
 		require.True(t, r.Left >= 0 && r.Left+r.Left >= r.Left, "%v left", r.Left)
-		require.True(t, r.Since >= 0 && r.Fence >= 0 && r.Fence <= MaxFence, "%+v", r)
+		require.True(t, r.Place.Since >= 0 && r.Place.ListLeft >= 0 && r.Fence >= 0 && r.Fence <= MaxFence, "%+v", r)
 	}
 }
 

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -52,16 +51,6 @@ func KeyOf(name string) string {
 	key, _ := SplitPermit(name)
 	return key
 }
-
-// PermitEntry returns the entry in a waiting list of a caller that takes any of several permits. A
-// process may have several in one list, which differ by id. Other callers enter with their channel alone.
-func PermitEntry(channel string, permits int, id uint64) string {
-	return fmt.Sprintf("%s %d %d", channel, permits, id)
-}
-
-// Promised is the Holder of a free permit that the gate keeps for a waiter it has just woken. It has the
-// shape of a token.
-const Promised = "redlock/promised-to-the-waiter"
 
 // PermitNames returns the names of the first n permits of a key.
 func PermitNames(key string, n int) []string {

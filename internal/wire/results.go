@@ -22,11 +22,20 @@ type Result struct {
 	Timed   bool          // a renewal, or a refusal at the gate, found the key with an expiry …
 	Left    time.Duration // … this far away
 	Woke    bool          // a release woke a waiter
-	Since   int64         // when this process entered the gate's list, in µs by the node's clock; 0: it is not there
 	Blocked int           // index of the first key that is not free …
 	Holder  string        // … and the token there, "" if it is not known
 	Chosen  int           // index of the first key of the permit that a gate has taken
 	Fence   int64         // the number of a grant
+	Place   Place         // of the caller at a gate
+}
+
+// Place is where an acquire has left its caller in the waiting list.
+type Place struct {
+	Since    int64         // its time of arrival, in µs by the gate's clock; 0 if it does not wait
+	Listed   bool          // it is in the list …
+	Added    bool          // … which did not have it before, …
+	Alone    bool          // … was empty before, …
+	ListLeft time.Duration // … and expires after this time
 }
 
 // ReadSet reads the reply to a Set.
@@ -46,23 +55,22 @@ func isOK(v Value) bool { return (v.Kind == Status || v.Kind == Text) && v.Text 
 // ReadAcquire reads the reply to AcquireArgs. keys is the number of keys in the command.
 func ReadAcquire(v Value, keys int) Result {
 	var numbers [4]int64
-	n := v.numbers(&numbers)
+	if v.numbers(&numbers) != 3 || len(v.List) < 6 {
+		return Result{}
+	}
+	place, ok := placeOf(v.List[len(v.List)-3:])
 	switch {
-	case len(v.List) == 3 && n == 2 && numbers[0] == 1 && isFence(numbers[1]):
-		if since, ok := sinceOf(v.List[2]); ok {
-			return Result{Outcome: Done, Fence: numbers[1], Since: since}
+	case !ok:
+	case len(v.List) == 6 && numbers[0] == 1:
+		if fence, chosen := numbers[1], numbers[2]; isFence(fence) && chosen >= 0 && chosen < int64(keys) {
+			return Result{Outcome: Done, Fence: fence, Chosen: int(chosen), Place: place}
 		}
-	case len(v.List) == 4 && n == 3 && numbers[0] == 1 && isFence(numbers[1]):
-		if since, ok := sinceOf(v.List[3]); ok && numbers[2] > 0 && numbers[2] < int64(keys) {
-			return Result{Outcome: Done, Fence: numbers[1], Chosen: int(numbers[2]), Since: since}
-		}
-	case len(v.List) != 5 || n != 3 || numbers[0] != 0:
-	case numbers[1] > 0 && numbers[1] <= int64(keys) && numbers[2] >= Gone:
-		since, ok := sinceOf(v.List[3])
-		if holder := v.List[4]; ok && holder.Kind == Text {
+	case len(v.List) == 7 && numbers[0] == 0:
+		index, left, holder := numbers[1], numbers[2], v.List[3]
+		if index > 0 && index <= int64(keys) && left >= Gone && holder.Kind == Text {
 			return Result{
-				Outcome: OtherToken, Since: since, Blocked: int(numbers[1] - 1), Holder: holder.Text,
-				Left: Millis(numbers[2]), Timed: numbers[2] >= 0,
+				Outcome: OtherToken, Blocked: int(index - 1), Holder: holder.Text,
+				Left: Millis(left), Timed: left >= 0, Place: place,
 			}
 		}
 	}
@@ -78,13 +86,21 @@ const MaxFence = 1<<53 - 1
 
 func isFence(n int64) bool { return n >= 0 && n <= MaxFence }
 
-// sinceOf reads when somebody entered a waiting list. The text is "" if nobody did, and since is 0
-// then.
-func sinceOf(v Value) (since int64, ok bool) {
-	if v.Kind != Text || v.Text == "" {
-		return 0, v.Kind == Text
+// placeOf reads the last three parts of the reply to an acquire.
+func placeOf(parts []Value) (p Place, ok bool) {
+	since, life, added := parts[0], parts[1], parts[2]
+	if since.Kind != Text || life.Kind != Int || life.Int < Gone || added.Kind != Int {
+		return Place{}, false
 	}
-	return Whole(v.Text)
+	p = Place{Listed: life.Int != Gone, Added: added.Int == 1, Alone: life.Int == -1, ListLeft: Millis(life.Int)}
+	if p.Alone {
+		p.ListLeft = ListLife
+	}
+	if since.Text == "" {
+		return p, true
+	}
+	p.Since, ok = Whole(since.Text)
+	return p, ok
 }
 
 // Whole reads a number as scripts write it: only digits.
@@ -119,8 +135,8 @@ func ReadRelease(v Value) Result {
 		return Result{}
 	}
 	switch v.Int {
-	case 0:
-		return Result{Outcome: OtherToken}
+	case 0, 4:
+		return Result{Outcome: OtherToken, Woke: v.Int == 4}
 	case 1, 5:
 		return Result{Outcome: Done, Woke: v.Int == 5}
 	case 2, 6:

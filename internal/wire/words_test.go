@@ -36,8 +36,11 @@ func TestTheCommandsOnTheWire(t *testing.T) {
 	require.Equal(t, []any{"evalsha", acquires.SHA, 2, "a", "b", "me/x", int64(1500), "", int64(604800000)},
 		AcquireArgs(acquires, []any{"a", "b"}, "me/x", ttl, "", week, Listing{}))
 	require.Equal(t, []any{"evalsha", acquires.SHA, 2, "a", "{a}:redlock-fence", "me/x", int64(1500), "17",
-		int64(604800000), "{a}:redlock-waiters", "redlock/me", "23", int64(30000)},
-		AcquireArgs(acquires, []any{"a"}, "me/x", ttl, "17", week, Listing{"{a}:redlock-waiters", "redlock/me", 23, 0}))
+		int64(604800000), "{a}:redlock-waiters", "redlock/me", "23", "polls", "yielded", 1, 0, int64(31), int64(29), "redlock/me 2 7+"},
+		AcquireArgs(acquires, []any{"a"}, "me/x", ttl, "17", week, Listing{
+			Name: "{a}:redlock-waiters", Caller: Waiter{"redlock/me", 23}, Polls: true, Claim: Yielded, Width: 1,
+			Time: 31, Others: []Waiter{{"redlock/me 2 7+", 29}},
+		}))
 	require.Equal(t, []any{"evalsha", releases.SHA, 2, "a", "b", "me/x", "me/x"}, ReleaseAllArgs(releases, []any{"a",
 		"b"}, "me/x"))
 }
@@ -45,12 +48,12 @@ func TestTheCommandsOnTheWire(t *testing.T) {
 func TestReleasesTravelTogetherAndThoseThatConcernAListComeLastAndNameIt(t *testing.T) {
 	together := []Release{
 		{Key: "b", Token: "me/2"}, {Key: "e", Token: "me/5"},
-		{Key: "a", Token: "me/1", Listed: true}, {Key: "{d}", Token: "me/4", Listed: true, Channel: "redlock/me"},
+		{Key: "a", Token: "me/1", Listed: true, Always: true}, {Key: "{d}", Token: "me/4", Listed: true, Channel: "redlock/me"},
 	}
 	args := ReleaseArgs(nil, releases, together)
 	require.Equal(t, []any{
 		"evalsha", releases.SHA, 4, "b", "e", "a", "{d}", "me/2", "me/5", "me/1", "me/4",
-		"{a}:redlock-waiters", "{d}:redlock-waiters", "", "redlock/me",
+		"{a}:redlock-waiters", "{d}:redlock-waiters", "", "redlock/me", "always", "",
 	}, args)
 	require.Equal(t, string(AppendCommand(nil, args)), string(AppendReleases(nil, releases, together)))
 	for i := range 2 {
@@ -69,9 +72,11 @@ func TestReleasesTravelTogetherAndThoseThatConcernAListComeLastAndNameIt(t *test
 
 func TestEachGoodReplyIsReadAsTheTableSays(t *testing.T) {
 	timed := func(o Outcome, left time.Duration) Result { return Result{Outcome: o, Timed: left >= 0, Left: left} }
-	granted := func(fence, since int64) Result { return Result{Outcome: Done, Fence: fence, Since: since} }
+	unlisted, no := number(Gone), number(0)
+	alone := Place{Since: 17, Listed: true, Added: true, Alone: true, ListLeft: ListLife}
 	blocked := timed(OtherToken, 5*time.Millisecond)
-	blocked.Blocked, blocked.Since, blocked.Holder = 1, 17, "me/x"
+	blocked.Blocked, blocked.Holder = 1, "me/x"
+	blocked.Place = Place{Since: 17, Listed: true, ListLeft: time.Second}
 	endless := Result{Outcome: OtherToken, Holder: ""}
 	longest := timed(OtherToken, Millis(math.MaxInt64))
 	longest.Holder = "me/x"
@@ -83,13 +88,13 @@ func TestEachGoodReplyIsReadAsTheTableSays(t *testing.T) {
 		{ReadSet(Value{Kind: Status, Text: "OK"}), Result{Outcome: Done}},
 		{ReadSet(text("OK")), Result{Outcome: Done}},
 		{ReadSet(Value{}), Result{Outcome: OtherToken}},
-		{ReadAcquire(list(number(1), number(5), text("17")), 1), granted(5, 17)},
-		{ReadAcquire(list(number(1), number(0), text("")), 1), granted(0, 0)},
-		{ReadAcquire(list(number(1), number(MaxFence), text("")), 1), granted(MaxFence, 0)},
-		{ReadAcquire(list(number(0), number(2), number(5), text("17"), text("me/x")), 2), blocked},
-		{ReadAcquire(list(number(0), number(1), number(-1), text("0"), text("")), 2), endless},
-		{ReadAcquire(list(number(0), number(1), number(-2), text(""), text("")), 2), endless},
-		{ReadAcquire(list(number(0), number(1), number(math.MaxInt64), text(""), text("me/x")), 2), longest},
+		{ReadAcquire(list(number(1), number(5), number(0), text("17"), number(-1), number(1)), 1), Result{Outcome: Done, Fence: 5, Place: alone}},
+		{ReadAcquire(list(number(1), number(0), number(1), text(""), unlisted, no), 2), Result{Outcome: Done, Chosen: 1}},
+		{ReadAcquire(list(number(1), number(MaxFence), number(0), text(""), unlisted, no), 1), Result{Outcome: Done, Fence: MaxFence}},
+		{ReadAcquire(list(number(0), number(2), number(5), text("me/x"), text("17"), number(1000), no), 2), blocked},
+		{ReadAcquire(list(number(0), number(1), number(-1), text(""), text("0"), unlisted, no), 2), endless},
+		{ReadAcquire(list(number(0), number(1), number(-2), text(""), text(""), unlisted, no), 2), endless},
+		{ReadAcquire(list(number(0), number(1), number(math.MaxInt64), text("me/x"), text(""), unlisted, no), 2), longest},
 		{ReadRenewal(list(number(1), number(1500), number(7))), renewed},
 		{ReadRenewal(list(number(2))), Result{Outcome: Healed}},
 		{ReadRenewal(list(number(3))), Result{Outcome: Missing}},
@@ -97,6 +102,7 @@ func TestEachGoodReplyIsReadAsTheTableSays(t *testing.T) {
 		{ReadRelease(number(0)), Result{Outcome: OtherToken}},
 		{ReadRelease(number(1)), Result{Outcome: Done}},
 		{ReadRelease(number(2)), Result{Outcome: Missing}},
+		{ReadRelease(number(4)), Result{Outcome: OtherToken, Woke: true}},
 		{ReadRelease(number(5)), Result{Outcome: Done, Woke: true}},
 		{ReadRelease(number(6)), Result{Outcome: Missing, Woke: true}},
 		{ReadReleases(list(number(1), number(1)), 2), Result{Outcome: Done}},
@@ -113,18 +119,25 @@ func TestAnyOtherReplyIsAFailureAndNeverAVote(t *testing.T) {
 	} {
 		require.Equal(t, Unknown, ReadSet(v).Outcome, "%v", v)
 	}
+	grant := func(fence, chosen int64, since, life Value) Value {
+		return list(number(1), number(fence), number(chosen), since, life, number(0))
+	}
+	since, life := text("17"), number(1000)
 	for _, v := range []Value{
-		{}, text("OK"), list(), list(number(1), number(-5), text("17")), list(number(1), number(5), number(5)),
-		list(number(1), number(1), number(5), text("17")), list(number(2), number(5), text("17")),
-		list(number(1), number(5), text("soon")), list(number(1), number(5), Value{}), list(number(1),
-			number(MaxFence+1), text("")),
+		{}, text("OK"), list(), list(number(1), number(5), since), list(number(2), number(5), number(0), since, life, number(0)),
+		list(number(1), number(5), number(0), since, life, text("1")),
+		grant(-5, 0, since, life), grant(MaxFence+1, 0, since, life), grant(5, -1, since, life), grant(5, 2, since, life),
+		grant(5, 0, number(5), life), grant(5, 0, text("soon"), life), grant(5, 0, Value{}, life),
+		grant(5, 0, since, number(-3)), grant(5, 0, since, text("1000")),
 	} {
 		require.Equal(t, Result{}, ReadAcquire(v, 2), "%v", v)
 	}
-	refusal := func(index, left, since, holder Value) Value { return list(number(0), index, left, since, holder) }
+	refusal := func(index, left, since, holder Value) Value {
+		return list(number(0), index, left, holder, since, life, number(0))
+	}
 	for _, v := range []Value{
-		list(number(0), number(1), number(5), text("17")),
-		list(number(0), number(1), number(5), text("17"), text("me/x"), text("me/y")),
+		list(number(0), number(1), number(5), since, life, number(0)),
+		list(number(0), number(1), number(5), text("me/x"), text("me/y"), since, life, number(0)),
 		refusal(number(1), number(5), text("17"), number(5)), refusal(number(1), number(5), text("17"), Value{}),
 		refusal(number(1), text("soon"), text("17"), text("me/x")), refusal(number(1), number(-3), text("17"),
 			text("me/x")),
@@ -144,7 +157,7 @@ func TestAnyOtherReplyIsAFailureAndNeverAVote(t *testing.T) {
 	} {
 		require.Equal(t, Result{}, ReadRenewal(v), "%v", v)
 	}
-	for _, v := range []Value{{}, text("1"), number(3), number(4), number(7), number(-1), list(number(1))} {
+	for _, v := range []Value{{}, text("1"), number(3), number(7), number(-1), list(number(1))} {
 		require.Equal(t, Result{}, ReadRelease(v), "%v", v)
 	}
 }

@@ -283,8 +283,8 @@ func TestAHundredWaitersNeitherSpinNorHang(t *testing.T) {
 		require.Equal(t, 100, l.Stats().Waiting)
 		attempts := l.Stats().Attempts
 		t.Logf("%d attempts in 10 s", attempts)
-		require.Less(t, attempts, uint64(80), "one of them asks, the others queue behind it")
-		require.Greater(t, attempts, uint64(20), "a lost wake-up costs a back-off step")
+		require.Less(t, attempts, uint64(25), "one of them asks, the others queue behind it")
+		require.Greater(t, attempts, uint64(8), "a wake-up may get lost")
 		cancel()
 		begin := time.Now()
 		wg.Wait()

@@ -99,7 +99,10 @@ func TestNodesThatTellNothingAreUnknownAndNoFailure(t *testing.T) {
 			})
 		}
 		r := checked(w, l)
-		require.Equal(t, []string{"critical no-run-id 0", "critical no-run-id 1", "critical no-run-id 2"}, findings(w, r))
+		require.Equal(t, []string{
+			"critical no-run-id 0", "critical no-run-id 1", "critical no-run-id 2",
+			"warning no-permission-beside 0", "warning no-permission-beside 1", "warning no-permission-beside 2", // TIME
+		}, findings(w, r))
 		trip := w.Nodes[1].Up.Takes() + w.Nodes[1].Down.Takes()
 		require.Equal(t, check.NodeReport{
 			Node: w.Nodes[1].Addr, Version: "unknown", RunID: "unknown", Role: "unknown", Uptime: -1, RoundTrip: trip, ClockError: -1,
@@ -225,7 +228,8 @@ func TestCheckWritesOneKeyWithAnExpiryAndTakesItAway(t *testing.T) {
 			}
 			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZCARD", "ZPOPMIN", "ZREM"}, slices.Sorted(maps.Keys(sent)))
 			require.Equal(t, 5, len(sent["TIME"]))
-			require.Len(t, sent["SET"], 1)
+			require.Len(t, sent["SET"], 2)
+			require.Regexp(t, `^SET \{app:redlock-check:[\w-]{22}\}:redlock-permit-0:redlock-waiters  xx px 250$`, sent["SET"][1], "which stores nothing")
 			require.Equal(t, []string{"CONFIG get max*", "CONFIG get append*", "CONFIG get no-appendfsync-on-rewrite"}, sent["CONFIG"])
 			require.Regexp(t, `^SET app:redlock-check:[\w-]{22} me/[\w-]{22} nx px 4567$`, sent["SET"][0])
 			require.Regexp(t, `^PUBLISH redlock/[\w-]{22} $`, sent["PUBLISH"][0])

@@ -393,12 +393,12 @@ func TestAnEndedContextEndsInspect(t *testing.T) {
 		require.EqualError(t, err, `redlock: inspect "orders": context canceled`)
 		require.ErrorIs(t, err, context.Canceled)
 
-		s, err = l.Inspect(ctx, "before")
+		s, err = l.Inspect(ctx, "too-late")
 		require.Nil(t, s)
 		require.ErrorIs(t, err, context.Canceled)
 		time.Sleep(time.Millisecond)
 		for _, f := range w.Nodes {
-			require.Empty(t, f.Commands("before"), "nothing is sent for a caller who has left")
+			require.Empty(t, f.Commands("too-late"), "nothing is sent for a caller who has left")
 		}
 
 		limited, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)

@@ -81,7 +81,7 @@ func TestPermitsTakeTwoRoundTrips(t *testing.T) {
 		}
 		for _, next := range waiters {
 			next.Granted(t)
-			require.Less(t, next.At.Sub(released), 3*trip+trip/2, "the release itself takes one")
+			require.Less(t, next.At.Sub(released), 2*trip+trip/2, "the release itself takes one")
 		}
 	})
 }
@@ -123,7 +123,7 @@ func TestWaiterThatCannotUseItsPermitWakesTheNext(t *testing.T) {
 					f.Delay(trip)
 				}
 				if len(keys) == 1 {
-					time.AfterFunc(2*trip+trip/2, giveUp)
+					time.AfterFunc(trip+trip/2, giveUp)
 				}
 				require.NoError(t, locks[1].Release(t.Context()))
 				time.Sleep(10 * trip)
@@ -305,8 +305,8 @@ func TestWokenWaiterKeepsItsPermitOrPassesItOn(t *testing.T) {
 		require.NoError(t, locks[1].Release(t.Context()))
 		_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(2))
 		require.ErrorIs(t, err, redlock.ErrHeld, "a newcomer does not overtake")
-		giveUp()
-		time.Sleep(world.HandoverTime)
+		giveUp() // it has not heard which permit it could pass on
+		time.Sleep(wire.PromiseLife + 2*world.HandoverTime + 2*time.Millisecond)
 		require.True(t, second.IsOver())
 
 		w.StartWaiting(slow, "exports", redlock.Permits(2))
@@ -319,11 +319,11 @@ func TestWokenWaiterKeepsItsPermitOrPassesItOn(t *testing.T) {
 func TestPermitCountsOutOfRangeAndPermitNamesAsKeysAreRefused(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := w.Open()
-		for _, n := range []int{-1, 0, 1001} {
+		for _, n := range []int{-1, 0, 1025} {
 			_, err := l.Acquire(t.Context(), "x", time.Minute, redlock.Permits(n))
-			require.ErrorContains(t, err, "is outside 1 … 1,000")
+			require.ErrorContains(t, err, "is outside 1 … 1,024")
 		}
-		w.Hold(l, "x", time.Minute, redlock.Permits(1000))
+		w.Hold(l, "x", time.Minute, redlock.Permits(1024))
 		_, err := l.TryAcquire(t.Context(), "{x}:redlock-permit-1", time.Minute)
 		require.ErrorContains(t, err, "keeps names")
 	})

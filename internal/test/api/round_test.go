@@ -258,13 +258,13 @@ func TestEveryScriptIsCutOutOfItsSectionAloneWithoutComments(t *testing.T) {
 		first, has, lacks string
 	}{
 		{world.RenewScript, "local first", "PEXPIRE", "'DEL'"},
-		{world.ReleaseScript, "local function permitOf", "'DEL'", "FENCEFULL"},
-		{world.AcquireScript, "local first", "ZADD", "PUBLISH"},
+		{world.ReleaseScript, "local otherToken", "'DEL'", "FENCEFULL"},
+		{world.AcquireScript, "local first", "ZADD", "'DEL'"},
 	} {
 		require.Contains(t, c.script.Body, c.has)
 		require.NotContains(t, c.script.Body, c.lacks)
 		require.True(t, strings.HasPrefix(c.script.Body, c.first), "the start of the section")
-		require.Regexp(t, `\nreturn [{\w}, ]+\n?$`, c.script.Body, "the end of the section")
+		require.Regexp(t, `\nreturn [({\w}), -]+\n?$`, c.script.Body, "the end of the section")
 		for line := range strings.Lines(c.script.Body) {
 			require.NotRegexp(t, `^\s*(--.*)?\s*$`, line, "a line that only travels")
 			require.NotContains(t, line, "\r")

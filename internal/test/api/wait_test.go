@@ -351,7 +351,7 @@ func TestALongForeignHoldCostsTheGateSomeTenCommandsASecondAndTheOthersHalfOfOne
 		others := func() (n int) {
 			w.Each(func(f *world.Node) {
 				if f != gate {
-					n += len(f.Commands("orders"))
+					n += len(f.Commands("EVALSHA"))
 				}
 			})
 			return n
@@ -368,10 +368,10 @@ func TestAWaiterBehindOneOfOursPollsNoMoreThanItsBackOff(t *testing.T) {
 		k := w.Hold(w.Open(), "orders", time.Hour)
 		l := w.Open()
 		next := w.StartWaiting(l, "orders")
-		time.Sleep(5 * time.Second)
+		time.Sleep(10 * time.Second)
 		attempts := l.Stats().Attempts
-		time.Sleep(20 * time.Second) // before the list ends, which takes a wake-up with it
-		require.InDelta(t, 90, l.Stats().Attempts-attempts, 45, "every 250 ms on average")
+		time.Sleep(5 * time.Minute)
+		require.InDelta(t, 105, l.Stats().Attempts-attempts, 15, "every 3 s on average, and when the list expires")
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
 		next.Granted(t)
@@ -643,7 +643,7 @@ func attemptVia(ctx context.Context, l *redlock.Locker, via lease.Route) *lease.
 		failure = k.Begin(ctx, grants, start.Add(59*time.Second))
 	}
 	if failure != nil {
-		k.Undo(ctx, via)
+		k.Undo(via)
 	}
 	return failure
 }

@@ -64,13 +64,15 @@ func TestCallersOfALockerAreServedInTheirOrderAndAskOneAtATime(t *testing.T) {
 		l := w.Open()
 		first, err := l.Acquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
-		asked := len(w.Nodes[0].Commands("orders")) + len(w.Nodes[1].Commands("orders"))
+		sets := func() int { return len(w.Nodes[0].Commands("SET orders")) + len(w.Nodes[1].Commands("SET orders")) }
+		asked := sets()
 		var waiting []*world.Acquiring
 		for range 20 {
 			waiting = append(waiting, w.StartWaiting(l, "orders"))
 		}
 		time.Sleep(5 * time.Second)
-		require.Equal(t, asked, len(w.Nodes[0].Commands("orders"))+len(w.Nodes[1].Commands("orders")), "a locker does not contend with itself")
+		require.Equal(t, asked, sets(), "a locker does not contend with itself")
+		require.LessOrEqual(t, len(w.Nodes[0].Commands("EVALSHA")), 5, "it verifies its lock ever more rarely")
 		require.Equal(t, 20, l.Stats().Waiting)
 		require.Equal(t, uint64(1), l.Stats().Attempts)
 		for i, a := range waiting {

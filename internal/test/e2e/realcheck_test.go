@@ -216,7 +216,7 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 		"no-info":      {[]any{"-info"}, nil, []string{"critical forgets-on-restart 0", "critical no-run-id 0"}},
 		"no-subscribe": {[]any{"-subscribe"}, nil, []string{"warning no-publish-permission 0"}},
 		"no-config":    {[]any{"-config"}, nil, nil},
-		"no-time":      {[]any{"-time"}, nil, nil},
+		"no-time":      {[]any{"-time"}, nil, []string{"warning no-permission-beside 0"}},
 		"nothing":      {[]any{"-@all"}, nil, []string{"critical no-script-permission 0"}},
 		"wr0ng":        {nil, nil, []string{"critical unreachable 0"}},
 		"no-password":  {nil, nil, []string{"critical unreachable 0"}},
@@ -252,6 +252,60 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 				probeless(t, servers, 10*time.Second) // it expires
 			default:
 				probeless(t, servers, 4*time.Second) // before it would expire
+			}
+		})
+	}
+}
+
+// narrowRights are those that the documentation of e1b9315 lists for plain locks with waiting, under the prefix "app:".
+var narrowRights = []any{
+	"~app:*", "~{app:*}:redlock-waiters", "resetchannels", "&redlock/*",
+	"+set", "+get", "+del", "+exists", "+pttl", "+pexpire", "+eval", "+evalsha", "+info",
+	"+time", "+zadd", "+zrem", "+zpopmin", "+publish", "+subscribe", "+ping",
+}
+
+// addUser creates a user with the password "pw".
+func addUser(t *testing.T, servers []*redistest.Server, name string, rights ...any) {
+	t.Helper()
+	needs(t, servers[0], 6, 2, "rights to channels")
+	plainly(t, servers, append([]any{"acl", "setuser", name, "on", ">pw"}, rights...)...)
+}
+
+func TestRealServersCheckNamesWhatFairOrderLacks(t *testing.T) {
+	t.Parallel()
+	const (
+		name    = " {key}:redlock-permit-0:redlock-waiters, "
+		pattern = "~{app:*}:redlock-permit-0:redlock-waiters"
+	)
+	servers := redistest.ForTest(t, 1)
+	for user, c := range map[string]struct {
+		more []any
+		want []string // parts of the finding's text
+	}{
+		"narrow":       {nil, []string{"may not use" + name, "allow keys like " + pattern}},
+		"read-only":    {[]any{"%R" + pattern}, []string{"may not write" + name, pattern}},
+		"write-only":   {[]any{"%W" + pattern}, []string{"may not read" + name, pattern}},
+		"no-time":      {[]any{pattern, "-time"}, []string{"may not run TIME", "by their own clocks"}},
+		"neither":      {[]any{"-time"}, []string{pattern, "allow TIME"}},
+		"as-advised":   {[]any{pattern}, nil},
+		"with-permits": {[]any{"~{app:*}:redlock-permit-*"}, nil},
+	} {
+		t.Run(user, func(t *testing.T) {
+			if strings.HasSuffix(user, "-only") {
+				needs(t, servers[0], 7, 0, "separate rights to read and write")
+			}
+			addUser(t, servers, user, slices.Concat(narrowRights, c.more)...)
+			l := openURLs(t, []string{"redis://" + user + ":pw@" + servers[0].Addr()}, redlock.WithKeyPrefix("app:"))
+			settle(t, l)
+			r := checked(t, l, servers)
+			if c.want == nil {
+				require.Empty(t, faults(r))
+				return
+			}
+			require.Equal(t, []string{"warning no-permission-beside 0"}, faults(r))
+			i := slices.IndexFunc(r.Findings, func(f check.Finding) bool { return f.Code == "no-permission-beside" })
+			for _, part := range c.want {
+				require.Contains(t, r.Findings[i].Text, part)
 			}
 		})
 	}

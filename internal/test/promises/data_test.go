@@ -88,7 +88,7 @@ func TestWaitersAreServedAcrossVersions(t *testing.T) {
 			waiter.send("acquire", key)
 			require.Eventually(t, func() bool { return n.listens(key) }, patience, time.Millisecond)
 			holder.do("release", key)
-			waiter.grant()
+			waiter.wokenGrant()
 			waiter.do("release", key)
 			holder, waiter = waiter, holder
 		}
@@ -167,9 +167,13 @@ type peer struct {
 }
 
 func (n nodes) peer(t *testing.T, v version, backoff string) *peer {
+	return n.start(t, v, v.path("peer"), backoff)
+}
+
+func (n nodes) start(t *testing.T, v version, program, backoff string) *peer {
 	ctx, kill := context.WithCancel(t.Context())
 	t.Cleanup(kill)
-	cmd := exec.CommandContext(ctx, v.path("peer"), append([]string{backoff}, n.urls...)...)
+	cmd := exec.CommandContext(ctx, program, append([]string{backoff}, n.urls...)...)
 	cmd.Stderr = os.Stderr
 	requests, err := cmd.StdinPipe()
 	require.NoError(t, err)
@@ -187,7 +191,7 @@ func (p *peer) send(words ...string) {
 
 func (p *peer) reply() string {
 	defer time.AfterFunc(patience, p.kill).Stop()
-	require.True(p.t, p.replies.Scan(), "%s did not reply within %v", p.version, patience)
+	require.True(p.t, p.replies.Scan(), "%s did not reply in time", p.version)
 	return p.replies.Text()
 }
 
@@ -197,6 +201,12 @@ func (p *peer) grant() (fence int64, token string) {
 	_, err := fmt.Sscanf(reply, "ok %d %s", &fence, &token)
 	require.NoError(p.t, err, "%s replied: %s", p.version, reply)
 	return fence, token
+}
+
+// wokenGrant is grant for a waiter that must not get it by asking again when its waiting list expires, after 30 s.
+func (p *peer) wokenGrant() {
+	defer time.AfterFunc(20*time.Second, p.kill).Stop()
+	p.grant()
 }
 
 func (p *peer) do(words ...string) (fence int64, token string) {

@@ -20,11 +20,6 @@ const (
 	takePermit = "acquire key --holders 2 --ttl 1h --json"
 )
 
-// withPermits returns the released versions that have permits, reservations and released tokens.
-func withPermits(t *testing.T) []version {
-	return slices.DeleteFunc(released(t), func(v version) bool { return v == "f6cdd6f" })
-}
-
 // bothWays pairs each version with the current one, in either order.
 func bothWays(t *testing.T, versions []version, test func(t *testing.T, first, second version)) {
 	forEach(t, versions, func(t *testing.T, old version) {

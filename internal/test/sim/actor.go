@@ -111,7 +111,7 @@ func (a *actor) acquire(l *redlock.Locker, o *operation, ttl time.Duration) (loc
 	ctx, cancel, ends := a.context(choose(a.rng, 4*timeout, max(ttl, timeout)))
 	defer cancel()
 	var wait time.Duration
-	what, call, bound := "try", l.TryAcquireAll, a.attempt(timeout, timeout)
+	what, call, bound := "try", l.TryAcquireAll, a.attempt(timeout, timeout)+choosing(o.permits, timeout)
 	if chance(a.rng, 0.7) {
 		what, call, wait = "acquire", l.AcquireAll, defaultWait
 		a.accident(o.name, ttl)
@@ -126,7 +126,6 @@ func (a *actor) acquire(l *redlock.Locker, o *operation, ttl time.Duration) (loc
 			bound = stretched(defaultWait, a.machine.ppm) + a.attempt(2*timeout, timeout)
 		}
 	}
-	bound += a.plan.choosing(o.permits, timeout)
 	a.log.add(o.name, "asks for %v, 1 of %d: %s, ttl %v, ctx ends after %v", o.asked, o.permits, what, ttl, ends)
 	var err error
 	a.calls.acquiring(a.locker, o.name, what, bound, wait, ends, func() { lock, err = call(ctx, o.asked, ttl, options...) })

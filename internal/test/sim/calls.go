@@ -100,7 +100,7 @@ func (c *calls) tryAll(
 	if l.plan.fenced {             // for another round
 		bound += l.plan.timeout()
 	}
-	bound += l.plan.choosing(o.permits, l.plan.timeout())
+	bound += choosing(o.permits, l.plan.timeout())
 	l.log.add(o.name, "asks for %s", keys)
 	var lock *redlock.Lock
 	var err error

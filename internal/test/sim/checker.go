@@ -26,12 +26,12 @@ const (
 	HeldIsKept   Rule = "HeldIsKept"   // nobody deletes the token of a lock that is held
 	FencesGrow   Rule = "FencesGrow"   // a fence is larger than those of earlier locks
 	ResultIsTrue Rule = "ResultIsTrue" // Do, TryDo and Lead tell whether the function ran, and whether the lock was lost
-	WaitersLeave Rule = "WaitersLeave" // a minute after the end no node has a waiting list or a promise
+	WaitersLeave Rule = "WaitersLeave" // who has left a line is not woken, and a minute after the end no node has a list or a promise
 	TieIsSettled Rule = "TieIsSettled" // without faults, one of several callers that ask together gets a free key
 	LocksLive    Rule = "LocksLive"    // … a lock that renews itself is not lost
 	KeyIsTaken   Rule = "KeyIsTaken"   // … a free key is taken within finale.limit if somebody waits for it
 	WakingWorks  Rule = "WakingWorks"  // … and usually within finale.usual
-	InOrder      Rule = "InOrder"      // … and a release wakes the first in line
+	InOrder      Rule = "InOrder"      // … and waiters get it in the order of arrival, also after an expiry or a MinHold
 
 	FreeIsGranted Rule = "FreeIsGranted" // without faults, a free key or permit is granted at once, or in time after a start
 	KeysOutlast   Rule = "KeysOutlast"   // … a quorum keeps the keys of a lock for as long as it is valid
@@ -43,6 +43,9 @@ const (
 	LeaderStays   Rule = "LeaderStays"   // … a leader keeps its lock until it has stopped, at shutdown or for MaxHold
 	OneLeader     Rule = "OneLeader"     // … the functions of leaders never overlap if they stop within a quarter of the TTL
 	LeaderFollows Rule = "LeaderFollows" // … and the next one begins within election.vacancy
+
+	NobodyStarves Rule = "NobodyStarves" // in a crowd, later callers overtake a waiter only a few times, and all get turns
+	HoldersStay   Rule = "HoldersStay"   // … and after hand-overs the failure of a minority costs no holder its lock
 )
 
 // Violation is a rule that was broken.
@@ -77,10 +80,10 @@ type checker struct {
 	excused    map[string]bool         // by node and token: stored too late to be undone
 	closed     map[string]bool         // by name of a Locker: nobody pays what it owes
 	fences     *fences
-	hands      map[string]*handOvers // by waiting list, in the finale
+	hands      map[string]*handOvers // by waiting list, for the line of the finale
 	reserved   map[string]time.Time  // by key: the end of its MinHold
 	started    time.Time             // the latest start of a node
-	met        [maxLockers]time.Time // by client: when it last greeted a node that may have loaded data
+	met        map[int]time.Time     // by client: when it last greeted a node that may have loaded data
 	violations []Violation
 	mistakes   mistakes
 }
@@ -92,7 +95,7 @@ func newChecker(p plan, log *eventLog) *checker {
 		tokens: make(map[string]int), aliases: make(map[string]string),
 		stored: make(map[string]int), early: make(map[string]string),
 		holdings: make(map[string][]holding), excused: make(map[string]bool), closed: make(map[string]bool),
-		mistakes: make(mistakes), hands: make(map[string]*handOvers), reserved: make(map[string]time.Time),
+		mistakes: make(mistakes), hands: make(map[string]*handOvers), met: make(map[int]time.Time), reserved: make(map[string]time.Time),
 	}
 }
 
@@ -236,7 +239,7 @@ func (c *checker) executed(e execution) {
 	defer c.mu.Unlock()
 	for _, m := range e.wakes {
 		if h := c.hands[m.list]; h != nil {
-			h.wakes(e.node, m)
+			h.wakes(e, m)
 		}
 	}
 	for i, token := range e.after {

@@ -20,7 +20,7 @@ func (wrapper) AddHook(redis.Hook) {}
 // Each client has a slightly shorter timeout than Open would set. Otherwise several deadlines would
 // fall on one instant, and their order would be random.
 func (l *locker) client(i int) redis.UniversalClient {
-	timeout := l.plan.clientTimeout() - time.Duration(1+l.id*maxNodes+i)*50*time.Microsecond
+	timeout := l.plan.clientTimeout() - time.Duration(1+l.id%maxLockers*maxNodes+i)*50*time.Microsecond
 	o := &redis.Options{
 		Addr: l.address(i),
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -49,7 +49,7 @@ func (l *locker) client(i int) redis.UniversalClient {
 		// shares between all clients of the process, which synctest forbids.
 		PoolSize: 64, PipelinePoolSize: -1,
 		MaxConcurrentDials: 1,                                  // the order of two dials would be random
-		ReadBufferSize:     4 << 10, WriteBufferSize: 16 << 10, // all scripts fit into one message
+		ReadBufferSize:     4 << 10, WriteBufferSize: 24 << 10, // all scripts fit into one message
 	}
 	if l.plan.lazy > 0 {
 		o.ContextTimeoutEnabled = false

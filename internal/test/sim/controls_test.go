@@ -20,10 +20,10 @@ type control struct {
 	environment []string
 }
 
-var controls = slices.Concat(basicControls, episodeControls, permitControls, recipeControls)
+var controls = slices.Concat(basicControls, episodeControls, permitControls, recipeControls, crowdControls)
 
 var basicControls = []control{
-	{name: "drift 0", rule: OneHolder, mutations: []mutation{{
+	{name: "drift 0", rule: OneHolder, from: 17, mutations: []mutation{{
 		"drift.go",
 		"return start.Add(ttl - d.Allowance(ttl))",
 		"return start.Add(ttl)",
@@ -38,9 +38,9 @@ var basicControls = []control{
 		"drift.Until(start, q.ttl)",
 		"drift.Until(l.nodes.Now(), q.ttl)",
 	}}},
-	{name: "undo skipped", rule: KeysEnd, from: 13, mutations: []mutation{{
+	{name: "undo skipped", rule: KeysEnd, from: 51, mutations: []mutation{{
 		"redlock.go",
-		"k.lease.Undo(ctx, via)",
+		"k.lease.Undo(via)",
 		"",
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
@@ -62,7 +62,7 @@ var basicControls = []control{
 		"return max(0, next.Left(now))",
 		"return time.Minute",
 	}}},
-	{name: "release waits for all it asked", rule: CallsReturn, mutations: []mutation{{
+	{name: "release waits for all it asked", rule: CallsReturn, from: 16, mutations: []mutation{{
 		"internal/lease/release.go",
 		"l.nodes.TimeoutFor(l.ttl)",
 		"100*l.nodes.TimeoutFor(l.ttl)",
@@ -112,8 +112,8 @@ var basicControls = []control{
 	}}},
 	{name: "release wakes nobody", rule: WakingWorks, mutations: []mutation{{
 		"scripts.lua",
-		"local first = try('ZPOPMIN', list)",
-		"local first = {}",
+		"return (due or result == missing) and wake(list, key, math.huge, result == otherToken)",
+		"return false",
 	}}},
 	{name: "wake-ups are not heard", rule: WakingWorks, mutations: []mutation{{
 		"internal/node/listener.go",
@@ -122,8 +122,8 @@ var basicControls = []control{
 	}}},
 	{name: "nothing but wake-ups", rule: KeyIsTaken, mutations: []mutation{{
 		"internal/waiting/pace.go",
-		"delay = Backoff(p.most, p.most, 0, random)",
-		"delay = time.Hour",
+		"delay = longest/2 + time.Duration(random*float64(longest/2))",
+		"delay = time.Hour + longest",
 	}}},
 	{name: "lost locks keep their place", rule: KeyIsTaken, mutations: []mutation{{
 		"internal/lease/end.go",
@@ -132,28 +132,28 @@ var basicControls = []control{
 	}}},
 	{name: "list without expiry", rule: WaitersLeave, mutations: []mutation{{
 		"scripts.lua",
-		"redis.pcall('PEXPIRE', ",
-		"redis.pcall('EXISTS', ",
+		"try('PEXPIRE', list, listLife)",
+		"",
 	}}},
 	{name: "list without order", rule: InOrder, mutations: []mutation{{
 		"scripts.lua",
-		"'NX', since, ",
-		"'NX', 0, ",
+		"polls and since .. '.5' or since, entry",
+		"0, entry",
 	}}},
-	{name: "who releases stays in the list", rule: InOrder, mutations: []mutation{{
+	{name: "who releases stays in the list", rule: WaitersLeave, mutations: []mutation{{
 		"scripts.lua",
-		"('ZREM', list, entry)",
-		"('ZSCORE', list, entry)",
+		"try('ZREM', ARGV[lists + i], ",
+		"try('ZSCORE', ARGV[lists + i], ",
 	}}},
-	{name: "who gives up stays in the list", rule: InOrder, from: 19, mutations: []mutation{{
+	{name: "who gives up stays in the list", rule: WaitersLeave, from: 21, mutations: []mutation{{
 		"internal/waiting/lists.go",
-		"	if gate != NoGate {\n		p.lines.leave(",
-		"	if gate < NoGate {\n		p.lines.leave(",
+		"	if gate != NoGate {\n		p.lines.cfg.Leave(",
+		"	if gate < NoGate {\n		p.lines.cfg.Leave(",
 	}}},
 	{name: "place not kept", rule: InOrder, mutations: []mutation{{
 		"internal/waiting/lists.go",
-		"p.since = since",
-		"p.since = 0",
+		"p.since, p.listed = at.Since, at.Listed",
+		"p.since, p.listed = 0, at.Listed",
 	}}},
 	{name: "numbers are not raised", rule: FencesGrow, from: 164, mutations: []mutation{{
 		"internal/lease/fence.go",
@@ -167,18 +167,22 @@ var basicControls = []control{
 	}}},
 	{name: "the proposal instead of a larger number", rule: FencesGrow, mutations: []mutation{{
 		"scripts.lua",
-		"number = stored + 1",
-		"number = proposal",
+		"fence = math.max(fence, readFence(KEYS[count + i]) + 1)",
+		"",
 	}}},
 	{name: "numbers are not stored", rule: FencesGrow, mutations: []mutation{{
 		"scripts.lua",
-		"for i = n + 1, #keys do\n		writeFence(",
-		"for i = n + 1, n do\n		writeFence(",
-	}}},
-	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 164, mutations: []mutation{{
+		"if proposal then\n			writeFence(",
+		"if false then\n			writeFence(",
+	}, {
 		"scripts.lua",
-		"for i = n + 1, #keys do\n		writeFence(",
-		"for i = n + 1, n + 1 do\n		writeFence(",
+		"for i = n + 1, #KEYS do\n	writeFence(",
+		"for i = n + 1, n do\n	writeFence(",
+	}}},
+	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 171, mutations: []mutation{{
+		"scripts.lua",
+		"if proposal then\n			writeFence(",
+		"if proposal and i == first then\n			writeFence(",
 	}}},
 	{name: "a fence life without the clock's lead", rule: FencesGrow, from: 235, mutations: []mutation{{
 		"scripts.lua",
@@ -187,10 +191,10 @@ var basicControls = []control{
 	}}},
 	{name: "several keys are taken where some are free", rule: OneHolder, mutations: []mutation{{
 		"scripts.lua",
-		"for i = n, 1, -1 do",
-		"for i = 1, 1 do",
+		"for i = first, last do\n		local left",
+		"for i = first, first do\n		local left",
 	}}},
-	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 302, mutations: []mutation{{
+	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 488, mutations: []mutation{{
 		"scripts.lua",
 		"missing = missing or not value",
 		"missing = (missing or i == 1) and not value",
@@ -198,7 +202,7 @@ var basicControls = []control{
 	{name: "a resumption that fails is undone", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
 		"resume.go",
 		"k.lease.SwapBack()",
-		"k.lease.Undo(ctx, lease.Route{List: new(waiting.Place)})",
+		"k.lease.Undo(lease.Route{List: new(waiting.Place)})",
 	}}},
 	{name: "resumption where the token is missing", rule: RenewalHolds, mutations: []mutation{{
 		"internal/wire/results.go",
@@ -223,7 +227,7 @@ var basicControls = []control{
 		"p.late = true",
 		"p.token = absent",
 	}}},
-	{name: "queued calls outlive their rounds", rule: KeysEnd, mutations: []mutation{{
+	{name: "queued calls outlive their rounds", rule: KeysEnd, from: 54, mutations: []mutation{{
 		"internal/round/round.go",
 		"if r.withdrawn {",
 		"if false {",
@@ -232,14 +236,14 @@ var basicControls = []control{
 		"return c.dropped.Load()",
 		"return false",
 	}}},
-	{name: "ties are not settled", rule: TieIsSettled, from: 56, mutations: []mutation{{
+	{name: "ties are not settled", rule: TieIsSettled, from: 67, mutations: []mutation{{
 		"redlock.go",
 		"failure != nil && failure.IsTie()",
 		"failure != nil && len(keys) == 0",
 	}}},
 	{name: "renewals heal no nodes", rule: LocksLive, episode: "heirs", mutations: []mutation{{
 		"internal/lease/heal.go",
-		"(&healing{lease: l, node: i}).submit()",
+		"(&healing{lease: l, node: i, retryIn: firstHealRetry}).submit()",
 		"",
 	}}},
 	{name: "half of an even number is a quorum", rule: OneHolder, from: 14, mutations: []mutation{{
@@ -264,7 +268,7 @@ var basicControls = []control{
 	}}},
 	{name: "a release ignores the token", rule: HeldIsKept, mutations: []mutation{{
 		"scripts.lua",
-		"if value == args[i] then",
+		"if value == ARGV[i] then",
 		"if value then",
 	}}},
 	{name: "amnesia without a guard", rule: OneHolder, environment: []string{envAmnesia + "=1", envGuard + "=0"}},

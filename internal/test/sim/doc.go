@@ -12,6 +12,7 @@
 //  3. The faults end. After a while no key may be left over (run.go).
 //  4. In the finale nothing goes wrong any more. Lockers wait for keys in a line, in a crowd and
 //     for dozens of keys at once, and all of them must get their turn in time (finale.go).
+//     In the line they must get the key in the order of arrival, also after an expiry or a MinHold.
 //
 // plan.go draws the size of the world, the settings of the lockers and the kinds of faults.
 //
@@ -33,9 +34,13 @@
 //	heirs             two lockers resume one token, and other resumptions are cancelled
 //	schedule          machines start a job at each tick, by TryDo with MinHold
 //	leaders           three processes call Lead, and give way at shutdown or for MaxHold
+//	crowd             Do loops compete for a key; then standbys hand it on, and a minority fails
 //
-// In the last two, the lockers are at different distances, and a minority of the nodes is down, hung,
+// In schedule and leaders, the lockers are at different distances, and a minority of the nodes is down, hung,
 // slow, cut off or restarted without its data (minority.go).
+//
+// The lockers of a crowd are up to 50 ms from the nodes and back. One crowd in 16 has 50 lockers, and
+// one in 16 has 100 permits (crowd.go, contest.go).
 //
 // # The world
 //

@@ -50,6 +50,7 @@ var plots = []plot{
 	{"stale snapshots", 2, func(p *plan, _ *rand.Rand) { p.permits = 1 }, (*episode).staleSnapshots},
 	{"schedule", 5, (*plan).schedule, (*episode).schedule},
 	{"leaders", 4, (*plan).scatter, (*episode).leaders},
+	{"crowd", 3, (*plan).gather, (*episode).crowd},
 }
 
 // drawPlot draws the plot of a seed, unless part names one.
@@ -78,15 +79,21 @@ func (p plan) quiet(rng *rand.Rand) plan {
 	}
 	span := func() time.Duration { return between(rng, 20*time.Microsecond, q.timeout()/60) }
 	q.delay, q.delaySpread, q.jitter = span(), span(), span()
-	for range q.nodes {
-		q.rates = append(q.rates, choose(rng, 0, maxRate, maxRate, -maxRate))
-	}
-	for range q.lockers {
-		q.lists = append(q.lists, rng.Perm(q.nodes))
-		q.skews = append(q.skews, time.Duration(rng.Int64N(int64(time.Second))))
-	}
-	q.drift(rng)
+	q.equip(rng)
 	return q
+}
+
+// equip draws the clocks of all nodes and lockers, and the lockers' lists of nodes.
+func (p *plan) equip(rng *rand.Rand) {
+	p.rates, p.lists, p.skews, p.lags = nil, nil, nil, nil
+	for range p.nodes {
+		p.rates = append(p.rates, choose(rng, 0, maxRate, maxRate, -maxRate))
+	}
+	for range p.lockers {
+		p.lists = append(p.lists, rng.Perm(p.nodes))
+		p.skews = append(p.skews, time.Duration(rng.Int64N(int64(time.Second))))
+	}
+	p.drift(rng)
 }
 
 // runEpisode plays the episode of a seed, and returns its world.

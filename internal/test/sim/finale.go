@@ -155,20 +155,27 @@ func (f *finale) atOnce() {
 }
 
 // inLine makes lockers wait in a line, with one place each. The first may give up. In some runs the
-// waiting list expires meanwhile. Then the lockers enter it again with their old places.
+// waiting list expires meanwhile. Then the lockers enter it again with their old places. Some holders
+// let the key expire, or keep it for a MinHold.
 func (f *finale) inLine() {
 	cast := f.agreeing()
 	if len(cast) < 2 {
 		return
 	}
 	s := f.scene("line")
+	f.check.watches(s.hands)
+	s.expiring = max(time.Second, 4*f.plan.timeout()) // a round still has the whole node timeout
 	s.hands.usual = f.usual()
 	first := s.hold(cast[0])
 	var cancels []func()
 	for _, l := range cast[1:] {
 		s.hands.arrives(l.id)
 		hold := 8*f.way + time.Millisecond // a locker that was woken in vain is in the list again by then
-		cancels = append(cancels, s.waits(l, 1, hold, false))
+		end := choose(f.rng, releasing, releasing, releasing, releasing, forgetting, reserving)
+		if !f.keepsTurn(s.ttlFor(end)) {
+			end = releasing
+		}
+		cancels = append(cancels, s.waits(l, 1, hold, end))
 		time.Sleep(6*f.way + f.searching() + time.Millisecond)
 	}
 	time.Sleep(f.lineUp())
@@ -177,11 +184,21 @@ func (f *finale) inLine() {
 	}
 	if chance(f.rng, 0.3) {
 		cancels[0]()
-		s.hands.leaves(cast[1].id)
 		time.Sleep((4 + f.asking()) * f.way) // its last attempt may still be under way
+		s.hands.leaves(cast[1].id)
 	}
 	s.pass(first)
 	s.finish()
+}
+
+// keepsTurn reports whether the first waiter gets a key that expires within the gate's promise, which is never
+// extended. Afterwards the next one may take it. The key may expire at the gate first:
+//
+//	2 skews     the clocks of the nodes differ, and the waiter's pauses double meanwhile
+//	3 attempts  one is refused by the other nodes, a pause is as long, and the next one reaches the gate
+func (f *finale) keepsTurn(ttl time.Duration) bool {
+	skew := ttl * time.Duration(slices.Max(f.plan.rates)-slices.Min(f.plan.rates)) / 1_000_000
+	return 2*skew+3*f.usual() < promise*99/100
 }
 
 // inACrowd makes several callers of each locker wait, some of them twice. One may forget its lock.
@@ -195,7 +212,11 @@ func (f *finale) inACrowd() {
 	for _, l := range f.cast {
 		for range 1 + f.rng.IntN(3) {
 			hold := between(f.rng, time.Millisecond, 10*time.Millisecond)
-			s.waits(l, 1+f.rng.IntN(2), hold, s.asked == forgetful)
+			end := releasing
+			if s.asked == forgetful {
+				end = forgetting
+			}
+			s.waits(l, 1+f.rng.IntN(2), hold, end)
 			time.Sleep(time.Duration(1 + f.rng.Int64N(int64(4*f.way))))
 		}
 	}
@@ -216,7 +237,7 @@ func (f *finale) onManyKeys() {
 	for i := range (24 + f.rng.IntN(13)) / f.plan.permits {
 		s := f.scene(fmt.Sprintf("many%d", i))
 		scenes, firsts = append(scenes, s), append(firsts, s.hold(cast[i%len(cast)]))
-		s.waits(cast[(i+1)%len(cast)], 1, time.Millisecond, false)
+		s.waits(cast[(i+1)%len(cast)], 1, time.Millisecond, releasing)
 		time.Sleep(f.way) // its next call must not fall on the same instant
 	}
 	time.Sleep(f.lineUp() + min(f.ttl, listLife*2/3))
@@ -240,10 +261,10 @@ func (f *finale) exit() (dead *locker) {
 	var last []func()
 	for _, s := range scenes {
 		firsts = append(firsts, s.hold(f.cast[0]))
-		last = append(last, s.waits(dead, 1, time.Millisecond, false))
+		last = append(last, s.waits(dead, 1, time.Millisecond, releasing))
 		time.Sleep(6 * f.way)
 		for _, l := range f.cast[2:] {
-			s.waits(l, 1, time.Millisecond, false)
+			s.waits(l, 1, time.Millisecond, releasing)
 			time.Sleep(f.way)
 		}
 	}

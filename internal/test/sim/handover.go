@@ -19,10 +19,11 @@ type handOvers struct {
 	woken   bool      // it was released, so a waiter was woken
 	took    []time.Duration
 	waiting []int // clients in the order in which they came; nil: not judged
+	gone    []int // clients that have given up
 }
 
-// plays makes h check its key from now on.
-func (c *checker) plays(h *handOvers) {
+// watches makes h check the wake-ups for its key from now on. No client may wait for it twice.
+func (c *checker) watches(h *handOvers) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hands[words.ListName(h.key)] = h
@@ -47,26 +48,24 @@ func (h *handOvers) leaves(client int) {
 	h.check.mu.Lock()
 	defer h.check.mu.Unlock()
 	h.waiting = slices.DeleteFunc(h.waiting, func(c int) bool { return c == client })
+	h.gone = append(h.gone, client)
 }
 
-// wakes checks that a wake-up goes to the first in line. Grants need not be in order, because
-// another waiter's back-off may end while the key is free. check.mu is held.
-func (h *handOvers) wakes(n *node, m wakeUp) {
-	switch place := slices.Index(h.waiting, m.client); {
-	case len(h.waiting) == 0 || place == 0:
-	case place > 0:
-		h.check.violate(InOrder, "%s woke client %d for %q, but client %d had come before",
-			n.name, m.client, h.key, h.waiting[0])
-	default:
-		h.check.violate(InOrder, "%s woke client %d for %q, which waits no more, in place of client %d",
-			n.name, m.client, h.key, h.waiting[0])
+// wakes checks that no turn goes to a client that has given up, or is releasing the key. Such a client would
+// pass it on, so the grants do not show this. check.mu is held.
+func (h *handOvers) wakes(e execution, m wakeUp) {
+	if slices.Contains(h.gone, m.client) || e.apart && e.client == m.client {
+		h.check.violate(WaitersLeave, "%s woke client %d for %q, which waits no more", e.node.name, m.client, h.key)
 	}
 }
 
-// takes notes a grant.
+// takes checks a grant.
 func (h *handOvers) takes(o *operation, client int) {
 	h.check.mu.Lock()
 	defer h.check.mu.Unlock()
+	if slices.Index(h.waiting, client) > 0 {
+		h.check.violate(InOrder, "%s got %q, but client %d had come before", o.name, h.key, h.waiting[0])
+	}
 	h.waiting = slices.DeleteFunc(h.waiting, func(c int) bool { return c == client })
 	took := time.Since(h.free)
 	if took > h.limit {

@@ -260,6 +260,6 @@ func newWire(p plan, log *eventLog, client, node int, distance time.Duration) *w
 		}
 		return l
 	}
-	number := (client*maxNodes + node) * 2
+	number := (client%maxLockers*maxNodes + node) * 2 // a µs has no slots for more lockers, so a crowd shares them
 	return &wire{up: make(">", number), down: make("<", number+1)}
 }

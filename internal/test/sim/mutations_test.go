@@ -27,9 +27,9 @@ func (m mutation) inGo() mutation {
 	if m.file != "scripts.lua" {
 		return m
 	}
-	const cut = "strings.Cut("
+	const first = "var body strings.Builder" // it stays, for a second mutation of the same control
 	return mutation{
-		"internal/wire/scripts.go", cut + "source", fmt.Sprintf(cut+"strings.Replace(source, %q, %q, 1)", m.old, m.new),
+		"internal/wire/scripts.go", first, fmt.Sprintf("source = strings.Replace(source, %q, %q, 1)\n%s", m.old, m.new, first),
 	}
 }
 

@@ -2,7 +2,7 @@ package sim
 
 // permitControls break the rules for keys with several permits.
 var permitControls = []control{
-	{name: "each node chooses a permit for itself", rule: AtMostN, from: 319, mutations: []mutation{{
+	{name: "each node chooses a permit for itself", rule: AtMostN, from: 355, mutations: []mutation{{
 		"internal/lease/acquire.go",
 		"	width := a.gate.listing.Width\n",
 		"	width, all := a.gate.listing.Width, l.keys\n",
@@ -13,18 +13,22 @@ var permitControls = []control{
 			"a.gate.proposal, l.table.cfg.FenceLife, wire.Listing{Name: a.gate.listing.Name, Width: width})",
 	}}},
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
-		"permit.go",
-		"rand.Perm(q.permits)",
-		"rand.Perm(q.permits + 1)",
+		"search.go",
+		"withFirst(rand.Perm(q.permits)",
+		"withFirst(rand.Perm(q.permits+1)",
 	}}},
 	{name: "the gate overlooks a permit", rule: FreeIsGranted, mutations: []mutation{{
-		"permit.go",
-		"rand.Perm(q.permits)",
-		"rand.Perm(q.permits)[1:]",
+		"search.go",
+		"withFirst(rand.Perm(q.permits)",
+		"withFirst(rand.Perm(q.permits)[1:]",
+	}, {
+		"search.go", // or the survey would find it
+		"DeleteFunc(rand.Perm(q.permits)",
+		"DeleteFunc(rand.Perm(q.permits)[1:]",
 	}}},
 	{name: "promise without expiry", rule: WaitersLeave, mutations: []mutation{{
 		"scripts.lua",
-		", 'PX', '250')",
-		")",
+		"first[1], 'PX', promiseLife)",
+		"first[1])",
 	}}},
 }

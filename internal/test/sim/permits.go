@@ -10,7 +10,7 @@ import (
 	words "github.com/redlock-go/redlock/internal/wire"
 )
 
-// promise is how long a gate keeps a released permit for the waiter that it has woken.
+// promise is how long a gate keeps a free key for the waiter that it has woken.
 const promise = 250 * time.Millisecond
 
 // share gives the keys of some runs several permits, and more actors than permits.
@@ -23,21 +23,23 @@ func (p *plan) share(rng *rand.Rand) {
 	p.actors, p.operations = actors, max(2, p.operations*p.actors/actors)
 }
 
-// choosing is how much longer an attempt may take that has a choice of permits. Each node may be
-// asked as a gate, and each permit may cost a round at the gate and one at the other nodes.
-func (p plan) choosing(permits int, round time.Duration) time.Duration {
+// choosing is how much longer a single attempt may take that has a choice of permits. Its search begins
+// steps for three node timeouts, and the last one is a round at the gate and one at the other nodes: five
+// instead of one, for any number of permits. Acquire needs no such allowance, since its searches end with
+// the time that it has for a tie.
+func choosing(permits int, round time.Duration) time.Duration {
 	if permits == 1 {
 		return 0
 	}
-	return time.Duration(len(p.rates)+2*permits) * round
+	return 4 * round
 }
 
-// searching is how much longer a refusal takes with permits: a quorum is asked node by node.
+// searching is how much longer a refusal takes with permits: one survey of all nodes follows it.
 func (f *finale) searching() time.Duration {
-	if f.plan.permits == 1 {
+	if f.plan.permits == 1 || f.plan.nodes == 1 {
 		return 0
 	}
-	return time.Duration(f.check.quorum-1) * (2 + f.asking()/2) * f.way
+	return (2 + f.asking()/2) * f.way
 }
 
 // lockKeys returns the names of all permits that actors may hold.

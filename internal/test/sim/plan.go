@@ -10,7 +10,7 @@ import (
 
 const (
 	maxNodes   = 6 // with the spare one
-	maxLockers = 5
+	maxLockers = 5 // except in a crowd
 
 	// maxRate is the largest difference between the clocks of a node and a locker, in parts per
 	// million. The drift allowance of 1 % covers it.
@@ -47,14 +47,15 @@ type plan struct {
 	lazy        int           // the timeout of clients that ignore ctx, in node timeouts; 0: they are tuned
 	backoffBase time.Duration // with backoffMax; 0 for the defaults
 	backoffMax  time.Duration
-	rates       []int         // of the nodes' clocks, in ppm
-	lags        []int         // of the lockers' clocks, 0 or below
-	young       bool          // the nodes have only just been started
-	strict      bool          // GuardStrict instead of GuardAuto
-	unlimited   bool          // no WithMaxTTL, so that a MinHold can outlast the guard window
-	modern      bool          // the nodes tell server_time_usec, as from Redis 7 on
-	staged      bool          // the plan of an episode
-	reach       time.Duration // how far a locker may be from the nodes; 0: all are near
+	rates       []int           // of the nodes' clocks, in ppm
+	lags        []int           // of the lockers' clocks, 0 or below
+	young       bool            // the nodes have only just been started
+	strict      bool            // GuardStrict instead of GuardAuto
+	unlimited   bool            // no WithMaxTTL, so that a MinHold can outlast the guard window
+	modern      bool            // the nodes tell server_time_usec, as from Redis 7 on
+	staged      bool            // the plan of an episode
+	reach       time.Duration   // how far a locker may be from the nodes; 0: all are near
+	distances   []time.Duration // by locker, one way; nil: drawn up to reach
 	delay       time.Duration
 	delaySpread time.Duration
 	jitter      time.Duration

@@ -1,6 +1,11 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+	"strings"
+
+	words "github.com/redlock-go/redlock/internal/wire"
+)
 
 // miniredis would publish messages in random order, with a goroutine for each subscriber. So we
 // publish them here.
@@ -29,6 +34,7 @@ func (s *session) unsubscribe() {
 type wakeUp struct {
 	client int
 	list   string // that the client was taken from
+	second bool   // it is only told to try when the promise to the first waiter ends
 }
 
 // publish is PUBLISH. A client that went away silently still counts as a subscriber.
@@ -38,7 +44,7 @@ func (n *node) publish(channel, text string) (subscribers int) {
 		s.mu.Lock()
 		s.flush()
 		s.mu.Unlock()
-		n.published = append(n.published, wakeUp{s.conn.client, n.popped})
+		n.published = append(n.published, wakeUp{s.conn.client, n.popped, strings.HasSuffix(text, words.ListSuffix)})
 	}
 	return len(n.subscribers[channel])
 }

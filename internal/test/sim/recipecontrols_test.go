@@ -12,12 +12,12 @@ var recipeControls = []control{
 		"cmp.Or(lost, k.lease.LossAtRelease())",
 		"cmp.Or(lost)",
 	}}},
-	{name: "a refusal after Until is a loss", rule: ResultIsTrue, from: 64, mutations: []mutation{{
+	{name: "a refusal after Until is a loss", rule: ResultIsTrue, from: 89, mutations: []mutation{{
 		"internal/lease/release.go",
 		"return l.until.Over(now) || ",
 		"return ",
 	}}},
-	{name: "an unconfirmed release is a loss", rule: ResultIsTrue, from: 23, mutations: []mutation{{
+	{name: "an unconfirmed release is a loss", rule: ResultIsTrue, from: 30, mutations: []mutation{{
 		"internal/lease/release.go",
 		"case errors.Is(err, ErrLost):",
 		"case err != nil:",
@@ -47,7 +47,7 @@ var recipeControls = []control{
 		"return min(left, max(n.opens",
 		"return min(max(left, r.MinHold-age), max(r.MinHold-age, n.opens",
 	}}},
-	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", from: 96, mutations: []mutation{{
+	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", from: 394, mutations: []mutation{{
 		"internal/lease/minhold.go",
 		"h := &healing{",
 		"return\n	h := &healing{",
@@ -58,7 +58,7 @@ var recipeControls = []control{
 	}}},
 	{name: "a leader stays on a bare quorum", rule: LeaderStays, episode: "leaders", mutations: []mutation{{
 		"internal/lease/heal.go",
-		"(&healing{lease: l, node: i}).submit()",
+		"(&healing{lease: l, node: i, retryIn: firstHealRetry}).submit()",
 		"",
 	}}},
 	{name: "a leader gets no notice of MaxHold", rule: OneLeader, episode: "leaders", mutations: []mutation{{

@@ -12,7 +12,7 @@ type scripts map[string]script
 
 type script struct {
 	luascript.Script
-	deletes bool // it deletes locks, and wakes their waiters
+	deletes bool // it deletes locks
 	sets    bool // it sets locks or their TTLs
 	enters  bool // it enters waiting lists
 }
@@ -25,7 +25,8 @@ func (n *node) load(text string) words.Value {
 	}
 	calls := func(command string) bool { return strings.Contains(text, "'"+command+"'") }
 	sha := words.ScriptOf(text).SHA
-	n.scripts[sha] = script{compiled, calls("PUBLISH"), calls("PEXPIRE"), calls("ZADD")}
+	deletes := calls("DEL") // release also sets promises, and puts waiters back into their list
+	n.scripts[sha] = script{compiled, deletes, !deletes && calls("SET"), !deletes && calls("ZADD")}
 	return valueOf(sha)
 }
 

@@ -45,6 +45,9 @@ func newWorld(p plan, s Settings, log *eventLog) *world {
 		if p.reach > 0 && chance(rng, 0.4) {
 			distance = between(rng, 100*time.Microsecond, p.reach)
 		}
+		if p.distances != nil {
+			distance = p.distances[c]
+		}
 		for i := range wires {
 			wires[i] = newWire(p, log, c, i, distance)
 		}
@@ -58,6 +61,9 @@ func newWorld(p plan, s Settings, log *eventLog) *world {
 	return w
 }
 
+// mostLogged is the largest choice of permits of which the log also shows those that stay as they are.
+const mostLogged = 10
+
 // executed is called for each command that a node runs.
 func (w *world) executed(e execution) {
 	w.check.executed(e)
@@ -68,16 +74,24 @@ func (w *world) executed(e execution) {
 		w.log.add(e.node.name, "%s from client %d", e.args[0], e.client)
 	}
 	for _, m := range e.wakes {
-		w.log.add(e.node.name, "wakes client %d from %s", m.client, m.list)
+		if m.second {
+			w.log.add(e.node.name, "tells client %d that it is second in %s", m.client, m.list)
+		} else {
+			w.log.add(e.node.name, "wakes client %d from %s", m.client, m.list)
+		}
 	}
 	for i, key := range e.keys {
+		if !e.apart && len(e.keys) > mostLogged && i > 0 && e.before[i] == e.after[i] {
+			continue
+		}
 		token := w.check.alias(e.tokens[i])
 		before, after := w.check.alias(e.before[i]), w.check.alias(e.after[i])
 		reply := e.reply
 		if list := reply.List; len(list) > 0 && e.apart && len(e.keys) > 1 {
 			reply = list[i]
-		} else if len(list) == 5 { // a refusal names the other token, which is random
-			reply.List = append(slices.Clone(list[:4]), valueOf(w.check.alias(list[4].Text)))
+		} else if !e.apart && len(list) == 7 { // a refusal names the other token, which is random
+			reply.List = slices.Clone(list)
+			reply.List[3] = valueOf(w.check.alias(list[3].Text))
 		}
 		w.log.add(e.node.name, "%s %s %s: %v; %s → %s", e.args[0], key, token, reply, before, after)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // MaxHolders is the library's limit for Permits.
-const MaxHolders = 1000
+const MaxHolders = 1024
 
 // Holders is the value of --holders, or 0 without the flag.
 type Holders int
@@ -17,7 +17,7 @@ type Holders int
 // Register adds the flag to a command.
 func (h *Holders) Register(c *cobra.Command) {
 	c.Flags().IntVar((*int)(h), "holders", 0, "let up to `n` clients hold the key at a time, each with its own "+
-		"number from 0 to n-1 in REDLOCK_PERMIT")
+		"number from 0 to n-1 in REDLOCK_PERMIT; n is at most 1,024")
 }
 
 // Check refuses a number out of range.

@@ -22,6 +22,8 @@ import (
 
 const ttl = time.Hour // no lock expires during a test
 
+var options []redlock.AcquireOption // of every acquire
+
 func main() {
 	ctx := context.Background()
 	backoff, err := time.ParseDuration(os.Args[1])
@@ -41,9 +43,9 @@ func main() {
 	for requests := bufio.NewScanner(os.Stdin); requests.Scan(); {
 		switch words := strings.Fields(requests.Text()); words[0] {
 		case "try":
-			lock, err = locker.TryAcquire(ctx, words[1], ttl)
+			lock, err = locker.TryAcquire(ctx, words[1], ttl, options...)
 		case "acquire":
-			lock, err = locker.Acquire(ctx, words[1], ttl, redlock.Wait(ttl))
+			lock, err = locker.Acquire(ctx, words[1], ttl, append(options, redlock.Wait(ttl))...)
 		case "resume":
 			lock, err = locker.Resume(ctx, words[1], words[2], ttl)
 		case "release":

@@ -13,14 +13,16 @@ func Float64() float64 { return Float64For("") }
 
 // Float64For returns a number in [0, 1) for the current instant and a name. So waiters that draw at
 // the same instant get different numbers.
-func Float64For(name string) float64 {
+func Float64For(name string) float64 { return float64(draw(name)>>11) / (1 << 53) }
+
+// PermFor returns an order of 0 … n−1 for the current instant and a name.
+func PermFor(name string, n int) []int { return rand.New(rand.NewPCG(draw(name), 0)).Perm(n) }
+
+func draw(name string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(name))
-	return float64(mix(h.Sum64()^mix(uint64(time.Now().UnixNano())))>>11) / (1 << 53)
+	return mix(h.Sum64() ^ mix(uint64(time.Now().UnixNano())))
 }
-
-// Perm returns an order of 0 … n−1 for the current instant.
-func Perm(n int) []int { return rand.New(rand.NewPCG(mix(uint64(time.Now().UnixNano())), 0)).Perm(n) }
 
 // Yield replaces runtime.Gosched. It sleeps for some ns, so that all other goroutines finish their
 // work of this instant. Then the workers of the nodes go on one after the other.

@@ -1,0 +1,129 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Verify ends those of the leases with these tokens whose permit of a stored key is gone from a quorum. It works
+// in the background, and leaves a lease alone if too few nodes answer.
+func (t *Table) Verify(key string, tokens []string) {
+	t.spawn(func() {
+		var leases []*Lease
+		var keys []string
+		t.mu.Lock()
+		for _, token := range tokens {
+			if l := t.leases[token]; l != nil {
+				leases = append(leases, l)
+				keys = append(keys, wire.PermitName(key, l.Permit()))
+			}
+		}
+		t.mu.Unlock()
+		for _, i := range t.doubtful(leases, keys) {
+			if !leases[i].verify(keys[i], 0) {
+				return
+			}
+		}
+	})
+}
+
+// doubtful returns the indexes of the leases whose key a survey does not find on a quorum.
+func (t *Table) doubtful(leases []*Lease, keys []string) (indexes []int) {
+	if len(leases) == 0 {
+		return nil
+	}
+	_, _ = t.nodes.Survey(t.nodes.Context(), keys, t.nodes.Timeout(), func(v *nodeset.Survey) bool {
+		indexes = indexes[:0]
+		for i, l := range leases {
+			if v.Count(i, wire.HolderOf(l.Token())) < t.nodes.Quorum {
+				indexes = append(indexes, i)
+			}
+		}
+		return len(indexes) == 0
+	})
+	return indexes
+}
+
+// verify asks the nodes how long they really keep these leases, until a quorum has told it. Simply taking lost
+// off each lease would let an EXPIRE by hand on one key end all the others.
+func (t *Table) verify(leases []*Lease, lost time.Duration) {
+	for ; len(leases) > 0 && !t.nodes.IsClosed(); lost = 0 {
+		var group errgroup.Group
+		group.SetLimit(64)
+		for i, l := range leases {
+			group.Go(func() error {
+				if l.verify(l.storedKey(0), lost) {
+					leases[i] = nil
+				}
+				return nil
+			})
+		}
+		_ = group.Wait()
+		leases = slices.DeleteFunc(leases, func(l *Lease) bool { return l == nil })
+		if len(leases) > 0 {
+			t.sleep(watchPeriod / 2)
+		}
+	}
+}
+
+// verify moves until back to what a quorum promises for one of the keys. It returns false if too few nodes answered.
+func (l *Lease) verify(key string, lost time.Duration) (done bool) {
+	l.mu.Lock()
+	start, believed, ended := l.nodes.Now(), l.until, l.stage != held
+	l.mu.Unlock()
+	if ended {
+		return true
+	}
+	readings, err := l.nodes.Inspect(l.nodes.Context(), []string{key}, l.nodes.Timeout(), nil)
+	if err != nil { // closed
+		return true
+	}
+	until := start.Add(l.keptFor(readings[0].ByNode, start, believed.Left(start), lost))
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now, renewed := l.nodes.Now(), l.until != believed // a renewal knows better
+	if l.stage == held && !renewed && !believed.Over(until) {
+		l.until = until
+		l.renewal.next, l.renewal.final = now, false
+		l.setTimer(now)
+		if until.Over(now) {
+			l.lose("a quorum no longer holds its token")
+		}
+	}
+	return readings[0].Answered() >= l.nodes.Quorum
+}
+
+// keptFor returns for how much of the believed validity a quorum keeps the token, counted from start. A node
+// that cannot tell is taken to keep it for lost less.
+func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, lost time.Duration) time.Duration {
+	drift := l.table.cfg.Drift
+	enough := drift.TTLFor(valid) - drift.Constant() - l.nodes.Now().Since(start)
+	promises := make([]time.Duration, len(readings))
+	for i, r := range readings {
+		switch {
+		case r.Token == l.Token() && (r.Left < 0 || r.Left >= enough):
+			promises[i] = valid
+		case r.Err != nil || l.mayBeRestored(i, start):
+			promises[i] = valid - lost
+		case r.Token == l.Token():
+			promises[i] = r.Left - drift.Allowance(r.Left)
+		}
+	}
+	slices.Sort(promises)
+	return promises[len(promises)-l.nodes.Quorum]
+}
+
+// mayBeRestored reports whether a question to node i, sent at start, may have come before a restore.
+func (l *Lease) mayBeRestored(i int, start clock.Instant) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.forgot(i) || l.nodes.Guard.StartedSince(i, start.Add(-guard.Grace))
+}

@@ -1,0 +1,96 @@
+package nodeset
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Survey is who holds each of many keys on each node.
+type Survey struct {
+	Holders [][]wire.Holder // by node and key; nil for a node that has not told
+	Errs    []error         // by node: why it has not told; nil if it has, or if it was not waited for
+}
+
+// IsPending reports whether node i has neither told nor failed.
+func (v *Survey) IsPending(i int) bool { return v.Holders[i] == nil && v.Errs[i] == nil }
+
+// Count returns on how many nodes key k has this holder.
+func (v *Survey) Count(k int, holder wire.Holder) (n int) {
+	for _, holders := range v.Holders {
+		if holders != nil && holders[k] == holder {
+			n++
+		}
+	}
+	return n
+}
+
+// Survey asks all nodes who holds the keys, with one command each. It waits for them until the timeout, or until
+// enough says after an answer that it can stop. The error is that of ctx, or ErrClosed.
+func (s *Set) Survey(
+	ctx context.Context, keys []string, timeout time.Duration, enough func(*Survey) bool,
+) (*Survey, error) {
+	type answer struct {
+		holders []wire.Holder
+		err     error
+	}
+	v := &Survey{Holders: make([][]wire.Holder, len(s.nodes)), Errs: make([]error, len(s.nodes))}
+	stopped := false
+	q := questions[answer]{
+		commands: [][]any{wire.SurveyArgs(s.cfg.Scripts.Survey, keys)}, timeout: timeout, endsWithShutdown: true,
+		read: func(reply wire.Value, err error) (a answer) {
+			if err != nil {
+				return answer{err: err}
+			}
+			a.holders, a.err = wire.ReadSurvey(reply, len(keys))
+			return a
+		},
+		record: func(_, node int, a answer) bool {
+			v.Holders[node], v.Errs[node] = a.holders, a.err
+			stopped = enough(v)
+			return stopped
+		},
+	}
+	if err := q.ask(ctx, s); err != nil {
+		return nil, err
+	}
+	for i := range s.nodes {
+		if !stopped && v.IsPending(i) {
+			v.Errs[i] = TimeoutError(timeout)
+		}
+	}
+	return v, nil
+}
+
+// AreHeld reports whether each key is seen to have one token on a quorum within the timeout.
+func (s *Set) AreHeld(ctx context.Context, keys []string, timeout time.Duration) (held bool) {
+	_, _ = s.Survey(ctx, keys, timeout, func(v *Survey) bool {
+		fewest := len(s.nodes) // of the nodes that agree on a key's token
+		for k := range keys {
+			fewest = min(fewest, v.agreeing(k))
+		}
+		held = fewest >= s.Quorum
+		return held || fewest+v.pending() < s.Quorum
+	})
+	return held
+}
+
+// agreeing returns how many nodes have the most common token of key k.
+func (v *Survey) agreeing(k int) (most int) {
+	for _, holders := range v.Holders {
+		if holders != nil && holders[k] != wire.Free {
+			most = max(most, v.Count(k, holders[k]))
+		}
+	}
+	return most
+}
+
+func (v *Survey) pending() (n int) {
+	for i := range v.Holders {
+		if v.IsPending(i) {
+			n++
+		}
+	}
+	return n
+}

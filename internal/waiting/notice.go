@@ -1,0 +1,119 @@
+package waiting
+
+import (
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// NoPermit stands for no particular permit.
+const NoPermit = -1
+
+// Notice tells the caller at a place to try again. The zero Notice is none.
+type Notice struct {
+	Due    clock.Instant
+	Permit int           // that is worth asking for first, or NoPermit
+	Turn   bool          // the gate has promised the permit to this place …
+	Yields clock.Instant // … or to another waiter until then; zero for neither
+}
+
+// IsZero reports whether there is no Notice.
+func (n Notice) IsZero() bool { return n == Notice{} }
+
+// HasYielded reports whether the caller has waited out another waiter's promise.
+func (n Notice) HasYielded(now clock.Instant) bool {
+	return n.Yields != clock.Instant{} && n.Yields.Over(now)
+}
+
+// Wake takes a message from a gate. If no caller can use the turn that it gives, the next waiter gets it.
+func (s *Lines) Wake(gate int, message string) {
+	w := wire.ReadWakeUp(s.cfg.Channel, message)
+	key, permit := wire.SplitPermit(w.Key)
+	if w.Key == "" {
+		permit = NoPermit
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.byEntry[w.Entry]
+	if ln := s.byKey[lineID{key, 1}]; ln != nil && w.Entry == s.cfg.Channel {
+		p = ln.places[0]
+	}
+	switch now := s.cfg.Now(); {
+	case p != nil && p.token != "" && p.permit == permit: // the gate lacks the token of our own lock
+	case p == nil || !p.taken || p.token != "" || !w.Second && p.notice.Turn && p.notice.Permit != permit:
+		if permit != NoPermit {
+			s.cfg.Leave(w.Key, w.Entry, gate)
+		}
+	case w.Second:
+		// It does not yield: it is first in the list by then, unless the waiter before it is awake and back there.
+		p.post(Notice{Due: now.Add(wire.PromiseLife + expiryGrain), Permit: permit})
+	default:
+		p.permit = max(0, permit)
+		p.listed, p.expected, p.missed = false, false, clock.Instant{}
+		p.post(Notice{Due: now, Permit: permit, Turn: true})
+	}
+}
+
+// WakeAll tells the callers that poll a node to try again, because wake-ups and entries may have been lost there.
+func (s *Lines) WakeAll(gate int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.cfg.Now()
+	for _, ln := range s.byKey {
+		for _, p := range ln.places {
+			if p.gate != gate || p.token != "" {
+				continue
+			}
+			ln.reenter = now
+			if !p.follows {
+				p.post(Notice{Due: now, Permit: NoPermit})
+			}
+		}
+	}
+}
+
+// Yield tells the caller to try again when another waiter's promise of a permit ends, after left.
+func (p *Place) Yield(permit int, left time.Duration) {
+	p.lines.mu.Lock()
+	defer p.lines.mu.Unlock()
+	p.yield(permit, p.lines.cfg.Now().Add(left))
+}
+
+func (p *Place) yield(permit int, until clock.Instant) {
+	p.post(Notice{Due: until.Add(expiryGrain), Permit: permit, Yields: until})
+}
+
+// post gives the place a Notice. Of two it keeps a turn, or else the one that is due first. Lines.mu is held.
+func (p *Place) post(n Notice) {
+	if p.notice.IsZero() || n.Turn || !p.notice.Turn && n.Due.Over(p.notice.Due) {
+		p.notice = n
+	}
+	select {
+	case p.Signal <- struct{}{}:
+	default:
+	}
+}
+
+// Notice returns the pending Notice, if any.
+func (p *Place) Notice() Notice {
+	p.lines.mu.Lock()
+	defer p.lines.mu.Unlock()
+	return p.notice
+}
+
+// TakeNotice begins an attempt. It returns the pending Notice, due or not, since the attempt answers it.
+func (p *Place) TakeNotice() Notice {
+	p.lines.mu.Lock()
+	defer p.lines.mu.Unlock()
+	n := p.notice
+	p.notice, p.follows = Notice{}, false
+	select {
+	case <-p.Signal:
+	default:
+	}
+	if n.IsZero() {
+		n.Permit = NoPermit
+	}
+	return n
+}

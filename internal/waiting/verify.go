@@ -1,0 +1,58 @@
+package waiting
+
+import "time"
+
+// A queued caller asks no node while locks of this process have all places. But the key of such a lock may have
+// been deleted, and a lock that is not renewed would keep its place until its validity ends. So these locks are
+// verified soon after a caller has queued, and then more and more rarely.
+
+const (
+	verifyDelayMin = 250 * time.Millisecond // also the age at which a lock is first verified
+	verifyDelayMax = 4 * time.Second
+)
+
+// verifySoon follows the arrival of a caller in the queue. Lines.mu is held.
+func (ln *line) verifySoon() {
+	ln.verifyDelay = verifyDelayMin
+	delay := max(0, verifyDelayMin-ln.lines.cfg.Now().Since(ln.verified))
+	if ln.verifier == nil {
+		ln.verifier = time.AfterFunc(delay, ln.verify)
+	} else {
+		ln.verifier.Reset(delay)
+	}
+}
+
+// stopVerifying stops the timer once the queue is empty. Lines.mu is held.
+func (ln *line) stopVerifying() {
+	if ln.verifier != nil && len(ln.queue) == 0 {
+		ln.verifier.Stop()
+	}
+}
+
+func (ln *line) verify() {
+	if tokens := ln.takeUnverified(); len(tokens) > 0 {
+		ln.lines.cfg.Verify(ln.Key, tokens)
+	}
+}
+
+// takeUnverified returns the tokens of the locks to verify now, and sets the timer again.
+func (ln *line) takeUnverified() (tokens []string) {
+	ln.lines.mu.Lock()
+	defer ln.lines.mu.Unlock()
+	if len(ln.queue) == 0 {
+		return nil
+	}
+	now := ln.lines.cfg.Now()
+	for _, p := range ln.places {
+		if p.token != "" && now.Since(p.granted) >= verifyDelayMin {
+			tokens = append(tokens, p.token)
+		}
+	}
+	ln.verified = now
+	ln.verifyDelay = min(2*ln.verifyDelay, verifyDelayMax)
+	if len(tokens) == 0 {
+		ln.verifyDelay = verifyDelayMin
+	}
+	ln.verifier.Reset(ln.verifyDelay)
+	return tokens
+}

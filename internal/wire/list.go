@@ -1,0 +1,79 @@
+package wire
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The section "turns" of scripts.lua describes waiting lists and promises, and has these times too.
+const (
+	// ListLife is how long a waiting list lives, so a crashed waiter stays in it no longer than this.
+	ListLife = 30 * time.Second
+
+	// PromiseLife is how long a gate keeps a free key for the waiter whose turn it is.
+	PromiseLife = 250 * time.Millisecond
+)
+
+// Promised is the Holder of a free key that the gate keeps for another waiter. It has the shape of a token.
+const Promised = "redlock/promised-to-the-waiter"
+
+// PromiseName returns the key under which a gate promises permit i of a key to a waiter.
+func PromiseName(key string, i int) string {
+	return beside(key, PermitInfix+strconv.Itoa(i)+ListSuffix)
+}
+
+// Entry returns the name in a waiting list of a caller that is woken on channel, and takes any of so many
+// permits. A process may have several callers in the list for permits, which differ by id. For a plain lock the
+// entry is the channel alone, because the first released version can wake no other.
+func Entry(channel string, permits int, id uint64) string {
+	if permits == 1 {
+		return channel
+	}
+	return fmt.Sprintf("%s %d %d+", channel, permits, id)
+}
+
+// Waiter is a member of a waiting list.
+type Waiter struct {
+	Entry string
+	Since int64 // when it first entered, in µs by the gate's clock; 0: now
+}
+
+// Claim is the right of a caller to a free key at its gate.
+type Claim string
+
+const (
+	InTurn  Claim = ""        // none while the key is promised to another waiter, or an earlier one is listed
+	Yielded Claim = "yielded" // it has waited out a promise, so it goes before the list
+	Now     Claim = "now"     // it ignores turns, because it asks the other nodes at the same time or does not wait
+)
+
+// Listing is what an acquire asks of a gate. The keys of the acquire are then a choice of permits.
+type Listing struct {
+	Name   string   // of the waiting list
+	Caller Waiter   // without an Entry if it does not wait
+	Polls  bool     // the caller cannot hear wake-ups
+	Claim  Claim    // to the first of the permits
+	Width  int      // keys in each permit
+	Index  int      // of the list's key among them
+	Time   int64    // of day in µs, which orders the list if the gate does not tell its own
+	Others []Waiter // of the same process, which enter the list too
+}
+
+// WakeUp is a message from a gate to a waiter.
+type WakeUp struct {
+	Entry  string
+	Key    string // the name of the permit that is free; "" if an older version has not told it
+	Second bool   // the key is promised to the waiter before this one
+}
+
+// ReadWakeUp reads a message that has arrived on channel.
+func ReadWakeUp(channel, message string) WakeUp {
+	message, second := strings.CutSuffix(message, ListSuffix)
+	if !strings.HasPrefix(message, channel+" ") {
+		return WakeUp{Entry: channel, Key: message, Second: second}
+	}
+	entry, key, _ := strings.Cut(message, "+")
+	return WakeUp{Entry: entry + "+", Key: key, Second: second}
+}
