@@ -1,0 +1,119 @@
+package promises
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+func TestWaitersTakeTurnsAcrossVersions(t *testing.T) {
+	forEach(t, released(t), func(t *testing.T, old version) { takeTurns(t, old, 1) })
+}
+
+func TestWaitersForPermitsTakeTurnsAcrossVersions(t *testing.T) {
+	forEach(t, withPermits(t), func(t *testing.T, old version) { takeTurns(t, old, 2) })
+}
+
+// takeTurns passes a lock from its holder through a list of three waiters that do not poll. The holder and the first
+// two waiters have either version, in every combination. The last shows that the second has kept its place.
+func takeTurns(t *testing.T, old version, permits int) {
+	servers := redistest.SkewableForTest(t, 3)
+	n := connect(t, servers)
+	programs := make(map[version]string)
+	for _, v := range []version{old, current} {
+		programs[v] = v.peerProgram(t, permits)
+	}
+	for mix := range 8 {
+		versions := []version{current, current, current, current}
+		for i := range 3 {
+			if mix>>i&1 == 1 {
+				versions[i] = old
+			}
+		}
+		t.Run(fmt.Sprintf("%s releases to %s and %s", versions[0], versions[1], versions[2]), func(t *testing.T) {
+			key := fmt.Sprint("key", mix)
+			var queue []*peer
+			for _, v := range versions {
+				queue = append(queue, n.start(t, v, programs[v], notPolling))
+			}
+			queue[0].do("try", key)
+			if permits == 2 { // the other permit stays where it is
+				n.start(t, current, programs[current], notPolling).do("try", key)
+				n.awaitAll(t, "{"+key+"}:redlock-permit-1")
+			}
+			n.awaitAll(t, key)
+			for i, p := range queue[1:] {
+				p.send("acquire", key)
+				require.Eventually(t, func() bool { return n.listeners(key) == i+1 }, patience, time.Millisecond)
+			}
+			for i, next := range queue[1:] {
+				n.awaitQuiet(t)
+				setClocks(t, servers, 0.01) // so that a reservation outlasts a busy machine
+				queue[i].do("release", key)
+				next.wokenGrant()
+				setClocks(t, servers, 1)
+				queue[i].send("try", key)
+				require.Equal(t, "held", queue[i].reply())
+			}
+		})
+	}
+}
+
+// awaitQuiet waits until no script has run for longer than a reservation lasts. A waiter asks the gate once more when
+// it has subscribed, and when the reservation before its own ends. Old releases reserve nothing for plain locks, so
+// such an attempt in the middle of a hand-over could change the order.
+func (n nodes) awaitQuiet(t *testing.T) {
+	var last string
+	require.Eventually(t, func() bool {
+		before := last
+		last = ""
+		for _, node := range n.clients {
+			last += node.InfoMap(t.Context(), "commandstats").Item("Commandstats", "cmdstat_evalsha")
+		}
+		return last != "" && last == before
+	}, patience, 300*time.Millisecond)
+}
+
+func setClocks(t *testing.T, servers []*redistest.Server, rate float64) {
+	for _, s := range servers {
+		require.NoError(t, s.SetClock(0, rate))
+	}
+}
+
+// withPermits returns the released versions that have permits, reservations and released tokens.
+func withPermits(t *testing.T) []version {
+	return slices.DeleteFunc(released(t), func(v version) bool { return v == "f6cdd6f" })
+}
+
+// peerProgram returns the path of a peer for keys with one or two permits.
+func (v version) peerProgram(t *testing.T, permits int) string {
+	if permits == 1 {
+		return v.path("peer")
+	}
+	program := v.path("peer-with-permits")
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-tags=permits", "-o", program, "./internal/test/promises/peer")
+	build.Dir = v.path("src")
+	output, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return program
+}
+
+// listeners returns how many callers are in the waiting list of an untagged key and have subscribed to its wake-ups.
+func (n nodes) listeners(key string) (count int) {
+	ctx := context.Background()
+	for _, node := range n.clients {
+		for _, entry := range node.ZRange(ctx, "{"+key+"}:redlock-waiters", 0, -1).Val() {
+			channel, _, _ := strings.Cut(entry, " ")
+			count += int(node.PubSubNumSub(ctx, channel).Val()[channel])
+		}
+	}
+	return count
+}
