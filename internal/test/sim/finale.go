@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -53,12 +54,10 @@ func (l *locker) way() (longest time.Duration) {
 //
 // These are nine batches. Each takes 2 ways more if the client hides its connections.
 func (f *finale) limit() time.Duration {
-	backoff := f.plan.backoffMax
-	if backoff == 0 {
-		backoff = defaultBackoff
-	}
-	return (19+2*f.raising()+18*f.asking()/4)*f.way + backoff + 2*f.plan.timeout()
+	return (19+2*f.raising()+18*f.asking()/4)*f.way + f.backoff() + 2*f.plan.timeout()
 }
+
+func (f *finale) backoff() time.Duration { return cmp.Or(f.plan.backoffMax, defaultBackoff) }
 
 const (
 	defaultBackoff = 500 * time.Millisecond
@@ -206,6 +205,9 @@ func (f *finale) inACrowd() {
 	s := f.scene("crowd")
 	if len(f.agreeing()) == len(f.cast) {
 		s.hands.usual = f.usual()
+	} else { // a waiter at another gate is not woken, and after a long wait it sleeps for up to eight back-offs
+		s.hands.limit += 7 * f.backoff()
+		s.longest += 7 * f.backoff()
 	}
 	first := s.hold(f.cast[0])
 	forgetful := f.rng.IntN(10)
