@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lease"
 	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/round"
@@ -36,10 +37,11 @@ type approach struct {
 
 func always(*lease.Failure) bool { return true }
 
-// search is one attempt through a gate.
+// search is one attempt through a gate. It does not keep the request, or that of every call would be allocated.
 type search struct {
 	locker  *Locker
-	request *request
+	permits int
+	asked   guard.Request
 	approach
 	keys       []string // as stored
 	candidates []int    // the permits that may be free, in the order of the offer
@@ -54,7 +56,10 @@ func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *le
 	if a.end != (clock.Instant{}) {
 		limit = min(limit, a.end.Left(now))
 	}
-	s := search{locker: l, request: q, approach: a, keys: l.leases.StoredKeys(q.keys), by: l.nodes.Deadline(now, limit)}
+	s := search{
+		locker: l, permits: q.permits, asked: q.forGuard(), approach: a,
+		keys: l.leases.StoredKeys(q.keys), by: l.nodes.Deadline(now, limit),
+	}
 	if s.via.Gate == lease.NoGate {
 		s.via.Gate = l.nodes.ConnectedGate(s.keys[0], now)
 	}
@@ -96,7 +101,7 @@ func (s *search) next(ctx context.Context, f *lease.Failure) bool {
 		return false
 	case f.RefusedAtGate() && !s.via.AtOnce:
 		return s.afterRefusal(ctx, f)
-	case s.request.permits == 1:
+	case s.permits == 1:
 		return false
 	case f.Gate == nil: // a later round of the lease has failed
 		return false
@@ -124,7 +129,7 @@ func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) bool {
 		s.via.Permits = s.candidates
 		return f.Gate.Place.Alone || s.surveyed || s.persists(f)
 	}
-	if s.locker.nodes.Len() == 1 || s.request.permits == 1 && f.Gate.Holder == wire.Promised {
+	if s.locker.nodes.Len() == 1 || s.permits == 1 && f.Gate.Holder == wire.Promised {
 		return false
 	}
 	return s.persists(f) && s.survey(ctx, f)
@@ -136,7 +141,7 @@ func (s *search) passToVoter(f *lease.Failure) bool {
 	if _, withheld := f.Reasons[s.via.Gate].(nodeset.WithheldError); !withheld {
 		return false
 	}
-	return s.changeGate(func(n *nodeset.Node) bool { return n.Answers(now) && nodes.CanVote(n.Index, s.request.forGuard()) })
+	return s.changeGate(func(n *nodeset.Node) bool { return n.Answers(now) && nodes.CanVote(n.Index, s.asked) })
 }
 
 // changeGate makes the first other node that fits choose the permit, and reports whether there is one. The waiting
@@ -186,11 +191,11 @@ func (s *search) survey(ctx context.Context, f *lease.Failure) bool {
 		s.offer(open)
 	case len(stuck) > 0:
 		s.via.AtOnce = true
-		if s.request.permits > 1 {
+		if s.permits > 1 {
 			s.via.Permits = stuck[:1]
 		}
 	default:
-		if s.request.permits > 1 && f.Tally.Granted == 0 {
+		if s.permits > 1 && f.Tally.Granted == 0 {
 			explain(f, v)
 		}
 		return false
@@ -226,7 +231,7 @@ func (s *search) confirmStuck(ctx context.Context, first *nodeset.Vacancies, f *
 // if the caller should not go on: a token at the gate expires sooner, or the caller is woken or cancelled.
 func (s *search) outwaitHandOver(ctx context.Context, f *lease.Failure) bool {
 	nodes := s.locker.nodes
-	pause := min(nodes.TimeoutFor(s.request.ttl)/2, nodes.Left(s.by))
+	pause := min(nodes.TimeoutFor(s.asked.TTL)/2, nodes.Left(s.by))
 	if f.Gate.Holder != wire.Promised && f.Gate.Timed && f.Gate.Left < pause {
 		return false
 	}
@@ -244,12 +249,11 @@ func (s *search) outwaitHandOver(ctx context.Context, f *lease.Failure) bool {
 // findVacancies surveys the permits that have not been refused, in random order. If ctx or Close ends the wait, it
 // returns nil and gives f the cause.
 func (s *search) findVacancies(ctx context.Context, gate int, f *lease.Failure) *nodeset.Vacancies {
-	q := s.request
-	permits := slices.DeleteFunc(rand.Perm(q.permits), func(permit int) bool { return slices.Contains(s.refused, permit) })
+	permits := slices.DeleteFunc(rand.Perm(s.permits), func(permit int) bool { return slices.Contains(s.refused, permit) })
 	if len(permits) == 0 {
 		return nil
 	}
-	v, err := s.locker.nodes.FindVacancies(ctx, s.keys, permits, q.forGuard(), gate)
+	v, err := s.locker.nodes.FindVacancies(ctx, s.keys, permits, s.asked, gate)
 	f.Cause = err
 	return v
 }

@@ -27,7 +27,9 @@ var seeding = []mutation{
 	{anyGo, `"math/rand/v2"`, `rand "` + module + `/internal/test/sim/jitter"`},
 	{"wait.go", "rand.Float64)", "func() float64 { return rand.Float64For(w.request.owner) })"},
 	{"wait.go", "rand.Float64()", "rand.Float64For(w.request.owner)"},
-	{"search.go", "rand.Perm(", "rand.PermFor(q.owner, "},
+	{"search.go", "type search struct {", "type search struct {\n	owner string"},
+	{"search.go", "s := search{", "s := search{owner: q.owner,"},
+	{"search.go", "rand.Perm(", "rand.PermFor(s.owner, "},
 	{"internal/node/worker.go", "import (\n", "import (\n	rand \"" + module + "/internal/test/sim/jitter\"\n"},
 	{"internal/node/worker.go", "runtime.Gosched()", "rand.Yield(runtime.Gosched, n.Index)"},
 	// at the start

@@ -23,8 +23,8 @@ var permitControls = []control{
 		"withFirst(rand.Perm(q.permits)[1:]",
 	}, {
 		"search.go", // or the survey would find it
-		"DeleteFunc(rand.Perm(q.permits)",
-		"DeleteFunc(rand.Perm(q.permits)[1:]",
+		"DeleteFunc(rand.Perm(s.permits)",
+		"DeleteFunc(rand.Perm(s.permits)[1:]",
 	}}},
 	{name: "promise without expiry", rule: WaitersLeave, mutations: []mutation{{
 		"scripts.lua",
