@@ -302,7 +302,8 @@ func (w *waiter) follow(f *lease.Failure) bool {
 	w.asked = false
 	w.announce(0, w.gate)
 	w.report(f)
-	return w.sleep(w.pace.Rest(w.now()), f)
+	rest := w.pace.Rest(w.now())
+	return rest > 0 && w.sleep(rest, f)
 }
 
 // moveTo chooses the line of the blocked key for the next attempt.

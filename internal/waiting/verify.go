@@ -14,7 +14,12 @@ const (
 // verifySoon follows the arrival of a caller in the queue. Lines.mu is held.
 func (ln *line) verifySoon() {
 	ln.verifyDelay = verifyDelayMin
-	delay := max(0, verifyDelayMin-ln.lines.cfg.Now().Since(ln.verified))
+	now := ln.lines.cfg.Now()
+	delay := verifyDelayMin - now.Since(ln.verified)
+	if delay <= 0 { // under synctest, timers that are due when they are set can crash the race detector
+		ln.verified, delay = now, verifyDelayMin
+		go ln.verify()
+	}
 	if ln.verifier == nil {
 		ln.verifier = time.AfterFunc(delay, ln.verify)
 	} else {
