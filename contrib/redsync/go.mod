@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/alicebob/miniredis/v2 v2.40.0
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20261225200133-e8768f1165f3
+	github.com/redlock-go/redlock v0.0.0-20261225204707-23e91898ce1b
 	github.com/stretchr/testify v1.12.1
 )
 
