@@ -109,7 +109,7 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 	l.nodes = nodeset.New(nodeset.Config{
 		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout,
 		Guard: guard.Settings{
-			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict,
+			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
 			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance,
 		},
 		Scripts: scripts, Channel: channel, Now: cfg.now, Hooks: l.nodeHooks(),

@@ -149,6 +149,12 @@ const (
 	// without its keys, it can then help to grant a held key again. Use GuardOff only if the nodes
 	// keep every write.
 	GuardOff
+
+	// GuardBrief withholds a vote for only two seconds after any restart or failover, and calls wait for
+	// that. Holders restore their keys meanwhile; one that is paused or cut off for longer is not
+	// protected. It is for a single Sentinel set, Cluster or managed server, where GuardAuto would refuse
+	// all locks for a TTL. Independent nodes do not need it.
+	GuardBrief
 )
 
 // WithRestartGuard sets whether nodes may vote on acquires after they may have lost keys in a
@@ -235,8 +241,9 @@ func (c *config) check() error {
 		return fmt.Errorf("redlock: WithBackoff: base %v is below 1ms", c.backoffBase)
 	case c.backoffMax < c.backoffBase || c.backoffMax > maxTTL:
 		return fmt.Errorf("redlock: WithBackoff: max %v is outside base (%v) … %v", c.backoffMax, c.backoffBase, maxTTL)
-	case c.guard > GuardOff:
-		return fmt.Errorf("redlock: WithRestartGuard: %d is none of GuardAuto, GuardStrict and GuardOff", c.guard)
+	case c.guard > GuardBrief:
+		return fmt.Errorf("redlock: WithRestartGuard: %d is none of GuardAuto, GuardStrict, GuardBrief and GuardOff",
+			c.guard)
 	case c.maxTTLSet && (c.maxTTL < minTTL || c.maxTTL > maxTTL):
 		return fmt.Errorf("redlock: WithMaxTTL: %v is outside %v … %v", c.maxTTL, minTTL, maxTTL)
 	case c.fenceLifeSet && !c.fencing:

@@ -108,7 +108,7 @@ func knownTopic(help *cobra.Command, args []string) error {
 // completeWords keeps shells from offering file names for keys.
 func completeWords(root *cobra.Command) {
 	_ = root.RegisterFlagCompletionFunc("restart-guard", // it fails only if there is no such flag
-		cobra.FixedCompletions([]string{"auto", "strict", "off"}, cobra.ShellCompDirectiveNoFileComp))
+		cobra.FixedCompletions([]string{"auto", "strict", "brief", "off"}, cobra.ShellCompDirectiveNoFileComp))
 	for _, c := range root.Commands() {
 		if c.ValidArgsFunction != nil {
 			continue

@@ -21,9 +21,9 @@ const (
 
 // Settings control how a guard judges.
 type Settings struct {
-	Off, Strict bool
-	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Request
-	Allowance   func(ttl time.Duration) time.Duration // for drift
+	Off, Strict, Brief bool
+	MaxTTL             time.Duration                         // the longest TTL of any client; 0: that of each Request
+	Allowance          func(ttl time.Duration) time.Duration // for drift
 }
 
 // Request is what a caller asks for, and so what other clients may hold.
@@ -93,6 +93,9 @@ func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Durat
 		longest = max(longest, r.MinHold)
 	}
 	left := s.window(longest) - age
+	if s.Brief && !n.loading {
+		return min(left, Grace-now.Ago(n.ready))
+	}
 	if !n.Together || !s.mayExcept(n) {
 		return left
 	}

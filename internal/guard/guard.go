@@ -54,6 +54,9 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	nodes, was := slices.Clone(*g.nodes.Load()), g.Identity(node)
+	if g.Brief && was.Runs == 0 {
+		s.Loaded = false // or each new Locker would wait, for a whole TTL after the start
+	}
 	nodes[node] = was.told(s, g.lastHeard(node), sent, now)
 	if started = nodes[node].Runs > was.Runs; started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)
@@ -81,8 +84,14 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 		return nil
 	}
 	text := "started %v ago and may have forgotten keys; its vote counts in %v"
-	if n.Runs > 1 {
+	switch {
+	case n.Replaced:
+		text = "restarted or failed over %v ago, vote withheld for %v"
+	case n.Runs > 1:
 		text = "restarted %v ago, vote withheld for %v"
+	}
+	if left > Grace && (n.Replaced || n.Runs > 1 && len(g.names) == 1 && !g.Strict) {
+		text += " (it may lack keys: use independent nodes, or accept that with GuardBrief)"
 	}
 	return fmt.Errorf(text, clock.Rounded(now.Ago(n.Started)), clock.Rounded(left))
 }
@@ -103,7 +112,10 @@ func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	for i := range nodes {
 		n := &nodes[i]
 		switch left := g.votesIn(n, r, now); {
-		case g.Off || n.Runs == 0 || !g.mayExcept(n):
+		case g.Off || n.Runs == 0:
+		case g.Brief && !n.loading:
+			opens = clock.Later(opens, now.Add(left))
+		case !g.mayExcept(n):
 		case n.Together && left <= Grace:
 			opens = clock.Later(opens, now.Add(left))
 		case g.StartedAlone(i):

@@ -156,6 +156,9 @@ func (l *Lease) listing(via *Route) wire.Listing {
 	if via.Polls {
 		at.Others = nil // they would not hear their turn
 	}
+	if l.nodes.Node(via.Gate).IsCluster() {
+		at.Polls = true // PUBLISH counts only the listeners at its own server, so the caller would seem to be gone
+	}
 	at.Name = wire.ListName(l.storedKey(at.Index))
 	return at
 }

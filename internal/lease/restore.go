@@ -156,7 +156,7 @@ func (l *Lease) hasGap(i int, assumeWorst bool) bool {
 		return true
 	}
 	id := l.nodes.Guard.Identity(i)
-	return id.Together || id.Replaced || assumeWorst && !l.nodes.Guard.StartedAlone(i)
+	return id.Together || id.Replaced || l.nodes.Guard.Brief || assumeWorst && !l.nodes.Guard.StartedAlone(i)
 }
 
 // checkGaps ends the lease if a quorum may have granted its key meanwhile. A renewal cannot wait until all nodes

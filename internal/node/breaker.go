@@ -160,7 +160,7 @@ const maxErrors = 3
 func (n *Node) countRefusal(err error) {
 	refused := n.refusals >= maxErrors
 	if n.refusals = min(n.refusals+1, maxErrors); err == nil {
-		n.refusals = 0
+		n.refusals, n.leftReplica = 0, false
 	}
 	switch {
 	case refused && err == nil:

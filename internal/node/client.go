@@ -22,13 +22,29 @@ type command struct{ *redis.Cmd }
 // NX would find the key of the first, and look like a refusal by another holder.
 func (*command) NoRetry() bool { return true }
 
+// route is a key as the last argument of a script. A cluster client sends the call to the primary of that key.
+type route string
+
+func routeTo(slot int) route { return route(wire.KeyIn(slot)) }
+
+func newCmd(ctx context.Context, args []any) *redis.Cmd {
+	last := len(args) - 1
+	key, routed := args[last].(route)
+	if !routed {
+		return redis.NewCmd(ctx, args...)
+	}
+	cmd := redis.NewCmd(ctx, append(args[:last:last], string(key))...)
+	cmd.SetFirstKeyPos(int8(last))
+	return cmd
+}
+
 // pipeline sends commands through a client. It returns the replies up to the first that is missing, and
 // why that one is.
 func pipeline(ctx context.Context, client Client, commands [][]any) (replies []wire.Value, err error) {
 	defer rescue("the client", &err)
 	pipe, cmds := client.Pipeline(), make([]command, len(commands))
 	for i, args := range commands {
-		cmds[i].Cmd = redis.NewCmd(ctx, args...)
+		cmds[i].Cmd = newCmd(ctx, args)
 		_ = pipe.Process(ctx, &cmds[i]) // only queues
 	}
 	_, execErr := pipe.Exec(ctx)

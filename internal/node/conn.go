@@ -8,25 +8,30 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // conn is a connection to the server. The worker writes batches, and a goroutine of the connection, the
 // reader, delivers the replies.
 type conn struct {
-	node      *Node
-	socket    net.Conn
-	login     login
-	identity  identity      // as told in the greeting
-	greetedIn time.Duration // the round trip of the greeting
-	exited    chan struct{} // closed by the reader as its last act
+	node       *Node
+	socket     net.Conn
+	login      login
+	identity   identity      // as told in the greeting
+	greetedIn  time.Duration // the round trip of the greeting
+	likeClient bool          // it was found to lead where the client of the node does
+	exited     chan struct{} // closed by the reader as its last act
 
 	known  atomic.Bool  // Met has accepted the latest identity
 	asking atomic.Int32 // open questions for the identity
 
+	leaving bool // the server has become a replica; belongs to the reader
+
 	// These belong to the worker.
 	out         encoder
 	asked       moment // for the identity, the last time
+	askedRole   clock.Instant
 	deadlineSet time.Time
 
 	mu         sync.Mutex
@@ -198,10 +203,17 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 	}
 	for i := range requests {
 		call, a := requests[i].call, Answer{Reply: v, Known: c.known.Load()}
-		if call.Class == Acquire || call.Class == Renew {
-			c.node.countRefusal(v.Err())
-		} else if part, ok := wire.ReplyToRelease(v, i, len(requests)); ok && !requests[i].cmd.Own() {
-			a.Reply = part
+		if v.Kind == wire.Failure || c.leaving || c.node.replica.Load() {
+			a = c.answerOfReplica(call.Class, a)
+		}
+		switch {
+		case a.Err != nil:
+		case call.Class == Acquire || call.Class == Renew:
+			c.node.countRefusal(a.Reply.Err())
+		case !requests[i].cmd.Own():
+			if part, ok := wire.ReplyToRelease(v, i, len(requests)); ok {
+				a.Reply = part
+			}
 		}
 		call.Owner.Answer(call, a)
 	}

@@ -63,7 +63,7 @@ func (c *conn) logIn(ctx context.Context) error {
 // greet asks who the server is, loads the scripts and tries one. It fails if there is no way to call
 // scripts, because a lock could be neither renewed nor released then.
 func (c *conn) greet(send func(commands ...[]any) ([]wire.Value, error)) error {
-	n, commands := c.node, [][]any{infoServer, infoPersistence}
+	n, commands := c.node, [][]any{infoServer, infoPersistence, infoReplication}
 	for _, s := range n.Scripts {
 		commands = append(commands, s.Load())
 	}
@@ -75,9 +75,9 @@ func (c *conn) greet(send func(commands ...[]any) ([]wire.Value, error)) error {
 		}
 		return err
 	}
-	c.greetedIn, c.identity = n.Pulse.Now()-c.asked.pulse, identity{replies[0], replies[1], c.asked.clock}
+	c.greetedIn, c.identity = n.Pulse.Now()-c.asked.pulse, identity{replies[0], replies[1], replies[2], c.asked.clock}
 	var load error
-	for _, reply := range replies[2:len(commands)] {
+	for _, reply := range replies[3:len(commands)] {
 		load = cmp.Or(load, reply.Err())
 	}
 	c.out.scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), func() error {

@@ -37,7 +37,9 @@ func newDialer(n *Node) dialer {
 }
 
 // full reports whether the next dial must wait until an earlier one, or a pipeline, has come back.
-func (d *dialer) full() bool { return d.open >= maxDials || d.node.Opaque() && d.node.client.full() }
+func (d *dialer) full() bool {
+	return d.open >= maxDials || d.node.client != nil && d.node.client.full()
+}
 
 // start begins a dial. It wakes the worker when there is a result.
 func (d *dialer) start(now moment) {
@@ -47,10 +49,17 @@ func (d *dialer) start(now moment) {
 	}
 	d.open++
 	d.busy, d.began = true, now
+	var reached string
+	if n.follower != nil {
+		reached = n.follower.reached
+	}
 	go func() {
-		if n.Opaque() {
+		switch {
+		case n.settings == nil:
 			r.conn, r.err = n.client.connect(r.ctx)
-		} else {
+		case reached != "":
+			r.conn, r.err = n.connectLikeClient(r.ctx, reached)
+		default:
 			r.conn, r.err = n.connect(r.ctx, limit)
 		}
 		d.results <- r

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -18,16 +19,42 @@ const (
 	idlePeriod    = 10 * time.Second
 )
 
-// These are two commands, because INFO takes only one section before Redis 7.
+// These are three commands, because INFO takes only one section before Redis 7.
 var (
 	infoServer      = []any{"info", "server"}
 	infoPersistence = []any{"info", "persistence"}
+	infoReplication = []any{"info", "replication"}
 )
 
 // identity is what a server has said about itself.
 type identity struct {
-	server, persistence wire.Value
-	asked               clock.Instant
+	server, persistence, replication wire.Value
+	asked                            clock.Instant
+}
+
+func (id *identity) section(name string) wire.Value {
+	switch name {
+	case "persistence":
+		return id.persistence
+	case "replication":
+		return id.replication
+	}
+	return id.server
+}
+
+func (id *identity) isReplica() bool { return field(id.replication, "role") == "slave" }
+
+// inClusterMode looks for the field redis_mode, or server_mode in Valkey.
+func (id *identity) inClusterMode() bool { return strings.Contains(id.server.Text, "_mode:cluster") }
+
+// field returns a value from a reply to INFO, or "".
+func field(info wire.Value, name string) string {
+	for line := range strings.Lines(info.Text) {
+		if key, value, _ := strings.Cut(line, ":"); key == name {
+			return strings.TrimSpace(value)
+		}
+	}
+	return ""
 }
 
 // Watch says whether a restart of the server must be noticed at once. While it is on, the server is
@@ -75,13 +102,22 @@ func (c *conn) askInfo(now moment) {
 	c.asking.Add(1)
 	id := &identity{asked: now.clock}
 	last, reply := infoServer, &id.server
-	if !c.known.Load() {
-		c.out.addOwn(infoServer, func(a Answer) { id.server = a.Reply })
-		last, reply = infoPersistence, &id.persistence
+	add := func(next []any, nextReply *wire.Value) {
+		into := reply
+		c.out.addOwn(last, func(a Answer) { *into = a.Reply })
+		last, reply = next, nextReply
+	}
+	known := c.known.Load()
+	if !known {
+		add(infoPersistence, &id.persistence)
+	}
+	if !known || now.clock.Since(c.askedRole) >= idlePeriod {
+		c.askedRole = now.clock
+		add(infoReplication, &id.replication)
 	}
 	c.out.addOwn(last, func(a Answer) {
 		if *reply = a.Reply; a.Err == nil {
-			c.meet(*id)
+			c.meet(*id, false)
 		}
 		c.asking.Add(-1)
 		c.node.rouse() // to plan the next question
@@ -89,12 +125,28 @@ func (c *conn) askInfo(now moment) {
 }
 
 // meet gives an identity to the hook Met, which decides whether the replies from now on are Known.
-func (c *conn) meet(id identity) {
+func (c *conn) meet(id identity, greeting bool) {
 	n, info, err := c.node, "", id.server.Err()
 	if err == nil {
 		if info = id.server.Text; id.persistence.Err() == nil {
 			info += id.persistence.Text
 		}
 	}
-	c.known.Store(n.Hooks.Met(info, err, id.asked) || n.Opaque() && n.Trusted)
+	if runID := field(id.server, "run_id"); runID != "" && runID != n.latestRunID() {
+		n.runID.Store(new(strings.Clone(runID)))
+	}
+	told := n.Hooks.Met(info, err, id.asked) || n.Opaque() && n.Trusted
+	c.noteRole(&id, greeting)
+	c.known.Store(told && !n.replica.Load()) // so a replica is asked again before each call
 }
+
+// latestRunID returns the last run_id that a server has told, or "".
+func (n *Node) latestRunID() string {
+	if runID := n.runID.Load(); runID != nil {
+		return *runID
+	}
+	return ""
+}
+
+// runID returns what the server has told in the greeting.
+func (c *conn) runID() string { return field(c.identity.server, "run_id") }

@@ -138,7 +138,11 @@ func (s *Listener) subscribe(
 	ctx context.Context, channel string, receive func(*redis.PubSub) (bool, error),
 ) (heard bool, err error) {
 	defer rescue("the client", &err)
-	sub := s.Client.Subscribe(ctx, channel)
+	client := s.Client
+	if f := s.Node.follower; f != nil && s.Node.Opaque() {
+		client = f.client
+	}
+	sub := client.Subscribe(ctx, channel)
 	end := func() { _ = safely("the client", sub.Close) }
 	// A read ignores its ctx, so only Close ends it. After a panic Close must run on another goroutine
 	// too, because the subscription may have kept its mutex.
@@ -151,8 +155,13 @@ func (s *Listener) subscribe(
 	return heard, wire.Redact(err)
 }
 
+// receive also ends when the node has gone to another server than that of the subscription.
 func (s *Listener) receive(sub *redis.PubSub) (heard bool, _ error) {
+	runID := s.Node.latestRunID()
 	for tested := false; ; {
+		if heard && runID != "" && runID != s.Node.latestRunID() {
+			return heard, nil
+		}
 		message, err := sub.ReceiveTimeout(s.Ctx, ListenPeriod)
 		if wait, ok := errors.AsType[net.Error](err); ok && wait.Timeout() && !tested && s.IsHearing() {
 			if s.isIdle() || sub.Ping(s.Ctx) != nil {
@@ -167,6 +176,9 @@ func (s *Listener) receive(sub *redis.PubSub) (heard bool, _ error) {
 		heard, tested = true, false
 		switch m := message.(type) {
 		case *redis.Message:
+			if s.Node.IsCluster() {
+				m.Payload = wire.WithoutSlot(m.Payload)
+			}
 			s.Wake(m.Payload)
 		case *redis.Subscription:
 			s.hearing(true)

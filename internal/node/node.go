@@ -53,8 +53,9 @@ type Hooks struct {
 // for concurrent use.
 type Node struct {
 	Options
-	settings *redis.Options // with Open
-	client   *opaqueClient  // with Over
+	settings *redis.Options // with Open and Beside
+	client   *opaqueClient  // with Over and Beside
+	follower *follower      // with Beside
 
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act
@@ -65,8 +66,15 @@ type Node struct {
 	ended     atomic.Uint32 // connections that have ended
 	stopping  atomic.Bool
 	watched   atomic.Bool
-	refusing  atomic.Pointer[error] // why the server refuses every acquire and renewal
-	refusals  int                   // such errors in a row; belongs to the reader of the connection
+	refusing  atomic.Pointer[error]  // why the server refuses every acquire and renewal
+	runID     atomic.Pointer[string] // the latest that a server has told
+	opaque    atomic.Bool            // the latest connection is a bridge
+	clustered atomic.Bool            // … to servers in cluster mode
+	replica   atomic.Bool            // the server has told that it is one
+
+	// These belong to the reader of the connection.
+	refusals    int  // errors in a row in answer to acquires and renewals
+	leftReplica bool // since the last write, a new connection has been tried to get away from a replica
 
 	mu     sync.Mutex
 	queue  queue
@@ -88,11 +96,24 @@ func Open(o Options, settings *redis.Options) *Node {
 func Over(o Options, client Client) *Node {
 	n := Open(o, nil)
 	n.client = &opaqueClient{Client: client, node: n}
+	n.opaque.Store(true)
 	return n
 }
 
-// Opaque reports whether the node was made by Over, so that connections may end unnoticed.
-func (n *Node) Opaque() bool { return n.client != nil }
+// Beside is Open with the settings of a client, and goes to whatever server that client goes to. If no connection of
+// its own leads there, it sends through the client, as with Over.
+func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
+	n := Open(o, settings)
+	n.client = &opaqueClient{Client: client, node: n}
+	n.follower = &follower{client: client}
+	return n
+}
+
+// Opaque reports whether the node sends through a client, so that connections may end unnoticed.
+func (n *Node) Opaque() bool { return n.opaque.Load() }
+
+// IsCluster reports whether the node sends through a client to servers in cluster mode.
+func (n *Node) IsCluster() bool { return n.clustered.Load() }
 
 // Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is
 // down, and no acquires while it is overdue.
@@ -158,7 +179,7 @@ func (n *Node) Exited() <-chan struct{} { return n.exited }
 
 // InClient reports whether a call of the client has not come back. If all have, and the worker
 // still does not exit, it is in one of the hooks.
-func (n *Node) InClient() bool { return n.Opaque() && n.client.busy.Load() > 0 }
+func (n *Node) InClient() bool { return n.client != nil && n.client.busy.Load() > 0 }
 
 // Ended returns how many connections to the server have ended. After a change the server may have
 // restarted.

@@ -437,12 +437,12 @@ func TestANodeThatAnswersEveryCommandWithAnErrorIsToldOnce(t *testing.T) {
 	})
 }
 
-// The address of a primary leads to another server after a failover, and the old one is a replica that lives on.
+// The address may lead to another server by now.
 func TestAServerThatRefusesEverythingIsConnectedAnew(t *testing.T) {
 	inBubble(t, false, func(t *testing.T, b *bench) {
 		b.set(func(args []string) []byte {
 			if args[0] == "set" && b.dials == 1 {
-				return []byte("-READONLY You can't write against a read only replica.\r\n")
+				return []byte("-MISCONF Redis is unable to persist to disk.\r\n")
 			}
 			return nil
 		})

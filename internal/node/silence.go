@@ -41,7 +41,11 @@ func (w *worker) untilBeside(s connState, now moment) time.Duration {
 	}
 	wait := never
 	if w.seeksAnotherServer() {
-		wait = max(w.besideAt, w.upSince+idlePeriod) - now.pulse
+		period := idlePeriod
+		if w.replica.Load() {
+			period = besidePeriod
+		}
+		wait = max(w.besideAt, w.upSince+period) - now.pulse
 	}
 	if s.open == 0 {
 		return wait

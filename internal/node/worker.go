@@ -58,6 +58,7 @@ func (w *worker) open() *conn {
 			w.dialFailed(d.err, now)
 			continue
 		}
+		w.follow(now)
 		patience := w.checkConnectBy(now)
 		if w.untilDial(now) <= 0 {
 			w.lastDial = false
@@ -69,9 +70,16 @@ func (w *worker) open() *conn {
 
 // begin puts a new connection to use.
 func (w *worker) begin(c *conn) {
+	_, bridged := c.socket.(*bridge)
+	w.opaque.Store(bridged)
+	if c.likeClient {
+		w.follower.reached = ""
+	}
+	w.clustered.Store(bridged && c.identity.inClusterMode())
+	c.askedRole = c.asked.clock
 	w.measured(c.greetedIn)
 	w.goUp()
-	c.meet(c.identity)
+	c.meet(c.identity, true)
 	w.Pulse.touch(w.Clock())
 	w.introduce()
 	go c.read()
@@ -81,7 +89,12 @@ func (w *worker) begin(c *conn) {
 // has proved better, serve returns that one.
 func (w *worker) serve(c *conn) (next *conn) {
 	for {
-		now, s := w.look(), c.state()
+		now := w.look()
+		w.follow(now)
+		if w.hasMoved() {
+			c.fail(errClientMoved)
+		}
+		s := c.state()
 		switch next = w.replacement(s); {
 		case next != nil:
 			c.drain() // its replies may have arrived, although the reader has not run yet
@@ -100,8 +113,12 @@ func (w *worker) serve(c *conn) (next *conn) {
 			c.close(w.Closed)
 			return nil
 		}
-		wait := never
-		if s.open == 0 || !w.Opaque() { // the pipelines of a client could overtake each other
+		wait := w.untilFollowed(now)
+		switch {
+		case wait > 0:
+		case s.open > 0 && w.Opaque(): // the pipelines of a client could overtake each other
+			wait = never
+		default:
 			wait = w.send(c, s, now)
 		}
 		w.sleep(now, min(wait, w.watchSilence(c.state(), now)))
@@ -156,7 +173,10 @@ func (w *worker) end() {
 	w.mu.Unlock()
 	w.introduce()
 	w.dialer.stop()
-	if w.Opaque() {
+	if w.follower != nil && w.follower.open {
+		w.follower.cancel()
+	}
+	if w.client != nil {
 		w.client.group.Wait()
 	}
 }

@@ -73,7 +73,11 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 		own := node.NewSubscriber(e.Settings)
 		s.subscribers = append(s.subscribers, own)
 		subscriber = own
-		n.Node = node.Open(options, e.Settings)
+		if e.Follows != nil {
+			n.Node = node.Beside(options, e.Settings, e.Follows)
+		} else {
+			n.Node = node.Open(options, e.Settings)
+		}
 	}
 	hooks := s.cfg.Hooks
 	n.Listener = &node.Listener{

@@ -48,21 +48,26 @@ type Hooks struct {
 type Endpoint struct {
 	Name     string
 	Settings *redis.Options // tuned for locks
+	Follows  *redis.Client  // whose Settings these are; may be nil
 	Client   redis.UniversalClient
 }
 
+// failoverAddr is the address in the options of a client that asks Sentinels.
+const failoverAddr = "FailoverClient"
+
 // EndpointOf returns the endpoint for a client of the application. If the client shows its settings,
-// the node makes its own connections with them.
+// the node makes its own connections with them. A failover client is the exception: it leaves its server
+// without a sign, while that still takes writes.
 func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
 	single, ok := client.(*redis.Client)
-	if !ok {
+	if !ok || single.Options().Addr == failoverAddr {
 		return Endpoint{Name: name, Client: client}
 	}
 	settings := address.Tuned(address.SettingsOf(single), timeout)
 	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // given as -2: no deadlines
 		settings.Dialer = node.WithDeadlines(settings.Dialer)
 	}
-	return Endpoint{Name: name, Settings: settings}
+	return Endpoint{Name: name, Settings: settings, Follows: single}
 }
 
 // Set is the nodes of one Locker. Its exported fields do not change.

@@ -60,9 +60,10 @@ var advice = []struct{ prefix, text string }{
 	{"READONLY", "this node is a replica: give the address of its primary"},
 	{"MASTERDOWN", "this node is a replica: give the address of its primary"},
 	{"NOREPLICAS", "the node wants replicas, and locks need none: set its min-replicas-to-write to 0"},
-	{"MOVED", "this node belongs to a cluster: give independent nodes"},
-	{"CROSSSLOT", "this node belongs to a cluster: give independent nodes"},
-	{"CLUSTERDOWN", "this node belongs to a cluster: give independent nodes"},
+	{"MOVED", "this node belongs to a cluster: give independent nodes, or a ClusterClient to New"},
+	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag}, or use independent nodes"},
+	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: repair it, or give independent nodes"},
+	{"TRYAGAIN", "the cluster is moving the slot of this key"},
 	{"NOAUTH", "the node wants a password: " + GivePassword},
 	{"WRONGPASS", CheckPassword},
 	{"invalid password", CheckPassword}, // before Redis 6
@@ -102,6 +103,11 @@ func Explain(err error) error {
 func answers(err error, prefix string) bool {
 	reply, ok := errors.AsType[serverError](err)
 	return ok && strings.HasPrefix(strings.ToLower(strings.TrimPrefix(reply.Error(), "ERR ")), prefix)
+}
+
+// FromReplica reports whether a server has refused a command because it is a replica.
+func FromReplica(v Value) bool {
+	return v.Kind == Failure && (hasPrefix(causeIn(v.Text), "READONLY") || hasPrefix(causeIn(v.Text), "MASTERDOWN"))
 }
 
 // scriptPlace matches the position in a script. Servers before Redis 7 put it before an error, some

@@ -199,19 +199,20 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"ACL failure in script: User x has no permissions to run the 'pexpire' command": "EVALSHA",
 		"CROSSSLOT Keys in request":                                                     "independent nodes",
 		"CLUSTERDOWN Hash slot not served":                                              "independent nodes",
+		"TRYAGAIN Multiple keys request during rehashing of slot":                       "moving the slot",
 		"NOAUTH Authentication required.":                                               "put it into the node's URL",
 		"WRONGPASS invalid username-password pair":                                      "check user and password",
-		"invalid password":                                                              "check user and password",
-		"wrong number of arguments for 'auth' command":                                  "only a password",
-		"NOPERM this user has no permissions":                                           "EVALSHA",
-		"unknown command 'SET', with args beginning with: 'k'":                          "renamed",
-		"Unknown Redis command called from script":                                      "renamed",
-		"WRONGTYPE Operation against a key":                                             "something else than a lock",
-		"FENCEFULL the next number of key 1 of 1 (sorted) would be 2^53":                "redlock-fence",
-		"OOM command not allowed":                                                       "out of memory",
-		"LOADING Redis is loading the dataset in memory":                                "still loading",
-		"max number of clients reached":                                                 "maxclients",
-		"DENIED Redis is running in protected mode":                                     "protected mode:",
+		"invalid password": "check user and password",
+		"wrong number of arguments for 'auth' command":                   "only a password",
+		"NOPERM this user has no permissions":                            "EVALSHA",
+		"unknown command 'SET', with args beginning with: 'k'":           "renamed",
+		"Unknown Redis command called from script":                       "renamed",
+		"WRONGTYPE Operation against a key":                              "something else than a lock",
+		"FENCEFULL the next number of key 1 of 1 (sorted) would be 2^53": "redlock-fence",
+		"OOM command not allowed":                                        "out of memory",
+		"LOADING Redis is loading the dataset in memory":                 "still loading",
+		"max number of clients reached":                                  "maxclients",
+		"DENIED Redis is running in protected mode":                      "protected mode:",
 	} {
 		for _, err := range []error{
 			Error(reply), Error("ERR " + reply), &Unreached{Error(reply)}, fmt.Errorf("exec: %w", Error(reply)),
@@ -230,7 +231,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 21, "the table above has them all")
+	require.Len(t, advice, 22, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {

@@ -56,7 +56,7 @@ func (f *nodeFlags) Register(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.given.NodeTimeout, "node-timeout", 0, "how long to wait for a node's answer (default 200ms)")
 	flags.DurationVar(&f.given.MaxTTL, "max-ttl", 0, "the longest ttl that anybody uses on these nodes, if ttls differ")
 	flags.StringVar(&f.given.Guard, "restart-guard", "", "what to do with nodes that may have lost keys in a "+
-		"restart: `mode` auto, strict or off (default auto)")
+		"restart: `mode` auto, strict, brief or off (default auto)")
 	f.given.register(flags)
 }
 
@@ -195,13 +195,14 @@ func (s Settings) url(node string) (string, error) {
 
 var guards = map[string]redlock.GuardMode{
 	"": redlock.GuardAuto, "auto": redlock.GuardAuto, "strict": redlock.GuardStrict, "off": redlock.GuardOff,
+	"brief": redlock.GuardBrief,
 }
 
 // Open opens a Locker on the nodes.
 func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
 	guard, known := guards[strings.ToLower(s.Guard)]
 	if !known {
-		return nil, WrongSettings(fmt.Errorf("%s: takes auto, strict or off", s.where("restart-guard")))
+		return nil, WrongSettings(fmt.Errorf("%s: takes auto, strict, brief or off", s.where("restart-guard")))
 	}
 	opts = append(opts, redlock.WithKeyPrefix(s.Prefix), redlock.WithRestartGuard(guard))
 	if s.NodeTimeout != 0 {

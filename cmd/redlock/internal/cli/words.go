@@ -13,6 +13,7 @@ var inOurWords = strings.NewReplacer(
 	"WithNodeTimeout", "--node-timeout", "WithMaxTTL", "--max-ttl", "WithKeyPrefix", "--prefix",
 	"WithRestartGuard", "--restart-guard",
 	"GuardAuto", "--restart-guard auto", "GuardStrict", "--restart-guard strict", "GuardOff", "--restart-guard off",
+	"GuardBrief", "--restart-guard brief",
 	"MaxHold", "--max-hold", "MinHold", "--min-hold", "WithOwner", "--owner", "WithWait", "--wait", "WithTLS", "TLS",
 	"8784h", "366 days",
 	wire.GivePassword, "set REDLOCK_PASSWORD, or REDLOCK_PASSWORD_FILE",

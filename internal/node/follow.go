@@ -1,0 +1,134 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A node that was made from a client has a connection of its own, but the client may go elsewhere: its dialer, a hook
+// or a name server chooses anew for each connection, and a server can hand its clients on. So the node asks the client
+// whom it reaches, and goes there too. Nothing is asked of a client that the application does not use.
+
+var errClientMoved = errors.New("the client has gone to another server")
+
+// follower keeps track of the application's client. It belongs to the worker.
+type follower struct {
+	client *redis.Client
+	answer atomic.Pointer[string] // the run_id that the open question has found; "" for none
+
+	reached  string // the latest answer, until a connection of the node's own has met that server
+	open     bool
+	asked    moment             // the latest question
+	cancel   context.CancelFunc // … and its end
+	nextAt   time.Duration      // by the pulse: the earliest time for another one
+	holds    bool               // acquires wait for the open question
+	seen     poolCounts         // when the latest question was answered
+	lookedAt clock.Instant      // at the counts
+}
+
+// poolCounts tells what a client has done with its connections so far.
+type poolCounts struct{ changes, uses uint32 }
+
+func countsOf(client *redis.Client) poolCounts {
+	s := client.PoolStats()
+	counts := poolCounts{changes: s.Misses + s.StaleConns, uses: s.Hits}
+	if p := s.PipelineStats; p != nil {
+		counts.changes += p.Misses + p.StaleConns
+		counts.uses += p.Hits
+	}
+	return counts
+}
+
+// follow asks the client whom it reaches if that is due, and takes its answer.
+func (w *worker) follow(now moment) {
+	f := w.follower
+	if f == nil || w.Opaque() {
+		return
+	}
+	if runID := f.answer.Swap(nil); runID != nil {
+		f.cancel()
+		f.open, f.seen, f.reached = false, countsOf(f.client), cmp.Or(*runID, f.reached)
+		f.nextAt = now.pulse + min(10*(now.pulse-f.asked.pulse), time.Second) // some pools dial all the time
+	}
+	if f.open || now.pulse < f.nextAt || w.stopped() {
+		return
+	}
+	if !w.hasAcquires() && now.clock.Since(f.lookedAt) < watchedProbe {
+		return
+	}
+	f.lookedAt = now.clock
+	counts := countsOf(f.client)
+	f.holds = counts.changes != f.seen.changes
+	if f.holds || counts.uses != f.seen.uses && now.clock.Since(f.asked.clock) >= opaquePeriod {
+		f.open, f.asked = true, now
+		ctx, cancel := context.WithTimeout(context.Background(), contactTimeouts*w.Timeout)
+		f.cancel = cancel
+		w.client.group.Go(func() { w.askClient(ctx, f) })
+	}
+}
+
+// hasMoved reports whether the client has reached another server than the node's own connection.
+func (w *worker) hasMoved() bool {
+	f := w.follower
+	if f == nil || w.Opaque() {
+		return false
+	}
+	if f.reached == w.latestRunID() {
+		f.reached = ""
+	}
+	return f.reached != ""
+}
+
+// untilFollowed returns how long the next batch should wait, because the client has a new connection, which may lead
+// elsewhere. A client that is slow to answer delays it only for a moment.
+func (w *worker) untilFollowed(now moment) time.Duration {
+	f := w.follower
+	if f == nil || !f.open || !f.holds || !w.hasAcquires() {
+		return 0
+	}
+	return max(f.asked.pulse, w.upSince) + min(w.patience(), watchedProbe) - now.pulse
+}
+
+func (n *Node) hasAcquires() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.queue.others.len() > 0
+}
+
+func (n *Node) askClient(ctx context.Context, f *follower) {
+	n.client.busy.Add(1)
+	defer n.client.busy.Add(-1)
+	info := &command{redis.NewCmd(ctx, infoServer...)}
+	_ = safely("the client", func() error { return f.client.Process(ctx, info) }) // no answer proves nothing
+	reply, _ := wire.Of(info.Val())
+	f.answer.Store(new(field(reply, "run_id")))
+	n.rouse()
+}
+
+// connectLikeClient returns a connection to the server that the client reaches, which had this run_id: one of the
+// node's own if that leads there too, and otherwise a bridge.
+func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, error) {
+	own, err := n.connect(ctx, contactTimeouts*n.Timeout)
+	if err != nil {
+		return n.client.connect(ctx)
+	}
+	own.likeClient = true
+	if own.runID() == runID {
+		return own, nil
+	}
+	bridged, err := n.client.connect(ctx)
+	if err == nil && own.runID() == bridged.runID() { // the server has restarted meanwhile
+		bridged.hangUp()
+		return own, nil
+	}
+	own.hangUp()
+	return bridged, err
+}

@@ -1,0 +1,51 @@
+package node
+
+import (
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A primary that is demoted in a failover keeps its connections, whereas a new connection may lead to its successor.
+// So the node leaves it at the first sign. If it meets a replica again, it stays for questions and keeps looking.
+
+// readOnly stands for the reply of a replica that accepts writes, which its primary's clients do not see.
+var readOnly = wire.Value{Kind: wire.Failure, Text: "READONLY The server is a replica."}
+
+// noteRole takes the role that the server has told.
+func (c *conn) noteRole(id *identity, greeting bool) {
+	n, isReplica := c.node, id.isReplica()
+	if !greeting && field(id.replication, "role") == "" {
+		return
+	}
+	switch wasReplica := n.replica.Swap(isReplica); {
+	case isReplica && !wasReplica && !greeting:
+		c.leave(readOnly.Err())
+		n.replica.Store(false) // the next greeting decides
+	case isReplica:
+		n.leftReplica = true
+		for range maxErrors {
+			n.countRefusal(readOnly.Err())
+		}
+	case wasReplica:
+		n.countRefusal(nil)
+	}
+}
+
+// answerOfReplica returns the answer to a call, given that the server may be a replica.
+func (c *conn) answerOfReplica(class Class, a Answer) Answer {
+	switch {
+	case class == Question:
+	case c.leaving && (a.Reply.Kind == wire.Failure || class != Release):
+		return Answer{Err: broken(readOnly.Err())}
+	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
+		c.leave(a.Reply.Err())
+		return Answer{Err: broken(a.Reply.Err()), Unsent: true}
+	case c.node.replica.Load() && class != Release && a.Reply.Kind != wire.Failure:
+		a.Reply = readOnly
+	}
+	return a
+}
+
+func (c *conn) leave(why error) {
+	c.leaving, c.node.leftReplica = true, true
+	c.fail(why)
+}
