@@ -92,7 +92,11 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 	}
 	endpoints := make([]nodeset.Endpoint, len(clients))
 	for i, c := range clients {
-		endpoints[i] = nodeset.EndpointOf(names[i], c, cfg.nodeTimeout)
+		if cfg.throughClients {
+			endpoints[i] = nodeset.Endpoint{Name: names[i], Client: c}
+		} else {
+			endpoints[i] = nodeset.EndpointOf(names[i], c, cfg.nodeTimeout)
+		}
 	}
 	return newLocker(cfg, endpoints), nil
 }
@@ -107,10 +111,10 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 		Verify: func(key string, tokens []string) { l.leases.Verify(key, tokens) },
 	})
 	l.nodes = nodeset.New(nodeset.Config{
-		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout,
+		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, Patient: cfg.throughClients && len(endpoints) == 1,
 		Guard: guard.Settings{
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
-			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance,
+			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients,
 		},
 		Scripts: scripts, Channel: channel, Now: cfg.now, Hooks: l.nodeHooks(),
 	}, endpoints)

@@ -36,6 +36,7 @@ type config struct {
 	tls            *tls.Config
 	trace          Trace
 	logger         *slog.Logger
+	throughClients bool   // for the redsync adapter
 	nilArgument    string // the option that was given a nil pointer
 
 	// Only tests replace these.
@@ -48,10 +49,12 @@ type config struct {
 // is the time of day, and it is larger. So the nodes need not keep fences for ever.
 const defaultFenceLife = 7 * 24 * time.Hour
 
+const defaultNodeTimeout = 200 * time.Millisecond
+
 func defaultConfig() config {
 	return config{
 		drift:       drift{factor: 0.01, constant: 2 * time.Millisecond, step: clock.Step},
-		nodeTimeout: 200 * time.Millisecond,
+		nodeTimeout: defaultNodeTimeout,
 		backoffBase: 50 * time.Millisecond,
 		backoffMax:  500 * time.Millisecond,
 		wait:        750 * time.Millisecond,

@@ -84,7 +84,7 @@ func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Con
 func (l *Locker) settleTie(
 	ctx context.Context, q *request, failure *lease.Failure, begin clock.Instant,
 ) (k *Lock, _ *lease.Failure) {
-	timeout, trip := l.nodes.TimeoutFor(q.ttl), failure.RoundTime
+	timeout, trip := l.lingerFor(q.ttl), failure.RoundTime
 	end := l.nodes.Now().Add(timeout)
 	for n := 0; failure.Cause == nil && (failure.Denied || failure.IsTie()); n++ {
 		permits := wire.PermitNames(wire.KeyOf(failure.Key), q.permits)

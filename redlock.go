@@ -102,6 +102,9 @@ func (l *Locker) runRound(
 
 	// 2. SET key token NX PX ttl on all nodes, until a majority has stored it or cannot any more.
 	grants, failure := k.lease.Set(ctx, via, by)
+	if failure == nil && q.value != nil {
+		return l.beginWithValue(ctx, q, k, via, start)
+	}
 
 	// 3. The lock ends at start + ttl − drift. Begin fails if that has passed.
 	if failure == nil {
@@ -129,7 +132,7 @@ func (l *Locker) attempt(ctx context.Context, q *request, a approach) (*Lock, *l
 	defer l.nodes.Leave()
 
 	begin := l.nodes.Now()
-	contact := l.nodes.AwaitContact(ctx, q.forGuard(), begin, q.ttl)
+	contact := l.nodes.AwaitContact(ctx, q.forGuard(), begin, q.contactTTL())
 	k, failure := l.take(ctx, q, a)
 	if failure != nil && l.awaitVoters(ctx, q.forGuard(), contact, failure) {
 		k, failure = l.take(ctx, q, a)
@@ -155,7 +158,7 @@ func (l *Locker) take(ctx context.Context, q *request, a approach) (*Lock, *leas
 // connection.
 func (l *Locker) runRounds(ctx context.Context, q *request, via lease.Route) (*Lock, *lease.Failure) {
 	start := l.nodes.Now()
-	by := l.nodes.Deadline(start, l.nodes.TimeoutFor(q.ttl))
+	by := l.nodes.Deadline(start, l.timeoutOf(q))
 	var tie *lease.Failure
 	for {
 		k, failure := l.runRound(ctx, q, via, start, &by)

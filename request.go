@@ -44,6 +44,7 @@ func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOpti
 func (q *request) terms() lease.Terms {
 	return lease.Terms{
 		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.minHold, MaxHold: q.maxHold, AutoRenew: q.autoRenew,
+		Repeats: q.value != nil,
 	}
 }
 
@@ -72,6 +73,10 @@ type acquireConfig struct {
 	keepToken bool
 	permits   int
 	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
+
+	// Only the redsync adapter sets these.
+	value *string       // is stored in place of a fresh token
+	limit time.Duration // of each attempt; 0 for none
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }

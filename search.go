@@ -231,7 +231,7 @@ func (s *search) confirmStuck(ctx context.Context, first *nodeset.Vacancies, f *
 // if the caller should not go on: a token at the gate expires sooner, or the caller is woken or cancelled.
 func (s *search) outwaitHandOver(ctx context.Context, f *lease.Failure) bool {
 	nodes := s.locker.nodes
-	pause := min(nodes.TimeoutFor(s.asked.TTL)/2, nodes.Left(s.by))
+	pause := min(s.locker.lingerFor(s.asked.TTL)/2, nodes.Left(s.by))
 	if f.Gate.Holder != wire.Promised && f.Gate.Timed && f.Gate.Left < pause {
 		return false
 	}

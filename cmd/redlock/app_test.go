@@ -100,7 +100,7 @@ func TestCompletionsAreThere(t *testing.T) {
 
 func TestNoFileNamesAreOfferedForKeys(t *testing.T) {
 	for words, want := range map[string]string{
-		"status": ":4\n", "acquire a": ":4\n", "run": ":4\n", "run job --": ":0\n", "status --restart-guard": "auto\nstrict\noff\n:4\n",
+		"status": ":4\n", "acquire a": ":4\n", "run": ":4\n", "run job --": ":0\n", "status --restart-guard": "auto\nstrict\nbrief\noff\n:4\n",
 	} {
 		got := invocation{}.run(t, append(append([]string{"__complete"}, strings.Fields(words)...), "")...)
 		assert.Equal(t, want, got.out, words)

@@ -34,7 +34,8 @@ a majority of the nodes stores it, so a minority of them may fail.
 A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
 --max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
 redlock run restores its lock. Nothing restores a lock of redlock acquire: to protect it, use
---restart-guard strict, which makes no such exception.
+--restart-guard strict, which makes no such exception. For a single server that fails over,
+--restart-guard brief waits only 2s in any case.
 
 Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. Separate
 them by commas in --nodes or in REDLOCK_NODES, or list them in a config file:

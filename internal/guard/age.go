@@ -22,6 +22,7 @@ const (
 // Settings control how a guard judges.
 type Settings struct {
 	Off, Strict, Brief bool
+	OpaqueToo          bool                                  // a common restart is an exception even behind clients that hide their connections
 	MaxTTL             time.Duration                         // the longest TTL of any client; 0: that of each Request
 	Allowance          func(ttl time.Duration) time.Duration // for drift
 }
@@ -109,7 +110,7 @@ func (s *Settings) window(ttl time.Duration) time.Duration { return ttl + 2*s.Al
 
 // mayExcept reports whether a common start lets the node vote before the end of the window.
 func (s *Settings) mayExcept(n *Identity) bool {
-	return !s.Strict && !n.Replaced && !n.loading && (!n.opaque || n.Runs == 1)
+	return !s.Strict && !n.Replaced && !n.loading && (!n.opaque || n.Runs == 1 || s.OpaqueToo)
 }
 
 // isBefore reports whether n was started clearly before m.

@@ -21,6 +21,7 @@ type Terms struct {
 	MinHold   time.Duration // 0 for none
 	MaxHold   time.Duration // 0 for none
 	AutoRenew bool
+	Repeats   bool // the token is a value of the caller, which a later lease may have too
 }
 
 // Lease is one token for some keys, and what is known of it on the nodes. It must not be copied after Init.
@@ -40,6 +41,7 @@ type Lease struct {
 	fence      int64           // 0 without fencing
 	values     context.Context // of the caller, for the Observer; it never ends
 	keepsToken bool            // other handles may have this token too
+	repeats    bool            // … and so may later leases: see value.go
 
 	stage    stage // guarded by mu, like all that follows
 	mu       sync.Mutex
@@ -84,6 +86,7 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 	l.ttl, l.longest = terms.TTL, terms.TTL
 	l.minHold, l.maxHold = terms.MinHold, terms.MaxHold
 	l.renewal.auto = terms.AutoRenew
+	l.repeats = terms.Repeats
 	l.values = t.cfg.Observer.Detach(ctx)
 	l.on = make([]presence, t.nodes.Len())
 

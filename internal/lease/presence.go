@@ -161,6 +161,9 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 		l.oweHold(i, owed)
 		return
 	}
+	if l.repeats {
+		return
+	}
 	l.on[i].owes = true
 	for _, key := range l.keys {
 		d := node.Debt{

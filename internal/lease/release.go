@@ -96,7 +96,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 // awaitRelease waits until a quorum has confirmed a release, and repeats it while connections break.
 func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 	d.round.Run(context.Background(), by)
-	for d.shouldRepeat(by) {
+	for d.shouldRepeat(by) && !l.repeats {
 		l.mu.Lock()
 		if l.holdMayBeOver(l.nodes.Now()) { // a node without the key no longer counts against the lease
 			l.endHold()
@@ -152,6 +152,10 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 
 // Take returns the command for a node. The release of a single key may share a command with others.
 func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
+	if l := d.lease; l.isTooLate(d.round.Start()) {
+		d.Answer(c, node.Answer{Err: nodeset.TimeoutError(l.nodes.TimeoutFor(l.ttl)), Unsent: true})
+		return cmd, false
+	}
 	if d.args != nil {
 		return wire.Command{Args: d.args}, true
 	}

@@ -24,11 +24,7 @@ type Takeover struct {
 func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 	l.longest = l.table.cfg.MaxTTL // the TTL of the former holder is unknown
 	if from.KeepToken {
-		l.token = from.Token
-		l.keepsToken = true
-		for i := range l.on {
-			l.on[i].token = maybe
-		}
+		l.keepToken(from.Token)
 	} else {
 		l.former = from.Token
 	}
@@ -47,6 +43,15 @@ func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 		return Grants{}, e.failure()
 	}
 	return Grants{exchange: &e.exchange, Outlast: e.outlasts}, nil
+}
+
+// keepToken makes the lease another handle for a token that any node may have.
+func (l *Lease) keepToken(token string) {
+	l.token = token
+	l.keepsToken = true
+	for i := range l.on {
+		l.on[i].token = maybe
+	}
 }
 
 // SwapBack ends a failed takeover. Every node that may have the new token is owed the former one. It does not
@@ -82,7 +87,7 @@ func (l *Lease) releaseFormer() {
 
 // endOthers ends the other handles of a token that l has replaced or is releasing, and a hold with that token.
 func (l *Lease) endOthers(token, why string) {
-	for _, other := range l.table.handlesOf(token) {
+	for _, other := range l.table.handlesOf(token, l.keys) {
 		// Each key of a lease is resumed by itself, so handles of one token may have different keys.
 		sharesKey := slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(l.keys, key) })
 		if other == l || !sharesKey {
@@ -97,11 +102,13 @@ func (l *Lease) endOthers(token, why string) {
 	}
 }
 
-// handlesOf returns the leases whose keys have this token.
-func (t *Table) handlesOf(token string) []*Lease {
+// handlesOf returns the leases that may have this token under one of these keys.
+func (t *Table) handlesOf(token string, keys []any) (handles []*Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	handles := slices.Clone(t.shared[token])
+	for _, key := range keys {
+		handles = append(handles, t.shared[entry{key.(string), token}]...)
+	}
 	if l := t.leases[token]; l != nil {
 		handles = append(handles, l)
 	}

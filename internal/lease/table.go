@@ -68,11 +68,14 @@ type Table struct {
 	sharing atomic.Bool  // shared has been used, so a release must look for other handles
 
 	mu      sync.Mutex
-	leases  map[string]*Lease   // by token
-	shared  map[string][]*Lease // instead, for those that keep a token which others may have too
-	watcher *time.Timer         // nil while the table is empty
-	doubted clockDoubt          // the latest
+	leases  map[string]*Lease  // by token
+	shared  map[entry][]*Lease // instead, for those that keep a token which others may have too
+	watcher *time.Timer        // nil while the table is empty
+	doubted clockDoubt         // the latest
 }
+
+// entry is a key on the nodes and its token.
+type entry struct{ key, token string }
 
 // NewTable returns an empty Table for these nodes.
 func NewTable(nodes *nodeset.Set, cfg Config) *Table {
@@ -81,7 +84,7 @@ func NewTable(nodes *nodeset.Set, cfg Config) *Table {
 		renewals: pacer.NewRenewals(nodes.Now,
 			func(l *Lease) *int32 { return &l.renewal.position },
 			func(l *Lease) { go l.autoRenew() }),
-		leases: make(map[string]*Lease), shared: make(map[string][]*Lease),
+		leases: make(map[string]*Lease), shared: make(map[entry][]*Lease),
 	}
 }
 
@@ -109,7 +112,7 @@ func (t *Table) Len() int {
 
 // All returns the leases that are held or within MinHold, ordered by Until.
 func (t *Table) All() []*Lease {
-	type entry struct {
+	type dated struct {
 		lease *Lease
 		until clock.Instant
 	}
@@ -117,15 +120,15 @@ func (t *Table) All() []*Lease {
 	leases := t.list()
 	t.mu.Unlock()
 
-	entries := make([]entry, 0, len(leases))
+	entries := make([]dated, 0, len(leases))
 	for _, l := range leases {
 		l.mu.Lock()
 		if l.stage != acquiring { // or its votes did not stand
-			entries = append(entries, entry{l, l.until})
+			entries = append(entries, dated{l, l.until})
 		}
 		l.mu.Unlock()
 	}
-	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.until.Since(b.until), 0) })
+	slices.SortFunc(entries, func(a, b dated) int { return cmp.Compare(a.until.Since(b.until), 0) })
 	leases = leases[:0]
 	for _, e := range entries {
 		leases = append(leases, e.lease)
@@ -152,11 +155,12 @@ func (t *Table) add(l *Lease) bool {
 	if t.nodes.IsClosed() {
 		return false
 	}
-	if token := l.Token(); l.keepsToken {
-		t.shared[token] = append(t.shared[token], l)
+	if l.keepsToken {
+		e := entry{l.storedKey(0), l.Token()}
+		t.shared[e] = append(t.shared[e], l)
 		t.sharing.Store(true)
 	} else {
-		t.leases[token] = l
+		t.leases[l.Token()] = l
 	}
 	if t.watcher == nil {
 		t.watchNodes(true)
@@ -168,14 +172,14 @@ func (t *Table) add(l *Lease) bool {
 func (t *Table) remove(l *Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	token := l.Token()
 	if !l.keepsToken {
-		delete(t.leases, token)
+		delete(t.leases, l.Token())
 		return
 	}
-	t.shared[token] = slices.DeleteFunc(t.shared[token], func(other *Lease) bool { return other == l })
-	if len(t.shared[token]) == 0 {
-		delete(t.shared, token)
+	e := entry{l.storedKey(0), l.Token()}
+	t.shared[e] = slices.DeleteFunc(t.shared[e], func(other *Lease) bool { return other == l })
+	if len(t.shared[e]) == 0 {
+		delete(t.shared, e)
 	}
 }
 

@@ -18,14 +18,12 @@ func (t *Table) Verify(key string, tokens []string) {
 	t.spawn(func() {
 		var leases []*Lease
 		var keys []string
-		t.mu.Lock()
 		for _, token := range tokens {
-			if l := t.leases[token]; l != nil {
+			for _, l := range t.handlesOf(token, []any{key}) {
 				leases = append(leases, l)
 				keys = append(keys, wire.PermitName(key, l.Permit()))
 			}
 		}
-		t.mu.Unlock()
 		for _, i := range t.doubtful(leases, keys) {
 			if !leases[i].verify(keys[i], 0) {
 				return

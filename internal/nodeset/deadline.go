@@ -37,7 +37,12 @@ func (s *Set) Timeout() time.Duration { return s.cfg.Timeout }
 
 // TimeoutFor returns how long a round for this TTL waits for the nodes: the node timeout, but at most a
 // quarter of the TTL, or a slow node could use up the validity granted by the quick ones.
-func (s *Set) TimeoutFor(ttl time.Duration) time.Duration { return min(s.cfg.Timeout, ttl/4) }
+func (s *Set) TimeoutFor(ttl time.Duration) time.Duration {
+	if s.cfg.Patient {
+		return min(s.cfg.Timeout, ttl)
+	}
+	return min(s.cfg.Timeout, ttl/4)
+}
 
 // Sleep returns after d, or when ctx or Shutdown ends the call. Its result is that of Err.
 func (s *Set) Sleep(ctx context.Context, d time.Duration) error {

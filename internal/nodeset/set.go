@@ -20,6 +20,7 @@ import (
 type Config struct {
 	Quorum  int
 	Timeout time.Duration // the node timeout
+	Patient bool          // a round may take its whole TTL
 	Guard   guard.Settings
 	Scripts wire.Scripts
 	Channel string               // on which releases wake the waiters of this process

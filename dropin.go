@@ -1,0 +1,88 @@
+package redlock
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/dropin"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lease"
+)
+
+// This file serves contrib/redsync alone; package dropin has the contracts.
+
+func init() {
+	dropin.ThroughClients = func(timeout time.Duration) any {
+		return Option(func(c *config) { c.throughClients, c.nodeTimeout = true, timeout })
+	}
+	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
+	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
+	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
+		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
+	}
+}
+
+// timeoutOf returns how long a round of an acquire waits for the nodes.
+func (l *Locker) timeoutOf(q *request) time.Duration {
+	if q.limit > 0 {
+		return min(q.limit, l.nodes.TimeoutFor(q.ttl))
+	}
+	return l.nodes.TimeoutFor(q.ttl)
+}
+
+// lingerFor returns how long an acquire gives its rivals to undo their attempts. The node timeout of the redsync
+// adapter is far too long for that.
+func (l *Locker) lingerFor(ttl time.Duration) time.Duration {
+	if l.cfg.throughClients {
+		return min(l.nodes.TimeoutFor(ttl), defaultNodeTimeout)
+	}
+	return l.nodes.TimeoutFor(ttl)
+}
+
+// contactTTL returns the TTL by which an acquire limits its wait for the first contact.
+func (q *request) contactTTL() time.Duration {
+	if q.limit > 0 {
+		return 0
+	}
+	return q.ttl
+}
+
+// beginWithValue follows a round that k has won, and returns a lock that has the caller's value instead of k's token.
+// Attempts never store that value, because their rollback could free the lock of a rival with the same one. For the
+// same reason a failure here leaves the value to expire.
+func (l *Locker) beginWithValue(
+	ctx context.Context, q *request, k *Lock, via lease.Route, start clock.Instant,
+) (*Lock, *lease.Failure) {
+	ctx = context.WithoutCancel(ctx)
+	named := l.newLock(ctx, q, via.Permits, start)
+	grants, failure := named.lease.Replace(ctx, &k.lease, *q.value)
+	if failure == nil {
+		failure = named.lease.Begin(ctx, grants, l.cfg.drift.Until(start, q.ttl))
+	}
+	if failure != nil {
+		failure.Op = lease.OpAcquire
+		k.lease.Undo(via)
+		return nil, failure
+	}
+	return named, nil
+}
+
+func (l *Locker) releaseValue(ctx context.Context, key, value string, ttl time.Duration, mayRepeat bool) error {
+	q, err := l.newRequest([]string{key}, ttl, nil)
+	if err != nil {
+		return err
+	}
+	if mayRepeat {
+		q.value = &value
+	}
+	if !l.enter() {
+		return l.requestError(&q, &lease.Failure{Op: lease.OpRelease, Cause: ErrClosed})
+	}
+	defer l.nodes.Leave()
+	// A node that is met during the release could seem to have restarted, which would excuse a missing key.
+	l.nodes.AwaitContact(ctx, guard.Request{}, l.nodes.Now(), 4*l.cfg.nodeTimeout)
+	k := l.newLock(ctx, &q, nil, l.nodes.Now())
+	k.lease.Adopt(value)
+	return k.Release(ctx)
+}

@@ -1,0 +1,48 @@
+// Package dropin gives contrib/redsync what it needs to behave like redsync, and what no other caller should use.
+// Package redlock sets the variables when it is initialized. Because it imports this package, its types appear here
+// as any.
+//
+// A released adapter may be built with any later library, so nothing here may be changed or removed.
+package dropin
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+var (
+	// ThroughClients returns a redlock.Option for New. All commands go through the clients, and so through their
+	// hooks. The node timeout is timeout, and refuses no TTL. A round on a single node may take the whole TTL.
+	ThroughClients func(timeout time.Duration) any
+
+	// Limit returns a redlock.AcquireOption that ends each attempt after d, including the first contact.
+	Limit func(d time.Duration) any
+
+	// Value returns a redlock.AcquireOption that stores value in place of a fresh token, at the cost of a second
+	// round trip. With Resume and KeepToken it only marks the token as such a value. A later lock may have the same
+	// one, so its release is sent once at most, and is never owed.
+	Value func(value string) any
+
+	// Release deletes key on the nodes of a *redlock.Locker where it holds value, like the Release of a lock with
+	// this TTL.
+	Release func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error
+)
+
+// IsToken reports whether a value has the shape of a token that a Locker has drawn.
+func IsToken(value string) bool { return wire.OwnerOf(value) != "" }
+
+// IsTaken reports whether the Err of a redlock.NodeError means that the key has another value.
+func IsTaken(err error) bool { return errors.Is(err, lease.ErrOtherToken) }
+
+// IsMissing reports whether it means that the key does not exist.
+func IsMissing(err error) bool { return errors.Is(err, lease.ErrMissing) }
+
+// IsOpen reports whether it means that the call ended without that node.
+func IsOpen(err error) bool {
+	return errors.Is(err, round.ErrNotHeard) || errors.Is(err, round.ErrNotAsked)
+}
