@@ -37,8 +37,9 @@ redlock run restores its lock. Nothing restores a lock of redlock acquire: to pr
 --restart-guard strict, which makes no such exception. For a single server that fails over,
 --restart-guard brief waits only 2s in any case.
 
-Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. Separate
-them by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
+Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. The
+parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
+Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
 
     nodes: [10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379]
     # All others are optional:

@@ -77,3 +77,33 @@ func TestKeysWithInvisiblePartsCanBeReleasedButNotLocked(t *testing.T) {
 		assert.False(t, servers[0].Exists(key))
 	}
 }
+
+func TestTheURLOfAServiceWorksAsItIs(t *testing.T) {
+	servers, i := embedded(t, 1)
+	servers[0].RequireAuth("a,b")
+	put(t, "job", "me/AAAAAAAAAAAAAAAAAAAA_-", time.Hour, servers...)
+	i.env["REDLOCK_NODES"] = "redis://:a,b@" + servers[0].Addr() + "/0?protocol=3&max_active_conns=1&read_timeout=1ns"
+	got := i.run(t, "status") // the list of keys comes from clients of the command's own
+	assert.Zero(t, got.status, got.err)
+	assert.Contains(t, got.out, "job")
+}
+
+func TestURLsWithoutAHostKeepTheirMeaningWhenThePasswordIsAdded(t *testing.T) {
+	for node, want := range map[string]string{
+		"redis://": "localhost:6379", "redis://?db=1": "localhost:6379", "redis:///1": "localhost:6379",
+		"unix:/run/a@1.sock": "/run/a@1.sock", "unix:///run/a@1.sock": "/run/a@1.sock",
+	} {
+		for _, password := range []string{"", "pw"} {
+			i := invocation{env: map[string]string{"REDLOCK_NODES": node + "," + node, "REDLOCK_PASSWORD": password}}
+			assert.Contains(t, i.run(t, "status", "job").err, "both are "+want) // which needs no connection
+		}
+	}
+}
+
+func TestAPasswordThatIsCutByASeparatorIsNotShownAsAParameter(t *testing.T) {
+	for _, list := range []string{"redis://:1?hunter=a,b@127.0.0.1:1", "redis://:1?hunter=a b@127.0.0.1:1"} {
+		got := invocation{env: map[string]string{"REDLOCK_NODES": list}}.run(t, "status", "job")
+		assert.Contains(t, got.err, "percent-encoded")
+		assert.NotContains(t, got.err, "hunter")
+	}
+}

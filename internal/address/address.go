@@ -4,7 +4,8 @@
 //	options, err := address.Parse(urls, nodeTimeout) // redis://, rediss://, unix://, valkey://, valkeys://
 //	names, err := address.NamesOf(clients)
 //
-// Only Dialer connects. Errors show only the host and port of a URL, or the path of a socket.
+// Only Dialer connects. Errors show only the host and port of a URL, the path of a socket, or the
+// name of a parameter.
 package address
 
 import (
@@ -14,20 +15,18 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"net/url"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Parse returns client options for locks. In an invalid URL, any part may be a password. So errors
-// about it show only its position.
+// Parse returns client options for locks. It takes the parameters of redis.ParseURL, but only db, client_name and
+// skip_verify have an effect. In an invalid URL, any part may be a password. So errors about it show only its
+// position, and the name of a parameter that is at fault.
 func Parse(urls []string, nodeTimeout time.Duration) ([]*redis.Options, error) {
 	if len(urls) == 0 {
 		return nil, errors.New("redlock: urls: no nodes given; 1 or more are needed, best an odd number")
@@ -42,52 +41,6 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]*redis.Options, error) {
 		options[i], addrs[i] = Tuned(o, nodeTimeout), o.Addr
 	}
 	return options, checkDistinct("urls", addrs)
-}
-
-// parameters are the supported parameters of a URL. Tuned would overrule the others.
-var parameters = []string{"db", "client_name", "skip_verify"}
-
-func parse(raw string) (*redis.Options, error) {
-	malformed := errors.New("not of the form redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
-		"or unix:///path (special characters in user and password must be percent-encoded)")
-	u, err := url.Parse(raw)
-	if err != nil || !plainPlace(u) {
-		return nil, malformed
-	}
-	query, err := url.ParseQuery(u.RawQuery) // u.Query would drop invalid parts
-	if err != nil {
-		return nil, malformed
-	}
-	for name := range query {
-		if !slices.Contains(parameters, name) {
-			return nil, fmt.Errorf("a parameter is not supported; the supported ones are %s", strings.Join(parameters,
-				", "))
-		}
-	}
-	o, err := redis.ParseURL(schemes[u.Scheme] + raw[len(u.Scheme):])
-	switch {
-	case err != nil || o.DB < 0:
-		return nil, malformed
-	case strings.ContainsFunc(o.ClientName, func(r rune) bool { return r < '!' || r > '~' }):
-		return nil, errors.New("client_name has a space or another character that servers refuse; take printable ASCII")
-	}
-	return o, nil
-}
-
-// schemes maps the schemes of URLs to the client library's names for them.
-var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": "redis", "valkeys": "rediss",
-	"unix": "unix"}
-
-// plainPlace reports whether the address in a URL is unambiguous.
-func plainPlace(u *url.URL) bool {
-	switch schemes[u.Scheme] {
-	case "":
-		return false
-	case "unix":
-		return u.Host == "" && strings.HasPrefix(u.Path,
-			"/") && u.Fragment == "" && !strings.Contains(u.Path+u.RawQuery, "@")
-	}
-	return plainHost(u)
 }
 
 // WithTLS gives the settings of the option WithTLS to the nodes reached by TLS.
@@ -110,26 +63,6 @@ func WithTLS(options []*redis.Options, settings *tls.Config) error {
 		return errors.New("redlock: WithTLS: none of the URLs is rediss:// or valkeys://")
 	}
 	return nil
-}
-
-// plainHost reports whether host and port are unambiguous. If a password has special characters,
-// the parser may take a piece of it for the host. This piece would be looked up, and shown with
-// every failure of the node.
-func plainHost(u *url.URL) bool {
-	if u.Host == "" || u.Fragment != "" || strings.Contains(u.Path+u.RawQuery, "@") {
-		return false
-	}
-	host, port := u.Hostname(), u.Port()
-	if n, err := strconv.ParseUint(port, 10, 16); port != "" && (err != nil || n == 0) {
-		return false
-	}
-	if strings.HasPrefix(u.Host, "[") {
-		_, err := netip.ParseAddr(host)
-		return err == nil
-	}
-	return !strings.ContainsFunc(host, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '.' && r != '_'
-	})
 }
 
 // Tuned makes the options of a client fit for locks. The client tries each command and each dial

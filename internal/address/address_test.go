@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -30,13 +31,10 @@ func requireNames(t *testing.T, err error, parts ...string) {
 func TestAURLThatCannotBeUsedIsNamedByItsPosition(t *testing.T) {
 	const form = "redis://[user:password@]host[:port][/database]"
 	for _, bad := range []string{
-		"", " ", "127.0.0.1:6379", "localhost", "http://h:6379", "unix://run/redis.sock", "unix:run",
-		"unix:///p@ss/redis.sock", "http://h", "redis:", "redis:h:6379", "redis://", "redis:///0",
-		"//h:6379", "redis://h:port", "redis://h:6379/zero", "redis://h:6379/0/1", "redis://h:6379/-1",
-		"redis://h?db=-1", "redis://h?db=x",
-		"redis://h:6379#1", "redis://h:6379 ", " redis://h:6379", "redis://h:6379\n", "redis://[::1", "redis://u:p@",
-		"redis://u:%zz@h",
-		"rediss://h?skip_verify=perhaps",
+		"", " ", "127.0.0.1:6379", "localhost", "http://h:6379", "unix:run", "unix://", "unix://u:p@/ss@/redis.sock",
+		"http://h", "redis:6379", "redis:h:6379", "//h:6379", "redis://h:port", "redis://h:6379/zero",
+		"redis://h:6379/0/1", "redis://u:1#p@h", "redis://u:1?p=a@h", "redis://h:6379 ", " redis://h:6379",
+		"redis://h:6379\n", "redis://[::1", "redis://u:%zz@h",
 	} {
 		t.Run(bad, func(t *testing.T) {
 			_, err := Parse([]string{"redis://" + closedPort, bad}, time.Second)
@@ -52,14 +50,6 @@ func TestAHostThatIsNoneOrAPortThatIsNoneIsRefused(t *testing.T) {
 	} {
 		_, err := Parse([]string{bad}, time.Second)
 		require.Error(t, err, "%s", bad)
-	}
-}
-
-func TestAParameterOfAURLThatWouldBeOverruledIsRefused(t *testing.T) {
-	for _, query := range []string{"max_retries=3", "protocol=3", "pool_size=10", "dial_timeout=5s", "password=x",
-		"DB=1", "db=1&x=", "=1"} {
-		_, err := Parse([]string{"redis://h:6379?" + query}, time.Second)
-		requireNames(t, err, "urls[0]: ", "parameter", "db, client_name, skip_verify")
 	}
 }
 
@@ -324,11 +314,18 @@ func checkSecretHidden(t *rapid.T) {
 	place := rapid.SampledFrom(append(properPlaces, oddPlaces...)).Draw(t, "place")
 	raw := fmt.Sprintf(place, secret)
 	_, err := Parse([]string{"redis://other:1", raw}, time.Second)
-	if err != nil {
-		require.ErrorContains(t, err, "urls[1]")
+	if err == nil {
+		return
+	}
+	require.ErrorContains(t, err, "urls[1]")
+	mangled := strings.Contains(place, "@") || strings.Contains(place, "password=")
+	if mangled || !writtenAsParameter.MatchString(raw) {
 		requireHidden(t, secret, err.Error())
 	}
 }
+
+// writtenAsParameter matches what nothing tells from a parameter, unless a host follows or it is part of a value.
+var writtenAsParameter = regexp.MustCompile(`[?&][a-zA-Z_.-]+=[^=&]`)
 
 // Encoded as it should be, a password is refused nowhere and shown nowhere: not among
 // duplicates either.

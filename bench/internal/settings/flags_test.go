@@ -93,3 +93,11 @@ func TestFlagErrorsNeverShowAPassword(t *testing.T) {
 		require.NotContains(t, err.Error(), "s3cret")
 	}
 }
+
+func TestNodesMayBeAnyURLsOfTheClientLibrary(t *testing.T) {
+	t.Setenv("REDLOCK_PASSWORD", "")
+	urls := []string{"redis://:a,b@h?pool_size=9", "redis://", "unix:/run/redis.sock"}
+	s, err := Parse([]string{"-nodes", strings.Join(urls, ",")})
+	require.NoError(t, err)
+	require.Equal(t, urls, s.URLs)
+}

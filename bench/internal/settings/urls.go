@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -15,7 +14,7 @@ import (
 // parseNodes names nodes by their position or address, never by their URL. A node without a password gets the one
 // of the environment, as in the command redlock. shown reports whether the text has a password.
 func parseNodes(text string) (urls []string, shown bool, err error) {
-	urls = strings.Split(text, ",")
+	urls = address.Split(text, func(r rune) bool { return r == ',' })
 	first := map[string]int{}
 	for i := range urls {
 		node, has, err := complete(strings.TrimSpace(urls[i]))
@@ -25,7 +24,7 @@ func parseNodes(text string) (urls []string, shown bool, err error) {
 		}
 		options, err := address.Parse([]string{node}, time.Second)
 		if err != nil {
-			return nil, false, fmt.Errorf("-nodes: number %d is %s", i+1,
+			return nil, false, fmt.Errorf("-nodes: number %d: %s", i+1,
 				strings.TrimPrefix(err.Error(), "redlock: urls[0]: "))
 		}
 		addr := address.Canonical(options[0].Addr)
@@ -39,16 +38,19 @@ func parseNodes(text string) (urls []string, shown bool, err error) {
 
 // complete makes a node's name a URL. has reports whether it had a password.
 func complete(node string) (full string, has bool, err error) {
-	if !strings.Contains(node, "://") {
+	if node == "" { // as a URL it would mean localhost
+		return "", false, errors.New("no node")
+	}
+	if !address.HasScheme(node) {
 		node = "redis://" + node
 	}
 	u, err := url.Parse(node)
-	if err != nil || u.Host == "" && u.Path == "" {
+	if err != nil {
 		return "", false, errors.New("no node")
 	}
 	_, has = u.User.Password()
 	if password := os.Getenv("REDLOCK_PASSWORD"); password != "" && !has {
-		u.User = url.UserPassword(cmp.Or(u.User.Username(), os.Getenv("REDLOCK_USERNAME")), password)
+		address.SetPassword(u, os.Getenv("REDLOCK_USERNAME"), password)
 		node = u.String()
 	}
 	return node, has, nil

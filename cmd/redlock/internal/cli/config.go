@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/redlock-go/redlock/internal/address"
 )
 
 // readConfig reads the named config file, else that of the user, else that of the machine. Only a
@@ -68,7 +70,7 @@ func isReadByAll(path string) bool {
 
 func holdsPassword(s Settings) bool {
 	return s.Password != "" || slices.ContainsFunc(elementsOf(strings.Join(s.Nodes, ",")), func(node string) bool {
-		if !strings.Contains(node, "://") {
+		if !address.HasScheme(node) {
 			node = "redis://" + node
 		}
 		u, err := url.Parse(node)

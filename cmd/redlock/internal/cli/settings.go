@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -130,7 +131,8 @@ func split(list string) ([]string, error) {
 }
 
 func elementsOf(list string) []string {
-	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	elements := address.Split(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	return slices.DeleteFunc(elements, func(e string) bool { return e == "" })
 }
 
 const quotes = "\"'`“”‘’"
@@ -149,7 +151,7 @@ func misspelt(node string) string {
 		return "begins with a dash; in a YAML list, align the dashes and put a space after each"
 	case strings.Trim(node, "0123456789") == "":
 		return "is a bare number; write host:port, without a space after the colon"
-	case strings.Contains(node, "://"):
+	case address.HasScheme(node):
 		return ""
 	case strings.Contains(node, ";"):
 		return "has a semicolon; separate the nodes by commas"
@@ -173,7 +175,7 @@ func misspelt(node string) string {
 // not show it.
 func (s Settings) url(node string) (string, error) {
 	switch {
-	case strings.Contains(node, "://"):
+	case address.HasScheme(node):
 	case s.wanted():
 		node = "rediss://" + node
 	default:
@@ -188,7 +190,7 @@ func (s Settings) url(node string) (string, error) {
 		return "", errors.New("every user of this machine can read a password on the command line; " +
 			"set REDLOCK_PASSWORD, or use a config file")
 	case !has && s.Password != "":
-		u.User = url.UserPassword(cmp.Or(u.User.Username(), s.Username), s.Password)
+		address.SetPassword(u, s.Username, s.Password)
 	}
 	return u.String(), nil
 }

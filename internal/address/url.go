@@ -1,0 +1,144 @@
+package address
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/redis/go-redis/v9"
+)
+
+var errMalformed = errors.New("not of the form redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
+	"or unix:///path (special characters in user and password must be percent-encoded)")
+
+// schemes maps the schemes of URLs to the client library's names for them.
+var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": "redis", "valkeys": "rediss",
+	"unix": "unix"}
+
+// parse returns where and as whom a URL connects, and none of its other settings.
+func parse(raw string) (*redis.Options, error) {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return nil, errMalformed
+	}
+	u.Scheme = schemes[u.Scheme]
+	parameters := parametersOf(u.RawQuery)
+	if !plainPlace(u) || endsPasswordLate(u, parameters) {
+		return nil, errMalformed
+	}
+	if u.RawQuery, err = effectiveQuery(parameters, u.Scheme); err != nil {
+		return nil, err
+	}
+	o, err := redis.ParseURL(u.String())
+	switch {
+	case err != nil:
+		return nil, errMalformed
+	case strings.ContainsFunc(o.ClientName, func(r rune) bool { return r < '!' || r > '~' }):
+		return nil, errors.New("client_name has a space or another character that servers refuse; take printable ASCII")
+	}
+	o.DB = max(o.DB, 0) // the client library selects no database for a negative number
+	return o, nil
+}
+
+// plainPlace reports whether the address in a URL is unambiguous. If a password has special characters, the parser
+// may take a piece of it for the host. This piece would be looked up, and shown with every failure of the node.
+func plainPlace(u *url.URL) bool {
+	if u.Scheme == "" || u.Opaque != "" { // the client library would take "redis:6379" for localhost
+		return false
+	}
+	host, port := u.Hostname(), u.Port()
+	if n, err := strconv.ParseUint(port, 10, 16); port != "" && (err != nil || n == 0) {
+		return false
+	}
+	if strings.HasPrefix(u.Host, "[") {
+		_, err := netip.ParseAddr(host)
+		return err == nil
+	}
+	return !strings.ContainsFunc(host, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '.' && r != '_'
+	})
+}
+
+// endsPasswordLate reports whether an @ follows the host. Then a password may have a /, ? or # that is not encoded,
+// and its pieces would pass for the host, the path or parameters.
+func endsPasswordLate(u *url.URL, parameters []parameter) bool {
+	if u.User == nil && u.Host == "" { // no password has begun, as in unix:///run/redis@1.sock
+		return false
+	}
+	return strings.Contains(u.EscapedPath()+u.Fragment, "@") || slices.ContainsFunc(parameters, func(p parameter) bool {
+		return p.name != "client_name" && strings.Contains(p.text, "@")
+	})
+}
+
+// parameter is one part of a query.
+type parameter struct {
+	text string // as written: name=value
+	name string // decoded; "" if that fails
+}
+
+// parametersOf keeps the order and the invalid parts of a query, which url.ParseQuery does not.
+func parametersOf(query string) (parameters []parameter) {
+	for text := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
+		name, _, _ := strings.Cut(text, "=")
+		name, _ = url.QueryUnescape(name)
+		parameters = append(parameters, parameter{text: text, name: name})
+	}
+	return parameters
+}
+
+// effective lists the parameters that apply to the connections of locks. The others tune pools, timeouts, retries
+// and the protocol for an application's own client.
+var effective = []string{"db", "client_name", "skip_verify"}
+
+// effectiveQuery checks all parameters and returns those that have an effect. It reports only the first fault,
+// because whatever follows ?password= may be the rest of that password.
+func effectiveQuery(parameters []parameter, scheme string) (string, error) {
+	var kept []string
+	for i, p := range parameters {
+		overruled := slices.ContainsFunc(parameters[i+1:], func(later parameter) bool { return later.name == p.name })
+		switch {
+		case !clientTakes(url.QueryEscape(p.name) + "="):
+			return "", unknownParameter(p, i+1)
+		case overruled:
+		case !clientTakes(p.text):
+			return "", fmt.Errorf("parameter %s has an invalid value; correct or remove it", p.name)
+		case p.name == "skip_verify" && scheme != "rediss":
+			return "", errors.New("parameter skip_verify needs TLS; use rediss://, or remove it")
+		case slices.Contains(effective, p.name):
+			kept = append(kept, p.text)
+		}
+	}
+	return strings.Join(kept, "&"), nil
+}
+
+// clientTakes reports whether the client library understands a query. Its own errors would quote values.
+func clientTakes(query string) bool {
+	if _, err := url.ParseQuery(query); err != nil { // the client library would drop it without a word
+		return false
+	}
+	_, err := redis.ParseURL("rediss://host?" + query)
+	return err == nil
+}
+
+// nameAndValue matches words with a value, like ssl_cert_reqs=none or connectTimeout=5. It does not match a lone
+// word, or a generated secret with its digits, random capitals or padding.
+var nameAndValue = regexp.MustCompile(
+	`^([A-Z]{1,12}|[A-Z]?[a-z]{1,16})([_.-][a-zA-Z]{1,16}|[A-Z][a-z]{1,16}){0,4}=[^=]`)
+
+func unknownParameter(p parameter, number int) error {
+	const advice = "remove it (the parameters of go-redis are accepted, and db, client_name and skip_verify are used)"
+	switch {
+	case !nameAndValue.MatchString(p.text):
+		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s",
+			number, advice)
+	case p.name == "username" || p.name == "password":
+		return fmt.Errorf("parameter %s is unknown; write redis://user:password@host instead", p.name)
+	}
+	return fmt.Errorf("parameter %s is unknown; %s", p.name, advice)
+}

@@ -1,0 +1,86 @@
+package address
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestParametersForOtherClientsAreAcceptedAndHaveNoEffect(t *testing.T) {
+	const plain = "redis://u:p@h:7000/2?client_name=shop"
+	want, err := Parse([]string{plain}, time.Second)
+	require.NoError(t, err)
+	for query := range strings.FieldsSeq(`protocol=3 max_retries=5 min_retry_backoff=1s max_retry_backoff=2s
+		dial_timeout=3 read_timeout=-1 write_timeout=6s pool_fifo=true pool_size=1 pool_timeout=1ms min_idle_conns=9
+		max_idle_conns=1 max_active_conns=1 max_concurrent_dials=1 pipeline_pool_size=4 pipeline_read_buffer_size=64
+		pipeline_write_buffer_size=64 conn_max_idle_time=1ms idle_timeout=1ms conn_max_lifetime=1ms max_conn_age=1ms
+		conn_max_lifetime=1s&conn_max_lifetime_jitter=1s pool_size= pool_size pool_size=x&pool_size=1 &`) {
+		_, err := redis.ParseURL(plain + "&" + query)
+		require.NoError(t, err, query)
+		got, err := Parse([]string{plain + "&" + query}, time.Second)
+		require.NoError(t, err, query)
+		assert.Equal(t, want, got, query)
+	}
+}
+
+func TestURLsMeanTheSameAsToTheClientLibrary(t *testing.T) {
+	for _, raw := range []string{
+		"redis://", "redis:", "redis:///3", "redis://?db=3", "redis://:6380", "redis://u:p@", "redis://:p@/3", "rediss://",
+		"redis://h#primary", "redis://h/-1", "redis://h?db=-1", "redis://h//3/", "redis://h?db=1&db=2", "redis://h/3?db=",
+		"redis://h?client_name=app@vm", "redis://h?%64b=3", "redis://:a,b@h", "unix:/run/redis.sock",
+		"unix://localhost/run/redis.sock", "unix:///run/redis@1.sock", "unix://:p@/run/redis%401.sock?db=3",
+	} {
+		want, err := redis.ParseURL(raw)
+		require.NoError(t, err, raw)
+		want.DB = max(want.DB, 0)
+		if got, err := parse(raw); assert.NoError(t, err, raw) {
+			assert.Equal(t, want, got, raw)
+		}
+	}
+}
+
+func TestAFaultyParameterIsNamedWithoutItsValue(t *testing.T) {
+	for query, want := range map[string]string{
+		"ssl_cert_reqs=hunter":       "parameter ssl_cert_reqs is unknown; remove it",
+		"db=1&connectTimeout=hunter": "parameter connectTimeout is unknown",
+		"DB=1":                       "parameter DB is unknown",
+		"password=a&hunter=b":        "parameter password is unknown; write redis://user:password@host",
+		"db=hunter":                  "parameter db has an invalid value",
+		"db=1;hunter":                "parameter db has an invalid value",
+		"pool_size=hunter":           "parameter pool_size has an invalid value",
+		"dial_timeout=hunter":        "parameter dial_timeout has an invalid value",
+		"skip_verify=hunter":         "parameter skip_verify has an invalid value",
+		"skip_verify=true":           "parameter skip_verify needs TLS",
+		"db=1&hunter":                "parameter number 2 is unknown",
+		"hunter==":                   "parameter number 1 is unknown",
+		"hunter2=a":                  "parameter number 1 is unknown",
+		"=hunter":                    "parameter number 1 is unknown",
+		"hunter=a@h":                 "not of the form",
+	} {
+		if _, err := Parse([]string{"redis://h:6379?" + query}, time.Second); assert.Error(t, err, query) {
+			assert.ErrorContains(t, err, "urls[0]: "+want)
+			assert.NotContains(t, err.Error(), "hunter")
+		}
+	}
+}
+
+func TestListsAreSplitBetweenNodesAndNotWithinPasswords(t *testing.T) {
+	for list, want := range map[string]string{
+		"":                                   "[]",
+		"a:1,,b:1 c:1":                       "[a:1||b:1|c:1]",
+		"redis://:p@a,:p@b,u@c":              "[redis://:p@a|:p@b|u@c]",
+		"redis://:p,q@a,redis://:p,q@r,s@b":  "[redis://:p,q@a|redis://:p,q@r,s@b]",
+		"redis://:p@,q@a,b:1":                "[redis://:p@,q@a|b:1]",
+		"redis://:1?name=p q@a":              "[redis://:1?name=p q@a]",
+		"redis://:p@q#,r@a":                  "[redis://:p@q#,r@a]",
+		"redis://a:port,b:1,redis://:p@c:1,": "[redis://a:port|b:1|redis://:p@c:1|]",
+	} {
+		nodes := Split(list, func(r rune) bool { return r == ',' || r == ' ' })
+		assert.Equal(t, want, fmt.Sprintf("[%s]", strings.Join(nodes, "|")))
+	}
+}
