@@ -56,6 +56,7 @@ type Answer struct {
 	Reply       any   // in go-redis types
 	Err         error // the node's answer, or why there is none
 	Unsent      bool  // the node was known to be down
+	Repeated    bool  // it was sent again after a connection broke; the node may run both copies, in any order
 	Sent, Heard Instant
 }
 
@@ -197,9 +198,9 @@ func (c *checkup) readClock(t Answer) {
 // answering.
 func (c *checkup) tryKey() error {
 	key, token := c.settings.Prefix+probeName+c.settings.Token("")[1:], c.settings.Token(c.settings.Owner)
-	gone := false
+	gone, mayReturn := false, false // the first copy of a repeated command may store the key after its release
 	defer func() {
-		if !gone { // a debt is paid twice, so it does not matter if it overtakes the SET
+		if !gone || mayReturn { // a debt is paid twice, so it does not matter if it overtakes the SET
 			c.Owe(key, token, probeTTL)
 		}
 	}()
@@ -208,12 +209,16 @@ func (c *checkup) tryKey() error {
 	hearBeside := c.tryBeside(key)
 
 	s, p := set(), left()
+	mayReturn = s.Repeated
 	if s.lost() != nil {
 		gone = s.Unsent
 		return s.Err
 	}
 	c.facts.set = setOutcome(s)
 	gone = s.Err != nil || c.facts.set == errOtherToken
+	if s.Repeated && p.lost() == nil { // PTTL may have overtaken it
+		p = c.ask("pttl", key)
+	}
 	if p.lost() != nil {
 		return p.Err
 	}
@@ -224,6 +229,7 @@ func (c *checkup) tryKey() error {
 		c.expiry = expiry{known: true, millis: millis, within: p.Heard.Since(s.Sent)}
 	}
 	renewal := c.ask(wire.RenewArgs(c.settings.Script.Renew, []any{key}, token, probeTTL, wire.Resets, "", 0)...)
+	mayReturn = mayReturn || renewal.Repeated
 	if renewal.lost() != nil {
 		return renewal.Err
 	}

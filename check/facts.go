@@ -188,16 +188,24 @@ func readTime(reply any) (time.Duration, bool) {
 // The outcome of each step with the probe key: nil, or the fault in the answer.
 
 func setOutcome(t Answer) error {
-	return outcome(t, "SET", func(v wire.Value) wire.Result { return wire.ReadSet(v) })
+	err := outcome(t, "SET", wire.ReadSet)
+	if t.Repeated && err == errOtherToken { // the first copy has set the key; the renewal still compares the token
+		return nil
+	}
+	return err
 }
 
 func renewOutcome(t Answer) error { return outcome(t, "the renew script", wire.ReadRenewal) }
 
 func releaseOutcome(t Answer) error {
-	return outcome(t, "the release script", func(v wire.Value) wire.Result {
+	err := outcome(t, "the release script", func(v wire.Value) wire.Result {
 		part, _ := wire.ReplyToRelease(v, 0, 1)
 		return wire.ReadRelease(part)
 	})
+	if t.Repeated && err == errMissing { // the first copy has deleted the key
+		return nil
+	}
+	return err
 }
 
 // These answers are understood, but wrong.

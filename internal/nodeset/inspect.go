@@ -103,7 +103,9 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 	arrivals := make(chan arrival, len(q.commands)*len(s.nodes))
 	for c, args := range q.commands {
 		for i, n := range s.nodes {
-			n.query(args, s.Now(), func(reply wire.Value, err error) { arrivals <- arrival{c, i, q.read(reply, err)} })
+			n.query(args, s.Now(), func(reply wire.Value, _ bool, err error) {
+				arrivals <- arrival{c, i, q.read(reply, err)}
+			})
 		}
 	}
 	var closed <-chan struct{}
@@ -133,21 +135,24 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 }
 
 // query queues a question, and repeats it for a node timeout while connections break. It calls onReply once,
-// with the reply or an error, and reports whether the node took the question.
-func (n *Node) query(args []any, since clock.Instant, onReply func(reply wire.Value, err error)) (taken bool) {
+// with the reply or an error, and reports whether the node took the question. If the question was repeated, the node
+// may run an earlier copy too, before or after the one that it has answered.
+func (n *Node) query(
+	args []any, since clock.Instant, onReply func(reply wire.Value, repeated bool, err error),
+) (taken bool) {
 	err := n.Ask(args, n.Clock(), func(reply wire.Value, err error) {
 		err = cmp.Or(err, reply.Err())
 		switch {
 		case err == nil:
-			onReply(reply, nil)
+			onReply(reply, false, nil)
 		case errors.Is(err, node.ErrBroken) && n.Clock().Since(since) < n.Timeout:
-			n.query(args, since, onReply)
+			n.query(args, since, func(reply wire.Value, _ bool, err error) { onReply(reply, true, err) })
 		default:
-			onReply(wire.Value{}, wire.Explain(err))
+			onReply(wire.Value{}, false, wire.Explain(err))
 		}
 	})
 	if err != nil {
-		onReply(wire.Value{}, err)
+		onReply(wire.Value{}, false, err)
 	}
 	return err == nil
 }
