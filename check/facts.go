@@ -25,6 +25,7 @@ type facts struct {
 	product, edition string // "redis", "memurai", … and the latter's edition; "" if unknown
 	redisVersion     string // of the compatible Redis, as the node says; "" if unknown
 	cluster          bool
+	loading          bool // its data, according to INFO
 	pausesFsync      bool // while it saves in the background
 	servers          int  // how many run_ids were seen behind the address
 	seen             Suspicions
@@ -54,6 +55,7 @@ func factsOf(info, config map[string]string) facts {
 	f := facts{seen: Suspicions{Restarted: -1, RanAhead: -1}}
 	f.redisVersion, f.edition = info["redis_version"], info["memurai_edition"]
 	f.cluster = info["cluster_enabled"] == "1" || info["redis_mode"] == "cluster" || info["server_mode"] == "cluster"
+	f.loading = info["loading"] == "1"
 	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
 	f.RunID = cmp.Or(info["run_id"], unknown)

@@ -382,6 +382,12 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"restarted-recently", 1, func(s *survey) { s.together, s.nodes[0].Uptime = true, 0 }, "as part of a new deployment"},
 		{"restarted-recently", 1, func(s *survey) { s.nodes[0].Uptime = 0 }, "it has no vote"},
 		{"restarted-recently", 1, onNode(0, func(f *facts) { f.seen.Restarted = 0 }), "it has no vote"},
+		{"restarted-recently", 1, func(s *survey) {
+			s.together, s.nodes[0] = true, factsOf(parseInfo("uptime_in_seconds:7\nloading:1"), nil)
+		}, "was started 7s ago: it is still loading its data"},
+		{"restarted-recently", 1, func(s *survey) {
+			s.GuardOff, s.nodes[0].Uptime, s.nodes[0].set = true, 0, replied("LOADING Redis is loading the dataset in memory")
+		}, "it is still loading its data"},
 	} {
 		s := soundSurvey(c.nodes)
 		if c.spoil != nil {

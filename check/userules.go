@@ -268,9 +268,11 @@ func (s *survey) restartedRecently(f *facts) remark {
 	return weigh(what+s.guardsAnswer(f), clock.Rounded(age))
 }
 
-// guardsAnswer returns how the restart guard treats a young node's votes.
+// guardsAnswer says whether a young node votes, and why.
 func (s *survey) guardsAnswer(f *facts) string {
 	switch {
+	case f.loading || answered(f.set, "LOADING"):
+		return "it is still loading its data, and cannot vote before it has finished; check again then"
 	case s.GuardOff:
 		return "it votes (GuardOff), even if it lost keys that are held"
 	case f.RunID == unknown && !f.seen.Silent:
