@@ -13,7 +13,9 @@ spec:
         - name: worker
           image: example.com/worker # with redlock, worker, sh and curl
           # /tmp/active marks the pod that works. Keep it off volumes, so that a restart removes it.
-          command: [redlock, run, -v, --wait, forever, worker, --, sh, -c, "touch /tmp/active && exec worker"]
+          # strict: if all nodes are replaced at once, the holder may be slow to find their addresses.
+          command: [redlock, run, -v, --restart-guard=strict, --wait, forever, worker, --,
+                    sh, -c, "touch /tmp/active && exec worker"]
           envFrom: [{configMapRef: {name: redlock}}]
           volumeMounts: [{name: secret, mountPath: /etc/redlock-secret, readOnly: true}]
           # Ready: this pod reaches the nodes, and some pod holds the lock. So an update with a wrong

@@ -22,10 +22,7 @@ metadata: {name: redlock}
 spec:
   serviceName: redlock
   replicas: 3
-  # A restarted node has no vote for the longest --ttl or --max-ttl in use, here up to a minute.
-  # An update must wait longer than that before it restarts the next node.
-  minReadySeconds: 70
-  podManagementPolicy: OrderedReady # with Parallel, an update may ignore minReadySeconds
+  podManagementPolicy: Parallel # OrderedReady would not replace a pod while a lower one is down
   selector: {matchLabels: {app: redlock}}
   template:
     metadata: {labels: {app: redlock}}
@@ -49,8 +46,12 @@ spec:
             - name: REDISCLI_AUTH
               valueFrom: {secretKeyRef: {name: redlock, key: password}}
           ports: [{name: redis, containerPort: 6379}]
+          # A restarted node has no vote for the longest --ttl or --max-ttl in use, here up to a
+          # minute. Updates and drains wait for readiness, so the delay must be longer than that.
+          # minReadySeconds would not do: drains ignore it, and with Parallel so may updates.
           readinessProbe:
             exec: {command: [sh, -c, "redis-cli -p 6379 PING | grep -q PONG"]}
+            initialDelaySeconds: 70
             periodSeconds: 5
             timeoutSeconds: 3
           resources:
