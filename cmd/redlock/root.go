@@ -51,7 +51,8 @@ Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a c
 The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
 /etc/redlock/config.yaml, in that order (on Windows %AppData%\redlock\config.yaml, then
 %ProgramData%\redlock\config.yaml). A flag comes before the environment, and that before the file.
-Files may be in UTF-8 or UTF-16, with any line endings.
+Files may be in UTF-8 or UTF-16, with any line endings. Values are used literally: variables like
+${APP} are not expanded, and cause a warning.
 
 The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
 REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command

@@ -13,31 +13,61 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"github.com/redlock-go/redlock/internal/address"
 )
 
 // readConfig reads the named config file, else that of the user, else that of the machine. Only a
 // named file has to be there and readable: a service may have the home of another user.
-func (a *App) readConfig() (Settings, error) {
+func (a *App) readConfig() (s Settings, skipped []skippedFile, err error) {
 	if named := cmp.Or(a.Nodes.config, a.Getenv("REDLOCK_CONFIG")); named != "" {
 		text, err := os.ReadFile(named)
 		if err != nil {
-			return Settings{}, WrongSettings(fmt.Errorf("config file: %w", err))
+			return Settings{}, nil, WrongSettings(fmt.Errorf("config file: %w", err))
 		}
-		return a.configOf(named, text)
+		s, err = a.configOf(named, text)
+		return s, nil, err
 	}
 	for _, path := range a.configPlaces() {
 		text, err := os.ReadFile(path)
 		switch {
 		case err == nil:
-			return a.configOf(path, text)
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
+			s, err = a.configOf(path, text)
+			return s, skipped, err
+		case errors.Is(err, fs.ErrPermission):
+			skipped = append(skipped, skippedFile{path: path, cause: fs.ErrPermission.Error()})
+		case errors.Is(err, fs.ErrNotExist) && isListed(path):
+			skipped = append(skipped, skippedFile{path: path, cause: "it is a link to a missing file"})
+		case errors.Is(err, fs.ErrNotExist):
 		case errors.Is(err, syscall.ENOTDIR): // HOME=/dev/null is not rare
 		default:
-			return Settings{}, WrongSettings(fmt.Errorf("config file: %w", err))
+			return Settings{}, nil, WrongSettings(fmt.Errorf("config file: %w", err))
 		}
 	}
-	return Settings{}, nil
+	return Settings{}, skipped, nil
+}
+
+// skippedFile is a config file in a usual place that could not be read.
+type skippedFile struct{ path, cause string }
+
+func (f skippedFile) String() string { return "cannot read config file " + f.path + ": " + f.cause }
+
+// isListed reports whether a directory is known to have an entry for path.
+func isListed(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// warnOfSkipped names the skipped files that are known to exist, since one may set a prefix, and so select other
+// locks. A closed directory, like the home of another user, need not have a file at all.
+func (a *App) warnOfSkipped(skipped []skippedFile) {
+	for _, f := range skipped {
+		if isListed(f.path) {
+			fmt.Fprintf(a.Err, "redlock: warning: %s; its settings are not used: make it readable, "+
+				"or name another file with --config\n", f)
+		}
+	}
 }
 
 func (a *App) configPlaces() (paths []string) {
@@ -51,7 +81,11 @@ func (a *App) configPlaces() (paths []string) {
 }
 
 func (a *App) configOf(path string, text []byte) (Settings, error) {
-	s, err := parseConfig(text)
+	var root *cobra.Command
+	if a.Command != nil {
+		root = a.Command.Root()
+	}
+	s, err := parseConfig(text, root)
 	if err != nil {
 		return Settings{}, WrongSettings(fmt.Errorf("config file %s: %w", path, err))
 	}

@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/redlock-go/redlock/internal/textfile"
@@ -40,8 +41,9 @@ func settingNamed(typed string) string {
 // configParser fills in settings from a YAML tree.
 type configParser struct {
 	settings Settings
-	lines    []string // the source, for what the tree does not show
-	codePage bool     // the file is not Unicode, which is harmless in comments
+	lines    []string       // the source, for what the tree does not show
+	codePage bool           // the file is not Unicode, which is harmless in comments
+	root     *cobra.Command // for advice on names that are flags; may be nil
 }
 
 // tabsBeforeNothing matches the tabs of blank lines and comment lines, which the YAML reader refuses.
@@ -49,11 +51,16 @@ var tabsBeforeNothing = regexp.MustCompile(`(?m)^\t[ \t]*(#|$)`)
 
 // parseConfig reads the content of a config file. An error names the line, the setting and the
 // reason. It never quotes a value, because a password can end up anywhere in a faulty file.
-func parseConfig(data []byte) (Settings, error) {
+func parseConfig(data []byte, root *cobra.Command) (Settings, error) {
 	data = textfile.Decode(data)
 	text := strings.TrimSuffix(strings.ToValidUTF8(string(data), "\uFFFD"), "\x1a") // copy /a appends Ctrl-Z
 	text = tabsBeforeNothing.ReplaceAllString(text, "$1")
-	p := configParser{Settings{lines: map[string]int{}}, strings.SplitAfter(text, "\n"), !utf8.Valid(data)}
+	p := configParser{
+		settings: Settings{lines: map[string]int{}},
+		lines:    strings.SplitAfter(text, "\n"),
+		codePage: !utf8.Valid(data),
+		root:     root,
+	}
 	roots, err := documents(text)
 	switch {
 	case err != nil:
@@ -63,14 +70,25 @@ func parseConfig(data []byte) (Settings, error) {
 	case len(roots) == 1:
 		err = p.mapping(roots[0])
 	}
+	if fault, ok := errors.AsType[*lineError](err); ok && loneVariable.MatchString(p.line(fault.line)) {
+		err = fmt.Errorf("%w; note that %s", err, notExpanded)
+	}
 	return p.settings, err
 }
+
+// lineError is a mistake on one line of the config file.
+type lineError struct {
+	line   int
+	reason string
+}
+
+func (e *lineError) Error() string { return fmt.Sprintf("line %d: %s", e.line, e.reason) }
 
 func mistake(line int, setting, reason string) error {
 	if setting != "" {
 		reason = setting + ": " + reason
 	}
-	return fmt.Errorf("line %d: %s", line, reason)
+	return &lineError{line: line, reason: reason}
 }
 
 func (p *configParser) mapping(m *yaml.Node) error {
@@ -87,7 +105,7 @@ func (p *configParser) mapping(m *yaml.Node) error {
 		case key.Tag == "!!merge":
 			continue
 		case name == "":
-			return mistake(key.Line, "", unknownSetting(key, value))
+			return mistake(key.Line, "", unknownSetting(key, value, p.root))
 		case seen[name] != 0:
 			return mistake(key.Line, name, fmt.Sprintf("already set on line %d; remove one of the two", seen[name]))
 		}
@@ -122,20 +140,6 @@ func elements(n *yaml.Node) []*yaml.Node {
 	return []*yaml.Node{n}
 }
 
-func unknownSetting(key, value *yaml.Node) string {
-	if strings.Contains(key.Value, "\u00A0") {
-		return noBreakSpace
-	}
-	text := "unknown setting"
-	if isName(key.Value) && value.Tag != "!!null" { // in {password: a,b}, b is a key without a value
-		text += " " + key.Value
-	}
-	if hint := DidYouMean(key.Value, settingNames); hint != "" {
-		return text + hint
-	}
-	return text + "; the settings are " + strings.Join(settingNames, ", ")
-}
-
 func (p *configParser) set(name string, value *yaml.Node) error {
 	values := []*yaml.Node{value}
 	if name == "nodes" {
@@ -162,9 +166,12 @@ func (p *configParser) set(name string, value *yaml.Node) error {
 	return nil
 }
 
+// line returns the line with this number, or the last one for a place after the end.
+func (p *configParser) line(number int) string { return p.lines[min(number, len(p.lines))-1] }
+
 // source returns the rest of the line on which n begins.
 func (p *configParser) source(n *yaml.Node) string {
-	line := []rune(p.lines[min(n.Line, len(p.lines))-1])
+	line := []rune(p.line(n.Line))
 	return strings.TrimSpace(string(line[min(n.Column-1, len(line)):]))
 }
 

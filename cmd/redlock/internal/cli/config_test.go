@@ -50,7 +50,7 @@ var faultyConfigs = map[string]string{
 
 func TestConfigErrorsNameLineSettingAndReasonButNoValue(t *testing.T) {
 	for text, want := range faultyConfigs {
-		if _, err := parseConfig([]byte(text)); assert.Error(t, err, text) {
+		if _, err := parseConfig([]byte(text), nil); assert.Error(t, err, text) {
 			assert.Regexp(t, "^"+want, err.Error(), text)
 			assert.NotContains(t, err.Error(), "hunter")
 		}
@@ -71,7 +71,7 @@ func TestOrdinaryConfigsAreRead(t *testing.T) {
 		"prefix: a\n<<: {prefix: b, username: c}":     {Prefix: "a", Username: "c"},
 		"{\n\t\"prefix\": \"a\"\n}":                   {Prefix: "a"},
 	} {
-		got, err := parseConfig([]byte(text))
+		got, err := parseConfig([]byte(text), nil)
 		require.NoError(t, err, text)
 		got.lines = nil
 		assert.Equal(t, want, got, text)
@@ -83,7 +83,7 @@ func FuzzConfigErrorsHaveALineAndNoValue(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if _, err := parseConfig(data); err != nil {
+		if _, err := parseConfig(data, nil); err != nil {
 			require.Regexp(t, `^line [1-9]\d*: `, err.Error())
 			require.NotContains(t, err.Error(), "hunter2")
 		}

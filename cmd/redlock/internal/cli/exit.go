@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -55,7 +56,7 @@ func FlagError(c *cobra.Command, err error) error {
 		case unknown.GetSpecifiedShortnames() != "":
 			what = fmt.Sprintf("unknown flag -%s; longer ones begin with two dashes", name)
 		case isName(name):
-			what = "unknown flag --" + name + DidYouMean(name, flagNames(c))
+			what = "unknown flag --" + name + flagAdvice(c, name)
 		}
 	} else if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
 		what = fmt.Sprintf("--%s needs a value", missing.GetFlag().Name)
@@ -63,6 +64,15 @@ func FlagError(c *cobra.Command, err error) error {
 		what = fmt.Sprintf("--%s takes %s", wrong.GetFlag().Name, takenBy[wrong.GetFlag().Value.Type()])
 	}
 	return UsageError(c, what)
+}
+
+// flagAdvice prefers the commands that have a flag to flags of c that merely look like it, as --tls does to --ttl.
+func flagAdvice(c *cobra.Command, typed string) string {
+	own := flagNames(c)
+	if flag, commands := commandsWithFlag(c.Root(), typed); flag != "" && !slices.Contains(own, flag) {
+		return "; it belongs to " + commands
+	}
+	return DidYouMean(typed, own)
 }
 
 func flagNames(c *cobra.Command) (names []string) {

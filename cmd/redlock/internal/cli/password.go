@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -17,11 +16,16 @@ var outerLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
 // password takes the password from the environment, or from a file named there, which is how
 // containers provide secrets.
 func (a *App) password(s *Settings) error {
-	s.Username = cmp.Or(a.Getenv("REDLOCK_USERNAME"), s.Username)
+	if name := a.Getenv("REDLOCK_USERNAME"); name != "" {
+		s.Username = name
+		delete(s.lines, "username")
+	}
 	switch text, file := a.Getenv("REDLOCK_PASSWORD"), a.Getenv("REDLOCK_PASSWORD_FILE"); {
 	case text != "":
 		s.Password, s.passwordSource = text, "REDLOCK_PASSWORD"
+		delete(s.lines, "password")
 	case file != "":
+		delete(s.lines, "password")
 		content, err := os.ReadFile(file)
 		if err != nil {
 			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err))

@@ -63,7 +63,7 @@ func (f *nodeFlags) Register(flags *pflag.FlagSet) {
 
 // Settings returns the settings for this run. An error says where they come from.
 func (a *App) Settings() (Settings, error) {
-	s, err := a.readConfig()
+	s, skipped, err := a.readConfig()
 	if err != nil {
 		return s, err
 	}
@@ -79,12 +79,14 @@ func (a *App) Settings() (Settings, error) {
 		return s, err
 	}
 	a.override(&s)
+	a.warnOfVariables(s)
 	if s.Nodes, err = split(list); err != nil {
 		return s, WrongSettings(fmt.Errorf("%s: %w", s.where("nodes"), err))
 	}
 	if len(s.Nodes) == 0 {
-		return s, WrongSettings(errors.New(a.noNodes(s.file)))
+		return s, WrongSettings(errors.New(a.noNodes(s.file, skipped)))
 	}
+	a.warnOfSkipped(skipped)
 	for i, node := range s.Nodes {
 		if s.Nodes[i], err = s.url(node); err != nil {
 			return s, WrongSettings(fmt.Errorf("%s: number %d: %w", s.where("nodes"), i+1, err))
@@ -94,14 +96,20 @@ func (a *App) Settings() (Settings, error) {
 	return s, a.checkFullKeys(s)
 }
 
-func (a *App) noNodes(file string) string {
-	if a.Getenv("REDLOCK_TOKEN") != "" {
-		return "no nodes given; redlock run hides REDLOCK_NODES from its command, unless it has --pass-nodes"
+func (a *App) noNodes(file string, skipped []skippedFile) string {
+	text := "no nodes given; "
+	for _, f := range skipped {
+		text += f.String() + "; "
 	}
-	if file != "" {
-		return "no nodes given; add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
+	switch {
+	case a.Getenv("REDLOCK_TOKEN") != "":
+		return text + "redlock run hides REDLOCK_NODES from its command, unless it has --pass-nodes"
+	case file != "":
+		return text + "add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
+	case len(skipped) > 0:
+		return text + "make it readable for this user, or set REDLOCK_NODES"
 	}
-	return "no nodes given; set REDLOCK_NODES=host:port,host:port,host:port, or see redlock --help"
+	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or see redlock --help"
 }
 
 // override replaces settings of the config file by flags.

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"unicode"
+
+	"github.com/spf13/cobra"
 )
 
 // DidYouMean returns "; did you mean a or b?" with the names closest to typed, or "" if none is
@@ -32,6 +34,31 @@ func DidYouMean(typed string, names []string) string {
 		return ""
 	}
 	return "; did you mean " + strings.Join(like, " or ") + "?"
+}
+
+// commandsWithFlag looks for a flag among the subcommands of root, which may be nil. It returns the flag's usual
+// spelling and a phrase like "redlock acquire or run", or "" twice.
+func commandsWithFlag(root *cobra.Command, typed string) (flag, commands string) {
+	if root == nil {
+		return "", ""
+	}
+	var names []string
+	for _, c := range root.Commands() {
+		for _, name := range flagNames(c) {
+			if !c.Hidden && folded(name) == folded(typed) {
+				flag, names = name, append(names, c.Name())
+			}
+		}
+	}
+	if flag == "" {
+		return "", ""
+	}
+	last := len(names) - 1
+	commands = names[last]
+	if last > 0 {
+		commands = strings.Join(names[:last], ", ") + " or " + commands
+	}
+	return flag, root.Name() + " " + commands
 }
 
 var withoutSeparators = strings.NewReplacer("-", "", "_", "", " ", "")

@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+)
+
+const notExpanded = "redlock does not expand variables or templates in this file"
+
+// enclosed matches ${APP}, $(APP), %APP% and {{ app }}.
+const enclosed = `\$\{[^}]+\}|\$\([A-Za-z_]\w*\)|%[A-Za-z_]\w*%|\{\{.+\}\}`
+
+// Passwords and percent-encoding have $ and % by chance, so in them only a variable that stands alone counts.
+var (
+	anyVariable   = regexp.MustCompile(enclosed + `|\$[A-Za-z_]`)
+	wholeVariable = regexp.MustCompile(`^(` + enclosed + `|\$[A-Z_][A-Z0-9_]*)$`)
+	loneVariable  = regexp.MustCompile(`(^|[\s'"\[,:/@=.-])(` + enclosed + `|\$[A-Z_][A-Z0-9_]*)($|[\s'"\],:/@?&.-])`)
+)
+
+// hasVariable reports whether the value of a setting seems to be meant for a shell or a template engine.
+func hasVariable(setting string, field any) bool {
+	switch field := field.(type) {
+	case *[]string:
+		return slices.ContainsFunc(*field, loneVariable.MatchString)
+	case *string:
+		if setting == "password" {
+			return wholeVariable.MatchString(*field)
+		}
+		return anyVariable.MatchString(*field)
+	}
+	return false
+}
+
+// warnOfVariables names the settings in use that come from the config file and seem to have a variable. It shows no
+// values, because any of them may be a password.
+func (a *App) warnOfVariables(s Settings) {
+	fields := s.fields()
+	for _, name := range settingNames {
+		if _, fromFile := s.lines[name]; fromFile && hasVariable(name, fields[name]) {
+			fmt.Fprintf(a.Err, "redlock: warning: %s: the value is used literally, because %s; "+
+				"write it out, or use %s\n", s.where(name), notExpanded, overrideOf(name))
+		}
+	}
+}
+
+// overrideOf names the variable or flag that takes the place of a setting.
+func overrideOf(setting string) string {
+	switch setting {
+	case "nodes":
+		return "REDLOCK_NODES"
+	case "username":
+		return "REDLOCK_USERNAME"
+	case "password":
+		return "REDLOCK_PASSWORD"
+	}
+	return "--" + setting
+}
