@@ -42,7 +42,10 @@ func TestAPTTLThatOvertakesARepeatedSetIsAskedAgain(t *testing.T) {
 }
 
 func TestOnlyARepetitionExcusesARefusedSetOrAMissingKey(t *testing.T) {
-	f := triedKey(t, map[string][]Answer{"set": {{}}, "evalsha": {{}, {}, {Reply: []any{int64(2)}}}}) // the third releases
+	f := triedKey(t, map[string][]Answer{
+		"set":     {{}},
+		"evalsha": {{}, {}, {Reply: []any{int64(2)}}}, // the third releases
+	})
 	require.Equal(t, errOtherToken, f.set)
 	require.Equal(t, errMissing, f.release)
 }

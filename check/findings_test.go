@@ -386,7 +386,8 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 			s.together, s.nodes[0] = true, factsOf(parseInfo("uptime_in_seconds:7\nloading:1"), nil)
 		}, "was started 7s ago: it is still loading its data"},
 		{"restarted-recently", 1, func(s *survey) {
-			s.GuardOff, s.nodes[0].Uptime, s.nodes[0].set = true, 0, replied("LOADING Redis is loading the dataset in memory")
+			s.GuardOff, s.nodes[0].Uptime = true, 0
+			s.nodes[0].set = replied("LOADING Redis is loading the dataset in memory")
 		}, "it is still loading its data"},
 	} {
 		s := soundSurvey(c.nodes)

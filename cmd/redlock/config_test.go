@@ -23,7 +23,8 @@ func TestAVariableInTheConfigFileIsUsedLiterallyWithAWarning(t *testing.T) {
 func TestOnlyVariablesInSettingsThatAreUsedCauseAWarning(t *testing.T) {
 	overrides := map[string]string{"REDLOCK_NODES": "127.0.0.1:1", "REDLOCK_USERNAME": "u", "REDLOCK_PASSWORD": "p"}
 	for line, warns := range map[string]bool{
-		"password: ${HUNTER}": true, "password: $HUNTER": true, "username: $hunter": true, "sni: ${HUNTER}.example": true,
+		"password: ${HUNTER}": true, "password: $HUNTER": true, "username: $hunter": true,
+		"sni: ${HUNTER}.example":              true,
 		"nodes: redis://:$HUNTER@127.0.0.1:1": true, "nodes: ${HUNTER}:6379": true, "prefix: $HUNTER": true,
 		"password: a$HUNTER%b%": false, "password: $hunter": false, "prefix: '{app}:5$:9%'": false,
 		"nodes: redis://:%C3%A4$HUNTER@127.0.0.1:1": false, "prefix: a # or ${APP}": false,

@@ -30,8 +30,9 @@ func TestParametersForOtherClientsAreAcceptedAndHaveNoEffect(t *testing.T) {
 
 func TestURLsMeanTheSameAsToTheClientLibrary(t *testing.T) {
 	for _, raw := range []string{
-		"redis://", "redis:", "redis:///3", "redis://?db=3", "redis://:6380", "redis://u:p@", "redis://:p@/3", "rediss://",
-		"redis://h#primary", "redis://h/-1", "redis://h?db=-1", "redis://h//3/", "redis://h?db=1&db=2", "redis://h/3?db=",
+		"redis://", "redis:", "redis:///3", "redis://?db=3", "redis://:6380", "redis://u:p@", "redis://:p@/3",
+		"rediss://", "redis://h/3?db=", "redis://h#primary", "redis://h/-1", "redis://h?db=-1", "redis://h//3/",
+		"redis://h?db=1&db=2",
 		"redis://h?client_name=app@vm", "redis://h?%64b=3", "redis://:a,b@h", "unix:/run/redis.sock",
 		"unix://localhost/run/redis.sock", "unix:///run/redis@1.sock", "unix://:p@/run/redis%401.sock?db=3",
 	} {
