@@ -3,7 +3,7 @@
 // The servers listen only on 127.0.0.1, and keep nothing on disk unless their arguments say so. You
 // can pause, kill and restart them, with or without their data. StartSkewable gives them clocks
 // that run wrong. NewProxy puts a bad network in front of a server. String tells what was done to a
-// server or a proxy.
+// server or a proxy. SentinelSetForTest and ClusterForTest start servers that act as one node.
 //
 // You stop the servers you start. On Linux they also die with your process, even if it is killed or
 // ends by os.Exit. A test binary does that at its time limit.
@@ -58,7 +58,10 @@ func Start(n int, args ...string) ([]*Server, error) {
 }
 
 // kind is how servers differ from those of Start.
-type kind struct{ skewable, fresh bool }
+type kind struct {
+	skewable, fresh bool
+	sentinel        string // if they are sentinels, the text of their configuration file
+}
 
 func start(n int, k kind, args []string) ([]*Server, error) {
 	if n < 1 {
@@ -75,7 +78,7 @@ func start(n int, k kind, args []string) ([]*Server, error) {
 			servers[i] = server
 			return err
 		})
-		if err == nil && (n == 1 || time.Since(begin) <= together || try == startTries) {
+		if err == nil && (n == 1 || k.sentinel != "" || time.Since(begin) <= together || try == startTries) {
 			if !k.fresh {
 				awaitAge(servers)
 			}

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -21,6 +23,7 @@ type Server struct {
 	addr   string
 	claim  io.Closer // reserves the port until Stop
 	dir    string
+	config string // the path of its configuration file, or ""
 	clock  *clock // nil: it has the machine's time
 
 	ops      sync.Mutex // held during an operation; guards the next two
@@ -140,6 +143,10 @@ func startServer(binary string, k kind, args []string) (*Server, error) {
 		if k.skewable {
 			server.clock, err = newClock()
 		}
+		if err == nil && k.sentinel != "" {
+			server.config = filepath.Join(dir, "server.conf")
+			err = os.WriteFile(server.config, []byte(k.sentinel), 0o600)
+		}
 		if err == nil {
 			err = server.start()
 		}
@@ -163,6 +170,9 @@ func (s *Server) start() error {
 	arguments := []string{
 		"--bind", "127.0.0.1", "--port", port, "--dir", s.dir,
 		"--save", "", "--appendonly", "no", "--daemonize", "no", "--loglevel", "warning",
+	}
+	if s.config != "" {
+		arguments = slices.Insert(arguments, 0, s.config) // the server takes it in no other place
 	}
 	var environment []string
 	if s.clock != nil {

@@ -1,0 +1,277 @@
+package redistest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Primaries is the number of primaries of a Cluster. They are numbered from 0, and a replica that is promoted takes
+// over the number.
+const Primaries = 3
+
+const (
+	slotCount = 16384
+
+	// The node timeout also sets the pace of gossip. It is short only after a start or a crash, until the servers
+	// agree, so that a busy machine does not bring the Cluster down.
+	patientNodeTimeout   = 10 * time.Minute
+	impatientNodeTimeout = time.Second
+
+	// handOverLimit is a little more than the time after which servers give up a planned failover.
+	handOverLimit = 6 * time.Second
+)
+
+// Cluster is a Redis Cluster. It fails over only when it is told to. Call its methods on the goroutine of the test,
+// which they fail after an error.
+type Cluster struct {
+	tb     testing.TB
+	shards [Primaries]shard
+	owners [slotCount]int // the number of the primary of each slot
+}
+
+// shard is the servers of some slots. A server that it lacks is nil.
+type shard struct{ primary, replica *member }
+
+// ClusterForTest starts three primaries like ForTest, and returns when all take writes.
+func ClusterForTest(tb testing.TB) *Cluster {
+	tb.Helper()
+	return startCluster(tb, Primaries)
+}
+
+// ReplicatedClusterForTest is ClusterForTest with a replica for each primary.
+func ReplicatedClusterForTest(tb testing.TB) *Cluster {
+	tb.Helper()
+	return startCluster(tb, 2*Primaries)
+}
+
+func startCluster(tb testing.TB, n int) *Cluster {
+	tb.Helper()
+	ctx := context.Background()
+	members := membersOf(tb, ForTest(tb, n, slices.Concat(quickReplication, []string{
+		"--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1",
+		"--cluster-replica-no-failover", "yes", "--cluster-replica-validity-factor", "0",
+	})...))
+	c := &Cluster{tb: tb}
+	for i, primary := range members[:Primaries] {
+		first, end := i*slotCount/Primaries, (i+1)*slotCount/Primaries
+		must(tb, primary.client.ClusterAddSlotsRange(ctx, first, end-1).Err())
+		must(tb, primary.do("cluster", "set-config-epoch", i+1))
+		for slot := first; slot < end; slot++ {
+			c.owners[slot] = i
+		}
+		c.shards[i].primary = primary
+	}
+	for i, m := range members {
+		for _, other := range members[:i] {
+			must(tb, m.do("cluster", "meet", other.host, other.port))
+		}
+	}
+	for i, replica := range members[Primaries:] {
+		id := c.id(i)
+		await(tb, "a replica to meet its primary", func() error { return replica.do("cluster", "replicate", id) })
+		c.shards[i].replica = replica
+	}
+	c.awaitAgreement()
+	return c
+}
+
+// Options returns new options for a client of the Cluster.
+func (c *Cluster) Options() *redis.ClusterOptions {
+	options := new(redis.ClusterOptions)
+	for _, s := range c.Servers() {
+		options.Addrs = append(options.Addrs, s.Addr())
+	}
+	return options
+}
+
+// Servers returns the primaries and replicas that have not crashed.
+func (c *Cluster) Servers() (servers []*Server) {
+	for _, m := range c.members() {
+		servers = append(servers, m.server)
+	}
+	return servers
+}
+
+// KeyOn returns a key that begins with stem and lies on primary i. Unless stem has braces, so does every key that
+// has the result as its {tag}.
+func (c *Cluster) KeyOn(i int, stem string) string {
+	c.tb.Helper()
+	for n := range slotCount {
+		if key := fmt.Sprint(stem, n); c.owners[c.slotOf(key)] == i {
+			return key
+		}
+	}
+	c.tb.Fatalf("redistest: no key that begins with %q lies on primary %d", stem, i)
+	return ""
+}
+
+// FailOver is a planned failover: primary i and its replica change places, and no write is lost. It returns when all
+// servers agree on that.
+func (c *Cluster) FailOver(i int) {
+	c.tb.Helper()
+	s := &c.shards[i]
+	awaitReplication(c.tb, s.primary, s.replica)
+	var asked time.Time
+	await(c.tb, "a planned failover", func() error {
+		if s.replica.replication()["role"] == "master" {
+			return nil
+		}
+		var err error
+		if time.Since(asked) > handOverLimit {
+			asked = time.Now()
+			err = s.replica.do("cluster", "failover")
+		}
+		return errors.Join(fmt.Errorf("%s is still a replica", s.replica.server.Addr()), err)
+	})
+	s.primary, s.replica = s.replica, s.primary
+	awaitReplication(c.tb, s.primary, s.replica)
+	// The former primary does not announce its new role. Its greetings do, and unlike a short node timeout they cannot
+	// bring the Cluster down.
+	for _, m := range c.members() {
+		if m != s.replica {
+			must(c.tb, s.replica.do("cluster", "meet", m.host, m.port))
+		}
+	}
+	await(c.tb, "a planned failover to be known", c.agreement)
+}
+
+// Crash kills primary i, when its replica has all that was written before the call. Its slots have no server until
+// Promote.
+func (c *Cluster) Crash(i int) {
+	c.tb.Helper()
+	s := &c.shards[i]
+	awaitReplication(c.tb, s.primary, s.replica)
+	must(c.tb, s.primary.server.Kill())
+	s.primary = nil
+}
+
+// Promote lets the servers notice the Crash of primary i, and returns when all agree that its replica has taken over.
+func (c *Cluster) Promote(i int) {
+	c.tb.Helper()
+	heir := c.shards[i].replica
+	must(c.tb, heir.do("config", "set", "cluster-replica-no-failover", "no"))
+	c.shards[i] = shard{primary: heir}
+	c.awaitAgreement()
+}
+
+// Restart kills primary i and starts it again, with its slots and without its keys. It returns when all servers take
+// writes.
+func (c *Cluster) Restart(i int) {
+	c.tb.Helper()
+	primary := c.shards[i].primary
+	must(c.tb, primary.do("cluster", "saveconfig"))
+	must(c.tb, primary.server.Kill())
+	must(c.tb, primary.server.Restart())
+	c.awaitAgreement()
+}
+
+// MoveSlot moves the slot of key to primary i, as redis-cli does. It calls after with the name of each step that is
+// done: the slot is importing, it is migrating, one key has moved, one primary knows the new owner.
+func (c *Cluster) MoveSlot(key string, i int, after func(step string)) {
+	c.tb.Helper()
+	slot := c.slotOf(key)
+	from := c.owners[slot]
+	source, target := c.shards[from].primary, c.shards[i].primary
+	step := func(name string, m *member, command ...any) {
+		c.tb.Helper()
+		must(c.tb, m.do(command...))
+		after(name)
+	}
+	step("importing", target, "cluster", "setslot", slot, "importing", c.id(from))
+	step("migrating", source, "cluster", "setslot", slot, "migrating", c.id(i))
+	for {
+		keys, err := source.client.ClusterGetKeysInSlot(context.Background(), slot, 1).Result()
+		must(c.tb, err)
+		if len(keys) == 0 {
+			break
+		}
+		step("moved "+keys[0], source, "migrate", target.host, target.port, keys[0], 0, readyLimit.Milliseconds())
+	}
+	step("the target owns the slot", target, "cluster", "setslot", slot, "node", c.id(i))
+	step("the source knows the owner", source, "cluster", "setslot", slot, "node", c.id(i))
+	c.owners[slot] = i
+	// The target tells the others at once, so gossip needs no short node timeout, and the Cluster stays up.
+	await(c.tb, "the new owner of a slot to be known", c.agreement)
+}
+
+func (c *Cluster) members() (members []*member) {
+	for _, s := range c.shards {
+		members = append(members, s.members()...)
+	}
+	return members
+}
+
+func (s shard) members() []*member {
+	return slices.DeleteFunc([]*member{s.primary, s.replica}, func(m *member) bool { return m == nil })
+}
+
+func (c *Cluster) id(i int) string {
+	c.tb.Helper()
+	id, err := c.shards[i].primary.client.ClusterMyID(context.Background()).Result()
+	must(c.tb, err)
+	return id
+}
+
+func (c *Cluster) slotOf(key string) int {
+	c.tb.Helper()
+	slot, err := c.members()[0].client.ClusterKeySlot(context.Background(), key).Result()
+	must(c.tb, err)
+	return int(slot)
+}
+
+// awaitAgreement hurries the servers until they agree.
+func (c *Cluster) awaitAgreement() {
+	c.tb.Helper()
+	await(c.tb, "the servers of a Cluster to agree", func() error {
+		c.setNodeTimeout(impatientNodeTimeout)
+		if err := c.agreement(); err != nil {
+			return err
+		}
+		c.setNodeTimeout(patientNodeTimeout)
+		return c.agreement() // a server that was taken for dead meanwhile would stay so for two node timeouts
+	})
+}
+
+func (c *Cluster) setNodeTimeout(d time.Duration) {
+	c.tb.Helper()
+	for _, m := range c.members() {
+		must(c.tb, m.do("config", "set", "cluster-node-timeout", d.Milliseconds()))
+	}
+}
+
+// agreement returns nil if every server is up and tells clients the right servers for all slots.
+func (c *Cluster) agreement() error {
+	for _, m := range c.members() {
+		if err := c.checkView(m); err != nil {
+			return fmt.Errorf("%s: %w", m.server.Addr(), err)
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) checkView(m *member) error {
+	ctx := context.Background()
+	info, slots := m.client.ClusterInfo(ctx), m.client.ClusterSlots(ctx)
+	if err := errors.Join(info.Err(), slots.Err()); err != nil {
+		return err
+	}
+	if !strings.Contains(info.Val(), "cluster_state:ok") || !strings.Contains(info.Val(), "cluster_slots_pfail:0") {
+		return fmt.Errorf("it is not up: %q", info.Val())
+	}
+	isAt := func(node redis.ClusterNode, m *member) bool { return node.Addr == m.server.Addr() }
+	for _, span := range slots.Val() {
+		owners := c.owners[span.Start : span.End+1]
+		servers := c.shards[owners[0]].members()
+		if slices.Min(owners) != slices.Max(owners) || !slices.EqualFunc(span.Nodes, servers, isAt) {
+			return fmt.Errorf("its view is out of date: %v", span)
+		}
+	}
+	return nil
+}

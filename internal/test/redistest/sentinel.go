@@ -1,0 +1,132 @@
+package redistest
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	sentinelCount = 3
+	setName       = "locks"
+
+	// Sentinels take a server for dead when it is silent for so long. They are impatient only during Promote, so
+	// that a busy machine causes no failover.
+	patientDownAfter   = 10 * time.Minute
+	impatientDownAfter = time.Second
+)
+
+// SentinelSet is a primary, a replica and three sentinels. It fails over only when it is told to. Call its methods on
+// the goroutine of the test, which they fail after an error.
+type SentinelSet struct {
+	tb               testing.TB
+	primary, replica *member
+	sentinels        []*member // the first leads every failover, so no election is split
+	crashed          time.Time
+}
+
+// SentinelSetForTest starts a set like ForTest, and returns when every sentinel knows all its members.
+func SentinelSetForTest(tb testing.TB) *SentinelSet {
+	tb.Helper()
+	pair := membersOf(tb, ForTest(tb, 2, quickReplication...))
+	s := &SentinelSet{tb: tb, primary: pair[0], replica: pair[1]}
+	s.attachReplica() // first, because a sentinel looks for new replicas only every ten seconds
+
+	config := fmt.Sprintf("sentinel monitor %s %s %s 1\n", setName, s.primary.host, s.primary.port) +
+		fmt.Sprintf("sentinel down-after-milliseconds %s %d\n", setName, patientDownAfter.Milliseconds()) +
+		fmt.Sprintf("sentinel failover-timeout %s 10000\n", setName)
+	sentinels, err := start(sentinelCount, kind{fresh: true, sentinel: config}, []string{"--sentinel"})
+	s.sentinels = membersOf(tb, forTest(tb, sentinels, err))
+	s.awaitSentinels("num-slaves", "1")
+	s.awaitSentinels("num-other-sentinels", fmt.Sprint(sentinelCount-1))
+	return s
+}
+
+// Options returns new options for a client of the set.
+func (s *SentinelSet) Options() *redis.FailoverOptions {
+	options := &redis.FailoverOptions{MasterName: setName}
+	for _, sentinel := range s.sentinels {
+		options.SentinelAddrs = append(options.SentinelAddrs, sentinel.server.Addr())
+	}
+	return options
+}
+
+// Primary returns the server that the sentinels name now.
+func (s *SentinelSet) Primary() *Server { return s.primary.server }
+
+// Servers returns the primary and the replica.
+func (s *SentinelSet) Servers() []*Server { return []*Server{s.primary.server, s.replica.server} }
+
+// FailOver is a planned failover. The replica has all that was written before the call. FailOver returns when every
+// sentinel names the new primary. The former one goes on taking writes for eight seconds or more, until the
+// sentinels make it a replica, or Crash does.
+func (s *SentinelSet) FailOver() {
+	s.tb.Helper()
+	s.attachReplica()
+	await(s.tb, "a failover to begin", func() error { return s.sentinels[0].do("sentinel", "failover", setName) })
+	s.awaitSwitch()
+}
+
+// Crash kills the primary, when the replica has all that was written before the call. The set has no primary until
+// Promote.
+func (s *SentinelSet) Crash() {
+	s.tb.Helper()
+	s.attachReplica()
+	s.crashed = time.Now()
+	must(s.tb, s.primary.server.Kill())
+}
+
+// Promote lets the sentinels notice the Crash, and returns when all name the new primary. It has no replica.
+func (s *SentinelSet) Promote() {
+	s.tb.Helper()
+	// Sentinels pass over a replica that lost its primary more than ten of these periods before they noticed.
+	s.setDownAfter(max(impatientDownAfter, time.Since(s.crashed)))
+	s.awaitSwitch()
+	s.setDownAfter(patientDownAfter)
+}
+
+// Dissolve makes the sentinels forget the set. They go on answering.
+func (s *SentinelSet) Dissolve() {
+	s.tb.Helper()
+	for _, sentinel := range s.sentinels {
+		must(s.tb, sentinel.do("sentinel", "remove", setName))
+	}
+}
+
+func (s *SentinelSet) setDownAfter(d time.Duration) {
+	s.tb.Helper()
+	must(s.tb, s.sentinels[0].do("sentinel", "set", setName, "down-after-milliseconds", d.Milliseconds()))
+}
+
+func (s *SentinelSet) attachReplica() {
+	s.tb.Helper()
+	must(s.tb, s.replica.do("replicaof", s.primary.host, s.primary.port))
+	awaitReplication(s.tb, s.primary, s.replica)
+}
+
+func (s *SentinelSet) awaitSwitch() {
+	s.tb.Helper()
+	s.awaitSentinels("port", s.replica.port)
+	s.primary, s.replica = s.replica, s.primary
+}
+
+// awaitSentinels waits until a field of SENTINEL MASTER has this value on every sentinel.
+func (s *SentinelSet) awaitSentinels(field, want string) {
+	s.tb.Helper()
+	ctx := context.Background()
+	for _, sentinel := range s.sentinels {
+		await(s.tb, "sentinel "+sentinel.server.Addr(), func() error {
+			state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", setName)
+			if err := sentinel.client.Process(ctx, state); err != nil {
+				return err
+			}
+			if state.Val()[field] != want {
+				return fmt.Errorf("%s is not %s: %v", field, want, state.Val())
+			}
+			return nil
+		})
+	}
+}
