@@ -1,0 +1,180 @@
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// clusterClients returns the kinds of clients of a Cluster.
+func clusterClients(cluster *redistest.Cluster) map[string]newClient {
+	with := func(change func(*redis.ClusterOptions)) newClient {
+		return func() redis.UniversalClient {
+			options := cluster.Options()
+			change(options)
+			return redis.NewClusterClient(options)
+		}
+	}
+	kinds := map[string]newClient{
+		"ClusterClient":  with(func(*redis.ClusterOptions) {}),
+		"ReadOnly":       with(func(o *redis.ClusterOptions) { o.ReadOnly = true }),
+		"RouteRandomly":  with(func(o *redis.ClusterOptions) { o.RouteRandomly = true }),
+		"RouteByLatency": with(func(o *redis.ClusterOptions) { o.RouteByLatency = true }),
+		"dynamic resolver": func() redis.UniversalClient {
+			client := redis.NewClusterClient(cluster.Options())
+			client.SetCommandInfoResolver(client.NewDynamicResolver())
+			return client
+		},
+		"wrapper": func() redis.UniversalClient {
+			options := cluster.Options()
+			options.ClusterStateReloadInterval = time.Second // a Locker cannot make a wrapper reload
+			return struct{ redis.UniversalClient }{redis.NewClusterClient(options)}
+		},
+	}
+	if raceDetector { // go-redis measures the latency of a server while it still sets up the client for it
+		delete(kinds, "RouteByLatency")
+	}
+	return kinds
+}
+
+// tagOn returns a new {tag} of keys on primary i.
+func tagOn(cluster *redistest.Cluster, i int) string {
+	return "{" + cluster.KeyOn(i, unused("slot")) + "}"
+}
+
+func TestClusterOffersEverythingThroughEveryKindOfClient(t *testing.T) {
+	slow(t)
+	cluster := redistest.ReplicatedClusterForTest(t)
+	offersEverythingThrough(t, clusterClients(cluster), cluster.Servers())
+}
+
+func TestClustersAsThreeNodesOfferEverything(t *testing.T) {
+	slow(t)
+	var d deployment
+	var servers []*redistest.Server
+	for range 3 {
+		cluster := redistest.ClusterForTest(t)
+		d = append(d, clusterClients(cluster)["ClusterClient"])
+		servers = append(servers, cluster.Servers()...)
+	}
+	offersEverything(t, d, servers)
+}
+
+func TestClusterRefusesKeysOfDifferentSlotsAndNamesTheRemedy(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	for name, node := range clusterClients(cluster) {
+		t.Run(name, func(t *testing.T) {
+			l := deployment{node}.open(t)
+			for other := range 2 { // the same primary, and another one
+				keys := []string{cluster.KeyOn(0, unused("debit")), cluster.KeyOn(other, unused("credit"))}
+				_, err := l.TryAcquireAll(t.Context(), keys, ampleTTL)
+				require.ErrorContains(t, err, "tag")
+				for _, key := range keys {
+					take(t, l, key)
+				}
+			}
+		})
+	}
+}
+
+// forEachPrimary upsets each primary in a Cluster of its own, and checks what the guard does.
+func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.Cluster, i int)) {
+	kinds := [redistest.Primaries][]string{
+		{"ClusterClient", "ReadOnly", "dynamic resolver"},
+		{"ClusterClient", "RouteRandomly"},
+		{"ClusterClient", "RouteByLatency", "wrapper"},
+	}
+	for i, names := range kinds {
+		t.Run(fmt.Sprint("primary ", i), func(t *testing.T) {
+			t.Parallel()
+			cluster := redistest.ReplicatedClusterForTest(t)
+			clients := clusterClients(cluster)
+			maps.DeleteFunc(clients, func(name string, _ newClient) bool { return !slices.Contains(names, name) })
+			isGuardedAgainst(t, upset{
+				happen:   func() { happen(cluster, i) },
+				failover: failover,
+				hit:      tagOn(cluster, i),
+				spared:   tagOn(cluster, (i+1)%redistest.Primaries),
+			}, clients)
+		})
+	}
+}
+
+func TestClusterHasNoVoteForAWhileAfterAPlannedFailoverOfAnyPrimary(t *testing.T) {
+	slow(t)
+	forEachPrimary(t, true, (*redistest.Cluster).FailOver)
+}
+
+func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
+	slow(t)
+	forEachPrimary(t, true, func(cluster *redistest.Cluster, i int) {
+		cluster.Crash(i)
+		cluster.Promote(i)
+	})
+}
+
+func TestClusterHasNoVoteForAWhileAfterARestartOfAnyPrimary(t *testing.T) {
+	slow(t)
+	forEachPrimary(t, false, (*redistest.Cluster).Restart)
+}
+
+func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
+	slow(t)
+	cluster := redistest.ReplicatedClusterForTest(t)
+	for name, node := range clusterClients(cluster) {
+		// The rig fails the test that started it, so the kinds cannot be subtests.
+		t.Log("through", name)
+		d, tag := deployment{node}, tagOn(cluster, 0)
+		holder, other, fenced := d.open(t), d.open(t), d.open(t, redlock.WithFencing())
+		held := []*redlock.Lock{take(t, holder, tag+"first"), take(t, holder, tag+"second")}
+		before := take(t, fenced, tag+"fenced")
+		permit := take(t, holder, tag+"permits", redlock.Permits(2))
+		staysAvailable := func(step string) {
+			t.Log("after the step:", step)
+			for _, k := range held {
+				requireHeld(t, other, k.Key())
+				require.NoError(t, k.Renew(t.Context(), ampleTTL))
+			}
+			free := take(t, other, unused(tag))
+			requireHeld(t, holder, free.Key())
+			require.NoError(t, free.Release(t.Context()))
+		}
+		cluster.MoveSlot(tag, 1, staysAvailable)
+		staysAvailable("all servers know the owner")
+
+		require.NoError(t, before.Release(t.Context()))
+		require.Greater(t, take(t, fenced, before.Key()).Fence(), before.Fence())
+		require.NotEqual(t, permit.Permit(), take(t, other, permit.Key(), redlock.Permits(2)).Permit())
+		requireHeld(t, other, permit.Key(), redlock.Permits(2))
+		for _, k := range held {
+			require.NoError(t, k.Release(t.Context()))
+			take(t, other, k.Key())
+		}
+	}
+}
+
+func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAMovingSlot(t *testing.T) {
+	slow(t)
+	cluster := redistest.ReplicatedClusterForTest(t)
+	kinds, tags := clusterClients(cluster), []string{tagOn(cluster, 0), tagOn(cluster, 1), tagOn(cluster, 2)}
+	w := startWorkload(t, []newClient{kinds["ClusterClient"], kinds["RouteRandomly"], kinds["wrapper"]}, tags)
+	cluster.MoveSlot(tags[2], 0, w.goesOn)
+	w.renewsOn(3, "after a slot has moved")
+	cluster.FailOver(0)
+	w.goesOn("after a planned failover")
+	w.renewsOn(3, "after a planned failover")
+	cluster.Crash(1)
+	w.goesOn("without a primary")
+	cluster.Promote(1)
+	w.goesOn("after the crash")
+	w.finish()
+}

@@ -1,0 +1,226 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// The files topology*_test.go have what the tests of Sentinel sets and of Clusters share. This one is about healthy
+// nodes.
+
+// slow begins a test that starts many servers and mostly waits for them.
+func slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("waits for a Sentinel set or a Cluster")
+	}
+	t.Parallel()
+}
+
+// newClient makes another client of one node.
+type newClient func() redis.UniversalClient
+
+// connect returns a client that is closed when the test ends.
+func (n newClient) connect(t *testing.T) redis.UniversalClient {
+	c := n()
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func plainNode(s *redistest.Server) newClient {
+	return func() redis.UniversalClient { return redis.NewClient(&redis.Options{Addr: s.Addr()}) }
+}
+
+// deployment is the nodes of a Locker.
+type deployment []newClient
+
+// open returns a patient Locker with clients of its own, which has had a vote from every node.
+func (d deployment) open(t *testing.T, opts ...redlock.Option) *redlock.Locker {
+	t.Helper()
+	var clients []redis.UniversalClient
+	for _, node := range d {
+		clients = append(clients, node.connect(t))
+	}
+	l, err := redlock.New(clients, append([]redlock.Option{patient}, opts...)...)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() }) // a client may still wait for a dead server
+	require.NoError(t, take(t, l, unused("opened")).Release(t.Context()))
+	return l
+}
+
+var usedKeys atomic.Int64
+
+// unused returns a key that no other call returns.
+func unused(stem string) string { return fmt.Sprint(stem, "-", usedKeys.Add(1)) }
+
+// take locks a free key for the rest of the test, and waits until all nodes have it.
+func take(t *testing.T, l *redlock.Locker, key string, opts ...redlock.AcquireOption) *redlock.Lock {
+	t.Helper()
+	k, err := l.TryAcquire(t.Context(), key, ampleTTL, opts...)
+	require.NoError(t, err)
+	everywhere(t, k, len(l.Stats().Nodes))
+	return k
+}
+
+func requireHeld(t *testing.T, l *redlock.Locker, key string, opts ...redlock.AcquireOption) {
+	t.Helper()
+	_, err := l.TryAcquire(t.Context(), key, ampleTTL, opts...)
+	require.ErrorIs(t, err, redlock.ErrHeld, key)
+}
+
+// keyShapes are formats of keys. Braces decide on the slot of a key, and the names that the library derives from a
+// key must have the same slot.
+var keyShapes = []string{"%s", "a}%s", "}%s", "{}%s", "%s{", "{tag}%s"}
+
+// offersEverything tries all kinds of locks with all shapes of keys. servers are all that store keys for d.
+func offersEverything(t *testing.T, d deployment, servers []*redistest.Server) {
+	a, b := d.open(t), d.open(t)
+	fencedA, fencedB := d.open(t, redlock.WithFencing()), d.open(t, redlock.WithFencing())
+	for _, shape := range keyShapes {
+		key := func() string { return fmt.Sprintf(shape, unused("x")) }
+		t.Run(fmt.Sprintf(shape, "x"), func(t *testing.T) {
+			t.Run("plain", func(t *testing.T) { excludesRenewsAndReleases(t, a, b, key()) })
+			t.Run("fences", func(t *testing.T) { givesGrowingFences(t, fencedA, fencedB, key()) })
+			t.Run("permits", func(t *testing.T) { givesEachPermitOnce(t, a, b, key()) })
+			t.Run("fenced permits", func(t *testing.T) { givesEachPermitOnce(t, fencedA, fencedB, key()) })
+			t.Run("MinHold", func(t *testing.T) { keepsTheKeyForMinHold(t, a, b, key()) })
+		})
+	}
+	for _, shape := range []string{"%s", "a}%s", "{tag}%s"} { // each needs new Lockers
+		t.Run("waiters for "+fmt.Sprintf(shape, "x"), func(t *testing.T) {
+			wakesWaitersInOrder(t, d, servers, take(t, a, fmt.Sprintf(shape, unused("x"))))
+		})
+	}
+	t.Run("several keys", func(t *testing.T) { locksKeysOfOneTagTogether(t, a, b) })
+	t.Run("several fenced keys", func(t *testing.T) { locksKeysOfOneTagTogether(t, fencedA, fencedB) })
+}
+
+func excludesRenewsAndReleases(t *testing.T, a, b *redlock.Locker, key string) {
+	k := take(t, a, key)
+	requireHeld(t, b, key)
+	require.NoError(t, k.Renew(t.Context(), 2*ampleTTL))
+	state := inspected(t, b, key)
+	require.Equal(t, k.Token(), state.Token, key)
+	require.Greater(t, state.TTL, ampleTTL, key)
+	require.NoError(t, k.Release(t.Context()))
+	require.False(t, inspected(t, b, key).Held, key)
+	_, err := b.TryAcquire(t.Context(), key, ampleTTL)
+	require.NoError(t, err)
+}
+
+func givesGrowingFences(t *testing.T, a, b *redlock.Locker, key string) {
+	var last int64
+	for _, l := range []*redlock.Locker{a, b, a} {
+		k, err := l.TryAcquire(t.Context(), key, ampleTTL)
+		require.NoError(t, err)
+		require.Greater(t, k.Fence(), last, key)
+		last = k.Fence()
+		require.Equal(t, last, inspected(t, l, key).Fence, key)
+		require.NoError(t, k.Release(t.Context()))
+	}
+}
+
+func givesEachPermitOnce(t *testing.T, a, b *redlock.Locker, key string) {
+	three := redlock.Permits(3)
+	locks := []*redlock.Lock{take(t, a, key, three), take(t, b, key, three), take(t, a, key, three)}
+	requireHeld(t, b, key, three)
+	states, err := b.InspectPermits(t.Context(), key, len(locks))
+	require.NoError(t, err)
+	for _, k := range locks {
+		require.Equal(t, k.Token(), states[k.Permit()].Token, key)
+		require.NoError(t, k.Renew(t.Context(), ampleTTL))
+		require.NoError(t, k.Release(t.Context()))
+	}
+}
+
+func keepsTheKeyForMinHold(t *testing.T, a, b *redlock.Locker, key string) {
+	require.NoError(t, take(t, a, key, redlock.MinHold(ampleTTL)).Release(t.Context()))
+	requireHeld(t, b, key)
+}
+
+func locksKeysOfOneTagTogether(t *testing.T, a, b *redlock.Locker) {
+	tag := "{" + unused("account") + "}"
+	keys := []string{tag + "debit", tag + "credit", "log" + tag}
+	k, err := a.TryAcquireAll(t.Context(), keys, ampleTTL)
+	require.NoError(t, err)
+	everywhere(t, k, len(a.Stats().Nodes))
+	for _, key := range keys {
+		requireHeld(t, b, key)
+	}
+	require.NoError(t, k.Renew(t.Context(), ampleTTL))
+	require.NoError(t, k.Release(t.Context()))
+	_, err = b.TryAcquireAll(t.Context(), keys, ampleTTL)
+	require.NoError(t, err)
+}
+
+// wakesWaitersInOrder lets new Lockers wait behind k, and then releases it.
+func wakesWaitersInOrder(t *testing.T, d deployment, servers []*redistest.Server, k *redlock.Lock) {
+	const waiters = 3
+	type turn struct {
+		waiter int
+		lock   *redlock.Lock
+	}
+	admins := newMeter(t, servers)
+	awaitListeners := func(n int) {
+		eventually(t, func() bool { return listeners(t.Context(), admins) == n }, "%d Lockers listen", n)
+	}
+	awaitListeners(0)
+	key, turns := k.Key(), make(chan turn, waiters)
+	for i := range waiters {
+		var queued atomic.Bool
+		trace := &redlock.Trace{Waiting: func(_ context.Context, info redlock.WaitInfo) {
+			if info.Gate != "" {
+				queued.Store(true)
+			}
+		}}
+		l := d.open(t, redlock.WithTrace(trace), redlock.WithBackoff(time.Hour, time.Hour)) // only a wake-up helps
+		ctx, group := callers(t)
+		group.Go(func() {
+			next, err := l.Acquire(ctx, key, ampleTTL, redlock.WaitForever())
+			if err != nil {
+				assert.ErrorIs(t, err, context.Canceled)
+				return
+			}
+			turns <- turn{i, next}
+		})
+		eventually(t, queued.Load, "waiter %d is in the waiting list", i)
+		awaitListeners(i + 1)
+	}
+	for i := range waiters {
+		require.NoError(t, k.Release(t.Context()))
+		eventually(t, func() bool { return len(turns) > 0 }, "waiter %d is woken", i)
+		next := <-turns
+		require.Equal(t, i, next.waiter)
+		k = next.lock
+	}
+}
+
+// listeners returns how many Lockers have subscribed to wake-ups.
+func listeners(ctx context.Context, admins []*redis.Client) (n int) {
+	for _, c := range admins {
+		n += len(c.PubSubChannels(ctx, "redlock/*").Val())
+	}
+	return n
+}
+
+// offersEverythingThrough tries each kind of client of one node: alone, and beside one plain server, so that a quorum
+// still needs its vote.
+func offersEverythingThrough(t *testing.T, kinds map[string]newClient, servers []*redistest.Server) {
+	plain := redistest.ForTest(t, 1)[0]
+	for name, node := range kinds {
+		t.Run(name+" alone", func(t *testing.T) { offersEverything(t, deployment{node}, servers) })
+		t.Run(name+" beside a server", func(t *testing.T) {
+			offersEverything(t, deployment{node, plainNode(plain)}, append(servers, plain))
+		})
+	}
+}
