@@ -64,13 +64,19 @@ for i = n + 1, #KEYS do
 end
 for i = 1, n do
 	local keeps = not shortens and ends[i] > tonumber(ARGV[2])
-	if not ours[i] or not keeps and redis.call('PEXPIRE', KEYS[i], ARGV[2]) == 0 then
-		redis.call('SET', KEYS[i], ARGV[1], 'PX', keeps and string.format('%.0f', ends[i] + 1) or ARGV[2]) -- PTTL rounds down
+	local life = keeps and string.format('%.0f', ends[i] + 1) or ARGV[2] -- PTTL rounds down
+	-- A full server refuses SET, unless the script has written before. So PEXPIRE comes first.
+	local lives = ends[i] ~= -2 and redis.call('PEXPIRE', KEYS[i], life) == 1
+	if not (ours[i] and lives) then
+		redis.call('SET', KEYS[i], ARGV[1], 'PX', life)
 	end
 end
 local now = effects and redis.pcall('TIME') or {}
 for i = n + 1, #KEYS do
 	writeFence(KEYS[i], math.max(numbers[i], fence), now, ARGV[5], ARGV[2])
+end
+if n < #KEYS and not effects then
+	dateFences(n + 1, #KEYS, ARGV[5], ARGV[2])
 end
 if missing then
 	return {2}
@@ -212,6 +218,9 @@ local function take(first, last)
 		if proposal then
 			writeFence(KEYS[count + i], fence, now, fenceLife, ttl)
 		end
+	end
+	if proposal and not effects then
+		dateFences(count + first, count + last, fenceLife, ttl)
 	end
 	return fence
 end
@@ -393,18 +402,33 @@ local function readFence(key)
 	return number
 end
 -- A number lives for life plus its lead on the node's clock, and at least for ttl.
-local function writeFence(key, number, now, life, ttl)
+local function lifeOfFence(number, now, life, ttl)
 	local lead = 31622400000 -- 366 days, where the node does not tell the time
 	if now[1] then
 		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
 	end
-	life = string.format('%.0f', math.max(tonumber(life) + lead, tonumber(ttl)))
+	return string.format('%.0f', math.max(tonumber(life) + lead, tonumber(ttl)))
+end
+local function writeFence(key, number, now, life, ttl)
+	life = lifeOfFence(number, now, life, ttl)
 	if number == 0 or number == 2 ^ 53 then
 		return redis.call('PEXPIRE', key, life)
 	end
 	redis.call('SET', key, string.format('%.0f', number), 'PX', life)
 	if first[key] then
 		redis.pcall('SET', first[key], string.format('%.0f', number), 'PX', life)
+	end
+end
+-- Without replicate_commands, a server either needs none or writes nothing after TIME. So the numbers are
+-- written without the time, and dateFences then corrects their lives if it may.
+local function dateFences(from, to, life, ttl)
+	local now = redis.pcall('TIME')
+	for i = from, now[1] and to or 0 do
+		local left = lifeOfFence(readFence(KEYS[i]), now, life, ttl)
+		redis.pcall('PEXPIRE', KEYS[i], left)
+		if first[KEYS[i]] then
+			redis.pcall('PEXPIRE', first[KEYS[i]], left)
+		end
 	end
 end
 
