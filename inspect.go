@@ -186,7 +186,8 @@ func (l *Locker) Check(ctx context.Context) (*check.Report, error) {
 func (l *Locker) checkSettings() check.Settings {
 	s := check.Settings{
 		Quorum: l.nodes.Quorum, NodeTimeout: l.cfg.nodeTimeout, MaxTTL: l.cfg.maxTTL, Allowance: l.cfg.drift.Allowance,
-		Fencing: l.cfg.fencing, GuardOff: l.cfg.guard == GuardOff, Prefix: l.cfg.prefix, Owner: l.cfg.owner,
+		Fencing: l.cfg.fencing, GuardOff: l.cfg.guard == GuardOff, GuardBrief: l.cfg.guard == GuardBrief,
+		Prefix: l.cfg.prefix, Owner: l.cfg.owner,
 		Token: wire.NewToken, Now: l.cfg.now,
 	}
 	s.Script.Renew, s.Script.Release, s.Script.Inspect = scripts.Renew, scripts.Release, scripts.Inspect

@@ -51,6 +51,9 @@ type connector interface {
 	Connect(ctx context.Context, n int) (infos []string, subscribe error)
 }
 
+// clustered is a Node that may consist of several servers.
+type clustered interface{ IsCluster() bool }
+
 // Answer is the outcome of a command.
 type Answer struct {
 	Reply       any   // in go-redis types
@@ -90,6 +93,9 @@ func examine(ctx context.Context, n Node, s *Settings) facts {
 		}
 	}
 	c.seen = n.Suspicions()
+	if n, ok := n.(clustered); ok {
+		c.wholeCluster = n.IsCluster()
+	}
 	return c.facts
 }
 

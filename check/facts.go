@@ -25,6 +25,7 @@ type facts struct {
 	product, edition string // "redis", "memurai", … and the latter's edition; "" if unknown
 	redisVersion     string // of the compatible Redis, as the node says; "" if unknown
 	cluster          bool
+	wholeCluster     bool // it is reached through a client that knows all its primaries
 	loading          bool // its data, according to INFO
 	pausesFsync      bool // while it saves in the background
 	servers          int  // how many run_ids were seen behind the address

@@ -127,6 +127,7 @@ var findingCases = map[string][]findingCase{
 	"cluster-mode": {
 		{name: "by INFO", spoil: onNode(0, func(f *facts) { f.cluster, f.set = true, replied("CLUSTERDOWN Hash slot not served") }), want: []string{"critical cluster-mode 0"}},
 		{name: "by its refusal", spoil: onNode(0, func(f *facts) { f.set = replied("MOVED 1 10.0.0.1:6379") }), want: []string{"critical cluster-mode 0"}},
+		{name: "through its client", spoil: onNode(0, func(f *facts) { f.cluster, f.wholeCluster = true, true }), want: []string{"warning cluster-mode 0"}},
 		{name: "standalone", spoil: onNode(0, func(f *facts) { f.cluster = false })},
 	},
 	"old-version": {

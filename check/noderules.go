@@ -106,8 +106,17 @@ func (s *survey) hasReplicas(f *facts) remark {
 		"use nodes without replicas, or make sure that none is ever promoted", f.Replicas, plural)
 }
 
+// isClusterMember reports whether the node is one server of a cluster, instead of the whole.
+func (f *facts) isClusterMember() bool {
+	return !f.wholeCluster && (f.cluster || answered(f.set, "MOVED", "CLUSTERDOWN", "CROSSSLOT"))
+}
+
 func (s *survey) clusterMode(f *facts) remark {
-	if !f.cluster && !answered(f.set, "MOVED", "CLUSTERDOWN", "CROSSSLOT") {
+	if f.wholeCluster && f.cluster {
+		return warning("is a cluster: a failover may lose keys, and the other findings describe only one of its " +
+			"primaries; use it as one of three nodes")
+	}
+	if !f.isClusterMember() {
 		return remark{}
 	}
 	return critical("is in cluster mode: it refuses the keys of other nodes' slots, " +

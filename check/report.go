@@ -80,6 +80,7 @@ type Settings struct {
 	Allowance   func(ttl time.Duration) time.Duration // for drift
 	Fencing     bool
 	GuardOff    bool
+	GuardBrief  bool
 	Prefix      string // of all keys
 	Owner       string // in the tokens
 

@@ -143,7 +143,7 @@ func (s *survey) noPublishPermission(f *facts) remark {
 
 // probeFailed is about failures that no other rule explains.
 func (s *survey) probeFailed(f *facts) remark {
-	if s.replica(f).text != "" || s.clusterMode(f).text != "" {
+	if s.replica(f).text != "" || f.isClusterMember() {
 		return remark{}
 	}
 	if same := f.sameAnswer(); same != "" {
@@ -277,6 +277,8 @@ func (s *survey) guardsAnswer(f *facts) string {
 		return "it votes (GuardOff), even if it lost keys that are held"
 	case f.RunID == unknown && !f.seen.Silent:
 		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
+	case s.GuardBrief:
+		return "it votes after 2s (GuardBrief), which holders have to restore their keys"
 	case s.together:
 		return "all nodes were started together, so it may vote as part of a new deployment; " +
 			"holders have 2s to restore their keys, or the longest TTL with GuardStrict"

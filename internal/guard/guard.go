@@ -83,6 +83,9 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 	if left <= 0 {
 		return nil
 	}
+	if n.loading {
+		return errors.New("it is still loading its data, and has no vote before it has finished")
+	}
 	text := "started %v ago and may have forgotten keys; its vote counts in %v"
 	switch {
 	case n.Replaced:

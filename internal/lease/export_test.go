@@ -14,7 +14,7 @@ var RenewalDelay = renewalDelay
 func (t *Table) Renewals() *pacer.Renewals[*Lease] { return t.renewals }
 
 // Shared returns the handles of the tokens that were resumed with KeepToken.
-func (t *Table) Shared() map[string][]*Lease {
+func (t *Table) Shared() map[entry][]*Lease {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return maps.Clone(t.shared)

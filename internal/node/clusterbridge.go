@@ -41,7 +41,7 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	if found.isDegraded() {
 		o.group.Go(func() { o.awaitChange(b, found) })
 	}
-	c.socket = b
+	c.socket, c.clustered = b, true
 	return c, nil
 }
 

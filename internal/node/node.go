@@ -69,7 +69,7 @@ type Node struct {
 	refusing  atomic.Pointer[error]  // why the server refuses every acquire and renewal
 	runID     atomic.Pointer[string] // the latest that a server has told
 	opaque    atomic.Bool            // the latest connection is a bridge
-	clustered atomic.Bool            // … to servers in cluster mode
+	clustered atomic.Bool            // … to a cluster
 	replica   atomic.Bool            // the server has told that it is one
 
 	// These belong to the reader of the connection.
@@ -112,7 +112,7 @@ func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 // Opaque reports whether the node sends through a client, so that connections may end unnoticed.
 func (n *Node) Opaque() bool { return n.opaque.Load() }
 
-// IsCluster reports whether the node sends through a client to servers in cluster mode.
+// IsCluster reports whether the node sends through a client that spreads its commands over several servers.
 func (n *Node) IsCluster() bool { return n.clustered.Load() }
 
 // Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is

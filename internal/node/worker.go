@@ -75,7 +75,7 @@ func (w *worker) begin(c *conn) {
 	if c.likeClient {
 		w.follower.reached = ""
 	}
-	w.clustered.Store(bridged && c.identity.inClusterMode())
+	w.clustered.Store(c.clustered)
 	c.askedRole = c.asked.clock
 	w.measured(c.greetedIn)
 	w.goUp()

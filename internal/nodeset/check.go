@@ -49,6 +49,7 @@ type checkTarget struct {
 }
 
 func (t checkTarget) Name() string           { return t.node.Name }
+func (t checkTarget) IsCluster() bool        { return t.node.IsCluster() }
 func (t checkTarget) DownFor() time.Duration { return t.node.Stats().DownFor }
 
 func (t checkTarget) Meet(ctx context.Context) bool {

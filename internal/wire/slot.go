@@ -75,10 +75,10 @@ func Colocate(command []string) {
 	if homes == nil {
 		return
 	}
-	for i := 3; i < len(command); i++ {
+	for i, word := range command {
 		for _, key := range homes {
-			if strings.Contains(command[i], "{"+key+"}:redlock-") {
-				command[i] = "{" + KeyIn(Slot(key)) + "}" + slotInfix + command[i]
+			if strings.Contains(word, "{"+key+"}:redlock-") {
+				command[i] = "{" + KeyIn(Slot(key)) + "}" + slotInfix + word
 				break
 			}
 		}

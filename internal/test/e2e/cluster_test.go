@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -34,9 +36,7 @@ func clusterClients(cluster *redistest.Cluster) map[string]newClient {
 			return client
 		},
 		"wrapper": func() redis.UniversalClient {
-			options := cluster.Options()
-			options.ClusterStateReloadInterval = time.Second // a Locker cannot make a wrapper reload
-			return struct{ redis.UniversalClient }{redis.NewClusterClient(options)}
+			return struct{ redis.UniversalClient }{redis.NewClusterClient(cluster.Options())}
 		},
 	}
 	if raceDetector { // go-redis measures the latency of a server while it still sets up the client for it
@@ -125,6 +125,46 @@ func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
 func TestClusterHasNoVoteForAWhileAfterARestartOfAnyPrimary(t *testing.T) {
 	slow(t)
 	forEachPrimary(t, false, (*redistest.Cluster).Restart)
+}
+
+func TestClusterServesTheKeysOfOtherPrimariesWhileOneIsDown(t *testing.T) {
+	slow(t)
+	cluster := redistest.ReplicatedClusterForTest(t)
+	dead, alive := tagOn(cluster, 0), tagOn(cluster, 1)
+	kinds, held := clusterClients(cluster), make(map[*redlock.Locker]*redlock.Lock)
+	for _, name := range []string{"ClusterClient", "wrapper"} {
+		l := deployment{kinds[name]}.open(t)
+		held[l] = take(t, l, unused(alive))
+	}
+	cluster.Crash(0)
+	for l, k := range held {
+		eventually(t, func() bool {
+			_, err := l.TryAcquire(t.Context(), unused(dead), time.Hour)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			return strings.Contains(err.Error(), "the primary of slot")
+		}, "the error names the slot")
+		require.NoError(t, k.Renew(t.Context(), ampleTTL))
+		_, err := l.TryAcquire(t.Context(), unused(alive), time.Hour)
+		require.NoError(t, err)
+	}
+}
+
+func TestClusterIsNoCriticalFindingOfCheck(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	for name, node := range clusterClients(cluster) {
+		if name == "dynamic resolver" { // it refuses to send INFO and CONFIG in a pipeline
+			continue
+		}
+		report, err := deployment{node}.open(t).Check(t.Context())
+		require.NoError(t, err)
+		severities := make(map[string]check.Severity)
+		for _, f := range report.Findings {
+			require.NotEqual(t, check.Critical, f.Severity, "%s: %s", name, f.Text)
+			severities[f.Code] = f.Severity
+		}
+		require.Equal(t, check.Warning, severities["cluster-mode"], name)
+	}
 }
 
 func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
