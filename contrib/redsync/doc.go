@@ -4,26 +4,38 @@
 //	github.com/go-redsync/redsync/v4                    github.com/redlock-go/redlock/contrib/redsync
 //	github.com/go-redsync/redsync/v4/redis/goredis/v9   github.com/redlock-go/redlock/contrib/redsync/redis/goredis/v9
 //
-// The clients must be those of go-redis v9. Both libraries use the same keys and exclude each
-// other, so you can move one process after the other.
+// It covers clients of go-redis v9, including those for Sentinel and Cluster. A program that uses redigo,
+// go-redis v8 or older, rueidis, valkey-go or a Pool of its own does not compile. Both libraries use the same
+// keys and exclude each other, so you can move one process after the other.
 //
 // # Differences
 //
-//   - Lock waits in a queue, and a release wakes it. It waits as long as all tries and delays of redsync
-//     would take.
-//   - Unlock ignores the end of its ctx. A node that is down gets the release later.
-//   - Extend fails after Until, also with WithSetNXOnExtend: somebody else may have had the lock. Before
-//     that it repairs a minority of the nodes, even without the option.
-//   - After a restart a node has no vote for one expiry, since it may have forgotten a lock, and holders
-//     restore their keys on it. If all nodes start together, or there is only one, Lock and TryLock wait
-//     up to two seconds instead. Processes that still use redsync restore nothing. To change this, give
-//     From a Locker with redlock.WithRestartGuard.
-//   - ErrTaken may name fewer nodes than have the key.
-//   - Valid and Until are local. They allow 1 % and 2 ms for the clocks of the nodes.
-//   - redlock makes the values. WithGenValueFunc gives their first part.
-//   - WithDriftFactor, WithTimeoutFactor, WithFailFast, WithShufflePools and WithSetNXOnExtend have no
-//     effect, because redlock always does their work. To change its own settings, use From.
-//   - A Redsync has goroutines. Close ends them.
+// Results, error types and stored keys are those of redsync v4.18, apart from this list.
+//
+//   - Waiting: Lock waits in a queue, and a release wakes it. It adds up all delays of its tries in advance,
+//     and waits that long.
+//   - Cancelled Unlock: it frees the lock even if its ctx has ended.
+//   - Same value: Lock leaves a key alone that already has the value of your WithGenValueFunc. redsync deletes
+//     it after a failed try, so that its next try takes the lock from the holder.
+//   - Longer expiry: Extend may leave a longer expiry that another Mutex with the same value has set.
+//   - Repair: Lock and Extend store the key again on a minority of the nodes that lacks it.
+//   - WithSetNXOnExtend: it has no effect. Extend fails if a majority lacks the key, because somebody else may
+//     have had the lock.
+//   - Majority: with several pools, a call returns once a majority has decided, so its error may name fewer
+//     nodes. It waits for a quarter of the expiry at most. WithFailFast and WithShufflePools have no effect.
+//   - Outages: a command is not repeated after a timeout. Calls to a node that is down fail at once, for up to
+//     a second after it is back. It then gets the Unlock that it has missed, unless the value is your own.
+//   - Restarts: holders restore their keys on a node that has restarted or failed over, which processes with
+//     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that (redlock.GuardBrief).
+//     With several, the node has no vote for one expiry, unless all start together. From uses the guard of
+//     your Locker.
+//   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
+//     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, a hook that renames keys must
+//     also rename those of EVALSHA, and a mock that expects redsync's commands fails.
+//   - Limits: the expiry is 10 ms to 366 days. A name must not be empty or end like a key of redlock's own,
+//     such as ":redlock-fence". A Ring of several servers and an address given twice are refused.
+//   - Goroutines: all Redsyncs over the same clients share a few, which end ten seconds after the last lock,
+//     or with Close.
 //
 // New code should use redlock itself: its handle tells you when the lock is lost.
 package redsync

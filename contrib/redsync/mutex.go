@@ -3,11 +3,15 @@ package redsync
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/contrib/redsync/redis"
+	"github.com/redlock-go/redlock/internal/dropin"
 )
 
 // A Mutex is a lock with a name. It is safe for concurrent use, and knows the lock of its last Lock
@@ -31,15 +35,24 @@ type Mutex struct {
 // state is what copies of a Mutex share.
 type state struct {
 	redsync *Redsync
+	turn    chan struct{} // full while an Extend or Unlock is under way
 
-	mu    sync.Mutex
-	lock  *redlock.Lock
-	value string
+	mu      sync.Mutex
+	holding holding
 }
+
+// holding is the lock of the last Lock, or the value of WithValue.
+type holding struct {
+	lock      *redlock.Lock // nil if this process has not held it yet
+	value     string
+	mayRepeat bool // the value is the caller's, so a later lock may have it too
+}
+
+func newState(r *Redsync) *state { return &state{redsync: r, turn: make(chan struct{}, 1)} }
 
 func (m *Mutex) shared() *state {
 	if m.state == nil {
-		m.state = &state{redsync: New(m.pools...)}
+		m.state = newState(New(m.pools...))
 	}
 	return m.state
 }
@@ -48,20 +61,22 @@ func (m *Mutex) shared() *state {
 func (m *Mutex) Name() string { return m.name }
 
 // Value returns the value on the nodes: empty before Lock, unless WithValue gave it.
-func (m *Mutex) Value() string {
-	s := m.shared()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.value
-}
+func (m *Mutex) Value() string { return m.current().value }
 
 // Until returns when the validity ends, and zero before Lock.
-func (m *Mutex) Until() time.Time { return m.current().Until() }
+func (m *Mutex) Until() time.Time {
+	const allowed = 0.01 // by redlock
+	until := m.current().lock.Until()
+	if until.IsZero() || m.driftFactor <= allowed {
+		return until
+	}
+	return until.Add(-time.Duration(float64(m.expiry) * (m.driftFactor - allowed)))
+}
 
 // TryLock is TryLockContext without a ctx.
 func (m *Mutex) TryLock() error { return m.TryLockContext(context.Background()) }
 
-// TryLockContext does not wait for a holder.
+// TryLockContext does not wait for a holder. The end of ctx is an error of the nodes.
 func (m *Mutex) TryLockContext(ctx context.Context) error { return m.acquire(ctx, 1) }
 
 // Lock is LockContext without a ctx.
@@ -73,32 +88,58 @@ func (m *Mutex) LockContext(ctx context.Context) error { return m.acquire(ctx, m
 
 func (m *Mutex) acquire(ctx context.Context, tries int) error {
 	ctx = orBackground(ctx)
-	locker, err := m.locker()
-	if err != nil {
-		return err
-	}
-	if tries < 1 {
-		return ErrFailed
-	}
 	var options []redlock.AcquireOption
 	if m.genValueFunc != nil {
 		value, err := m.genValueFunc()
 		if err != nil {
 			return err
 		}
-		options = append(options, redlock.Owner(value))
+		options = append(options, dropin.Value(value).(redlock.AcquireOption))
 	}
-	call := locker.TryAcquire
-	if tries > 1 {
-		call = locker.Acquire
-		options = append(options, redlock.Wait(m.patience(tries)))
+	if tries < 1 {
+		return ErrFailed
 	}
-	lock, err := call(ctx, m.name, m.expiry, options...)
-	if err != nil {
-		return translate(ctx, err)
+	r := m.shared().redsync
+	return r.use(m.expiry, func(locker *redlock.Locker) (err error) {
+		if slices.ContainsFunc(r.clients, func(c goredis.UniversalClient) bool { return timeoutsOf(c).heedsCtx }) {
+			limit := max(time.Millisecond, time.Duration(float64(m.expiry)*m.timeoutFactor))
+			options = append(options, dropin.Limit(limit).(redlock.AcquireOption))
+		}
+		var lock *redlock.Lock
+		if tries == 1 {
+			lock, err = locker.TryAcquire(ctx, m.name, m.expiry, options...)
+		} else {
+			lock, err = m.await(ctx, locker, m.patience(tries), options)
+		}
+		if err != nil {
+			return lockError(ctx, err)
+		}
+		m.adopt(lock, m.genValueFunc != nil)
+		return nil
+	})
+}
+
+// await waits for the lock until patience or ctx ends, or the Redsync is closed.
+func (m *Mutex) await(
+	ctx context.Context, locker *redlock.Locker, patience time.Duration, options []redlock.AcquireOption,
+) (*redlock.Lock, error) {
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if life := m.shared().redsync.life; life != nil { // the Locker may stay open for others
+		defer context.AfterFunc(life, cancel)()
 	}
-	m.adopt(lock)
-	return nil
+	lock, err := locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(patience))...)
+	if q, ok := errors.AsType[*redlock.QuorumError](err); ok && q.Nodes == nil && errors.Is(err, redlock.ErrHeld) {
+		// It has only waited for a lock of this process, whose key may have been freed elsewhere.
+		lock, err = locker.TryAcquire(waiting, m.name, m.expiry, options...)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, ErrFailed
+	case err != nil && waiting.Err() != nil:
+		return nil, errClosed
+	}
+	return lock, err
 }
 
 // patience returns the time of so many tries: between a millisecond, because 0 means for ever, and
@@ -122,99 +163,125 @@ func (m *Mutex) patience(tries int) time.Duration {
 // Unlock is UnlockContext without a ctx.
 func (m *Mutex) Unlock() (bool, error) { return m.UnlockContext(context.Background()) }
 
-// UnlockContext frees the lock, even if ctx has ended, and reports whether it was still held.
+// UnlockContext deletes the key where it has the value, even if ctx has ended, and reports whether a quorum had. It
+// first waits for an Extend that is under way. It fails with *ErrTaken if somebody else has the lock, with
+// ErrLockAlreadyExpired if nobody has, or else with the errors of the nodes.
 func (m *Mutex) UnlockContext(ctx context.Context) (bool, error) {
 	ctx = context.WithoutCancel(orBackground(ctx))
-	lock, err := m.held(ctx)
-	if err == nil {
-		err = lock.Release(ctx)
+	err := m.inTurn(ctx, func(locker *redlock.Locker, h holding) (err error) {
+		if h.lock.Err() == nil {
+			err = h.lock.Release(ctx)
+		} else {
+			err = dropin.Release(ctx, locker, m.name, h.value, m.expiry, h.mayRepeat)
+		}
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, redlock.ErrLost) {
+			return outageError(ctx, err)
+		}
+		q, ok := errors.AsType[*redlock.QuorumError](err)
+		if !ok {
+			return ErrLockAlreadyExpired
+		}
+		return unlockError(q, m.takenOn(ctx, locker, q))
+	})
+	return err == nil, err
+}
+
+// takenOn returns a test for the nodes on which somebody else has the key after a refused release. That does not ask
+// all nodes, nor wait for them.
+func (m *Mutex) takenOn(ctx context.Context, locker *redlock.Locker, q *redlock.QuorumError) func(node int) bool {
+	var state *redlock.State
+	if len(q.Nodes) > 1 {
+		state, _ = locker.Inspect(ctx, m.name) // the release has told enough to do without
 	}
-	if err == nil {
-		return true, nil
-	}
-	if errors.Is(err, redlock.ErrLost) || errors.Is(err, redlock.ErrReleased) || errors.Is(err, errNoValue) {
-		return false, ErrLockAlreadyExpired
-	}
-	return false, translate(ctx, err)
+	return func(i int) bool { return dropin.IsTaken(q.Nodes[i].Err) || state != nil && state.Nodes[i].TTL != 0 }
 }
 
 // Extend is ExtendContext without a ctx.
 func (m *Mutex) Extend() (bool, error) { return m.ExtendContext(context.Background()) }
 
-// ExtendContext resets the expiry and reports whether the lock is held. After Until it always
-// fails.
+// ExtendContext resets the expiry where the key has the value, and reports whether a quorum had. It fails with
+// *ErrTaken if the key is gone or somebody else has it, or else with the errors of the nodes.
 func (m *Mutex) ExtendContext(ctx context.Context) (bool, error) {
 	ctx = orBackground(ctx)
-	lock, err := m.held(ctx)
-	if err == nil {
-		err = lock.Renew(ctx, m.expiry)
-	}
-	if err == nil {
-		return true, nil
-	}
-	if errors.Is(err, redlock.ErrLost) || errors.Is(err, redlock.ErrReleased) {
-		return false, ErrExtendFailed
-	}
-	return false, translate(ctx, err)
+	err := m.inTurn(ctx, func(locker *redlock.Locker, h holding) error {
+		if h.lock.Err() == nil {
+			err := h.lock.Renew(ctx, m.expiry)
+			if q, ok := errors.AsType[*redlock.QuorumError](err); err == nil || ok && q.Refused > 0 || h.lock.Err() == nil {
+				return extendError(ctx, err)
+			}
+		}
+		if ctx.Err() != nil {
+			return outageError(ctx, ctx.Err())
+		}
+		if h.value == "" {
+			return takenOnAll(locker)
+		}
+		// The handle has ended, or there was none, but the nodes may still have the value.
+		options := []redlock.AcquireOption{redlock.KeepToken()}
+		if h.mayRepeat {
+			options = append(options, dropin.Value(h.value).(redlock.AcquireOption))
+		}
+		lock, err := locker.Resume(ctx, m.name, h.value, m.expiry, options...)
+		if q, ok := errors.AsType[*redlock.QuorumError](err); ok && q.Granted >= q.Quorum {
+			return ErrExtendFailed
+		}
+		if err != nil {
+			return extendError(ctx, err)
+		}
+		m.adopt(lock, h.mayRepeat)
+		return nil
+	})
+	return err == nil, err
 }
 
 // Valid is ValidContext without a ctx.
 func (m *Mutex) Valid() (bool, error) { return m.ValidContext(context.Background()) }
 
-// ValidContext reports whether the lock is held. It asks the nodes only for a lock of WithValue.
-func (m *Mutex) ValidContext(ctx context.Context) (bool, error) {
-	if lock := m.current(); lock != nil || m.Value() == "" {
-		return lock.Validity() > 0, nil
-	}
-	locker, err := m.locker()
-	if err != nil {
-		return false, err
-	}
-	state, err := locker.Inspect(orBackground(ctx), m.name)
-	if err != nil {
-		return false, err
-	}
-	return state.Held && state.Token == m.Value(), nil
+// ValidContext asks the nodes whether a quorum has the value. The error is about the nodes that do not, so it may come
+// with true.
+func (m *Mutex) ValidContext(ctx context.Context) (valid bool, err error) {
+	ctx, value := orBackground(ctx), m.Value()
+	err = m.shared().redsync.use(m.expiry, func(locker *redlock.Locker) error {
+		if value == "" {
+			return takenOnAll(locker)
+		}
+		state, err := locker.Inspect(ctx, m.name)
+		if state == nil {
+			return outageError(ctx, err)
+		}
+		valid = state.Held && state.Token == value
+		return validError(state, value)
+	})
+	return valid, err
 }
 
-// held returns the lock of Lock, or that of WithValue.
-func (m *Mutex) held(ctx context.Context) (*redlock.Lock, error) {
-	if lock := m.current(); lock != nil {
-		return lock, nil
+// inTurn calls f once no other Extend or Unlock of this Mutex is under way.
+func (m *Mutex) inTurn(ctx context.Context, f func(*redlock.Locker, holding) error) error {
+	s := m.shared()
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return outageError(ctx, ctx.Err())
 	}
-	locker, err := m.locker()
-	if err != nil {
-		return nil, err
-	}
-	value := m.Value()
-	if value == "" {
-		return nil, errNoValue
-	}
-	lock, err := locker.Resume(ctx, m.name, value, m.expiry, redlock.KeepToken())
-	if err != nil {
-		return nil, err
-	}
-	m.adopt(lock)
-	return lock, nil
+	return s.redsync.use(m.expiry, func(locker *redlock.Locker) error { return f(locker, m.current()) })
 }
 
-func (m *Mutex) current() *redlock.Lock {
+func (m *Mutex) current() holding {
 	s := m.shared()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lock
+	return s.holding
 }
 
-func (m *Mutex) adopt(lock *redlock.Lock) {
+func (m *Mutex) adopt(lock *redlock.Lock, mayRepeat bool) {
 	s := m.shared()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lock, s.value = lock, lock.Token()
-}
-
-func (m *Mutex) locker() (*redlock.Locker, error) {
-	r := m.shared().redsync
-	return r.locker, r.err
+	s.holding = holding{lock: lock, value: lock.Token(), mayRepeat: mayRepeat}
 }
 
 func orBackground(ctx context.Context) context.Context {

@@ -1,7 +1,8 @@
 package redsync
 
 import (
-	"errors"
+	"context"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -9,40 +10,67 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/contrib/redsync/redis"
+	"github.com/redlock-go/redlock/internal/dropin"
 )
 
 // Redsync makes mutexes over one set of nodes. It is safe for concurrent use.
 type Redsync struct {
-	locker *redlock.Locker
-	err    error // why there is none
+	locker *redlock.Locker // with From
+
+	clients []goredis.UniversalClient // with New
+	key     any                       // of their shared Locker
+	shared  *sharedLocker             // the latest that it has used; guarded by lockers
+
+	life context.Context // ends with Close
+	end  context.CancelFunc
 }
 
-// New makes a Redsync over pools, one for each node. If it cannot use them, each Lock returns the
-// reason.
+var errClosed = fmt.Errorf("redsync: %w", redlock.ErrClosed)
+
+// New makes a Redsync over pools, one for each node. It sends nothing, starts no goroutine and needs no
+// Close, so you can call it for each lock. If it cannot use the pools, each Lock returns the reason.
 func New(pools ...redis.Pool) *Redsync {
-	clients := make([]goredis.UniversalClient, len(pools))
+	r := &Redsync{clients: make([]goredis.UniversalClient, len(pools))}
 	for i, pool := range pools {
-		clients[i] = pool.Client()
+		r.clients[i] = pool.Client()
 	}
-	locker, err := redlock.New(clients)
-	return &Redsync{locker, err}
+	if r.key = keyOf(r.clients); r.key == nil {
+		r.key = r
+	}
+	r.life, r.end = context.WithCancel(context.Background())
+	return r
 }
 
-// From makes a Redsync over a Locker of yours.
+// From makes a Redsync over a Locker of yours, with its restart guard and its timeouts.
 func From(locker *redlock.Locker) *Redsync { return &Redsync{locker: locker} }
 
-// Close closes the Locker. Held locks live out their expiry.
+// Close makes all calls fail, and closes the Locker unless another Redsync over the same clients has used
+// it. Held locks live out their expiry.
 func (r *Redsync) Close() error {
-	if r.err != nil {
-		return nil
+	if r.life == nil {
+		return r.locker.Close()
 	}
-	return r.locker.Close()
+	r.end()
+	return quit(r)
+}
+
+// use calls f with the Locker, for a key with this expiry.
+func (r *Redsync) use(expiry time.Duration, f func(*redlock.Locker) error) error {
+	if r.life == nil {
+		return f(r.locker)
+	}
+	s, err := join(r)
+	if err != nil {
+		return err
+	}
+	defer s.leave(expiry)
+	return f(s.Locker)
 }
 
 // NewMutex returns a mutex with that name.
 func (r *Redsync) NewMutex(name string, options ...Option) *Mutex {
 	m := &Mutex{
-		state: &state{redsync: r}, name: name, expiry: 8 * time.Second, tries: 32,
+		state: newState(r), name: name, expiry: 8 * time.Second, tries: 32, timeoutFactor: 0.05,
 		delayFunc: func(int) time.Duration { return 50*time.Millisecond + rand.N(200*time.Millisecond) },
 	}
 	for _, o := range options {
@@ -83,23 +111,27 @@ func WithRetryDelayFunc(delayFunc DelayFunc) Option {
 	return OptionFunc(func(m *Mutex) { m.delayFunc = delayFunc })
 }
 
-// WithGenValueFunc sets the first part of the value: letters, digits and signs, no spaces.
+// WithGenValueFunc sets the value, which is stored as given and may repeat. Lock then takes two round trips,
+// and a node that misses Unlock keeps the key until it expires. Do not return a Value that this package has made.
 func WithGenValueFunc(genValueFunc func() (string, error)) Option {
 	return OptionFunc(func(m *Mutex) { m.genValueFunc = genValueFunc })
 }
 
 // WithValue sets the value of a lock that another Mutex made, to extend or unlock it here.
-func WithValue(v string) Option { return OptionFunc(func(m *Mutex) { m.state.value = v }) }
+func WithValue(v string) Option {
+	return OptionFunc(func(m *Mutex) { m.state.holding = holding{value: v, mayRepeat: !dropin.IsToken(v)} })
+}
 
 // WithSetNXOnExtend changes nothing: Extend always repairs a minority of the nodes.
 func WithSetNXOnExtend() Option { return OptionFunc(func(m *Mutex) { m.setNXOnExtend = true }) }
 
-// WithDriftFactor changes nothing: see redlock.WithDrift and From.
+// WithDriftFactor sets the part of the expiry that Until leaves out. It is 0.01 at least.
 func WithDriftFactor(factor float64) Option {
 	return OptionFunc(func(m *Mutex) { m.driftFactor = factor })
 }
 
-// WithTimeoutFactor changes nothing: see redlock.WithNodeTimeout and From.
+// WithTimeoutFactor sets the part of the expiry for which a try waits for the nodes (default 0.05). As in
+// redsync, it applies only to clients with ContextTimeoutEnabled; others wait for their ReadTimeout.
 func WithTimeoutFactor(factor float64) Option {
 	return OptionFunc(func(m *Mutex) { m.timeoutFactor = factor })
 }
@@ -109,5 +141,3 @@ func WithFailFast(bool) Option { return OptionFunc(func(*Mutex) {}) }
 
 // WithShufflePools changes nothing: all nodes are asked at once.
 func WithShufflePools(bool) Option { return OptionFunc(func(*Mutex) {}) }
-
-var errNoValue = errors.New("redsync: there is no lock to extend: Lock was not called, and there is no WithValue")

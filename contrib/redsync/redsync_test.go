@@ -3,7 +3,6 @@ package redsync_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,12 +72,13 @@ func TestALockThatHasExpiredCannotBeExtendedOrUnlocked(t *testing.T) {
 		require.True(t, ok)
 		require.NoError(t, err)
 		time.Sleep(time.Second)
+		time.Sleep(time.Millisecond)
 		ok, err = m.Valid()
 		require.False(t, ok)
-		require.NoError(t, err)
+		require.IsType(t, &redsync.ErrTaken{}, err)
 		ok, err = m.Extend()
 		require.False(t, ok)
-		require.Equal(t, redsync.ErrExtendFailed, err)
+		require.IsType(t, &redsync.ErrTaken{}, err)
 		for range 2 {
 			ok, err = m.Unlock()
 			require.False(t, ok)
@@ -107,7 +107,7 @@ func TestValuesCanBePassedOn(t *testing.T) {
 	inBubble(t, func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync) {
 		m := rs.NewMutex("orders", redsync.WithGenValueFunc(func() (string, error) { return "mine", nil }))
 		require.NoError(t, m.Lock())
-		require.True(t, strings.HasPrefix(m.Value(), "mine/"))
+		require.Equal(t, "mine", m.Value())
 
 		elsewhere := redsync.From(nodes.Locker()).NewMutex("orders", redsync.WithValue(m.Value()))
 		ok, err := elsewhere.Valid()
@@ -148,10 +148,10 @@ func TestWhatIsMissingIsTold(t *testing.T) {
 		m := rs.NewMutex("orders")
 		ok, err := m.Valid()
 		require.False(t, ok)
-		require.NoError(t, err)
+		require.IsType(t, &redsync.ErrTaken{}, err)
 		require.Zero(t, m.Until())
 		_, err = m.Extend()
-		require.ErrorContains(t, err, "no lock to extend")
+		require.IsType(t, &redsync.ErrTaken{}, err)
 		_, err = m.Unlock()
 		require.Equal(t, redsync.ErrLockAlreadyExpired, err)
 		failure := errors.New("no randomness")
@@ -173,8 +173,9 @@ func TestACopyIsTheSameMutex(t *testing.T) {
 }
 
 func TestManyTriesAreALongWait(t *testing.T) {
-	inBubble(t, func(t *testing.T, _ redlocktest.Set, rs *redsync.Redsync) {
-		m := rs.NewMutex("orders", redsync.WithExpiry(24*time.Hour))
+	inBubble(t, func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync) {
+		holder := redsync.From(nodes.Locker(redlock.WithRestartGuard(redlock.GuardOff))) // it does not watch the nodes
+		m := holder.NewMutex("orders", redsync.WithExpiry(24*time.Hour))
 		require.NoError(t, m.Lock())
 		time.AfterFunc(20*time.Hour, func() { _, _ = m.Unlock() })
 		second := rs.NewMutex("orders", redsync.WithTries(1_000_000), redsync.WithRetryDelay(100*time.Millisecond))
