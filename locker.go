@@ -32,13 +32,14 @@ type Locker struct {
 //	redis://[user:password@]host[:port][/database]    rediss:// for TLS; valkey:// and valkeys:// are the same
 //	unix://[user:password@]/path/to/socket[?db=number]
 //
-// Open understands the parameters ?db=, ?client_name= and, with TLS, ?skip_verify=. WithTLS sets
-// client certificates and roots. Open does not wait for connections. A node that is down is retried
-// in the background and is not an error.
+// Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name= and, with TLS,
+// ?skip_verify=. It ignores those for pools, timeouts, retries and the protocol, and refuses any other.
+// WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
+// is retried in the background and is not an error.
 //
 // Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
-// same address. Errors show no more of a URL than host and port. Close the Locker to free its
-// connections and goroutines.
+// same address. Errors show no more of a URL than host, port and the name of a faulty parameter.
+// Close the Locker to free its connections and goroutines.
 func Open(urls []string, opts ...Option) (*Locker, error) {
 	cfg, err := newConfig(opts)
 	if err != nil {
@@ -59,18 +60,23 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 }
 
 // New makes a Locker over clients that you own, and never closes them. Each client must lead to one
-// independent node. The node timeout limits every round, whatever the client's timeouts and retries
-// are. The client never repeats a lock command.
+// independent node: a server, a Sentinel set or a Cluster. The node timeout limits every round, whatever
+// the client's timeouts and retries are. The client never repeats a lock command.
 //
 // A *redis.Client shows how to reach its server: address, dialer, TLS and credentials. The Locker
 // makes its own connection with these settings, and is as fast as with Open. Hooks of the client do
 // not see that connection, and its settings for pools, retries, caches and its Limiter do not apply.
 // New credentials from a StreamingCredentialsProvider reach the connection at once.
 //
-// Other clients (Ring, ClusterClient, wrappers) do not show their settings. The Locker sends
-// pipelines through them, one at a time for each node. The node may have restarted unnoticed, so
-// every batch of lock commands costs one more question to it. An acquire that takes more than 10 ms
-// costs a second round trip. GuardOff saves both.
+// While your program uses that client, the Locker sends an INFO through it now and then, and goes to
+// whatever server it has gone to, if need be through the client. So if a DialHook leads elsewhere than
+// the address, use the client once before the first lock.
+//
+// Other clients hide their connections: those for Sentinel and Cluster, a Ring, and wrappers. The Locker
+// sends pipelines through them, one at a time for each node. The node may have restarted unnoticed, so
+// every batch of lock commands costs one more question to it, and in a Cluster every acquire and renewal
+// does. An acquire that takes more than 10 ms costs a second round trip. GuardOff saves both. The restart
+// or failover of any primary of a Cluster counts as that of the whole node.
 //
 // A panic in a dialer, provider or hook is an error of its node. The exception is code that a Ring or
 // ClusterClient runs on goroutines of its own, where the Locker cannot recover.

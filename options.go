@@ -170,8 +170,9 @@ const (
 //
 // The guard recognises a node by its run_id. It reads the run_id from INFO on every new connection.
 // If a client given to New hides its connections (see New), the guard reads it with every batch of
-// calls. If a node never tells a run_id, the guard cannot notice its restarts,
-// and its votes count. If a node stops telling its run_id, it has no vote until it tells it again.
+// calls. After a failover, the window counts from when the Locker meets the new server.
+// If a node never tells a run_id, the guard cannot notice its restarts, and its votes count. If a node
+// stops telling its run_id, it has no vote until it tells it again.
 func WithRestartGuard(mode GuardMode) Option { return func(c *config) { c.guard = mode } }
 
 // WithMaxTTL is the longest TTL that any client uses on these nodes, for the restart guard. Set it

@@ -21,10 +21,11 @@ const (
 
 // Settings control how a guard judges.
 type Settings struct {
-	Off, Strict, Brief bool
-	OpaqueToo          bool                                  // a common restart is an exception even behind clients that hide their connections
-	MaxTTL             time.Duration                         // the longest TTL of any client; 0: that of each Request
-	Allowance          func(ttl time.Duration) time.Duration // for drift
+	Off, Strict bool
+	Brief       bool                                  // the window is the Grace at most
+	OpaqueToo   bool                                  // a common restart is an exception even behind clients that hide their connections
+	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Request
+	Allowance   func(ttl time.Duration) time.Duration // for drift
 }
 
 // Request is what a caller asks for, and so what other clients may hold.

@@ -3,7 +3,8 @@
 //
 // [Open] makes a node with a connection of its own. Writing and reading do not wait for each other,
 // so a call costs one round trip however many others are under way. [Over] makes a node over a
-// client that hides its connections, which carries one batch at a time.
+// client that hides its connections, which carries one batch at a time; the primaries of a cluster count as
+// one server then. [Beside] is Open for a client that shows its settings, and follows it to other servers.
 //
 // # Promises
 //
@@ -16,6 +17,7 @@
 //     calls overtake it.
 //   - A reply is Known only after Hooks.Met has accepted the server behind its connection. With Over
 //     that is checked for every batch of lock calls.
+//   - A server that has said that it is a replica grants no acquire or renewal.
 //   - A node refuses acquires while an older call has had no answer for a node timeout.
 //   - A server is blamed only for its own silence: timeouts count by a [Pulse], which stands still
 //     while this process does. The periods of [Node.Watch] blame no server, and count by the clock.
@@ -31,4 +33,7 @@
 // (batch.go) and writes that to the connection, whose reader delivers the answer (conn.go).
 // dialer.go and connect.go make connections, and bridge.go makes a client look like one. silence.go
 // and breaker.go decide when a connection or the node is given up.
+//
+// The rest can wait: opaque.go connects through a client, census.go, cluster.go and clusterbridge.go do so for a
+// cluster, and follow.go and replica.go leave a server that is no longer the right one.
 package node

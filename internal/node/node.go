@@ -49,7 +49,7 @@ type Hooks struct {
 	Sent func(calls int, elapsed time.Duration, err error)
 }
 
-// Node is one Redis server: a queue of calls, and one worker that sends them. Its methods are safe
+// Node is one Redis server or cluster: a queue of calls, and one worker that sends them. Its methods are safe
 // for concurrent use.
 type Node struct {
 	Options

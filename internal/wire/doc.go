@@ -7,6 +7,7 @@
 //     Many releases become one command; [ReplyToRelease] is the part of one.
 //   - Replies: [ReadSet], [ReadAcquire], [ReadRenewal] and [ReadRelease] return the effect of a
 //     command.
+//   - Clusters: [Slot] places a key, and [Colocate] keeps its side keys beside it.
 //   - Values: [NewToken] makes a token, and [SplitScripts] the scripts.
 //
 // # Promises
