@@ -37,12 +37,18 @@ type follower struct {
 // poolCounts tells what a client has done with its connections so far.
 type poolCounts struct{ changes, uses uint32 }
 
+// countsOf returns zero until the client has finished its first command. A second greeting beside the first would make
+// go-redis wait on a mutex, which stops the clock of a test under synctest.
 func countsOf(client *redis.Client) poolCounts {
 	s := client.PoolStats()
-	counts := poolCounts{changes: s.Misses + s.StaleConns, uses: s.Hits}
+	counts, idle := poolCounts{changes: s.Misses + s.StaleConns, uses: s.Hits}, s.IdleConns
 	if p := s.PipelineStats; p != nil {
 		counts.changes += p.Misses + p.StaleConns
 		counts.uses += p.Hits
+		idle += p.IdleConns
+	}
+	if counts.uses == 0 && idle == 0 {
+		return poolCounts{}
 	}
 	return counts
 }
