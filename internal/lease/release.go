@@ -152,8 +152,8 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 
 // Take returns the command for a node. The release of a single key may share a command with others.
 func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
-	if l := d.lease; l.isTooLate(d.round.Start()) {
-		d.Answer(c, node.Answer{Err: nodeset.TimeoutError(l.nodes.TimeoutFor(l.ttl)), Unsent: true})
+	if why := d.lease.tooLate(d.round.Start()); why != nil {
+		d.Answer(c, node.Answer{Err: why, Unsent: true})
 		return cmd, false
 	}
 	if d.args != nil {

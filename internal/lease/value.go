@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -44,7 +45,10 @@ func (l *Lease) Adopt(token string) {
 	l.startTimer(l.start)
 }
 
-// isTooLate reports whether a release that began at start must not be sent any more.
-func (l *Lease) isTooLate(start clock.Instant) bool {
-	return l.repeats && l.nodes.Now().Since(start) > l.nodes.TimeoutFor(l.ttl)
+// tooLate returns why a release that began at start must not be sent any more, or nil if it may.
+func (l *Lease) tooLate(start clock.Instant) error {
+	if timeout := l.nodes.TimeoutFor(l.ttl); l.repeats && l.nodes.Now().Since(start) > timeout {
+		return nodeset.TimeoutError(timeout)
+	}
+	return nil
 }
