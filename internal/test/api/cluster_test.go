@@ -1,0 +1,74 @@
+package api
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// openSharded makes a Locker whose only node is a ClusterClient over two servers. The second has the upper slots.
+func openSharded(w *world.World) *redlock.Locker {
+	low, high := w.Nodes[0], w.Nodes[1]
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		PoolSize: 1000, Protocol: 2,
+		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == low.Addr {
+				return low.Dial(ctx, network, addr)
+			}
+			return high.Dial(ctx, network, addr)
+		},
+		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
+			return []redis.ClusterSlot{
+				{End: wire.Slots/2 - 1, Nodes: []redis.ClusterNode{{Addr: low.Addr}}},
+				{Start: wire.Slots / 2, End: wire.Slots - 1, Nodes: []redis.ClusterNode{{Addr: high.Addr}}},
+			}, nil
+		},
+	})
+	w.T.Cleanup(func() {
+		_ = client.Close()
+		time.Sleep(time.Minute) // its dials must end before the bubble does
+	})
+	l, err := redlock.New([]redis.UniversalClient{client})
+	require.NoError(w.T, err)
+	w.CloseAtEnd(l)
+	return l
+}
+
+// As after a redirection, no connection breaks, and the latest census is only a moment old.
+func TestTheFirstGrantOfAnotherPrimaryDoesNotCount(t *testing.T) {
+	for i, key := range []string{wire.KeyIn(0), wire.KeyIn(wire.Slots - 1)} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			l := openSharded(w)
+			_, err := l.TryAcquire(t.Context(), key, time.Hour)
+			require.NoError(t, err)
+
+			w.Nodes[i].SetRunID("successor")
+			w.Nodes[i].Server().FlushAll()
+			_, err = l.TryAcquire(t.Context(), key, time.Hour)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, "vote withheld")
+		})
+	}
+}
+
+func TestAHolderNoticesTheRestartOfAnyPrimaryWithoutACall(t *testing.T) {
+	for i, key := range []string{wire.KeyIn(0), wire.KeyIn(wire.Slots - 1)} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			k, err := openSharded(w).TryAcquire(t.Context(), key, time.Hour)
+			require.NoError(t, err)
+			time.Sleep(time.Minute)
+			w.Nodes[i].RestartEmpty()
+			time.Sleep(time.Second)
+			require.Equal(t, k.Token(), w.Nodes[i].Value(key))
+			require.NoError(t, k.Err())
+		})
+	}
+}
