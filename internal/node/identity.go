@@ -80,7 +80,7 @@ func (c *conn) untilInfo(now moment) time.Duration {
 	case c.node.Opaque():
 		period = opaquePeriod
 	}
-	return period - now.clock.Since(c.asked.clock)
+	return min(period-now.clock.Since(c.asked.clock), idlePeriod-now.clock.Since(c.askedRole))
 }
 
 // needsInfo reports whether a batch that begins with these calls must ask who the server is. A server

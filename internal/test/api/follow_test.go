@@ -194,9 +194,12 @@ func TestACallThatMeetsAReplicaGoesOnAtItsSuccessor(t *testing.T) {
 func TestAnIdleLockerLeavesAReplicaInTimeForItsNextJob(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		v := openWanderer(w, false)
-		time.Sleep(time.Second)
+		time.Sleep(8 * time.Second)
+		require.NoError(t, w.Hold(v.Locker, "nightly", time.Minute).Release(t.Context()))
 		v.target.Store(w.Nodes[1])
 		demote(w.Nodes[0], false)
+		time.Sleep(10 * time.Second)
+		require.Equal(t, 1, v.Stats().Nodes[0].Restarts)
 		time.Sleep(time.Hour)
 		_, err := v.TryAcquire(t.Context(), "nightly", time.Minute)
 		require.NoError(t, err)
