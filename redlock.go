@@ -137,7 +137,7 @@ func (l *Locker) attempt(ctx context.Context, q *request, a approach) (*Lock, *l
 	if failure != nil && l.awaitVoters(ctx, q.forGuard(), contact, failure) {
 		k, failure = l.take(ctx, q, a)
 	}
-	elapsed := l.nodes.Now().Since(begin)
+	elapsed := l.nodes.Now().Latency(begin)
 	if failure != nil {
 		failure.Elapsed = elapsed
 		failure.QuorumIn = l.nodes.QuorumIn(q.forGuard())
@@ -231,7 +231,7 @@ func (k *Lock) Release(ctx context.Context) error {
 	err := k.lease.Release(now)
 	if !errors.Is(err, ErrReleased) {
 		l.observer.releaseDone(ctx, ReleaseInfo{
-			Key: k.Key(), Held: now.Since(k.lease.Start()), Elapsed: l.nodes.Now().Since(now), Err: err,
+			Key: k.Key(), Held: now.Latency(k.lease.Start()), Elapsed: l.nodes.Now().Latency(now), Err: err,
 		})
 	}
 	return err

@@ -76,7 +76,7 @@ func (l *Locker) AcquireAll(
 		err = l.requestError(&q, failure)
 	}
 	if w.waits {
-		info := WaitedInfo{Key: keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Since(begin), Err: err}
+		info := WaitedInfo{Key: keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Latency(begin), Err: err}
 		l.observer.waitDone(ctx, info)
 	}
 	return k, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -110,7 +111,7 @@ func (a Answer) lost() error {
 	return a.Err
 }
 
-func (a Answer) took() time.Duration { return a.Heard.Since(a.Sent) }
+func (a Answer) took() time.Duration { return a.Heard.Latency(a.Sent) }
 
 // meet waits for the first contact and a first answer. If an old connection died unnoticed, this
 // does not count against the node, because a new one is made at once.
@@ -195,8 +196,8 @@ func (c *checkup) readClock(t Answer) {
 	}
 	c.RoundTrip = t.took()
 	if shown, ok := readTime(t.Reply); ok {
-		c.ClockError = t.took() / 2
-		c.ClockOffset = shown - (time.Duration(t.Heard.Time().UnixNano()) - c.ClockError)
+		c.ClockError = t.took()/2 + clock.Step // our time of day is behind by up to one step
+		c.ClockOffset = shown - (time.Duration(t.Heard.Time().UnixNano()) - t.took()/2)
 	}
 }
 
@@ -282,11 +283,11 @@ func (c *checkup) connect() error {
 		return nil
 	}
 	infos, subscribe := n.Connect(c.ctx, newConnections)
-	ids := map[string]bool{c.RunID: true}
+	ids := map[string]bool{c.run(): true}
 	for _, text := range infos {
-		ids[cmp.Or(parseInfo(text)["run_id"], unknown)] = true
+		ids[wire.RunOf(text)] = true
 	}
-	delete(ids, unknown)
+	delete(ids, "")
 	c.servers, c.subscribe = len(ids), subscribe
 	return nil
 }

@@ -24,6 +24,7 @@ type facts struct {
 	NodeReport
 	product, edition string // "redis", "memurai", … and the latter's edition; "" if unknown
 	redisVersion     string // of the compatible Redis, as the node says; "" if unknown
+	processID        string
 	cluster          bool
 	wholeCluster     bool // it is reached through a client that knows all its primaries
 	loading          bool // its data, according to INFO
@@ -38,6 +39,14 @@ type facts struct {
 	time                   error // the same for TIME
 	set, renewal, release  error // of the probe key
 	expiry                 expiry
+}
+
+// run tells servers and their runs apart. It is "" if the node tells no run_id.
+func (f *facts) run() string {
+	if f.RunID == unknown {
+		return ""
+	}
+	return wire.RunName(f.RunID, f.processID)
 }
 
 // expiry is the remaining life of the probe key. The answer came at most within after the key was
@@ -60,6 +69,7 @@ func factsOf(info, config map[string]string) facts {
 	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
 	f.RunID = cmp.Or(info["run_id"], unknown)
+	f.processID = info["process_id"]
 	f.Role = cmp.Or(info["role"], unknown)
 	f.Uptime = seconds(info["uptime_in_seconds"])
 	f.RoundTrip, f.ClockError = -1, -1

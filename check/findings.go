@@ -40,6 +40,7 @@ var rules = []struct {
 	{code: "has-replicas", each: (*survey).hasReplicas},
 	{code: "cluster-mode", each: (*survey).clusterMode},
 	{code: "old-version", each: (*survey).oldVersion},
+	{code: "unisolated-scripts", each: (*survey).unisolatedScripts},
 	{code: "eviction", each: (*survey).eviction},
 	{code: "connections-limit", each: (*survey).connectionsLimit},
 	{code: "uptime-limit", each: (*survey).uptimeLimit},

@@ -95,6 +95,7 @@ var findingCases = map[string][]findingCase{
 	},
 	"duplicate-server": {
 		{name: "twice", spoil: onNode(2, func(f *facts) { f.RunID = "run0" }), want: []string{"critical duplicate-server 2"}},
+		{name: "two processes", spoil: onNode(2, func(f *facts) { f.RunID, f.processID = "run0", "4711" })},
 		{name: "three times", spoil: onAll(func(i int, f *facts) { f.RunID = "x" }), want: []string{"critical duplicate-server 1", "critical duplicate-server 2"}},
 		{name: "both unknown", spoil: onAll(func(i int, f *facts) { f.RunID = unknown }),
 			want: []string{"warning no-run-id 0", "warning no-run-id 1", "warning no-run-id 2"}},
@@ -129,6 +130,10 @@ var findingCases = map[string][]findingCase{
 		{name: "by its refusal", spoil: onNode(0, func(f *facts) { f.set = replied("MOVED 1 10.0.0.1:6379") }), want: []string{"critical cluster-mode 0"}},
 		{name: "through its client", spoil: onNode(0, func(f *facts) { f.cluster, f.wholeCluster = true, true }), want: []string{"warning cluster-mode 0"}},
 		{name: "standalone", spoil: onNode(0, func(f *facts) { f.cluster = false })},
+	},
+	"unisolated-scripts": {
+		{name: "Garnet", spoil: onNode(0, func(f *facts) { f.product = "garnet" }), want: []string{"critical unisolated-scripts 0"}},
+		{name: "Memurai", spoil: onNode(0, func(f *facts) { f.product = "memurai" })},
 	},
 	"old-version": {
 		{name: "no SET NX PX", spoil: onNode(0, func(f *facts) { f.redisVersion = "2.6.11" }), want: []string{"critical old-version 0"}},

@@ -27,7 +27,7 @@ func (s *survey) unreachable(f *facts) remark {
 }
 
 func (s *survey) duplicateServer(f *facts) remark {
-	same := s.others(f, func(other *facts) bool { return other.RunID == f.RunID && f.RunID != unknown })
+	same := s.others(f, func(other *facts) bool { return other.run() == f.run() && f.run() != "" })
 	if len(same) == 0 || s.isFirst(f, same) {
 		return remark{}
 	}
@@ -148,6 +148,15 @@ func (s *survey) oldVersion(f *facts) remark {
 			"use %s or later", f.Version, waitVersion)
 	}
 	return remark{}
+}
+
+// unisolatedScripts cannot read the setting, because Garnet does not tell it.
+func (s *survey) unisolatedScripts(f *facts) remark {
+	if f.product != "garnet" {
+		return remark{}
+	}
+	return critical("%s lets other commands run during a script, so two clients can hold a lock; "+
+		"start it with --lua-transaction-mode, and then ignore this finding, which cannot see that setting", f.Version)
 }
 
 // isBelow compares versions part by part. It returns false if the text is not a version.

@@ -7,6 +7,7 @@ import (
 
 // Instant is a moment on the suspend-aware clock. The zero Instant is long ago.
 type Instant struct {
+	lag   lag           // of at, for latencies
 	at    time.Time     // by Go's monotonic clock
 	slept time.Duration // time this clock has missed by then, counted from a fixed moment
 }
@@ -14,7 +15,7 @@ type Instant struct {
 // Now reads the clock.
 func Now() Instant {
 	now := time.Now()
-	return Instant{at: now, slept: missed(now)}
+	return Instant{lag: lagAt(now), at: now, slept: missed(now)}
 }
 
 // At makes an Instant for the clock of a test or a simulator. at is the time by its monotonic
@@ -32,6 +33,18 @@ func (t Instant) Add(d time.Duration) Instant {
 
 // Since returns the time from u to t, suspensions included. It saturates instead of overflowing.
 func (t Instant) Since(u Instant) time.Duration { return sum(t.at.Sub(u.at), t.slept-u.slept) }
+
+// Latency is Since for figures that people read. It resolves microseconds on Windows too, where Since moves in steps.
+// Validity must not depend on it.
+func (t Instant) Latency(u Instant) time.Duration {
+	return sum(t.Since(u), t.lag.duration()-u.lag.duration())
+}
+
+// Precise is time.Now with the resolution of Latency. Compare its results only with each other.
+func Precise() time.Time {
+	now := time.Now()
+	return now.Add(lagAt(now).duration())
+}
 
 // Ago returns the time from u to t without suspensions, so at least this much time has passed. Some
 // systems only estimate suspensions (see the package comment), and Since may be too long there.

@@ -76,6 +76,8 @@ func TestTheClockIsVirtualInABubble(t *testing.T) {
 		time.Sleep(time.Hour)
 		require.Equal(t, time.Hour, Now().Since(begin))
 		require.Equal(t, time.Hour, Now().Ago(begin))
+		require.Equal(t, time.Hour, Now().Latency(begin))
+		require.Equal(t, time.Now(), Precise())
 	})
 	require.Less(t, Now().Since(outside), time.Minute)
 }
@@ -89,6 +91,29 @@ func TestTheClockGoesOnWithTheMonotonicOne(t *testing.T) {
 	if runtime.GOOS == "linux" {
 		require.Less(t, sleepOfMachineNow()-begin.slept, 2*grain)
 	}
+}
+
+// The smallest of many steps shows the resolution, however busy the machine is.
+func TestLatenciesResolveMicrosecondsAndKeepTime(t *testing.T) {
+	begin, latency, precise := Now(), time.Hour, time.Hour
+	for range 20 {
+		from, step := Now(), time.Duration(0)
+		for step <= 0 {
+			step = Now().Latency(from)
+		}
+		latency = min(latency, step)
+		start := Precise()
+		for step = 0; step <= 0; {
+			step = Precise().Sub(start)
+		}
+		precise = min(precise, step)
+	}
+	require.Less(t, latency, 100*time.Microsecond)
+	require.Less(t, precise, 100*time.Microsecond)
+
+	time.Sleep(200 * time.Millisecond)
+	end := Now()
+	require.InEpsilon(t, end.Since(begin), end.Latency(begin), 0.9, "the counter's unit")
 }
 
 func BenchmarkNow(b *testing.B) {

@@ -7,7 +7,8 @@
 //
 //   - Linux: the clock is Go's monotonic clock plus the time slept. This is the lead of
 //     CLOCK_BOOTTIME over CLOCK_MONOTONIC.
-//   - Windows: Go's monotonic clock is the interrupt time there, and counts suspensions.
+//   - Windows: Go's monotonic clock is the interrupt time there, and counts suspensions. It moves in
+//     steps, so [Instant.Latency] and [Precise] also read the performance counter.
 //   - Elsewhere: if the wall clock gets ahead of the monotonic clock, this counts as a suspension.
 //     So if somebody sets the wall clock forward, locks end too early, never too late.
 //

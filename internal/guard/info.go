@@ -4,11 +4,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Info is a server's information about itself.
 type Info struct {
-	RunID           string        // "" if the server does not tell it
+	RunID           string        // with the process_id (wire.RunName); "" if the server does not tell it
 	AtLeast, AtMost time.Duration // its age
 	Loading         bool          // it is loading its data, and takes no commands
 	Loaded          bool          // it may have loaded data, so it may have taken no commands for a part of its age
@@ -20,13 +22,12 @@ const oldest = 366 * 24 * time.Hour // longer than any window
 // whole seconds, so the age may be a second more or less. From Redis 7 on the server also tells its
 // time in µs, at most a tenth of a second old. This narrows the range from 2 s to 1.1 s.
 func ParseInfo(text string) (s Info) {
+	s.RunID = wire.RunOf(text)
 	uptime, fraction := time.Duration(0), time.Duration(-1)
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		number, err := strconv.ParseInt(value, 10, 64)
 		switch {
-		case name == "run_id":
-			s.RunID = value
 		case name == "loading": // the first line of its section; servers before Redis 7 tell no more
 			s.Loading, s.Loaded = number == 1, true
 		case name == "rdb_last_load_keys_expired":

@@ -98,7 +98,7 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, state := l.nodes.Now(), &l.renewal
-	elapsed := now.Since(begin)
+	elapsed := now.Latency(begin)
 	if e.round.Won() {
 		state.failures, state.err = 0, nil
 	} else {

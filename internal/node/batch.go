@@ -2,7 +2,6 @@ package node
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -27,7 +26,7 @@ type batch struct {
 	requests []request
 	own      int // how many of them the node itself has made
 	answered int
-	sent     time.Duration // by the pulse
+	sent     moment
 }
 
 // The order of commands within a chunk. Releases may safely overtake other calls: a command for a

@@ -76,14 +76,14 @@ func (p *primary) describe(reply wire.Value) error {
 	if err := reply.Err(); redis.HasErrorPrefix(err, "LOADING") || redis.HasErrorPrefix(err, "BUSY") {
 		return wire.Redact(err)
 	}
-	if len(reply.List) != 3 || field(reply.List[0], "run_id") == "" {
+	if len(reply.List) != 3 || wire.RunOf(reply.List[0].Text) == "" {
 		return errNoCensus
 	}
 	about := identity{server: reply.List[0], persistence: reply.List[1], replication: reply.List[2]}
 	if about.isReplica() {
 		return errStaleSlots
 	}
-	p.about, p.runID = about, field(about.server, "run_id")
+	p.about, p.runID = about, wire.RunOf(about.server.Text)
 	return nil
 }
 
@@ -131,12 +131,12 @@ func (c *cluster) isLike(other *cluster) bool {
 // identity returns what the cluster says of itself as one server.
 func (c *cluster) identity() identity {
 	uptime := func(p primary) int {
-		seconds, _ := strconv.Atoi(field(p.about.server, "uptime_in_seconds"))
+		seconds, _ := strconv.Atoi(wire.InfoField(p.about.server.Text, "uptime_in_seconds"))
 		return seconds
 	}
 	youngest := slices.MinFunc(c.up(), func(a, b primary) int { return cmp.Compare(uptime(a), uptime(b)) })
-	id, all := youngest.about, strings.Join(runIDs(c.primaries), ",")
-	id.server.Text = strings.Replace(id.server.Text, "run_id:"+youngest.runID, "run_id:"+all, 1)
+	id := youngest.about
+	id.server.Text += "\r\nrun_id:" + strings.Join(runIDs(c.primaries), ",") + "\r\nprocess_id:\r\n" // the last value counts
 	return id
 }
 

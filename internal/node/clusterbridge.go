@@ -14,7 +14,8 @@ import (
 // primary ends it, and the next greeting tells what has changed.
 
 // runIDScript follows a command with the same key, so that it takes the same way through all redirections.
-const runIDScript = `return string.match(redis.call('INFO', 'server'), 'run_id:(%S+)')`
+const runIDScript = `local info = redis.call('INFO', 'server')
+return string.match(info, 'run_id:%S+') .. '\n' .. (string.match(info, 'process_id:%S+') or '')`
 
 // greetCluster returns a connection to the primaries that a census finds.
 func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
@@ -24,12 +25,12 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	sent := n.Pulse.Now()
+	sent := n.Pulse.moment()
 	trial, err := o.send(ctx, append(n.Release.Trial(), found.up()[0].route))
 	if err != nil {
 		return nil, err
 	}
-	c.greetedIn, c.identity = n.Pulse.Now()-sent, found.identity()
+	c.greetedIn, c.identity = n.Pulse.moment().latency(sent), found.identity()
 	c.identity.asked = c.asked.clock
 	c.out.single.Store(true)         // the keys of several locks may lie on different servers
 	c.out.scripting = wire.EvalFirst // SCRIPT LOAD would reach only one of them
@@ -133,7 +134,7 @@ func (x *clusterExchange) addCommand(p *clusterPipeline, words []string, reply *
 	release := x.client.node.Release
 	if identify && len(keys) > 0 && !slices.Contains([]string{release.SHA, release.Body}, words[1]) {
 		p.add([]any{"eval", runIDScript, 1, keys[0]}, func(v wire.Value) bool {
-			return x.cluster.has(v.Text) || v.Kind == wire.Failure && reply.Kind == wire.Failure
+			return x.cluster.has(wire.RunOf(v.Text)) || v.Kind == wire.Failure && reply.Kind == wire.Failure
 		})
 	}
 }

@@ -100,9 +100,9 @@ func (c *conn) flush(now moment) (sent bool) {
 func (c *conn) push(b *batch, now moment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if b.sent = now.pulse; c.open == 0 {
+	if b.sent = now; c.open == 0 {
 		c.silentSince = now
-		c.node.oldest.Store(int64(b.sent))
+		c.node.oldest.Store(int64(now.pulse))
 		c.node.Pulse.hold()
 	}
 	c.open += len(b.requests)
@@ -124,9 +124,9 @@ func (c *conn) pop(err error) {
 	n := c.node
 	c.mu.Lock()
 	b := c.batches.pop()
-	elapsed := c.silentSince.pulse - b.sent
+	elapsed := c.silentSince.latency(b.sent)
 	if c.open -= len(b.requests); c.open > 0 {
-		n.oldest.Store(int64(c.batches.first().sent))
+		n.oldest.Store(int64(c.batches.first().sent.pulse))
 	} else {
 		n.oldest.Store(int64(never))
 		n.Pulse.letGo()
@@ -135,7 +135,7 @@ func (c *conn) pop(err error) {
 	if err == nil {
 		n.measured(elapsed)
 	} else {
-		elapsed = n.Pulse.Now() - b.sent
+		elapsed = n.Pulse.moment().latency(b.sent)
 	}
 	if calls := len(b.requests) - b.own; calls > 0 && n.Hooks.Sent != nil {
 		n.Hooks.Sent(calls, elapsed, err)

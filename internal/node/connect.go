@@ -75,7 +75,7 @@ func (c *conn) greet(send func(commands ...[]any) ([]wire.Value, error)) error {
 		}
 		return err
 	}
-	c.greetedIn, c.identity = n.Pulse.Now()-c.asked.pulse, identity{replies[0], replies[1], replies[2], c.asked.clock}
+	c.greetedIn, c.identity = n.Pulse.moment().latency(c.asked), identity{replies[0], replies[1], replies[2], c.asked.clock}
 	var load error
 	for _, reply := range replies[3:len(commands)] {
 		load = cmp.Or(load, reply.Err())

@@ -115,7 +115,7 @@ func (n *Node) askClient(ctx context.Context, f *follower) {
 	info := &command{redis.NewCmd(ctx, infoServer...)}
 	_ = safely("the client", func() error { return f.client.Process(ctx, info) }) // no answer proves nothing
 	reply, _ := wire.Of(info.Val())
-	f.answer.Store(new(field(reply, "run_id")))
+	f.answer.Store(new(wire.RunOf(reply.Text)))
 	n.rouse()
 }
 

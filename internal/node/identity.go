@@ -42,20 +42,12 @@ func (id *identity) section(name string) wire.Value {
 	return id.server
 }
 
-func (id *identity) isReplica() bool { return field(id.replication, "role") == "slave" }
+func (id *identity) isReplica() bool { return id.role() == "slave" }
 
 // inClusterMode looks for the field redis_mode, or server_mode in Valkey.
 func (id *identity) inClusterMode() bool { return strings.Contains(id.server.Text, "_mode:cluster") }
 
-// field returns a value from a reply to INFO, or "".
-func field(info wire.Value, name string) string {
-	for line := range strings.Lines(info.Text) {
-		if key, value, _ := strings.Cut(line, ":"); key == name {
-			return strings.TrimSpace(value)
-		}
-	}
-	return ""
-}
+func (id *identity) role() string { return wire.InfoField(id.replication.Text, "role") }
 
 // Watch says whether a restart of the server must be noticed at once. While it is on, the server is
 // asked who it is every 500 ms, and dialed every 250 ms if it is down or silent. Watch calls no hook.
@@ -132,7 +124,7 @@ func (c *conn) meet(id identity, greeting bool) {
 			info += id.persistence.Text
 		}
 	}
-	if runID := field(id.server, "run_id"); runID != "" && runID != n.latestRunID() {
+	if runID := wire.RunOf(id.server.Text); runID != "" && runID != n.latestRunID() {
 		n.runID.Store(new(strings.Clone(runID)))
 	}
 	told := n.Hooks.Met(info, err, id.asked) || n.Opaque() && n.Trusted
@@ -149,4 +141,4 @@ func (n *Node) latestRunID() string {
 }
 
 // runID returns what the server has told in the greeting.
-func (c *conn) runID() string { return field(c.identity.server, "run_id") }
+func (c *conn) runID() string { return wire.RunOf(c.identity.server.Text) }

@@ -62,6 +62,11 @@ func (p *Pulse) moment() moment {
 	return moment{now, p.At(now)}
 }
 
+// latency returns the time since an earlier moment by the pulse, without the steps of the clock.
+func (m moment) latency(earlier moment) time.Duration {
+	return max(0, m.pulse-earlier.pulse+m.clock.Latency(earlier.clock)-m.clock.Since(earlier.clock))
+}
+
 // late returns the time lost since the beat.
 func (b *beat) late(elapsed time.Duration) time.Duration {
 	if b.due == 0 || elapsed-b.due < beatSlack {

@@ -13,7 +13,7 @@ var readOnly = wire.Value{Kind: wire.Failure, Text: "READONLY The server is a re
 // noteRole takes the role that the server has told.
 func (c *conn) noteRole(id *identity, greeting bool) {
 	n, isReplica := c.node, id.isReplica()
-	if !greeting && field(id.replication, "role") == "" {
+	if !greeting && id.role() == "" {
 		return
 	}
 	switch wasReplica := n.replica.Swap(isReplica); {

@@ -1,6 +1,9 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+	"regexp"
+)
 
 // Scripting is the way in which a server gets its scripts.
 type Scripting uint8
@@ -22,19 +25,22 @@ func ScriptingOf(load, trial error, eval func() error) (Scripting, error) {
 		why := Explain(&Unreached{trial})
 		return 0, &Unfit{Text: why.Error(), Err: why}
 	}
-	useless := Barred(trial) || answers(trial, "noscript")
-	if !useless && (load == nil || trial != nil && !Barred(load)) { // all is well, or the server is busy
+	useless := refuses(trial) || answers(trial, "noscript")
+	if !useless && (load == nil || trial != nil && !refuses(load)) { // all is well, or the server is busy
 		return Loaded, nil
 	}
 	switch err := eval(); {
 	case err != nil && !IsReply(err):
 		return 0, err
-	case !Barred(err) && Barred(trial):
+	case !refuses(err) && refuses(trial):
 		return EvalAlways, nil
-	case !Barred(err):
+	case !refuses(err):
 		return EvalFirst, nil
 	case !useless:
 		return Loaded, nil
+	case isTurnedOff(err):
+		return 0, unfit("has scripts turned off, so no lock could be released there; turn them on "+
+			"(Garnet: --lua --lua-transaction-mode)", err)
 	case answers(err, "noperm"):
 		return 0, unfit("its user may not call scripts, so no lock could be released there; "+
 			"allow EVAL and EVALSHA", err)
@@ -48,6 +54,13 @@ func ScriptingOf(load, trial error, eval func() error) (Scripting, error) {
 func Barred(err error) bool {
 	return answers(err, "noperm") || answers(err, "unknown command") || answers(err, "unsupported command")
 }
+
+// turnedOff matches the wording of servers and proxies that know a command, but do not run it.
+var turnedOff = regexp.MustCompile(`(?i)^ERR .*(disabled|not (support|allow|enabled|available))`)
+
+func isTurnedOff(err error) bool { return IsReply(err) && turnedOff.MatchString(err.Error()) }
+
+func refuses(err error) bool { return Barred(err) || isTurnedOff(err) }
 
 func unfit(text string, err error) error {
 	return &Unfit{Text: fmt.Sprintf("%s (%.100s)", text, err), Err: err}

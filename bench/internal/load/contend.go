@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
 // contest is shared by the contending callers of one key.
@@ -40,12 +41,12 @@ func (l *Load) contend() {
 // contendingCaller acquires, holds and releases, over and over, until the time is over or ctx ends.
 func (l *Load) contendingCaller(ctx context.Context, r *result.Recorder, c *contender, keys []string) {
 	for n := 0; ctx.Err() == nil; n++ {
-		key, start := keys[n%len(keys)], time.Now()
+		key, start := keys[n%len(keys)], clock.Precise()
 		if !start.Before(l.until) {
 			return
 		}
 		lock, err := c.locker.Acquire(ctx, key, l.ttl, redlock.Wait(l.wait))
-		granted := time.Now()
+		granted := clock.Precise()
 		recorded := !start.Before(l.From)
 		l.finish(r, result.Acquire, granted, err)
 		if recorded {
@@ -61,10 +62,10 @@ func (l *Load) contendingCaller(ctx context.Context, r *result.Recorder, c *cont
 			result.Record(c.handOvers, granted.Sub(released))
 		}
 		pause(ctx, l.hold)
-		begun := time.Now()
+		begun := clock.Precise()
 		k.released.Store(int64(begun.Sub(l.start)))
 		err = lock.Release(ctx)
-		released := time.Now()
+		released := clock.Precise()
 		l.finish(r, result.Release, released, err)
 		l.finish(r, result.Cycle, released, err)
 		if recorded {

@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
 // failurePause is the longest pause of a caller after a failed acquire; the actual pause is a random part of it.
@@ -72,7 +73,7 @@ const maxRecorders = 256
 
 func newLoad(lockers []*redlock.Locker, s settings.Settings) *Load {
 	keys := assignKeys("redlock-bench:"+rand.Text()[:8], s.Keys, s.Callers)
-	start := time.Now()
+	start := clock.Precise()
 	l := &Load{
 		lockers: lockers,
 		ttl:     s.TTL,
@@ -117,7 +118,7 @@ func (l *Load) Run(ctx context.Context) {
 	defer watch.Wait()
 	defer enough()
 	var interrupted atomic.Pointer[time.Time]
-	defer context.AfterFunc(ctx, func() { now := time.Now(); interrupted.Store(&now) })()
+	defer context.AfterFunc(ctx, func() { now := clock.Precise(); interrupted.Store(&now) })()
 	var group sync.WaitGroup
 	for i := range l.keys {
 		r := l.recorders[i%len(l.recorders)]
@@ -130,7 +131,7 @@ func (l *Load) Run(ctx context.Context) {
 		})
 	}
 	group.Wait()
-	l.ended = time.Now()
+	l.ended = clock.Precise()
 	l.nodes = l.lockers[0].Stats().Nodes
 	if l.schedule.rate > 0 {
 		end := l.until
@@ -145,7 +146,7 @@ func (l *Load) Run(ctx context.Context) {
 func (l *Load) caller(ctx context.Context, r *result.Recorder, keys []string) {
 	measured := false
 	for n := 0; ctx.Err() == nil; n++ {
-		start := time.Now()
+		start := clock.Precise()
 		if measured && !start.Before(l.until) {
 			return
 		}
@@ -167,7 +168,7 @@ func (l *Load) cycle(ctx context.Context, r *result.Recorder, key string, start 
 		l.finish(r, o, to, err)
 	}
 	lock, err := l.acquire(ctx, key)
-	acquired := time.Now()
+	acquired := clock.Precise()
 	note(result.Acquire, start, acquired, err)
 	if recorded {
 		r.Begun(start.Sub(l.From), acquired.Sub(start), err != nil)
@@ -176,12 +177,12 @@ func (l *Load) cycle(ctx context.Context, r *result.Recorder, key string, start 
 		return false
 	}
 	renewErr := lock.Renew(ctx, l.ttl)
-	renewed := time.Now()
+	renewed := clock.Precise()
 	note(result.Renew, acquired, renewed, renewErr)
 	pause(ctx, l.hold)
-	begun := time.Now()
+	begun := clock.Precise()
 	releaseErr := lock.Release(ctx)
-	released := time.Now()
+	released := clock.Precise()
 	note(result.Release, begun, released, releaseErr)
 	if renewErr == nil && releaseErr == nil {
 		note(result.Cycle, start, released, nil)

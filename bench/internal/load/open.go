@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
 // openCaller takes one scheduled start after the other, overdue ones first, until the time is over or ctx ends.
@@ -13,20 +14,20 @@ func (l *Load) openCaller(ctx context.Context, r *result.Recorder, keys []string
 	// Allocating a timer can wait for the garbage collector, and that wait would be added to the timer's duration.
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	for turn := 0; ctx.Err() == nil && time.Now().Before(l.until); turn++ {
+	for turn := 0; ctx.Err() == nil && clock.Precise().Before(l.until); turn++ {
 		n := l.next.Add(1) - 1
 		if n >= l.schedule.total {
 			return
 		}
 		due := l.schedule.at(n)
-		if wait := time.Until(due); wait > 0 {
-			timer.Reset(wait)
+		now := clock.Precise()
+		for ; now.Before(due) && ctx.Err() == nil; now = clock.Precise() { // a timer may be a step early on Windows
+			timer.Reset(due.Sub(now))
 			select {
 			case <-ctx.Done():
 			case <-timer.C:
 			}
 		}
-		now := time.Now()
 		if late := now.Sub(due) > result.LateAfter; late && (ctx.Err() != nil || !now.Before(l.until)) {
 			l.skip(r, due, now)
 			return

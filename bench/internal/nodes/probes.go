@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -75,7 +76,7 @@ func StartProbes(nodes *Set, from time.Time, duration time.Duration) *Probes {
 func (p *Probes) Stop() []result.Node {
 	p.cancel()
 	p.group.Wait()
-	length := time.Since(p.from)
+	length := clock.Precise().Sub(p.from)
 	var figures []result.Node
 	for _, n := range p.nodes {
 		figures = append(figures, result.Node{
@@ -131,9 +132,9 @@ func wait(ctx context.Context, tick *time.Ticker) {
 // ping reports whether the node answered. The end of the run may cut a ping short. This counts as a failure only
 // if the node was hanging by then, or had not answered any ping.
 func (p *probe) ping(ctx context.Context, client *redis.Client, from time.Time) bool {
-	start := time.Now()
+	start := clock.Precise()
 	err := client.Ping(ctx).Err()
-	end := time.Now()
+	end := clock.Precise()
 	took := end.Sub(start)
 	switch {
 	case err == nil && !start.Before(from):

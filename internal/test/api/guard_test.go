@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -522,5 +523,30 @@ func TestAnOldNodeThatIsSlowToAnswerIsNotTakenForMissing(t *testing.T) {
 		w.Nodes[2].Delay(100 * time.Millisecond)
 		_, err := w.OpenNow().TryAcquire(t.Context(), "job", time.Hour)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
+// drawRunID makes a server tell a run_id that others may have too, as Redis 5 for Windows does now and then.
+func drawRunID(f *world.Node, processID int) {
+	f.SetRunID(fmt.Sprint("same\r\nprocess_id:", processID))
+}
+
+func TestAnotherProcessWithTheSameRunIDIsARestart(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		f := w.Nodes[0]
+		drawRunID(f, 4711)
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		f.RestartEmpty()
+		drawRunID(f, 4712)
+		time.Sleep(time.Second)
+		require.Equal(t, k.Token(), f.Value("orders"))
+	})
+}
+
+func TestTwoProcessesWithTheSameRunIDBothVote(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		drawRunID(w.Nodes[0], 4711)
+		drawRunID(w.Nodes[1], 4712)
+		w.Hold(w.Open(), "orders", time.Minute)
 	})
 }

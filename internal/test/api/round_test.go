@@ -298,6 +298,24 @@ func TestAServerWithoutScriptsGrantsNothingAndTheErrorSaysWhy(t *testing.T) {
 	}
 }
 
+// Garnet answers in the first way unless it was started with --lua.
+func TestAServerWithScriptsTurnedOffGrantsNothing(t *testing.T) {
+	for _, reply := range []string{"ERR This instance has Lua scripting support disabled", "ERR command not allowed"} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			w.Nodes[0].Fail(func(command string) string {
+				if strings.HasPrefix(command, "EVAL") || strings.HasPrefix(command, "SCRIPT") {
+					return reply
+				}
+				return ""
+			})
+			_, err := w.OpenNow().TryAcquire(t.Context(), "orders", time.Second)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, "has scripts turned off")
+			w.RequireNoKey("orders")
+		})
+	}
+}
+
 // A connection ends after its node has voted, and before the attempt is won: the node may have restarted.
 func TestAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
 	restart := func(f *world.Node) { f.Stop(); f.StartEmpty() }
