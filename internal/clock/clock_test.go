@@ -108,8 +108,8 @@ func TestLatenciesResolveMicrosecondsAndKeepTime(t *testing.T) {
 		}
 		precise = min(precise, step)
 	}
-	require.Less(t, latency, 100*time.Microsecond)
-	require.Less(t, precise, 100*time.Microsecond)
+	require.Less(t, latency, 10*time.Microsecond)
+	require.Less(t, precise, 10*time.Microsecond)
 
 	time.Sleep(200 * time.Millisecond)
 	end := Now()
