@@ -7,6 +7,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"runtime"
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/term"
@@ -28,11 +29,12 @@ func main() {
 // keeperEnv is the environment of the keeper. It must not have the mark of an outer job.
 var keeperEnv = func() []string { return []string{} }
 
-// keeper makes the process to end a command if this one is killed. It is the same program with
-// another name: `pkill -f redlock` must not end it too.
+// keeper makes the process to end a command if this one is killed or suspended. It is the same
+// program with another name: `pkill -f redlock` must not end it too.
 func keeper() *exec.Cmd {
 	program := "/proc/self/exe" // on Linux: it is there after an update has replaced or removed our file
-	if _, err := os.Stat(program); err != nil {
+	// On Windows, any user may create a file with that path.
+	if _, err := os.Stat(program); err != nil || runtime.GOOS == "windows" {
 		if program, err = os.Executable(); err != nil { // no /proc, as in a chroot
 			program, err = exec.LookPath(os.Args[0])
 		}

@@ -20,7 +20,7 @@ type Config struct {
 	// Grace is how long processes may outlive the command after it was asked to end; 0: no limit.
 	Grace time.Duration
 
-	Keeper *exec.Cmd     // this program, calling Keep; nil: none. Windows needs none
+	Keeper *exec.Cmd     // this program, calling Keep; nil: none
 	GoOn   time.Duration // for how long the keeper lets the command run before the first call of Child.GoOn
 }
 

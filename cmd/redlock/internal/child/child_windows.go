@@ -16,8 +16,9 @@ import (
 // Child is a running command in a job object, together with the processes it starts. They end with
 // the command, and with us, however we end. Safe for concurrent use.
 type Child struct {
-	cmd  *exec.Cmd
-	over chan struct{}
+	cmd    *exec.Cmd
+	keeper *keeper
+	over   chan struct{}
 
 	mu      sync.Mutex
 	ended   bool
@@ -28,23 +29,40 @@ type Child struct {
 // Start starts a command. After an error nothing is left running; NotStartedStatus gives its exit
 // status.
 func Start(config Config) (*Child, error) {
+	var k *keeper
+	if config.Keeper != nil {
+		var err error
+		if k, err = startKeeper(config.Keeper); err != nil {
+			return nil, fmt.Errorf("start the process that ends the command if redlock is suspended: %w", err)
+		}
+		if config.GoOn != 0 {
+			k.goOn(config.GoOn)
+		}
+	}
+	c, err := startInJob(config.command(), k)
+	if err != nil {
+		k.dismiss()
+	}
+	return c, err
+}
+
+func startInJob(cmd *exec.Cmd, k *keeper) (*Child, error) {
 	job, err := newJob()
 	if err != nil {
 		return nil, err
 	}
-	cmd := config.command()
 	// Suspended, so it starts nothing before it is in the job.
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP | windows.CREATE_SUSPENDED}
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, windows.CloseHandle(job))
 	}
-	process, err := admit(job, uint32(cmd.Process.Pid))
+	process, err := admit(job, uint32(cmd.Process.Pid), k)
 	if err != nil {
 		err = errors.Join(err, cmd.Process.Kill())
 		_ = cmd.Wait() // it was killed
 		return nil, errors.Join(err, windows.CloseHandle(job))
 	}
-	c := &Child{cmd: cmd, over: make(chan struct{}), job: job, process: process}
+	c := &Child{cmd: cmd, keeper: k, over: make(chan struct{}), job: job, process: process}
 	go c.wait()
 	return c, nil
 }
@@ -68,8 +86,8 @@ func newJob() (windows.Handle, error) {
 	return job, nil
 }
 
-// admit puts a suspended process into the job and has it go on.
-func admit(job windows.Handle, pid uint32) (windows.Handle, error) {
+// admit puts a suspended process into the job, tells the keeper, and has the process go on.
+func admit(job windows.Handle, pid uint32, k *keeper) (windows.Handle, error) {
 	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE, false, pid)
 	if err != nil {
 		return 0, fmt.Errorf("open process %d: %w", pid, err)
@@ -77,6 +95,7 @@ func admit(job windows.Handle, pid uint32) (windows.Handle, error) {
 	if err = windows.AssignProcessToJobObject(job, process); err != nil {
 		err = fmt.Errorf("put process %d into a job object: %w", pid, err)
 	} else {
+		k.announce(job)
 		err = resume(pid)
 	}
 	if err != nil {
@@ -121,6 +140,7 @@ func resumeThread(id uint32) error {
 
 func (c *Child) wait() {
 	defer close(c.over)
+	defer c.keeper.dismiss()
 	_ = c.cmd.Wait() // status tells
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,6 +168,9 @@ func (c *Child) Forward(os.Signal) error {
 // without a console.
 func (c *Child) Terminate() error { return c.Forward(syscall.SIGTERM) }
 
+// killedStatus is the exit code of the processes of a job that was killed.
+const killedStatus = 1
+
 // Kill ends all of the job. It does not wait: Done follows. May be called again.
 func (c *Child) Kill() error {
 	c.mu.Lock()
@@ -155,16 +178,17 @@ func (c *Child) Kill() error {
 	if c.ended {
 		return nil
 	}
-	if err := windows.TerminateJobObject(c.job, 1); err != nil {
+	if err := windows.TerminateJobObject(c.job, killedStatus); err != nil {
 		return fmt.Errorf("terminate the job object of process %d: %w", c.cmd.Process.Pid, err)
 	}
 	return nil
 }
 
-// GoOn does nothing: the job object ends with us.
-func (c *Child) GoOn(time.Duration) {}
+// GoOn allows the command to run for d from now. If the next call does not come in time, because we
+// were suspended or have too much to do, the keeper kills the command.
+func (c *Child) GoOn(d time.Duration) { c.keeper.goOn(d) }
 
-// Unkept is false: there is no keeper.
+// Unkept is false: the command goes on if its keeper ends.
 func (c *Child) Unkept() bool { return false }
 
 // LeftOthers is false: the job object ends them.

@@ -3,21 +3,17 @@
 package child
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/redlock-go/redlock/internal/clock"
 )
 
 // keeper is a process beside us. It kills the command when we are gone, or when we stand still for
@@ -81,9 +77,6 @@ func (k *keeper) tell(format string, args ...any) {
 	}
 }
 
-// goOn dates its line, because a keeper that is still starting reads it late.
-func (k *keeper) goOn(d time.Duration) { k.tell("on %d %d", d.Milliseconds(), systemMillis()) }
-
 // systemMillis reads a monotonic clock that all processes share.
 func systemMillis() int64 {
 	var now unix.Timespec
@@ -101,84 +94,38 @@ func (k *keeper) dismiss() {
 	_ = k.pipe.Close()
 }
 
-// kept is the command, as the keeper knows it.
-type kept struct {
-	group int
-	mark  string
-	end   clock.Instant // when to kill it; zero: not known yet
-}
-
 // Keep is the keeper's work. It returns when the command has ended, or was killed because we are
 // gone.
 func Keep(in io.Reader) {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
 		syscall.SIGALRM, syscall.SIGPIPE, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	takeName("lock-keeper")
-	lines := make(chan string)
-	go func() {
-		defer close(lines)
-		for s := bufio.NewScanner(in); s.Scan(); {
-			lines <- s.Text()
-		}
-	}()
-	var k kept
-	for {
-		select {
-		case line, more := <-lines:
-			if !more {
-				k.kill()
-				return
-			}
-			if line == "done" {
-				return
-			}
-			k.learn(line)
-		case <-time.After(k.nextLook()):
-			if k.isOver() {
-				k.kill()
-				k.end = clock.Instant{} // once: the group's number may soon be another's
-			}
-		}
-	}
+	keep(in)
 }
 
-// nextLook is when the command's time may be over. Timers stand still while a machine is suspended,
-// so it is soon.
-func (k *kept) nextLook() time.Duration {
-	const soon = 100 * time.Millisecond
-	if !k.hasDeadline() {
-		return soon
-	}
-	return min(soon, max(0, k.end.Left(clock.Now())))
+// target is how the keeper finds the processes of the command.
+type target struct {
+	group int
+	mark  string
 }
 
-func (k *kept) hasDeadline() bool { return k.group != 0 && k.end != (clock.Instant{}) }
-
-func (k *kept) isOver() bool { return k.hasDeadline() && k.end.Over(clock.Now()) }
-
-func (k *kept) learn(line string) {
-	what, value, _ := strings.Cut(line, " ")
+func (t *target) learn(what, value string) {
 	switch what {
 	case "mark":
-		k.mark = value
+		t.mark = value
 	case "group":
-		k.group, _ = strconv.Atoi(value)
-	case "on":
-		now := clock.Now()
-		var millis, sent int64
-		if _, err := fmt.Sscan(value, &millis, &sent); err == nil { // after an update, redlock may be older than we are
-			millis -= systemMillis() - sent
-		}
-		k.end = now.Add(time.Duration(millis) * time.Millisecond)
+		t.group, _ = strconv.Atoi(value)
 	}
 }
 
+func (t *target) isKnown() bool { return t.group != 0 }
+
 // kill ends the group, then the strays.
-func (k *kept) kill() {
-	if k.group > 1 {
-		_ = syscall.Kill(-k.group, syscall.SIGKILL) // it may be gone
+func (t *target) kill() {
+	if t.group > 1 {
+		_ = syscall.Kill(-t.group, syscall.SIGKILL) // it may be gone
 	}
-	rest := straysOf{mark: k.mark, group: k.group}
+	rest := straysOf{mark: t.mark, group: t.group}
 	for range lastLooks {
 		if rest.areGone(syscall.SIGKILL) {
 			return

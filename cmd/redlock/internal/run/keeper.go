@@ -7,7 +7,7 @@ import (
 )
 
 // KeeperCommand is `redlock keeper`. `redlock run` starts it beside the command, to kill that if
-// redlock is killed.
+// redlock is killed or suspended.
 func KeeperCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "keeper", Hidden: true, Args: cobra.NoArgs,
