@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -20,6 +21,11 @@ import (
 )
 
 func init() {
+	roletest.Roles["explorer"] = func(args []string) {
+		c := exec.Command(args[0], args[1:]...)
+		c.Env, c.Stdout = roletest.Playing("redlock"), os.Stdout
+		_ = c.Run() // the output tells
+	}
 	roletest.Roles["debugged"] = func(args []string) { // survives Ctrl-Break, as PowerShell does in its debugger
 		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
 		node := redis.NewClient(&redis.Options{Addr: args[0], ReadTimeout: roletest.Patience})
@@ -29,6 +35,18 @@ func init() {
 		}
 		fmt.Println("the job has outlived its key")
 	}
+}
+
+func TestRedlockRunsWhenExplorerStartsIt(t *testing.T) {
+	program, err := os.ReadFile(roletest.Program())
+	require.NoError(t, err)
+	explorer := filepath.Join(t.TempDir(), "explorer.exe") // cobra goes by the name of the parent
+	require.NoError(t, os.WriteFile(explorer, program, 0o700))
+	c := exec.Command(explorer, roletest.Program(), "version")
+	c.Env = roletest.Playing("explorer")
+	output, err := c.Output()
+	require.NoError(t, err)
+	assert.Contains(t, string(output), "redlock version")
 }
 
 // startDebugged returns a redlock, its output and a handle of its running job.

@@ -10,13 +10,15 @@ import (
 	"runtime"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
 func main() {
-	redis.SetLogger(silent{}) // it would print failed dials to stderr; our errors name the nodes
+	redis.SetLogger(silent{})    // it would print failed dials to stderr; our errors name the nodes
+	cobra.MousetrapHelpText = "" // or cobra would refuse a start from Explorer or a shortcut
 	a := &cli.App{
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv,
 		Asks:    term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stderr.Fd())),
