@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/ask"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/run"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // execute runs a command line and returns the exit status; an error is printed, in one line.
@@ -137,7 +138,7 @@ func unknownCommand(c *cobra.Command, args []string) error {
 		}
 	}
 	typed := cmp.Or(synonyms[args[0]], args[0])
-	return cli.UsageError(c, "no such command"+cli.DidYouMean(typed, names))
+	return cli.UsageError(c, "no such command"+config.DidYouMean(typed, names))
 }
 
 // synonyms maps the words of other tools to our commands, for suggestions only.

@@ -67,7 +67,7 @@ Exit status: 0, or 69 if too few nodes answered or the list ended before any loc
 				return cli.UsageError(c, fmt.Sprintf("--every %v is below %v", s.every, minWatch))
 			}
 			return a.WithNodes(func(ctx context.Context, nodes cli.Settings, l *redlock.Locker) error {
-				s.quorum, s.settings, s.origin = len(nodes.Nodes)/2+1, nodes, nodes.Origin(keys...)
+				s.quorum, s.settings, s.origin = len(nodes.Nodes)/2+1, nodes, cli.Origin(nodes, keys...)
 				return s.execute(ctx, l, keys)
 			})
 		},

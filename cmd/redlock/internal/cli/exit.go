@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // Exit statuses, most of them from sysexits.h.
@@ -55,7 +56,7 @@ func FlagError(c *cobra.Command, err error) error {
 		switch name := unknown.GetSpecifiedName(); {
 		case unknown.GetSpecifiedShortnames() != "":
 			what = fmt.Sprintf("unknown flag -%s; longer ones begin with two dashes", name)
-		case isName(name):
+		case config.IsName(name):
 			what = "unknown flag --" + name + flagAdvice(c, name)
 		}
 	} else if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
@@ -72,7 +73,29 @@ func flagAdvice(c *cobra.Command, typed string) string {
 	if flag, commands := commandsWithFlag(c.Root(), typed); flag != "" && !slices.Contains(own, flag) {
 		return "; it belongs to " + commands
 	}
-	return DidYouMean(typed, own)
+	return config.DidYouMean(typed, own)
+}
+
+// commandsWithFlag looks for a flag among the subcommands of root. It returns the flag's usual spelling and a
+// phrase like "redlock acquire or run", or "" twice.
+func commandsWithFlag(root *cobra.Command, typed string) (flag, commands string) {
+	var names []string
+	for _, c := range root.Commands() {
+		for _, name := range flagNames(c) {
+			if !c.Hidden && config.SameName(name, typed) {
+				flag, names = name, append(names, c.Name())
+			}
+		}
+	}
+	if flag == "" {
+		return "", ""
+	}
+	last := len(names) - 1
+	commands = names[last]
+	if last > 0 {
+		commands = strings.Join(names[:last], ", ") + " or " + commands
+	}
+	return flag, root.Name() + " " + commands
 }
 
 func flagNames(c *cobra.Command) (names []string) {
@@ -111,6 +134,9 @@ func Refused(err error) error {
 func StatusOf(err error) int {
 	if own, ok := errors.AsType[*StatusError](err); ok {
 		return own.status
+	}
+	if _, ok := errors.AsType[*config.Error](err); ok {
+		return ExitUsage
 	}
 	switch {
 	case err == nil:

@@ -3,11 +3,12 @@ package cli
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/spf13/cobra"
+
+	"github.com/redlock-go/redlock/internal/textfile"
 )
 
 // NeedKeys accepts keys as arguments, from least to most of them; most 0 means any number.
@@ -32,7 +33,7 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 		switch {
 		case key == "":
 			return UsageError(c, "a key is empty")
-		case hasInvisible(key) && takesLock(c):
+		case textfile.HasInvisible(key) && takesLock(c):
 			return UsageError(c, invisibleIn(key))
 		case slices.Contains(keys[:i], key):
 			return UsageError(c, fmt.Sprintf("the key %q is given twice", key))
@@ -46,17 +47,11 @@ func takesLock(c *cobra.Command) bool { return c.Name() == "run" || c.Name() == 
 // checkFullKeys refuses to lock keys to which the prefix adds invisible parts.
 func (a *App) checkFullKeys(s Settings) error {
 	for _, key := range a.keys() {
-		if takesLock(a.Command) && hasInvisible(s.Prefix+key) {
-			return WrongSettings(fmt.Errorf("%s: %s", s.where("prefix"), invisibleIn(s.Prefix+key)))
+		if takesLock(a.Command) && textfile.HasInvisible(s.Prefix+key) {
+			return WrongSettings(fmt.Errorf("%s: %s", s.Where("prefix"), invisibleIn(s.Prefix+key)))
 		}
 	}
 	return nil
-}
-
-// hasInvisible reports whether text has a control character, or a blank at either end.
-func hasInvisible(text string) bool {
-	blank := func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' || r == '\u200B' }
-	return strings.ContainsFunc(text, unicode.IsControl) || strings.TrimFunc(text, blank) != text
 }
 
 func invisibleIn(key string) string {
@@ -70,42 +65,11 @@ func invisibleIn(key string) string {
 	return fmt.Sprintf("the key %q %s", key, what)
 }
 
-// Origin names the keys as the nodes store them, and says where the prefix and the nodes were set:
-//
-//	full key "app1:job", prefix and nodes from /etc/redlock/config.yaml
-//
-// Without keys it shows the prefix itself. It returns "" if there is no prefix, the nodes do not
-// come from a file, and the keys have no invisible parts.
-func (s Settings) Origin(keys ...string) string {
-	if s.Prefix == "" && s.source != s.file && !slices.ContainsFunc(keys, hasInvisible) || s.source == "" {
-		return ""
-	}
-	full := make([]string, len(keys))
-	for i, key := range keys {
-		full[i] = strconv.Quote(s.Prefix + key)
-	}
-	text, prefix := "", "prefix"
-	switch len(keys) {
-	case 0:
-		prefix += " " + strconv.Quote(s.Prefix)
-	case 1:
-		text = "full key " + full[0] + ", "
-	default:
-		text = "full keys " + strings.Join(full, " ") + ", "
-	}
-	switch {
-	case s.Prefix == "":
-		text += "no prefix, "
-	case s.prefixSource == s.source:
-		text += prefix + " and "
-	default:
-		text += prefix + " from " + s.prefixSource + ", "
-	}
-	return PrintableLine(text + "nodes from " + s.source)
-}
+// Origin is [config.Settings.Origin], made fit for a terminal.
+func Origin(s Settings, keys ...string) string { return PrintableLine(s.Origin(keys...)) }
 
-// Origin is [Settings.Origin] for the settings and keys of the command that has run.
-func (a *App) Origin() string { return a.used.Origin(a.keys()...) }
+// Origin is [Origin] for the settings and keys of the command that has run.
+func (a *App) Origin() string { return Origin(a.used, a.keys()...) }
 
 func (a *App) keys() []string {
 	if a.Command == nil {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/redlock-go/redlock/internal/textfile"
 )
 
 const printableRunes = 80
@@ -15,7 +17,7 @@ func Printable(text string) string {
 		text = string(runes[:printableRunes]) + "…"
 	}
 	control := func(r rune) bool { return !unicode.IsPrint(r) }
-	if text == "" || hasInvisible(text) || !utf8.ValidString(text) || strings.ContainsFunc(text, control) {
+	if text == "" || textfile.HasInvisible(text) || !utf8.ValidString(text) || strings.ContainsFunc(text, control) {
 		return strconv.Quote(text)
 	}
 	return text

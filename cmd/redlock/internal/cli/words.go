@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -17,7 +18,7 @@ var inOurWords = strings.NewReplacer(
 	"MaxHold", "--max-hold", "MinHold", "--min-hold", "WithOwner", "--owner", "WithWait", "--wait", "WithTLS", "TLS",
 	"8784h", "366 days",
 	wire.GivePassword, "set REDLOCK_PASSWORD, or REDLOCK_PASSWORD_FILE",
-	wire.CheckPassword, "check REDLOCK_USERNAME and REDLOCK_PASSWORD, or the URLs",
+	wire.CheckPassword, config.CheckPassword,
 )
 
 // roundTime finds durations as Go prints them, with parts that are zero: 2m0s, 8784h0m0s.

@@ -1,4 +1,4 @@
-package cli
+package config
 
 import (
 	"fmt"
@@ -34,12 +34,12 @@ func hasVariable(setting string, field any) bool {
 
 // warnOfVariables names the settings in use that come from the config file and seem to have a variable. It shows no
 // values, because any of them may be a password.
-func (a *App) warnOfVariables(s Settings) {
+func (from Sources) warnOfVariables(s Settings) {
 	fields := s.fields()
 	for _, name := range settingNames {
 		if _, fromFile := s.lines[name]; fromFile && hasVariable(name, fields[name]) {
-			fmt.Fprintf(a.Err, "redlock: warning: %s: the value is used literally, because %s; "+
-				"write it out, or use %s\n", s.where(name), notExpanded, overrideOf(name))
+			from.Warn(fmt.Sprintf("%s: the value is used literally, because %s; write it out, or use %s",
+				s.Where(name), notExpanded, overrideOf(name)))
 		}
 	}
 }

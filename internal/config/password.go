@@ -1,4 +1,4 @@
-package cli
+package config
 
 import (
 	"fmt"
@@ -15,12 +15,12 @@ var outerLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
 
 // password takes the password from the environment, or from a file named there, which is how
 // containers provide secrets.
-func (a *App) password(s *Settings) error {
-	if name := a.Getenv("REDLOCK_USERNAME"); name != "" {
+func (from Sources) password(s *Settings) error {
+	if name := from.Getenv("REDLOCK_USERNAME"); name != "" {
 		s.Username = name
 		delete(s.lines, "username")
 	}
-	switch text, file := a.Getenv("REDLOCK_PASSWORD"), a.Getenv("REDLOCK_PASSWORD_FILE"); {
+	switch text, file := from.Getenv("REDLOCK_PASSWORD"), from.Getenv("REDLOCK_PASSWORD_FILE"); {
 	case text != "":
 		s.Password, s.passwordSource = text, "REDLOCK_PASSWORD"
 		delete(s.lines, "password")
@@ -28,11 +28,11 @@ func (a *App) password(s *Settings) error {
 		delete(s.lines, "password")
 		content, err := os.ReadFile(file)
 		if err != nil {
-			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err))
+			return fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err)
 		}
 		s.Password, s.passwordSource = string(outerLines.ReplaceAll(textfile.UTF8(content), nil)), file
 		if s.Password == "" {
-			return WrongSettings(fmt.Errorf("REDLOCK_PASSWORD_FILE: %s is empty", file))
+			return fmt.Errorf("REDLOCK_PASSWORD_FILE: %s is empty", file)
 		}
 	}
 	return nil
@@ -47,7 +47,7 @@ func (s Settings) passwordHint() string {
 		what = "is not valid UTF-8"
 	case strings.ContainsAny(p, "\r\n"):
 		what = "contains a line break"
-	case hasInvisible(p): // cmd.exe writes the space of "echo secret > file"
+	case textfile.HasInvisible(p): // cmd.exe writes the space of "echo secret > file"
 		what = "has a blank at one end, or a control character"
 	case strings.TrimLeft(p, quotes) != p && strings.TrimRight(p, quotes) != p:
 		what = "includes the quotes around it"

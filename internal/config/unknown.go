@@ -1,22 +1,24 @@
-package cli
+package config
 
 import (
 	"regexp"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 )
 
-// unknownSetting says what to do about a key that is not a setting. root may be nil; its flags are then unknown.
-func unknownSetting(key, value *yaml.Node, root *cobra.Command) string {
+// FlagAdvice says where to give the flag that has this name, in any spelling, or returns "" if there is none.
+type FlagAdvice func(name string) string
+
+// unknownSetting says what to do about a key that is not a setting. flags may be nil.
+func unknownSetting(key, value *yaml.Node, flags FlagAdvice) string {
 	if strings.Contains(key.Value, "\u00A0") {
 		return noBreakSpace
 	}
 	text := "unknown setting"
-	if isName(key.Value) && value.Tag != "!!null" { // in {password: a,b}, b is a key without a value
+	if IsName(key.Value) && value.Tag != "!!null" { // in {password: a,b}, b is a key without a value
 		text += " " + key.Value
-		if advice := properPlace(folded(key.Value), root); advice != "" {
+		if advice := properPlace(folded(key.Value), flags); advice != "" {
 			return text + "; " + advice
 		}
 	}
@@ -42,7 +44,7 @@ var otherMeanings = []struct {
 var qualifier = regexp.MustCompile(`^(redlock|redis|tls|key)`)
 
 // properPlace says where something belongs that has this folded name and is not a setting, or returns "".
-func properPlace(name string, root *cobra.Command) string {
+func properPlace(name string, flags FlagAdvice) string {
 	for _, m := range otherMeanings {
 		if m.name.MatchString(name) {
 			return m.advice
@@ -51,8 +53,8 @@ func properPlace(name string, root *cobra.Command) string {
 	if setting := settingNamed(qualifier.ReplaceAllString(name, "")); setting != "" {
 		return "did you mean " + setting + "?"
 	}
-	if flag, commands := commandsWithFlag(root, name); flag != "" {
-		return "give " + flag + " on the command line of " + commands
+	if flags != nil {
+		return flags(name)
 	}
 	return ""
 }

@@ -1,39 +1,34 @@
-package cli
+package config
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 	"syscall"
-
-	"github.com/spf13/cobra"
-
-	"github.com/redlock-go/redlock/internal/address"
 )
 
-// readConfig reads the named config file, else that of the user, else that of the machine. Only a
-// named file has to be there and readable: a service may have the home of another user.
-func (a *App) readConfig() (s Settings, skipped []skippedFile, err error) {
-	if named := cmp.Or(a.Nodes.config, a.Getenv("REDLOCK_CONFIG")); named != "" {
-		text, err := os.ReadFile(named)
+// readFile reads the named config file, else the first one in the other places. Only a named file
+// has to be there and readable: a service may have the home of another user.
+func (from Sources) readFile() (s Settings, skipped []skippedFile, err error) {
+	if from.File != "" {
+		text, err := os.ReadFile(from.File)
 		if err != nil {
-			return Settings{}, nil, WrongSettings(fmt.Errorf("config file: %w", err))
+			return Settings{}, nil, fmt.Errorf("config file: %w", err)
 		}
-		s, err = a.configOf(named, text)
+		s, err = from.configOf(from.File, text)
 		return s, nil, err
 	}
-	for _, path := range a.configPlaces() {
+	for _, path := range from.Places {
 		text, err := os.ReadFile(path)
 		switch {
 		case err == nil:
-			s, err = a.configOf(path, text)
+			s, err = from.configOf(path, text)
 			return s, skipped, err
 		case errors.Is(err, fs.ErrPermission):
 			skipped = append(skipped, skippedFile{path: path, cause: fs.ErrPermission.Error()})
@@ -42,7 +37,7 @@ func (a *App) readConfig() (s Settings, skipped []skippedFile, err error) {
 		case errors.Is(err, fs.ErrNotExist):
 		case errors.Is(err, syscall.ENOTDIR): // HOME=/dev/null is not rare
 		default:
-			return Settings{}, nil, WrongSettings(fmt.Errorf("config file: %w", err))
+			return Settings{}, nil, fmt.Errorf("config file: %w", err)
 		}
 	}
 	return Settings{}, skipped, nil
@@ -61,38 +56,33 @@ func isListed(path string) bool {
 
 // warnOfSkipped names the skipped files that are known to exist, since one may set a prefix, and so select other
 // locks. A closed directory, like the home of another user, need not have a file at all.
-func (a *App) warnOfSkipped(skipped []skippedFile) {
+func (from Sources) warnOfSkipped(skipped []skippedFile) {
 	for _, f := range skipped {
 		if isListed(f.path) {
-			fmt.Fprintf(a.Err, "redlock: warning: %s; its settings are not used: make it readable, "+
-				"or name another file with --config\n", f)
+			from.Warn(f.String() + "; its settings are not used: make it readable, or name another file with --config")
 		}
 	}
 }
 
-func (a *App) configPlaces() (paths []string) {
+// UsualPlaces returns the paths of the user's config file and of the machine's.
+func UsualPlaces(getenv func(string) string) (paths []string) {
 	if dir, err := os.UserConfigDir(); err == nil {
 		paths = append(paths, filepath.Join(dir, "redlock", "config.yaml"))
 	}
-	if dir := cmp.Or(a.Getenv("ProgramData"), `C:\ProgramData`); runtime.GOOS == "windows" {
+	if dir := cmp.Or(getenv("ProgramData"), `C:\ProgramData`); runtime.GOOS == "windows" {
 		return append(paths, filepath.Join(dir, "redlock", "config.yaml"))
 	}
 	return append(paths, "/etc/redlock/config.yaml")
 }
 
-func (a *App) configOf(path string, text []byte) (Settings, error) {
-	var root *cobra.Command
-	if a.Command != nil {
-		root = a.Command.Root()
-	}
-	s, err := parseConfig(text, root)
+func (from Sources) configOf(path string, text []byte) (Settings, error) {
+	s, err := parseConfig(text, from.FlagAdvice)
 	if err != nil {
-		return Settings{}, WrongSettings(fmt.Errorf("config file %s: %w", path, err))
+		return Settings{}, fmt.Errorf("config file %s: %w", path, err)
 	}
 	s.file, s.source, s.prefixSource, s.passwordSource = path, path, path, path
 	if holdsPassword(s) && isReadByAll(path) {
-		fmt.Fprintf(a.Err, "redlock: warning: every user of this machine can read the password in %s; "+
-			"run chmod o-r on it\n", path)
+		from.Warn("every user of this machine can read the password in " + path + "; run chmod o-r on it")
 	}
 	return s, nil
 }
@@ -103,21 +93,11 @@ func isReadByAll(path string) bool {
 }
 
 func holdsPassword(s Settings) bool {
-	return s.Password != "" || slices.ContainsFunc(elementsOf(strings.Join(s.Nodes, ",")), func(node string) bool {
-		if !address.HasScheme(node) {
-			node = "redis://" + node
-		}
-		u, err := url.Parse(node)
-		if err != nil {
-			return false
-		}
-		_, has := u.User.Password()
-		return has
-	})
+	return s.Password != "" || slices.ContainsFunc(elementsOf(strings.Join(s.Nodes, ",")), HasPassword)
 }
 
-// where names the place in which a setting was given: a line of the config file, or else its flag.
-func (s Settings) where(setting string) string {
+// Where names the place in which a setting was given: a line of the config file, or else its flag.
+func (s Settings) Where(setting string) string {
 	if line, ok := s.lines[setting]; ok {
 		return fmt.Sprintf("config file %s: line %d: %s", s.file, line, setting)
 	}

@@ -1,4 +1,4 @@
-package cli
+package config
 
 import (
 	"errors"
@@ -11,7 +11,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/redlock-go/redlock/internal/textfile"
@@ -41,9 +40,9 @@ func settingNamed(typed string) string {
 // configParser fills in settings from a YAML tree.
 type configParser struct {
 	settings Settings
-	lines    []string       // the source, for what the tree does not show
-	codePage bool           // the file is not Unicode, which is harmless in comments
-	root     *cobra.Command // for advice on names that are flags; may be nil
+	lines    []string   // the source, for what the tree does not show
+	codePage bool       // the file is not Unicode, which is harmless in comments
+	advice   FlagAdvice // may be nil
 }
 
 // tabsBeforeNothing matches the tabs of blank lines and comment lines, which the YAML reader refuses.
@@ -51,7 +50,7 @@ var tabsBeforeNothing = regexp.MustCompile(`(?m)^\t[ \t]*(#|$)`)
 
 // parseConfig reads the content of a config file. An error names the line, the setting and the
 // reason. It never quotes a value, because a password can end up anywhere in a faulty file.
-func parseConfig(data []byte, root *cobra.Command) (Settings, error) {
+func parseConfig(data []byte, advice FlagAdvice) (Settings, error) {
 	data = textfile.Decode(data)
 	text := strings.TrimSuffix(strings.ToValidUTF8(string(data), "\uFFFD"), "\x1a") // copy /a appends Ctrl-Z
 	text = tabsBeforeNothing.ReplaceAllString(text, "$1")
@@ -59,7 +58,7 @@ func parseConfig(data []byte, root *cobra.Command) (Settings, error) {
 		settings: Settings{lines: map[string]int{}},
 		lines:    strings.SplitAfter(text, "\n"),
 		codePage: !utf8.Valid(data),
-		root:     root,
+		advice:   advice,
 	}
 	roots, err := documents(text)
 	switch {
@@ -105,7 +104,7 @@ func (p *configParser) mapping(m *yaml.Node) error {
 		case key.Tag == "!!merge":
 			continue
 		case name == "":
-			return mistake(key.Line, "", unknownSetting(key, value, p.root))
+			return mistake(key.Line, "", unknownSetting(key, value, p.advice))
 		case seen[name] != 0:
 			return mistake(key.Line, name, fmt.Sprintf("already set on line %d; remove one of the two", seen[name]))
 		}

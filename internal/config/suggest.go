@@ -1,10 +1,8 @@
-package cli
+package config
 
 import (
 	"strings"
 	"unicode"
-
-	"github.com/spf13/cobra"
 )
 
 // DidYouMean returns "; did you mean a or b?" with the names closest to typed, or "" if none is
@@ -36,38 +34,16 @@ func DidYouMean(typed string, names []string) string {
 	return "; did you mean " + strings.Join(like, " or ") + "?"
 }
 
-// commandsWithFlag looks for a flag among the subcommands of root, which may be nil. It returns the flag's usual
-// spelling and a phrase like "redlock acquire or run", or "" twice.
-func commandsWithFlag(root *cobra.Command, typed string) (flag, commands string) {
-	if root == nil {
-		return "", ""
-	}
-	var names []string
-	for _, c := range root.Commands() {
-		for _, name := range flagNames(c) {
-			if !c.Hidden && folded(name) == folded(typed) {
-				flag, names = name, append(names, c.Name())
-			}
-		}
-	}
-	if flag == "" {
-		return "", ""
-	}
-	last := len(names) - 1
-	commands = names[last]
-	if last > 0 {
-		commands = strings.Join(names[:last], ", ") + " or " + commands
-	}
-	return flag, root.Name() + " " + commands
-}
-
 var withoutSeparators = strings.NewReplacer("-", "", "_", "", " ", "")
 
 // folded makes node-timeout, NODE_TIMEOUT and nodeTimeout equal.
 func folded(name string) string { return withoutSeparators.Replace(strings.ToLower(name)) }
 
-// isName reports whether text looks enough like the name of a flag or setting to be shown.
-func isName(text string) bool {
+// SameName reports whether two names differ only in case and in the separators between their words.
+func SameName(a, b string) bool { return folded(a) == folded(b) }
+
+// IsName reports whether text looks enough like the name of a flag or setting to be shown.
+func IsName(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && r != '-' && r != '_' })
 }
 

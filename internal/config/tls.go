@@ -1,4 +1,4 @@
-package cli
+package config
 
 import (
 	"bytes"
@@ -11,8 +11,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-
-	"github.com/spf13/pflag"
 
 	"github.com/redlock-go/redlock/internal/textfile"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -29,16 +27,6 @@ type TLS struct {
 	Insecure bool
 }
 
-func (t *TLS) register(flags *pflag.FlagSet) {
-	flags.BoolVar(&t.On, "tls", false, "use TLS for nodes given as host:port; --cacert, --cert, --key, --sni and "+
-		"--insecure imply it")
-	flags.StringVar(&t.CACert, "cacert", "", "PEM `file` with the authorities to trust (default: the system's)")
-	flags.StringVar(&t.Cert, "cert", "", "PEM `file` with the client certificate")
-	flags.StringVar(&t.Key, "key", "", "PEM `file` with the private key of --cert")
-	flags.StringVar(&t.SNI, "sni", "", "`name` in the nodes' certificates, if it is not the host")
-	flags.BoolVar(&t.Insecure, "insecure", false, "do not verify the nodes' certificates")
-}
-
 func (t *TLS) override(given TLS) {
 	*t = TLS{
 		On: t.On || given.On, Insecure: t.Insecure || given.Insecure, SNI: cmp.Or(given.SNI, t.SNI),
@@ -47,6 +35,9 @@ func (t *TLS) override(given TLS) {
 }
 
 func (t TLS) wanted() bool { return t != (TLS{}) }
+
+// CheckPassword is what the tools say in place of [wire.CheckPassword].
+const CheckPassword = "check REDLOCK_USERNAME and REDLOCK_PASSWORD, or the URLs"
 
 // noTLSHint is for silent nodes: a plain server waits for the rest of a TLS greeting.
 const noTLSHint = "if the nodes do not speak TLS, leave out --tls, the certificates and rediss://"
@@ -79,7 +70,7 @@ func (s Settings) ExplainText(text string) string {
 }
 
 func (s Settings) hint(text string) string {
-	if strings.Contains(Words(text), Words(wire.CheckPassword)) {
+	if strings.Contains(text, wire.CheckPassword) || strings.Contains(text, CheckPassword) {
 		return s.passwordHint()
 	}
 	for _, h := range tlsHints {
@@ -108,7 +99,7 @@ func (s Settings) tlsConfig() (*tls.Config, error) {
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s: %s holds no certificate in PEM", s.where("cacert"), s.CACert)
+			return nil, fmt.Errorf("%s: %s holds no certificate in PEM", s.Where("cacert"), s.CACert)
 		}
 	}
 	if (s.Cert == "") != (s.Key == "") {
@@ -123,9 +114,9 @@ func (s Settings) tlsConfig() (*tls.Config, error) {
 		pair, err := tls.X509KeyPair(cert, key)
 		switch {
 		case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
-			return nil, fmt.Errorf("%s: %s has a passphrase; remove it with openssl pkey", s.where("key"), s.Key)
+			return nil, fmt.Errorf("%s: %s has a passphrase; remove it with openssl pkey", s.Where("key"), s.Key)
 		case err != nil:
-			return nil, fmt.Errorf("%s, %s: %w", s.where("cert"), s.where("key"), err)
+			return nil, fmt.Errorf("%s, %s: %w", s.Where("cert"), s.Where("key"), err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
@@ -139,11 +130,11 @@ var margins = regexp.MustCompile(`(?m)^[\t\pZ]+|[\t\pZ\x1a]+$`)
 // Windows exports by default.
 func (s Settings) readPEM(setting, path string) ([]byte, error) {
 	if strings.Contains(path, "-----BEGIN") { // the error of ReadFile would show a private key
-		return nil, fmt.Errorf("%s: takes the name of a file, not its content", s.where(setting))
+		return nil, fmt.Errorf("%s: takes the name of a file, not its content", s.Where(setting))
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", s.where(setting), err)
+		return nil, fmt.Errorf("%s: %w", s.Where(setting), err)
 	}
 	if _, err := x509.ParseCertificate(data); err == nil {
 		return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: data}), nil

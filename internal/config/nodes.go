@@ -1,0 +1,98 @@
+package config
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/redlock-go/redlock/internal/address"
+)
+
+// Split takes a list apart. It may come from a file of variables: commas, spaces and line ends
+// separate elements, and some are empty. Errors give an element's number and not its text, which
+// may hold a password.
+func Split(list string) ([]string, error) {
+	elements := elementsOf(list)
+	for i, e := range elements {
+		if problem := misspelt(e); problem != "" {
+			return nil, fmt.Errorf("number %d %s", i+1, problem)
+		}
+	}
+	return elements, nil
+}
+
+func elementsOf(list string) []string {
+	elements := address.Split(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	return slices.DeleteFunc(elements, func(e string) bool { return e == "" })
+}
+
+const quotes = "\"'`“”‘’"
+
+// misspelt says how the name of a node is wrong; "" if nothing is, or if the library has to
+// judge a URL.
+func misspelt(node string) string {
+	first, _ := utf8.DecodeRuneInString(node)
+	last, _ := utf8.DecodeLastRuneInString(node)
+	switch {
+	case strings.ContainsRune(quotes, first):
+		return "begins with a quotation mark; give the list without quotes"
+	case strings.ContainsRune(quotes, last):
+		return "ends with a quotation mark; give the list without quotes"
+	case first == '-':
+		return "begins with a dash; in a YAML list, align the dashes and put a space after each"
+	case strings.Trim(node, "0123456789") == "":
+		return "is a bare number; write host:port, without a space after the colon"
+	case address.HasScheme(node):
+		return ""
+	case strings.Contains(node, ";"):
+		return "has a semicolon; separate the nodes by commas"
+	case strings.Count(node, "[") != strings.Count(node, "]"):
+		return "has a single bracket; give the list without brackets"
+	}
+	if strings.Contains(node, "=") {
+		return "is not host:port; REDLOCK_PASSWORD is for the password"
+	}
+	u, err := url.Parse("redis://" + node)
+	if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/0123456789") != "" {
+		return "is not host:port"
+	}
+	if port, err := strconv.Atoi(u.Port()); u.Port() != "" && (err != nil || port < 1 || port > 65535) {
+		return "has no port from 1 to 65535"
+	}
+	return ""
+}
+
+// HasPassword reports whether the name of a node includes a password.
+func HasPassword(node string) bool {
+	if !address.HasScheme(node) {
+		node = "redis://" + node
+	}
+	u, err := url.Parse(node)
+	if err != nil {
+		return false
+	}
+	_, has := u.User.Password()
+	return has
+}
+
+// url completes the name of a node to a URL. The library judges a text that is none; its errors do
+// not show it.
+func (s Settings) url(node string) string {
+	switch {
+	case address.HasScheme(node):
+	case s.wanted():
+		node = "rediss://" + node
+	default:
+		node = "redis://" + node
+	}
+	u, err := url.Parse(node)
+	if err != nil || s.Password == "" || HasPassword(node) {
+		return node
+	}
+	address.SetPassword(u, s.Username, s.Password)
+	return u.String()
+}

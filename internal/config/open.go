@@ -1,0 +1,96 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/address"
+)
+
+var guards = map[string]redlock.GuardMode{
+	"": redlock.GuardAuto, "auto": redlock.GuardAuto, "strict": redlock.GuardStrict, "off": redlock.GuardOff,
+	"brief": redlock.GuardBrief,
+}
+
+// Open opens a Locker on the nodes. An error is an [*Error].
+func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
+	guard, known := guards[strings.ToLower(s.Guard)]
+	if !known {
+		return nil, &Error{fmt.Errorf("%s: takes auto, strict, brief or off", s.Where("restart-guard"))}
+	}
+	opts = append(opts, redlock.WithKeyPrefix(s.Prefix), redlock.WithRestartGuard(guard))
+	if s.NodeTimeout != 0 {
+		opts = append(opts, redlock.WithNodeTimeout(s.NodeTimeout))
+	}
+	if s.MaxTTL != 0 {
+		opts = append(opts, redlock.WithMaxTTL(s.MaxTTL))
+	}
+	if s.wanted() {
+		settings, err := s.tlsConfig()
+		if err != nil {
+			return nil, &Error{err}
+		}
+		opts = append(opts, redlock.WithTLS(settings))
+	}
+	l, err := redlock.Open(s.Nodes, opts...)
+	if err != nil {
+		return nil, &Error{errors.New(s.inWords(err))}
+	}
+	return l, nil
+}
+
+// inWords says an error of the library in the words of the command.
+func (s Settings) inWords(err error) string {
+	text := strings.TrimPrefix(err.Error(), "redlock: ")
+	for i := range s.Nodes {
+		text = strings.ReplaceAll(text, fmt.Sprintf("urls[%d]", i), fmt.Sprintf("number %d", i+1))
+	}
+	about := s.Where("nodes")
+	for option, flag := range flagOf {
+		if rest, found := strings.CutPrefix(text, option+": "); found {
+			about, text = flag, rest
+			if setting, ok := strings.CutPrefix(flag, "--"); ok {
+				about = s.Where(setting)
+			}
+		}
+	}
+	return fmt.Sprintf("%s: %s", about, text)
+}
+
+// flagOf names the flags for options of the library.
+var flagOf = map[string]string{
+	"WithNodeTimeout": "--node-timeout", "WithMaxTTL": "--max-ttl", "WithKeyPrefix": "--prefix",
+	"WithTLS": "the settings for TLS",
+}
+
+// Clients makes a client for each node, for other commands than those of locks. The caller closes
+// them.
+func (s Settings) Clients() ([]*redis.Client, error) {
+	options, err := address.Parse(s.Nodes, cmp.Or(s.NodeTimeout, DefaultNodeTimeout))
+	if err != nil {
+		return nil, &Error{errors.New(s.inWords(err))}
+	}
+	if s.wanted() {
+		settings, err := s.tlsConfig()
+		if err == nil {
+			err = address.WithTLS(options, settings)
+		}
+		if err != nil {
+			return nil, &Error{err}
+		}
+	}
+	clients := make([]*redis.Client, len(options))
+	for i, o := range options {
+		clients[i] = redis.NewClient(o)
+	}
+	return clients, nil
+}
+
+// DefaultNodeTimeout is the library's.
+const DefaultNodeTimeout = 200 * time.Millisecond

@@ -1,0 +1,118 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Settings name the nodes and say how to speak to them. A flag comes before the environment, and
+// that before the config file.
+type Settings struct {
+	Nodes       []string
+	Username    string
+	Password    string
+	Prefix      string
+	NodeTimeout time.Duration
+	MaxTTL      time.Duration
+	Guard       string
+	TLS
+
+	file           string         // the config file, if one was read
+	source         string         // where the nodes were set: file, a variable or a flag
+	prefixSource   string         // the same for the prefix
+	passwordSource string         // and for the password
+	lines          map[string]int // the line of each setting that comes from file
+}
+
+// Error is a fault of the settings, and not of the nodes.
+type Error struct{ error }
+
+func (e *Error) Unwrap() error { return e.error }
+
+// Sources are the places from which a tool takes its settings.
+type Sources struct {
+	File   string   // the config file, which must exist; "" for the first of Places that does
+	Places []string // may be empty
+
+	NodesFlag string          // the name of the flag that gave Flags.Nodes; "" if none did
+	Flags     Settings        // the values of flags
+	Given     map[string]bool // the settings whose flags were given, even with an empty value
+
+	Getenv     func(string) string
+	Warn       func(text string)
+	FlagAdvice FlagAdvice // for unknown settings in the file; may be nil
+}
+
+// Load returns settings with at least one node, each as a URL with its password. An error is an [*Error] and says
+// where the faulty setting comes from.
+func Load(from Sources) (Settings, error) {
+	s, err := from.load()
+	if err != nil {
+		return Settings{}, &Error{err}
+	}
+	return s, nil
+}
+
+func (from Sources) load() (Settings, error) {
+	s, skipped, err := from.readFile()
+	if err != nil {
+		return s, err
+	}
+	list := strings.Join(s.Nodes, ",")
+	if text := from.Getenv("REDLOCK_NODES"); text != "" {
+		list, s.source = text, "REDLOCK_NODES"
+		delete(s.lines, "nodes")
+	}
+	if err := from.password(&s); err != nil {
+		return s, err
+	}
+	from.override(&s)
+	from.warnOfVariables(s)
+	if from.NodesFlag != "" {
+		s.Nodes, s.source = slices.Clone(from.Flags.Nodes), from.NodesFlag
+	} else if s.Nodes, err = Split(list); err != nil {
+		return s, fmt.Errorf("%s: %w", s.Where("nodes"), err)
+	}
+	if len(s.Nodes) == 0 {
+		return s, errors.New(from.noNodes(s.file, skipped))
+	}
+	from.warnOfSkipped(skipped)
+	for i, node := range s.Nodes {
+		s.Nodes[i] = s.url(node)
+	}
+	return s, nil
+}
+
+func (from Sources) noNodes(file string, skipped []skippedFile) string {
+	text := "no nodes given; "
+	for _, f := range skipped {
+		text += f.String() + "; "
+	}
+	switch {
+	case from.Getenv("REDLOCK_TOKEN") != "":
+		return text + "redlock run hides REDLOCK_NODES from its command, unless it has --pass-nodes"
+	case file != "":
+		return text + "add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
+	case len(skipped) > 0:
+		return text + "make it readable for this user, or set REDLOCK_NODES"
+	}
+	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or see redlock --help"
+}
+
+// override replaces settings of the config file by flags.
+func (from Sources) override(s *Settings) {
+	given := from.Flags
+	if from.Given["prefix"] { // to nothing, too
+		s.Prefix, s.prefixSource = given.Prefix, "--prefix"
+	}
+	s.NodeTimeout = cmp.Or(given.NodeTimeout, s.NodeTimeout)
+	s.MaxTTL = cmp.Or(given.MaxTTL, s.MaxTTL)
+	s.Guard = cmp.Or(given.Guard, s.Guard)
+	s.TLS.override(given.TLS)
+	maps.DeleteFunc(s.lines, func(name string, _ int) bool { return from.Given[name] })
+}
