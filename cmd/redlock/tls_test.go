@@ -1,20 +1,12 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/pem"
-	"math/big"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -23,33 +15,11 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// certificate makes one for servers and clients on this machine, and its key.
-func certificate(t *testing.T) (cert, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(t, err)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "locks"}, DNSNames: []string{"nodes.example"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	signed, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	require.NoError(t, err)
-	encoded, err := x509.MarshalECPrivateKey(private)
-	require.NoError(t, err)
-	dir := t.TempDir()
-	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	require.NoError(t, os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), 0o600))
-	require.NoError(t, os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: encoded}), 0o600))
-	return cert, key
-}
-
 func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
 	t.Parallel()
-	cert, key := certificate(t)
-	port := redistest.PortForTest(t)
-	node := net.JoinHostPort("127.0.0.1", port)
-	plain := redistest.ForTest(t, 1, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
+	pair := redistest.CertificateForTest(t, "nodes.example")
+	cert, key := pair.Cert, pair.Key
+	plain, node := redistest.TLSForTest(t, pair)
 	config := filepath.Join(t.TempDir(), "config.yaml")
 	require.NoError(t, os.WriteFile(config, []byte("nodes: ["+node+"]\ncacert: "+cert+"\ncert: "+cert+"\nkey: "+key+"\nsni: nodes.example\n"), 0o600))
 	certPEM, err := os.ReadFile(cert)
@@ -70,7 +40,7 @@ func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
 		"another name":       {[]string{"--nodes", node, "--cacert", cert, "--cert", cert, "--key", key}, cli.ExitNoQuorum, "--sni gives the name in the certificates"},
 		"unknown authority":  {[]string{"--nodes", node, "--tls", "--sni", "nodes.example"}, cli.ExitNoQuorum, "--cacert gives the authority to trust"},
 		"no TLS":             {[]string{"--nodes", node}, cli.ExitNoQuorum, "if the node speaks TLS, use rediss://"},
-		"no TLS there":       {[]string{"--nodes", plain[0].Addr(), "--insecure"}, cli.ExitNoQuorum, "if the node"},
+		"no TLS there":       {[]string{"--nodes", plain.Addr(), "--insecure"}, cli.ExitNoQuorum, "if the node"},
 		"a key is missing":   {[]string{"--nodes", node, "--cert", cert}, cli.ExitUsage, "--cert and --key belong together"},
 		"a file is missing":  {[]string{"--nodes", node, "--cacert", "missing.pem"}, cli.ExitUsage, "--cacert: open missing.pem"},
 		"it holds something": {[]string{"--nodes", node, "--cacert", key}, cli.ExitUsage, "holds no certificate in PEM"},

@@ -2,17 +2,10 @@ package e2e
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	mathrand "math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -358,17 +351,8 @@ func TestRealServersPasswordUserAndDatabaseComeFromTheURL(t *testing.T) {
 	}
 }
 
-// startTLS starts a server that speaks TLS at the address.
-func startTLS(t *testing.T, cert, key, clients string) (addr string) {
-	t.Helper()
-	port := redistest.PortForTest(t)
-	startReal(t, 1, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert, "--tls-auth-clients", clients)
-	return net.JoinHostPort("127.0.0.1", port)
-}
-
 func TestRealServersOverTLS(t *testing.T) {
-	cert, key := selfSigned(t)
-	addr := startTLS(t, cert, key, "no")
+	_, addr := redistest.TLSForTest(t, redistest.CertificateForTest(t, "127.0.0.1"), "--tls-auth-clients", "no")
 
 	l := openURLs(t, []string{"rediss://" + addr + "?skip_verify=true"})
 	require.NoError(t, l.Do(t.Context(), "orders", 10*time.Second, func(context.Context, *redlock.Lock) error { return nil }))
@@ -380,13 +364,13 @@ func TestRealServersOverTLS(t *testing.T) {
 }
 
 func TestRealServersOverTLSWithClientCertificates(t *testing.T) {
-	certFile, keyFile := selfSigned(t)
-	addr := startTLS(t, certFile, keyFile, "yes")
+	files := redistest.CertificateForTest(t, "127.0.0.1")
+	_, addr := redistest.TLSForTest(t, files)
 	roots := x509.NewCertPool()
-	text, err := os.ReadFile(certFile)
+	text, err := os.ReadFile(files.Cert)
 	require.NoError(t, err)
 	require.True(t, roots.AppendCertsFromPEM(text))
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		settings *tls.Config
@@ -419,26 +403,4 @@ func TestRealServersOverAUnixSocket(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, r.keys(), "in database 0")
 	require.NoError(t, k.Release(t.Context()))
-}
-
-func selfSigned(t *testing.T) (certFile, keyFile string) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(t, err)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "redlock test"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	require.NoError(t, err)
-	der, err := x509.MarshalECPrivateKey(key)
-	require.NoError(t, err)
-	dir := t.TempDir()
-	write := func(name, kind string, data []byte) string {
-		file := filepath.Join(dir, name)
-		require.NoError(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: data}), 0o600))
-		return file
-	}
-	return write("cert.pem", "CERTIFICATE", cert), write("key.pem", "EC PRIVATE KEY", der)
 }
