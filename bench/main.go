@@ -3,6 +3,7 @@
 //	go run ./bench                     five redis-servers on this machine; a few seconds
 //	go run ./bench -spawn 5 -c 64      64 callers
 //	go run ./bench -nodes a:6379,b:6379,c:6379 -c 64 -d 30s
+//	go run ./bench -config /etc/redlock/config.yaml
 //
 // Without redis-server the nodes run inside the process. Each caller acquires, renews and releases
 // keys of its own, over and over. Meanwhile every node gets pings over a connection of its own. The
@@ -16,9 +17,9 @@
 // of the table: type Result or SweepResult of internal/result. -report writes a page with charts.
 // bench compare a.json b.json prints two documents side by side.
 //
-// Exit status: 0 measured; 1 no lock, no nodes, or a file not written; 2 wrong flags; 130
-// interrupted. An interrupted run prints its figures and marks them as partial. A second Ctrl-C ends
-// the command at once, and still stops the started servers.
+// Exit status: 0 measured; 1 no lock, no nodes, or a file not written; 2 wrong flags or
+// settings; 130 interrupted. An interrupted run prints its figures and marks them as partial.
+// A second Ctrl-C ends the command at once, and still stops the started servers.
 package main
 
 import (
@@ -42,6 +43,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/bench/internal/show"
 	"github.com/redlock-go/redlock/bench/internal/units"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 const (
@@ -92,6 +94,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 		return c.compare(args[1:])
 	}
 	s, err := settings.Parse(args)
+	for _, notice := range s.Notices {
+		c.complain(errors.New(notice))
+	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		fmt.Fprint(c.stdout, settings.Usage())
@@ -103,10 +108,6 @@ func (c *command) run(ctx context.Context, args []string) int {
 	if err := checkOutputs(s.Outputs); err != nil {
 		c.complain(err)
 		return exitNothing
-	}
-	if s.ShowsPassword {
-		c.complain(errors.New("warning: every user of this machine can read the password on this command line; " +
-			"set REDLOCK_PASSWORD instead"))
 	}
 	if s.Sweep != "" {
 		return c.runSweep(ctx, s)
@@ -122,7 +123,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	}
 	if err != nil {
 		c.complain(err)
-		return exitNothing
+		return statusOf(err)
 	}
 	switch {
 	case r.Partial:
@@ -134,12 +135,30 @@ func (c *command) run(ctx context.Context, args []string) int {
 		return exitNothing
 	case r.Locks() == 0:
 		c.complain(fmt.Errorf("no lock could be taken; %d of %d nodes answered pings, %d needed: %s",
-			r.Answering(), len(r.Nodes), r.Quorum, r.FirstFailure()))
+			r.Answering(), len(r.Nodes), r.Quorum, firstFailure(s, r)))
 		return exitNothing
 	case len(missing) > 0:
 		return exitNothing
 	}
 	return exitMeasured
+}
+
+// statusOf returns the exit status for an error that left nothing to print.
+func statusOf(err error) int {
+	if isOfConfig(err) {
+		return exitUsage
+	}
+	return exitNothing
+}
+
+func isOfConfig(err error) bool {
+	_, is := errors.AsType[*config.Error](err)
+	return is
+}
+
+// firstFailure adds a hint if a setting may be at fault.
+func firstFailure(s settings.Settings, r *result.Result) string {
+	return settings.WithoutFlags(s.Config.ExplainText(r.FirstFailure()))
 }
 
 // measure sets up the nodes, runs the load on them and takes them down again.
@@ -166,7 +185,7 @@ func (c *command) onNodes(s settings.Settings, use func(*nodes.Set) error) error
 
 // measureOn runs the load.
 func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes.Set) (*result.Result, error) {
-	l, err := load.Open(ctx, set.URLs, s, c.options...)
+	l, err := load.Open(ctx, set.Config(), s, c.options...)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +215,10 @@ func (c *command) print(s settings.Settings, r *result.Result) error {
 }
 
 func (c *command) complain(err error) {
-	if err != nil {
+	switch {
+	case isOfConfig(err):
+		fmt.Fprintf(c.stderr, "bench: %s\n", settings.WithoutFlags(err.Error()))
+	case err != nil:
 		fmt.Fprintf(c.stderr, "bench: %v\n", err)
 	}
 }

@@ -17,7 +17,7 @@ func (c *command) runSweep(ctx context.Context, s settings.Settings) int {
 	swept, err := c.measureSweep(ctx, s)
 	c.complain(err)
 	if err != nil && len(swept.Sweep.Runs) == 0 {
-		return exitNothing
+		return statusOf(err)
 	}
 	printErr, missing := c.printSweep(s, swept), writeSweepOutputs(s.Outputs, swept)
 	c.complain(printErr)
@@ -28,7 +28,7 @@ func (c *command) runSweep(ctx context.Context, s settings.Settings) int {
 			len(swept.Sweep.Runs), c.sweep.steps))
 		return exitInterrupted
 	case swept.Sweep.Locks() == 0:
-		c.complain(fmt.Errorf("no lock could be taken in any run: %s", swept.Sweep.Runs[0].FirstFailure()))
+		c.complain(fmt.Errorf("no lock could be taken in any run: %s", firstFailure(s, swept.Sweep.Runs[0])))
 		return exitNothing
 	case err != nil, printErr != nil, missing != nil:
 		return exitNothing

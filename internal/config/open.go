@@ -69,21 +69,30 @@ var flagOf = map[string]string{
 	"WithTLS": "the settings for TLS",
 }
 
-// Clients makes a client for each node, for other commands than those of locks. The caller closes
-// them.
-func (s Settings) Clients() ([]*redis.Client, error) {
+// ClientOptions returns the options of a client for each node. An error is an [*Error].
+func (s Settings) ClientOptions() ([]*redis.Options, error) {
 	options, err := address.Parse(s.Nodes, cmp.Or(s.NodeTimeout, DefaultNodeTimeout))
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}
 	}
 	if s.wanted() {
 		settings, err := s.tlsConfig()
-		if err == nil {
-			err = address.WithTLS(options, settings)
-		}
 		if err != nil {
 			return nil, &Error{err}
 		}
+		if err := address.WithTLS(options, settings); err != nil {
+			return nil, &Error{errors.New(s.inWords(err))}
+		}
+	}
+	return options, nil
+}
+
+// Clients makes a client for each node, for other commands than those of locks. The caller closes
+// them.
+func (s Settings) Clients() ([]*redis.Client, error) {
+	options, err := s.ClientOptions()
+	if err != nil {
+		return nil, err
 	}
 	clients := make([]*redis.Client, len(options))
 	for i, o := range options {

@@ -43,6 +43,9 @@ type Sources struct {
 	Flags     Settings        // the values of flags
 	Given     map[string]bool // the settings whose flags were given, even with an empty value
 
+	// KeepFileNodes makes it an error if REDLOCK_NODES would replace other nodes of the file.
+	KeepFileNodes bool
+
 	Getenv     func(string) string
 	Warn       func(text string)
 	FlagAdvice FlagAdvice // for unknown settings in the file; may be nil
@@ -64,7 +67,11 @@ func (from Sources) load() (Settings, error) {
 		return s, err
 	}
 	list := strings.Join(s.Nodes, ",")
-	if text := from.Getenv("REDLOCK_NODES"); text != "" {
+	if text := from.Getenv("REDLOCK_NODES"); text != "" && from.NodesFlag == "" {
+		if own := elementsOf(list); from.KeepFileNodes && len(own) > 0 && !slices.Equal(own, elementsOf(text)) {
+			return s, fmt.Errorf("%s: REDLOCK_NODES names other nodes; unset it to use those of the file",
+				s.Where("nodes"))
+		}
 		list, s.source = text, "REDLOCK_NODES"
 		delete(s.lines, "nodes")
 	}
@@ -75,6 +82,7 @@ func (from Sources) load() (Settings, error) {
 	from.warnOfVariables(s)
 	if from.NodesFlag != "" {
 		s.Nodes, s.source = slices.Clone(from.Flags.Nodes), from.NodesFlag
+		delete(s.lines, "nodes")
 	} else if s.Nodes, err = Split(list); err != nil {
 		return s, fmt.Errorf("%s: %w", s.Where("nodes"), err)
 	}

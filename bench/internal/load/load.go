@@ -14,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // failurePause is the longest pause of a caller after a failed acquire; the actual pause is a random part of it.
@@ -49,8 +50,8 @@ type Load struct {
 }
 
 // Open prepares a load on the nodes. Its warm-up begins when Open returns. Close it after use.
-func Open(ctx context.Context, urls []string, s settings.Settings, options ...redlock.Option) (*Load, error) {
-	lockers, err := openLockers(urls, s, options...)
+func Open(ctx context.Context, c config.Settings, s settings.Settings, options ...redlock.Option) (*Load, error) {
+	lockers, err := openLockers(c, s, options...)
 	if err != nil {
 		return nil, err
 	}

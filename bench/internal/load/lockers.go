@@ -9,16 +9,17 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/settings"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // openLockers opens as many as the settings ask for: each stands for a process of its own.
-func openLockers(urls []string, s settings.Settings, options ...redlock.Option) ([]*redlock.Locker, error) {
+func openLockers(nodes config.Settings, s settings.Settings, options ...redlock.Option) ([]*redlock.Locker, error) {
 	if s.Fencing {
 		options = append([]redlock.Option{redlock.WithFencing()}, options...)
 	}
 	var lockers []*redlock.Locker
 	for range max(s.Lockers, 1) {
-		locker, err := redlock.Open(urls, options...)
+		locker, err := nodes.Open(options...)
 		if err != nil {
 			return nil, errors.Join(err, closeLockers(lockers))
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/settings"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 func TestFencingOpensLockersThatGiveFences(t *testing.T) {
@@ -16,7 +17,7 @@ func TestFencingOpensLockersThatGiveFences(t *testing.T) {
 		urls = append(urls, "redis://"+miniredis.RunT(t).Addr())
 	}
 	for _, fencing := range []bool{false, true} {
-		lockers, err := openLockers(urls, settings.Settings{Fencing: fencing})
+		lockers, err := openLockers(config.Settings{Nodes: urls}, settings.Settings{Fencing: fencing})
 		require.NoError(t, err)
 		lock, err := lockers[0].TryAcquire(t.Context(), "k", time.Second)
 		require.NoError(t, err)

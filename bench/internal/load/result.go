@@ -1,12 +1,14 @@
 package load
 
 import (
+	"cmp"
 	"runtime"
 	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/bench/internal/units"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // Result is the document of a finished run: the figures of the callers beside those of the nodes. Kind is the
@@ -24,6 +26,7 @@ func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, par
 			Contend: s.Contend, Lockers: max(s.Lockers, 1), Callers: s.Callers, Keys: s.Keys,
 			TTLMs: units.Millis(s.TTL), HoldMs: units.Millis(s.Hold), Fencing: s.Fencing,
 			DurationMs: units.Millis(s.Duration), WarmUpMs: units.Millis(s.WarmUp()),
+			NodeTimeoutMs: units.Millis(cmp.Or(s.Config.NodeTimeout, config.DefaultNodeTimeout)),
 		},
 		Environment: result.Environment{
 			Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alicebob/miniredis/v2"
 
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -20,9 +21,9 @@ const (
 	MaxRTT   = 10 * time.Second // beyond every network; the library's node timeout is far below
 )
 
-// Wanted says which nodes to open: the URLs, else spawned nodes, else embedded ones.
+// Wanted says which nodes to open: the given ones, else spawned nodes, else embedded ones.
 type Wanted struct {
-	URLs    []string
+	Given   config.Settings
 	Spawn   int
 	RTTs    []time.Duration // of spawned nodes, through proxies
 	Proxied map[int]bool    // spawned nodes that need a proxy for another reason
@@ -37,13 +38,22 @@ type Set struct {
 	Spawned []*Spawned // in the order of URLs; none of another kind
 
 	Stop func() error // takes down what was brought up; safe to call twice and from two goroutines
+
+	access config.Settings // zero unless the nodes are given
+}
+
+// Config returns the settings for every connection to the nodes.
+func (set *Set) Config() config.Settings {
+	c := set.access
+	c.Nodes = set.URLs
+	return c
 }
 
 // Open provides the wanted nodes. After an error nothing is left running.
 func Open(w Wanted) (*Set, error) {
 	switch {
-	case len(w.URLs) > 0:
-		return &Set{Kind: "given", URLs: w.URLs, Stop: func() error { return nil }}, nil
+	case len(w.Given.Nodes) > 0:
+		return &Set{Kind: "given", URLs: w.Given.Nodes, access: w.Given, Stop: func() error { return nil }}, nil
 	case w.Spawn > 0:
 		return spawnNodes(w)
 	case w.Real:

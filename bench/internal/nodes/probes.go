@@ -12,8 +12,8 @@ import (
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -43,6 +43,7 @@ type probe struct {
 	roundTrips *hdrhistogram.Histogram
 	track      *result.Track
 	rtt        time.Duration // that a proxy adds
+	hangs      time.Duration // a ping that takes this long counts as unanswered
 	failures   int64
 	lastError  string
 }
@@ -52,17 +53,19 @@ type probe struct {
 func StartProbes(nodes *Set, from time.Time, duration time.Duration) *Probes {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Probes{from: from, cancel: cancel}
-	for i, url := range nodes.URLs {
-		options, err := probeOptions(url)
+	all, err := probeOptions(nodes.Config())
+	for i := range nodes.URLs {
 		pinged := &probe{roundTrips: result.NewHistogram(), track: result.NewTrack(duration)}
 		p.nodes = append(p.nodes, pinged)
 		if nodes.Spawned != nil {
 			pinged.rtt = nodes.Spawned[i].rtt
 		}
 		if err != nil {
-			pinged.lastError = "not a node's URL"
+			pinged.lastError = err.Error()
 			continue
 		}
+		options := all[i]
+		pinged.hangs = max(pingHangs, nodes.access.NodeTimeout)
 		pinged.addr = options.Addr
 		if nodes.Kind == "embedded" {
 			pinged.version = embeddedVersion()
@@ -88,17 +91,16 @@ func (p *Probes) Stop() []result.Node {
 	return figures
 }
 
-func probeOptions(url string) (*redis.Options, error) {
-	parsed, err := address.Parse([]string{url}, pingLimit)
-	if err != nil {
-		return nil, err
+func probeOptions(c config.Settings) ([]*redis.Options, error) {
+	all, err := c.ClientOptions()
+	limit := max(pingLimit, c.NodeTimeout)
+	for _, options := range all {
+		options.PoolSize = 1
+		options.DialTimeout = limit
+		options.ReadTimeout = limit
+		options.WriteTimeout = limit
 	}
-	options := parsed[0]
-	options.PoolSize = 1
-	options.DialTimeout = pingLimit
-	options.ReadTimeout = pingLimit
-	options.WriteTimeout = pingLimit
-	return options, nil
+	return all, err
 }
 
 // run takes a new client after each failure: one whose dials failed waits a second before the next.
@@ -144,7 +146,7 @@ func (p *probe) ping(ctx context.Context, client *redis.Client, from time.Time) 
 	case ctx.Err() == nil:
 		p.fail(wire.Redact(err).Error())
 		p.overTime(start.Sub(from), took, true)
-	case took >= pingHangs || p.roundTrips.TotalCount()+p.failures == 0:
+	case took >= p.hangs || p.roundTrips.TotalCount()+p.failures == 0:
 		p.fail("no answer within " + units.Time(units.Millis(took)))
 		p.overTime(start.Sub(from), took, true)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -95,11 +96,11 @@ func (n *Spawned) Restart() error {
 // Cut ends all connections at once, idle ones and subscriptions too. The server itself does it, because a proxy
 // would wait for the next request on each connection. A proxy passes the end on.
 func (n *Spawned) Cut() error {
-	options, err := probeOptions(n.Server.URL())
+	options, err := probeOptions(config.Settings{Nodes: []string{n.Server.URL()}})
 	if err != nil {
 		return err
 	}
-	client := redis.NewClient(options)
+	client := redis.NewClient(options[0])
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), pingLimit)
 	defer cancel()

@@ -22,6 +22,7 @@ func TestBothFormatsAreRead(t *testing.T) {
 	delete(document, "timeline")
 	delete(document, "faults")
 	delete(document["inputs"].(map[string]any), "loop")
+	delete(document["inputs"].(map[string]any), "node_timeout_ms")
 	b, err = json.Marshal(document)
 	require.NoError(t, err)
 	r, err := result.Parse(append([]byte("\xef\xbb\xbf"), b...))

@@ -11,6 +11,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -95,7 +96,7 @@ type Recorder struct {
 // inOurWords keeps passwords off the command line, where other users of the machine can read them.
 var inOurWords = strings.NewReplacer(
 	wire.GivePassword, "set REDLOCK_PASSWORD",
-	wire.CheckPassword, "check REDLOCK_USERNAME and REDLOCK_PASSWORD, or the URLs")
+	wire.CheckPassword, config.CheckPassword)
 
 // failures are those of one operation and class.
 type failures struct {

@@ -55,6 +55,8 @@ type Inputs struct {
 	Fencing    bool    `json:"fencing"` // each lock has a fence
 	DurationMs float64 `json:"duration_ms"`
 	WarmUpMs   float64 `json:"warm_up_ms"` // not counted in any figure
+
+	NodeTimeoutMs float64 `json:"node_timeout_ms"`
 }
 
 // Moment is a short piece of the measured time. It counts the acquires with a planned begin in it.

@@ -27,13 +27,16 @@ const (
 	defaultTTL      = 10 * time.Second
 )
 
-// Parse returns flag.ErrHelp for -h. Other errors are one line that names the flag.
+// Parse returns flag.ErrHelp for -h. Other errors are one line that names the flag or the setting, and come with the
+// Notices so far.
 func Parse(args []string) (Settings, error) {
 	s := Settings{Duration: defaultDuration, TTL: defaultTTL}
 	var list *string // not parsed inside package flag: its errors quote the value, and with it a password
+	var file string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.Func("nodes", "", func(text string) error { list = &text; return nil })
+	flags.Func("config", "", fileName(&file))
 	flags.Func("spawn", "", wholeNumber(&s.spawn, minSpawn, nodes.MaxSpawn))
 	flags.BoolVar(&s.embed, "embed", false, "")
 	flags.Func("c", "", wholeNumber(&s.Callers, minCallers, maxCallers))
@@ -50,28 +53,55 @@ func Parse(args []string) (Settings, error) {
 	} else if err != nil {
 		return s, fmt.Errorf("%w (-h explains the flags)", err)
 	}
+	given := givenFlags(flags)
+	own := ownNodesFlags(given)
 	switch {
 	case flags.NArg() > 0: // not quoted: it may be the rest of a list of nodes
 		return s, fmt.Errorf("argument %d is not a flag; -nodes takes one list without spaces (-h explains the flags)",
 			len(args)-flags.NArg()+1)
-	case list != nil && s.spawn > 0:
-		return s, errors.New("-nodes and -spawn exclude each other: give nodes or have them started")
+	case own != "" && s.spawn > 0:
+		return s, fmt.Errorf("%s and -spawn exclude each other: give nodes or have them started", own)
 	}
-	if err := cmp.Or(checkSweep(), checkLoad(list != nil), checkLock()); err != nil {
+	if err := cmp.Or(checkSweep(), checkLoad(own)); err != nil {
 		return s, err
 	}
-	if s.embed && (list != nil || s.spawn > 0) {
-		return s, errors.New("-embed is for nodes inside this process: leave out -nodes, -spawn, -rtt and -fault")
+	switch {
+	case s.embed && (own != "" || s.spawn > 0):
+		return s, fmt.Errorf("-embed is for nodes inside this process: leave out %s",
+			cmp.Or(own, "-spawn, -rtt and -fault"))
+	case own != "":
+		if err := s.takeConfig(file, list); err != nil {
+			return s, err
+		}
+	case s.spawn == 0 && !s.embed:
+		s.noteUnusedVariables()
 	}
 	if s.Sweep == "" { // else each run has its own
 		s = s.withDefaults()
 	}
-	if list != nil {
-		var err error
-		s.URLs, s.ShowsPassword, err = parseNodes(*list)
+	if err := s.fitTTL(given["ttl"]); err != nil {
 		return s, err
 	}
-	return s, nil
+	return s, checkLock()
+}
+
+func givenFlags(flags *flag.FlagSet) map[string]bool {
+	given := map[string]bool{}
+	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	return given
+}
+
+// ownNodesFlags names the given flags that select the user's own nodes, or returns "".
+func ownNodesFlags(given map[string]bool) string {
+	switch {
+	case given["config"] && given["nodes"]:
+		return "-config with -nodes"
+	case given["config"]:
+		return "-config"
+	case given["nodes"]:
+		return "-nodes"
+	}
+	return ""
 }
 
 func boolean(target *bool) func(string) error {

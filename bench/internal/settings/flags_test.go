@@ -19,9 +19,11 @@ func TestFlagsAreTaken(t *testing.T) {
 	s, err := Parse([]string{"-nodes", "redis://u:p@a:1/2, rediss://b", "-c", "3", "-keys", "2", "-ttl", "1s", "-d", "2m", "-json"})
 	require.NoError(t, err)
 	require.Equal(t, Settings{
-		URLs: []string{"redis://u:p@a:1/2", "rediss://b"}, Callers: 3, Keys: 2,
-		TTL: time.Second, Duration: 2 * time.Minute, JSON: true, ShowsPassword: true,
+		Config: s.Config, Notices: s.Notices, Callers: 3, Keys: 2,
+		TTL: time.Second, Duration: 2 * time.Minute, JSON: true,
 	}, s)
+	require.Equal(t, []string{"redis://u:p@a:1/2", "rediss://b"}, s.Config.Nodes)
+	require.Len(t, s.Notices, 1, "about the password")
 	s, err = Parse([]string{"-spawn", "3", "-c", "5"})
 	require.NoError(t, err)
 	require.Equal(t, 3, s.spawn)
@@ -55,6 +57,14 @@ func TestWrongFlagIsNamedWithWhatIsAccepted(t *testing.T) {
 		"-nodes redis://a,rediss://a/1": {"-nodes", "1 and 2", "a:6379", "distinct"},
 		"-nodes redis://a -spawn 3":     {"-nodes", "-spawn", "exclude"},
 		"-nodes redis://a, redis://b":   {"argument 3", "without spaces"},
+		"-config=":                      {"-config", "name of a file"},
+		"-config missing.yaml":          {"config file", "missing.yaml"},
+		"-config f -spawn 3":            {"-config and -spawn exclude"},
+		"-config f -embed":              {"-embed", "leave out -config"},
+		"-config f -rtt 1ms":            {"-rtt", "leave out -config"},
+		"-config f -fault kill:0@1s":    {"-fault", "leave out -config"},
+		"-config f -sweep nodes":        {"-sweep nodes", "leave out -config"},
+		"-config f -sweep rtt":          {"-sweep rtt", "leave out -config"},
 		"-threads 3":                    {"-threads"},
 	} {
 		_, err := Parse(strings.Fields(args))
@@ -74,8 +84,8 @@ func TestNodesAreNamedAsForTheCommandRedlock(t *testing.T) {
 	require.Equal(t, []string{
 		"redis://locks:se%20cret%2F%231@a:1", "valkeys://locks:se%20cret%2F%231@b", "redis://other:se%20cret%2F%231@c",
 		"unix://locks:se%20cret%2F%231@/run/redis.sock",
-	}, s.URLs)
-	require.False(t, s.ShowsPassword)
+	}, s.Config.Nodes)
+	require.Empty(t, s.Notices)
 }
 
 func TestFlagErrorsNeverShowAPassword(t *testing.T) {
@@ -99,5 +109,5 @@ func TestNodesMayBeAnyURLsOfTheClientLibrary(t *testing.T) {
 	urls := []string{"redis://:a,b@h?pool_size=9", "redis://", "unix:/run/redis.sock"}
 	s, err := Parse([]string{"-nodes", strings.Join(urls, ",")})
 	require.NoError(t, err)
-	require.Equal(t, urls, s.URLs)
+	require.Equal(t, urls, s.Config.Nodes)
 }

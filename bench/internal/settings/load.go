@@ -28,8 +28,8 @@ const (
 )
 
 // loadFlags adds the flags for the load and for the behaviour of the nodes. Call the returned function after
-// parsing: it checks them against the others.
-func loadFlags(flags *flag.FlagSet, s *Settings) (check func(nodesGiven bool) error) {
+// parsing: it checks them against the others. ownNodes is the result of ownNodesFlags.
+func loadFlags(flags *flag.FlagSet, s *Settings) (check func(ownNodes string) error) {
 	var faults, rtts *string
 	s.Wait = -1
 	flags.Func("wait", "", duration(&s.Wait, 0, maxWait))
@@ -38,7 +38,7 @@ func loadFlags(flags *flag.FlagSet, s *Settings) (check func(nodesGiven bool) er
 	flags.Func("lockers", "", wholeNumber(&s.Lockers, minLockers, maxLockers))
 	flags.Func("fault", "", func(text string) error { faults = &text; return nil })
 	flags.Func("rtt", "", func(text string) error { rtts = &text; return nil })
-	return func(nodesGiven bool) error {
+	return func(ownNodes string) error {
 		switch {
 		case s.Contend && s.Rate > 0:
 			return errors.New("-contend and -rate exclude each other: contending callers start when they are done")
@@ -56,20 +56,20 @@ func loadFlags(flags *flag.FlagSet, s *Settings) (check func(nodesGiven bool) er
 		}
 		s.Wait = max(s.Wait, 0)
 		if rtts != nil {
-			if err := s.takeRTTs(*rtts, nodesGiven); err != nil {
+			if err := s.takeRTTs(*rtts, ownNodes); err != nil {
 				return err
 			}
 		}
 		if faults != nil {
-			return s.takeFaults(*faults, nodesGiven)
+			return s.takeFaults(*faults, ownNodes)
 		}
 		return nil
 	}
 }
 
-func (s *Settings) takeRTTs(text string, nodesGiven bool) (err error) {
-	if nodesGiven {
-		return errors.New("-rtt is for spawned nodes: leave out -nodes")
+func (s *Settings) takeRTTs(text string, ownNodes string) (err error) {
+	if ownNodes != "" {
+		return errors.New("-rtt is for spawned nodes: leave out " + ownNodes)
 	}
 	if s.RTTs, err = parseRTTs(text); err != nil {
 		return fmt.Errorf("-rtt: %w", err)
@@ -84,9 +84,9 @@ func (s *Settings) takeRTTs(text string, nodesGiven bool) (err error) {
 	return nil
 }
 
-func (s *Settings) takeFaults(text string, nodesGiven bool) (err error) {
-	if nodesGiven {
-		return errors.New("-fault is for spawned nodes: leave out -nodes")
+func (s *Settings) takeFaults(text string, ownNodes string) (err error) {
+	if ownNodes != "" {
+		return errors.New("-fault is for spawned nodes: leave out " + ownNodes)
 	}
 	s.spawn = cmp.Or(s.spawn, nodes.UsualCount)
 	if s.Faults, err = faults.Parse(text); err == nil {

@@ -8,12 +8,13 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/faults"
 	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // Settings are the checked flags.
 type Settings struct {
-	URLs     []string // nodes given by URL
-	spawn    int      // redis-server processes to start; with neither, nodes are embedded
+	Config   config.Settings // of given nodes; zero for others
+	spawn    int             // redis-server processes to start; with neither, nodes are embedded
 	Callers  int
 	Keys     int
 	Duration time.Duration
@@ -31,9 +32,9 @@ type Settings struct {
 	Contend bool // callers wait for keys that they share
 	Lockers int  // that contending callers are dealt out to; 0: one
 
-	Sweep         string // what changes from run to run; "" for a single run
-	Runs          int    // of each step of a sweep
-	ShowsPassword bool   // every user of the machine can read it on the command line
+	Sweep   string   // what changes from run to run; "" for a single run
+	Runs    int      // of each step of a sweep
+	Notices []string // for the user, before the run
 
 	Embed int  // nodes to embed; 0: as many as usual
 	embed bool // even if there is a redis-server
@@ -106,8 +107,8 @@ func (s Settings) Delays() bool {
 
 // Nodes returns the nodes to open for a run.
 func (s Settings) Nodes() nodes.Wanted {
-	w := nodes.Wanted{URLs: s.URLs, Spawn: s.spawn, RTTs: s.RTTs, Proxied: map[int]bool{}, Embed: s.Embed}
-	w.Real = len(s.URLs) == 0 && s.spawn == 0 && !s.embed
+	w := nodes.Wanted{Given: s.Config, Spawn: s.spawn, RTTs: s.RTTs, Proxied: map[int]bool{}, Embed: s.Embed}
+	w.Real = len(s.Config.Nodes) == 0 && s.spawn == 0 && !s.embed
 	for _, f := range s.Faults {
 		if f.NeedsProxy() {
 			w.Proxied[f.Node] = true

@@ -27,8 +27,7 @@ func sweepFlags(flags *flag.FlagSet, s *Settings) (check func() error) {
 	})
 	flags.Func("runs", "", wholeNumber(&s.Runs, 1, maxRuns))
 	return func() error {
-		given := map[string]bool{}
-		flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+		given := givenFlags(flags)
 		if s.Sweep == "" {
 			if given["runs"] {
 				return errors.New("-runs is for a sweep: add -sweep callers")
@@ -44,6 +43,7 @@ func sweepFlags(flags *flag.FlagSet, s *Settings) (check func() error) {
 }
 
 func (s Settings) checkSweep(given map[string]bool) error {
+	own := ownNodesFlags(given)
 	switch {
 	case s.Rate > 0:
 		return errors.New("-sweep and -rate exclude each other: callers of a sweep start when they are done")
@@ -55,12 +55,12 @@ func (s Settings) checkSweep(given map[string]bool) error {
 		return errors.New("-sweep and -hgrm exclude each other: percentile files are those of a single run")
 	case s.Sweep != result.OverNodes && given["c"]:
 		return fmt.Errorf("-sweep %s sets the callers itself: leave out -c", s.Sweep)
-	case s.Sweep == result.OverNodes && given["nodes"]:
-		return errors.New("-sweep nodes is for spawned or embedded nodes: leave out -nodes")
+	case s.Sweep == result.OverNodes && own != "":
+		return errors.New("-sweep nodes is for spawned or embedded nodes: leave out " + own)
 	case s.Sweep != result.OverCallers && given["rtt"]:
 		return errors.New("-rtt goes with -sweep callers alone")
-	case s.Sweep == result.OverRTTs && (given["nodes"] || given["embed"]):
-		return errors.New("-sweep rtt is for spawned nodes: leave out -nodes and -embed")
+	case s.Sweep == result.OverRTTs && (own != "" || given["embed"]):
+		return errors.New("-sweep rtt is for spawned nodes: leave out " + cmp.Or(own, "-embed"))
 	}
 	return nil
 }

@@ -35,6 +35,10 @@ func advise(r *result.Result) []advice {
 				"-nodes a:6379,b:6379,c:6379"})
 	}
 	timeout, given := adviseNodeTimeout(r)
+	if own := nodeTimeout(r); own != libraryNodeTimeout {
+		given[0].Text += ". This run's is " + millisText(own)
+		given[0].Warning = own < timeout
+	}
 	given = append(given, adviseTTL(r, timeout), adviseFailures(r))
 	return slices.Concat(adviseSlow(r), given, adviseHosts(r))
 }

@@ -151,3 +151,14 @@ func TestRoundedNumbersAreNeverBelow(t *testing.T) {
 func TestTheTableShowsAdvice(t *testing.T) {
 	require.Contains(t, rendered(t, resulttest.Sample()), "\nadvice\n  node timeout: the default, 200 ms, was enough for 100 pings")
 }
+
+func TestNodesAreJudgedByTheNodeTimeoutOfTheRun(t *testing.T) {
+	r := quorumOf(9*300_000, "a:1") // its median is 300 ms
+	require.Contains(t, advised(r, "failures"), "WARNING")
+	r.Inputs.NodeTimeoutMs = 60_000
+	require.NotContains(t, advised(r, "failures")+advised(r, "node timeout"), "WARNING")
+
+	r = quorumOf(9000, "a:1")
+	r.Inputs.NodeTimeoutMs = 20
+	require.Regexp(t, "^WARNING .*This run's is 20 ms", advised(r, "node timeout"))
+}

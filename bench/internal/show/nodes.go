@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
@@ -17,7 +18,7 @@ const slowRatio, slowMicros = 2, 2000
 // sortNodes splits the nodes that serve locks at the last wide gap between their pings, each part fastest first.
 func sortNodes(r *result.Result) (fast, slow, unusable []result.Node) {
 	for _, n := range r.Nodes {
-		if isUsable(n) {
+		if isUsable(n, nodeTimeout(r)) {
 			fast = append(fast, n)
 		} else {
 			unusable = append(unusable, n)
@@ -32,16 +33,19 @@ func sortNodes(r *result.Result) (fast, slow, unusable []result.Node) {
 	return fast, nil, unusable
 }
 
-// isUsable reports whether the node could vote within the default timeout at the end of the run.
-func isUsable(n result.Node) bool {
+// isUsable reports whether the node could vote within the timeout at the end of the run.
+func isUsable(n result.Node, timeout time.Duration) bool {
 	down := n.Ping.Count == 0
 	for _, p := range n.Timeline {
 		if p.Answered+p.Failed > 0 {
 			down = p.Answered == 0
 		}
 	}
-	return !down && n.Refuses == "" && asDuration(n.Ping.P50) < libraryNodeTimeout
+	return !down && n.Refuses == "" && asDuration(n.Ping.P50) < timeout
 }
+
+// nodeTimeout is that of the run's lockers.
+func nodeTimeout(r *result.Result) time.Duration { return asDuration(r.Inputs.NodeTimeoutMs * 1e3) }
 
 func nodeNames(nodes []result.Node) string {
 	var names []string

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+func configWith(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "config.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// confinedUser is the user of docs/nodes.md, with the prefix app:.
+const confinedUser = "--user locks on >s3cret ~app:* ~{app:* &* " +
+	"+@read +@write +@scripting +@pubsub +@connection -@dangerous +info +config|get +time"
+
+func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing.T) {
+	pair := redistest.CertificateForTest(t, "nodes.example")
+	var addrs []string
+	var admins []*redis.Client
+	for range 3 {
+		server, addr := redistest.TLSForTest(t, pair, append(strings.Fields(confinedUser), "--requirepass", "admin")...)
+		admin := redis.NewClient(&redis.Options{Addr: server.Addr(), Password: "admin"})
+		defer admin.Close()
+		addrs, admins = append(addrs, addr), append(admins, admin)
+	}
+	// The guard is off because the servers start one after the other, which looks like a restart.
+	settings := fmt.Sprintf("nodes: [%s]\ncert: %s\nkey: %s\nsni: nodes.example\nusername: locks\nprefix: 'app:'\n"+
+		"node-timeout: 5s\nrestart-guard: off\n", strings.Join(addrs, ","), pair.Cert, pair.Key)
+	file := configWith(t, settings+"cacert: "+pair.Cert)
+	t.Setenv("REDLOCK_PASSWORD_FILE", configWith(t, "s3cret\n"))
+
+	for _, mode := range []string{"-c 4", "-fencing", "-rate 100", "-contend -lockers 2 -c 4 -hold 1ms"} {
+		page := filepath.Join(t.TempDir(), "page.html")
+		status, r, stderr := runJSON(t, t.Context(), append(strings.Fields(mode), "-config", file, "-d", "1s", "-report", page)...)
+		require.Equal(t, exitMeasured, status, "%s: %s", mode, stderr)
+		require.Empty(t, r.Failures, mode)
+		require.Equal(t, 5000.0, r.Inputs.NodeTimeoutMs)
+		for _, n := range r.Nodes {
+			require.Empty(t, n.Error+n.Refuses, mode)
+			require.Regexp(t, `^(Redis|Valkey|Memurai) \d`, n.Version)
+		}
+		html, err := os.ReadFile(page)
+		require.NoError(t, err)
+		require.NotRegexp(t, "s3cret|PRIVATE KEY", fmt.Sprintf("%+v %s %s", r, stderr, html))
+	}
+	for _, admin := range admins {
+		denied, err := admin.Do(t.Context(), "ACL", "LOG").Slice()
+		require.NoError(t, err)
+		require.Empty(t, denied, "nothing outside the prefix was tried")
+	}
+
+	status, _, stderr := runFor(t, t.Context(), "-config", configWith(t, settings), "-d", "50ms")
+	require.Equal(t, exitNothing, status)
+	require.Contains(t, stderr, "the config file's cacert gives the authority to trust")
+}
+
+func TestUnusableSettingsAreStatusTwoAndTracedToTheirLine(t *testing.T) {
+	for line, want := range map[string]string{
+		"cacert: missing.pem":     "line 2: cacert: open missing.pem",
+		"cert: a.pem":             "the config file's cert and the config file's key belong together",
+		"node-timeout: 1us":       "line 2: node-timeout: 1µs is outside",
+		"password: @s3cret":       "line 2: password: YAML reads",
+		"cacert: $CA/missing.pem": "write it out\n",
+	} {
+		for _, mode := range []string{"-c=1", "-sweep=callers"} {
+			status, stdout, stderr := runFor(t, t.Context(), mode, "-config", configWith(t, "nodes: 127.0.0.1:1\n"+line))
+			require.Equal(t, exitUsage, status, stderr)
+			require.Contains(t, stderr, want)
+			require.NotContains(t, stdout+stderr, "s3cret")
+		}
+	}
+}

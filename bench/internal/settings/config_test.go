@@ -1,0 +1,67 @@
+package settings
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func fileWith(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+func TestNodesOfTheEnvironmentAreNotMeasuredUnasked(t *testing.T) {
+	for name, value := range map[string]string{"REDLOCK_NODES": "a:1", "REDLOCK_CONFIG": fileWith(t, "nodes: a:1")} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(name, value)
+			s, err := Parse(nil)
+			require.NoError(t, err)
+			require.Zero(t, s.Config)
+			require.Len(t, s.Notices, 1)
+			require.Contains(t, s.Notices[0], name)
+		})
+	}
+}
+
+func TestNodesComeFromTheFlagTheFileOrTheEnvironment(t *testing.T) {
+	t.Setenv("REDLOCK_NODES", "env:1")
+	for _, c := range []struct{ file, flag, want string }{
+		{"tls: true", "", "rediss://env:1"},
+		{"nodes: [env:1]", "", "redis://env:1"},
+		{"nodes: [file:1]\ntls: true\npassword: p", "flag:1", "rediss://:p@flag:1"},
+	} {
+		args := []string{"-config", fileWith(t, c.file)}
+		if c.flag != "" {
+			args = append(args, "-nodes", c.flag)
+		}
+		s, err := Parse(args)
+		require.NoError(t, err, c.file)
+		require.Equal(t, []string{c.want}, s.Config.Nodes)
+	}
+	_, err := Parse([]string{"-config", fileWith(t, "nodes: [file:1]")})
+	require.ErrorContains(t, err, "line 1: nodes: REDLOCK_NODES names other nodes")
+}
+
+func TestPasswordFileAlsoGoesWithNodesOfTheFlag(t *testing.T) {
+	t.Setenv("REDLOCK_PASSWORD_FILE", fileWith(t, "p\r\n"))
+	s, err := Parse([]string{"-nodes", "a:1"})
+	require.NoError(t, err)
+	require.Equal(t, []string{"redis://:p@a:1"}, s.Config.Nodes)
+}
+
+func TestTTLStaysWithinTheMaxTTLOfTheFile(t *testing.T) {
+	file := fileWith(t, "nodes: a:1\nmax-ttl: 5s")
+	s, err := Parse([]string{"-config", file})
+	require.NoError(t, err)
+	require.Equal(t, 5*time.Second, s.TTL)
+	_, err = Parse([]string{"-config", file, "-ttl", "6s"})
+	require.ErrorContains(t, err, "line 2: max-ttl: -ttl 6s is above it")
+	_, err = Parse([]string{"-config", file, "-hold", "6s"})
+	require.ErrorContains(t, err, "not shorter than the ttl of 5s")
+}
