@@ -1,13 +1,15 @@
 // Command bench measures the cost of a lock on a quorum: on your own nodes, or on nodes it starts.
 //
-//	go run ./bench                     five redis-servers on this machine; a few seconds
+//	go run ./bench                     five servers on this machine; a few seconds
 //	go run ./bench -spawn 5 -c 64      64 callers
 //	go run ./bench -nodes a:6379,b:6379,c:6379 -c 64 -d 30s
 //	go run ./bench -config /etc/redlock/config.yaml
 //
-// Without redis-server the nodes run inside the process. Each caller acquires, renews and releases
-// keys of its own, over and over. Meanwhile every node gets pings over a connection of its own. The
-// output compares an acquire with the floor: the round trip to the slowest node needed for a quorum.
+// Without redis-server, memurai or valkey-server the nodes run inside the process.
+//
+// Each caller acquires, renews and releases keys of its own, over and over. Meanwhile every node
+// gets pings over a connection of its own. The output compares an acquire with the floor: the round
+// trip to the slowest node needed for a quorum.
 //
 // A caller starts its next cycle when the last one is over. With -rate cycles start on schedule
 // and count from it, so a stall shows in every cycle that it delays. With -contend callers wait for

@@ -118,7 +118,8 @@ func (b *bench) print(r *report, heading string, args ...any) {
 func explain(err error) string {
 	switch {
 	case errors.Is(err, redistest.ErrNoServer):
-		return "no redis-server found: install one (Debian: apt-get install redis-server) and run again"
+		return "no redis-server, memurai or valkey-server found: install one (Debian: apt-get install redis-server) " +
+			"and run again"
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
 	}

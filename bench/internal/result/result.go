@@ -181,8 +181,8 @@ func Notes(in Inputs) []string {
 	}
 	n = append(n, "Each node gets a ping every 5 ms, over a connection of its own.")
 	if in.Nodes == "embedded" {
-		n = append(n, "Nodes inside this process share its CPU. Install redis-server, or name your nodes with -nodes, "+
-			"to see what a quorum costs.")
+		n = append(n, "Nodes inside this process share its CPU. Install redis-server, memurai or valkey-server, "+
+			"or name your nodes with -nodes or -config, to see what a quorum costs.")
 	}
 	return n
 }

@@ -52,7 +52,7 @@ func describeNodes(r *result.Result) string {
 	case "embedded":
 		return units.Counted(n, "node") + " inside this process (no network, no real servers)"
 	case "spawned":
-		return units.Counted(n, "redis-server") + " started on this machine"
+		return units.Counted(n, "server") + " started on this machine"
 	}
 	return units.Counted(n, "node")
 }

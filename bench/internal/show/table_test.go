@@ -77,7 +77,7 @@ func TestPartialAndFailureFreeResultsSaySo(t *testing.T) {
 	r.Inputs.Nodes = "embedded"
 	require.Contains(t, rendered(t, r), "5 nodes inside this process")
 	r.Inputs.Nodes = "spawned"
-	require.Contains(t, rendered(t, r), "5 redis-servers started on this machine")
+	require.Contains(t, rendered(t, r), "5 servers started on this machine")
 }
 
 func TestANodeThatRefusesLocksIsNamed(t *testing.T) {

@@ -10,42 +10,18 @@
 package redistest
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 )
 
-// ErrNoServer means that there is no redis-server on PATH.
-var ErrNoServer = errors.New("redistest: no redis-server on PATH " +
-	"(Debian, Ubuntu: apt-get install redis-server; macOS: brew install redis)")
-
 // requireServers is an environment variable. If it is set, a missing redis-server fails a test
 // instead of skipping it.
 const requireServers = "REDLOCK_REQUIRE_SERVERS"
-
-// Binary returns the server program to start: the one in REDIS_SERVER, a path or a name on PATH, or
-// else redis-server. Other products with the same arguments will do, for example valkey-server.
-func Binary() (path string, err error) {
-	paths, err := binaries()
-	return paths[0], err
-}
-
-// binaries returns at least one path. REDIS_SERVER may be a list as PATH is one: servers that are started together are
-// then of all these versions.
-func binaries() (paths []string, err error) {
-	for _, name := range filepath.SplitList(cmp.Or(os.Getenv("REDIS_SERVER"), "redis-server")) {
-		path, missing := exec.LookPath(name)
-		paths, err = append(paths, path), errors.Join(err, missing)
-	}
-	return paths, err
-}
 
 // Start starts n servers in parallel, and returns when all answer. After a few seconds it returns
 // an error with the output of the server. After an error no server is left running. args follow the
@@ -69,7 +45,7 @@ func start(n int, k kind, args []string) ([]*Server, error) {
 	}
 	paths, err := binaries()
 	if err != nil && os.Getenv(keeperAddress) == "" {
-		return nil, fmt.Errorf("%w: %w", ErrNoServer, err)
+		return nil, err
 	}
 	for try := 1; ; try++ {
 		servers, begin := make([]*Server, n), time.Now()

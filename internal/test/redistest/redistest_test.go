@@ -127,10 +127,12 @@ func TestTakenPortIsReportedAsTaken(t *testing.T) {
 
 func TestNoServerOnPathIsNamed(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
+	t.Setenv("ProgramFiles", t.TempDir())
 	t.Setenv("REDIS_SERVER", "")
 	t.Setenv(keeperAddress, "")
 	_, err := Start(1)
 	require.ErrorIs(t, err, ErrNoServer)
+	require.ErrorContains(t, err, "redis-server, memurai or valkey-server")
 	_, err = Start(0)
 	require.ErrorContains(t, err, "at least 1")
 }
