@@ -107,3 +107,17 @@ func TestAPasswordThatIsCutByASeparatorIsNotShownAsAParameter(t *testing.T) {
 		assert.NotContains(t, got.err, "hunter")
 	}
 }
+
+func TestConnectionStringIsAnsweredWithItsURLWhereverNodesAreGiven(t *testing.T) {
+	const text = "127.0.0.1:1,ssl=true,password=hunter://a@hunter=,defaultDatabase=2"
+	for _, got := range []outcome{
+		invocation{}.run(t, "status", "job", "--nodes", text),
+		invocation{env: map[string]string{"REDLOCK_NODES": text}}.run(t, "status", "job"),
+		invocation{}.run(t, "status", "job", "--config", fileWith(t, "nodes: "+text)),
+		invocation{}.run(t, "status", "job", "--config", fileWith(t, "nodes: ["+text+"]")),
+	} {
+		assert.Equal(t, cli.ExitUsage, got.status)
+		assert.Contains(t, got.err, "write rediss://127.0.0.1:1/2 instead, and put the password in REDLOCK_PASSWORD")
+		assert.NotContains(t, got.err, "hunter")
+	}
+}

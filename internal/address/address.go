@@ -4,8 +4,8 @@
 //	options, err := address.Parse(urls, nodeTimeout) // redis://, rediss://, unix://, valkey://, valkeys://
 //	names, err := address.NamesOf(clients)
 //
-// Only Dialer connects. Errors show only the host and port of a URL, the path of a socket, or the
-// name of a parameter.
+// Only Dialer connects. Errors show only the host and port of a URL, the path of a socket, the
+// name of a parameter, or the URLs that stand for a connection string.
 package address
 
 import (
@@ -36,11 +36,22 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]*redis.Options, error) {
 	for i, raw := range urls {
 		o, err := parse(raw)
 		if err != nil {
-			return nil, fmt.Errorf("redlock: urls[%d]: %w", i, err)
+			return nil, refusal(urls, i, err)
 		}
 		options[i], addrs[i] = Tuned(o, nodeTimeout), o.Addr
 	}
 	return options, checkDistinct("urls", addrs)
+}
+
+// refusal explains why urls[i] is invalid. A connection string comes whole, or split at its commas.
+func refusal(urls []string, i int, cause error) error {
+	const advice = "add the password, percent-encoded, as in redis://user:password@host"
+	if strings.Contains(urls[i], ",") {
+		cause = cmp.Or(RefuseConnectionString(urls[i], advice), cause)
+	} else if err := RefuseConnectionString(strings.Join(urls, ","), advice); err != nil {
+		return fmt.Errorf("redlock: urls: %w", err)
+	}
+	return fmt.Errorf("redlock: urls[%d]: %w", i, cause)
 }
 
 // WithTLS gives the settings of the option WithTLS to the nodes reached by TLS.

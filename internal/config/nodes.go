@@ -12,10 +12,16 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 )
 
+// PasswordAdvice says where the tools want a password that was given with the nodes.
+const PasswordAdvice = "put the password in REDLOCK_PASSWORD"
+
 // Split takes a list apart. It may come from a file of variables: commas, spaces and line ends
 // separate elements, and some are empty. Errors give an element's number and not its text, which
 // may hold a password.
 func Split(list string) ([]string, error) {
+	if err := address.RefuseConnectionString(list, PasswordAdvice); err != nil {
+		return nil, err
+	}
 	elements := elementsOf(list)
 	for i, e := range elements {
 		if problem := misspelt(e); problem != "" {

@@ -65,6 +65,7 @@ func TestWrongFlagIsNamedWithWhatIsAccepted(t *testing.T) {
 		"-config f -fault kill:0@1s":    {"-fault", "leave out -config"},
 		"-config f -sweep nodes":        {"-sweep nodes", "leave out -config"},
 		"-config f -sweep rtt":          {"-sweep rtt", "leave out -config"},
+		"-nodes a:1,ssl=true":           {"-nodes", "StackExchange.Redis", "rediss://a:1"},
 		"-threads 3":                    {"-threads"},
 	} {
 		_, err := Parse(strings.Fields(args))
@@ -97,6 +98,7 @@ func TestFlagErrorsNeverShowAPassword(t *testing.T) {
 		"-nodes redis://u:s3cret/@a",
 		"-nodes redis://u:s3cret@a -spawn 2",
 		"redis://u:s3cret@a",
+		"-nodes a:1,password=x@s3cret",
 	} {
 		_, err := Parse(strings.Fields(args))
 		require.Error(t, err, args)

@@ -7,10 +7,14 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // parseNodes splits and checks the list of -nodes. Errors name nodes by their position or address, never by their URL.
 func parseNodes(text string) ([]string, error) {
+	if err := address.RefuseConnectionString(text, config.PasswordAdvice); err != nil {
+		return nil, fmt.Errorf("-nodes: %w", err)
+	}
 	nodes := address.Split(text, func(r rune) bool { return r == ',' })
 	first := map[string]int{}
 	for i := range nodes {

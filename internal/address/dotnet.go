@@ -1,0 +1,93 @@
+package address
+
+import (
+	"errors"
+	"net"
+	"regexp"
+	"strings"
+)
+
+var (
+	// dotnetOption matches an option of StackExchange.Redis with its value. One that begins with $ renames a command.
+	dotnetOption = regexp.MustCompile(`(?is)^(abortConnect|allowAdmin|asyncTimeout|channelPrefix|` +
+		`checkCertificateRevocation|configChannel|configCheckSeconds|connectRetry|connectTimeout|defaultDatabase|` +
+		`highIntegrity|keepAlive|name|password|protocol|proxy|resolveDns|responseTimeout|serviceName|setlib|ssl|` +
+		`sslHost|sslProtocols|syncTimeout|tiebreaker|tunnel|user|version|writeBuffer|\$[a-z]+)\s*=\s*(.*)$`)
+
+	plainHost     = regexp.MustCompile(`^([\w.-]+|\[[0-9a-fA-F:.]+\])(:\d{1,5})?$`)
+	usualPort     = regexp.MustCompile(`:\d{4,5}$`)
+	plainUser     = regexp.MustCompile(`^[\w.-]+$`)
+	plainDatabase = regexp.MustCompile(`^[1-9]\d{0,4}$`)
+)
+
+// RefuseConnectionString returns an error if list is a connection string of StackExchange.Redis, like
+// host:6379,ssl=true, and else nil. The error shows the URLs to write instead. It never shows the password, and has
+// passwordAdvice in its place.
+func RefuseConnectionString(list, passwordAdvice string) error {
+	c := readConnectionString(list)
+	if len(c.options) == 0 {
+		return nil
+	}
+	text := "this is a StackExchange.Redis connection string; "
+	_, sentinels := c.options["servicename"]
+	if sentinels {
+		c.hosts = nil
+		text += "with serviceName its hosts are Sentinels, which only a failover client in redlock.New can use; " +
+			"for independent servers "
+	}
+	text += "write " + strings.Join(c.urls(), ",") + " instead"
+	if c.options["password"] != "" {
+		text += ", and " + passwordAdvice
+	}
+	if len(c.hosts) > 1 {
+		text += "; several hosts in such a string are usually a primary with its replicas, " +
+			"not independent nodes: then give only the primary"
+	}
+	return errors.New(text)
+}
+
+// connectionString is the hosts that are safe to show, and the options by their names in lower case.
+type connectionString struct {
+	hosts   []string
+	options map[string]string
+}
+
+func readConnectionString(list string) connectionString {
+	c := connectionString{options: map[string]string{}}
+	for _, part := range Split(list, func(r rune) bool { return r == ',' }) {
+		part = strings.Trim(part, " \t\r\n\"'")
+		_, afterPassword := c.options["password"]
+		switch option := dotnetOption.FindStringSubmatch(part); {
+		case option != nil:
+			c.options[strings.ToLower(option[1])] = option[2]
+		case afterPassword && !usualPort.MatchString(part): // it may be the rest of a password with a comma
+		case plainHost.MatchString(part):
+			c.hosts = append(c.hosts, part)
+		}
+	}
+	return c
+}
+
+// urls returns a URL without a password for each host, or a pattern if no host is known.
+func (c connectionString) urls() (urls []string) {
+	before, defaultPort, after := "redis://", "6379", ""
+	if strings.EqualFold(c.options["ssl"], "true") {
+		before, defaultPort = "rediss://", "6380"
+	}
+	if user := c.options["user"]; plainUser.MatchString(user) {
+		before += user + "@"
+	}
+	if database := c.options["defaultdatabase"]; plainDatabase.MatchString(database) {
+		after = "/" + database
+	}
+	for _, host := range c.hosts {
+		if _, _, err := net.SplitHostPort(host); err != nil {
+			host += ":" + defaultPort
+		}
+		urls = append(urls, before+host+after)
+	}
+	if urls == nil {
+		return []string{before + "host:port" + after}
+	}
+	return urls
+}
