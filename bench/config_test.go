@@ -11,14 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
-
-func configWith(t *testing.T, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "config.yaml")
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	return path
-}
 
 // confinedUser is the user of docs/nodes.md, with the prefix app:.
 const confinedUser = "--user locks on >s3cret ~app:* ~{app:* &* " +
@@ -37,8 +31,8 @@ func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing
 	// The guard is off because the servers start one after the other, which looks like a restart.
 	settings := fmt.Sprintf("nodes: [%s]\ncert: %s\nkey: %s\nsni: nodes.example\nusername: locks\nprefix: 'app:'\n"+
 		"node-timeout: 5s\nrestart-guard: off\n", strings.Join(addrs, ","), pair.Cert, pair.Key)
-	file := configWith(t, settings+"cacert: "+pair.Cert)
-	t.Setenv("REDLOCK_PASSWORD_FILE", configWith(t, "s3cret\n"))
+	file := tempfile.With(t, settings+"cacert: "+pair.Cert)
+	t.Setenv("REDLOCK_PASSWORD_FILE", tempfile.With(t, "s3cret\n"))
 
 	for _, mode := range []string{"-c 4", "-fencing", "-rate 100", "-contend -lockers 2 -c 4 -hold 1ms"} {
 		page := filepath.Join(t.TempDir(), "page.html")
@@ -60,7 +54,7 @@ func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing
 		require.Empty(t, denied, "nothing outside the prefix was tried")
 	}
 
-	status, _, stderr := runFor(t, t.Context(), "-config", configWith(t, settings), "-d", "50ms")
+	status, _, stderr := runFor(t, t.Context(), "-config", tempfile.With(t, settings), "-d", "50ms")
 	require.Equal(t, exitNothing, status)
 	require.Contains(t, stderr, "the config file's cacert gives the authority to trust")
 }
@@ -74,7 +68,7 @@ func TestUnusableSettingsAreStatusTwoAndTracedToTheirLine(t *testing.T) {
 		"cacert: $CA/missing.pem": "write it out\n",
 	} {
 		for _, mode := range []string{"-c=1", "-sweep=callers"} {
-			status, stdout, stderr := runFor(t, t.Context(), mode, "-config", configWith(t, "nodes: 127.0.0.1:1\n"+line))
+			status, stdout, stderr := runFor(t, t.Context(), mode, "-config", tempfile.With(t, "nodes: 127.0.0.1:1\n"+line))
 			require.Equal(t, exitUsage, status, stderr)
 			require.Contains(t, stderr, want)
 			require.NotContains(t, stdout+stderr, "s3cret")

@@ -1,23 +1,16 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
-func fileWith(t *testing.T, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	return path
-}
+var fileWith = tempfile.With
 
 func TestVersionCommandMatchesTheFlag(t *testing.T) {
 	assert.Equal(t, invocation{}.run(t, "--version"), invocation{}.run(t, "version"))

@@ -1,23 +1,16 @@
 package settings
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
-func fileWith(t *testing.T, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	return path
-}
-
 func TestNodesOfTheEnvironmentAreNotMeasuredUnasked(t *testing.T) {
-	for name, value := range map[string]string{"REDLOCK_NODES": "a:1", "REDLOCK_CONFIG": fileWith(t, "nodes: a:1")} {
+	for name, value := range map[string]string{"REDLOCK_NODES": "a:1", "REDLOCK_CONFIG": tempfile.With(t, "nodes: a:1")} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(name, value)
 			s, err := Parse(nil)
@@ -36,7 +29,7 @@ func TestNodesComeFromTheFlagTheFileOrTheEnvironment(t *testing.T) {
 		{"nodes: [env:1]", "", "redis://env:1"},
 		{"nodes: [file:1]\ntls: true\npassword: p", "flag:1", "rediss://:p@flag:1"},
 	} {
-		args := []string{"-config", fileWith(t, c.file)}
+		args := []string{"-config", tempfile.With(t, c.file)}
 		if c.flag != "" {
 			args = append(args, "-nodes", c.flag)
 		}
@@ -44,19 +37,19 @@ func TestNodesComeFromTheFlagTheFileOrTheEnvironment(t *testing.T) {
 		require.NoError(t, err, c.file)
 		require.Equal(t, []string{c.want}, s.Config.Nodes)
 	}
-	_, err := Parse([]string{"-config", fileWith(t, "nodes: [file:1]")})
+	_, err := Parse([]string{"-config", tempfile.With(t, "nodes: [file:1]")})
 	require.ErrorContains(t, err, "line 1: nodes: REDLOCK_NODES names other nodes")
 }
 
 func TestPasswordFileAlsoGoesWithNodesOfTheFlag(t *testing.T) {
-	t.Setenv("REDLOCK_PASSWORD_FILE", fileWith(t, "p\r\n"))
+	t.Setenv("REDLOCK_PASSWORD_FILE", tempfile.With(t, "p\r\n"))
 	s, err := Parse([]string{"-nodes", "a:1"})
 	require.NoError(t, err)
 	require.Equal(t, []string{"redis://:p@a:1"}, s.Config.Nodes)
 }
 
 func TestTTLStaysWithinTheMaxTTLOfTheFile(t *testing.T) {
-	file := fileWith(t, "nodes: a:1\nmax-ttl: 5s")
+	file := tempfile.With(t, "nodes: a:1\nmax-ttl: 5s")
 	s, err := Parse([]string{"-config", file})
 	require.NoError(t, err)
 	require.Equal(t, 5*time.Second, s.TTL)
