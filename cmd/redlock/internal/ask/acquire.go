@@ -54,6 +54,8 @@ Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few n
                ./deploy.sh
                redlock release deploy --token "$REDLOCK_TOKEN"
   PowerShell:  $lock = redlock acquire deploy --ttl 5m --json | ConvertFrom-Json
+               if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }
+               .\deploy.ps1
                redlock release deploy --token $lock.token`,
 		Args: q.needTTL(cli.NeedKeys(1, 0)),
 		RunE: func(c *cobra.Command, keys []string) error {
@@ -84,8 +86,9 @@ prints, except the fence and the permit, which stay the same.
 
 Exit status: 0 if it was renewed; 1 if this token does not hold the key any more; 69 if too few
 nodes answered. In that case the lock lasts at least until the time that was printed last.`,
-		Example: `  sh:          redlock renew deploy --token "$REDLOCK_TOKEN" --ttl 5m
-  PowerShell:  redlock renew deploy --token $lock.token --ttl 5m`,
+		Example: `  sh:          redlock renew deploy --token "$REDLOCK_TOKEN" --ttl 5m || exit
+  PowerShell:  redlock renew deploy --token $lock.token --ttl 5m
+               if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }`,
 		ValidArgsFunction: completeKey(a),
 		Args: q.needTTL(func(c *cobra.Command, args []string) error {
 			if q.token == "" {
