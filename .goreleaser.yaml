@@ -33,7 +33,7 @@ builds:
 archives:
   - formats: [tar.gz]
     format_overrides: [{goos: windows, formats: [zip]}]
-    files: [LICENSE, README.md, CHANGELOG.md, {src: "dist-extra/*", dst: extra}]
+    files: [LICENSE, README.md, CHANGELOG.md, {src: "dist-extra/*", dst: extra}, scripts/Install-RedlockNodes.ps1]
 nfpms:
   - formats: [deb, rpm]
     ids: [redlock, redlock-bench] # "bench" is too general a name for /usr/bin

@@ -1,0 +1,322 @@
+#Requires -Version 5.1
+#Requires -RunAsAdministrator
+
+<#
+.SYNOPSIS
+Sets up Memurai nodes for redlock as Windows services, and writes the config of the redlock command.
+
+.DESCRIPTION
+Each node gets the folder %ProgramData%\redlock-node-PORT and a service of the same name. The command's config is
+%ProgramData%\redlock\config.yaml, and you may add settings at its end.
+
+Running the script again keeps the password and the data, and restarts only nodes whose settings change, one at a time.
+If a folder, service, firewall rule or config is in the way, the script stops before it changes anything.
+
+.PARAMETER Nodes
+All nodes as host:port, the same list on every machine. Without it, you get a trial with three nodes on 127.0.0.1.
+
+.PARAMETER Address
+This machine's IPv4 address as it appears in -Nodes. Without it, the machine gets only the config.
+
+.PARAMETER Clients
+The IPv4 addresses or subnets (10.0.1.0/24) that the firewall admits.
+
+.PARAMETER Ports
+The ports of the trial nodes.
+
+.PARAMETER Password
+The password of all nodes. The first run with -Nodes needs it, whereas a trial gets a random one. While you change it,
+clients can use only the nodes that have the same password as they do.
+
+.PARAMETER TaskAccount
+Who may read the config besides administrators and SYSTEM: a name, or * and a SID. At first it is Network Service.
+
+.PARAMETER PauseSeconds
+How long to wait between starting one node and restarting another. It should exceed your longest TTL.
+
+.PARAMETER Memurai
+The path of memurai.exe.
+
+.PARAMETER Remove
+Removes what this script has made, including the nodes' data.
+
+.EXAMPLE
+.\scripts\Install-RedlockNodes.ps1 -WhatIf
+
+.EXAMPLE
+$nodes = '10.0.0.1:6379', '10.0.0.2:6379', '10.0.0.3:6379'
+$password = Read-Host -AsSecureString
+.\scripts\Install-RedlockNodes.ps1 -Nodes $nodes -Address 10.0.0.1 -Clients 10.0.1.0/24 -Password $password
+#>
+[CmdletBinding(SupportsShouldProcess, PositionalBinding = $false, DefaultParameterSetName = 'Trial')]
+param(
+    [Parameter(ParameterSetName = 'Production', Mandatory)]
+    [ValidatePattern('^[\w.-]+:[1-9]\d{0,4}$')] [string[]] $Nodes,
+    [Parameter(ParameterSetName = 'Production')]
+    [ValidatePattern('^\d+(\.\d+){3}$')] [string] $Address,
+    [Parameter(ParameterSetName = 'Production')]
+    [ValidatePattern('^\d+(\.\d+){3}(/[1-9]\d?)?$')] [string[]] $Clients,
+    [Parameter(ParameterSetName = 'Trial')]
+    [ValidateRange(1, 65535)] [int[]] $Ports = (6379, 6380, 6381),
+    [Parameter(ParameterSetName = 'Remove', Mandatory)] [switch] $Remove,
+    [securestring] $Password,
+    [ValidatePattern('^[^\r\n]+$')] [string] $TaskAccount,
+    [ValidateRange(0, 86400)] [int] $PauseSeconds = 70,
+    [string] $Memurai = (Join-Path $env:ProgramFiles 'Memurai\memurai.exe')
+)
+
+Set-StrictMode -Version 3
+$ErrorActionPreference = 'Stop'
+
+# The names of these accounts depend on the language of Windows.
+$administrators = '*S-1-5-32-544'
+$system = '*S-1-5-18'
+$networkService = '*S-1-5-20'
+
+$mark = 'Made by Install-RedlockNodes.ps1'
+$markFile = 'made-by-script.txt'
+$configFolder = Join-Path $env:ProgramData 'redlock'
+$configFile = Join-Path $configFolder 'config.yaml'
+
+function Invoke-Program([string] $Program, [string[]] $Arguments) {
+    $command = Get-Command -Name $Program
+    $ErrorActionPreference = 'Continue' # or Windows PowerShell stops at the first line on stderr
+    $global:LASTEXITCODE = -1 # stays if the program cannot start
+    $output = & $command @Arguments 2>&1 | ForEach-Object { "$_" }
+    if ($LASTEXITCODE -ne 0) {
+        $shown = @($output) -notmatch 'requirepass' # a server may quote its config
+        throw "redlock: $Program $Arguments failed with status ${LASTEXITCODE}: $shown"
+    }
+}
+
+function Read-Text([string] $Path) {
+    if (Test-Path -LiteralPath $Path) { [IO.File]::ReadAllText($Path) } else { '' }
+}
+
+# Set-Content cannot write UTF-8 without a BOM in Windows PowerShell.
+function Write-Text([string] $Path, [string] $Text) {
+    if (-not [string]::Equals((Read-Text $Path), $Text)) { [IO.File]::WriteAllText($Path, $Text) }
+}
+
+# Any user can create a folder in ProgramData and put the mark there, but cannot make Administrators (BA) its owner.
+function Test-OwnFolder([string] $Path) {
+    (Test-Path -LiteralPath (Join-Path $Path $markFile)) -and (Get-Acl -LiteralPath $Path).Sddl -clike 'O:BA*'
+}
+
+function Set-Folder([string] $Path, [string] $Grant) {
+    $rights = $Path, '/inheritance:r', '/grant', "${administrators}:(OI)(CI)F", "${system}:(OI)(CI)F", $Grant
+    if (Test-OwnFolder $Path) {
+        Invoke-Program icacls.exe $rights
+        return
+    }
+    New-Item -ItemType Directory -Path $Path | Out-Null
+    try {
+        Invoke-Program icacls.exe $rights
+        Invoke-Program icacls.exe $Path, '/setowner', $administrators
+        Write-Text (Join-Path $Path $markFile) $mark
+    } catch {
+        [IO.Directory]::Delete($Path) # without the mark it would be in the way of the next run
+        throw
+    }
+}
+
+# Returns nothing if the config is missing, or does not begin as Set-Config writes it.
+function Read-Config {
+    $pattern = '\A# ' + [regex]::Escape($mark) + ' for (?<account>.+)\. Add settings at the end\.\r?\n' +
+        'nodes: \[.*\]\r?\npassword: "(?<password>([^"\\]|\\u[0-9a-f]{4})+)"\r?\n(?<rest>(?s:.*))'
+    if ((Read-Text $configFile) -cmatch $pattern) {
+        @{ Account = $Matches.account; Secret = [regex]::Unescape($Matches.password); Rest = $Matches.rest }
+    }
+}
+
+function Set-Config([string] $Secret, $Saved) {
+    $account = $networkService
+    $rest = ''
+    if ($Saved) {
+        $account = $Saved.Account
+        $rest = $Saved.Rest
+    }
+    if ($TaskAccount -and $TaskAccount -ne $account) {
+        if ($Saved) { Invoke-Program icacls.exe $configFolder, '/remove:g', $account }
+        $account = $TaskAccount
+    }
+    Set-Folder $configFolder "${account}:(OI)(CI)R"
+    $special = '["\\\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]'
+    $escaped = [regex]::Replace($Secret, $special, { param($found) '\u{0:x4}' -f [int][char]$found.Value })
+    $list = '"' + ($Nodes -join '", "') + '"'
+    Write-Text $configFile ("# $mark for $account. Add settings at the end.`n" +
+        "nodes: [$list]`npassword: `"$escaped`"`n$rest")
+}
+
+function Get-Secret($Saved) {
+    if ($null -ne $Password) {
+        $text = [Net.NetworkCredential]::new('', $Password).Password
+        if ($text -notmatch '\A[^\x00]+\z') { throw 'redlock: -Password is empty or contains a NUL character' }
+        return $text
+    }
+    if ($Saved) { return $Saved.Secret }
+    if (-not $trial) { throw 'redlock: -Password is missing; give every machine the same one' }
+    $bytes = [byte[]]::new(24)
+    [Security.Cryptography.RandomNumberGenerator]::Create().GetBytes($bytes)
+    [BitConverter]::ToString($bytes).Replace('-', '')
+}
+
+# Quotes a value for memurai.conf, where \xHH stands for any byte.
+function Format-Value([string] $Text) {
+    $parts = foreach ($byte in [Text.Encoding]::UTF8.GetBytes($Text)) {
+        if ($byte -lt 32 -or $byte -gt 126 -or [char]$byte -in '"', '\') { '\x{0:x2}' -f $byte } else { [char]$byte }
+    }
+    '"' + ($parts -join '') + '"'
+}
+
+function Format-NodeConfig($Node, [string] $Secret) {
+    $folder = $Node.Folder.Replace('\', '/')
+    @(
+        "bind $((@($Address, '127.0.0.1') | Select-Object -Unique) -join ' ')"
+        "port $($Node.Port)"
+        "requirepass $(Format-Value $Secret)"
+        'appendonly yes'
+        'appendfsync always'
+        'maxmemory 256mb'
+        'maxmemory-policy noeviction'
+        "dir $(Format-Value $folder)"
+        "logfile $(Format-Value "$folder/memurai.log")"
+        ''
+    ) -join "`n"
+}
+
+function Get-Node([int] $Port) {
+    $name = "redlock-node-$Port"
+    $folder = Join-Path $env:ProgramData $name
+    $conf = Join-Path $folder 'memurai.conf'
+    $service = Get-CimInstance -ClassName Win32_Service -Filter "Name = '$name'"
+    $rule = Get-NetFirewallRule -Name $name -ErrorAction SilentlyContinue
+    $ownFolder = Test-OwnFolder $folder
+    @{
+        Port = $Port; Name = $name; Folder = $folder; Conf = $conf; Service = $service; Rule = $rule
+        Running = $service -and $service.State -eq 'Running'
+        OwnFolder = $ownFolder
+        OwnService = $ownFolder -and $service -and $service.PathName.ToLower().Contains($conf.ToLower())
+        OwnRule = $rule -and $rule.Description -eq $mark
+    }
+}
+
+function Get-InstalledNode {
+    foreach ($folder in Get-ChildItem -LiteralPath $env:ProgramData -Directory) {
+        if ($folder.Name -match '^redlock-node-([1-9]\d{0,4})$') {
+            Get-Node $Matches[1] | Where-Object { $_.OwnFolder }
+        }
+    }
+}
+
+function Get-Obstacle($Wanted, $Saved) {
+    if ((Test-Path -LiteralPath $configFile) -and -not $Saved) { "the config $configFile" }
+    if ((Test-Path -LiteralPath $configFolder) -and -not (Test-OwnFolder $configFolder)) { "the folder $configFolder" }
+    foreach ($node in $Wanted) {
+        if ((Test-Path -LiteralPath $node.Folder) -and -not $node.OwnFolder) { "the folder $($node.Folder)" }
+        if ($node.Service -and -not $node.OwnService) { "the service $($node.Name)" }
+        if ($node.Rule -and -not $node.OwnRule) { "the firewall rule $($node.Name)" }
+        if (-not $node.Running) {
+            $listener = Get-NetTCPConnection -State Listen -LocalPort $node.Port -ErrorAction SilentlyContinue
+            if ($listener) { "the program that listens on port $($node.Port)" }
+        }
+    }
+}
+
+function Set-Rule($Node) {
+    if (-not $Clients) {
+        if ($Node.Rule) { Remove-NetFirewallRule -Name $Node.Name }
+    } elseif ($Node.Rule) {
+        Set-NetFirewallRule -Name $Node.Name -RemoteAddress $Clients
+    } else {
+        New-NetFirewallRule -Name $Node.Name -DisplayName $Node.Name -Description $mark -Direction Inbound `
+            -Action Allow -Protocol TCP -LocalPort $Node.Port -RemoteAddress $Clients | Out-Null
+    }
+}
+
+function Start-Node($Node, [string] $Text) {
+    # The file changes only while the node is down, so an interrupted run cannot leave it running on old settings.
+    if ($Node.Running) { Stop-Service -Name $Node.Name }
+    Set-Folder $Node.Folder "${networkService}:(OI)(CI)M"
+    Write-Text $Node.Conf $Text
+    if (-not $Node.Service) { Invoke-Program $Memurai '--service-install', '--service-name', $Node.Name, $Node.Conf }
+    try {
+        Start-Service -Name $Node.Name
+    } catch {
+        throw "redlock: $($Node.Name) did not start; see memurai.log in $($Node.Folder): $_"
+    }
+}
+
+function Install-All {
+    $saved = Read-Config
+    $wanted = @($Ports | ForEach-Object { Get-Node $_ })
+    $obstacles = @(Get-Obstacle $wanted $saved) -join ', '
+    if ($obstacles) { throw "redlock: nothing was changed, because this script did not make $obstacles" }
+    foreach ($node in Get-InstalledNode) {
+        if ($node.Port -notin $Ports) { throw "redlock: these parameters leave out $($node.Name); use -Remove first" }
+    }
+    if ($wanted -and -not (Test-Path -LiteralPath $Memurai)) { throw "redlock: $Memurai is missing; see -Memurai" }
+    $secret = Get-Secret $saved
+
+    if ($PSCmdlet.ShouldProcess($configFile, 'Set up the config')) { Set-Config $secret $saved }
+    $started = $false
+    # Nodes that are down come first, so that a restart never adds to an outage.
+    foreach ($node in $wanted | Sort-Object { [bool]$_.Running }, { $_.Port }) {
+        $text = Format-NodeConfig $node $secret
+        $upToDate = $node.Running -and [string]::Equals((Read-Text $node.Conf), $text)
+        if (-not $upToDate -and $PSCmdlet.ShouldProcess($node.Name, 'Set up the folder and (re)start the service')) {
+            if ($node.Running -and $started) {
+                Write-Host "Waiting $PauseSeconds s before restarting $($node.Name)."
+                Start-Sleep -Seconds $PauseSeconds
+                $down = @($Ports | Where-Object { -not (Get-Node $_).Running })
+                if ($down) { throw "redlock: $($node.Name) was not restarted, because the node on port $down is down" }
+            }
+            Start-Node $node $text
+            $started = $true
+        }
+        if (($Clients -or $node.Rule) -and $PSCmdlet.ShouldProcess($node.Name, 'Set up the firewall')) {
+            Set-Rule $node
+        }
+    }
+}
+
+function Remove-All {
+    foreach ($node in Get-InstalledNode) {
+        if (-not $PSCmdlet.ShouldProcess($node.Name, 'Remove the node and its data')) { continue }
+        if ($node.OwnService) {
+            Stop-Service -Name $node.Name
+            Invoke-Program $Memurai '--service-uninstall', '--service-name', $node.Name
+        }
+        if ($node.OwnRule) { Remove-NetFirewallRule -Name $node.Name }
+        # The mark goes last, so that another run can finish the job if a file is still open.
+        Get-ChildItem -LiteralPath $node.Folder -Force | Sort-Object { $_.Name -eq $markFile } | ForEach-Object {
+            if ($_.PSIsContainer) { $_.Delete($true) } else { $_.Delete() }
+        }
+        [IO.Directory]::Delete($node.Folder)
+    }
+    if ((Test-OwnFolder $configFolder) -and $PSCmdlet.ShouldProcess($configFile, 'Remove the config')) {
+        if (Read-Config) { Remove-Item -LiteralPath $configFile }
+        if (@(Get-ChildItem -LiteralPath $configFolder -Force).Count -eq 1) { # only the mark is left
+            Remove-Item -LiteralPath $configFolder -Recurse
+        }
+    }
+}
+
+if ($Remove) {
+    Remove-All
+    return
+}
+$trial = -not $Nodes
+if ($trial) {
+    $Address = '127.0.0.1'
+    $Nodes = $Ports | ForEach-Object { "127.0.0.1:$_" }
+} else {
+    $own = @($Nodes -like "${Address}:*")
+    if ($Address -and $own.Count -ne 1) { throw "redlock: -Nodes must have exactly one node at -Address $Address" }
+    $Ports = @($own | ForEach-Object { $_.Split(':')[1] })
+}
+if (@($Nodes | Sort-Object -Unique).Count -ne $Nodes.Count) { throw 'redlock: a node is listed twice' }
+$reachable = $Address -and $Address -notlike '127.*'
+if ($reachable -and -not $Clients) { throw 'redlock: -Clients is missing; list the machines that take locks' }
+if ($Clients -and -not $reachable) { throw 'redlock: -Clients needs an -Address that other machines can reach' }
+Install-All
