@@ -62,7 +62,7 @@ lines. The user's name comes from REDLOCK_USERNAME, from the URLs or from the co
 	examples = `  sh:          export REDLOCK_NODES=10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379
                redlock run --exit-held 0 --min-hold 5m nightly -- ./report.sh
   PowerShell:  $env:REDLOCK_NODES = "10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379"
-               redlock run --exit-held 0 --min-hold 5m job -- powershell -NonInteractive -File job.ps1`
+               redlock run --min-hold 5m nightly -- powershell -NonInteractive -File report.ps1`
 )
 
 func command(a *cli.App) *cobra.Command {

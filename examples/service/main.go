@@ -10,7 +10,8 @@
 //
 // To install it, put service.exe and nodes.txt in C:\dispatcher, and run Windows PowerShell as an administrator:
 //
-//	icacls C:\dispatcher /inheritance:r /grant "*S-1-5-32-544:(OI)(CI)F" "*S-1-5-19:(OI)(CI)RX"  # administrators, LocalService
+//	# These SIDs are Administrators and LocalService in every language.
+//	icacls C:\dispatcher /inheritance:r /grant "*S-1-5-32-544:(OI)(CI)F" "*S-1-5-19:(OI)(CI)RX"
 //	New-EventLog -LogName Application -Source dispatcher
 //	sc.exe create dispatcher start= auto obj= "NT AUTHORITY\LocalService" `
 //	  binPath= "C:\dispatcher\service.exe C:\dispatcher\nodes.txt"

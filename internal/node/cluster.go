@@ -136,7 +136,8 @@ func (c *cluster) identity() identity {
 	}
 	youngest := slices.MinFunc(c.up(), func(a, b primary) int { return cmp.Compare(uptime(a), uptime(b)) })
 	id := youngest.about
-	id.server.Text += "\r\nrun_id:" + strings.Join(runIDs(c.primaries), ",") + "\r\nprocess_id:\r\n" // the last value counts
+	// Of a repeated field, the last value counts.
+	id.server.Text += "\r\nrun_id:" + strings.Join(runIDs(c.primaries), ",") + "\r\nprocess_id:\r\n"
 	return id
 }
 

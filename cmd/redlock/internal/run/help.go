@@ -48,5 +48,5 @@ settings. A release that too few nodes confirm is reported, but does not change 
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --wait 30s deploy -- sh -c './build && ./install'
-  PowerShell:  redlock run --exit-held 0 --min-hold 5m job -- powershell -NonInteractive -File job.ps1`
+  PowerShell:  redlock run --min-hold 5m nightly -- powershell -NonInteractive -File report.ps1`
 )
