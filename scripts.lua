@@ -62,10 +62,10 @@ for i = n + 1, #KEYS do
 	largest = number < 2 ^ 53 and math.max(largest, number) or largest
 	numbers[i] = number
 end
+-- A full server refuses SET, unless the script has written before. So PEXPIRE comes first.
 for i = 1, n do
 	local keeps = not shortens and ends[i] > tonumber(ARGV[2])
 	local life = keeps and string.format('%.0f', ends[i] + 1) or ARGV[2] -- PTTL rounds down
-	-- A full server refuses SET, unless the script has written before. So PEXPIRE comes first.
 	local lives = ends[i] ~= -2 and redis.call('PEXPIRE', KEYS[i], life) == 1
 	if not (ours[i] and lives) then
 		redis.call('SET', KEYS[i], ARGV[1], 'PX', life)

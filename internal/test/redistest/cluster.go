@@ -258,8 +258,8 @@ func (c *Cluster) agreement() error {
 
 func (c *Cluster) checkView(m *member) error {
 	ctx := context.Background()
-	info, slots := m.client.ClusterInfo(ctx), m.client.ClusterSlots(ctx)
-	if err := errors.Join(info.Err(), slots.Err()); err != nil {
+	info, slots := m.client.ClusterInfo(ctx), redis.NewClusterSlotsCmd(ctx, "cluster", "slots") // as clients ask
+	if err := errors.Join(info.Err(), m.client.Process(ctx, slots)); err != nil {
 		return err
 	}
 	if !strings.Contains(info.Val(), "cluster_state:ok") || !strings.Contains(info.Val(), "cluster_slots_pfail:0") {
