@@ -25,7 +25,7 @@ func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing
 	for range 3 {
 		server, addr := redistest.TLSForTest(t, pair, append(strings.Fields(confinedUser), "--requirepass", "admin")...)
 		admin := redis.NewClient(&redis.Options{Addr: server.Addr(), Password: "admin"})
-		defer admin.Close()
+		defer func() { _ = admin.Close() }()
 		addrs, admins = append(addrs, addr), append(admins, admin)
 	}
 	// The guard is off because the servers start one after the other, which looks like a restart.

@@ -219,7 +219,7 @@ func (c *command) print(s settings.Settings, r *result.Result) error {
 func (c *command) complain(err error) {
 	switch {
 	case isOfConfig(err):
-		fmt.Fprintf(c.stderr, "bench: %s\n", settings.WithoutFlags(err.Error()))
+		_, _ = fmt.Fprintf(c.stderr, "bench: %s\n", settings.WithoutFlags(err.Error()))
 	case err != nil:
 		fmt.Fprintf(c.stderr, "bench: %v\n", err)
 	}

@@ -121,6 +121,6 @@ func (from Sources) override(s *Settings) {
 	s.NodeTimeout = cmp.Or(given.NodeTimeout, s.NodeTimeout)
 	s.MaxTTL = cmp.Or(given.MaxTTL, s.MaxTTL)
 	s.Guard = cmp.Or(given.Guard, s.Guard)
-	s.TLS.override(given.TLS)
+	s.replaceTLS(given.TLS)
 	maps.DeleteFunc(s.lines, func(name string, _ int) bool { return from.Given[name] })
 }

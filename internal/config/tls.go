@@ -27,7 +27,7 @@ type TLS struct {
 	Insecure bool
 }
 
-func (t *TLS) override(given TLS) {
+func (t *TLS) replaceTLS(given TLS) {
 	*t = TLS{
 		On: t.On || given.On, Insecure: t.Insecure || given.Insecure, SNI: cmp.Or(given.SNI, t.SNI),
 		CACert: cmp.Or(given.CACert, t.CACert), Cert: cmp.Or(given.Cert, t.Cert), Key: cmp.Or(given.Key, t.Key),

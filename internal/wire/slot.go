@@ -47,10 +47,10 @@ var smallestKeys = sync.OnceValue(func() *[Slots]int32 {
 
 // KeysOf returns the keys of a SET or of a call of a script, and nil for other commands.
 func KeysOf(command []string) []string {
-	switch {
-	case command[0] == "set":
+	switch command[0] {
+	case "set":
 		return command[1:2]
-	case command[0] == "eval", command[0] == "evalsha":
+	case "eval", "evalsha":
 		n, _ := strconv.Atoi(command[2])
 		return command[3:][:n]
 	}

@@ -56,7 +56,7 @@ func (a *App) Settings() (Settings, error) {
 		Flags:      a.Nodes.given,
 		Given:      map[string]bool{},
 		Getenv:     a.Getenv,
-		Warn:       func(text string) { fmt.Fprintln(a.Err, "redlock: warning:", text) },
+		Warn:       func(text string) { _, _ = fmt.Fprintln(a.Err, "redlock: warning:", text) },
 		FlagAdvice: a.placeOfFlag,
 	}
 	a.Nodes.set.VisitAll(func(f *pflag.Flag) { from.Given[f.Name] = f.Changed })
