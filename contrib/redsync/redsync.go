@@ -119,7 +119,7 @@ func WithGenValueFunc(genValueFunc func() (string, error)) Option {
 
 // WithValue sets the value of a lock that another Mutex made, to extend or unlock it here.
 func WithValue(v string) Option {
-	return OptionFunc(func(m *Mutex) { m.state.holding = holding{value: v, mayRepeat: !dropin.IsToken(v)} })
+	return OptionFunc(func(m *Mutex) { m.holding = holding{value: v, mayRepeat: !dropin.IsToken(v)} })
 }
 
 // WithSetNXOnExtend changes nothing: Extend always repairs a minority of the nodes.
