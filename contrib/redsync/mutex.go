@@ -38,7 +38,7 @@ type state struct {
 	turn    chan struct{} // full while an Extend or Unlock is under way
 
 	mu      sync.Mutex
-	holding holding
+	holding // embedded, because the tests of redsync read its value
 }
 
 // holding is the lock of the last Lock, or the value of WithValue.
