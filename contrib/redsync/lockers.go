@@ -52,24 +52,24 @@ func keyOf(clients []goredis.UniversalClient) (key any) {
 	return key
 }
 
-// join returns the Locker for a call of r, which must end with leave.
-func join(r *Redsync) (*sharedLocker, error) {
+// join returns the Locker for a call, which must end with leave.
+func (u *user) join() (*sharedLocker, error) {
 	lockers.Lock()
 	defer lockers.Unlock()
-	if r.life.Err() != nil {
+	if u.life.Err() != nil {
 		return nil, errClosed
 	}
-	s := lockers.byClients[r.key]
+	s := lockers.byClients[u.key]
 	if s == nil {
-		locker, err := open(r.clients)
+		locker, err := open(u.clients)
 		if err != nil {
 			return nil, err
 		}
-		s = &sharedLocker{Locker: locker, key: r.key}
-		lockers.byClients[r.key] = s
+		s = &sharedLocker{Locker: locker, key: u.key}
+		lockers.byClients[u.key] = s
 	}
-	if r.shared != s {
-		r.shared = s
+	if u.shared != s {
+		u.shared = s
 		s.users++
 	}
 	s.calls++
@@ -135,15 +135,15 @@ func (s *sharedLocker) hasWork() bool {
 	return stats.Holding > 0
 }
 
-// quit follows the end of r's life, and closes its Locker if no other Redsync has used that.
-func quit(r *Redsync) error {
+// quit follows the end of u's life, and closes its Locker if no other Redsync has used that.
+func (u *user) quit() error {
 	lockers.Lock()
-	s, last := r.shared, false
+	s, last := u.shared, false
 	if s != nil && lockers.byClients[s.key] == s {
 		s.users--
 		last = s.users == 0
 	}
-	r.shared = nil
+	u.shared = nil
 	if last {
 		delete(lockers.byClients, s.key)
 		if s.timer != nil {

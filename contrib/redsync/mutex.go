@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	goredis "github.com/redis/go-redis/v9"
-
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/contrib/redsync/redis"
 	"github.com/redlock-go/redlock/internal/dropin"
@@ -101,7 +99,7 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 	}
 	r := m.shared().redsync
 	return r.use(m.expiry, func(locker *redlock.Locker) (err error) {
-		if slices.ContainsFunc(r.clients, func(c goredis.UniversalClient) bool { return timeoutsOf(c).heedsCtx }) {
+		if r.user != nil && slices.ContainsFunc(r.user.clients, heedsCtx) {
 			limit := max(time.Millisecond, time.Duration(float64(m.expiry)*m.timeoutFactor))
 			options = append(options, dropin.Limit(limit).(redlock.AcquireOption))
 		}
@@ -125,8 +123,8 @@ func (m *Mutex) await(
 ) (*redlock.Lock, error) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if life := m.shared().redsync.life; life != nil { // the Locker may stay open for others
-		defer context.AfterFunc(life, cancel)()
+	if u := m.shared().redsync.user; u != nil { // the Locker may stay open for others
+		defer context.AfterFunc(u.life, cancel)()
 	}
 	lock, err := locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(patience))...)
 	if q, ok := errors.AsType[*redlock.QuorumError](err); ok && q.Nodes == nil && errors.Is(err, redlock.ErrHeld) {

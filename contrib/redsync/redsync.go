@@ -16,10 +16,14 @@ import (
 // Redsync makes mutexes over one set of nodes. It is safe for concurrent use.
 type Redsync struct {
 	locker *redlock.Locker // with From
+	user   *user           // with New
+}
 
-	clients []goredis.UniversalClient // with New
-	key     any                       // of their shared Locker
-	shared  *sharedLocker             // the latest that it has used; guarded by lockers
+// user is what a Redsync knows of the Locker that it shares with others.
+type user struct {
+	clients []goredis.UniversalClient
+	key     any           // of their shared Locker
+	shared  *sharedLocker // the latest that it has used; guarded by lockers
 
 	life context.Context // ends with Close
 	end  context.CancelFunc
@@ -30,15 +34,16 @@ var errClosed = fmt.Errorf("redsync: %w", redlock.ErrClosed)
 // New makes a Redsync over pools, one for each node. It sends nothing, starts no goroutine and needs no
 // Close, so you can call it for each lock. If it cannot use the pools, each Lock returns the reason.
 func New(pools ...redis.Pool) *Redsync {
-	r := &Redsync{clients: make([]goredis.UniversalClient, len(pools))}
+	u := &user{clients: make([]goredis.UniversalClient, len(pools))}
 	for i, pool := range pools {
-		r.clients[i] = pool.Client()
+		u.clients[i] = pool.Client()
 	}
-	if r.key = keyOf(r.clients); r.key == nil {
-		r.key = r
+	u.key = keyOf(u.clients)
+	if u.key == nil {
+		u.key = u
 	}
-	r.life, r.end = context.WithCancel(context.Background())
-	return r
+	u.life, u.end = context.WithCancel(context.Background())
+	return &Redsync{user: u}
 }
 
 // From makes a Redsync over a Locker of yours, with its restart guard and its timeouts.
@@ -47,19 +52,19 @@ func From(locker *redlock.Locker) *Redsync { return &Redsync{locker: locker} }
 // Close makes all calls fail, and closes the Locker unless another Redsync over the same clients has used
 // it. Held locks live out their expiry.
 func (r *Redsync) Close() error {
-	if r.life == nil {
+	if r.user == nil {
 		return r.locker.Close()
 	}
-	r.end()
-	return quit(r)
+	r.user.end()
+	return r.user.quit()
 }
 
 // use calls f with the Locker, for a key with this expiry.
 func (r *Redsync) use(expiry time.Duration, f func(*redlock.Locker) error) error {
-	if r.life == nil {
+	if r.user == nil {
 		return f(r.locker)
 	}
-	s, err := join(r)
+	s, err := r.user.join()
 	if err != nil {
 		return err
 	}

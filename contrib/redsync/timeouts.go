@@ -39,3 +39,5 @@ func timeoutsOf(client goredis.UniversalClient) timeouts {
 	}
 	return t
 }
+
+func heedsCtx(client goredis.UniversalClient) bool { return timeoutsOf(client).heedsCtx }
