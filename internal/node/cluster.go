@@ -35,7 +35,8 @@ var (
 	errStaleSlots     = errors.New("the client's map of slots is out of date")
 )
 
-// newCluster groups the slots by their primaries, which keep the run_ids that they had in former. That may be nil.
+// newCluster groups the slots by their primaries. Until it answers, each keeps its run_id from former (may be nil)
+// or that of its predecessor. So a failover counts only once holders can restore their keys on the successor.
 func newCluster(slots []redis.ClusterSlot, former *cluster) *cluster {
 	c := new(cluster)
 	for _, s := range slots {
@@ -51,9 +52,13 @@ func newCluster(slots []redis.ClusterSlot, former *cluster) *cluster {
 	for i := range c.primaries {
 		p := &c.primaries[i]
 		widest := slices.MaxFunc(p.slots, func(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) })
-		p.route = routeTo((widest.Start + widest.End) / 2) // slots usually move away from the ends
-		if former != nil && former.find(p.name) != nil {
-			p.runID = former.find(p.name).runID
+		middle := (widest.Start + widest.End) / 2 // slots usually move away from the ends
+		p.route = routeTo(middle)
+		if former == nil {
+			continue
+		}
+		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
+			p.runID = was.runID
 		}
 	}
 	return c
@@ -62,6 +67,15 @@ func newCluster(slots []redis.ClusterSlot, former *cluster) *cluster {
 func (c *cluster) find(name string) *primary {
 	for i := range c.primaries {
 		if c.primaries[i].name == name {
+			return &c.primaries[i]
+		}
+	}
+	return nil
+}
+
+func (c *cluster) ownerOf(slot int) *primary {
+	for i, p := range c.primaries {
+		if slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End }) {
 			return &c.primaries[i]
 		}
 	}
@@ -98,7 +112,9 @@ func (c *cluster) up() []primary {
 	return slices.DeleteFunc(slices.Clone(c.primaries), func(p primary) bool { return p.err != nil })
 }
 
-func (c *cluster) isDegraded() bool { return len(c.up()) < len(c.primaries) }
+func (c *cluster) isDegraded() bool {
+	return slices.ContainsFunc(c.primaries, func(p primary) bool { return p.err != nil })
+}
 
 // check returns why a census is of no use, or nil.
 func (c *cluster) check() error {
@@ -148,14 +164,12 @@ func (c *cluster) has(runID string) bool {
 
 // outageOf returns the error for a command about a key whose primary is down, and otherwise nil.
 func (c *cluster) outageOf(key string) error {
-	for _, p := range c.primaries {
-		if p.err == nil {
-			continue
-		}
-		slot := wire.Slot(key)
-		if slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End }) {
-			return fmt.Errorf("CLUSTERDOWN the primary of slot %d: %w", slot, wire.Explain(p.err))
-		}
+	if !c.isDegraded() {
+		return nil
+	}
+	slot := wire.Slot(key)
+	if p := c.ownerOf(slot); p != nil && p.err != nil {
+		return fmt.Errorf("CLUSTERDOWN the primary of slot %d: %w", slot, wire.Explain(p.err))
 	}
 	return nil
 }
