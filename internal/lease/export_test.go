@@ -17,7 +17,7 @@ func (t *Table) Renewals() *pacer.Renewals[*Lease] { return t.renewals }
 func (t *Table) Shared() map[entry][]*Lease {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return maps.Clone(t.shared)
+	return maps.Clone(t.copies)
 }
 
 func (l *Lease) AutoRenew() { l.autoRenew() }

@@ -82,7 +82,7 @@ func (t *Table) judgeLostTime(loss *timeLoss, complete bool) {
 func (t *Table) watchClock(then clock.Instant, wallThen time.Time) {
 	t.watcher = time.AfterFunc(watchPeriod, func() {
 		t.mu.Lock()
-		if len(t.leases) == 0 && len(t.shared) == 0 {
+		if len(t.leases) == 0 && len(t.copies) == 0 {
 			t.watcher = nil
 			t.watchNodes(false)
 			t.mu.Unlock()

@@ -28,7 +28,7 @@ func (l *Lease) Release(now clock.Instant) error {
 	l.mu.Unlock()
 
 	by := l.nodes.Deadline(now, l.nodes.TimeoutFor(l.ttl))
-	if l.table.sharing.Load() {
+	if l.table.hasCopies.Load() {
 		l.endOthers(l.Token(), "another handle of its token was released")
 	}
 	if d.cmd == keepCmd {

@@ -107,7 +107,7 @@ func (t *Table) handlesOf(token string, keys []any) (handles []*Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, key := range keys {
-		handles = append(handles, t.shared[entry{key.(string), token}]...)
+		handles = append(handles, t.copies[entry{key.(string), token}]...)
 	}
 	if l := t.leases[token]; l != nil {
 		handles = append(handles, l)

@@ -64,12 +64,12 @@ type Table struct {
 
 	acquisitions, deletions sync.Pool // rounds would be half of what a lease allocates
 
-	kept    atomic.Int32 // leases in the table that are released, but within MinHold
-	sharing atomic.Bool  // shared has been used, so a release must look for other handles
+	kept      atomic.Int32 // leases in the table that are released, but within MinHold
+	hasCopies atomic.Bool  // copies has been used, so a release must look for other handles
 
 	mu      sync.Mutex
 	leases  map[string]*Lease  // by token
-	shared  map[entry][]*Lease // instead, for those that keep a token which others may have too
+	copies  map[entry][]*Lease // instead, for those that keep a token which others may have too
 	watcher *time.Timer        // nil while the table is empty
 	doubted clockDoubt         // the latest
 }
@@ -84,7 +84,7 @@ func NewTable(nodes *nodeset.Set, cfg Config) *Table {
 		renewals: pacer.NewRenewals(nodes.Now,
 			func(l *Lease) *int32 { return &l.renewal.position },
 			func(l *Lease) { go l.autoRenew() }),
-		leases: make(map[string]*Lease), shared: make(map[entry][]*Lease),
+		leases: make(map[string]*Lease), copies: make(map[entry][]*Lease),
 	}
 }
 
@@ -104,7 +104,7 @@ func (t *Table) Len() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := len(t.leases)
-	for _, handles := range t.shared {
+	for _, handles := range t.copies {
 		n += len(handles)
 	}
 	return max(0, n-int(t.kept.Load()))
@@ -142,7 +142,7 @@ func (t *Table) list() []*Lease {
 	for _, l := range t.leases {
 		leases = append(leases, l)
 	}
-	for _, handles := range t.shared {
+	for _, handles := range t.copies {
 		leases = append(leases, handles...)
 	}
 	return leases
@@ -157,8 +157,8 @@ func (t *Table) add(l *Lease) bool {
 	}
 	if l.keepsToken {
 		e := entry{l.storedKey(0), l.Token()}
-		t.shared[e] = append(t.shared[e], l)
-		t.sharing.Store(true)
+		t.copies[e] = append(t.copies[e], l)
+		t.hasCopies.Store(true)
 	} else {
 		t.leases[l.Token()] = l
 	}
@@ -177,9 +177,9 @@ func (t *Table) remove(l *Lease) {
 		return
 	}
 	e := entry{l.storedKey(0), l.Token()}
-	t.shared[e] = slices.DeleteFunc(t.shared[e], func(other *Lease) bool { return other == l })
-	if len(t.shared[e]) == 0 {
-		delete(t.shared, e)
+	t.copies[e] = slices.DeleteFunc(t.copies[e], func(other *Lease) bool { return other == l })
+	if len(t.copies[e]) == 0 {
+		delete(t.copies, e)
 	}
 }
 
@@ -211,6 +211,6 @@ func (t *Table) clear() []*Lease {
 	}
 	leases := t.list()
 	t.leases = nil
-	clear(t.shared)
+	clear(t.copies)
 	return leases
 }

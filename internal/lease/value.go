@@ -39,7 +39,7 @@ func (l *Lease) Adopt(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.keepToken(token)
-	l.table.sharing.Store(true)
+	l.table.hasCopies.Store(true)
 	l.longest = l.table.cfg.MaxTTL // the TTL of the holder is unknown
 	l.stage, l.until = held, l.start.Add(l.longest)
 	l.startTimer(l.start)
