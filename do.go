@@ -109,7 +109,7 @@ func outcome(lost, err error) error {
 //     fails with anything but ctx's error or cause, Lead returns that error;
 //   - fn returns before its context ends: fn's result as from Do, so ErrLost if the release finds a loss;
 //   - the Locker is closed: ErrClosed, with ErrLost if fn was running;
-//   - an argument is out of range. Wait is refused, because Lead waits until ctx ends.
+//   - an argument is out of range. Wait is refused, because Lead waits until ctx ends, and so is Shared.
 //
 // As with Do, an unconfirmed release is not an error of the call. If fn panics, the lock is released
 // and the panic continues. MinHold delays the next leader.
@@ -129,6 +129,9 @@ func (l *Locker) Lead(
 	}
 	if given.waitSet {
 		return errors.New("redlock: Wait: Lead waits until its ctx ends")
+	}
+	if given.shared {
+		return errors.New("redlock: Shared: Lead elects one leader; use Do for a reader")
 	}
 	if l.enter() { // so that Close waits for fn and the release
 		defer l.nodes.Leave()

@@ -44,7 +44,8 @@
 // or unreachable. A holder learns of its loss before anyone else can get the key. After the first
 // contact, a round waits for no node longer than the node timeout.
 //
-// With Permits(n), a key has up to n holders, and the promise applies to each permit.
+// With Permits(n), a key has up to n holders, and the promise applies to each permit. With Shared,
+// it has any number of readers or else one writer.
 //
 // When nodes restart without their keys, holders restore them, and the restart guard keeps other
 // clients out meanwhile (WithRestartGuard).

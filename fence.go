@@ -4,7 +4,7 @@ import "sync"
 
 // Fence returns the fence of this lock. It is larger than the fence of every grant given before
 // this acquire began. With several keys, that includes earlier grants of any of them. The fence
-// does not change, and is 0 without WithFencing.
+// does not change, and is 0 for a reader or without WithFencing.
 //
 // If nodes restart without their keys, they forget the fences too. Once a quorum has forgotten them,
 // the next fence is the time of day. Then it is larger only if the clients' clocks differ by less

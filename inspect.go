@@ -3,6 +3,8 @@ package redlock
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/check"
@@ -33,7 +35,21 @@ type State struct {
 	// read it.
 	Fence int64
 
+	// Shared means that readers hold the key (see Shared). Token is then a marker for all of them, Owner is
+	// "readers", and TTL is that of the last one to expire.
+	Shared bool
+
+	// Readers are those that a quorum has, sorted by token. The list lacks readers beyond the 10,000 that
+	// expire last, and is empty if the nodes' user may not read it.
+	Readers []Reader
+
 	Nodes []NodeState // one per configured node, in their order
+}
+
+// Reader is one holder of a shared lock. Its fields are like those of State.
+type Reader struct {
+	Token, Owner string
+	TTL          time.Duration
 }
 
 // NodeState is the answer of one node about a key. If the key is free there, Token, TTL and Err are
@@ -111,7 +127,25 @@ func (l *Locker) stateOf(key string, readings nodeset.Readings) *State {
 	for i, r := range readings.ByNode {
 		s.Nodes[i] = NodeState{Node: l.nodes.Node(i).Name, Token: r.Token, TTL: r.Left, Err: r.Err}
 	}
+	if holder.Token == wire.Readers {
+		s.Shared, s.Readers = true, l.readersOf(readings)
+	}
 	return s
+}
+
+// readersOf returns the readers that a quorum has, sorted by token.
+func (l *Locker) readersOf(readings nodeset.Readings) (readers []Reader) {
+	var tokens []string
+	for _, r := range readings.ByNode {
+		tokens = slices.AppendSeq(tokens, maps.Keys(r.Readers))
+	}
+	slices.Sort(tokens)
+	for _, token := range slices.Compact(tokens) {
+		if r := readings.As(token).OnQuorum(l.nodes.Quorum); r.Token == token {
+			readers = append(readers, Reader{Token: token, Owner: wire.OwnerOf(token), TTL: r.Left})
+		}
+	}
+	return readers
 }
 
 // shortfall returns the failure of an inspection that fewer than a quorum of nodes have answered, and otherwise

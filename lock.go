@@ -41,8 +41,8 @@ func (k *Lock) Keys() []string {
 	return k.lease.Keys()
 }
 
-// Token returns the exact value stored on the nodes: owner/random. It proves ownership to the
-// nodes. It does not increase, so it cannot serve as a fence.
+// Token returns the exact value stored on the nodes: owner/random, followed by .shared for a reader.
+// It proves ownership to the nodes. It does not increase, so it cannot serve as a fence.
 func (k *Lock) Token() string {
 	if k.isZero() {
 		return ""

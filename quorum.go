@@ -43,6 +43,8 @@ func classOf(f *lease.Failure) error {
 		return ErrNotAcquired
 	case !f.Denied:
 		return ErrNoQuorum
+	case f.IsWritersTurn():
+		return errWritersTurn
 	case f.Op == lease.OpAcquire:
 		return ErrHeld
 	}
@@ -86,10 +88,14 @@ func (l *Locker) settleTie(
 ) (k *Lock, _ *lease.Failure) {
 	timeout, trip := l.lingerFor(q.ttl), failure.RoundTime
 	end := l.nodes.Now().Add(timeout)
-	for n := 0; failure.Cause == nil && (failure.Denied || failure.IsTie()); n++ {
+	friend := wire.Free
+	if q.shared {
+		friend = wire.HolderOf(wire.Readers)
+	}
+	for n := 0; failure.Cause == nil && !failure.IsWritersTurn() && (failure.Denied || failure.IsTie()); n++ {
 		permits := wire.PermitNames(wire.KeyOf(failure.Key), q.permits)
 		patience := max(trip+trip/2, time.Millisecond) // a hung node must not use up the time for the tie
-		if l.nodes.AreHeld(ctx, permits, min(patience, end.Left(l.nodes.Now()))) {
+		if l.nodes.AreHeld(ctx, permits, friend, min(patience, end.Left(l.nodes.Now()))) {
 			failure.Denied = true
 			break
 		}

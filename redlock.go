@@ -148,7 +148,10 @@ func (l *Locker) attempt(ctx context.Context, q *request, a approach) (*Lock, *l
 
 // take takes the keys. A caller that waits, or has a choice of permits, must first find out whose turn it is.
 func (l *Locker) take(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
-	if q.permits == 1 && a.via.List == nil {
+	switch {
+	case q.shared:
+		return l.join(ctx, q, a)
+	case q.permits == 1 && a.via.List == nil:
 		return l.runRounds(ctx, q, a.via)
 	}
 	return l.search(ctx, q, a)

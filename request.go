@@ -34,6 +34,9 @@ func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOpti
 		return request{}, err
 	}
 	a, err := l.cfg.forAcquire(ttl, opts)
+	if err == nil && a.shared {
+		err = a.checkReader(len(keys))
+	}
 	if err == nil {
 		err = keyname.CheckPermits(keys, l.cfg.prefix, a.permits)
 	}
@@ -44,7 +47,7 @@ func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOpti
 func (q *request) terms() lease.Terms {
 	return lease.Terms{
 		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.minHold, MaxHold: q.maxHold, AutoRenew: q.autoRenew,
-		Repeats: q.value != nil,
+		Shared: q.shared, Repeats: q.value != nil,
 	}
 }
 
@@ -72,6 +75,7 @@ type acquireConfig struct {
 	resumes   bool // the call is Resume
 	keepToken bool
 	permits   int
+	shared    bool
 	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
 
 	// Only the redsync adapter sets these.

@@ -28,7 +28,8 @@ import (
 // Like TryAcquire, Resume waits for the nodes and not for a holder: normally for two round trips,
 // and one more each for a fence and for a key with more than ttl left. It takes the same arguments
 // and options, except Wait, OnWait and Owner. If the lock has several keys, call Resume for each.
-// A permit needs the option Permits again, and one more round trip to find its number.
+// A permit needs the option Permits again, and one more round trip to find its number. The token of a
+// reader (see Shared) needs KeepToken.
 // A node that restarts during the call does not count, because it may have forgotten another holder.
 // A Locker that meets a node during the call cannot tell this from a start up to two seconds before.
 //
@@ -65,6 +66,9 @@ func (l *Locker) Resume(
 	case wire.IsReleased(token) && !q.keepToken:
 		return nil, fmt.Errorf("redlock: resume %s: %w: it was released, and only MinHold keeps its key",
 			keyname.Quote(key), ErrLost)
+	}
+	if err := q.checkResumable(token); err != nil {
+		return nil, err
 	}
 	if !l.enter() {
 		return nil, l.requestError(&q, q.notResumed(ErrClosed))

@@ -9,14 +9,15 @@
 -- The rest serves options (several keys, fences, permits) and wakes waiting clients.
 --
 --   acquire   replaces SET NX for those options, and for a client that waits
+--   share     does everything for the readers of a shared lock
 --   inspect   tells who holds a key, and survey does so for many
 --
 -- Each section starts at "-- script: name". wire.SplitScripts cuts the file there, and joins the
--- sections of each script with the helpers that it uses, "fences" and "turns". A script has its plain
+-- sections of each script with the helpers that it uses, which are at the end. A script has its plain
 -- case first, and returns early from that.
 --
 -- KEYS are the keys of one lock, followed by the keys of their fence numbers if the lock has a
--- fence. ARGV[1] is the token. release, inspect and survey differ, as their sections say.
+-- fence. ARGV[1] is the token. release, share, inspect and survey differ, as their sections say.
 
 -- script: renew
 -- ARGV[2] = ttl in ms
@@ -224,13 +225,6 @@ local function take(first, last)
 	end
 	return fence
 end
--- reply ends a result with the caller's time of arrival, the PTTL of the list, and 1 if the caller was
--- added to it. The PTTL is -1 if the caller has made the list, and -2 if the caller is not in it.
-local function reply(result, since, left, added)
-	local n = #result
-	result[n + 1], result[n + 2], result[n + 3] = since or '', left or -2, added or 0
-	return result
-end
 if not list then
 	local taken, left = findTaken(1, count)
 	if taken then
@@ -244,19 +238,8 @@ end
 -- At a gate, KEYS are a choice of permits, of which a plain lock has one. The caller takes the first
 -- that is free, unless that is another waiter's turn. Otherwise it enters the list, and is refused with
 -- the permit that may be free soonest.
-local entry = ARGV[6] -- '' if the caller does not wait
-local since = ARGV[7] -- when it first entered the list, in µs; '' for now
-local polls = ARGV[8] == 'polls' -- it cannot hear wake-ups
-local claim = ARGV[9] -- to the first permit: 'now' ignores turns; 'yielded' has waited out a promise
 local width = tonumber(ARGV[10]) -- keys in each permit
 local listed = tonumber(ARGV[11]) -- how many of them stand before the key of the list
-local callersTime = ARGV[12] -- in µs, for a node that does not tell its own
-local others = 13 -- from here on: since and entry of the process's other waiters, if they must enter again
-local votes = ttl ~= '0'
-if entry ~= '' and since == '' then
-	local now = effects and try('TIME') or {}
-	since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or callersTime
-end
 -- promisedFor returns for how many ms a free key is another waiter's, or nil if the caller may have it.
 -- A key that has expired is promised to nobody yet, so this wakes a waiter that came before the caller.
 local function promisedFor(key, claim)
@@ -299,17 +282,6 @@ local function handOut(from)
 		end
 	end
 end
-local function enter(result)
-	local added = entry ~= '' and try('ZADD', list, polls and since .. '.5' or since, entry)
-	if type(added) ~= 'number' then
-		return reply(result, since)
-	end
-	return reply(result, since, limitLife(list), added)
-end
-if ARGV[others] then
-	try('ZADD', list, unpack(ARGV, others))
-	limitLife(list)
-end
 local first, refusal = choose()
 -- A woken waiter that meets a short hold keeps its promise beyond it. Otherwise one that has yielded might find
 -- the key free first.
@@ -336,15 +308,154 @@ try('ZREM', list, entry)
 handOut(first + width)
 return reply({1, fence, first - 1}, since)
 
+-- script: share
+-- KEYS are a key and the set of its readers, which sorts their tokens by expiry, in ms by the node's
+-- clock. While the set has a reader, the key holds a marker, so other clients see an ordinary lock.
+--
+-- ARGV[3] is 'acquire', 'release' or a mode of renew other than 'hold'. The reply is that of the script
+-- with this name, for one key. At a gate, the arguments from ARGV[5] on are those of acquire.
+local marker = 'readers/redlock-shared-holders'
+local key, readers = KEYS[1], KEYS[2]
+local token, ttl, action, list = ARGV[1], ARGV[2], ARGV[3], ARGV[5]
+local try = redis.pcall
+local effects = not redis.replicate_commands or redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
+local time = redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local function whole(number)
+	return string.format('%.0f', number)
+end
+local holder = redis.call('GET', key)
+local open = not holder or holder == marker
+-- The set counts only under the marker. Without that, a writer may have had the key since they joined.
+if open then
+	redis.call('ZREMRANGEBYSCORE', readers, '-inf', holder and whole(now) or '+inf')
+end
+-- mark makes the marker and the set expire with the last reader.
+local function mark()
+	local last = redis.call('ZRANGE', readers, '-1', '-1', 'WITHSCORES')[2]
+	if not last then
+		return redis.call('DEL', key)
+	end
+	redis.call('PEXPIRE', readers, whole(last - now))
+	redis.call('SET', key, marker, 'PX', whole(last - now))
+end
+local function store(expiry)
+	redis.call('ZADD', readers, whole(expiry), token)
+	mark()
+end
+local function renew()
+	if not open then
+		return {0}
+	end
+	local expiry = tonumber(redis.call('ZSCORE', readers, token) or '')
+	if not expiry and action ~= 'heal' then
+		return {3}
+	end
+	store(math.max(now + ttl, action ~= 'reset' and expiry or 0))
+	return expiry and {1, expiry - now, 0} or {2}
+end
+local function release()
+	if not open then
+		return 0
+	end
+	local found = redis.call('ZREM', readers, token) == 1
+	mark()
+	return found and 1 or 2
+end
+local function refusal()
+	return {0, 1, redis.call('PTTL', key), string.sub(holder, 1, 1024)}
+end
+if action ~= 'acquire' and action ~= 'release' then
+	return renew()
+elseif not list and action == 'release' then
+	return release()
+elseif not list and not open then
+	return reply(refusal())
+elseif not list then
+	store(now + ttl)
+	return reply({1, 0, 0})
+end
+
+-- script: share in turn
+-- At a gate, a reader may join unless a writer has come before it. That writer is then woken and promised
+-- the key as if that were free. It enters the list again if it is alive, and the promise keeps readers
+-- out meanwhile. So a dead writer costs them one promise, and not the life of the list.
+local probeLife = 1000 -- of such a promise, in ms; a writer that stalls for longer is overtaken
+local promise = promiseOf(list, key)
+local heir = try('GET', promise)
+heir = type(heir) == 'string' and heir
+local onItsWay = heir and type(try('ZSCORE', list, heir)) ~= 'string'
+local function isReader(entry)
+	return string.find(entry, '^%S+ 1 ') ~= nil
+end
+if action == 'release' then -- the first waiter is woken even if readers remain, to learn when they expire
+	local result = release()
+	return not onItsWay and wake(list, key, math.huge) and result + 4 or result
+end
+-- admitReaders wakes the readers at the head of the list if they can have the key. It returns the entry and
+-- the time of arrival of the writer that is at the head then, or nothing.
+local function admitReaders()
+	while true do
+		local first = try('ZRANGE', list, '0', '0', 'WITHSCORES')
+		if not first[1] or not isReader(first[1]) then
+			return first[1], tonumber(first[2] or 0)
+		elseif not (open and votes) or try('ZREM', list, first[1]) ~= 1 then
+			return nil
+		elseif first[1] ~= entry then
+			publish(first[1], key, '')
+		end
+	end
+end
+-- isWritersTurn reports whether a writer that has come before the caller is still waiting.
+local function isWritersTurn()
+	local promised = heir and not isReader(heir)
+	if promised and onItsWay then
+		return true
+	end
+	local passed -- a writer that could not be woken
+	while true do
+		local writer, arrival = admitReaders()
+		if not writer or writer == passed or arrival >= (tonumber(since) or math.huge) then
+			return false
+		elseif promised then
+			return true
+		elseif wake(list, key, arrival + 0.5) then
+			try('PEXPIRE', promise, holder == marker and probeLife or promiseLife)
+			try('PEXPIRE', list, listLife) -- readers would slip in between its expiry and the writer's return
+			return true
+		end
+		passed = writer
+	end
+end
+-- A caller without an entry asks the other nodes too, so it must learn of the turn even if a writer's token is
+-- here. That may be an attempt which the readers on those nodes are about to refuse.
+if (open or entry == '') and isWritersTurn() and claim ~= 'now' then
+	return enter({0, 1, promiseLife, 'redlock/promised-to-the-writer'})
+elseif not open then
+	return enter(refusal())
+elseif not votes then
+	return enter({1, 0, 0})
+end
+store(now + ttl)
+if entry ~= '' then
+	try('ZREM', list, entry)
+end
+if heir and isReader(heir) then -- all readers whose turn it is have been woken
+	try('DEL', promise)
+end
+return reply({1, 0, 0}, since)
+
 -- script: inspect
--- KEYS has one key. ARGV[1] is the key of its fence number. Changes nothing.
+-- KEYS has one key. ARGV[1] is the key of its fence number, and ARGV[2] the set of its readers. ARGV[3]
+-- is the token of the only reader to list, or '' for all. Changes nothing.
 --
 -- Returns:
 -- {0}: the key is missing
 -- {1, value, PTTL, fence}: the fence is '' if there is none
 -- {2, type, PTTL}: the key holds no string, or one that is too long for a token
+-- {3, PTTL, {token, PTTL, …}}: readers hold the key; an error in listing them takes the place of the list
 --
--- The fence is not in KEYS. Commands that need more rights than a lock may fail, and the script
+-- The side keys are not in KEYS. Commands that need more rights than a lock may fail, and the script
 -- goes on.
 local value = redis.pcall('GET', KEYS[1])
 if not value then
@@ -358,6 +469,29 @@ if type(value) == 'table' then
 end
 if #value > 65536 then
 	return {2, 'string of ' .. #value .. ' bytes', redis.call('PTTL', KEYS[1])}
+end
+local function listReaders()
+	local time, found = redis.pcall('TIME'), nil
+	if ARGV[3] == '' then
+		found = redis.pcall('ZRANGE', ARGV[2], '-10000', '-1', 'WITHSCORES')
+	else
+		local expiry = redis.pcall('ZSCORE', ARGV[2], ARGV[3])
+		found = type(expiry) == 'string' and {ARGV[3], expiry} or expiry or {}
+	end
+	if time.err or found.err then
+		return time.err or found.err
+	end
+	local readers, now = {}, time[1] * 1000 + math.floor(time[2] / 1000)
+	for i = 1, #found, 2 do
+		local left, n = found[i + 1] - now, #readers
+		if left > 0 then
+			readers[n + 1], readers[n + 2] = found[i], left
+		end
+	end
+	return readers
+end
+if value == 'readers/redlock-shared-holders' then
+	return {3, redis.call('PTTL', KEYS[1]), listReaders()}
 end
 local fence = redis.pcall('GET', ARGV[1])
 if type(fence) ~= 'string' then
@@ -433,12 +567,12 @@ local function dateFences(from, to, life, ttl)
 end
 
 -- script: turns
--- Helpers of release and acquire.
+-- Helpers of release, acquire and share.
 --
 -- A waiting list is a sorted set of entries, by the time of their arrival in µs. Half a µs more marks a
 -- waiter that polls because it cannot hear wake-ups. An entry is the channel of the waiter's process,
--- or "channel n id+" if the waiter takes any of n > 1 permits. A free key is promised to the first
--- waiter for a moment, so that a nearer one cannot overtake it.
+-- or "channel n id+" if the waiter takes any of n > 1 permits, or "channel 1 id+" for a reader. A free key
+-- is promised to the first waiter for a moment, so that a nearer one cannot overtake it.
 --
 -- Lists and promises are not in KEYS, and errors about them are ignored, because locks must work without
 -- the right to them.
@@ -517,4 +651,40 @@ local function wake(list, key, before, taken)
 		limitLife(list)
 	end
 	return first ~= nil
+end
+
+-- script: listing
+-- Helpers of acquire and share at a gate: the caller's place in the waiting list.
+local entry = ARGV[6] or '' -- '' if the caller does not wait
+local since = ARGV[7] -- when it first entered the list, in µs; '' for now
+local polls = ARGV[8] == 'polls' -- it cannot hear wake-ups
+local claim = ARGV[9] -- to the first permit: 'now' ignores turns; 'yielded' has waited out a promise
+local callersTime = ARGV[12] -- in µs, for a node that does not tell its own
+local others = 13 -- from here on: since and entry of the process's other waiters, if they must enter again
+local votes = ttl ~= '0'
+if entry ~= '' and since == '' then
+	local now = effects and try('TIME') or {}
+	since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or callersTime
+end
+local function enter(result)
+	local added = entry ~= '' and try('ZADD', list, polls and since .. '.5' or since, entry)
+	if type(added) ~= 'number' then
+		return reply(result, since)
+	end
+	return reply(result, since, limitLife(list), added)
+end
+if ARGV[others] then
+	try('ZADD', list, unpack(ARGV, others))
+	limitLife(list)
+end
+
+-- script: reply
+-- Helper of acquire and share.
+--
+-- reply ends a result with the caller's time of arrival, the PTTL of the list, and 1 if the caller was
+-- added to it. The PTTL is -1 if the caller has made the list, and -2 if the caller is not in it.
+local function reply(result, since, left, added)
+	local n = #result
+	result[n + 1], result[n + 2], result[n + 3] = since or '', left or -2, added or 0
+	return result
 end

@@ -212,7 +212,7 @@ func (l *Locker) Stats() Stats {
 }
 
 // HeldKeys returns the Key of each lock that this Locker holds now, sorted. A key appears once for each
-// of its permits that is held. It does no I/O, but its time grows with the number of locks.
+// of its permits or readers. It does no I/O, but its time grows with the number of locks.
 func (l *Locker) HeldKeys() []string {
 	if l.isZero() {
 		return nil

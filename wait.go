@@ -71,6 +71,9 @@ func (l *Locker) AcquireAll(
 		caller: waiting.NewCaller(l.leases.StoredKeys(keys), q.permits),
 		pace:   waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
 	}
+	if q.shared {
+		w.caller = waiting.NewReader(w.caller.Keys[0])
+	}
 	k, failure := w.acquire()
 	if failure != nil {
 		err = l.requestError(&q, failure)
@@ -104,10 +107,12 @@ type waiter struct {
 func (w *waiter) acquire() (*Lock, *lease.Failure) {
 	k, failure := w.makeAttempts()
 	w.listenAt(lease.NoGate)
-	if failure == nil {
-		return k, nil // the lock keeps the places
+	if failure != nil || w.request.shared { // any other lock keeps the places
+		w.locker.lines.Quit(&w.caller)
 	}
-	w.locker.lines.Quit(&w.caller)
+	if failure == nil {
+		return k, nil
+	}
 	// A tie may take three node timeouts, and the call may exceed its limit by five.
 	inTime := !w.pace.IsOver(w.now().Add(-2 * w.locker.nodes.TimeoutFor(w.request.ttl)))
 	if failure.IsTie() && w.ended() == nil && inTime {

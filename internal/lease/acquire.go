@@ -20,7 +20,7 @@ const NoGate = waiting.NoGate
 // nodes are asked only if the gate does not refuse, so only the waiter whose turn it is takes the key.
 type Route struct {
 	Gate    int              // or NoGate
-	AtOnce  bool             // it is the caller's turn: ask the others without waiting for the gate
+	AtOnce  bool             // ask the others without waiting for the gate, as on the caller's turn
 	Places  []*waiting.Place // in this process's lines; a lease that begins keeps them until it ends
 	Permits []int            // those that the gate chooses from, as given to Init; nil for a plain lock
 
@@ -30,9 +30,11 @@ type Route struct {
 }
 
 // claim returns the right of the caller to the first permit. A plain call that does not wait ignores turns at a
-// gate, as it does on its way to all nodes.
-func (via *Route) claim() wire.Claim {
+// gate, as it does on its way to all nodes. A reader does so only if it was woken.
+func (via *Route) claim(reader bool) wire.Claim {
 	switch {
+	case reader && (via.List == nil || !via.AtOnce):
+		return wire.InTurn
 	case via.AtOnce && len(via.Permits) <= 1, via.List == nil && via.Permits == nil:
 		return wire.Now
 	case via.Yielded:
@@ -44,7 +46,7 @@ func (via *Route) claim() wire.Claim {
 // Set sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys or a
 // fence; a gate always gets the script. It returns as soon as a quorum has granted, and fails when a quorum is out
 // of reach, at the deadline, or with ctx. If the gate is asked first, the other nodes get a timeout of their own,
-// and by moves to its end.
+// and by moves to its end. A reader always goes through a gate, and fails if that finds it a writer's turn.
 //
 // Begin must follow a success, and Undo any failure.
 func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grants, *Failure) {
@@ -67,7 +69,11 @@ func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grant
 	}
 	l.mu.Lock()
 	a.round.Close(*by)
+	mayBeVetoed := a.gate != nil && a.gate.late != nil && a.round.Won() && a.round.Vote(via.Gate) == round.Pending
 	l.mu.Unlock()
+	if mayBeVetoed {
+		a.awaitGate(ctx, *by)
+	}
 
 	if a.gate != nil && via.List != nil && a.gate.result.Outcome != wire.Unknown {
 		granted := waiting.NoPermit
@@ -75,6 +81,9 @@ func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grant
 			granted = l.Permit()
 		}
 		via.List.Entered(a.gate.result.Place, granted)
+	}
+	if l.reader && a.gate.result.Holder == wire.WritersTurn {
+		return Grants{}, a.veto()
 	}
 	if !a.round.Won() {
 		return Grants{}, a.failure()
@@ -121,6 +130,8 @@ type gateRequest struct {
 	listing  wire.Listing // the place in the waiting list, if the caller waits
 	withheld error        // the gate has no vote, and only keeps the list; set when the call is sent
 	result   wire.Result  // guarded by lease.mu until the round is closed
+
+	late chan wire.Result // 1 place: takes an answer after the verdict; nil unless the gate has a veto
 }
 
 // newAcquisition makes the first round of a lease. It needs no mutex, since no other goroutine knows the lease.
@@ -133,7 +144,7 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	a.begin(l, a, setCmd, l.start, l.ttl)
 
 	proposal := "" // the same for all nodes: the fence is final when a quorum stores one number
-	if l.table.cfg.Fencing {
+	if l.fenced {
 		proposal = strconv.FormatInt(l.proposeFence(), 10)
 	}
 	if len(via.Permits) <= 1 {
@@ -141,13 +152,16 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	}
 	if via.Gate != NoGate {
 		a.gate = &gateRequest{node: via.Gate, proposal: proposal, listing: l.listing(&via)}
+		if l.reader && via.AtOnce && a.gate.listing.Claim == wire.InTurn {
+			a.gate.late = make(chan wire.Result, 1)
+		}
 	}
 	return a
 }
 
 // listing returns what to ask the gate.
 func (l *Lease) listing(via *Route) wire.Listing {
-	at := wire.Listing{Polls: via.Polls, Claim: via.claim(), Width: len(l.keys) / max(1, len(via.Permits))}
+	at := wire.Listing{Polls: via.Polls, Claim: via.claim(l.reader), Width: len(l.keys) / max(1, len(via.Permits))}
 	if via.List != nil {
 		at.Caller, at.Others = via.List.Enter(via.Gate)
 		at.Time = max(1, l.table.cfg.WallClock().UnixMicro())
@@ -165,13 +179,16 @@ func (l *Lease) listing(via *Route) wire.Listing {
 
 // chooseCommand makes the round use the script, unless SET NX is enough for its keys.
 func (a *acquisition) chooseCommand(proposal string) {
-	if len(a.lease.keys) > 1 || proposal != "" {
+	if len(a.lease.keys) > 1 || proposal != "" || a.lease.reader {
 		a.cmd = acquireCmd
 		a.args = a.lease.acquireArgs(a.ttl, proposal, wire.Listing{})
 	}
 }
 
 func (l *Lease) acquireArgs(ttl time.Duration, proposal string, listing wire.Listing) []any {
+	if l.reader {
+		return l.share().AcquireArgs(ttl, listing)
+	}
 	cfg := &l.table.cfg
 	return wire.AcquireArgs(cfg.Scripts.Acquire, l.keys, l.token, ttl, proposal, cfg.FenceLife, listing)
 }
@@ -259,7 +276,7 @@ func (a *acquisition) isGate(i int) bool { return a.gate != nil && a.gate.node =
 func (a *acquisition) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	i, l := int(c.Index), a.lease
 	switch why := a.withheld(i); {
-	case why != nil && a.isGate(i) && a.gate.listing.Caller.Entry != "": // it keeps the waiting list all the same
+	case why != nil && a.isGate(i) && (a.gate.listing.Caller.Entry != "" || l.reader): // it still keeps the waiting list
 		a.gate.withheld = why
 		cmd.Args = l.acquireArgs(0, "", a.gate.listing)
 	case why != nil:
@@ -299,6 +316,9 @@ func (a *acquisition) Answer(c *node.Call, from node.Answer) {
 		}
 	} else {
 		a.healLate(i, reply.err)
+		if a.isGate(i) && a.gate.late != nil {
+			a.gate.late <- reply.Result
+		}
 	}
 	a.recycle()
 }

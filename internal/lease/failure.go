@@ -61,6 +61,9 @@ func (f *Failure) IsTie() bool { return f.Cause == nil && f.Tally.Tied() }
 // RefusedAtGate reports whether the gate has found the key taken.
 func (f *Failure) RefusedAtGate() bool { return f.Gate != nil && f.Gate.Outcome == wire.OtherToken }
 
+// IsWritersTurn reports whether the gate has refused a reader because a writer has waited for longer.
+func (f *Failure) IsWritersTurn() bool { return f.Gate != nil && f.Gate.Holder == wire.WritersTurn }
+
 // Has reports whether a node gave this reason.
 func (f *Failure) Has(reason error) bool { return slices.Contains(f.Reasons, reason) }
 

@@ -35,7 +35,7 @@ func (l *Lease) proposeFence() int64 { return max(1, l.table.cfg.WallClock().Uni
 // round must raise the numbers.
 func (l *Lease) chooseFence(ctx context.Context, grants fenceTally) (final bool) {
 	switch {
-	case !l.table.cfg.Fencing:
+	case !l.fenced:
 		return true
 	case grants.largest == 0 || l.former != nil: // Swap has only read the numbers
 		l.fence = max(grants.largest+1, l.proposeFence())

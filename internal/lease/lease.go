@@ -21,6 +21,7 @@ type Terms struct {
 	MinHold   time.Duration // 0 for none
 	MaxHold   time.Duration // 0 for none
 	AutoRenew bool
+	Shared    bool // the lease is that of a reader
 	Repeats   bool // the token is a value of the caller, which a later lease may have too
 }
 
@@ -42,6 +43,8 @@ type Lease struct {
 	values     context.Context // of the caller, for the Observer; it never ends
 	keepsToken bool            // other handles may have this token too
 	repeats    bool            // … and so may later leases: see value.go
+	reader     bool            // see reader.go
+	fenced     bool            // the table has fences, and this is not a reader
 
 	stage    stage // guarded by mu, like all that follows
 	mu       sync.Mutex
@@ -81,7 +84,12 @@ type lifetime struct {
 // permit 0. The Observer gets the values of ctx.
 func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, start clock.Instant) {
 	l.table, l.nodes = t, t.nodes
-	l.token = wire.NewToken(terms.Owner)
+	l.reader, l.fenced = terms.Shared, t.cfg.Fencing && !terms.Shared
+	if l.reader {
+		l.token = wire.NewReaderToken(terms.Owner)
+	} else {
+		l.token = wire.NewToken(terms.Owner)
+	}
 	l.start = start
 	l.ttl, l.longest = terms.TTL, terms.TTL
 	l.minHold, l.maxHold = terms.MinHold, terms.MaxHold
@@ -212,8 +220,11 @@ func (l *Lease) countHolders() (n int) {
 // renewArgs returns a call of the renew script for the keys and their fence. If former is not nil, token
 // takes its place. The caller holds l.mu.
 func (l *Lease) renewArgs(token, former any, ttl time.Duration, mode wire.Mode) []any {
+	if l.reader {
+		return l.share().RenewArgs(ttl, mode)
+	}
 	cfg, fence := &l.table.cfg, ""
-	if cfg.Fencing && l.stage != dropped { // a failed Resume raises no fence
+	if l.fenced && l.stage != dropped { // a failed Resume raises no fence
 		fence = strconv.FormatInt(l.fence, 10) // 0 only reads the numbers
 	}
 	args := wire.RenewArgs(cfg.Scripts.Renew, l.keys, token, ttl, mode, fence, cfg.FenceLife)

@@ -170,6 +170,9 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late,
 			Listed: list.wakes, Channel: list.leaves,
 		}
+		if l.reader {
+			d.Args = l.share().ReleaseArgs(list.wakes)
+		}
 		if owed == releaseNow {
 			l.nodes.Node(i).Owe(d)
 		} else {

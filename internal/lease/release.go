@@ -159,6 +159,9 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	if d.args != nil {
 		return wire.Command{Args: d.args}, true
 	}
+	if d.lease.reader {
+		return wire.Command{Args: d.lease.share().ReleaseArgs(int(c.Index) == d.gate)}, true
+	}
 	cmd.Release = wire.Release{
 		Key: d.lease.keys[0], Token: d.lease.token,
 		Listed: int(c.Index) == d.gate, Channel: d.leaves, Always: d.endsTurn,

@@ -77,7 +77,8 @@ func restoreOnce(n *nodeset.Node, run int32, leases []*Lease) (unrestored []*Lea
 		group.Add(len(batch))
 		tries := make([]healing, len(batch))
 		for i, l := range batch {
-			tries[i] = healing{lease: l, node: n.Index, plain: len(l.keys) == 1 && l.fence == 0, group: &group}
+			plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // SET NX would make a writer of a reader
+			tries[i] = healing{lease: l, node: n.Index, plain: plain, group: &group}
 			tries[i].submit()
 		}
 		group.Wait()

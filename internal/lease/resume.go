@@ -49,6 +49,7 @@ func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 func (l *Lease) keepToken(token string) {
 	l.token = token
 	l.keepsToken = true
+	l.repeats = l.repeats || token == wire.Readers // the next readers will have the same marker
 	for i := range l.on {
 		l.on[i].token = maybe
 	}

@@ -79,11 +79,11 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 	if ended {
 		return true
 	}
-	readings, err := l.nodes.Inspect(l.nodes.Context(), []string{key}, l.nodes.Timeout(), nil)
+	readings, err := l.nodes.InspectAs(l.nodes.Context(), key, l.Token())
 	if err != nil { // closed
 		return true
 	}
-	until := start.Add(l.keptFor(readings[0].ByNode, start, believed.Left(start), lost))
+	until := start.Add(l.keptFor(readings.ByNode, start, believed.Left(start), lost))
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,7 +96,7 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 			l.lose("a quorum no longer holds its token")
 		}
 	}
-	return readings[0].Answered() >= l.nodes.Quorum
+	return readings.Answered() >= l.nodes.Quorum
 }
 
 // keptFor returns for how much of the believed validity a quorum keeps the token, counted from start. A node

@@ -55,3 +55,23 @@ func (s *Set) Sleep(ctx context.Context, d time.Duration) error {
 	}
 	return s.Err(ctx)
 }
+
+// Receive returns the next value from c, or the zero value at the deadline. The error is that of ctx, or ErrClosed.
+func Receive[T any](ctx context.Context, s *Set, by Deadline, c <-chan T) (value T, err error) {
+	limit := s.Pulse.Timer(max(time.Microsecond, s.Left(by)))
+	defer limit.Stop()
+	for {
+		select {
+		case value = <-c:
+			return value, nil
+		case <-limit.C:
+			if limit.Over() {
+				return value, nil
+			}
+		case <-ctx.Done():
+			return value, ctx.Err()
+		case <-s.ctx.Done():
+			return value, ErrClosed
+		}
+	}
+}

@@ -49,6 +49,15 @@ func (r Readings) holders() (most []wire.Reading) {
 	return most
 }
 
+// As returns the readings as one reader sees them.
+func (r Readings) As(reader string) Readings {
+	own := make([]wire.Reading, len(r.ByNode))
+	for i, reading := range r.ByNode {
+		own[i] = reading.As(reader)
+	}
+	return Readings{ByNode: own}
+}
+
 // Answered counts the nodes that have told what the key holds.
 func (r Readings) Answered() (n int) {
 	for _, reading := range r.ByNode {
@@ -65,11 +74,32 @@ func (r Readings) Answered() (n int) {
 func (s *Set) Inspect(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(all []Readings, latest int) bool,
 ) ([]Readings, error) {
-	all := make([]Readings, len(keys))
 	commands := make([][]any, len(keys))
 	for k, key := range keys {
+		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, "")
+	}
+	return s.inspect(ctx, commands, timeout, enough)
+}
+
+// InspectAs is Inspect for one key, as the holder of token sees it: a reader finds its own token where other
+// clients find the marker of all readers.
+func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
+	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.Timeout(), nil)
+	if err != nil {
+		return Readings{}, err
+	}
+	if wire.IsReader(token) {
+		return all[0].As(token), nil
+	}
+	return all[0], nil
+}
+
+func (s *Set) inspect(
+	ctx context.Context, commands [][]any, timeout time.Duration, enough func(all []Readings, latest int) bool,
+) ([]Readings, error) {
+	all := make([]Readings, len(commands))
+	for k := range all {
 		all[k].ByNode = slices.Repeat([]wire.Reading{{Err: TimeoutError(timeout)}}, len(s.nodes))
-		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key)
 	}
 	q := questions[wire.Reading]{
 		commands: commands, timeout: timeout, endsWithShutdown: enough != nil, read: wire.ReadInspection,

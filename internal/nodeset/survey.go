@@ -63,12 +63,13 @@ func (s *Set) Survey(
 	return v, nil
 }
 
-// AreHeld reports whether each key is seen to have one token on a quorum within the timeout.
-func (s *Set) AreHeld(ctx context.Context, keys []string, timeout time.Duration) (held bool) {
+// AreHeld reports whether each key is seen to have one token on a quorum within the timeout. The holder except
+// counts as none.
+func (s *Set) AreHeld(ctx context.Context, keys []string, except wire.Holder, timeout time.Duration) (held bool) {
 	_, _ = s.Survey(ctx, keys, timeout, func(v *Survey) bool {
 		fewest := len(s.nodes) // of the nodes that agree on a key's token
 		for k := range keys {
-			fewest = min(fewest, v.agreeing(k))
+			fewest = min(fewest, v.agreeing(k, except))
 		}
 		held = fewest >= s.Quorum
 		return held || fewest+v.pending() < s.Quorum
@@ -77,9 +78,9 @@ func (s *Set) AreHeld(ctx context.Context, keys []string, timeout time.Duration)
 }
 
 // agreeing returns how many nodes have the most common token of key k.
-func (v *Survey) agreeing(k int) (most int) {
+func (v *Survey) agreeing(k int, except wire.Holder) (most int) {
 	for _, holders := range v.Holders {
-		if holders != nil && holders[k] != wire.Free {
+		if holders != nil && holders[k] != wire.Free && holders[k] != except {
 			most = max(most, v.Count(k, holders[k]))
 		}
 	}

@@ -20,5 +20,5 @@
 //
 // lines.go has the local queues, and lists.go their places in the waiting lists at the gates. notice.go
 // takes wake-ups, and pace.go times the attempts between them. With permits, one caller polls for its line
-// (poller.go). verify.go frees a line whose own lock has lost its key.
+// (poller.go), and so it is with readers (readers.go). verify.go frees a line whose own lock has lost its key.
 package waiting

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // NoGate means that there is no gate. It is used in place of a node's number.
@@ -33,7 +32,7 @@ type Lines struct {
 
 	mu      sync.Mutex
 	byKey   map[lineID]*line
-	byEntry map[string]*Place // of the lines with several permits
+	byEntry map[string]*Place // of the lines with several places
 	serial  uint64            // numbers arrivals and entries
 }
 
@@ -45,6 +44,7 @@ func New(cfg Config) *Lines {
 type lineID struct {
 	Key     string
 	permits int
+	reads   bool // see readers.go
 }
 
 // line has the callers of one key with one number of permits. It has a place at its head for each
@@ -103,9 +103,12 @@ type Caller struct {
 	Turn   chan struct{} // 1 place: it has been given all places
 
 	permits int
+	reads   bool
 	arrival uint64
 	queued  *line
 }
+
+func (c *Caller) lineID(key string) lineID { return lineID{key, c.permits, c.reads} }
 
 // NewCaller returns a caller that has no place yet. The keys must be sorted.
 func NewCaller(keys []string, permits int) Caller {
@@ -209,7 +212,7 @@ func (s *Lines) Abandon(places []*Place) {
 // blocks returns the caller's first line in which others have all places. mu is held.
 func (s *Lines) blocks(c *Caller) *line {
 	for _, key := range c.Keys {
-		if ln := s.byKey[lineID{key, c.permits}]; ln != nil && !c.sitsIn(ln) && ln.used() == ln.permits {
+		if ln := s.byKey[c.lineID(key)]; ln != nil && !c.sitsIn(ln) && ln.used() == ln.size() {
 			return ln
 		}
 	}
@@ -232,12 +235,7 @@ func (ln *line) used() (n int) {
 func (s *Lines) sit(c *Caller) {
 	places := make([]*Place, len(c.Keys))
 	for i, key := range c.Keys {
-		id := lineID{key, c.permits}
-		ln := s.byKey[id]
-		if ln == nil {
-			ln = &line{lineID: id, lines: s}
-			s.byKey[id] = ln
-		}
+		ln := s.lineOf(c.lineID(key))
 		if c.sitsIn(ln) {
 			places[i] = c.Places[0]
 			continue
@@ -251,6 +249,16 @@ func (s *Lines) sit(c *Caller) {
 	c.Places, c.queued = places, nil
 }
 
+// lineOf returns a line, and makes it if need be. mu is held.
+func (s *Lines) lineOf(id lineID) *line {
+	ln := s.byKey[id]
+	if ln == nil {
+		ln = &line{lineID: id, lines: s}
+		s.byKey[id] = ln
+	}
+	return ln
+}
+
 // vacancy returns a free place of a line that is not full.
 func (ln *line) vacancy() *Place {
 	if i := slices.IndexFunc(ln.places, func(p *Place) bool { return !p.taken }); i >= 0 {
@@ -258,9 +266,9 @@ func (ln *line) vacancy() *Place {
 	}
 	s := ln.lines
 	s.serial++
-	entry := wire.Entry(s.cfg.Channel, ln.permits, s.serial)
+	entry := ln.entry(s.cfg.Channel, s.serial)
 	p := &Place{line: ln, Entry: entry, Signal: make(chan struct{}, 1), gate: NoGate}
-	if ln.permits > 1 {
+	if ln.size() > 1 {
 		s.byEntry[entry] = p
 	}
 	ln.places = append(ln.places, p)

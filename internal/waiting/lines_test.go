@@ -108,7 +108,7 @@ func TestCallersHaveAllTheirPlacesOrWaitWithOneAtMost(t *testing.T) {
 func TestALineThatWasForgottenDoesNotTakeTheNextOneWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := linesWithBackoff(time.Second)
-		id := lineID{"orders", 1}
+		id := lineID{Key: "orders", permits: 1}
 		first := &line{lines: s, lineID: id, crowded: s.cfg.Now()}
 		next := &line{lines: s, lineID: id}
 		s.mu.Lock()

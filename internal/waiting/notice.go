@@ -36,7 +36,7 @@ func (s *Lines) Wake(gate int, message string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.byEntry[w.Entry]
-	if ln := s.byKey[lineID{key, 1}]; ln != nil && w.Entry == s.cfg.Channel {
+	if ln := s.byKey[lineID{Key: key, permits: 1}]; ln != nil && w.Entry == s.cfg.Channel {
 		p = ln.places[0]
 	}
 	switch now := s.cfg.Now(); {

@@ -89,7 +89,11 @@ const (
 func AcquireArgs(s Script, keys []any, token any, ttl time.Duration, proposal string, fenceLife time.Duration,
 	at Listing) []any {
 	args := scriptArgs(s, keys, proposal != "", 12+2*len(at.Others))
-	args = append(args, token, ttl.Milliseconds(), proposal, fenceLife.Milliseconds())
+	return at.appendTo(append(args, token, ttl.Milliseconds(), proposal, fenceLife.Milliseconds()))
+}
+
+// appendTo appends the arguments for a gate, unless the Listing is zero.
+func (at Listing) appendTo(args []any) []any {
 	if at.Name == "" {
 		return args
 	}
@@ -235,6 +239,14 @@ func beside(key, suffix string) string {
 		return key + suffix
 	}
 	return "{" + key + "}" + suffix
+}
+
+// besideOnly is beside for a name that x and {x} must not share: a key with a hash tag gets one more colon.
+func besideOnly(key, suffix string) string {
+	if tagged(key) {
+		key += ":"
+	}
+	return beside(key, suffix)
 }
 
 // appendBeside appends this name to b as an argument.

@@ -4,7 +4,8 @@
 //   - Codec: [AppendCommand] and [AppendReply] write. [Reader] reads the replies of a server, and
 //     [ParseCommand] the commands of a client.
 //   - Commands: [Set], [AcquireArgs], [RenewArgs], [ReleaseArgs] and others make the arguments.
-//     Many releases become one command; [ReplyToRelease] is the part of one.
+//     Many releases become one command; [ReplyToRelease] is the part of one. [Share] makes
+//     the commands of a reader.
 //   - Replies: [ReadSet], [ReadAcquire], [ReadRenewal] and [ReadRelease] return the effect of a
 //     command.
 //   - Clusters: [Slot] places a key, and [Colocate] keeps its side keys beside it.

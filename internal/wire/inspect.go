@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -13,13 +14,27 @@ type Reading struct {
 	Left     time.Duration // the remaining life; -1: no expiry
 	Fence    int64
 	Err      error // why there is no answer, or a fault in the value there
+
+	Readers map[string]time.Duration // the remaining life by token, if Token is Readers
 }
 
-// InspectArgs asks who holds a key. The name of the fence is not among the KEYS, because a server
-// checks the rights to all KEYS first. So a user without rights to the fence can still inspect the
-// key.
-func InspectArgs(s Script, key string) []any {
-	return []any{"evalsha", s.SHA, 1, key, FenceName(key)}
+// As returns the reading as one reader sees it: that of a key that holds its token, or that of a free key if the
+// node has only other readers.
+func (r Reading) As(reader string) Reading {
+	if r.Token != Readers || r.Err != nil {
+		return r
+	}
+	if left, found := r.Readers[reader]; found {
+		return Reading{Answered: true, Holds: true, Token: reader, Left: left}
+	}
+	return Reading{Answered: true}
+}
+
+// InspectArgs asks who holds a key. Unless reader is "", the reply leaves out all other readers. The side keys are
+// not among the KEYS, because a server checks the rights to all KEYS first. So a user without rights to them can
+// still inspect the key.
+func InspectArgs(s Script, key, reader string) []any {
+	return []any{"evalsha", s.SHA, 1, key, FenceName(key), ReadersName(key), reader}
 }
 
 // ReadInspection reads the reply to InspectArgs. err is not nil if there is none.
@@ -44,8 +59,30 @@ func readInspection(v Value) (Reading, bool) {
 	case len(list) == 4 && n == 1 && numbers[0] == 1 && list[1].isString() && list[3].isString():
 		fence, err := readFence(list[3].Text)
 		return readLife(list[2], Reading{Holds: true, Token: list[1].Text, Fence: fence, Err: err})
+	case len(list) == 3 && n == 2 && numbers[0] == 3:
+		readers, err := readReaders(list[2])
+		return readLife(list[1], Reading{Holds: true, Token: Readers, Readers: readers, Err: err})
 	}
 	return Reading{}, false
+}
+
+// readReaders reads a list of tokens, each followed by its remaining life, or the text of an error.
+func readReaders(v Value) (map[string]time.Duration, error) {
+	if v.isString() {
+		return nil, fmt.Errorf("its readers cannot be listed: %.200s", RedactReply(v.Text))
+	}
+	if v.Kind != List || len(v.List)%2 != 0 {
+		return nil, Unexpected(v, "inspect")
+	}
+	readers := make(map[string]time.Duration, len(v.List)/2)
+	for pair := range slices.Chunk(v.List, 2) {
+		token, left := pair[0], pair[1]
+		if !token.isString() || left.Kind != Int {
+			return nil, Unexpected(v, "inspect")
+		}
+		readers[token.Text] = Millis(left.Int)
+	}
+	return readers, nil
 }
 
 // readLife completes a reading with the reply to PTTL. This may say that the key is missing: some

@@ -34,6 +34,9 @@ func Entry(channel string, permits int, id uint64) string {
 	return fmt.Sprintf("%s %d %d+", channel, permits, id)
 }
 
+// ReaderEntry is Entry for a reader. To older versions it is a waiter for one of one permits, so they wake it too.
+func ReaderEntry(channel string, id uint64) string { return fmt.Sprintf("%s 1 %d+", channel, id) }
+
 // Waiter is a member of a waiting list.
 type Waiter struct {
 	Entry string

@@ -8,16 +8,12 @@ import (
 // PermitInfix stands before the number at the end of a permit's name.
 const PermitInfix = ":redlock-permit-"
 
-// PermitName returns the key under which permit i of a key is locked. Permit 0 is the key itself. A
-// key with a hash tag gets one more colon, so that the permits of x and {x} differ.
+// PermitName returns the key under which permit i of a key is locked. Permit 0 is the key itself.
 func PermitName(key string, i int) string {
 	if i == 0 {
 		return key
 	}
-	if tagged(key) {
-		key += ":"
-	}
-	return beside(key, PermitInfix+strconv.Itoa(i))
+	return besideOnly(key, PermitInfix+strconv.Itoa(i))
 }
 
 // SplitPermit is the reverse of PermitName.

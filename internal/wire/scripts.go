@@ -3,21 +3,24 @@ package wire
 import "strings"
 
 // Scripts are the scripts of a lock.
-type Scripts struct{ Acquire, Renew, Release, Inspect, Survey Script }
+type Scripts struct{ Acquire, Renew, Release, Share, Inspect, Survey Script }
 
 // SplitScripts makes the scripts from the text of scripts.lua. It panics if a section is missing.
 func SplitScripts(source string) Scripts {
 	return Scripts{
-		Acquire: joinSections(source, "fences", "acquire", "turns", "acquire in turn"),
+		Acquire: joinSections(source, "fences", "reply", "acquire", "turns", "listing", "acquire in turn"),
 		Renew:   joinSections(source, "fences", "renew"),
 		Release: joinSections(source, "release", "turns", "release and wake"),
+		Share:   joinSections(source, "reply", "share", "turns", "listing", "share in turn"),
 		Inspect: joinSections(source, "inspect"),
 		Survey:  joinSections(source, "survey"),
 	}
 }
 
 // All returns the scripts in the order in which a node loads them.
-func (s Scripts) All() []Script { return []Script{s.Renew, s.Release, s.Acquire, s.Inspect, s.Survey} }
+func (s Scripts) All() []Script {
+	return []Script{s.Renew, s.Release, s.Acquire, s.Share, s.Inspect, s.Survey}
+}
 
 // joinSections makes one script of the named sections. It drops the comment lines, so they are not sent
 // to the nodes.

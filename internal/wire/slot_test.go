@@ -48,6 +48,6 @@ func TestColocateGivesEachSideKeyOneNameInTheSlotOfItsLock(t *testing.T) {
 		release := wordsOf(t, ReleaseArgs(nil, Script{}, []Release{{Key: permit, Token: "token", Listed: true}}))
 		require.Equal(t, keys[:1], KeysOf(release))
 		require.Contains(t, release, list)
-		require.Subset(t, wordsOf(t, InspectArgs(Script{}, permit)), keys)
+		require.Subset(t, wordsOf(t, InspectArgs(Script{}, permit, "")), keys)
 	})
 }

@@ -22,6 +22,7 @@ func NewToken(owner string) string {
 
 // OwnerOf returns the owner in a token of this library, or "" for other values.
 func OwnerOf(token string) string {
+	token = strings.TrimSuffix(token, readerMark)
 	i := strings.LastIndexByte(token, '/')
 	if i < 0 || len(token)-i-1 != randomLength || strings.ContainsFunc(token[i+1:], notBase64URL) {
 		return ""

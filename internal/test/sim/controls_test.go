@@ -132,8 +132,8 @@ var basicControls = []control{
 	}}},
 	{name: "list without expiry", rule: WaitersLeave, mutations: []mutation{{
 		"scripts.lua",
-		"try('PEXPIRE', list, listLife)",
-		"",
+		"if left == -1 then\n\t\ttry('PEXPIRE', list, listLife)",
+		"if left == -1 then",
 	}}},
 	{name: "list without order", rule: InOrder, mutations: []mutation{{
 		"scripts.lua",

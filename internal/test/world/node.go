@@ -17,6 +17,7 @@ var (
 	RenewScript   = seam.Scripts.Renew
 	ReleaseScript = seam.Scripts.Release
 	AcquireScript = seam.Scripts.Acquire
+	ShareScript   = seam.Scripts.Share
 	InspectScript = seam.Scripts.Inspect
 )
 

@@ -1,0 +1,347 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// probeLife is how long a gate keeps readers out for a writer that gives no sign of life.
+const probeLife = time.Second
+
+// openWithFarGate opens a Locker to which the gate of orders answers after all other nodes.
+func openWithFarGate(w *world.World, near *redlock.Locker) *redlock.Locker {
+	gate := world.GateIndex(near, "orders")
+	l := openAway(w, func(node int) (up, down time.Duration) {
+		if node == gate {
+			return 5 * time.Millisecond, 5 * time.Millisecond
+		}
+		return 100 * time.Microsecond, 100 * time.Microsecond
+	})
+	time.Sleep(time.Second)
+	return l
+}
+
+func TestUncontendedReadersTakeOneRoundTrip(t *testing.T) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		const trip = 20 * time.Millisecond
+		l, begin := openAt(w, trip)[0], time.Now()
+		calls := []*world.Acquiring{}
+		for range 100 {
+			calls = append(calls, w.StartAcquire(t.Context(), l, "orders", time.Minute, shared))
+		}
+		w.Hold(l, "orders", time.Minute, shared)
+		for _, call := range calls {
+			call.Granted(t)
+		}
+		require.Less(t, time.Since(begin), trip+trip/10)
+		w.Each(func(f *world.Node) { require.Len(t, f.Commands("EVALSHA"), 101, "one command for each") })
+	})
+}
+
+func TestReaderIsToldThatItIsAWritersTurn(t *testing.T) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		far, first := openWithFarGate(w, l), w.Hold(l, "orders", time.Minute, shared)
+		writer := w.StartWaiting(w.Open(), "orders")
+		require.Equal(t,
+			fmt.Sprintf(`redlock: acquire "orders": it is a writer's turn: 0 of 3 needed (refused: %s)`, w.GateOf(l, "orders").Addr),
+			requireRefused(t, far, shared))
+
+		w.Each(func(f *world.Node) { f.Record() })
+		var reason error
+		later := w.StartWaiting(l, "orders", shared, redlock.OnWait(func(err error) { reason = err }))
+		require.NoError(t, first.Release(t.Context()))
+		lock := writer.Granted(t)
+		require.False(t, later.IsOver())
+		require.NoError(t, lock.Release(t.Context()))
+		later.Granted(t)
+		require.ErrorContains(t, reason, "it is a writer's turn")
+	})
+}
+
+func TestLockerThatWasVetoedAsksOnlyTheGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Hold(l, "orders", time.Minute, shared)
+		w.StartWaiting(w.Open(), "orders")
+		requireRefused(t, l, shared)
+		time.Sleep(10 * time.Millisecond)
+		w.Each(func(f *world.Node) { f.Record() })
+		for range 20 {
+			requireRefused(t, l, shared)
+			time.Sleep(100 * time.Millisecond)
+		}
+		for _, f := range w.Nodes {
+			require.Equal(t, f == w.GateOf(l, "orders"), len(f.Commands(world.ShareScript.SHA)) > 0, f.Addr)
+		}
+	})
+}
+
+func TestVetoGoesOnWhileTheGateHoldsAWritersAttempt(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Hold(l, "orders", time.Minute, shared)
+		w.StartWaiting(w.Open(), "orders")
+		w.GateOf(l, "orders").Store("orders", wire.NewToken("writer"), time.Minute)
+		require.Contains(t, requireRefused(t, l, shared), "writer's turn")
+	})
+}
+
+func TestRestartedGateHasAVetoButNoVote(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, other := w.Open(), w.Open()
+		time.Sleep(10 * time.Second)
+		w.GateOf(l, "orders").RestartEmpty()
+		time.Sleep(2 * time.Second)
+		first := w.Hold(l, "orders", time.Minute, shared)
+		require.Empty(t, w.GateOf(l, "orders").Value("orders"))
+		writer := w.StartWaiting(other, "orders")
+		require.Contains(t, requireRefused(t, l, shared), "writer's turn")
+		require.NoError(t, first.Release(t.Context()))
+		writer.Granted(t)
+	})
+}
+
+func TestSilentGateDelaysAReaderByANodeTimeout(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.GateOf(l, "orders").Hang()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		_, err := l.TryAcquire(ctx, "orders", time.Minute, shared)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.ErrorIs(t, err, redlock.ErrNotAcquired)
+		time.Sleep(time.Millisecond)
+		w.RequireNoKey("orders")
+
+		begin := time.Now()
+		w.Hold(l, "orders", time.Minute, shared)
+		require.LessOrEqual(t, time.Since(begin), world.DefaultNodeTimeout+time.Millisecond)
+		time.Sleep(time.Second)
+		begin = time.Now()
+		w.Hold(l, "orders", time.Minute, shared)
+		require.Less(t, time.Since(begin), world.HandoverTime, "the next gate has taken over")
+	})
+}
+
+func TestReadersPassADeadWritersTokenAtTheGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		writer := w.Hold(w.Open(), "orders", time.Hour)
+		waiting := w.StartWaiting(l, "orders", shared)
+		w.Each(func(f *world.Node) { f.Server().Del("orders") })
+		w.GateOf(l, "orders").Store("orders", writer.Token(), time.Hour)
+		begin := time.Now()
+		w.Hold(w.Open(), "orders", time.Minute, shared)
+		waiting.Granted(t)
+		require.Less(t, time.Since(begin), longestPoll)
+	})
+}
+
+func TestReadersAndWritersAreServedInOrderAndReadersTogether(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		lockers := []*redlock.Locker{w.Open(world.Patient), w.Open(world.Patient), w.Open(world.Patient)}
+		startReaders := func() (calls []*world.Acquiring) {
+			for i := range 12 {
+				calls = append(calls, w.StartWaiting(lockers[i%3], "orders", shared))
+			}
+			return calls
+		}
+		holders := []*redlock.Lock{w.Hold(w.Open(), "orders", time.Minute)}
+		turns := [][]*world.Acquiring{
+			startReaders(), {w.StartWaiting(lockers[0], "orders")}, startReaders(),
+			{w.StartWaiting(lockers[1], "orders")}, {w.StartWaiting(lockers[2], "orders")}, startReaders(),
+		}
+		for i, turn := range turns {
+			time.Sleep(3 * time.Second)
+			for _, call := range turn {
+				require.False(t, call.IsOver(), "turn %d", i)
+			}
+			for _, lock := range holders {
+				require.NoError(t, lock.Release(t.Context()))
+			}
+			time.Sleep(world.HandoverTime)
+			holders = nil
+			for _, call := range turn {
+				require.True(t, call.IsOver(), "turn %d", i)
+				holders = append(holders, call.Granted(t))
+			}
+		}
+		for _, lock := range holders {
+			require.NoError(t, lock.Release(t.Context()))
+		}
+		requireEmpty(t, w)
+	})
+}
+
+// readContinuously keeps overlapping readers of each Locker busy until the end of the test, and counts them.
+func readContinuously(t *testing.T, lockers []*redlock.Locker, longest time.Duration, waits bool) *atomic.Int32 {
+	ctx, cancel := context.WithCancel(t.Context())
+	var reading atomic.Int32
+	var group sync.WaitGroup
+	t.Cleanup(func() {
+		cancel()
+		group.Wait()
+	})
+	for i := range 2 * len(lockers) {
+		l, dice := lockers[i/2], rand.New(rand.NewPCG(1, uint64(i)))
+		read := func(ctx context.Context, _ *redlock.Lock) error {
+			reading.Add(1)
+			defer reading.Add(-1)
+			select {
+			case <-time.After(longest/2 + time.Duration(dice.Int64N(int64(longest/2)))):
+			case <-ctx.Done():
+			}
+			return nil
+		}
+		group.Go(func() {
+			for ctx.Err() == nil {
+				if waits {
+					_ = l.Do(ctx, "orders", time.Minute, read, shared, redlock.WaitForever())
+				} else if l.TryDo(ctx, "orders", time.Minute, read, shared) != nil {
+					time.Sleep(longest / 20)
+				}
+			}
+		})
+	}
+	return &reading
+}
+
+func TestWriterWaitsOnlyForTheReadersBeforeIt(t *testing.T) {
+	for _, c := range []struct {
+		longest time.Duration
+		waits   bool
+		writes  int
+	}{{100 * time.Millisecond, true, 15}, {100 * time.Millisecond, false, 15}, {100 * time.Second, true, 1}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				writers := openAt(w, 50*time.Millisecond, 0, 10*time.Millisecond)
+				reading := readContinuously(t, openAt(w, 0, 2*time.Millisecond, 20*time.Millisecond), c.longest, c.waits)
+				for i := range c.writes {
+					time.Sleep(time.Second)
+					require.Positive(t, reading.Load(), "the readers have their turn too")
+					begin := time.Now()
+					lock, err := writers[i%3].Acquire(t.Context(), "orders", time.Minute, redlock.Wait(2*c.longest+time.Second))
+					require.NoError(t, err)
+					require.Zero(t, reading.Load())
+					require.Less(t, time.Since(begin), c.longest+400*time.Millisecond)
+					require.NoError(t, lock.Release(t.Context()))
+				}
+			})
+		})
+	}
+}
+
+func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
+	for name, c := range map[string]struct {
+		leave func(l *redlock.Locker, giveUp func())
+		limit time.Duration
+	}{
+		"gives up": {func(_ *redlock.Locker, giveUp func()) { giveUp() }, wire.PromiseLife},
+		"freezes":  {func(l *redlock.Locker, _ func()) { freeze(l) }, 2*probeLife + wire.PromiseLife},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l, writer := w.Open(), w.Open(world.Patient)
+				w.Hold(l, "orders", time.Hour, shared)
+				ctx, giveUp := context.WithCancel(t.Context())
+				defer giveUp()
+				w.StartAcquire(ctx, writer, "orders", time.Minute, redlock.WaitForever())
+				time.Sleep(10 * time.Millisecond)
+				reader := w.StartWaiting(l, "orders", shared)
+				time.Sleep(5 * time.Second)
+				require.False(t, reader.IsOver())
+				c.leave(writer, giveUp)
+				time.Sleep(c.limit + 10*time.Millisecond)
+				require.True(t, reader.IsOver())
+				reader.Granted(t)
+			})
+		})
+	}
+}
+
+func TestEntriesOfCrashedWritersKeepNoReaderOut(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		for i := range 5 {
+			_, err := w.GateOf(l, "orders").Server().ZAdd(wire.ListName("orders"), float64(i+1), wire.NewToken("redlock"))
+			require.NoError(t, err)
+		}
+		w.Hold(l, "orders", time.Minute, shared)
+	})
+}
+
+func TestWaitingWriterGetsTheKeyWhenACrashedReaderExpires(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, begin := w.Open(), time.Now()
+		w.Hold(l, "orders", 5*time.Second, shared)
+		alive := w.Hold(l, "orders", time.Minute, shared)
+		writer := w.StartWaiting(w.Open(world.Patient), "orders")
+		require.NoError(t, alive.Release(t.Context()))
+		writer.Granted(t)
+		require.InDelta(t, 5*time.Second, time.Since(begin), float64(20*time.Millisecond))
+	})
+}
+
+func TestReadersAndWritersThatCannotBeWokenTakeTurns(t *testing.T) {
+	for _, forbidden := range []string{"SUBSCRIBE", "PUBLISH"} {
+		t.Run(forbidden, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				w.Each(func(f *world.Node) { f.Fail(forbidding(forbidden)) })
+				writer := w.Open()
+				reading := readContinuously(t, openAt(w, 0, 2*time.Millisecond), time.Second, true)
+				for range 5 {
+					time.Sleep(2 * time.Second)
+					require.Greater(t, reading.Load(), int32(1))
+					lock, err := writer.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(3*time.Second))
+					require.NoError(t, err)
+					time.Sleep(time.Second)
+					require.NoError(t, lock.Release(t.Context()))
+				}
+			})
+		})
+	}
+}
+
+func TestOfAReaderAndWritersThatAskTogetherOneSideGetsTheKey(t *testing.T) {
+	for seed := range uint64(30) {
+		world.Run(t, 5, func(t *testing.T, w *world.World) {
+			dice := rand.New(rand.NewPCG(seed, 0))
+			var lockers []*redlock.Locker
+			for range 4 {
+				lockers = append(lockers, openAway(w, func(int) (up, down time.Duration) {
+					return time.Duration(1 + dice.Int64N(int64(time.Millisecond))), time.Millisecond
+				}))
+			}
+			time.Sleep(time.Second)
+			var results []chan error
+			for i, l := range lockers {
+				opts := []redlock.AcquireOption{shared}[:i%2]
+				results = append(results, world.Go(func() error {
+					_, err := l.TryAcquire(t.Context(), "orders", time.Minute, opts...)
+					return err
+				}))
+			}
+			var granted [2]int // writers and readers
+			for i, result := range results {
+				if err := <-result; err == nil {
+					granted[i%2]++
+				} else {
+					require.ErrorIs(t, err, redlock.ErrHeld)
+				}
+			}
+			require.Contains(t, [][2]int{{1, 0}, {0, 2}}, granted, "seed %d", seed)
+		})
+	}
+}

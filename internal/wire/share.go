@@ -1,0 +1,57 @@
+package wire
+
+import (
+	"strings"
+	"time"
+)
+
+// The section "share" of scripts.lua describes how a node stores readers, and has these values too. Both have the
+// shape of a token, so every version waits for them as for any other holder.
+const (
+	// Readers is stored under a key in place of a token for as long as readers hold it.
+	Readers = "readers/redlock-shared-holders"
+
+	// WritersTurn is the Holder with which a gate refuses a reader because a writer has waited for longer.
+	WritersTurn = "redlock/promised-to-the-writer"
+)
+
+// readerMark ends the token of a reader.
+const readerMark = ".shared"
+
+// NewReaderToken is NewToken for a reader.
+func NewReaderToken(owner string) string { return NewToken(owner) + readerMark }
+
+// IsReader reports whether a token was made by NewReaderToken.
+func IsReader(token string) bool { return strings.HasSuffix(token, readerMark) && OwnerOf(token) != "" }
+
+// ReadersName returns the name of the set of a key's readers.
+func ReadersName(key string) string { return besideOnly(key, ":redlock-readers") }
+
+// Share is the part of one reader in a shared lock. All its commands call the share script.
+type Share struct {
+	Script     Script
+	Key, Token string
+}
+
+// AcquireArgs returns the arguments to join the readers; ReadAcquire reads the reply. With a ttl of 0 the reader
+// only asks a gate whose turn it is.
+func (s Share) AcquireArgs(ttl time.Duration, at Listing) []any {
+	return at.appendTo(append(s.args(ttl, "acquire"), ""))
+}
+
+// RenewArgs returns the arguments to renew or heal the reader; ReadRenewal reads the reply.
+func (s Share) RenewArgs(ttl time.Duration, mode Mode) []any { return s.args(ttl, string(mode)) }
+
+// ReleaseArgs returns the arguments to end the reader; ReadRelease reads the reply. At the gate, the release
+// also wakes the first waiter.
+func (s Share) ReleaseArgs(atGate bool) []any {
+	args := s.args(0, "release")
+	if atGate {
+		args = append(args, "", ListName(s.Key))
+	}
+	return args
+}
+
+func (s Share) args(ttl time.Duration, action string) []any {
+	return []any{"evalsha", s.Script.SHA, 2, s.Key, ReadersName(s.Key), s.Token, ttl.Milliseconds(), action}
+}

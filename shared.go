@@ -1,0 +1,86 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// To every other client, the readers of a key are a single holder: while a node has any of them, the key holds
+// the marker wire.Readers. So a node has either readers or one writer, and since any two quorums share a node,
+// a writer never holds the key beside a reader.
+
+// Shared makes the caller a reader of the key. Any number of readers can hold a key together, but none while a
+// writer holds it. A writer is any call without this option, and any other Redlock client. Each reader has its
+// own token and TTL, so one that crashes is gone after its TTL even while others renew.
+//
+// Readers and writers take turns in order of arrival, and readers that are next in line get the key together.
+// Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer that
+// does not wait, or that belongs to another library, has no turn, and gets the key only if it finds no reader.
+//
+// A reader that does not have to wait takes one round trip. It also needs the answer of the key's gate, the node
+// that knows of waiting writers, so a silent gate costs a node timeout until it counts as down.
+//
+// A reader cannot become a writer: it would wait for itself. One that acquires its key a second time may wait
+// behind a writer that waits for it. Its Fence is 0, even with WithFencing. MinHold, Permits, several keys and Lead
+// are refused with this option, and Resume takes the token of a reader only with KeepToken.
+func Shared() AcquireOption { return func(c *acquireConfig) { c.shared = true } }
+
+// errWritersTurn is the class of a reader's acquire that the gate has refused for the sake of a writer.
+var errWritersTurn error = &kind{"it is a writer's turn", ErrHeld}
+
+// checkReader refuses what a reader of so many keys cannot have.
+func (c *acquireConfig) checkReader(keys int) error {
+	switch {
+	case keys > 1:
+		return errors.New("redlock: Shared: a reader has one key; acquire the keys one by one, in a fixed order")
+	case c.minSet:
+		return errors.New("redlock: Shared: MinHold keeps other callers out, which a reader cannot do")
+	case c.permits != 1:
+		return errors.New("redlock: Shared: Permits limits the holders, but readers are not counted; give one of them")
+	case c.resumes && !c.keepToken:
+		return errors.New("redlock: Shared: a reader cannot be taken over; pass KeepToken, or acquire the key anew")
+	}
+	return nil
+}
+
+// checkResumable follows newRequest in Resume, where the token tells whether the lock is a reader's.
+func (q *request) checkResumable(token string) error {
+	switch {
+	case wire.IsReader(token):
+		q.shared = true
+		return q.checkReader(len(q.keys))
+	case q.shared:
+		return errors.New("redlock: Shared: the token is not that of a reader")
+	case token == wire.Readers && !q.keepToken:
+		return errors.New("redlock: token: it stands for all readers of a key, who cannot be taken over")
+	}
+	return nil
+}
+
+// join is take for a reader. Readers do not compete with each other, so they ask all nodes at once, and the gate
+// has a veto. But even grants that are undone are in a writer's way, so a Locker that has lately met a veto asks
+// the gate first, as do its readers that wait.
+func (l *Locker) join(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
+	key, via := l.cfg.prefix+q.keys[0], a.via
+	via.Places = nil // they are for the next readers
+	if via.Gate == lease.NoGate {
+		// Not ConnectedGate, or a process that has just started would often miss the veto.
+		via.Gate, via.AtOnce = l.nodes.Gate(key, l.nodes.Now()), !l.lines.HasWriter(key)
+	}
+	k, failure := l.runRounds(ctx, q, via)
+	if failure != nil && !via.AtOnce && mayBeStuck(failure) && a.persists != nil && a.persists(failure) {
+		k, failure = l.runRounds(ctx, q, lease.Route{Gate: via.Gate, AtOnce: true})
+	}
+	if failure != nil && failure.IsWritersTurn() {
+		l.lines.NoteWriter(key)
+	}
+	return k, failure
+}
+
+// mayBeStuck reports whether the gate has refused a reader because of a token, which may be that of a dead writer.
+func mayBeStuck(f *lease.Failure) bool {
+	return f.Cause == nil && f.RefusedAtGate() && !f.IsWritersTurn()
+}
