@@ -261,6 +261,38 @@ func ExamplePermits() {
 	// export 6 is turned away
 }
 
+// Any number of jobs may run, but none during the migration. Here the migration is turned away.
+// With Do it would wait for the running jobs, and later jobs would wait for it.
+func ExampleShared() {
+	nodes := startNodes(3)
+	defer nodes.stop()
+	locker, err := redlock.Open(nodes.urls, redlock.WithNodeTimeout(2*time.Second))
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = locker.Close() }()
+
+	ctx := context.Background()
+	for job := 1; job <= 2; job++ {
+		lock, err := locker.TryAcquire(ctx, "schema", 20*time.Second, redlock.Shared(), redlock.AutoRenew())
+		if err != nil {
+			fmt.Println(err)
+			return
+		}
+		defer func() { _ = lock.Release(ctx) }()
+		fmt.Println("job", job, "runs")
+	}
+	if _, err := locker.TryAcquire(ctx, "schema", 20*time.Second); errors.Is(err, redlock.ErrHeld) {
+		fmt.Println("the migration is turned away")
+	}
+
+	// Output:
+	// job 1 runs
+	// job 2 runs
+	// the migration is turned away
+}
+
 // Identical workers divide three shards among themselves: each serves the shard with the number of
 // its permit. A fourth worker would wait, and take over the shard of the first one that stops.
 func ExampleLock_Permit() {

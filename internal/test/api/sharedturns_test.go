@@ -54,11 +54,9 @@ func TestReaderIsToldThatItIsAWritersTurn(t *testing.T) {
 		l := w.Open()
 		far, first := openWithFarGate(w, l), w.Hold(l, "orders", time.Minute, shared)
 		writer := w.StartWaiting(w.Open(), "orders")
-		require.Equal(t,
-			fmt.Sprintf(`redlock: acquire "orders": it is a writer's turn: 0 of 3 needed (refused: %s)`, w.GateOf(l, "orders").Addr),
-			requireRefused(t, far, shared))
+		const want = `redlock: acquire "orders": it is a writer's turn: 0 of 3 needed (refused: %s)`
+		require.Equal(t, fmt.Sprintf(want, w.GateOf(l, "orders").Addr), requireRefused(t, far, shared))
 
-		w.Each(func(f *world.Node) { f.Record() })
 		var reason error
 		later := w.StartWaiting(l, "orders", shared, redlock.OnWait(func(err error) { reason = err }))
 		require.NoError(t, first.Release(t.Context()))
