@@ -388,9 +388,18 @@ local onItsWay = heir and type(try('ZSCORE', list, heir)) ~= 'string'
 local function isReader(entry)
 	return string.find(entry, '^%S+ 1 ') ~= nil
 end
+-- probe is wake for a key that readers may still hold.
+local function probe(before)
+	local woke = wake(list, key, before)
+	if woke and redis.call('GET', key) == marker then
+		try('PEXPIRE', promise, probeLife)
+		try('PEXPIRE', list, listLife) -- readers would slip in between its expiry and the writer's return
+	end
+	return woke
+end
 if action == 'release' then -- the first waiter is woken even if readers remain, to learn when they expire
 	local result = release()
-	return not onItsWay and wake(list, key, math.huge) and result + 4 or result
+	return not onItsWay and probe(math.huge) and result + 4 or result
 end
 -- admitReaders wakes the readers at the head of the list if they can have the key. It returns the entry and
 -- the time of arrival of the writer that is at the head then, or nothing.
@@ -417,11 +426,7 @@ local function isWritersTurn()
 		local writer, arrival = admitReaders()
 		if not writer or writer == passed or arrival >= (tonumber(since) or math.huge) then
 			return false
-		elseif promised then
-			return true
-		elseif wake(list, key, arrival + 0.5) then
-			try('PEXPIRE', promise, holder == marker and probeLife or promiseLife)
-			try('PEXPIRE', list, listLife) -- readers would slip in between its expiry and the writer's return
+		elseif promised or probe(arrival + 0.5) then
 			return true
 		end
 		passed = writer

@@ -129,6 +129,23 @@ func TestDeletedReaderCannotRenewAfterAWriter(t *testing.T) {
 	}
 }
 
+func TestForcedReleaseIsNotRepeatedAgainstTheNextReaders(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, operator := w.Open(), w.Open()
+		w.Hold(l, "orders", time.Minute, shared)
+		forced, err := operator.Resume(t.Context(), "orders", wire.Readers, time.Minute, redlock.KeepToken())
+		require.NoError(t, err)
+		time.Sleep(time.Millisecond)
+		w.Nodes[0].Fail(forbidding("EVAL"))
+		require.NoError(t, forced.Release(t.Context()))
+		time.Sleep(time.Millisecond)
+		w.Nodes[0].Fail(nil)
+		w.Hold(l, "orders", time.Minute, shared)
+		time.Sleep(2 * time.Second)
+		require.Equal(t, 3, w.Count("orders", wire.Readers))
+	})
+}
+
 func TestReadersAreRestoredAfterACommonRestart(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()

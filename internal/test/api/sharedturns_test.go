@@ -22,14 +22,12 @@ const probeLife = time.Second
 // openWithFarGate opens a Locker to which the gate of orders answers after all other nodes.
 func openWithFarGate(w *world.World, near *redlock.Locker) *redlock.Locker {
 	gate := world.GateIndex(near, "orders")
-	l := openAway(w, func(node int) (up, down time.Duration) {
+	return openAway(w, func(node int) (up, down time.Duration) {
 		if node == gate {
 			return 5 * time.Millisecond, 5 * time.Millisecond
 		}
 		return 100 * time.Microsecond, 100 * time.Microsecond
 	})
-	time.Sleep(time.Second)
-	return l
 }
 
 func TestUncontendedReadersTakeOneRoundTrip(t *testing.T) {
@@ -54,6 +52,7 @@ func TestReaderIsToldThatItIsAWritersTurn(t *testing.T) {
 		l := w.Open()
 		far, first := openWithFarGate(w, l), w.Hold(l, "orders", time.Minute, shared)
 		writer := w.StartWaiting(w.Open(), "orders")
+		time.Sleep(time.Second)
 		const want = `redlock: acquire "orders": it is a writer's turn: 0 of 3 needed (refused: %s)`
 		require.Equal(t, fmt.Sprintf(want, w.GateOf(l, "orders").Addr), requireRefused(t, far, shared))
 
@@ -239,6 +238,101 @@ func TestWriterWaitsOnlyForTheReadersBeforeIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The writer needs 600 ms to answer each probe, and waits for several lives of the list.
+func TestSlowWriterKeepsItsTurnWhileReadersHoldTheKey(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, slow := w.Open(), openAway(w, func(int) (up, down time.Duration) {
+			return 300 * time.Millisecond, 300 * time.Millisecond
+		}, redlock.WithNodeTimeout(2*time.Second))
+		time.Sleep(10 * time.Second)
+		w.Hold(l, "orders", time.Hour, shared)
+		leaving := w.Hold(l, "orders", time.Hour, shared)
+		w.StartWaiting(slow, "orders")
+		time.Sleep(10 * time.Second)
+		reader := w.StartWaiting(l, "orders", shared)
+		for range 5 {
+			time.Sleep(wire.ListLife)
+			require.False(t, reader.IsOver())
+			_ = leaving.Release(t.Context())
+		}
+	})
+}
+
+func TestWriterIsWokenByAReaderThatReleasesAtOnce(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		first := w.Hold(w.Open(), "orders", time.Minute)
+		reader, writer := w.StartWaiting(w.Open(), "orders", shared), w.StartWaiting(w.Open(), "orders")
+		require.NoError(t, first.Release(t.Context()))
+		require.NoError(t, reader.Granted(t).Release(t.Context()))
+		time.Sleep(world.HandoverTime)
+		require.True(t, writer.IsOver())
+	})
+}
+
+func TestDistantReaderKeepsItsTurnAfterANearOneHasFinished(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		first := w.Hold(w.Open(), "orders", time.Minute)
+		var calls []*world.Acquiring
+		for i, l := range openAt(w, 0, 20*time.Millisecond, 50*time.Millisecond) {
+			calls = append(calls, w.StartWaiting(l, "orders", []redlock.AcquireOption{shared}[:1-i/2]...))
+			time.Sleep(time.Second)
+		}
+		near, distant, writer := calls[0], calls[1], calls[2]
+		require.NoError(t, first.Release(t.Context()))
+		require.NoError(t, near.Granted(t).Release(t.Context()))
+		time.Sleep(time.Second)
+		require.True(t, distant.IsOver())
+		require.False(t, writer.IsOver())
+	})
+}
+
+func TestReadersDoNotWakeEachOtherAtAGateWithoutAVote(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		crashing, lockers := w.Open(), []*redlock.Locker{w.Open(), w.Open()}
+		w.Hold(crashing, "orders", time.Minute)
+		require.NoError(t, crashing.Close())
+		time.Sleep(10 * time.Second)
+		gate := w.GateOf(lockers[0], "orders")
+		gate.RestartEmpty()
+		time.Sleep(2 * time.Second)
+		for _, l := range lockers {
+			w.StartAcquire(t.Context(), l, "orders", time.Minute, shared, redlock.WaitForever())
+		}
+		time.Sleep(time.Second)
+		require.Equal(t, 2, gate.Waiters("orders"))
+		require.Empty(t, gate.Commands("+orders"), "no wake-up names an entry and the key")
+	})
+}
+
+func TestNewProcessWaitsForTheVetoOfADistantGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Hold(l, "orders", time.Minute, shared)
+		w.StartWaiting(w.Open(), "orders")
+		require.Contains(t, requireRefused(t, openWithFarGate(w, l), shared), "writer's turn")
+	})
+}
+
+func TestReaderJoinsTheReadersThatHaveWonATie(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		for i, f := range w.Nodes[:2] {
+			f.Store("orders", wire.NewToken(fmt.Sprint("rival", i)), time.Minute)
+		}
+		done := world.Go(func() error {
+			_, err := l.TryAcquire(t.Context(), "orders", time.Minute, shared)
+			return err
+		})
+		for _, f := range w.Nodes[:2] {
+			for len(f.Commands("PTTL orders")) == 0 { // it has not refused the reader yet
+				time.Sleep(10 * time.Microsecond)
+			}
+			f.Store("orders", wire.Readers, time.Minute)
+		}
+		require.NoError(t, <-done)
+	})
 }
 
 func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
