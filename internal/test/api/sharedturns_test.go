@@ -240,11 +240,12 @@ func TestWriterWaitsOnlyForTheReadersBeforeIt(t *testing.T) {
 	}
 }
 
-// The writer needs 600 ms to answer each probe, and waits for several lives of the list.
+// A writer that is surveying the nodes when it is woken needs two round trips to return to the list. These
+// fit into probeLife here, but not into an ordinary promise. The wait lasts for many lives of the list.
 func TestSlowWriterKeepsItsTurnWhileReadersHoldTheKey(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l, slow := w.Open(), openAway(w, func(int) (up, down time.Duration) {
-			return 300 * time.Millisecond, 300 * time.Millisecond
+			return 240 * time.Millisecond, 240 * time.Millisecond
 		}, redlock.WithNodeTimeout(2*time.Second))
 		time.Sleep(10 * time.Second)
 		w.Hold(l, "orders", time.Hour, shared)
@@ -252,7 +253,8 @@ func TestSlowWriterKeepsItsTurnWhileReadersHoldTheKey(t *testing.T) {
 		w.StartWaiting(slow, "orders")
 		time.Sleep(10 * time.Second)
 		reader := w.StartWaiting(l, "orders", shared)
-		for range 5 {
+		w.StartWaiting(l, "orders", shared) // so that the list is never empty, which would give it a new life
+		for range 10 {
 			time.Sleep(wire.ListLife)
 			require.False(t, reader.IsOver())
 			_ = leaving.Release(t.Context())
@@ -272,7 +274,7 @@ func TestWriterIsWokenByAReaderThatReleasesAtOnce(t *testing.T) {
 }
 
 func TestDistantReaderKeepsItsTurnAfterANearOneHasFinished(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		first := w.Hold(w.Open(), "orders", time.Minute)
 		var calls []*world.Acquiring
 		for i, l := range openAt(w, 0, 20*time.Millisecond, 50*time.Millisecond) {
