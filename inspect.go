@@ -186,10 +186,10 @@ const checkTimeouts = 10
 // commands of a lock on each node. Run it when you deploy, after you change the nodes, or hourly.
 // It has no effect on locking.
 //
-// On each node it writes one key with an expiry of some seconds, and deletes it again. The key is
-// the prefix of WithKeyPrefix, "redlock-check:" and a random part. Check also sends one message to
-// a channel without listeners. For a moment it opens up to nine more connections to each node, to
-// try a subscription and to see whether they all reach the same server.
+// On each node it acquires a plain and a shared lock with a TTL of some seconds, and releases them.
+// Their keys begin with the prefix of WithKeyPrefix, "redlock-check:" and a random part. Check also
+// sends one message to a channel without listeners. For a moment it opens up to nine more connections
+// to each node, to try a subscription and to see whether they all reach the same server.
 //
 // It takes about sixteen round trips to the slowest node, and waits for first contacts under way. A
 // node that is down adds at most three node timeouts (WithNodeTimeout). The total never exceeds
@@ -222,7 +222,7 @@ func (l *Locker) checkSettings() check.Settings {
 		Quorum: l.nodes.Quorum, NodeTimeout: l.cfg.nodeTimeout, MaxTTL: l.cfg.maxTTL, Allowance: l.cfg.drift.Allowance,
 		Fencing: l.cfg.fencing, GuardOff: l.cfg.guard == GuardOff, GuardBrief: l.cfg.guard == GuardBrief,
 		Prefix: l.cfg.prefix, Owner: l.cfg.owner,
-		Token: wire.NewToken, Now: l.cfg.now,
+		Token: wire.NewToken, Now: l.cfg.now, ShareScript: scripts.Share,
 	}
 	s.Script.Renew, s.Script.Release, s.Script.Inspect = scripts.Renew, scripts.Release, scripts.Inspect
 	return s

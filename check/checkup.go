@@ -38,7 +38,8 @@ type Node interface {
 	DownFor() time.Duration
 
 	// Owe deletes a key with this token as soon as the node answers again, unless the key has
-	// expired by then. life is the TTL of the key.
+	// expired by then. life is the TTL of the key. With Settings.ShareScript, the token may be
+	// that of a reader, which that script releases.
 	Owe(key, token string, life time.Duration)
 
 	// Suspicions returns the reasons of the restart guard against the node.
@@ -83,7 +84,7 @@ type checkup struct {
 // ErrSlow means that a node answers each question in time, but needs too long for all of them.
 var ErrSlow = errors.New("answers too slowly: not all questions were answered within ten node timeouts")
 
-// examine learns as much as it can about a node. At the end it deletes its probe key. If the node
+// examine learns as much as it can about a node. At the end it deletes its probe keys. If the node
 // no longer answers, the deletion is owed.
 func examine(ctx context.Context, n Node, s *Settings) facts {
 	c := &checkup{Node: n, ctx: ctx, settings: s, facts: factsOf(nil, nil)}
@@ -214,6 +215,8 @@ func (c *checkup) tryKey() error {
 	set := c.put(wire.Set{Key: key, Token: token, TTL: probeTTL}.Args()...)
 	left := c.put("pttl", key)
 	hearBeside := c.tryBeside(key)
+	reader := c.tryReader(key + readerSuffix)
+	defer reader.cleanUp()
 
 	s, p := set(), left()
 	mayReturn = s.Repeated
@@ -230,6 +233,9 @@ func (c *checkup) tryKey() error {
 		return p.Err
 	}
 	if err := hearBeside(); err != nil {
+		return err
+	}
+	if err := reader.hear(); err != nil {
 		return err
 	}
 	if millis, ok := p.Reply.(int64); ok && c.facts.set == nil {

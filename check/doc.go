@@ -10,7 +10,7 @@
 //
 // The files:
 //
-//   - checkup.go asks one node and collects facts.
+//   - checkup.go asks one node and collects facts; readers.go adds those about shared locks.
 //   - findings.go, noderules.go and userules.go turn facts into findings. They are pure.
 //   - report.go has the result, for people and programs.
 //

@@ -38,6 +38,7 @@ type facts struct {
 	getPromise, setPromise error // the same for the key under which it would be promised to a waiter
 	time                   error // the same for TIME
 	set, renewal, release  error // of the probe key
+	reader, turns          error // of a reader's commands, and of those that tell it of a waiting writer
 	expiry                 expiry
 }
 

@@ -49,6 +49,7 @@ var rules = []struct {
 	{code: "no-script-permission", each: (*survey).noScriptPermission},
 	{code: "no-permission-beside", each: (*survey).noPermissionBeside},
 	{code: "no-publish-permission", each: (*survey).noPublishPermission},
+	{code: "no-shared-locks", each: (*survey).noSharedLocks},
 	{code: "probe-failed", each: (*survey).probeFailed},
 	{code: "no-expiry-precision", each: (*survey).noExpiryPrecision},
 

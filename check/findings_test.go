@@ -211,6 +211,16 @@ var findingCases = map[string][]findingCase{
 		{name: "the command", spoil: onNode(0, func(f *facts) { f.publish = replied(noRun) }), want: []string{"warning no-publish-permission 0"}},
 		{name: "allowed"},
 	},
+	"no-shared-locks": {
+		{name: "a command", spoil: onNode(0, func(f *facts) { f.reader = replied(noRun) }),
+			want: []string{"info no-shared-locks 0"}},
+		{name: "another error", spoil: onNode(1, func(f *facts) { f.reader = replied("ERR Error running script") }),
+			want: []string{"info no-shared-locks 1"}},
+		{name: "turns", spoil: onNode(2, func(f *facts) { f.turns = replied(noRun) }),
+			want: []string{"info no-shared-locks 2"}},
+		{name: "no lock works", spoil: onNode(0, func(f *facts) { f.renewal, f.reader = replied(noRun), replied(noRun) }),
+			want: []string{"critical no-script-permission 0"}},
+	},
 	"probe-failed": {
 		{name: "out of memory", spoil: onNode(0, func(f *facts) {
 			f.set, f.renewal, f.release = replied("OOM command not allowed"), errMissing, errMissing

@@ -87,6 +87,8 @@ type Settings struct {
 	Token  func(owner string) string // makes a random token
 	Now    func() Instant
 	Script struct{ Renew, Release, Inspect Script }
+
+	ShareScript Script // of shared locks, which are not tried without it
 }
 
 // Instant is a moment on a clock that also counts while the machine is suspended. Get one from [Now].
@@ -98,10 +100,10 @@ func Now() Instant { return clock.Now() }
 // Script is a Lua script. Its field Body has the text, and SHA has the SHA-1 of the text in hex.
 type Script = wire.Script
 
-// Run examines all nodes at the same time. It writes one key on each, with an expiry, and deletes
-// it again. It returns when all nodes are examined, or soon after ctx has ended; the remaining
-// facts are then unknown. together reports whether the restart guard takes the nodes for a new
-// deployment. Run calls it once, after the examination.
+// Run examines all nodes at the same time. It writes up to three keys on each, with an expiry,
+// and deletes them again. It returns when all nodes are examined, or soon after ctx has ended; the
+// remaining facts are then unknown. together reports whether the restart guard takes the nodes for
+// a new deployment. Run calls it once, after the examination.
 func Run(ctx context.Context, nodes []Node, s Settings, together func() bool) *Report {
 	all := &survey{Settings: s, nodes: make([]facts, len(nodes))}
 	var group sync.WaitGroup

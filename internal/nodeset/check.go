@@ -19,7 +19,7 @@ func (s *Set) Check(ctx context.Context, settings check.Settings, timeout time.D
 
 	var targets []check.Node
 	for _, n := range s.nodes {
-		targets = append(targets, checkTarget{set: s, node: n})
+		targets = append(targets, checkTarget{set: s, node: n, share: settings.ShareScript})
 	}
 	report := make(chan *check.Report, 1)
 	go func() { report <- check.Run(ctx, targets, settings, s.isNewDeployment) }()
@@ -44,8 +44,9 @@ func (s *Set) isNewDeployment() bool {
 
 // checkTarget is a check.Node. Its commands use the same queue as the commands of locks.
 type checkTarget struct {
-	set  *Set
-	node *Node
+	set   *Set
+	node  *Node
+	share wire.Script
 }
 
 func (t checkTarget) Name() string           { return t.node.Name }
@@ -107,7 +108,11 @@ func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscr
 }
 
 func (t checkTarget) Owe(key, token string, ttl time.Duration) {
-	t.node.Owe(node.Debt{Key: key, Token: token, Expires: t.set.Now().Add(ttl), Late: true})
+	debt := node.Debt{Key: key, Token: token, Expires: t.set.Now().Add(ttl), Late: true}
+	if wire.IsReader(token) {
+		debt.Args = wire.Share{Script: t.share, Key: key, Token: token}.ReleaseArgs(false)
+	}
+	t.node.Owe(debt)
 }
 
 func (t checkTarget) Suspicions() check.Suspicions {

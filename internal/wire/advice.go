@@ -42,9 +42,11 @@ func IsReply(err error) bool {
 	return ok
 }
 
+// ReaderCommands are those that the readers of a shared lock need beyond the commands of a plain one.
+const ReaderCommands = "TIME, ZADD, ZREM, ZRANGE, ZSCORE and ZREMRANGEBYSCORE"
+
 const rights = "the node's user needs SET, GET, DEL, EXISTS, PTTL, PEXPIRE, EVAL, EVALSHA and INFO, " +
-	"and TIME for fences, " +
-	"on this key and what stands beside it"
+	"on this key and what stands beside it; fences also need TIME, and shared locks " + ReaderCommands
 
 const lacking = "the node lacks a command that locks need, or has renamed it"
 

@@ -102,6 +102,7 @@ func TestNodesThatTellNothingAreUnknownAndNoFailure(t *testing.T) {
 		require.Equal(t, []string{
 			"critical no-run-id 0", "critical no-run-id 1", "critical no-run-id 2",
 			"warning no-permission-beside 0", "warning no-permission-beside 1", "warning no-permission-beside 2", // TIME
+			"info no-shared-locks 0", "info no-shared-locks 1", "info no-shared-locks 2",
 		}, findings(w, r))
 		trip := w.Nodes[1].Up.Takes() + w.Nodes[1].Down.Takes()
 		require.Equal(t, check.NodeReport{
@@ -211,7 +212,7 @@ func requireNoProbeKey(w *world.World) {
 	}
 }
 
-func TestCheckWritesOneKeyWithAnExpiryAndTakesItAway(t *testing.T) {
+func TestCheckWritesItsKeysWithAnExpiryAndDeletesThem(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open(redlock.WithKeyPrefix("app:"), redlock.WithOwner("me"))
 		for _, f := range w.Nodes {
@@ -226,9 +227,12 @@ func TestCheckWritesOneKeyWithAnExpiryAndTakesItAway(t *testing.T) {
 				name, _, _ := strings.Cut(command, " ")
 				sent[name] = append(sent[name], command)
 			}
-			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZCARD", "ZPOPMIN", "ZREM"}, slices.Sorted(maps.Keys(sent)))
-			require.Equal(t, 5, len(sent["TIME"]))
-			require.Len(t, sent["SET"], 2)
+			require.Equal(t, []string{"CONFIG", "DEL", "EVALSHA", "GET", "HELLO", "INFO", "MGET", "PEXPIRE", "PTTL", "PUBLISH", "SCRIPT", "SET", "SUBSCRIBE", "TIME", "ZADD", "ZCARD", "ZPOPMIN", "ZRANGE", "ZREM", "ZREMRANGEBYSCORE", "ZSCORE"}, slices.Sorted(maps.Keys(sent)))
+			require.Equal(t, 5+3, len(sent["TIME"]), "for the clock, and in the reader's scripts")
+			require.Len(t, sent["SET"], 4)
+			for _, set := range sent["SET"][2:] {
+				require.Regexp(t, `^SET app:redlock-check:[\w-]{22}:shared readers/\S+ PX 4567$`, set)
+			}
 			require.Regexp(t, `^SET \{app:redlock-check:[\w-]{22}\}:redlock-permit-0:redlock-waiters  xx px 250$`, sent["SET"][1], "which stores nothing")
 			require.Equal(t, []string{"CONFIG get max*", "CONFIG get append*", "CONFIG get no-appendfsync-on-rewrite"}, sent["CONFIG"])
 			require.Regexp(t, `^SET app:redlock-check:[\w-]{22} me/[\w-]{22} nx px 4567$`, sent["SET"][0])
@@ -246,7 +250,7 @@ func TestAProbeKeyThatTheScriptCannotReleaseIsDeleted(t *testing.T) {
 		r := checked(w, l)
 		require.Equal(t, []string{"critical no-script-permission 1"}, findings(w, r, "no-run-id"))
 		requireNoProbeKey(w)
-		require.Len(t, w.Nodes[1].Commands("DEL redlock-check:"), 1)
+		require.Len(t, w.Nodes[1].Commands("DEL redlock-check:"), 2, "the lock and the reader")
 	})
 }
 
@@ -300,7 +304,7 @@ func TestTheFastestOfAFewRoundTripsCounts(t *testing.T) {
 			return ""
 		})
 		n := checked(w, l).Nodes[0]
-		require.Equal(t, 5, asked)
+		require.Equal(t, 5+3, asked, "the last three in the reader's scripts")
 		require.Equal(t, 400*time.Microsecond, n.RoundTrip)
 		require.Equal(t, n.RoundTrip/2, n.ClockError)
 	})

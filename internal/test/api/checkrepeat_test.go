@@ -16,6 +16,7 @@ import (
 var probeSteps = map[string]string{
 	"set": "SET redlock-check:", "pttl": "PTTL redlock-check:",
 	"renew": "EVALSHA " + world.RenewScript.SHA, "release": "EVALSHA " + world.ReleaseScript.SHA,
+	"share": "EVALSHA " + world.ShareScript.SHA,
 }
 
 // loseReplyTo lets the node run the first command that begins with start, and breaks the connection before the reply

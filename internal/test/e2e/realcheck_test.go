@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -309,6 +311,135 @@ func TestRealServersCheckNamesWhatFairOrderLacks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// readerRights are those that docs/nodes.md lists for readers that take turns, under the prefix "app:".
+var readerRights = slices.Concat(narrowRights, []any{
+	"~{app:*}:redlock-permit-*:redlock-waiters", "~{app:*}:redlock-readers", "+zrange", "+zscore", "+zremrangebyscore",
+})
+
+// readerRightsByKey are the same, but with only the listed commands on each kind of key.
+func readerRightsByKey() []any {
+	const locks = "+set +get +del +exists +pttl +pexpire +eval +evalsha"
+	return []any{
+		"resetchannels", "&redlock/*", "+info", "+time", "+publish", "+subscribe", "+ping", "+eval", "+evalsha",
+		"(~app:* " + locks + ")",
+		"(~app:* ~{app:*}:redlock-readers " + locks + " +zadd +zrem +zrange +zscore +zremrangebyscore)",
+		"(~{app:*}:redlock-waiters +zadd +zrem +zpopmin +exists +pttl +pexpire +zrange +zscore)",
+		"(~{app:*}:redlock-permit-*:redlock-waiters +set +get +del +pttl +pexpire)",
+	}
+}
+
+func openAs(t *testing.T, servers []*redistest.Server, user string) *redlock.Locker {
+	t.Helper()
+	l := openURLs(t, []string{"redis://" + user + ":pw@" + servers[0].Addr()}, redlock.WithKeyPrefix("app:"))
+	settle(t, l)
+	return l
+}
+
+// aboutReaders returns the text of the finding about shared locks, or "".
+func aboutReaders(t *testing.T, r *check.Report) string {
+	t.Helper()
+	for _, f := range r.Findings {
+		if f.Code == "no-shared-locks" {
+			require.Equal(t, check.Info, f.Severity)
+			return f.Text
+		}
+	}
+	return ""
+}
+
+func TestRealServersReadersTakeTurnsWithTheDocumentedRights(t *testing.T) {
+	t.Parallel()
+	for user, rights := range map[string][]any{"flat": readerRights, "by-key": readerRightsByKey()} {
+		t.Run(user, func(t *testing.T) {
+			servers := redistest.ForTest(t, 1)
+			if user == "by-key" {
+				needs(t, servers[0], 7, 0, "selectors")
+			}
+			addUser(t, servers, user, rights...)
+			ctx := t.Context()
+			early, writers, late := openAs(t, servers, user), openAs(t, servers, user), openAs(t, servers, user)
+			r := checked(t, early, servers)
+			require.Empty(t, faults(r))
+			require.Empty(t, aboutReaders(t, r))
+
+			reader, err := early.TryAcquire(ctx, "db", time.Minute, redlock.Shared())
+			require.NoError(t, err)
+			require.NoError(t, reader.Renew(ctx, time.Minute))
+			state, err := early.Inspect(ctx, "db")
+			require.NoError(t, err)
+			require.Len(t, state.Readers, 1)
+
+			var order []string
+			var mu sync.Mutex
+			var callers sync.WaitGroup
+			wait := func(l *redlock.Locker, name string, opts ...redlock.AcquireOption) {
+				callers.Go(func() {
+					assert.NoError(t, l.Do(ctx, "db", time.Minute, func(context.Context, *redlock.Lock) error {
+						mu.Lock()
+						defer mu.Unlock()
+						order = append(order, name)
+						return nil
+					}, append(opts, redlock.Wait(time.Minute))...))
+				})
+			}
+			wait(writers, "writer")
+			eventually(t, func() bool {
+				other, err := late.TryAcquire(ctx, "db", time.Minute, redlock.Shared())
+				if err == nil {
+					assert.NoError(t, other.Release(ctx))
+				}
+				return errors.Is(err, redlock.ErrHeld)
+			})
+			wait(late, "reader", redlock.Shared())
+			require.NoError(t, reader.Release(ctx))
+			callers.Wait()
+			require.Equal(t, []string{"writer", "reader"}, order)
+		})
+	}
+}
+
+func TestRealServersCheckNamesEachRightThatReadersLack(t *testing.T) {
+	t.Parallel()
+	servers := redistest.ForTest(t, 1)
+	with := func(change string) []any { return append(slices.Clone(readerRights), change) }
+	without := func(selector int, command string) []any {
+		rights := readerRightsByKey()
+		at := len(rights) - selector
+		rights[at] = strings.TrimSuffix(rights[at].(string), ")") + " -" + command + ")"
+		return rights
+	}
+	const fails, unfair = "shared locks do not work there, because .*", "may keep a waiting writer out .*"
+	for user, c := range map[string]struct {
+		rights []any
+		text   string
+		faults []string // which plain locks have too
+	}{
+		"before-readers": {append(slices.Clone(narrowRights), "~{app:*}:redlock-permit-*"),
+			fails + regexp.QuoteMeta("allow keys like ~{app:*}:redlock-readers"), nil},
+		"no-zrange":           {with("-zrange"), fails + "ZRANGE,", nil},
+		"no-zscore":           {with("-zscore"), fails + "ZSCORE", nil},
+		"no-zremrangebyscore": {with("-zremrangebyscore"), fails + "ZREMRANGEBYSCORE", nil},
+		"no-zadd":             {with("-zadd"), fails + "ZADD", []string{"warning no-publish-permission 0"}},
+		"no-zrem":             {with("-zrem"), fails + "ZREM,", []string{"warning no-publish-permission 0"}},
+		"no-time":             {with("-time"), fails + "TIME", []string{"warning no-permission-beside 0"}},
+		"turns-no-zrange":     {without(2, "zrange"), unfair + "ZRANGE", nil},
+		"turns-no-zscore":     {without(2, "zscore"), unfair + "ZSCORE", nil},
+		"turns-no-pexpire":    {without(1, "pexpire"), unfair + "PEXPIRE", nil},
+	} {
+		t.Run(user, func(t *testing.T) {
+			if strings.HasPrefix(user, "turns") {
+				needs(t, servers[0], 7, 0, "selectors")
+			}
+			addUser(t, servers, user, c.rights...)
+			r := checked(t, openAs(t, servers, user), servers)
+			require.Regexp(t, c.text, aboutReaders(t, r))
+			require.Equal(t, c.faults, faults(r))
+		})
+	}
+	_, err := openAs(t, servers, "before-readers").TryAcquire(t.Context(), "db", time.Minute, redlock.Shared())
+	require.ErrorContains(t, err, "shared locks TIME, ZADD, ZREM, ZRANGE, ZSCORE and ZREMRANGEBYSCORE")
 }
 
 func TestRealServersCheckFindsAClockThatIsOff(t *testing.T) {

@@ -1,0 +1,76 @@
+package check
+
+import (
+	"cmp"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// readerSuffix turns the probe key into that of the shared lock.
+const readerSuffix = ":shared"
+
+// readerTrial is the life of one reader on a node. Its commands are sent together with the first ones of the
+// probe key, because another round trip could make a slow node miss the time limit of a check.
+type readerTrial struct {
+	checkup *checkup
+	share   wire.Share
+	asked   []func() Answer // empty if readers are not tried
+	gone    bool            // the node has run each command once
+}
+
+// tryReader sends the commands of a reader of key, and tries the rights by which it learns of waiting writers.
+func (c *checkup) tryReader(key string) *readerTrial {
+	r := &readerTrial{checkup: c, gone: true}
+	if c.settings.ShareScript.SHA == "" {
+		return r
+	}
+	r.share = wire.Share{Script: c.settings.ShareScript, Key: key, Token: wire.NewReaderToken("redlock-check")}
+	r.gone = false
+	r.asked = []func() Answer{
+		c.put(r.share.AcquireArgs(probeTTL, wire.Listing{})...),
+		c.put(r.share.RenewArgs(probeTTL, wire.Resets)...),
+		c.put(r.share.ReleaseArgs(false)...),
+		c.put("zrange", wire.ListName(key), 0, 0),
+		c.put("zscore", wire.ListName(key), "nobody"),
+		c.put("pexpire", wire.PromiseName(key, 0), wire.PromiseLife.Milliseconds()), // the key does not exist
+		c.put("del", key, wire.ReadersName(key)),                                    // in case the release is refused
+	}
+	return r
+}
+
+// hear waits for the answers, and returns an error if the node stops answering.
+func (r *readerTrial) hear() error {
+	if len(r.asked) == 0 {
+		return nil
+	}
+	answers, repeated := make([]Answer, len(r.asked)), false
+	for i, hear := range r.asked {
+		answers[i] = hear()
+		if err := answers[i].lost(); err != nil {
+			return err
+		}
+		repeated = repeated || answers[i].Repeated
+	}
+	acquire, renewal, release := answers[0], answers[1], answers[2]
+	f := &r.checkup.facts
+	f.turns = cmp.Or(answers[3].Err, answers[4].Err, answers[5].Err)
+	if repeated { // the commands may have run in any order, so only an error means anything
+		f.reader = cmp.Or(acquire.Err, renewal.Err, release.Err)
+		return nil
+	}
+	const script = "the share script"
+	f.reader = cmp.Or(
+		outcome(acquire, script, func(v wire.Value) wire.Result { return wire.ReadAcquire(v, 1) }),
+		outcome(renewal, script, wire.ReadRenewal),
+		outcome(release, script, wire.ReadRelease),
+	)
+	r.gone = true
+	return nil
+}
+
+// cleanUp owes the node the release of a reader that it may still have, or may yet store.
+func (r *readerTrial) cleanUp() {
+	if !r.gone {
+		r.checkup.Owe(r.share.Key, r.share.Token, probeTTL)
+	}
+}
