@@ -35,6 +35,11 @@
 // permit 1 is "{exports}:redlock-permit-1". Permits are chosen at random, so do not expect the first
 // caller to get permit 0.
 //
+// # Readers
+//
+// Faults and time act on readers (redlock.Shared) as on any other holder, and Locker.Inspect lists
+// them. Value returns one marker for all readers of a key, and TTL the time of the last to expire.
+//
 // # What is real
 //
 // The lock is the real one. A node is a miniredis, a Redis server written in Go, behind connections

@@ -3,6 +3,7 @@ package redlocktest
 import (
 	"context"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -62,11 +63,26 @@ func (n *Node) Fail(text string) { n.node.Fail(func(string) string { return text
 // Forget deletes all keys, as FLUSHALL or an eviction does. No locker can notice it as a restart.
 func (n *Node) Forget() { n.node.Server().FlushAll() }
 
-// FastForward sets the clock of the node d ahead: all its keys end d earlier.
-func (n *Node) FastForward(d time.Duration) { n.node.Server().FastForward(d) }
+// FastForward sets the clock of the node d ahead: all its keys and readers end d earlier.
+func (n *Node) FastForward(d time.Duration) {
+	server := n.node.Server()
+	server.FastForward(d)
+	// Readers expire at a time of day, which miniredis does not move.
+	for _, key := range server.Keys() {
+		if !strings.HasSuffix(key, ":redlock-readers") {
+			continue
+		}
+		readers, _ := server.ZMembers(key) // none if the set has just expired
+		for _, token := range readers {
+			if expiry, err := server.ZScore(key, token); err == nil && expiry != 0 {
+				_, _ = server.ZAdd(key, expiry-float64(d.Milliseconds()), token)
+			}
+		}
+	}
+}
 
-// Value returns the value of key on the node: the token of a lock, or "". It also works while the
-// node hangs or is stopped.
+// Value returns the value of key on the node: the token of a lock, a marker if readers hold it, or
+// "". It also works while the node hangs or is stopped.
 func (n *Node) Value(key string) string { return n.node.Value(key) }
 
 // TTL returns how long the node will keep key, 0 without one.
