@@ -16,6 +16,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // acquire is one `redlock acquire` or `redlock renew`.
@@ -30,6 +31,7 @@ type acquire struct {
 	json  bool
 
 	holders cli.Holders
+	shared  cli.Shared
 }
 
 // AcquireCommand is `redlock acquire`.
@@ -49,6 +51,9 @@ release each of them.
 With --holders 3, up to three clients hold the key at a time, and REDLOCK_PERMIT is 0, 1 or 2.
 renew and release need only the key and the token.
 
+With --shared, you hold one key as a reader: together with other readers, but never with a writer,
+which is a client without --shared. Your token renews and releases only your own part.
+
 Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few nodes answered.`,
 		Example: `  sh:          lock=$(redlock acquire deploy --ttl 5m) || exit; eval "$lock"
                ./deploy.sh
@@ -62,6 +67,9 @@ Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few n
 			if err := q.holders.Check(c, keys); err != nil {
 				return err
 			}
+			if err := q.shared.Check(keys, q.holders, q.fence); err != nil {
+				return cli.UsageError(c, err.Error())
+			}
 			q.keys = keys
 			return q.acquire()
 		},
@@ -69,6 +77,7 @@ Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few n
 	flags := c.Flags()
 	q.flags(c)
 	q.holders.Register(c)
+	q.shared.Register(c)
 	flags.Var(&q.wait, "wait", "how long to wait for the lock: a `time`, or forever (default: not at all)")
 	flags.StringVar(&q.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
 	flags.BoolVar(&q.fence, "fence", false, "get a fencing token: a number that grows with each lock on the key")
@@ -91,8 +100,11 @@ nodes answered. In that case the lock lasts at least until the time that was pri
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }`,
 		ValidArgsFunction: completeKey(a),
 		Args: q.needTTL(func(c *cobra.Command, args []string) error {
-			if q.token == "" {
+			switch q.token {
+			case "":
 				return cli.UsageError(c, "--token is missing")
+			case wire.Readers: // a shorter TTL would let a writer in beside them
+				return cli.UsageError(c, notOneReader)
 			}
 			return cli.NeedKeys(1, 1)(c, args)
 		}),
@@ -126,7 +138,7 @@ func (q *acquire) needTTL(next cobra.PositionalArgs) cobra.PositionalArgs {
 
 func (q *acquire) acquire() error {
 	signal.Ignore(syscall.SIGPIPE) // without a reader we still have to release the lock
-	opts := []redlock.AcquireOption{q.holders.Option()}
+	opts := append(q.shared.Options(), q.holders.Option())
 	if q.owner != "" {
 		opts = append(opts, redlock.Owner(q.owner))
 	}
@@ -136,7 +148,7 @@ func (q *acquire) acquire() error {
 	}
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
 		lock, err := q.take(ctx, s, l, opts)
-		switch err = cli.NameHolder(l, q.keys, q.holders, err); {
+		switch err = cli.NameHolder(l, q.keys, q.holders, q.shared, err); {
 		case errors.Is(err, redlock.ErrHeld):
 			return cli.Exit(cli.ExitHeld, err)
 		case err != nil:

@@ -34,12 +34,15 @@ func findPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key str
 	return inspectPermits(ctx, l, key, n)
 }
 
-// resume adopts the lock or the permit that a token holds, and keeps the token.
+// notOneReader refuses the marker of readers as a --token.
+const notOneReader = "this --token stands for all readers of a key; redlock status shows the token of each"
+
+// resume adopts the lock, the permit or the reader's part that a token holds, and keeps the token.
 func resume(
 	ctx context.Context, s cli.Settings, l *redlock.Locker, key, token string, ttl time.Duration,
 ) (*redlock.Lock, error) {
 	lock, lost := l.Resume(ctx, key, token, ttl, redlock.KeepToken())
-	if !errors.Is(lost, redlock.ErrLost) {
+	if !errors.Is(lost, redlock.ErrLost) || wire.IsReader(token) { // a reader has no permit
 		return lock, lost
 	}
 	state, err := l.Inspect(ctx, key)

@@ -41,7 +41,8 @@ whoever holds it, also on nodes that disagree. The holder may still be at work: 
 loss only at its next renewal, and until then somebody else may work too. --force asks for
 confirmation; where nobody can answer, add --yes.
 
-If the key has several holders (--holders), --token releases one of them and --force all of them.
+If the key has several holders (--holders) or readers (--shared), --token releases one of them and
+--force all of them.
 
 Exit status: 0 if the lock was released; 1 if the key or this token does not hold a lock, or if
 you said no; 69 if too few nodes answered. In that case the lock may be gone on some nodes.`,
@@ -53,6 +54,9 @@ you said no; 69 if too few nodes answered. In that case the lock may be gone on 
 		Args: func(c *cobra.Command, args []string) error {
 			if r.force == (r.token != "") {
 				return cli.UsageError(c, "give either --token or --force")
+			}
+			if r.token == wire.Readers { // it would also release readers that have come since
+				return cli.UsageError(c, notOneReader+", and --force releases them all")
 			}
 			return cli.NeedKeys(1, 1)(c, args)
 		},
@@ -75,7 +79,7 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 	}
 	if !r.force {
 		lock, err := resume(ctx, s, l, r.key, r.token, r.ttl)
-		return r.releaseAdopted(ctx, r.token, lock, err)
+		return r.releaseAdopted(ctx, holding{token: r.token}, lock, err)
 	}
 	found, err := findPermits(ctx, s, l, r.key)
 	switch {
@@ -100,8 +104,17 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 
 // holding is a token and its nodes, by position.
 type holding struct {
-	token string
-	nodes []int
+	token   string
+	nodes   []int
+	readers []redlock.Reader // if the token is their marker
+}
+
+// String describes the holder, as in "held with TOKEN".
+func (h holding) String() string {
+	if h.token == wire.Readers {
+		return "by " + cli.NameReaders(h.readers)
+	}
+	return "with " + cli.Printable(h.token)
 }
 
 // holdings returns the tokens on the nodes, in the order of the nodes.
@@ -112,7 +125,7 @@ func holdings(state *redlock.State) (found []holding) {
 		}
 		at := slices.IndexFunc(found, func(h holding) bool { return h.token == n.Token })
 		if at < 0 {
-			found = append(found, holding{token: n.Token})
+			found = append(found, holding{token: n.Token, readers: state.Readers})
 			at = len(found) - 1
 		}
 		found[at].nodes = append(found[at].nodes, i)
@@ -136,11 +149,11 @@ func (r *release) releaseHolding(ctx context.Context, s cli.Settings, l *redlock
 		l = few
 	}
 	lock, err := l.Resume(ctx, r.key, h.token, r.ttl, redlock.KeepToken(), redlock.Permits(permit+1))
-	return r.releaseAdopted(ctx, h.token, lock, err)
+	return r.releaseAdopted(ctx, h, lock, err)
 }
 
 // releaseAdopted takes the results of a Resume, and releases the lock. This wakes the next waiter.
-func (r *release) releaseAdopted(ctx context.Context, token string, lock *redlock.Lock, err error) error {
+func (r *release) releaseAdopted(ctx context.Context, h holding, lock *redlock.Lock, err error) error {
 	if err == nil {
 		err = lock.Release(ctx)
 	}
@@ -150,11 +163,14 @@ func (r *release) releaseAdopted(ctx context.Context, token string, lock *redloc
 	if err != nil {
 		return cli.Refused(err)
 	}
-	state := "held"
-	if wire.IsReleased(token) {
+	what, state := cli.Printable(r.key), "held"
+	switch {
+	case wire.IsReader(h.token):
+		what = "one reader of " + what
+	case wire.IsReleased(h.token):
 		state = "finished and kept"
 	}
-	_, err = fmt.Fprintf(r.app.Out, "released %s, %s with %s\n", cli.Printable(r.key), state, cli.Printable(token))
+	_, err = fmt.Fprintf(r.app.Out, "released %s, %s %s\n", what, state, h)
 	return err
 }
 
@@ -188,6 +204,8 @@ func (r *release) confirm(ctx context.Context, found permits) error {
 		question = "Release %s? Its job has finished, and could then run again. [y/N] "
 	case len(found) > 1:
 		question = "Release all permits of %s? Their holders may still be at work. [y/N] "
+	case found[0].state.Shared:
+		question = "Release all readers of %s? They may still be at work. [y/N] "
 	}
 	_, _ = fmt.Fprintf(r.app.Err, question, cli.Printable(r.key))
 	answer := make(chan string, 1)

@@ -53,6 +53,9 @@ A job that has ended within its --min-hold shows as "finished, kept until" a loc
 A key with several holders (--holders) has a line for each, with its number under PERMIT. With
 --json, "holders" lists them all, and the other fields describe the one with the longest TTL.
 
+The readers of a key (--shared) are listed below it, and its TTL is the longest of theirs. With
+--json, "shared" is true and "readers" lists them. They count as one holder, with number 0.
+
 Exit status: 0, or 69 if too few nodes answered or the list ended before any lock was found.`,
 		Example: `  sh:          redlock status lock:jobprocessor lock:invoices
                redlock status --watch lock:jobprocessor

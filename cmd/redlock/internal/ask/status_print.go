@@ -13,9 +13,10 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// writeViews prints a table for people. Details of single nodes stand below the line of their key.
+// writeViews prints a table for people. Readers and details of single nodes stand below the line of their key.
 func writeViews(w io.Writer, views []view, allNodes bool) error {
 	var text bytes.Buffer
 	t := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -38,6 +39,7 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 	out.WriteString(lines[0])
 	for i, v := range views {
 		out.WriteString(lines[i+1])
+		out.WriteString(readersText(v.state.Readers))
 		for _, n := range v.state.Nodes {
 			if allNodes || v.differs(n) {
 				fmt.Fprintf(&out, "  %s: %s\n", n.Node, nodeText(n))
@@ -46,6 +48,20 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 	}
 	_, err := io.WriteString(w, out.String())
 	return err
+}
+
+// maxReaders is how many readers of a key a table shows.
+const maxReaders = 20
+
+func readersText(readers []redlock.Reader) string {
+	var b strings.Builder
+	for _, r := range readers[:min(len(readers), maxReaders)] {
+		fmt.Fprintf(&b, "  reader %s for %s, token %s\n", cli.Printable(r.Owner), ttlText(r.TTL), cli.Printable(r.Token))
+	}
+	if len(readers) > maxReaders {
+		fmt.Fprintf(&b, "  and %d more; --json lists them all\n", len(readers)-maxReaders)
+	}
+	return b.String()
 }
 
 func (v view) row() string {
@@ -59,8 +75,15 @@ func (v view) row() string {
 		v.held(), v.ttl(),
 		orDash(v.state.Held, fmt.Sprintf("%d of %d", holders, len(v.state.Nodes))),
 		orDash(v.state.Fence != 0, strconv.FormatInt(v.state.Fence, 10)),
-		orDash(v.state.Held, cli.Printable(v.state.Token)),
+		orDash(v.state.Held, v.token()),
 	}, "\t")
+}
+
+func (v view) token() string {
+	if v.state.Shared {
+		return "(" + cli.CountReaders(v.state.Readers) + ")"
+	}
+	return cli.Printable(v.state.Token)
 }
 
 func (v view) held() string {
@@ -103,6 +126,8 @@ func nodeText(n redlock.NodeState) string {
 		return cli.PrintableLine(cli.Words(n.Err.Error()))
 	case n.Token == "" && n.TTL == 0:
 		return "does not have it"
+	case n.Token == wire.Readers:
+		return "has readers for " + ttlText(n.TTL)
 	case cli.IsFinished(n.Token, n.TTL):
 		return fmt.Sprintf("%s with %s", cli.Finished(n.TTL), cli.Printable(n.Token))
 	}
@@ -132,6 +157,15 @@ type keyJSON struct {
 
 	Holders []holderJSON `json:"holders"`
 	finishedJSON
+
+	Shared  bool         `json:"shared"` // readers hold the key; among Holders they are permit 0
+	Readers []readerJSON `json:"readers"`
+}
+
+type readerJSON struct {
+	Token string `json:"token"`
+	Owner string `json:"owner"`
+	TTL   int64  `json:"ttl_ms"`
 }
 
 // finishedJSON marks a key that only a minimum hold keeps.
@@ -178,6 +212,7 @@ func viewsJSON(views []permits) []keyJSON {
 		v := p.summary()
 		s := v.state
 		k := keyJSON{Key: s.Key, Token: s.Token, Owner: s.Owner, Fence: s.Fence, Holders: holdersJSON(p)}
+		k.Shared, k.Readers = p[0].state.Shared, readersJSON(p[0].state.Readers)
 		if v.err != nil {
 			k.Error = cli.Words(v.err.Error())
 		} else {
@@ -203,6 +238,14 @@ func holdersJSON(p permits) []holderJSON {
 		}
 	}
 	return holders
+}
+
+func readersJSON(readers []redlock.Reader) []readerJSON {
+	list := make([]readerJSON, len(readers))
+	for i, r := range readers {
+		list[i] = readerJSON{r.Token, r.Owner, *millis(r.TTL)}
+	}
+	return list
 }
 
 func nodeStateJSON(n redlock.NodeState) nodeJSON {

@@ -14,7 +14,7 @@ const askHolder = 2 * time.Second
 
 // NameHolder adds the holder of the lock to a refusal. If the key has a value that is no lock, it
 // returns an error that says so: waiting would not help. Other errors stay as they are.
-func NameHolder(l *redlock.Locker, keys []string, h Holders, err error) error {
+func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, err error) error {
 	if !errors.Is(err, redlock.ErrHeld) {
 		return err
 	}
@@ -24,6 +24,9 @@ func NameHolder(l *redlock.Locker, keys []string, h Holders, err error) error {
 		states, failed := l.InspectPermits(ctx, key, h.Permits())
 		if failed != nil {
 			continue
+		}
+		if bool(reader) && IsOpenToReaders(states[0]) {
+			return &heldError{key, "closed to new readers, because " + WritersTurn, err}
 		}
 		if o := OccupantsOf(states); o.String() != "" {
 			return &heldError{key, o.withTTL(), err}

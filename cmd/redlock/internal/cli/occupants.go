@@ -74,17 +74,26 @@ func (o Occupants) withTTL() string {
 const maxNamed = 5
 
 func owners(held []*redlock.State) string {
-	var names []string
-	for _, s := range held[:min(len(held), maxNamed)] {
-		if s.Owner == "" {
-			names = append(names, "another program, token "+Printable(s.Token))
-		} else {
-			names = append(names, Printable(s.Owner))
+	return firstNames(held, func(s *redlock.State) string {
+		switch {
+		case s.Shared:
+			return NameReaders(s.Readers)
+		case s.Owner == "":
+			return "another program, token " + Printable(s.Token)
 		}
+		return Printable(s.Owner)
+	})
+}
+
+// firstNames lists up to maxNamed holders, and counts the rest.
+func firstNames[H any](holders []H, name func(H) string) string {
+	var names []string
+	for _, h := range holders[:min(len(holders), maxNamed)] {
+		names = append(names, name(h))
 	}
 	who := strings.Join(names, ", ")
-	if len(held) > maxNamed {
-		return fmt.Sprintf("%s and %d more", who, len(held)-maxNamed)
+	if len(holders) > maxNamed {
+		return fmt.Sprintf("%s and %d more", who, len(holders)-maxNamed)
 	}
 	return who
 }

@@ -39,6 +39,7 @@ type run struct {
 	ttl       time.Duration
 	wait      cli.Wait
 	holders   cli.Holders
+	shared    cli.Shared
 	maxHold   time.Duration
 	minHold   time.Duration
 	scheduled bool // minHold is shortHold because nobody chose it
@@ -68,7 +69,9 @@ func Command(a *cli.App) *cobra.Command {
 	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
 	flags.VarP(&r.wait, "wait", "w", "how long to wait for the lock: a `time`, or forever (default: not at all)")
 	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for the lock (the default; as in flock)")
-	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "one holder at a time (the default; as in flock)")
+	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "keep out readers and other exclusive holders, "+
+		"but of --holders jobs only number 0 (the default; as in flock)")
+	r.shared.Register(c)
 	r.holders.Register(c)
 	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key at least this `time` from the start, even if the "+
 		"command ends sooner")
@@ -102,7 +105,7 @@ func (r *run) arguments(c *cobra.Command, args []string) error {
 			return errors.New("the command is missing after --: " + c.UseLine())
 		}
 		r.keys, r.command = args[:keys], args[keys:]
-		return r.settings(c.Flags().Changed)
+		return cmp.Or(r.shared.Check(r.keys, r.holders, r.fence), r.settings(c.Flags().Changed))
 	}()
 	if problem != nil {
 		return cli.UsageError(c, problem.Error())
@@ -117,7 +120,8 @@ func (r *run) settings(given func(flag string) bool) error {
 	if !given("grace") {
 		r.grace = r.ttl / 4
 	}
-	if r.exitHeld == 0 && r.wait.Option() == nil && !given("min-hold") {
+	reader := bool(r.shared)
+	if r.exitHeld == 0 && r.wait.Option() == nil && !given("min-hold") && !reader {
 		r.minHold, r.scheduled = shortHold, true
 	}
 	switch {
@@ -125,6 +129,10 @@ func (r *run) settings(given func(flag string) bool) error {
 		return errors.New("give either --nonblock or --wait")
 	case r.exclusive && r.holders.Permits() > 1:
 		return errors.New("give either --exclusive or --holders")
+	case reader && r.exclusive:
+		return errors.New("give either --shared or --exclusive")
+	case reader && r.minHold != 0:
+		return errors.New("give either --shared or --min-hold: a reader cannot keep other readers out")
 	case r.maxHold < 0 || r.maxHold != 0 && r.maxHold < minTTL:
 		return fmt.Errorf("--max-hold %v is below %v", r.maxHold, minTTL)
 	case r.ttl < minTTL:
@@ -146,7 +154,7 @@ func (r *run) settings(given func(flag string) bool) error {
 
 // options returns the options for the library.
 func (r *run) options() []redlock.AcquireOption {
-	options := []redlock.AcquireOption{redlock.AutoRenew(), r.holders.Option()}
+	options := append(r.shared.Options(), redlock.AutoRenew(), r.holders.Option())
 	if r.maxHold != 0 {
 		options = append(options, redlock.MaxHold(r.maxHold))
 	}

@@ -20,10 +20,14 @@ prevents a second run even then: it gives a node no vote until it has run for --
 
 Keep --ttl short: it does not limit the job, it says how long a crashed machine blocks the others.
 With --exit-held 0 it is not a failure when another machine has the lock. Such a job keeps the key
-for at least 1s, unless it fails, or --wait or --min-hold says otherwise.
+for at least 1s, unless it fails or is --shared, or --wait or --min-hold says otherwise.
 
 With --holders 3, up to three commands run at a time. Each finds a number that it has alone, 0, 1
 or 2, in REDLOCK_PERMIT. Use the same --holders everywhere, because the largest is the limit.
+
+With --shared, the command is a reader. Any number of readers run at a time, but none beside a
+writer, which is a command without --shared. Once a writer waits (--wait), new readers wait behind
+it or are refused. A reader has one key, and cannot have --holders, --fence or --min-hold.
 
 The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
@@ -47,6 +51,7 @@ settings. A release that too few nodes confirm is reported, but does not change 
                redlock run --exit-held 0 --min-hold 30s sync -- ./sync.sh    # cron, every minute
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
+               redlock run --shared --wait 1h db -- ./job.sh       # any number, but no writer
                redlock run --wait 30s deploy -- sh -c './build && ./install'
   PowerShell:  redlock run --min-hold 5m nightly -- powershell -NonInteractive -File report.ps1`
 )

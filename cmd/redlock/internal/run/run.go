@@ -48,7 +48,7 @@ func (r *run) execute() error {
 	defer func() { cli.Close(r.locker, r.linger) }()
 	lock, err := r.acquire(signals)
 	if err != nil {
-		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, err)))
+		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, r.shared, err)))
 	}
 	defer r.noteLock(lock).Stop()
 	return r.hold(lock, signals)

@@ -52,7 +52,11 @@ func (r *run) named(keys ...string) string {
 // only after a node timeout. The caller stops the timer.
 func (r *run) noteLock(lock *redlock.Lock) *time.Timer {
 	keys := r.named(r.keys...)
-	r.note("%s: locked", keys)
+	if r.shared {
+		r.note("%s: locked as a reader", keys)
+	} else {
+		r.note("%s: locked", keys)
+	}
 	if r.holders != 0 {
 		r.note("%s: got permit %d", keys, lock.Permit())
 	}

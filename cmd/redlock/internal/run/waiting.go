@@ -78,6 +78,12 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 		if err != nil {
 			return obstacle{key: key, state: outage, cause: cmp.Or(r.lastOutage(), err)}
 		}
+		if bool(r.shared) && cli.IsOpenToReaders(states[0]) {
+			if r.lastFailure(redlock.ErrHeld) != nil { // or it may be waiting for the nodes
+				found.state = cli.WritersTurn
+			}
+			break
+		}
 		if o := cli.OccupantsOf(states); o.String() != "" {
 			found = obstacle{key: key, state: o.String(), id: o.ID()}
 		}
@@ -92,8 +98,11 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 }
 
 // lastOutage returns the error of the last attempt if it found no quorum.
-func (r *run) lastOutage() error {
-	if last := r.attempt.Load(); last != nil && errors.Is(last.Err, redlock.ErrNoQuorum) {
+func (r *run) lastOutage() error { return r.lastFailure(redlock.ErrNoQuorum) }
+
+// lastFailure returns the error of the last attempt if it is of this class.
+func (r *run) lastFailure(class error) error {
+	if last := r.attempt.Load(); last != nil && errors.Is(last.Err, class) {
 		return last.Err
 	}
 	return nil

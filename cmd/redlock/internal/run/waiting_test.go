@@ -55,6 +55,32 @@ func TestVerboseWaitTellsOnceThatTheJobHasFinished(t *testing.T) {
 	assert.Regexp(t, `^.*waiting; held by web1\n.*waiting; finished, kept until [\d:]+ after a run by web1\n$`, out)
 }
 
+func TestWaitingWriterNamesTheReadersAndWaitingReaderTheWritersTurn(t *testing.T) {
+	for shared, want := range map[cli.Shared]string{false: "held by 1 reader (web1)", true: "it is a writer's turn"} {
+		out := printed(t, func(t *testing.T, r *run) {
+			nodes := redlocktest.Nodes(t, 3)
+			r.shared, r.locker = shared, nodes.Locker(redlock.WithTrace(r.trace()))
+			reader, err := nodes.Locker().TryAcquire(t.Context(), "job", r.ttl, redlock.Shared(), redlock.Owner("web1"))
+			require.NoError(t, err)
+			writer, nothing := nodes.Locker(), func(context.Context, *redlock.Lock) error { return nil }
+			go func() { assert.NoError(t, writer.Do(t.Context(), "job", r.ttl, nothing, redlock.Wait(time.Minute))) }()
+			time.Sleep(time.Second)
+			time.AfterFunc(5*time.Second, func() { assert.NoError(t, reader.Release(t.Context())) })
+			require.NoError(t, r.wait.Set("forever"))
+			_, err = r.acquire(nil)
+			require.NoError(t, err)
+		})
+		assert.Equal(t, "redlock: job: waiting; "+want+"\n", out)
+	}
+}
+
+func TestReaderThatNoNodeHasRefusedIsNotToldOfAWriter(t *testing.T) {
+	printed(t, func(t *testing.T, r *run) {
+		r.shared, r.locker = true, redlocktest.Nodes(t, 3).Locker()
+		assert.Empty(t, r.obstacle(t.Context()).state)
+	})
+}
+
 func TestDrawnLineNeverWraps(t *testing.T) {
 	assert.Equal(t, "abcdefg…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("abcdefghijkl", 12) }))
 	assert.Equal(t, "日日日日…", printed(t, func(_ *testing.T, r *run) { r.messages.draw("日日日日日日", 12) }))

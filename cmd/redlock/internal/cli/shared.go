@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Shared is the value of --shared.
+type Shared bool
+
+// Register adds the flag to a command.
+func (s *Shared) Register(c *cobra.Command) {
+	c.Flags().BoolVarP((*bool)(s), "shared", "s", false,
+		"hold the key as a reader: together with any number of others, but never with an exclusive holder")
+}
+
+// Check refuses what a reader cannot have in any command.
+func (s Shared) Check(keys []string, h Holders, fence bool) error {
+	switch {
+	case !bool(s):
+	case len(keys) > 1:
+		return errors.New("--shared takes one key")
+	case h.Permits() > 1:
+		return errors.New("give either --shared or --holders: readers are not counted")
+	case fence:
+		return errors.New("give either --shared or --fence: readers have no fencing token")
+	}
+	return nil
+}
+
+// Options returns the options for the library.
+func (s Shared) Options() []redlock.AcquireOption {
+	if !s {
+		return nil
+	}
+	return []redlock.AcquireOption{redlock.Shared()}
+}
+
+// WritersTurn is why a reader is refused on a key that IsOpenToReaders.
+const WritersTurn = "it is a writer's turn"
+
+// IsOpenToReaders reports whether a majority of the nodes has either readers or nothing under the key.
+func IsOpenToReaders(s *redlock.State) bool {
+	open := 0
+	for _, n := range s.Nodes {
+		if n.Err == nil && (n.Token == wire.Readers || n.Token == "" && n.TTL == 0) {
+			open++
+		}
+	}
+	return open > len(s.Nodes)/2
+}
+
+// CountReaders returns a phrase like "2 readers", or just "readers" if they are unknown.
+func CountReaders(readers []redlock.Reader) string {
+	switch len(readers) {
+	case 0:
+		return "readers"
+	case 1:
+		return "1 reader"
+	}
+	return fmt.Sprintf("%d readers", len(readers))
+}
+
+// NameReaders is CountReaders with the first of their owners: "2 readers (web1:4711, web2:4712)".
+func NameReaders(readers []redlock.Reader) string {
+	if len(readers) == 0 {
+		return CountReaders(readers)
+	}
+	names := firstNames(readers, func(r redlock.Reader) string { return Printable(r.Owner) })
+	return fmt.Sprintf("%s (%s)", CountReaders(readers), names)
+}
