@@ -218,8 +218,9 @@ var findingCases = map[string][]findingCase{
 			want: []string{"info no-shared-locks 1"}},
 		{name: "turns", spoil: onNode(2, func(f *facts) { f.turns = replied(noRun) }),
 			want: []string{"info no-shared-locks 2"}},
-		{name: "no lock works", spoil: onNode(0, func(f *facts) { f.renewal, f.reader = replied(noRun), replied(noRun) }),
-			want: []string{"critical no-script-permission 0"}},
+		{name: "no lock works", spoil: onNode(0, func(f *facts) {
+			f.renewal, f.reader = replied(noRun), replied(noRun)
+		}), want: []string{"critical no-script-permission 0"}},
 	},
 	"probe-failed": {
 		{name: "out of memory", spoil: onNode(0, func(f *facts) {

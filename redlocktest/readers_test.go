@@ -24,7 +24,8 @@ func TestReportsRunTogetherButNotDuringTheMigration(t *testing.T) {
 	} {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				nodes := redlocktest.Nodes(t, 3)
+				const ttl = 10 * time.Second
+				ctx, nodes := t.Context(), redlocktest.Nodes(t, 3)
 				time.AfterFunc(2*time.Second, func() { happens(nodes) })
 				var running atomic.Int32
 				report := func(context.Context, *redlock.Lock) error {
@@ -36,7 +37,7 @@ func TestReportsRunTogetherButNotDuringTheMigration(t *testing.T) {
 				var pods sync.WaitGroup
 				for range 3 {
 					locker := nodes.Locker()
-					pods.Go(func() { assert.NoError(t, locker.Do(t.Context(), "db", 10*time.Second, report, redlock.Shared())) })
+					pods.Go(func() { assert.NoError(t, locker.Do(ctx, "db", ttl, report, redlock.Shared())) })
 				}
 				time.Sleep(time.Second)
 				assert.EqualValues(t, 3, running.Load())
@@ -44,7 +45,7 @@ func TestReportsRunTogetherButNotDuringTheMigration(t *testing.T) {
 					assert.Zero(t, running.Load())
 					return nil
 				}
-				assert.NoError(t, nodes.Locker().Do(t.Context(), "db", 10*time.Second, migrate, redlock.Wait(time.Minute)))
+				assert.NoError(t, nodes.Locker().Do(ctx, "db", ttl, migrate, redlock.Wait(time.Minute)))
 				pods.Wait()
 			})
 		})
