@@ -20,7 +20,9 @@ import (
 // docsStubs are what the examples of the docs take for given.
 const docsStubs = `package docs
 
-import "context"
+import ("context"; "github.com/redlock-go/redlock")
+
+var job, migrate func(context.Context, *redlock.Lock) error
 
 func charge(context.Context) error       { return nil }
 func writeReports(context.Context) error { return nil }
