@@ -326,7 +326,7 @@ local function whole(number)
 end
 local holder = redis.call('GET', key)
 local open = not holder or holder == marker
--- The set counts only under the marker. Without that, a writer may have had the key since they joined.
+-- The set counts only under the marker. Without that, a writer may have had the key meanwhile.
 if open then
 	redis.call('ZREMRANGEBYSCORE', readers, '-inf', holder and whole(now) or '+inf')
 end

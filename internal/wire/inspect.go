@@ -59,30 +59,31 @@ func readInspection(v Value) (Reading, bool) {
 	case len(list) == 4 && n == 1 && numbers[0] == 1 && list[1].isString() && list[3].isString():
 		fence, err := readFence(list[3].Text)
 		return readLife(list[2], Reading{Holds: true, Token: list[1].Text, Fence: fence, Err: err})
+	case len(list) == 3 && n == 2 && numbers[0] == 3 && list[2].isString():
+		err := fmt.Errorf("its readers cannot be listed: %.200s", RedactReply(list[2].Text))
+		return readLife(list[1], Reading{Holds: true, Token: Readers, Err: err})
 	case len(list) == 3 && n == 2 && numbers[0] == 3:
-		readers, err := readReaders(list[2])
-		return readLife(list[1], Reading{Holds: true, Token: Readers, Readers: readers, Err: err})
+		if readers, ok := readReaders(list[2]); ok {
+			return readLife(list[1], Reading{Holds: true, Token: Readers, Readers: readers})
+		}
 	}
 	return Reading{}, false
 }
 
-// readReaders reads a list of tokens, each followed by its remaining life, or the text of an error.
-func readReaders(v Value) (map[string]time.Duration, error) {
-	if v.isString() {
-		return nil, fmt.Errorf("its readers cannot be listed: %.200s", RedactReply(v.Text))
-	}
+// readReaders reads a list of tokens, each followed by its remaining life.
+func readReaders(v Value) (readers map[string]time.Duration, ok bool) {
 	if v.Kind != List || len(v.List)%2 != 0 {
-		return nil, Unexpected(v, "inspect")
+		return nil, false
 	}
-	readers := make(map[string]time.Duration, len(v.List)/2)
+	readers = make(map[string]time.Duration, len(v.List)/2)
 	for pair := range slices.Chunk(v.List, 2) {
 		token, left := pair[0], pair[1]
 		if !token.isString() || left.Kind != Int {
-			return nil, Unexpected(v, "inspect")
+			return nil, false
 		}
 		readers[token.Text] = Millis(left.Int)
 	}
-	return readers, nil
+	return readers, true
 }
 
 // readLife completes a reading with the reply to PTTL. This may say that the key is missing: some

@@ -98,6 +98,9 @@ func isGoodInspect(reply Value) bool {
 func checkInspectReply(t *rapid.T) {
 	reply := inspectReply(t)
 	got := ReadInspection(reply, nil)
+	if len(reply.List) == 3 && reply.List[0].Int == 3 {
+		return // see checkReadersReply
+	}
 	if !isGoodInspect(reply) {
 		require.ErrorContains(t, got.Err, "unexpected reply")
 		require.ErrorContains(t, got.Err, "inspect")
@@ -132,3 +135,33 @@ func TestAnyOtherReplyToInspectIsAnErrorAndNeverAToken(t *testing.T) {
 }
 
 func FuzzInspectReply(f *testing.F) { f.Fuzz(rapid.MakeFuzz(checkInspectReply)) }
+
+// checkReadersReply reads a list of readers that is good but for at most one element.
+func checkReadersReply(t *rapid.T) {
+	want := rapid.MapOf(rapid.String(), rapid.Int64Range(1, 1<<40)).Draw(t, "readers")
+	pairs := list()
+	for token, left := range want {
+		pairs.List = append(pairs.List, text(token), number(left))
+	}
+	good := rapid.Bool().Draw(t, "good")
+	if !good {
+		odd := anyValue(1).Filter(func(v Value) bool { return v.Kind != Int }).Draw(t, "odd")
+		pairs.List = append(pairs.List, []Value{text("x"), odd}[:rapid.IntRange(1, 2).Draw(t, "extra")]...)
+	}
+	got := ReadInspection(list(number(3), number(7), pairs), nil)
+	if !good {
+		require.ErrorContains(t, got.Err, "unexpected reply")
+		require.Equal(t, Reading{Err: got.Err}, got, "it tells nothing else")
+		return
+	}
+	require.Equal(t, Readers, got.Token)
+	require.Len(t, got.Readers, len(want))
+	for token, left := range want {
+		require.Equal(t, held(token, time.Duration(left)*time.Millisecond, 0), got.As(token))
+	}
+	require.Equal(t, Reading{Answered: true}, got.As(NewReaderToken("other")))
+}
+
+func TestListOfReadersIsReadWholeOrNotAtAll(t *testing.T) { rapid.Check(t, checkReadersReply) }
+
+func FuzzReadersReply(f *testing.F) { f.Fuzz(rapid.MakeFuzz(checkReadersReply)) }

@@ -49,5 +49,11 @@ func TestColocateGivesEachSideKeyOneNameInTheSlotOfItsLock(t *testing.T) {
 		require.Equal(t, keys[:1], KeysOf(release))
 		require.Contains(t, release, list)
 		require.Subset(t, wordsOf(t, InspectArgs(Script{}, permit, "")), keys)
+
+		reader := wordsOf(t, Share{Key: key, Token: "token"}.ReleaseArgs(true))
+		readers := KeysOf(reader)[1]
+		require.Equal(t, Slot(key), Slot(readers))
+		require.Contains(t, reader, list)
+		require.Contains(t, wordsOf(t, InspectArgs(Script{}, key, "")), readers)
 	})
 }
