@@ -94,11 +94,15 @@ func offersEverything(t *testing.T, d deployment, servers []*redistest.Server) {
 			t.Run("permits", func(t *testing.T) { givesEachPermitOnce(t, a, b, key()) })
 			t.Run("fenced permits", func(t *testing.T) { givesEachPermitOnce(t, fencedA, fencedB, key()) })
 			t.Run("MinHold", func(t *testing.T) { keepsTheKeyForMinHold(t, a, b, key()) })
+			t.Run("readers", func(t *testing.T) { sharesAmongReaders(t, a, b, key()) })
 		})
 	}
 	for _, shape := range []string{"%s", "a}%s", "{tag}%s"} { // each needs new Lockers
 		t.Run("waiters for "+fmt.Sprintf(shape, "x"), func(t *testing.T) {
 			wakesWaitersInOrder(t, d, servers, take(t, a, fmt.Sprintf(shape, unused("x"))))
+		})
+		t.Run("readers and a writer of "+fmt.Sprintf(shape, "x"), func(t *testing.T) {
+			givesReadersAndWritersTurns(t, d, servers, take(t, a, fmt.Sprintf(shape, unused("x"))))
 		})
 	}
 	t.Run("several keys", func(t *testing.T) { locksKeysOfOneTagTogether(t, a, b) })
@@ -165,43 +169,53 @@ func locksKeysOfOneTagTogether(t *testing.T, a, b *redlock.Locker) {
 
 // wakesWaitersInOrder lets new Lockers wait behind k, and then releases it.
 func wakesWaitersInOrder(t *testing.T, d deployment, servers []*redistest.Server, k *redlock.Lock) {
-	const waiters = 3
-	type turn struct {
-		waiter int
-		lock   *redlock.Lock
-	}
 	admins := newMeter(t, servers)
-	awaitListeners := func(n int) {
-		eventually(t, func() bool { return listeners(t.Context(), admins) == n }, "%d Lockers listen", n)
+	eventually(t, func() bool { return listeners(t.Context(), admins) == 0 }, "no Locker listens")
+	var waiters []<-chan *redlock.Lock
+	for range 3 {
+		waiters = append(waiters, d.startWaiter(t, admins, k.Key()))
 	}
-	awaitListeners(0)
-	key, turns := k.Key(), make(chan turn, waiters)
-	for i := range waiters {
-		var queued atomic.Bool
-		trace := &redlock.Trace{Waiting: func(_ context.Context, info redlock.WaitInfo) {
-			if info.Gate != "" {
-				queued.Store(true)
-			}
-		}}
-		l := d.open(t, redlock.WithTrace(trace), redlock.WithBackoff(time.Hour, time.Hour)) // only a wake-up helps
-		ctx, group := callers(t)
-		group.Go(func() {
-			next, err := l.Acquire(ctx, key, ampleTTL, redlock.WaitForever())
-			if err != nil {
-				assert.ErrorIs(t, err, context.Canceled)
-				return
-			}
-			turns <- turn{i, next}
-		})
-		eventually(t, queued.Load, "waiter %d is in the waiting list", i)
-		awaitListeners(i + 1)
-	}
-	for i := range waiters {
+	for _, granted := range waiters {
 		require.NoError(t, k.Release(t.Context()))
-		eventually(t, func() bool { return len(turns) > 0 }, "waiter %d is woken", i)
-		next := <-turns
-		require.Equal(t, i, next.waiter)
-		k = next.lock
+		k = awaitWakeUp(t, granted)
+	}
+}
+
+// startWaiter lets a new Locker that does not poll wait for key, and returns when it is listed and listens.
+func (d deployment) startWaiter(
+	t *testing.T, admins []*redis.Client, key string, opts ...redlock.AcquireOption,
+) <-chan *redlock.Lock {
+	var queued atomic.Bool
+	trace := &redlock.Trace{Waiting: func(_ context.Context, info redlock.WaitInfo) {
+		if info.Gate != "" {
+			queued.Store(true)
+		}
+	}}
+	others, granted := listeners(t.Context(), admins), make(chan *redlock.Lock, 1)
+	l := d.open(t, redlock.WithTrace(trace), redlock.WithBackoff(time.Hour, time.Hour))
+	ctx, group := callers(t)
+	group.Go(func() {
+		k, err := l.Acquire(ctx, key, ampleTTL, append(opts, redlock.WaitForever())...)
+		if err != nil {
+			assert.ErrorIs(t, err, context.Canceled)
+			return
+		}
+		granted <- k
+	})
+	eventually(t, queued.Load, "the waiter is in the waiting list")
+	eventually(t, func() bool { return listeners(ctx, admins) == others+1 }, "the waiter listens")
+	return granted
+}
+
+// awaitWakeUp returns the lock of a waiter whose turn it is.
+func awaitWakeUp(t *testing.T, granted <-chan *redlock.Lock) *redlock.Lock {
+	t.Helper()
+	select {
+	case k := <-granted:
+		return k
+	case <-time.After(soon / 2): // every waiter asks again when its list expires, after 30 s
+		require.FailNow(t, "the next waiter has not got the key")
+		return nil
 	}
 }
 
