@@ -170,10 +170,10 @@ func (n nodes) peer(t *testing.T, v version, backoff string) *peer {
 	return n.start(t, v, v.path("peer"), backoff)
 }
 
-func (n nodes) start(t *testing.T, v version, program, backoff string) *peer {
+func (n nodes) start(t *testing.T, v version, program string, args ...string) *peer {
 	ctx, kill := context.WithCancel(t.Context())
 	t.Cleanup(kill)
-	cmd := exec.CommandContext(ctx, program, append([]string{backoff}, n.urls...)...)
+	cmd := exec.CommandContext(ctx, program, slices.Concat(args, n.urls)...)
 	cmd.Stderr = os.Stderr
 	requests, err := cmd.StdinPipe()
 	require.NoError(t, err)

@@ -1,16 +1,20 @@
 // Peer is a Locker driven over standard input. The tests build it with each version of the library,
 // so it may use only the API that all of them have.
 //
-//	peer BACKOFF URL…
+//	peer [-ttl D] BACKOFF URL…
 //
-// A request is a line "try|acquire|resume|release KEY [TOKEN]". The reply is a line "ok FENCE TOKEN",
+// A request is a line "try|acquire|resume|err|release KEY [TOKEN]". The reply is a line "ok FENCE TOKEN",
 // "held", or the text of another error.
+//
+// By default, no lock expires and no call times out during a test. With -ttl, the peer is fit for nodes
+// that fail: it has that TTL, and the usual node timeout and restart guard.
 package main
 
 import (
 	"bufio"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -20,18 +24,22 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-const ttl = time.Hour // no lock expires during a test
-
 var options []redlock.AcquireOption // of every acquire
 
 func main() {
 	ctx := context.Background()
-	backoff, err := time.ParseDuration(os.Args[1])
+	var ttl time.Duration
+	flag.DurationVar(&ttl, "ttl", time.Hour, "of every lock")
+	flag.Parse()
+	backoff, err := time.ParseDuration(flag.Arg(0))
 	if err != nil {
 		log.Fatal(err)
 	}
-	locker, err := redlock.Open(os.Args[2:], redlock.WithFencing(), redlock.WithBackoff(time.Millisecond, backoff),
-		redlock.WithNodeTimeout(30*time.Second), redlock.WithRestartGuard(redlock.GuardOff))
+	settings := []redlock.Option{redlock.WithFencing(), redlock.WithBackoff(time.Millisecond, backoff)}
+	if flag.NFlag() == 0 {
+		settings = append(settings, redlock.WithNodeTimeout(30*time.Second), redlock.WithRestartGuard(redlock.GuardOff))
+	}
+	locker, err := redlock.Open(flag.Args()[1:], settings...)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -45,9 +53,11 @@ func main() {
 		case "try":
 			lock, err = locker.TryAcquire(ctx, words[1], ttl, options...)
 		case "acquire":
-			lock, err = locker.Acquire(ctx, words[1], ttl, append(options, redlock.Wait(ttl))...)
+			lock, err = locker.Acquire(ctx, words[1], ttl, append(options, redlock.Wait(time.Hour))...)
 		case "resume":
 			lock, err = locker.Resume(ctx, words[1], words[2], ttl)
+		case "err":
+			err = lock.Err()
 		case "release":
 			err = lock.Release(ctx)
 		}
