@@ -19,6 +19,8 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
+const faultTTL = 8 * time.Second
+
 // unhurried are the settings of a peer that does not poll, for a Locker in this process.
 var unhurried = []redlock.Option{
 	redlock.WithNodeTimeout(30 * time.Second), redlock.WithRestartGuard(redlock.GuardOff),
@@ -38,10 +40,9 @@ type phase struct {
 }
 
 func phases(servers []*redistest.Server, gate int) []phase {
-	const (
-		brief = 500 * time.Millisecond
-		long  = 3 * time.Second // nodes vote 2 s after a common restart
-	)
+	// Nodes vote 2 s after a common restart. The holder's first renewal is due later, after 0.4 of faultTTL, so it
+	// is protected only by the restore.
+	const brief, long = 500 * time.Millisecond, 3 * time.Second
 	minority := []*redistest.Server{servers[gate], servers[(gate+1)%len(servers)]}
 	restart := func(s *redistest.Server) error { return errors.Join(s.Kill(), s.RestartEmpty()) }
 	return []phase{
@@ -66,10 +67,10 @@ func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 	servers := redistest.ForTest(t, 5)
 	n := connect(t, servers)
 	gate := n.gate(t)
-	w := &workload{t: t, nodes: n, ttl: 4 * time.Second}
+	w := &workload{t: t, nodes: n, ttl: faultTTL}
 	l, kinds := n.open(t), []string{doReader, tryDoReader, doWriter}
 	steps := append(w.readers(), func(ctx context.Context) {
-		_ = w.do(ctx, l, doWriter, writeTime, func() {})
+		_ = w.do(ctx, l, doWriter, writeTime, func(*redlock.Lock) {})
 		time.Sleep(restTime)
 	})
 	for _, old := range olds {
@@ -101,7 +102,7 @@ func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 // enter makes the change of a phase while its holder has the key. It returns when both are done.
 func (w *workload) enter(p phase, l *redlock.Locker) {
 	var changes sync.WaitGroup
-	err := w.do(w.t.Context(), l, p.holder, p.hold, func() {
+	err := w.do(w.t.Context(), l, p.holder, p.hold, func(*redlock.Lock) {
 		for _, s := range p.hit {
 			changes.Go(func() { assert.NoError(w.t, p.change(s)) })
 		}

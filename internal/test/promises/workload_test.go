@@ -61,13 +61,19 @@ func repeat(steps ...func(ctx context.Context)) (stop func()) {
 	}
 }
 
-// readers returns the steps of two readers that wait and one that does not, for each of three Lockers.
+// readers returns the steps of two readers that wait and one that does not, for each of three Lockers. Some
+// holds begin with a renewal, because they are too short for an automatic one.
 func (w *workload) readers(opts ...redlock.Option) (steps []func(context.Context)) {
 	for range 3 {
 		l := w.nodes.open(w.t, opts...)
 		for _, kind := range []string{doReader, doReader, tryDoReader} {
 			steps = append(steps, func(ctx context.Context) {
-				if w.do(ctx, l, kind, readTime/2+mathrand.N(readTime/2), func() {}) != nil {
+				renew := func(k *redlock.Lock) {
+					if mathrand.N(4) == 0 {
+						_ = k.Renew(ctx, w.ttl) // Err tells whether the lock is still valid
+					}
+				}
+				if w.do(ctx, l, kind, readTime/2+mathrand.N(readTime/2), renew) != nil {
 					time.Sleep(readTime / 4)
 				}
 			})
@@ -77,10 +83,12 @@ func (w *workload) readers(opts ...redlock.Option) (steps []func(context.Context
 }
 
 // do holds the key once, for d. It calls granted at the beginning of that time.
-func (w *workload) do(ctx context.Context, l *redlock.Locker, kind string, d time.Duration, granted func()) error {
+func (w *workload) do(
+	ctx context.Context, l *redlock.Locker, kind string, d time.Duration, granted func(*redlock.Lock),
+) error {
 	asked := time.Now()
 	work := func(_ context.Context, k *redlock.Lock) error {
-		granted()
+		granted(k)
 		w.work(kind, asked, d, func() bool { return k.Err() == nil })
 		return nil
 	}
