@@ -426,6 +426,8 @@ local function isWritersTurn()
 		local writer, arrival = admitReaders()
 		if not writer or writer == passed or arrival >= (tonumber(since) or math.huge) then
 			return false
+		elseif onItsWay then -- a reader has been woken, and the writer would take the free key before it
+			return true
 		elseif promised or probe(arrival + 0.5) then
 			return true
 		end

@@ -182,6 +182,22 @@ func TestReadersAndWritersAreServedInOrderAndReadersTogether(t *testing.T) {
 	})
 }
 
+func TestLaterReaderDoesNotLetAWriterOvertakeAWokenReader(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		far, l := openAt(w, 40*time.Millisecond)[0], w.Open()
+		holder := w.Hold(w.Open(), "orders", time.Minute)
+		reader := w.StartWaiting(far, "orders", shared)
+		time.Sleep(time.Second)
+		writer := w.StartWaiting(w.Open(world.Patient), "orders")
+		require.NoError(t, holder.Release(t.Context()))
+		require.Contains(t, requireRefused(t, l, shared), "writer's turn")
+		time.Sleep(100 * time.Millisecond)
+		require.False(t, writer.IsOver(), "the reader came first")
+		require.NoError(t, reader.Granted(t).Release(t.Context()))
+		writer.Granted(t)
+	})
+}
+
 // readContinuously keeps overlapping readers of each Locker busy until the end of the test, and counts them.
 func readContinuously(t *testing.T, lockers []*redlock.Locker, longest time.Duration, waits bool) *atomic.Int32 {
 	ctx, cancel := context.WithCancel(t.Context())
