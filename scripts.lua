@@ -417,8 +417,7 @@ local function admitReaders()
 end
 -- isWritersTurn reports whether a writer that has come before the caller is still waiting.
 local function isWritersTurn()
-	local promised = heir and not isReader(heir)
-	if promised and onItsWay then
+	if onItsWay and not isReader(heir) then
 		return true
 	end
 	local passed -- a writer that could not be woken
@@ -426,9 +425,7 @@ local function isWritersTurn()
 		local writer, arrival = admitReaders()
 		if not writer or writer == passed or arrival >= (tonumber(since) or math.huge) then
 			return false
-		elseif onItsWay then -- a reader has been woken, and the writer would take the free key before it
-			return true
-		elseif promised or probe(arrival + 0.5) then
+		elseif heir or probe(arrival + 0.5) then -- a probe would take the promise from a reader that was woken
 			return true
 		end
 		passed = writer

@@ -16,9 +16,9 @@ import (
 // writer holds it. A writer is any call without this option, and any other Redlock client. Each reader has its
 // own token and TTL, so one that crashes is gone after its TTL even while others renew.
 //
-// Readers and writers take turns in order of arrival, and readers that are next in line get the key together.
-// Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer that
-// does not wait, or that belongs to another library, has no turn, and gets the key only if it finds no reader.
+// Readers and writers take turns like all callers of Acquire, and readers that are next in line get the key
+// together. Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer
+// that does not wait, or belongs to another library, has no turn, and gets the key only if it finds no reader.
 //
 // A reader that does not have to wait takes one round trip. It also needs the answer of the key's gate, the node
 // that knows of waiting writers, so a silent gate costs a node timeout until it counts as down.

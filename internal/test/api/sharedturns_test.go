@@ -293,7 +293,9 @@ func TestDistantReaderKeepsItsTurnAfterANearOneHasFinished(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		first := w.Hold(w.Open(), "orders", time.Minute)
 		var calls []*world.Acquiring
-		for i, l := range openAt(w, 0, 20*time.Millisecond, 50*time.Millisecond) {
+		for i, way := range []time.Duration{100 * time.Microsecond, 10 * time.Millisecond, 25 * time.Millisecond} {
+			// A poll of the writer that is under way would reach the gate before the distant reader.
+			l := openAway(w, func(int) (up, down time.Duration) { return way, way }, world.Patient)
 			calls = append(calls, w.StartWaiting(l, "orders", []redlock.AcquireOption{shared}[:1-i/2]...))
 			time.Sleep(time.Second)
 		}
