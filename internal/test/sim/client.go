@@ -49,7 +49,7 @@ func (l *locker) client(i int) redis.UniversalClient {
 		// shares between all clients of the process, which synctest forbids.
 		PoolSize: 64, PipelinePoolSize: -1,
 		MaxConcurrentDials: 1,                                  // the order of two dials would be random
-		ReadBufferSize:     4 << 10, WriteBufferSize: 24 << 10, // all scripts fit into one message
+		ReadBufferSize:     4 << 10, WriteBufferSize: 40 << 10, // all scripts fit into one message
 	}
 	if l.plan.lazy > 0 {
 		o.ContextTimeoutEnabled = false
