@@ -54,6 +54,7 @@ func (a *actor) once() {
 	}
 	ttl := a.drawTTL()
 	o := a.check.asks(a.locker, name, a.drawPermits(), a.drawKeys()...)
+	o.reads = len(o.asked) == 1 && a.plan.drawReader(a.rng)
 	lock := a.acquire(l, o, ttl)
 	a.check.gets(o, lock)
 	if lock == nil {
@@ -76,7 +77,7 @@ func (a *actor) watch(name string, lock *redlock.Lock) {
 
 // handsOn draws whether the actor hands the lock on.
 func (a *actor) handsOn(o *operation) bool {
-	return a.plan.handsOn > 0 && !o.renewed && len(o.keys) == 1 && chance(a.rng, a.plan.handsOn)
+	return a.plan.handsOn > 0 && !o.renewed && !o.reads && len(o.keys) == 1 && chance(a.rng, a.plan.handsOn)
 }
 
 // drawKeys draws one key or two, in any order.

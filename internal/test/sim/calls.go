@@ -95,17 +95,28 @@ func (c *calls) tryAll(
 	l *locker, name string, keys []string, ttl time.Duration, options ...redlock.AcquireOption,
 ) *operation {
 	o := c.check.asks(l, fmt.Sprintf("%s-%s", l.name(), name), l.plan.permits, keys...)
-	options = o.with(options...)
+	return c.attempt(l, o, ttl, options)
+}
+
+// tryShared is try for a reader.
+func (c *calls) tryShared(l *locker, name, key string, ttl time.Duration, options ...redlock.AcquireOption) *operation {
+	o := c.check.asks(l, fmt.Sprintf("%s-%s", l.name(), name), 1, key)
+	o.reads = true
+	return c.attempt(l, o, ttl, options)
+}
+
+func (c *calls) attempt(l *locker, o *operation, ttl time.Duration, options []redlock.AcquireOption) *operation {
+	options = append(o.with(options...), redlock.Owner(o.name))
 	bound := 10 * l.plan.timeout() // six for a first contact, three for a tie
 	if l.plan.fenced {             // for another round
 		bound += l.plan.timeout()
 	}
 	bound += choosing(o.permits, l.plan.timeout())
-	l.log.add(o.name, "asks for %s", keys)
+	l.log.add(o.name, "asks for %s", o.asked)
 	var lock *redlock.Lock
 	var err error
 	c.acquiring(l, o.name, "try", bound, 0, forever, func() {
-		lock, err = l.current.TryAcquireAll(context.Background(), keys, ttl, append(options, redlock.Owner(o.name))...)
+		lock, err = l.current.TryAcquireAll(context.Background(), o.asked, ttl, options...)
 	})
 	c.check.gets(o, lock)
 	if err != nil {

@@ -16,7 +16,7 @@ type Rule string
 
 // The rules.
 const (
-	OneHolder    Rule = "OneHolder"    // a key, or a permit of it, has at most one holder at a time
+	OneHolder    Rule = "OneHolder"    // a key, or a permit of it, has at most one holder at a time, or only readers
 	AtMostN      Rule = "AtMostN"      // a key with n permits has at most n holders at a time
 	PermitFits   Rule = "PermitFits"   // the number of a permit is below the caller's n, and Resume keeps it
 	LossIsTold   Rule = "LossIsTold"   // a holder is told of its loss before anyone else gets the key
@@ -44,7 +44,7 @@ const (
 	OneLeader     Rule = "OneLeader"     // … the functions of leaders never overlap if they stop within a quarter of the TTL
 	LeaderFollows Rule = "LeaderFollows" // … and the next one begins within election.vacancy
 
-	NobodyStarves Rule = "NobodyStarves" // in a crowd, later callers overtake a waiter only a few times, and all get turns
+	NobodyStarves Rule = "NobodyStarves" // in a crowd or a rota, later callers rarely overtake a waiter, and all get turns
 	HoldersStay   Rule = "HoldersStay"   // … and after hand-overs the failure of a minority costs no holder its lock
 )
 
@@ -173,12 +173,12 @@ func (c *checker) alone(o *operation) {
 	}
 }
 
-// others returns the operations that hold one of o's keys, by what they were told.
+// others returns the operations that hold one of o's keys and exclude o, by what they were told.
 func (c *checker) others(o *operation) (all []*operation) {
 	for _, key := range o.keys {
 		c.holders[key] = slices.DeleteFunc(c.holders[key], (*operation).isOver)
 		for _, h := range c.holders[key] {
-			if !slices.Contains(all, h) {
+			if h.excludes(o) && !slices.Contains(all, h) {
 				all = append(all, h)
 			}
 		}
@@ -251,6 +251,7 @@ func (c *checker) executed(e execution) {
 		c.met[e.client] = time.Now()
 	}
 	c.deleted(e)
+	c.ousts(e)
 	c.receives(e)
 	c.mistakes.executed(e)
 	c.fences.executed(e)
@@ -283,7 +284,9 @@ func (c *checker) grants(o *operation, token string, permit int) {
 	if c.stored[token] != o.quorum() || o.granted(token) {
 		return
 	}
-	attempt := &operation{keys: o.names(permit), nodes: o.nodes, renewals: o.renewals, patience: o.patience}
+	attempt := &operation{
+		keys: o.names(permit), reads: o.reads, nodes: o.nodes, renewals: o.renewals, patience: o.patience,
+	}
 	for _, h := range c.others(attempt) {
 		if h == o || c.mistakes.explain(h, attempt, token) {
 			continue

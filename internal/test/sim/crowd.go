@@ -24,6 +24,11 @@ func (p *plan) gather(rng *rand.Rand) {
 	case 1:
 		p.permits = 100
 	}
+	p.spread(rng)
+}
+
+// spread puts the lockers at unequal distances from at least three nodes.
+func (p *plan) spread(rng *rand.Rand) {
 	p.nodes, p.nodeTimeout, p.unlimited = max(3, p.nodes), 0, true
 	p.ttl = between(rng, 4*time.Second, 6*time.Second)
 	p.delay, p.jitter = 20*time.Microsecond, between(rng, 20*time.Microsecond, time.Millisecond)
@@ -40,6 +45,14 @@ func (p *plan) gather(rng *rand.Rand) {
 
 // crowd lets more callers compete for a key than it has permits: first in loops, then as standbys.
 func (e *episode) crowd() {
+	e.connect()
+	e.contest()
+	e.breathe()
+	e.standBy()
+}
+
+// connect makes each locker meet the nodes.
+func (e *episode) connect() {
 	var contacts sync.WaitGroup
 	for _, l := range e.lockers {
 		contacts.Go(func() {
@@ -51,9 +64,6 @@ func (e *episode) crowd() {
 	}
 	contacts.Wait()
 	e.breathe()
-	e.contest()
-	e.breathe()
-	e.standBy()
 }
 
 // callers returns the locker of each caller of a crowd. No locker has more than there are permits, so each

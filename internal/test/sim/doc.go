@@ -20,6 +20,11 @@
 // actors disagree on their number, and plain locks compete with them. The checker treats each permit as
 // a key of its own, and also counts the holders.
 //
+// In a third of the other runs, actors also take keys as readers, except in the finale (readers.go). Readers may
+// hold a key together, but never beside a writer. The checker takes a reader to be on a node if the key has the
+// marker and the set has its token, so the other rules apply as they do to writers. In these runs the holder is
+// a reader in the episodes about restarts and clocks, and some of its rivals are too.
+//
 // The second part is an episode (episode.go): one staged event in a new world without other faults.
 //
 //	power cut         all nodes restart under a live holder, with rivals and calls in flight
@@ -35,12 +40,15 @@
 //	schedule          machines start a job at each tick, by TryDo with MinHold
 //	leaders           three processes call Lead, and give way at shutdown or for MaxHold
 //	crowd             Do loops compete for a key; then standbys hand it on, and a minority fails
+//	rota              writers wait among readers that overlap all the time; the gate may lose the marker
+//	forced release    one reader is released by its token, and another is deleted before a writer comes
 //
 // In schedule and leaders, the lockers are at different distances, and a minority of the nodes is down, hung,
 // slow, cut off or restarted without its data (minority.go).
 //
 // The lockers of a crowd are up to 50 ms from the nodes and back. One crowd in 16 has 50 lockers, and
-// one in 16 has 100 permits (crowd.go, contest.go).
+// one in 16 has 100 permits (crowd.go, contest.go). Those of a rota are as far away. Its readers and writers must
+// get the key within one hand-over of their turn, and in the order of arrival with two exceptions (rota.go).
 //
 // # The world
 //

@@ -51,6 +51,8 @@ var plots = []plot{
 	{"schedule", 5, (*plan).schedule, (*episode).schedule},
 	{"leaders", 4, (*plan).scatter, (*episode).leaders},
 	{"crowd", 3, (*plan).gather, (*episode).crowd},
+	{"rota", 3, (*plan).mingle, (*episode).rota},
+	{"forced release", 1, func(p *plan, _ *rand.Rand) { p.permits = 1 }, (*episode).forcedRelease},
 }
 
 // drawPlot draws the plot of a seed, unless part names one.
@@ -71,7 +73,7 @@ func drawPlot(seed uint64, part string) plot {
 func (p plan) quiet(rng *rand.Rand) plan {
 	q := plan{
 		seed: p.seed, nodes: p.nodes, modern: p.modern, hidden: p.hidden, lazy: p.lazy, fenced: p.fenced,
-		lockers: 4, speller: -1, stray: -1, staged: true, permits: min(p.permits, 3),
+		lockers: 4, speller: -1, stray: -1, staged: true, permits: min(p.permits, 3), readers: p.readers,
 		nodeTimeout: p.nodeTimeout, ttl: between(rng, 6*time.Second, 30*time.Second),
 	}
 	if q.hidden && chance(rng, 0.3) {
@@ -177,7 +179,13 @@ func (e *episode) contend(l *locker, held []*operation, pause time.Duration) {
 				e.restartProcess(l)
 			}
 			key := choose(rng, choose(rng, held...).asked...)
-			if o := e.try(l, []string{key}, e.ttl); o != nil {
+			var o *operation
+			if e.plan.drawReader(rng) {
+				o = e.tryShared(l, key, e.ttl)
+			} else {
+				o = e.try(l, []string{key}, e.ttl)
+			}
+			if o != nil {
 				time.Sleep(upTo(rng, e.way))
 				e.calls.release(o)
 			}

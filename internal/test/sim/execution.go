@@ -19,7 +19,8 @@ type execution struct {
 	wakes  []wakeUp
 
 	locks
-	before, after []string // the values of the keys, "" for none
+	before, after []string // the values of the keys, "" for none; a reader sees its token instead of the marker
+	ousted        []string // the readers of the keys that the command has removed before they expired
 	numbers       []int64  // the fence numbers of the keys afterwards; nil without fences
 }
 
@@ -33,6 +34,7 @@ type locks struct {
 
 // locksOf reads the arguments of SET and of the library's scripts. release has a token for each
 // key. acquire and renew have one token for all keys, and the keys of the fence numbers may follow.
+// share has one key, followed by the set of its readers.
 func (s scripts) locksOf(args []string) locks {
 	if strings.EqualFold(args[0], "set") {
 		return locks{keys: args[1:2], tokens: args[2:3]}
@@ -45,6 +47,12 @@ func (s scripts) locksOf(args []string) locks {
 	switch script := s[args[1]]; {
 	case n == 0 || len(rest) == 0:
 		return locks{}
+	case script.shares:
+		l := locks{keys: keys[:1], tokens: rest[:1], apart: rest[2] == "release"}
+		if rest[2] == "acquire" && len(rest) > 4 {
+			l.list = rest[4]
+		}
+		return l
 	case script.deletes:
 		return locks{keys: keys, tokens: rest[:n], apart: true}
 	case script.sets:
@@ -78,6 +86,21 @@ func (n *node) stored(keys []string) []string {
 		values[i], _ = n.data.Get(key)
 	}
 	return values
+}
+
+// seen returns the values of a command's keys as its sender sees them, and the readers of these keys.
+func (n *node) seen(l locks) (values, readers []string) {
+	values = n.stored(l.keys)
+	for i, key := range l.keys {
+		if values[i] != words.Readers {
+			continue
+		}
+		readers = append(readers, n.holders(key)...)
+		if slices.Contains(readers, l.tokens[i]) {
+			values[i] = l.tokens[i]
+		}
+	}
+	return values, readers
 }
 
 // numbers returns the stored fence numbers, 0 for none.

@@ -10,6 +10,7 @@ import (
 func TestLocksAreReadByPosition(t *testing.T) {
 	s := scripts{
 		"acquire": {sets: true, enters: true}, "renew": {sets: true}, "release": {deletes: true}, "inspect": {}, "survey": {},
+		"share": {deletes: true, shares: true},
 	}
 	for command, expected := range map[string]locks{
 		"set k t nx px 10": {keys: []string{"k"}, tokens: []string{"t"}},
@@ -25,6 +26,11 @@ func TestLocksAreReadByPosition(t *testing.T) {
 			keys: []string{"k", "l"}, tokens: []string{"t", "t"}},
 		"evalsha release 2 k l t redlock/x {l}:redlock-waiters redlock/x always": {
 			keys: []string{"k", "l"}, tokens: []string{"t", "redlock/x"}, apart: true},
+		"evalsha share 2 k {k}:redlock-readers t 10 acquire - {k}:redlock-waiters redlock/x": {
+			keys: []string{"k"}, tokens: []string{"t"}, list: "{k}:redlock-waiters"},
+		"evalsha share 2 k {k}:redlock-readers t 10 heal": {keys: []string{"k"}, tokens: []string{"t"}},
+		"evalsha share 2 k {k}:redlock-readers t 0 release - {k}:redlock-waiters": {
+			keys: []string{"k"}, tokens: []string{"t"}, apart: true},
 		"evalsha unknown 1 k t": {},
 		"evalsha inspect 1 k x": {},
 		"evalsha survey 2 k l":  {},

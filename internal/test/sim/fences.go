@@ -62,10 +62,11 @@ func (c *checker) forgets(node int) {
 // and less than a quorum has kept a's number all the time. c.mu is held.
 func (c *checker) numbers(o *operation) {
 	f := c.fences
-	if o.fence = o.lock.Fence(); o.fence > 0 != c.plan.fenced {
+	fenced := c.plan.fenced && !o.reads
+	if o.fence = o.lock.Fence(); o.fence > 0 != fenced {
 		c.violate(FencesGrow, "%s got fence %d", o.name, o.fence)
 	}
-	if !c.plan.fenced {
+	if !fenced {
 		return
 	}
 	b := numbered{name: o.name, fence: o.fence, begun: f.begun[o.lock.Token()], at: time.Now()}

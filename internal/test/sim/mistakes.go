@@ -43,14 +43,16 @@ func (w *world) lose(node int, keys ...string) {
 }
 
 // loses notes the tokens that an operator has deleted, by key.
-func (c *checker) loses(node int, tokens map[string]string) {
+func (c *checker) loses(node int, deleted map[string][]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, token := range tokens {
-		c.mistakes[loss{node, key, token}] = time.Now()
-		if o := c.operations[owner(token)]; o != nil {
-			for _, former := range o.offered { // a Resume that fails cannot put it back there
-				c.mistakes[loss{node, key, former}] = time.Now()
+	for key, tokens := range deleted {
+		for _, token := range tokens {
+			c.mistakes[loss{node, key, token}] = time.Now()
+			if o := c.operations[owner(token)]; o != nil {
+				for _, former := range o.offered { // a Resume that fails cannot put it back there
+					c.mistakes[loss{node, key, former}] = time.Now()
+				}
 			}
 		}
 	}

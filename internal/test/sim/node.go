@@ -176,12 +176,15 @@ func (n *node) execute(s *session, args []string, late bool) execution {
 		args = append([]string{"evalsha", n.load(args[1]).Text}, args[2:]...)
 	}
 	e := execution{node: n, client: s.conn.client, args: args, late: late, locks: n.scripts.locksOf(args)}
-	e.before = n.stored(e.keys)
+	var earlier, later []string // readers
+	e.before, earlier = n.seen(e.locks)
 	n.published, n.executing = nil, e.list
 	e.reply = n.run(s, args)
 	e.isRead = s.mark()
 	e.wakes = n.published
-	e.after, e.numbers = n.stored(e.keys), n.numbers(e.fences)
+	e.after, later = n.seen(e.locks)
+	e.ousted = slices.DeleteFunc(earlier, func(token string) bool { return slices.Contains(later, token) })
+	e.numbers = n.numbers(e.fences)
 	return e
 }
 
@@ -230,14 +233,26 @@ func (n *node) value(key string) string {
 	return v
 }
 
+// tokens returns the token under a key, or those of its readers.
+func (n *node) tokens(key string) []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.data.SetTime(n.clock.now())
+	return n.holders(key)
+}
+
 // keeps returns for how much true time a key still has this token.
 func (n *node) keeps(key, token string) time.Duration {
-	if n.value(key) != token {
+	if !slices.Contains(n.tokens(key), token) {
 		return 0
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return stretched(n.data.TTL(key), n.clock.ppm)
+	left := n.data.TTL(key)
+	if words.IsReader(token) {
+		left = min(left, n.readerLife(key, token))
+	}
+	return stretched(left, n.clock.ppm)
 }
 
 // skip lets d pass at once.

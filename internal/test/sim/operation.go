@@ -13,6 +13,7 @@ type operation struct {
 	name     string
 	asked    []string      // the keys of the call
 	permits  int           // how many holders it allows
+	reads    bool          // it is a reader; set before the call
 	keys     []string      // under which the nodes store its permit; nil until granted
 	nodes    []int         // that its locker was told of
 	lock     *redlock.Lock // nil until granted
@@ -40,6 +41,9 @@ func (o *operation) ended(token string) bool {
 func (o *operation) granted(token string) bool { return o.lock != nil && o.lock.Token() == token }
 
 func (o *operation) wasOffered(token string) bool { return slices.Contains(o.offered, token) }
+
+// excludes reports whether the two must not hold a key together.
+func (o *operation) excludes(other *operation) bool { return !o.reads || !other.reads }
 
 // isOver reports whether the lock was released, or the holder knows that it is lost.
 func (o *operation) isOver() bool { return !o.released.IsZero() || isDone(o.lock) }

@@ -62,8 +62,8 @@ func (n *node) flushScripts() {
 	n.forgetScripts()
 }
 
-// drop deletes keys, or all of them if none is named, and returns their values.
-func (n *node) drop(keys ...string) map[string]string {
+// drop deletes keys, or all of them if none is named, and returns the tokens that they held.
+func (n *node) drop(keys ...string) map[string][]string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.data.SetTime(n.clock.now())
@@ -71,14 +71,14 @@ func (n *node) drop(keys ...string) map[string]string {
 		keys = n.data.Keys()
 	}
 	n.deletions++
-	values := make(map[string]string)
+	tokens := make(map[string][]string)
 	for _, key := range keys {
-		if value, err := n.data.Get(key); err == nil {
-			values[key] = value
-		}
+		tokens[key] = n.holders(key)
+	}
+	for _, key := range keys {
 		n.data.Del(key)
 	}
-	return values
+	return tokens
 }
 
 // breakConnections closes all connections, as CLIENT KILL does.

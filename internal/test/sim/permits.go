@@ -60,8 +60,11 @@ func (a *actor) drawPermits() int {
 	return a.plan.permits
 }
 
-// with adds the number of permits to the options of a call.
+// with adds Shared, or the number of permits, to the options of a call.
 func (o *operation) with(options ...redlock.AcquireOption) []redlock.AcquireOption {
+	if o.reads {
+		return append(options, redlock.Shared())
+	}
 	if o.permits == 1 {
 		return options
 	}

@@ -72,6 +72,8 @@ type plan struct {
 	permits int  // of each key; 1 for plain locks
 	mixed   bool // actors also ask for fewer
 
+	readers float64 // the chance that an actor asks as a reader; 0 with permits
+
 	pairs     float64         // the chance that an acquire is for two keys
 	handsOn   float64         // the chance that another locker resumes a lock
 	recipes   float64         // the chance that an actor calls Do, TryDo or Lead
@@ -162,6 +164,7 @@ func newPlan(seed uint64) plan {
 	p.maintain(stream(seed, "service"))
 	p.err(stream(seed, "operators"))
 	p.share(stream(seed, "permits"))
+	p.read(stream(seed, "readers"))
 	return p
 }
 

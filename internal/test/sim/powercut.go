@@ -44,12 +44,15 @@ func (e *episode) startAll(load func(*node)) {
 func (e *episode) powerCut() {
 	down := choose(e.rng, 0, 0, 700*time.Millisecond, upTo(e.rng, 3*time.Second), upTo(e.rng, e.ttl/3))
 	held := []*operation{
-		e.take(e.holder, []string{"plain"}, e.ttl),
-		e.take(e.holder, []string{"renewed"}, choose(e.rng, e.ttl, e.ttl/2), redlock.AutoRenew()),
+		e.hold("plain", e.ttl),
+		e.hold("renewed", choose(e.rng, e.ttl, e.ttl/2), redlock.AutoRenew()),
 		e.take(e.holder, []string{"left", "right"}, e.ttl),
 	}
 	for range e.plan.permits - 1 { // this key has no permit left
 		held = append(held, e.take(e.holder, []string{"plain"}, e.ttl))
+	}
+	if e.plan.readers > 0 { // each reader must be restored, even if the marker is back already
+		held = append(held, e.hold("plain", e.ttl))
 	}
 	job := e.runJob()
 	if job == nil || slices.Contains(held, nil) {
@@ -176,7 +179,9 @@ func (e *episode) awaitFreeKey() {
 func (e *episode) gone(o *operation) {
 	for _, n := range e.nodes {
 		for _, key := range o.keys {
-			e.check.expect(owner(n.value(key)) != o.name, KeysEnd, "%s still has a token of %s under %q", n.name, o.name, key)
+			left := slices.ContainsFunc(n.tokens(key), func(token string) bool { return owner(token) == o.name })
+			e.check.expect(!left, KeysEnd, "%s still has a token of %s under %q", n.name, o.name, key)
+			e.checkMarker(n, key)
 		}
 	}
 }
@@ -184,7 +189,7 @@ func (e *episode) gone(o *operation) {
 // slowVote restarts all nodes while the deciding vote for a renewal is on its way. The other nodes get
 // the key back for the old validity, so their earlier votes must not extend the lock.
 func (e *episode) slowVote() {
-	o := e.take(e.holder, []string{"plain"}, e.ttl)
+	o := e.hold("plain", e.ttl)
 	if o == nil {
 		return
 	}
@@ -213,7 +218,7 @@ func (p *plan) holdLong(rng *rand.Rand) { p.unlimited, p.strict = true, chance(r
 // rival may then get its key, which is a documented limit. But the holder must be told as soon as it
 // is back, and under GuardStrict a job with MinHold must not run twice.
 func (e *episode) absentHolder() {
-	o := e.take(e.holder, []string{"plain"}, 2*e.ttl)
+	o := e.hold("plain", 2*e.ttl)
 	if job := e.runJob(); o == nil || job == nil {
 		return
 	}

@@ -16,6 +16,7 @@ var errWork = errors.New("the work failed")
 func (a *actor) recipe(l *redlock.Locker, name string) {
 	ttl := a.drawTTL()
 	w := a.calls.newWork(a.locker, name, a.drawPermits(), a.drawKeys()[0])
+	w.op.reads = a.plan.drawReader(a.rng)
 	var options []redlock.AcquireOption
 	maxHold := ttl + upTo(a.rng, ttl)
 	limited := chance(a.rng, 0.3)
@@ -26,10 +27,12 @@ func (a *actor) recipe(l *redlock.Locker, name string) {
 	a.accident(name, ttl)
 	ctx, cancel, _ := a.context(2 * ttl)
 	defer cancel()
-	switch a.rng.IntN(3) {
-	case 0:
+	switch x := a.rng.IntN(3); {
+	case x == 0:
 		w.do(ctx, l.Do, ttl, fn, append(options, redlock.Wait(a.patience(ttl)))...)
-	case 1:
+	case w.op.reads: // it can have neither MinHold nor Lead
+		w.do(ctx, l.TryDo, ttl, fn, options...)
+	case x == 1:
 		minHold := between(a.rng, a.plan.ttl/20, min(maxHold, a.plan.longestHold()))
 		w.do(ctx, l.TryDo, ttl, fn, append(options, redlock.MinHold(minHold))...)
 	default:

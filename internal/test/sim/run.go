@@ -11,6 +11,7 @@ type Result struct {
 	Violations []Violation
 	Lasted     time.Duration // virtual
 	Grants     int
+	Reads      int // the grants that went to readers
 	log        *eventLog
 }
 
@@ -90,10 +91,11 @@ func (w *world) settle() {
 	time.Sleep(w.plan.settling())
 	for _, n := range w.nodes {
 		for _, key := range w.plan.lockKeys() {
-			if token := n.value(key); token != "" {
+			for _, token := range n.tokens(key) {
 				w.log.add(n.name, "still has %q for %s", key, owner(token))
 				w.check.leftover(n, key, token)
 			}
+			w.checkMarker(n, key)
 		}
 	}
 }
@@ -127,6 +129,9 @@ func (r *Result) add(w *world) {
 	for _, o := range w.check.operations {
 		if o.lock != nil {
 			r.Grants++
+		}
+		if o.lock != nil && o.reads {
+			r.Reads++
 		}
 	}
 }

@@ -15,6 +15,7 @@ type script struct {
 	deletes bool // it deletes locks
 	sets    bool // it sets locks or their TTLs
 	enters  bool // it enters waiting lists
+	shares  bool // it is the script of readers, which does all of that
 }
 
 // load is SCRIPT LOAD.
@@ -26,7 +27,8 @@ func (n *node) load(text string) words.Value {
 	calls := func(command string) bool { return strings.Contains(text, "'"+command+"'") }
 	sha := words.ScriptOf(text).SHA
 	deletes := calls("DEL") // release also sets promises, and puts waiters back into their list
-	n.scripts[sha] = script{compiled, deletes, !deletes && calls("SET"), !deletes && calls("ZADD")}
+	shares := deletes && calls(words.Readers)
+	n.scripts[sha] = script{compiled, deletes, !deletes && calls("SET"), !deletes && calls("ZADD"), shares}
 	return valueOf(sha)
 }
 

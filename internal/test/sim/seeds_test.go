@@ -63,8 +63,8 @@ func TestSeeds(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { s.run(t, seed) })
 	}
 	took := time.Since(s.begin)
-	fmt.Printf("process %d of %d: %d seeds, %.0f a second; %d grants in %v of virtual time\n",
-		share+1, of, s.ran, float64(s.ran)/took.Seconds(), s.grants, s.lasted.Round(time.Second))
+	fmt.Printf("process %d of %d: %d seeds, %d with readers, %.0f a second; %d grants in %v of virtual time\n",
+		share+1, of, s.ran, s.shared, float64(s.ran)/took.Seconds(), s.grants, s.lasted.Round(time.Second))
 }
 
 // seeds are the runs of one process.
@@ -72,6 +72,7 @@ type seeds struct {
 	want   Rule
 	begin  time.Time
 	ran    int
+	shared int // runs in which a reader got a key
 	grants int
 	lasted time.Duration
 }
@@ -101,6 +102,9 @@ func settings() Settings {
 
 func (s *seeds) judge(t *testing.T, seed int, r *Result) {
 	s.ran++
+	if r.Reads > 0 {
+		s.shared++
+	}
 	s.grants += r.Grants
 	s.lasted += r.Lasted
 	if dir := os.Getenv(envDir); dir != "" {

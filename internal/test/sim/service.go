@@ -53,6 +53,9 @@ func (w *world) maintain(c *calls) (last time.Time) {
 		s.eachLink(s.holder.id, anyone, (*link).block)
 	}
 	last = s.restartAll(last)
+	if w.plan.staged && held != nil && !absent {
+		s.outlives(held, ends)
+	}
 	s.hope(ends)
 	if absent {
 		s.eachLink(s.holder.id, anyone, func(l *link) { l.unblock(s.plan.timeout() / 2) })
@@ -78,9 +81,13 @@ func (s *service) hold() (held *operation, ends time.Time) {
 		s.try(s.holder, "service")
 		time.Sleep(4 * s.holder.way())
 	}
+	try := s.try
+	if s.plan.readers > 0 {
+		try = s.tryShared
+	}
 	begin := time.Now()
 	for range 3 {
-		if held = s.try(s.holder, "service", options...); held != nil {
+		if held = try(s.holder, "service", options...); held != nil {
 			break
 		}
 		time.Sleep(s.plan.timeout())
@@ -114,6 +121,14 @@ func (s *service) restartAll(last time.Time) time.Time {
 		s.enter()
 	}
 	return last
+}
+
+// outlives checks that a holder that could reach the nodes has kept its lock through their restarts.
+func (s *service) outlives(held *operation, ends time.Time) {
+	if time.Until(ends) > 2*grace {
+		time.Sleep(grace) // it restores its key, and then verifies it
+		s.check.lives(held)
+	}
 }
 
 // report draws what the nodes tell about themselves after their restart. Only a rival that knew
@@ -179,6 +194,11 @@ func (s *service) rivals() bool {
 	}
 	s.calls.release(o)
 	return true
+}
+
+func (s *service) tryShared(l *locker, key string, options ...redlock.AcquireOption) *operation {
+	s.asked++
+	return s.calls.tryShared(l, fmt.Sprintf("%s%d", key, s.asked), key, s.ttl, options...)
 }
 
 func (s *service) try(l *locker, key string, options ...redlock.AcquireOption) *operation {

@@ -21,7 +21,7 @@ func (n *node) loadStale(key string, d time.Duration) {
 // and often expires just when the nodes begin to vote, with a rival asking at that moment. On a minority it
 // must not cost the lock.
 func (e *episode) staleSnapshots() {
-	o := e.take(e.holder, []string{"plain"}, 2*e.ttl)
+	o := e.hold("plain", 2*e.ttl)
 	if o == nil {
 		return
 	}

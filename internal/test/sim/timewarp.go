@@ -31,7 +31,7 @@ func (p *plan) correctClocks(rng *rand.Rand) {
 // correctedClocks checks that such clocks cost neither a lock that renews itself nor a free key. A
 // lock that runs to its end could overlap with the next one, which is a documented limit.
 func (e *episode) correctedClocks() {
-	o := e.take(e.holder, []string{"renewed"}, e.ttl, redlock.AutoRenew())
+	o := e.hold("renewed", e.ttl, redlock.AutoRenew())
 	if o == nil {
 		return
 	}
@@ -60,8 +60,8 @@ func (e *episode) pauseMachine(d time.Duration) {
 // pausedMachine pauses a holder, which finds that out by its time of day or by a renewal. From then
 // on none of its locks may outlast its keys. Free keys are granted all the time.
 func (e *episode) pausedMachine() {
-	witness := e.take(e.holder, []string{"witness"}, 2*e.ttl)
-	renewed := e.take(e.holder, []string{"renewed"}, e.ttl, redlock.AutoRenew())
+	witness := e.hold("witness", 2*e.ttl)
+	renewed := e.hold("renewed", e.ttl, redlock.AutoRenew())
 	held := []*operation{witness, renewed, e.take(e.holder, []string{"left", "right"}[e.rng.IntN(2):], e.ttl)}
 	if slices.Contains(held, nil) {
 		return
