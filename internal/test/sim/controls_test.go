@@ -20,7 +20,9 @@ type control struct {
 	environment []string
 }
 
-var controls = slices.Concat(basicControls, episodeControls, permitControls, recipeControls, crowdControls)
+var controls = slices.Concat(
+	basicControls, episodeControls, permitControls, recipeControls, crowdControls, readerControls,
+)
 
 var basicControls = []control{
 	{name: "drift 0", rule: OneHolder, from: 17, mutations: []mutation{{
@@ -33,7 +35,7 @@ var basicControls = []control{
 		"return nodes/2 + 1",
 		"return max(1, nodes/2)",
 	}}},
-	{name: "start read after the answers", rule: OneHolder, from: 262, mutations: []mutation{{
+	{name: "start read after the answers", rule: OneHolder, from: 335, mutations: []mutation{{
 		"redlock.go",
 		"drift.Until(start, q.ttl)",
 		"drift.Until(l.nodes.Now(), q.ttl)",
@@ -179,7 +181,7 @@ var basicControls = []control{
 		"for i = n + 1, #KEYS do\n	writeFence(",
 		"for i = n + 1, n do\n	writeFence(",
 	}}},
-	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 171, mutations: []mutation{{
+	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 231, mutations: []mutation{{
 		"scripts.lua",
 		"if proposal then\n			writeFence(",
 		"if proposal and i == first then\n			writeFence(",

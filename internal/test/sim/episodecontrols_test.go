@@ -40,7 +40,7 @@ var episodeControls = []control{
 		" && l.stage != kept",
 		"",
 	}}},
-	{name: "a key lost in a restart is a refusal", rule: LocksLive, episode: "power cut", from: 136, mutations: []mutation{{
+	{name: "a key lost in a restart is a refusal", rule: LocksLive, episode: "power cut", from: 162, mutations: []mutation{{
 		"internal/lease/renew.go",
 		"reply.vote, reply.err = round.Retry, errForgot",
 		"",

@@ -1,0 +1,59 @@
+package sim
+
+// readerControls break the rules for shared locks.
+var readerControls = []control{
+	{name: "a reader is restored as a writer", rule: LocksLive, episode: "power cut", mutations: []mutation{{
+		"internal/lease/restore.go",
+		" && !l.reader",
+		"",
+	}}},
+	{name: "a reader takes the marker for another holder", rule: LocksLive, episode: "rolling restart",
+		mutations: []mutation{{
+			"internal/nodeset/inspect.go",
+			"if wire.IsReader(token) {",
+			"if false {",
+		}}},
+	{name: "the set counts without its marker", rule: LossIsTold, episode: "forced release", mutations: []mutation{{
+		"scripts.lua",
+		"holder and whole(now) or '+inf'",
+		"whole(now)",
+	}}},
+	{name: "the marker expires with the latest reader", rule: KeysOutlast, episode: "forced release",
+		mutations: []mutation{{
+			"scripts.lua",
+			"redis.call('SET', key, marker, 'PX', whole(last - now))",
+			"redis.call('SET', key, marker, 'PX', ttl ~= '0' and ttl or whole(last - now))",
+		}}},
+	{name: "a reader's release deletes the marker", rule: OneHolder, mutations: []mutation{{
+		"scripts.lua",
+		"	mark()\n	return found",
+		"	redis.call('DEL', key)\n	return found",
+	}}},
+	{name: "the set of readers never expires", rule: KeysEnd, mutations: []mutation{{
+		"scripts.lua",
+		"redis.call('PEXPIRE', readers, whole(last - now))",
+		"",
+	}}},
+	{name: "the gate has no veto", rule: NobodyStarves, episode: "rota", mutations: []mutation{{
+		"internal/lease/acquire.go",
+		"l.reader && a.gate.result.Holder == wire.WritersTurn",
+		"false",
+	}}},
+	{name: "no veto while the gate has a writer's token", rule: NobodyStarves, episode: "rota",
+		mutations: []mutation{{
+			"scripts.lua",
+			"if (open or entry == '') and",
+			"if open and",
+		}}},
+	{name: "a writer is woken while readers are on their way", rule: NobodyStarves, episode: "rota",
+		mutations: []mutation{{
+			"scripts.lua",
+			"elseif onItsWay then",
+			"elseif false then",
+		}}},
+	{name: "readers are woken one by one", rule: KeyIsTaken, episode: "rota", mutations: []mutation{{
+		"scripts.lua",
+		"publish(first[1], key, '')",
+		"",
+	}}},
+}
