@@ -157,7 +157,7 @@ var basicControls = []control{
 		"p.since, p.listed = at.Since, at.Listed",
 		"p.since, p.listed = 0, at.Listed",
 	}}},
-	{name: "numbers are not raised", rule: FencesGrow, from: 164, mutations: []mutation{{
+	{name: "numbers are not raised", rule: FencesGrow, from: 247, mutations: []mutation{{
 		"internal/lease/fence.go",
 		"return grants.stored >= l.nodes.Quorum",
 		"return true",

@@ -48,8 +48,8 @@ var readerControls = []control{
 	{name: "a writer is woken while readers are on their way", rule: NobodyStarves, episode: "rota",
 		mutations: []mutation{{
 			"scripts.lua",
-			"elseif onItsWay then",
-			"elseif false then",
+			"elseif heir or probe(",
+			"elseif heir and not isReader(heir) or probe(",
 		}}},
 	{name: "readers are woken one by one", rule: KeyIsTaken, episode: "rota", mutations: []mutation{{
 		"scripts.lua",
