@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -20,4 +21,15 @@ func TestCPUTableSeparatesClientAndServers(t *testing.T) {
 	costing(r, nameRedislock, 40, 10, 20, 0)
 	mustContain(t, fmt.Sprint(b.cpuTable([]*report{r, newCycleReport()}).rows),
 		"[client: redislock, ONE node 20 (10–40) none] [servers: redislock, ONE node 60 (30–120) none]")
+}
+
+func TestDoIsComparedWithThePlainCycleOfTheSameRound(t *testing.T) {
+	var out strings.Builder
+	b, r := &bench{cfg: config{only: []string{nameRedlock, "redlock-do"}}, out: output{Writer: &out}}, newCycleReport()
+	costing(r, nameRedlock, 10, 40, 20)
+	costing(r, "redlock-do", 30, 40, 30)
+	b.printDoRatios(r, 64)
+	if got := fmt.Sprint(cellsOf(out.String(), "redlock-do")); got != "[1.50 (1.00–3.00) 1.50 (1.00–3.00)]" {
+		t.Errorf("%s in\n%s", got, &out)
+	}
 }

@@ -64,7 +64,7 @@ func (b *bench) explain() []string {
 		}
 	}
 	return []string{
-		fmt.Sprintf("workload: every caller acquires and releases a new key per cycle, ttl %v, one after the other",
+		fmt.Sprintf("workload: every caller acquires and releases a new key per cycle, with a deadline, ttl %v",
 			ttl),
 		fmt.Sprintf("failed: calls that returned an error; stuck: callers still in a call %v after the end", grace),
 		"CPU/cycle: CPU time of this process and the servers; on a busy machine it tells more than cycles/s",

@@ -33,6 +33,7 @@ func (b *bench) runHealthy(ctx context.Context) error {
 			return err
 		}
 		b.print(r, "%s, all %d nodes up, for %v", count(callers, "caller"), b.cfg.nodes, b.cfg.each)
+		b.printDoRatios(r, callers)
 		reports = append(reports, r)
 	}
 	b.out.printf("\nCPU time of this process (client) and of all servers together: median (min–max)\n\n")

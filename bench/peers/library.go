@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -25,6 +26,7 @@ type library struct {
 	waits   string // as given, with -waiting; empty for a library that takes no part in it
 	alone   bool   // it serves one caller only
 	oneNode bool   // it uses only the first node
+	runs    bool   // its session is a runner, so it takes part only in cycles
 }
 
 // A session is a library connected to its nodes. It is safe for concurrent use.
@@ -54,12 +56,16 @@ type held interface {
 
 // libraries lists them in the order of their turns.
 func libraries() []library {
+	plain := library{
+		name: nameRedlock, open: openRedlock,
+		given: "redlock.Open(urls) with default options, TryAcquire, all nodes",
+		waits: "redlock.Open(urls) with default options for each locker, Acquire with Wait(0), all nodes",
+	}
+	return slices.Concat([]library{plain}, doLibraries(), otherLibraries())
+}
+
+func otherLibraries() []library {
 	return []library{
-		{
-			name: nameRedlock, open: openRedlock,
-			given: "redlock.Open(urls) with default options, TryAcquire, all nodes",
-			waits: "redlock.Open(urls) with default options for each locker, Acquire with Wait(0), all nodes",
-		},
 		{
 			name: nameRedsync, open: openRedsync,
 			given: "default options but the expiry, TryLockContext (one attempt), all nodes; " + clientGiven,

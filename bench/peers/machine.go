@@ -20,7 +20,7 @@ type machine struct {
 
 // contestants are the wanted libraries of the trials. The floor is not a lock, so it is left out.
 func (b *bench) contestants() []library {
-	return slices.DeleteFunc(b.libraries(), func(lib library) bool { return lib.alone })
+	return slices.DeleteFunc(b.libraries(), func(lib library) bool { return lib.alone || lib.runs })
 }
 
 // machineProcess makes the command of a machine on the given nodes.

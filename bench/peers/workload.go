@@ -75,8 +75,15 @@ func (w *workload) loop(ctx context.Context, c *caller, prefix string) {
 	c.mu.Unlock()
 }
 
+// cycle acquires and releases a key. Like a request to a service it has a deadline, but one that never passes.
 func (w *workload) cycle(ctx context.Context, c *caller, key string) {
+	ctx, cancel := context.WithTimeout(ctx, time.Hour)
+	defer cancel()
 	start := time.Now()
+	if r, ok := w.session.(runner); ok {
+		w.run(ctx, r, c, key, start)
+		return
+	}
 	lock, err := w.session.acquire(ctx, key)
 	acquired := time.Now()
 	if !c.acquired(acquired.Sub(start), err) {
@@ -84,6 +91,19 @@ func (w *workload) cycle(ctx context.Context, c *caller, key string) {
 	}
 	err = lock.Release(ctx)
 	released := time.Now()
+	c.released(released.Sub(acquired), err, released.Before(w.ends))
+}
+
+// run is the rest of a cycle for a runner.
+func (w *workload) run(ctx context.Context, r runner, c *caller, key string, start time.Time) {
+	var acquired time.Time
+	err := r.run(ctx, key, func() { acquired = time.Now() })
+	released := time.Now()
+	if acquired.IsZero() {
+		c.acquired(0, err)
+		return
+	}
+	c.acquired(acquired.Sub(start), nil)
 	c.released(released.Sub(acquired), err, released.Before(w.ends))
 }
 
