@@ -31,7 +31,12 @@ func (l *Locker) Do(
 	if l.enter() { // so that Close waits for fn and the release
 		defer l.nodes.Leave()
 	}
-	k, err := l.Acquire(ctx, key, ttl, append(slices.Clip(opts), AutoRenew())...)
+	q, err := l.newRequest([]string{key}, ttl, opts)
+	if err != nil {
+		return err
+	}
+	q.autoRenew = true
+	k, err := l.await(ctx, &q)
 	if err != nil {
 		return err
 	}
@@ -52,7 +57,12 @@ func (l *Locker) TryDo(
 	if l.enter() { // so that Close waits for fn and the release
 		defer l.nodes.Leave()
 	}
-	k, err := l.TryAcquire(ctx, key, ttl, append(slices.Clip(opts), AutoRenew())...)
+	q, err := l.newRequest([]string{key}, ttl, opts)
+	if err != nil {
+		return err
+	}
+	q.autoRenew = true
+	k, err := l.try(ctx, &q)
 	if err != nil {
 		return err
 	}
@@ -61,13 +71,13 @@ func (l *Locker) TryDo(
 
 // work calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.
 func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock) error) (lost, err error) {
-	k.lease.LingerAfter(ctx.Done())
+	inner, cancel := context.WithCancelCause(ctx)
+	k.lease.Supervise(ctx.Done(), cancel)
 	defer func() {
+		cancel(nil)        // before the release can give it a cause
 		_ = k.Release(ctx) // fn may have made the first call
 		lost = cmp.Or(lost, k.lease.LossAtRelease())
 	}()
-	inner, cancel := k.Context(ctx)
-	defer cancel()
 	err = fn(inner, k)
 	if ended := k.Err(); errors.Is(ended, ErrLost) {
 		lost = ended

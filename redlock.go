@@ -76,18 +76,23 @@ func (l *Locker) TryAcquireAll(
 	if err != nil {
 		return nil, err
 	}
+	return l.try(ctx, &q)
+}
+
+// try is TryAcquireAll for a request.
+func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if q.waitSet {
 		return nil, errors.New("redlock: Wait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
 	}
 	if q.onWait != nil {
 		return nil, errors.New("redlock: OnWait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
 	}
-	k, failure := l.attempt(ctx, &q, approach{via: lease.Route{Gate: lease.NoGate}, persists: always})
+	k, failure := l.attempt(ctx, q, approach{via: lease.Route{Gate: lease.NoGate}, persists: always})
 	if failure != nil && failure.IsTie() {
-		k, failure = l.settleTie(ctx, &q, failure, l.nodes.Now().Add(-failure.Elapsed))
+		k, failure = l.settleTie(ctx, q, failure, l.nodes.Now().Add(-failure.Elapsed))
 	}
 	if failure != nil {
-		return nil, l.requestError(&q, failure)
+		return nil, l.requestError(q, failure)
 	}
 	return k, nil
 }

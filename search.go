@@ -238,7 +238,7 @@ func (s *search) outwaitHandOver(ctx context.Context, f *lease.Failure) bool {
 	select {
 	case <-time.After(pause):
 		return true
-	case <-s.via.List.Signal:
+	case <-s.via.List.Signal():
 	case <-ctx.Done():
 	case <-nodes.Context().Done():
 	}

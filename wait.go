@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -58,31 +59,47 @@ func (l *Locker) AcquireAll(
 	if err != nil {
 		return nil, err
 	}
+	return l.await(ctx, &q)
+}
+
+// await is AcquireAll for a request.
+func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 	if !l.enter() {
-		return nil, l.requestError(&q, q.notAsked(ErrClosed))
+		return nil, l.requestError(q, q.notAsked(ErrClosed))
 	}
 	defer l.nodes.Leave()
+	w := l.newWaiter(ctx, q)
+	k, failure := w.acquire()
+	if failure != nil {
+		err = l.requestError(q, failure)
+	}
+	if w.waits {
+		info := WaitedInfo{Key: q.keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Latency(w.begin), Err: err}
+		l.observer.waitDone(ctx, info)
+	}
+	*w = waiter{} // the lines no longer refer to it
+	spareWaiters.Put(w)
+	return k, err
+}
+
+// spareWaiters are reused, because most calls never wait, and a waiter is larger than their lock.
+var spareWaiters = sync.Pool{New: func() any { return new(waiter) }}
+
+func (l *Locker) newWaiter(ctx context.Context, q *request) *waiter {
 	begin, limit := l.nodes.Now(), l.cfg.wait
 	if q.waitSet {
 		limit = q.wait
 	}
-	w := &waiter{
-		locker: l, ctx: ctx, request: q, begin: begin, gate: lease.NoGate,
-		caller: waiting.NewCaller(l.leases.StoredKeys(keys), q.permits),
+	w := spareWaiters.Get().(*waiter)
+	*w = waiter{
+		locker: l, ctx: ctx, request: *q, begin: begin, gate: lease.NoGate,
+		caller: waiting.NewCaller(l.leases.StoredKeys(q.keys), q.permits),
 		pace:   waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
 	}
 	if q.shared {
 		w.caller = waiting.NewReader(w.caller.Keys[0])
 	}
-	k, failure := w.acquire()
-	if failure != nil {
-		err = l.requestError(&q, failure)
-	}
-	if w.waits {
-		info := WaitedInfo{Key: keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Latency(begin), Err: err}
-		l.observer.waitDone(ctx, info)
-	}
-	return k, err
+	return w
 }
 
 // waiter is one call of Acquire.
@@ -369,6 +386,7 @@ func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	place := w.caller.List
+	signal := place.Signal()
 	for {
 		var due <-chan time.Time
 		if notice, now := place.Notice(), w.now(); !notice.IsZero() && !w.pace.IsOver(now) {
@@ -378,7 +396,7 @@ func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 			due = time.After(notice.Due.Left(now))
 		}
 		select {
-		case <-place.Signal:
+		case <-signal:
 		case <-due:
 		case <-w.nextReport():
 			w.report(last)

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -36,12 +37,17 @@ func (l *Lease) maxHoldEnd() clock.Instant { return l.start.Add(l.maxHold) }
 // lose ends a held lease as lost.
 func (l *Lease) lose(why string) { l.end(dropped, &endError{lease: l, class: ErrLost, why: why}) }
 
-// LingerAfter says that the holder stops its work and releases the lease once done is closed. If it is closed
-// by the time of Table.Close, the lease stays held for up to a second, instead of ending at once.
-func (l *Lease) LingerAfter(done <-chan struct{}) {
+// Supervise ties the holder's work to the lease, whose end calls stop with the result of Err.
+//
+// The holder also stops its work and releases the lease once shutdown is closed. If it is closed by the time of
+// Table.Close, the lease stays held for up to a second, instead of ending at once.
+func (l *Lease) Supervise(shutdown <-chan struct{}, stop context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.shutdown = done
+	l.shutdown, l.stopWork = shutdown, stop
+	if l.err != nil {
+		stop(l.err)
+	}
 }
 
 // beginClose ends the lease, unless it may linger. Then it is no longer renewed or restored, so it must end
@@ -76,6 +82,9 @@ func (l *Lease) end(next stage, cause error) {
 	l.timer.Stop()
 	if l.lifetime != nil {
 		l.lifetime.cancel(cause)
+	}
+	if l.stopWork != nil {
+		l.stopWork(cause)
 	}
 	l.leavePacer()
 	if l.latest != nil {

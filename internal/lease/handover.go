@@ -20,6 +20,7 @@ type handover struct {
 	mu      sync.Mutex
 	places  []*waiting.Place // nil once they are passed on
 	pending int              // gates that have not answered
+	timer   *time.Timer      // of passBy
 }
 
 // onReply takes the answer of the gate of key i.
@@ -51,7 +52,7 @@ func (h *handover) passBy(by nodeset.Deadline) {
 			limit = min(limit, now.Since(h.released))
 		}
 	}
-	time.AfterFunc(limit, h.pass)
+	h.timer = time.AfterFunc(limit, h.pass)
 }
 
 // pass gives the places to the next callers, once.
@@ -60,6 +61,9 @@ func (h *handover) pass() {
 	defer h.mu.Unlock()
 	h.table.cfg.Lines.Pass(h.places)
 	h.places = nil
+	if h.timer != nil {
+		h.timer.Stop()
+	}
 }
 
 // wakeNext wakes the next waiter of each key: always, or only if the key is free. With a handover this process

@@ -58,8 +58,9 @@ type Lease struct {
 	err      error            // why it has ended
 	lifetime *lifetime        // nil until Context is called
 
-	lossAtRelease error           // a loss that only the release has found
-	shutdown      <-chan struct{} // see LingerAfter
+	lossAtRelease error                   // a loss that only the release has found
+	shutdown      <-chan struct{}         // see Supervise
+	stopWork      context.CancelCauseFunc // likewise
 }
 
 // stage is how far a lease has come. From dropped on, no round stores or extends its token.
@@ -106,6 +107,7 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 		permits = []int{0}
 	}
 	stored := t.StoredKeys(terms.Keys)
+	l.keys = make([]any, 0, len(permits)*len(stored))
 	for _, permit := range permits {
 		for _, key := range stored {
 			l.keys = append(l.keys, wire.PermitName(key, permit))

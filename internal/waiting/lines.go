@@ -76,10 +76,10 @@ type line struct {
 // Place is a place at the head of a line.
 type Place struct {
 	*line
-	Entry  string        // its name in the waiting list at the gate
-	Signal chan struct{} // 1 place: it has a new Notice
+	Entry string // its name in the waiting list at the gate
 
 	// Guarded by Lines.mu.
+	signal  chan struct{} // see Signal; nil until then
 	taken   bool
 	token   string        // of the lock that has it; "" while a caller has it
 	granted clock.Instant // when that lock began
@@ -100,7 +100,7 @@ type Caller struct {
 	Keys   []string      // as stored, in order
 	Places []*Place      // none, one or all, in the order of Keys
 	List   *Place        // the one that it waits with
-	Turn   chan struct{} // 1 place: it has been given all places
+	Turn   chan struct{} // 1 place: it has been given all places; nil until Seat has failed
 
 	permits int
 	reads   bool
@@ -112,7 +112,7 @@ func (c *Caller) lineID(key string) lineID { return lineID{key, c.permits, c.rea
 
 // NewCaller returns a caller that has no place yet. The keys must be sorted.
 func NewCaller(keys []string, permits int) Caller {
-	return Caller{Keys: keys, Turn: make(chan struct{}, 1), permits: permits}
+	return Caller{Keys: keys, permits: permits}
 }
 
 // Seat gives a caller a place at the head of each of its lines, and reports whether it could. If a
@@ -137,6 +137,9 @@ func (s *Lines) Seat(c *Caller) bool {
 	if by == nil {
 		s.sit(c)
 		return true
+	}
+	if c.Turn == nil {
+		c.Turn = make(chan struct{}, 1)
 	}
 	had := c.Places
 	c.Places = nil
@@ -267,7 +270,7 @@ func (ln *line) vacancy() *Place {
 	s := ln.lines
 	s.serial++
 	entry := ln.entry(s.cfg.Channel, s.serial)
-	p := &Place{line: ln, Entry: entry, Signal: make(chan struct{}, 1), gate: NoGate}
+	p := &Place{line: ln, Entry: entry, gate: NoGate}
 	if ln.size() > 1 {
 		s.byEntry[entry] = p
 	}

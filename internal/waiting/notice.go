@@ -90,9 +90,22 @@ func (p *Place) post(n Notice) {
 		p.notice = n
 	}
 	select {
-	case p.Signal <- struct{}{}:
+	case p.signal <- struct{}{}:
 	default:
 	}
+}
+
+// Signal returns a channel that has a value whenever the place has got a Notice since the last one was taken.
+func (p *Place) Signal() <-chan struct{} {
+	p.lines.mu.Lock()
+	defer p.lines.mu.Unlock()
+	if p.signal == nil { // most places never wait
+		p.signal = make(chan struct{}, 1)
+		if !p.notice.IsZero() {
+			p.signal <- struct{}{}
+		}
+	}
+	return p.signal
 }
 
 // Notice returns the pending Notice, if any.
@@ -109,7 +122,7 @@ func (p *Place) TakeNotice() Notice {
 	n := p.notice
 	p.notice, p.follows = Notice{}, false
 	select {
-	case <-p.Signal:
+	case <-p.signal:
 	default:
 	}
 	if n.IsZero() {

@@ -241,7 +241,7 @@ var basicControls = []control{
 	{name: "ties are not settled", rule: TieIsSettled, from: 67, mutations: []mutation{{
 		"redlock.go",
 		"failure != nil && failure.IsTie()",
-		"failure != nil && len(keys) == 0",
+		"failure != nil && len(q.keys) == 0",
 	}}},
 	{name: "renewals heal no nodes", rule: LocksLive, episode: "heirs", mutations: []mutation{{
 		"internal/lease/heal.go",

@@ -68,8 +68,8 @@ var recipeControls = []control{
 	}}},
 	{name: "Close after cancel is a loss", rule: LeaderStays, episode: "leaders", mutations: []mutation{{
 		"do.go",
-		"k.lease.LingerAfter(ctx.Done())",
-		"",
+		"k.lease.Supervise(ctx.Done(), cancel)",
+		"k.lease.Supervise(nil, cancel)",
 	}}},
 	{name: "Close does not wait for the release", rule: LeaderFollows, episode: "leaders", mutations: []mutation{{
 		"internal/lease/table.go",
