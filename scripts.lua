@@ -179,7 +179,8 @@ return results
 -- proposal, or a larger number if a stored one is not below it. It lives as long as in renew. A
 -- number of 2^53 or more is an error, and nothing is done: Lua cannot count exactly from there.
 --
--- Returns one of these, followed by three values about the waiting list (see reply):
+-- Returns just the fence in the usual case. Otherwise it returns one of these, followed by three values
+-- about the waiting list (see reply):
 --   {1, fence, how many keys stand before those that were taken}
 --   {0, index of a key that is not free, its PTTL, its token}
 -- The token is cut to 1,024 bytes, and is '' if the key holds no string.
@@ -190,6 +191,15 @@ local fenceLife = ARGV[4] -- in ms
 local list = ARGV[5] -- the waiting list; nil except at a gate
 local try, count = redis.pcall, proposal and #KEYS / 2 or #KEYS
 local effects = (proposal or list) and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
+-- The usual call has one free key, and a proposal above the stored number.
+if count == 1 and proposal and effects and not list then
+	local stored = try('MGET', KEYS[2], string.sub(KEYS[2], 1, -14) .. 'fence') -- see readFence
+	local grows = not stored.err and not stored[2] and (tonumber(stored[1] or 0) or 0) < proposal and proposal < 2 ^ 53
+	if grows and redis.call('SET', KEYS[1], token, 'NX', 'PX', ttl) then
+		redis.call('SET', KEYS[2], ARGV[3], 'PX', lifeOfFence(proposal, try('TIME'), fenceLife, ttl))
+		return proposal
+	end
+end
 -- findTaken returns the index and PTTL of the first of these keys that is not free, or nothing.
 local function findTaken(first, last)
 	for i = first, last do
@@ -544,6 +554,9 @@ local function lifeOfFence(number, now, life, ttl)
 	local lead = 31622400000 -- 366 days, where the node does not tell the time
 	if now[1] then
 		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
+	end
+	if lead == 0 and #life > #ttl then -- formatting a number costs as much as a SET
+		return life
 	end
 	return string.format('%.0f', math.max(tonumber(life) + lead, tonumber(ttl)))
 end

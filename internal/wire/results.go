@@ -54,6 +54,9 @@ func isOK(v Value) bool { return (v.Kind == Status || v.Kind == Text) && v.Text 
 
 // ReadAcquire reads the reply to AcquireArgs. keys is the number of keys in the command.
 func ReadAcquire(v Value, keys int) Result {
+	if v.Kind == Int && v.Int > 0 && isFence(v.Int) {
+		return Result{Outcome: Done, Fence: v.Int}
+	}
 	var numbers [4]int64
 	if v.numbers(&numbers) != 3 || len(v.List) < 6 {
 		return Result{}
