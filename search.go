@@ -44,7 +44,7 @@ type search struct {
 	asked   guard.Request
 	approach
 	keys       []string // as stored
-	candidates []int    // the permits that may be free, in the order of the offer
+	candidates []int    // the permits that may be free, in the order of the offer; nil after a first sample
 	refused    []int    // by the other nodes, after the gate had chosen them
 	surveyed   bool
 	by         nodeset.Deadline
@@ -63,10 +63,14 @@ func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *le
 	if s.via.Gate == lease.NoGate {
 		s.via.Gate = l.nodes.ConnectedGate(s.keys[0], now)
 	}
-	if q.permits == 1 {
+	switch {
+	case q.permits == 1:
 		s.via.Permits = nil
-	} else if !s.via.AtOnce {
-		s.offer(withFirst(rand.Perm(q.permits), s.via.Permits))
+	case s.via.AtOnce:
+	case q.permits > sampleSize && !s.offerAll:
+		s.via.Permits = withFirst(s.sample(), s.via.Permits)
+	default:
+		s.offer(s.all())
 	}
 	for {
 		k, failure := l.runRounds(ctx, q, s.via)
@@ -76,12 +80,29 @@ func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *le
 	}
 }
 
-// withFirst moves the permit in first, if any, to the front.
+// all returns all permits in random order, but the one that the route has first stays in front.
+func (s *search) all() []int { return withFirst(rand.Perm(s.permits), s.via.Permits) }
+
+// sample draws sampleSize different permits by Floyd's algorithm, whose cost does not depend on their number.
+func (s *search) sample() []int {
+	permits := make([]int, 0, sampleSize)
+	for largest := s.permits - sampleSize; largest < s.permits; largest++ {
+		permit := rand.IntN(largest + 1)
+		if slices.Contains(permits, permit) {
+			permit = largest
+		}
+		permits = append(permits, permit)
+	}
+	return permits
+}
+
+// withFirst moves the first permit of first, if any, to the front. If permits lacks it, it replaces the one there.
 func withFirst(permits, first []int) []int {
 	if len(first) > 0 {
 		if i := slices.Index(permits, first[0]); i > 0 {
-			permits[0], permits[i] = permits[i], permits[0]
+			permits[i] = permits[0]
 		}
+		permits[0] = first[0]
 	}
 	return permits
 }
@@ -125,6 +146,9 @@ func (s *search) isOver() bool { return s.locker.nodes.Left(s.by) <= 0 }
 // afterRefusal follows the gate's refusal of all that it was offered. If others are in its list, a sample is
 // enough, because a free permit would have gone to them.
 func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) bool {
+	if s.candidates == nil && s.permits > 1 {
+		s.candidates = s.all()
+	}
 	if len(s.via.Permits) < len(s.candidates) {
 		s.via.Permits = s.candidates
 		return f.Gate.Place.Alone || s.surveyed || s.persists(f)

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -31,11 +30,15 @@ func Entry(channel string, permits int, id uint64) string {
 	if permits == 1 {
 		return channel
 	}
-	return fmt.Sprintf("%s %d %d+", channel, permits, id)
+	return numberedEntry(channel, permits, id)
 }
 
 // ReaderEntry is Entry for a reader. To older versions it is a waiter for one of one permits, so they wake it too.
-func ReaderEntry(channel string, id uint64) string { return fmt.Sprintf("%s 1 %d+", channel, id) }
+func ReaderEntry(channel string, id uint64) string { return numberedEntry(channel, 1, id) }
+
+func numberedEntry(channel string, permits int, id uint64) string {
+	return channel + " " + strconv.Itoa(permits) + " " + strconv.FormatUint(id, 10) + "+"
+}
 
 // Waiter is a member of a waiting list.
 type Waiter struct {

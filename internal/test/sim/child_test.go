@@ -29,6 +29,7 @@ var seeding = []mutation{
 	{"wait.go", "rand.Float64()", "rand.Float64For(w.request.owner)"},
 	{"search.go", "type search struct {", "type search struct {\n	owner string"},
 	{"search.go", "s := search{", "s := search{owner: q.owner,"},
+	{"search.go", "rand.IntN(", "rand.IntNFor(s.owner, "},
 	{"search.go", "rand.Perm(", "rand.PermFor(s.owner, "},
 	{"internal/node/worker.go", "import (\n", "import (\n	rand \"" + module + "/internal/test/sim/jitter\"\n"},
 	{"internal/node/worker.go", "runtime.Gosched()", "rand.Yield(runtime.Gosched, n.Index)"},

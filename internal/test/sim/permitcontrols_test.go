@@ -14,13 +14,13 @@ var permitControls = []control{
 	}}},
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
 		"search.go",
-		"withFirst(rand.Perm(q.permits)",
-		"withFirst(rand.Perm(q.permits+1)",
+		"withFirst(rand.Perm(s.permits)",
+		"withFirst(rand.Perm(s.permits+1)",
 	}}},
 	{name: "the gate overlooks a permit", rule: FreeIsGranted, mutations: []mutation{{
 		"search.go",
-		"withFirst(rand.Perm(q.permits)",
-		"withFirst(rand.Perm(q.permits)[1:]",
+		"withFirst(rand.Perm(s.permits)",
+		"withFirst(rand.Perm(s.permits)[1:]",
 	}, {
 		"search.go", // or the survey would find it
 		"DeleteFunc(rand.Perm(s.permits)",

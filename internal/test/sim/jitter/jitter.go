@@ -18,6 +18,9 @@ func Float64For(name string) float64 { return float64(draw(name)>>11) / (1 << 53
 // PermFor returns an order of 0 … n−1 for the current instant and a name.
 func PermFor(name string, n int) []int { return rand.New(rand.NewPCG(draw(name), 0)).Perm(n) }
 
+// IntNFor returns a number in [0, n) for the current instant, a name and n.
+func IntNFor(name string, n int) int { return rand.New(rand.NewPCG(draw(name), uint64(n))).IntN(n) }
+
 func draw(name string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(name))
