@@ -108,20 +108,24 @@ func TestDocsForUsersNameNoTests(t *testing.T) {
 	}
 }
 
-func TestDocsHaveNoDateButThatOfTheFigures(t *testing.T) {
+func TestDocsHaveOnlyOneDateForEachSetOfFigures(t *testing.T) {
 	date := regexp.MustCompile(`\b20\d\d-\d\d-\d\d\b|\b(\d\d? )?(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?, )?20\d\d\b`)
 	dates := func(text string) []string {
 		prose := strings.Fields(codeBlock.ReplaceAllString(text, ""))
 		return date.FindAllString(strings.Join(prose, " "), -1)
 	}
+	const figures = "docs/benchmark.md"
 	pages := readFiles(t, userPages)
-	measured := dates(pages["docs/benchmark.md"])
-	require.NotEmpty(t, measured, "the figures have a date")
+	require.NotEmpty(t, dates(pages[figures]), "the figures have a date")
+	for _, section := range strings.Split(pages[figures], "\n## ") {
+		if found := dates(section); len(found) > 1 {
+			t.Errorf("one section of %s has the dates %v", figures, found)
+		}
+	}
+	delete(pages, figures)
 	for page, text := range pages {
-		for _, found := range dates(text) {
-			if found != measured[0] {
-				t.Errorf("%s has the date %s, but the figures are from %s", page, found, measured[0])
-			}
+		if found := dates(text); len(found) > 0 {
+			t.Errorf("%s has the dates %v, but only figures in %s are dated", page, found, figures)
 		}
 	}
 }
