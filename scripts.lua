@@ -191,10 +191,9 @@ local fenceLife = ARGV[4] -- in ms
 local list = ARGV[5] -- the waiting list; nil except at a gate
 local try, count = redis.pcall, proposal and #KEYS / 2 or #KEYS
 local effects = (proposal or list) and redis.replicate_commands and redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
--- The usual call has one free key, and a proposal above the stored number.
+-- The usual call has one free key, and a proposal above the stored number, which is in today's format.
 if count == 1 and proposal and effects and not list then
-	local stored = try('MGET', KEYS[2], string.sub(KEYS[2], 1, -14) .. 'fence') -- see readFence
-	local grows = not stored.err and not stored[2] and (tonumber(stored[1] or 0) or 0) < proposal and proposal < 2 ^ 53
+	local grows = readFence(KEYS[2]) < proposal and proposal < 2 ^ 53 and not first[KEYS[2]]
 	if grows and redis.call('SET', KEYS[1], token, 'NX', 'PX', ttl) then
 		redis.call('SET', KEYS[2], ARGV[3], 'PX', lifeOfFence(proposal, try('TIME'), fenceLife, ttl))
 		return proposal

@@ -222,3 +222,18 @@ func TestAKeyThatTheFirstCopyOfTheReleaseRemovedIsNoLoss(t *testing.T) {
 		require.Zero(t, l.Stats().Lost)
 	})
 }
+
+func TestWorkOfALockThatEndedBeforeItBeganHasAnEndedContext(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var l *redlock.Locker
+		l = w.Open(redlock.WithTrace(&redlock.Trace{AttemptDone: func(context.Context, redlock.AttemptInfo) {
+			go func() { _ = l.Close() }()
+			time.Sleep(time.Millisecond)
+		}}))
+		err := l.Do(t.Context(), "orders", time.Minute, func(ctx context.Context, _ *redlock.Lock) error {
+			require.ErrorIs(t, context.Cause(ctx), redlock.ErrLost)
+			return nil
+		})
+		require.ErrorIs(t, err, redlock.ErrLost)
+	})
+}

@@ -1,0 +1,19 @@
+package redlock
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSampleHasDifferentPermitsBelowTheLimit(t *testing.T) {
+	for permits := sampleSize + 1; permits <= 1024; permits++ {
+		s := search{permits: permits}
+		sample := withFirst(s.sample(), []int{permits / 2})
+		require.Equal(t, permits/2, sample[0])
+		slices.Sort(sample)
+		require.Len(t, slices.Compact(sample), sampleSize)
+		require.Less(t, sample[sampleSize-1], permits)
+	}
+}
