@@ -356,16 +356,13 @@ func TestReaderJoinsTheReadersThatHaveWonATie(t *testing.T) {
 }
 
 func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
-	for name, c := range map[string]struct {
-		leave func(l *redlock.Locker, giveUp func())
-		limit time.Duration
-	}{
-		"gives up": {func(_ *redlock.Locker, giveUp func()) { giveUp() }, wire.PromiseLife},
-		"freezes":  {func(l *redlock.Locker, _ func()) { freeze(l) }, 2*probeLife + wire.PromiseLife},
+	for name, limit := range map[string]time.Duration{
+		"gives up": wire.PromiseLife, "freezes": 2*probeLife + wire.PromiseLife,
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l, writer := w.Open(), w.Open(world.Patient)
+				frozen := freezable(writer)
 				w.Hold(l, "orders", time.Hour, shared)
 				ctx, giveUp := context.WithCancel(t.Context())
 				defer giveUp()
@@ -374,8 +371,12 @@ func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
 				reader := w.StartWaiting(l, "orders", shared)
 				time.Sleep(5 * time.Second)
 				require.False(t, reader.IsOver())
-				c.leave(writer, giveUp)
-				time.Sleep(c.limit + 10*time.Millisecond)
+				if name == "freezes" {
+					frozen.Store(true)
+				} else {
+					giveUp()
+				}
+				time.Sleep(limit + 10*time.Millisecond)
 				require.True(t, reader.IsOver())
 				reader.Granted(t)
 			})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -72,10 +73,20 @@ func requireFair(t *testing.T, turns []int) {
 }
 
 // freeze keeps a Locker from acting on wake-ups, while the nodes still count it as listening.
-func freeze(l *redlock.Locker) {
+func freeze(l *redlock.Locker) { freezable(l).Store(true) }
+
+// freezable returns a switch that freezes l. It must be called before the first wake-up.
+func freezable(l *redlock.Locker) *atomic.Bool {
+	frozen := new(atomic.Bool)
 	for _, n := range seam.LayersOf(l).Nodes.All() {
-		n.Listener.Wake = func(string) {}
+		wake := n.Listener.Wake
+		n.Listener.Wake = func(message string) {
+			if !frozen.Load() {
+				wake(message)
+			}
+		}
 	}
+	return frozen
 }
 
 var unequalTrips = []time.Duration{0, 0, 2 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond}
