@@ -25,8 +25,8 @@ const module = "github.com/redlock-go/redlock"
 // of its workers come from package jitter.
 var seeding = []mutation{
 	{anyGo, `"math/rand/v2"`, `rand "` + module + `/internal/test/sim/jitter"`},
-	{"wait.go", "rand.Float64)", "func() float64 { return rand.Float64For(w.request.owner) })"},
-	{"wait.go", "rand.Float64()", "rand.Float64For(w.request.owner)"},
+	{"rest.go", "rand.Float64)", "func() float64 { return rand.Float64For(w.request.owner) })"},
+	{"rest.go", "rand.Float64()", "rand.Float64For(w.request.owner)"},
 	{"search.go", "type search struct {", "type search struct {\n	owner string"},
 	{"search.go", "s := search{", "s := search{owner: q.owner,"},
 	{"search.go", "rand.IntN(", "rand.IntNFor(s.owner, "},

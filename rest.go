@@ -1,0 +1,144 @@
+package redlock
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// This file has what a waiter does between two attempts: it chooses where to wait, listens there, and sleeps.
+
+// rest waits until the next attempt should begin. Meanwhile it keeps only its place in the line of
+// the blocked key. It reports whether there should be another attempt.
+func (w *waiter) rest(failure *lease.Failure) bool {
+	moved := w.moveTo(failure)
+	w.postpone()
+	if w.mayFollow(failure) {
+		return w.follow(failure)
+	}
+	now, place := w.now(), w.caller.List
+	loss := w.lossOf(failure, moved, now)
+	delay := w.pace.Delay(loss, now, rand.Float64)
+	if loss.Refused && failure.Gate.Holder == wire.Promised {
+		_, permit := wire.SplitPermit(failure.Key)
+		place.Yield(permit, loss.Left)
+	}
+	delay, over := w.pace.Fit(place.PlanPoll(delay), now, rand.Float64())
+	if delay > 0 {
+		w.locker.lines.Keep(&w.caller)
+		w.announce(delay, w.gate)
+		w.report(failure)
+	}
+	woken := delay > 0 && w.sleep(delay, failure)
+	return w.ended() == nil && (woken || !over)
+}
+
+// mayFollow reports whether the caller can leave further attempts to the poller of its line. One that has lost its
+// turn to the other nodes must first enter the list again.
+func (w *waiter) mayFollow(f *lease.Failure) bool {
+	return !w.polls && w.gate != lease.NoGate && f.Denied && (f.RefusedAtGate() || !w.woken)
+}
+
+// follow sleeps until the caller is woken, or becomes the poller. It reports whether there should be another attempt.
+func (w *waiter) follow(f *lease.Failure) bool {
+	pollIn := time.Duration(math.MaxInt64)
+	if f.RefusedAtGate() && f.Gate.Timed {
+		pollIn = f.Gate.Left
+	}
+	if !w.caller.List.Follow(pollIn) {
+		return !w.pace.IsOver(w.now())
+	}
+	w.asked = false
+	w.announce(0, w.gate)
+	w.report(f)
+	rest := w.pace.Rest(w.now())
+	return rest > 0 && w.sleep(rest, f)
+}
+
+// moveTo chooses the line of the blocked key for the next attempt.
+func (w *waiter) moveTo(failure *lease.Failure) (moved bool) {
+	places := w.caller.Places
+	if len(places) == 1 || !failure.Denied {
+		return false
+	}
+	place := places[slices.IndexFunc(places, func(p *waiting.Place) bool { return p.Key == wire.KeyOf(failure.Key) })]
+	moved = place != w.caller.List
+	w.caller.List = place
+	return moved
+}
+
+// lossOf returns why an attempt was lost, in the terms needed to plan the next one.
+func (w *waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting.Loss {
+	loss := waiting.Loss{
+		Held: f.Denied, Gated: f.Gate != nil && w.gate != lease.NoGate, Foreign: waiting.NotForeign, Elapsed: f.Elapsed,
+	}
+	if !loss.Gated || !f.RefusedAtGate() {
+		return loss
+	}
+	listener, listed := w.locker.nodes.Node(w.gate).Listener, w.caller.List.IsListed()
+	loss.Refused = !moved
+	loss.Deaf = listed && w.isDeaf()
+	loss.Listed = listed && listener.IsHearing() && !loss.Deaf
+	loss.Timed, loss.Left = f.Gate.Timed, f.Gate.Left
+	seenFor := w.caller.List.Sighted(f.Gate.Holder, now)
+	if wire.OwnerOf(f.Gate.Holder) == "" { // not a token of this library: its release will not wake us
+		loss.Foreign = seenFor
+	}
+	return loss
+}
+
+// isDeaf reports whether wake-ups from the gate are known not to arrive.
+func (w *waiter) isDeaf() bool {
+	return w.locker.nodes.Node(w.gate).Listener.Polling() != nil || w.caller.List.HasMissedTurn()
+}
+
+// listenAt moves to the listener of another node, or to none for NoGate.
+func (w *waiter) listenAt(gate int) {
+	if gate == w.gate {
+		return
+	}
+	nodes := w.locker.nodes
+	if w.gate != lease.NoGate {
+		nodes.Node(w.gate).Listener.Quit()
+	}
+	w.gate = gate
+	if gate != lease.NoGate {
+		nodes.Node(gate).Listener.Join(w.caller.List.Key, nodes.Go)
+	}
+}
+
+// sleep returns after d, when a notice is due, or at the end of the call. Once the time to wait is over,
+// notices are ignored: ctx is about to end the call.
+func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	place := w.caller.List
+	signal := place.Signal()
+	for {
+		var due <-chan time.Time
+		if notice, now := place.Notice(), w.now(); !notice.IsZero() && !w.pace.IsOver(now) {
+			if notice.Due.Over(now) {
+				return true
+			}
+			due = time.After(notice.Due.Left(now))
+		}
+		select {
+		case <-signal:
+		case <-due:
+		case <-w.nextReport():
+			w.report(last)
+		case <-timer.C:
+			return false
+		case <-w.ctx.Done():
+			return false
+		case <-w.locker.nodes.Context().Done():
+			return false
+		}
+	}
+}
