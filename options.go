@@ -157,6 +157,11 @@ const (
 	// that. Holders restore their keys meanwhile; one that is paused or cut off for longer is not
 	// protected. It is for a single Sentinel set, Cluster or managed server, where GuardAuto would refuse
 	// all locks for a TTL. Independent nodes do not need it.
+	//
+	// The two seconds begin when the server has loaded its data, and a server does not tell when that
+	// was. If it may have loaded any, each new Locker therefore waits up to two seconds once, until the
+	// server has run for the guard window. A Locker that is opened after a failover cannot see it, and
+	// does not wait for the holders.
 	GuardBrief
 )
 

@@ -27,8 +27,9 @@
 //     a second after it is back. It then gets the Unlock that it has missed, unless the value is your own.
 //   - Restarts: holders restore their keys on a node that has restarted or failed over, which processes with
 //     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that (redlock.GuardBrief).
-//     With several, the node has no vote for one expiry, unless all start together. From uses the guard of
-//     your Locker.
+//     If the server may have loaded data, the first call after a rest (see Goroutines) also waits, until the
+//     server has run for one expiry. With several pools, the node has no vote for one expiry, unless all start
+//     together. From uses the guard of your Locker.
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
 //     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, a hook that renames keys must
 //     also rename those of EVALSHA, and a mock that expects redsync's commands fails.

@@ -72,7 +72,9 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		}
 		n.ready, n.RestoreBy = n.Started, n.Started.Add(Grace)
 		n.Exposed = n.earliest.Add(Grace)
-		if s.Loaded {
+		// Holders count from the end of loading, and INFO does not tell when that was. A restart that
+		// hides in a client's pool is noticed by a question that does not ask about loading at all.
+		if s.Loaded || n.opaque && n.Runs > 1 {
 			n.ready = now
 		}
 		if s.AtMost > Grace { // we did not see it come back
@@ -80,8 +82,10 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		}
 	}
 	if n.loading {
-		n.loading, n.ready, n.RestoreBy = s.Loading, now, clock.Later(heard, n.met).Add(Grace)
-		n.Exposed = n.RestoreBy
+		n.loading, n.ready = s.Loading, now
+	}
+	if n.loading { // no client can have found it ready before this question was sent
+		n.RestoreBy, n.Exposed = sent.Add(Grace), sent.Add(Grace)
 	}
 	n.Silent = s.RunID == ""
 	return n

@@ -48,3 +48,13 @@ func TestTimeToRestoreCountsFromTheEarliestPossibleStart(t *testing.T) {
 		require.Equal(t, after(earliest+Grace), g.Identity(0).RestoreBy)
 	}
 }
+
+// The server may finish loading while its reply is on the way, and a nearer client counts from then on.
+func TestTimeToRestoreCountsFromTheLastQuestionThatFoundTheNodeLoading(t *testing.T) {
+	g, sent, received := newGuard(1, after(0)), after(10*time.Second), after(10*time.Second+300*time.Millisecond)
+	g.Met(0, old("a"), after(0), after(0))
+	g.Met(0, Info{RunID: "b", AtMost: time.Second, Loading: true, Loaded: true}, sent, received)
+	g.Met(0, Info{RunID: "b", AtMost: 2 * time.Second, Loaded: true}, after(11*time.Second), after(11*time.Second))
+	require.Equal(t, sent.Add(Grace), g.Identity(0).RestoreBy)
+	require.Equal(t, sent.Add(Grace), g.Identity(0).Exposed)
+}

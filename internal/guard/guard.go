@@ -54,9 +54,6 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	nodes, was := slices.Clone(*g.nodes.Load()), g.Identity(node)
-	if g.Brief && was.Runs == 0 {
-		s.Loaded = false // or each new Locker would wait, for a whole TTL after the start
-	}
 	nodes[node] = was.told(s, g.lastHeard(node), sent, now)
 	if started = nodes[node].Runs > was.Runs; started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)
