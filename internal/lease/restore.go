@@ -18,6 +18,7 @@ import (
 //     cannot be too late.
 //   - If all nodes have restarted together, they vote after guard.Grace. A node that is restored later has a gap,
 //     in which it may have granted the key to another client. A lease with gaps on a quorum is lost.
+//     GuardBrief treats every restart and failover in this way.
 
 const (
 	restoreBatch    = 2048 // under way to one node; renewals queue behind no more than these
@@ -137,8 +138,12 @@ func (l *Lease) isExposed(i int) bool {
 // noteGap records what a command found on a node that had forgotten the token, if it came too late to keep other
 // clients out. The caller holds l.mu.
 func (l *Lease) noteGap(i int, found wire.Outcome) {
+	id := l.nodes.Guard.Identity(i)
+	late := found != wire.Done && id.RestoreBy.Over(l.nodes.Now())
+	// A new Locker cannot see a failover and does not wait for the restore, so the token may be a holder's.
+	overtaken := found == wire.OtherToken && id.Replaced && l.nodes.Guard.Brief
 	l.on[i].gap = wire.Unknown
-	if found != wire.Done && l.nodes.Guard.Identity(i).RestoreBy.Over(l.nodes.Now()) {
+	if late || overtaken {
 		l.on[i].gap = found
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -124,5 +125,27 @@ func TestGuardBriefLeavesTimeToRestoreAfterARestartThatHidesInThePool(t *testing
 		_, err := rival.TryAcquire(t.Context(), "job", time.Minute)
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
+	})
+}
+
+// A new Locker cannot see a failover, so it does not wait for the holder to restore its key.
+func TestUnderGuardBriefAnotherTokenAfterAFailoverEndsTheLock(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		primary, replica := w.Nodes[0], world.NewNode(t, 1)
+		t.Cleanup(replica.End)
+		var address signpost
+		address.target.Store(primary)
+		endpoints := []world.Endpoint{{Addr: primary.Addr, Dial: address.dial}}
+		holder := w.OpenAt(endpoints, guardBrief)
+		kept, taken := w.Hold(holder, "kept", time.Minute), w.Hold(holder, "taken", time.Minute)
+
+		address.target.Store(replica)
+		rival := w.Hold(w.OpenAt(endpoints, guardBrief), "taken", time.Minute)
+		primary.Refuse(net.ErrClosed)
+		time.Sleep(time.Second)
+		require.NoError(t, rival.Release(t.Context()))
+		time.Sleep(2 * guard.Grace)
+		require.ErrorIs(t, taken.Err(), redlock.ErrLost)
+		require.NoError(t, kept.Renew(t.Context(), time.Minute))
 	})
 }
