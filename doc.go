@@ -22,7 +22,10 @@
 //	func handle(ctx context.Context, locker *redlock.Locker, order string) (status int, text string) {
 //		err := locker.Do(ctx, "order:"+order, 20*time.Second,
 //			func(ctx context.Context, _ *redlock.Lock) error {
-//				return charge(ctx) // ctx ends as soon as the lock is lost
+//				if paid, err := isPaid(ctx, order); paid || err != nil {
+//					return err // a lock does not remember finished work
+//				}
+//				return charge(ctx, order) // marks it paid; ctx ends if the lock is lost
 //			})
 //		switch {
 //		case err == nil:
@@ -31,9 +34,9 @@
 //			return 409, "another request has this order"
 //		case errors.Is(err, redlock.ErrNoQuorum): // charge did not run
 //			return 503, "not charged: try again"
-//		case errors.Is(err, redlock.ErrLost): // charge ran, at least in part
+//		case errors.Is(err, redlock.ErrLost): // charge may have run, at least in part
 //			return 500, "may have been charged: check before you retry"
-//		default: // the error of charge, or the call ended before it asked the nodes
+//		default: // isPaid or charge failed, or the call ended before it asked the nodes
 //			return 500, "failed"
 //		}
 //	}

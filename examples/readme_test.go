@@ -32,9 +32,18 @@ func readmeListings(t *testing.T, language string) (listings []string) {
 
 const aroundTheListings = `package main
 
-import ("context"; "errors"; "fmt"; "time"; "github.com/redlock-go/redlock")
+import ("context"; "errors"; "fmt"; "sync"; "sync/atomic"; "time"; "github.com/redlock-go/redlock")
 
-func charge(context.Context) error { fmt.Println("charging"); return nil }
+var orderPaid atomic.Bool
+
+func isPaid(context.Context, string) (bool, error) { return orderPaid.Load(), nil }
+
+func charge(_ context.Context, order string) error {
+	fmt.Println("charging", order)
+	time.Sleep(300 * time.Millisecond) // the other request arrives meanwhile
+	orderPaid.Store(true)
+	return nil
+}
 
 func main() {
 	locker, err := open()
@@ -42,14 +51,20 @@ func main() {
 		panic(err)
 	}
 	defer locker.Close()
-	fmt.Println(handle(context.Background(), locker, "4711"))
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // so both requests get the lock
+	defer cancel()
+	var requests sync.WaitGroup
+	for range 2 {
+		requests.Go(func() { fmt.Println(handle(ctx, locker, "4711")) })
+	}
+	requests.Wait()
 }
 `
 
-func TestTheLibraryExampleOfTheReadmeRuns(t *testing.T) {
+func TestTheLibraryExampleOfTheReadmeChargesOnceForTwoRequests(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "main.go")
 	require.NoError(t, os.WriteFile(file, []byte(aroundTheListings+strings.Join(readmeListings(t, "go"), "")), 0o600))
-	require.Equal(t, "charging\n200 charged\n", run(t, build(t, file)))
+	require.Equal(t, "charging 4711\n200 charged\n200 charged\n", run(t, build(t, file)))
 }
 
 func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {

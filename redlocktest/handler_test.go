@@ -22,7 +22,10 @@ import (
 func handle(ctx context.Context, locker *redlock.Locker, order string) (status int, text string) {
 	err := locker.Do(ctx, "order:"+order, 20*time.Second,
 		func(ctx context.Context, _ *redlock.Lock) error {
-			return charge(ctx) // ctx ends as soon as the lock is lost
+			if paid, err := isPaid(ctx, order); paid || err != nil {
+				return err // a lock does not remember finished work
+			}
+			return charge(ctx, order) // marks it paid; ctx ends if the lock is lost
 		})
 	switch {
 	case err == nil:
@@ -31,9 +34,9 @@ func handle(ctx context.Context, locker *redlock.Locker, order string) (status i
 		return 409, "another request has this order"
 	case errors.Is(err, redlock.ErrNoQuorum): // charge did not run
 		return 503, "not charged: try again"
-	case errors.Is(err, redlock.ErrLost): // charge ran, at least in part
+	case errors.Is(err, redlock.ErrLost): // charge may have run, at least in part
 		return 500, "may have been charged: check before you retry"
-	default: // the error of charge, or the call ended before it asked the nodes
+	default: // isPaid or charge failed, or the call ended before it asked the nodes
 		return 500, "failed"
 	}
 }
@@ -56,18 +59,26 @@ func TestTheDocsShowTheHandlerThatIsTested(t *testing.T) {
 type purchase struct {
 	takes    time.Duration // until the bank confirms a charge
 	charges  int
-	warnings int // answers that said that it may have been charged
+	paid     bool  // the bank has confirmed a charge
+	readErr  error // of isPaid
+	warnings int   // answers that said that it may have been charged
 	statuses []int
 }
 
 type purchaseKey struct{}
 
-// charge takes the money at once and never checks for an earlier payment, so every needless retry shows.
-func charge(ctx context.Context) error {
+func isPaid(ctx context.Context, _ string) (bool, error) {
+	p := ctx.Value(purchaseKey{}).(*purchase)
+	return p.paid, p.readErr
+}
+
+// charge takes the money at once, but marks the order paid only when the bank confirms it.
+func charge(ctx context.Context, _ string) error {
 	p := ctx.Value(purchaseKey{}).(*purchase)
 	p.charges++
 	select {
 	case <-time.After(p.takes):
+		p.paid = true
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -88,6 +99,33 @@ func (p *purchase) submit(ctx context.Context, locker *redlock.Locker, order str
 		p.takes = time.Second
 		time.Sleep(15 * time.Second)
 	}
+}
+
+func TestSimultaneousRequestsChargeAnOrderOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		p := purchase{takes: 300 * time.Millisecond} // less than the other request waits
+		ctx := context.WithValue(t.Context(), purchaseKey{}, &p)
+		var statuses [2]int
+		var requests sync.WaitGroup
+		for i := range statuses {
+			locker := nodes.Locker()
+			requests.Go(func() { statuses[i], _ = handle(ctx, locker, "4711") })
+		}
+		requests.Wait()
+		require.Equal(t, [2]int{200, 200}, statuses)
+		require.Equal(t, 1, p.charges)
+	})
+}
+
+func TestTheHandlerChargesNothingIfItCannotReadTheOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := purchase{readErr: errors.New("the database is down")}
+		ctx := context.WithValue(t.Context(), purchaseKey{}, &p)
+		_, text := handle(ctx, redlocktest.Nodes(t, 3).Locker(), "4711")
+		require.Equal(t, "failed", text)
+		require.Zero(t, p.charges)
+	})
 }
 
 func TestNoOrderIsChargedTwiceWithoutAWarning(t *testing.T) {

@@ -24,9 +24,10 @@ import ("context"; "github.com/redlock-go/redlock")
 
 var job, migrate func(context.Context, *redlock.Lock) error
 
-func charge(context.Context) error       { return nil }
-func writeReports(context.Context) error { return nil }
-func step()                              {}
+func isPaid(context.Context, string) (bool, error) { return false, nil }
+func charge(context.Context, string) error         { return nil }
+func writeReports(context.Context) error           { return nil }
+func step()                                        {}
 
 type oldLock interface {
 	take(ctx context.Context, key string) (release func(), err error)
