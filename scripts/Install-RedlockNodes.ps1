@@ -7,7 +7,8 @@ Sets up Memurai nodes for redlock as Windows services, and writes the config of 
 
 .DESCRIPTION
 Each node gets the folder %ProgramData%\redlock-node-PORT and a service of the same name. The command's config is
-%ProgramData%\redlock\config.yaml, and you may add settings at its end.
+%ProgramData%\redlock\config.yaml, and you may add settings at its end. Windows restarts a node that fails. After a
+reboot, a node that other machines can reach starts about two minutes late, so that its address is ready.
 
 Running the script again keeps the password and the data, and restarts only nodes whose settings change, one at a time.
 If a folder, service, firewall rule or config is in the way, the script stops before it changes anything.
@@ -19,7 +20,8 @@ All nodes as host:port, the same list on every machine. Without it, you get a tr
 This machine's IPv4 address as it appears in -Nodes. Without it, the machine gets only the config.
 
 .PARAMETER Clients
-The IPv4 addresses or subnets (10.0.1.0/24) that the firewall admits.
+The IPv4 addresses or subnets (10.0.1.0/24) that the firewall admits, besides the IPv4 addresses in -Nodes. If -Nodes
+has a machine by name, list its address here.
 
 .PARAMETER Ports
 The ports of the trial nodes.
@@ -224,14 +226,27 @@ function Get-Obstacle($Wanted, $Saved) {
 }
 
 function Set-Rule($Node) {
+    # The node machines have the config too, and redlock needs all nodes there. A rule cannot hold a host name.
+    $peers = @($Nodes | ForEach-Object { $_.Split(':')[0] }) -match '^\d+(\.\d+){3}$'
+    $admitted = @($Clients + $peers | Select-Object -Unique)
     if (-not $Clients) {
         if ($Node.Rule) { Remove-NetFirewallRule -Name $Node.Name }
     } elseif ($Node.Rule) {
-        Set-NetFirewallRule -Name $Node.Name -RemoteAddress $Clients
+        Set-NetFirewallRule -Name $Node.Name -RemoteAddress $admitted
     } else {
         New-NetFirewallRule -Name $Node.Name -DisplayName $Node.Name -Description $mark -Direction Inbound `
-            -Action Allow -Protocol TCP -LocalPort $Node.Port -RemoteAddress $Clients | Out-Null
+            -Action Allow -Protocol TCP -LocalPort $Node.Port -RemoteAddress $admitted | Out-Null
     }
+}
+
+function Set-Recovery($Node) {
+    # The server exits if it cannot bind its address, which the machine may not have yet early in a boot.
+    $start = if ($reachable) { 'delayed-auto' } else { 'auto' }
+    Invoke-Program sc.exe 'config', $Node.Name, 'start=', $start
+    # Windows repeats the last action for every further failure.
+    Invoke-Program sc.exe 'failure', $Node.Name, 'reset=', '3600', 'actions=', 'restart/5000/restart/30000'
+    # Without the flag, only a crash counts as a failure, and a service that stops with an error stays down.
+    Invoke-Program sc.exe 'failureflag', $Node.Name, '1'
 }
 
 function Start-Node($Node, [string] $Text) {
@@ -239,6 +254,8 @@ function Start-Node($Node, [string] $Text) {
     if ($Node.Running) { Stop-Service -Name $Node.Name }
     Set-Folder $Node.Folder "${networkService}:(OI)(CI)M"
     Write-Text $Node.Conf $Text
+    # Windows may have restarted a failed node meanwhile, on the old settings.
+    if ((Get-Node $Node.Port).Running) { Stop-Service -Name $Node.Name }
     if (-not $Node.Service) { Invoke-Program $Memurai '--service-install', '--service-name', $Node.Name, $Node.Conf }
     try {
         Start-Service -Name $Node.Name
@@ -276,6 +293,9 @@ function Install-All {
         }
         if (($Clients -or $node.Rule) -and $PSCmdlet.ShouldProcess($node.Name, 'Set up the firewall')) {
             Set-Rule $node
+        }
+        if ($PSCmdlet.ShouldProcess($node.Name, 'Have the service start after a reboot or a failure')) {
+            Set-Recovery $node
         }
     }
 }

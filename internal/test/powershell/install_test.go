@@ -27,17 +27,22 @@ func TestPowerShellScript(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
 	for name, test := range map[string]func(*testing.T, *machine){
-		"sets up a production node":              setsUpAProductionNode,
-		"gives an application host its config":   givesAnApplicationHostItsConfig,
-		"changes nothing the second time":        changesNothingTheSecondTime,
-		"changes rights without a restart":       changesRightsWithoutARestart,
-		"restarts one node at a time":            restartsOneNodeAtATime,
-		"restarts no node while one is down":     restartsNoNodeWhileOneIsDown,
-		"changes nothing with WhatIf":            changesNothingWithWhatIf,
-		"removes what it made":                   removesWhatItMade,
-		"keeps what was added or replaced":       keepsWhatWasAddedOrReplaced,
-		"stops at a failing program and resumes": stopsAtAFailingProgramAndResumes,
-		"refuses bad parameters":                 refusesBadParameters,
+		"sets up a production node":                setsUpAProductionNode,
+		"gives an application host its config":     givesAnApplicationHostItsConfig,
+		"admits the node machines":                 admitsTheNodeMachines,
+		"has a node come back by itself":           hasANodeComeBackByItself,
+		"adds recovery to a running node":          addsRecoveryToARunningNode,
+		"starts trial nodes without a delay":       startsTrialNodesWithoutADelay,
+		"restarts a node that came back too early": restartsANodeThatCameBackTooEarly,
+		"changes nothing the second time":          changesNothingTheSecondTime,
+		"changes rights without a restart":         changesRightsWithoutARestart,
+		"restarts one node at a time":              restartsOneNodeAtATime,
+		"restarts no node while one is down":       restartsNoNodeWhileOneIsDown,
+		"changes nothing with WhatIf":              changesNothingWithWhatIf,
+		"removes what it made":                     removesWhatItMade,
+		"keeps what was added or replaced":         keepsWhatWasAddedOrReplaced,
+		"stops at a failing program and resumes":   stopsAtAFailingProgramAndResumes,
+		"refuses bad parameters":                   refusesBadParameters,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, s.newMachine(t)) })
 	}
@@ -50,7 +55,7 @@ func setsUpAProductionNode(t *testing.T, m *machine) {
 	assert.Contains(t, r.calls, m.path(nodeFolder)+closed+"M\n")
 	assert.Equal(t, "start 6379", r.restarts())
 	assert.Contains(t, m.read("service-redlock-node-6379"), m.path(nodeFolder+"/memurai.conf"))
-	assert.Regexp(t, `\nInbound Allow TCP 6379\n10.0.1.11 10.0.2.0/24$`, m.read("rule-redlock-node-6379"))
+	assert.Regexp(t, `\nInbound Allow TCP 6379\n10.0.1.11 10.0.2.0/24 10.0.0.1 10.0.0.2 10.0.0.3$`, m.read("rule-redlock-node-6379"))
 	assert.Regexp(t, `^bind 10.0.0.2 127.0.0.1\nport 6379\n`, m.read(nodeFolder+"/memurai.conf"))
 	assert.Regexp(t, `^# .*\nnodes: \["10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379"\]\n`, m.read(configFile))
 	assert.NotContains(t, r.output+r.calls, m.read("typed"))
@@ -59,6 +64,49 @@ func setsUpAProductionNode(t *testing.T, m *machine) {
 func givesAnApplicationHostItsConfig(t *testing.T, m *machine) {
 	assert.NotContains(t, m.install(nodes+typed).calls, "redlock-node")
 	assert.Contains(t, m.read(configFile), `password: "a-typed-password"`)
+}
+
+func admitsTheNodeMachines(t *testing.T, m *machine) {
+	for parameters, admitted := range map[string]string{
+		nodes + " -Clients 10.0.1.11, 10.0.0.3":                                      "10.0.1.11 10.0.0.3 10.0.0.1 10.0.0.2",
+		"-Nodes 10.0.0.1.test:6379, 10.0.0.2:6379, 10.0.0.3:7000 -Clients 10.0.1.11": "10.0.1.11 10.0.0.2 10.0.0.3",
+		"-Nodes 10.0.0.2:6379 -Clients 10.0.1.11":                                    "10.0.1.11 10.0.0.2",
+	} {
+		m.install(parameters + " -Address 10.0.0.2" + typed)
+		assert.Equal(t, admitted, strings.Split(m.read("rule-redlock-node-6379"), "\n")[2], parameters)
+	}
+}
+
+const recovery = "sc config redlock-node-6379 start= delayed-auto\n" +
+	"sc failure redlock-node-6379 reset= 3600 actions= restart/5000/restart/30000\n" +
+	"sc failureflag redlock-node-6379 1\n"
+
+func hasANodeComeBackByItself(t *testing.T, m *machine) {
+	assert.Contains(t, m.install(production+typed).calls, recovery)
+}
+
+func addsRecoveryToARunningNode(t *testing.T, m *machine) {
+	m.write("fail-sc", "")
+	assert.Contains(t, m.refuse(production+typed, "failed with status 5: Access is denied.").output, "sc.exe")
+	m.remove("fail-sc")
+	r := m.install(production)
+	assert.Contains(t, r.calls, recovery)
+	assert.Empty(t, r.restarts())
+}
+
+func startsTrialNodesWithoutADelay(t *testing.T, m *machine) {
+	calls := m.install("").calls
+	for _, port := range []string{"6379", "6380", "6381"} {
+		assert.Contains(t, calls, strings.NewReplacer("6379", port, "delayed-", "").Replace(recovery))
+	}
+}
+
+func restartsANodeThatCameBackTooEarly(t *testing.T, m *machine) {
+	m.install(production + typed)
+	m.remove("running-redlock-node-6379")
+	m.write("recovers-redlock-node-6379", "")
+	m.write("typed", "another-password")
+	assert.Equal(t, "stop 6379, start 6379", m.install(production+typed).restarts())
 }
 
 func changesNothingTheSecondTime(t *testing.T, m *machine) {
@@ -78,7 +126,7 @@ func changesRightsWithoutARestart(t *testing.T, m *machine) {
 	changed := nodes + " -Address 10.0.0.2 -Clients 10.0.1.12"
 	r := m.install(changed + ` -TaskAccount 'CORP\jobs$'`)
 	assert.Empty(t, r.restarts())
-	assert.Regexp(t, `\n10.0.1.12$`, m.read("rule-redlock-node-6379"))
+	assert.Regexp(t, `\n10.0.1.12 10.0.0.1 10.0.0.2 10.0.0.3$`, m.read("rule-redlock-node-6379"))
 	assert.Regexp(t, `/remove:g \*S-1-5-20\n.* CORP\\jobs\$:\(OI\)\(CI\)R\n`, r.calls)
 	assert.NotContains(t, m.install(changed).calls, "S-1-5-20", "the account is kept")
 }
