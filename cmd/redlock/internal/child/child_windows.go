@@ -14,7 +14,9 @@ import (
 )
 
 // Child is a running command in a job object, together with the processes it starts. They end with
-// the command, and with us, however we end. Safe for concurrent use.
+// the command, and with us, however we end. A process that Windows creates outside the job object,
+// as it does for WMI, is out of reach: see docs/safety.md#users-of-the-command. Safe for concurrent
+// use.
 type Child struct {
 	cmd    *exec.Cmd
 	keeper *keeper

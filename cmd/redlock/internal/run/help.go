@@ -38,9 +38,10 @@ command and all that it started have ended; --grace after the command, the rest 
 While it waits for the lock without a terminal, redlock ignores SIGHUP, SIGUSR1 and SIGUSR2.
 
 If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
-started. If the keeper is killed, redlock does the same. Only if both are killed at once can
-processes run on without the lock. When the command ends by itself, its background processes run
+started. If the keeper is killed, redlock does the same. If both are killed at once, processes
+can run on without the lock. When the command ends by itself, its background processes run
 on without the lock. On Windows they end with it, and the command survives a killed keeper.
+Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.
 
 Exit status: that of the command, or 128+n if signal n ended it; 126 or 127 if it cannot be
 started. 75: somebody else has the lock. 69: too few nodes answered, or may vote. 74: the lock
