@@ -122,7 +122,7 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
 			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients,
 		},
-		Scripts: scripts, Channel: channel, Now: cfg.now, Hooks: l.nodeHooks(),
+		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Hooks: l.nodeHooks(),
 	}, endpoints)
 	l.leases = lease.NewTable(l.nodes, lease.Config{
 		Drift: cfg.drift, Scripts: scripts, Prefix: cfg.prefix, MinTTL: minTTL, MaxTTL: cfg.longestTTL(),
@@ -147,6 +147,7 @@ func (l *Locker) nodeHooks() nodeset.Hooks {
 		Up:        o.nodeUp,
 		Refusing:  o.nodeRefusing,
 		Duplicate: o.nodeDuplicate,
+		Unguarded: o.nodeUnguarded,
 		Wake:      func(n *nodeset.Node, message string) { l.lines.Wake(n.Index, message) },
 		Missed:    func(n *nodeset.Node) { l.lines.WakeAll(n.Index) },
 		Polling:   o.nodePolling,

@@ -196,6 +196,13 @@ func (o *observer) nodeRestarted(n *nodeset.Node) {
 	}
 }
 
+func (o *observer) nodeUnguarded(n *nodeset.Node, why error) {
+	if o.log != nil {
+		o.log.Warn("redlock: the node's restarts go unnoticed, so it may grant a lock that is still held: "+
+			"allow INFO, or persist every write", "node", n.Name, "error", why)
+	}
+}
+
 func (o *observer) nodePolling(n *nodeset.Node, cause error) {
 	if o.log != nil {
 		o.log.Warn("redlock: waiting callers cannot be woken, so they poll", "node", n.Name, "error", cause)

@@ -97,7 +97,7 @@ local otherToken, deleted, missing = 0, 1, 2
 local try, count = redis.pcall, #KEYS
 local m = (#ARGV - count) / 3
 local lists, entries, flags = count, count + m, count + 2 * m -- where they begin in ARGV
-if count == 0 then -- a trial
+if #ARGV == 0 then -- a trial
 	return {}
 end
 local values = try('MGET', unpack(KEYS)) -- costs less than a GET for each, but may be refused where that is not

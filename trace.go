@@ -173,6 +173,7 @@ type NodeStats struct {
 	Restarts  int           // seen since the Locker was made
 	Polling   string        // why the latest callers that waited at this node could not be woken; "" if they could
 	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone
+	Unguarded string        // why its restarts go unnoticed, although it votes; "" if it tells its run_id
 }
 
 // Cause names the reason for Err in one word, as a label for metrics: auth, permission, replica, full,
@@ -235,6 +236,9 @@ func statsOf(n *nodeset.Node) NodeStats {
 	}
 	if cause := n.Listener.Polling(); cause != nil {
 		stats.Polling = cause.Error()
+	}
+	if why := n.Unguarded(); why != nil {
+		stats.Unguarded = why.Error()
 	}
 	return stats
 }

@@ -71,6 +71,7 @@ type Suspicions struct {
 	Restarted time.Duration // it was seen to restart
 	RanAhead  time.Duration // its clock was found to run ahead
 	Silent    bool          // it told its run_id before, and does not any more
+	Unguarded string        // why it has never told its run_id to the guard; "" if it has
 }
 
 // checkup asks one node.

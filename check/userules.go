@@ -214,13 +214,16 @@ func (s *survey) noExpiryPrecision(f *facts) remark {
 }
 
 func (s *survey) noRunID(f *facts) remark {
-	if f.Err != nil || f.RunID != unknown || f.seen.Silent || f.sameAnswer() != "" {
+	if f.Err != nil || !f.hidesRun() || f.seen.Silent || f.sameAnswer() != "" {
 		return remark{}
 	}
 	const fact = "does not report a run_id, so restarts and duplicate addresses go unnoticed"
 	advice := "use a server that reports one in INFO, such as Redis, Valkey or Memurai"
-	if f.info != nil {
+	switch {
+	case f.info != nil:
 		advice = "allow INFO"
+	case f.RunID != unknown:
+		advice = clean(f.seen.Unguarded)
 	}
 	if f.isDurable() {
 		return warning(fact+"; %s", advice)
@@ -228,6 +231,9 @@ func (s *survey) noRunID(f *facts) remark {
 	return critical(fact+", and it is not known to fsync every write: "+
 		"after a restart it may grant a lock that is still held; %s", advice)
 }
+
+// hidesRun reports whether the guard lacks the node's run_id. In a cluster it does so even if one primary tells its own.
+func (f *facts) hidesRun() bool { return f.RunID == unknown || f.seen.Unguarded != "" }
 
 // isDurable reports whether a node is known to keep every write through a power cut.
 func (f *facts) isDurable() bool { return f.Persistence == "appendfsync always" && !f.pausesFsync }
@@ -244,7 +250,7 @@ func (s *survey) forgetsOnRestart(f *facts) remark {
 		return remark{}
 	case s.GuardOff:
 		return critical("%s, and GuardOff ignores that: use GuardAuto, or %s", fact, advice)
-	case f.RunID == unknown:
+	case f.hidesRun():
 		return critical("%s, and the restart guard cannot notice it without a run_id: use %s", fact, advice)
 	}
 	return info("%s; the restart guard handles this", fact)
@@ -299,7 +305,7 @@ func (s *survey) guardsAnswer(f *facts) string {
 		return "it is still loading its data, and cannot vote before it has finished; check again then"
 	case s.GuardOff:
 		return "it votes (GuardOff), even if it lost keys that are held"
-	case f.RunID == unknown && !f.seen.Silent:
+	case f.hidesRun() && !f.seen.Silent:
 		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
 	case s.GuardBrief:
 		return "it votes after 2s (GuardBrief), which holders have to restore their keys"

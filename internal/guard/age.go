@@ -72,11 +72,10 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		}
 		n.ready, n.RestoreBy = n.Started, n.Started.Add(Grace)
 		n.Exposed = n.earliest.Add(Grace)
-		// Holders count from the end of loading, and INFO does not tell when that was. A restart that
-		// hides in a client's pool is noticed by a question that does not ask about loading at all.
-		if s.Loaded || n.opaque && n.Runs > 1 {
+		if s.Loaded { // holders count from the end of loading, and INFO does not tell when that was
 			n.ready = now
 		}
+		n.ready = servesFrom(s, n.ready, now)
 		if s.AtMost > Grace { // we did not see it come back
 			n.RestoreBy = n.earliest.Add(Grace)
 		}

@@ -54,6 +54,10 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	nodes, was := slices.Clone(*g.nodes.Load()), g.Identity(node)
+	if was.endsFirstContact(s, now) {
+		s.AtLeast = min(s.AtLeast, now.Ago(was.Started)) // the youngest primary may be silent now
+		was = &Identity{opaque: was.opaque}
+	}
 	nodes[node] = was.told(s, g.lastHeard(node), sent, now)
 	if started = nodes[node].Runs > was.Runs; started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)

@@ -244,7 +244,7 @@ func TestRestartIsDatedByUptimeUnlessTheServerRanBesideTheFormer(t *testing.T) {
 func TestGraceBeginsWhenANodeTakesCommands(t *testing.T) {
 	const server, lease = "run_id:a\nuptime_in_seconds:9\n", time.Minute
 	for persistence, wait := range map[string]time.Duration{
-		"": 0,
+		"": Grace,
 		"loading:0\nrdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:0\naof_enabled:0": 0,
 		"loading:0\nrdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:7\naof_enabled:0": Grace,
 		"loading:0\nrdb_last_load_keys_expired:7\nrdb_last_load_keys_loaded:0\naof_enabled:0": Grace,

@@ -14,6 +14,8 @@ type Info struct {
 	AtLeast, AtMost time.Duration // its age
 	Loading         bool          // it is loading its data, and takes no commands
 	Loaded          bool          // it may have loaded data, so it may have taken no commands for a part of its age
+	Cluster         bool          // it stands for the primaries of a Redis Cluster
+	ClusterDown     bool          // the youngest of them refuses commands with keys
 }
 
 const oldest = 366 * 24 * time.Hour // longer than any window
@@ -23,17 +25,20 @@ const oldest = 366 * 24 * time.Hour // longer than any window
 // time in µs, at most a tenth of a second old. This narrows the range from 2 s to 1.1 s.
 func ParseInfo(text string) (s Info) {
 	s.RunID = wire.RunOf(text)
+	s.Loaded = true // unless it says otherwise
 	uptime, fraction := time.Duration(0), time.Duration(-1)
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		number, err := strconv.ParseInt(value, 10, 64)
 		switch {
-		case name == "loading": // the first line of its section; servers before Redis 7 tell no more
-			s.Loading, s.Loaded = number == 1, true
+		case name == "loading": // servers before Redis 7 tell no more
+			s.Loading = number == 1
 		case name == "rdb_last_load_keys_expired":
 			s.Loaded = number > 0
 		case name == "rdb_last_load_keys_loaded", name == "aof_enabled":
 			s.Loaded = s.Loaded || number > 0
+		case name == "cluster_state":
+			s.Cluster, s.ClusterDown = true, value != "ok"
 		case name == "uptime_in_seconds" && err == nil:
 			uptime = time.Duration(max(0, min(number, int64(oldest/time.Second)))) * time.Second
 		case name == "server_time_usec" && err == nil && number > 0:

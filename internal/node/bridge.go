@@ -84,41 +84,20 @@ func (b *bridge) Close() error {
 	return b.Conn.Close()
 }
 
-// exchangeWithServer is the exchange with one server. If the client spreads a pipeline over several connections, as
-// to a cluster that allows no census, INFO needs a second pipeline to run last.
-func (o *opaqueClient) exchangeWithServer(spreads bool) exchange {
-	return func(ctx context.Context, sections []string, commands [][]string) ([]wire.Value, error) {
-		var all [][]any
-		for _, words := range commands {
-			all = append(all, argsOf(words))
-		}
-		for _, section := range sections {
-			all = append(all, []any{"info", section})
-		}
-		pipelines := [][][]any{all}
-		if spreads && sections != nil && commands != nil {
-			pipelines = [][][]any{all[:len(commands)], all[len(commands):]}
-		}
-		var replies []wire.Value
-		for _, part := range pipelines {
-			more, err := o.send(ctx, part...)
-			if err != nil {
-				return nil, err
-			}
-			replies = append(replies, more...)
-		}
-		if spreads {
-			redactLogins(replies)
-		}
-		return slices.Concat(replies[len(commands):], replies[:len(commands)]), nil
+// exchangeWithServer is the exchange with one server.
+func (o *opaqueClient) exchangeWithServer(ctx context.Context, sections []string, commands [][]string) ([]wire.Value, error) {
+	var all [][]any
+	for _, words := range commands {
+		all = append(all, argsOf(words))
 	}
-}
-
-// redactLogins is for the replies of a ClusterClient, which gives the error of its login to each command.
-func redactLogins(replies []wire.Value) {
-	for i := range replies {
-		replies[i] = wire.RedactUnknown(replies[i])
+	for _, section := range sections {
+		all = append(all, []any{"info", section})
 	}
+	replies, err := o.send(ctx, all...)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(replies[len(commands):], replies[:len(commands)]), nil
 }
 
 func argsOf(words []string) []any {

@@ -46,7 +46,7 @@ type Answer struct {
 	Reply  wire.Value // valid until Answer returns
 	Err    error      // why there is no reply; nil if there is one, even an error of the server
 	Unsent bool       // the command has not run, and never will
-	Known  bool       // Met has accepted the server's reply to INFO; with Over, Trusted is enough
+	Known  bool       // Met has accepted the server's reply to INFO, or the node is Trusted
 }
 
 // ErrBroken is in the error of a call whose connection ended while the node stayed up. It says nothing

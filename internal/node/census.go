@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,24 +14,22 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A census finds the primaries behind a cluster client, and asks each who it is. It uses nothing but pipelines, so
-// it also works through a wrapper. A client cannot route INFO, so the question is a script.
+// A census finds the primaries behind a cluster client, and asks each who it is: directly if the client shows its
+// servers, and otherwise by a script that a key leads there (route.go).
 
-// describeScript returns the three sections of an identity.
-const describeScript = `return {redis.call('INFO', 'server'), redis.call('INFO', 'persistence'), ` +
-	`redis.call('INFO', 'replication')}`
+// refusedCensus is the error of a census that will fail for as long as the servers and the user's rights stay as
+// they are. Every other error of a census may pass.
+type refusedCensus struct{ error }
 
-// errNoCensus means that the servers answer, but refuse a census or tell no run_id.
-var errNoCensus = errors.New("the servers do not tell who they are")
+func (e refusedCensus) Unwrap() error { return e.error }
 
-// reloader is a *redis.ClusterClient, or a type that embeds one.
-type reloader interface {
-	ReloadState(ctx context.Context)
-	Options() *redis.ClusterOptions
+func isRefusedCensus(err error) bool {
+	_, refused := errors.AsType[refusedCensus](err)
+	return refused
 }
 
-// census returns the present primaries. It fails only if none of them answers. The goroutines of group may still be
-// waiting for the others when it returns.
+// census returns the present primaries. It fails only if none of them says who it is. The goroutines of group may
+// still be waiting for the others when it returns.
 func (o *opaqueClient) census(ctx context.Context, group *sync.WaitGroup) (*cluster, error) {
 	slots, err := o.listSlots(ctx, group)
 	if err != nil {
@@ -42,8 +39,10 @@ func (o *opaqueClient) census(ctx context.Context, group *sync.WaitGroup) (*clus
 	if len(c.primaries) == 0 {
 		return nil, errors.New("the cluster serves no slots")
 	}
+	o.route(c)
 	o.describeAll(ctx, group, c)
-	if err = c.check(); err != nil || c.isDegraded() {
+	err = c.check()
+	if !isRefusedCensus(err) && (err != nil || c.isDegraded()) {
 		o.reload(ctx, group, c)
 	}
 	if err != nil {
@@ -53,30 +52,48 @@ func (o *opaqueClient) census(ctx context.Context, group *sync.WaitGroup) (*clus
 	return c, nil
 }
 
-// listSlots returns which primary serves which slots. It asks several servers, because one may be dead.
+// slotQuestions is how often a census asks for the slots. The client sends each question to another server, and one
+// may be dead.
+const slotQuestions = 3
+
+// listSlots returns which primary serves which slots. It uses no script, because this command in a script crashes
+// Valkey 8.0.0.
 func (o *opaqueClient) listSlots(ctx context.Context, group *sync.WaitGroup) (slots []redis.ClusterSlot, err error) {
 	defer rescue("the client", &err)
-	if client, ok := o.Client.(reloader); ok && client.Options().ClusterSlots != nil { // as with Sentinel
+	if client, ok := o.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
 		slots, err = client.Options().ClusterSlots(ctx)
 		return slots, wire.Redact(err)
 	}
-	const script = `return redis.call('CLUSTER', 'SLOTS')`
-	questions := [][]any{
-		{"cluster", "slots"}, {"eval", script, 0, routeTo(0)}, {"eval", script, 0, routeTo(wire.Slots - 1)},
-	}
-	results := o.askEach(ctx, group, questions)
-	for range questions {
+	results := askEach(group, slotQuestions, func(int) (wire.Value, error) {
+		return o.ask(ctx, o.Client, []any{"cluster", "slots"})
+	})
+	var failures []error
+	for range slotQuestions {
 		r := <-results
 		switch {
 		case r.err != nil:
-			err = r.err
 		case r.reply.Kind == wire.List:
 			return readSlots(r.reply), nil
 		default:
-			err = cmp.Or(err, errNoCensus)
+			r.err = wire.Error("ERR unsupported command: the reply is not a list")
 		}
+		failures = append(failures, refusalOf(r.err, "CLUSTER SLOTS"))
 	}
-	return nil, err
+	return nil, worstOf(failures)
+}
+
+// refusalOf returns the error of a question about a cluster, as a refusedCensus if it will last.
+func refusalOf(err error, command string) error {
+	if wire.IsLasting(err) {
+		return refusedCensus{fmt.Errorf("%s%s: %w", wire.ClusterRefuses, command, wire.Error(wire.RedactReply(err.Error())))}
+	}
+	return wire.Redact(err)
+}
+
+// worstOf returns the error that stands for those of several servers. It is a refusedCensus only if all of them are.
+func worstOf(failures []error) error {
+	mayPass := slices.IndexFunc(failures, func(err error) bool { return !isRefusedCensus(err) })
+	return failures[max(0, mayPass)]
 }
 
 // readSlots reads the reply to CLUSTER SLOTS, without the replicas. It leaves out what it does not understand.
@@ -101,22 +118,23 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 // describeAll asks each primary who it is. After the first answer, the others have only a moment.
 func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, c *cluster) {
 	patience := min(o.node.Timeout/2, watchedPeriod)
-	if slices.ContainsFunc(c.primaries, func(p primary) bool { return p.runID == "" }) {
-		patience *= 4 // the client must connect first, and a primary that joins later counts as a change
+	if slices.ContainsFunc(c.primaries, primary.isUnmet) {
+		patience *= 4 // the client must connect first
 	}
-	questions := make([][]any, len(c.primaries))
+	routes := make([]string, len(c.primaries))
 	for i := range c.primaries {
-		questions[i] = c.primaries[i].question()
+		routes[i] = c.primaries[i].route
 		c.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
-	results := o.askEach(ctx, group, questions)
+	results := askEach(group, len(routes), func(i int) (wire.Value, error) { return o.infoOf(ctx, routes[i]) })
 	var limit <-chan time.Time
-	for range questions {
+	for range routes {
 		select {
 		case r := <-results:
 			p := &c.primaries[r.index]
-			if p.err = r.err; p.err == nil {
-				p.err = p.describe(r.reply)
+			p.err = r.err
+			if p.err == nil {
+				p.err = p.describe(r.reply.Text)
 			}
 			if p.err == nil && limit == nil {
 				limit = time.After(patience)
@@ -127,20 +145,19 @@ func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, c
 	}
 }
 
-// reload makes the client read its map of slots again. By itself it does so only once a minute or after a
+// reload makes the client read its map of slots again. By itself it may do so only once a minute or after a
 // redirection, which a dead primary does not send. A client behind a wrapper is sent to wrong primaries to get one.
 func (o *opaqueClient) reload(ctx context.Context, group *sync.WaitGroup, c *cluster) {
-	if client, ok := o.Client.(reloader); ok {
+	if client, ok := o.Client.(clusterClient); ok {
 		_ = safely("the client", func() error { client.ReloadState(ctx); return nil })
 		return
 	}
-	var questions [][]any
+	ctx = context.WithoutCancel(ctx) // the end of a dial must not cancel them
 	for i, p := range c.primaries {
 		if next := c.primaries[(i+1)%len(c.primaries)]; p.err == nil {
-			questions = append(questions, []any{"eval", "return 0", 1, string(next.route), p.route})
+			group.Go(func() { _, _ = o.send(ctx, []any{"eval", "return 0", 1, next.route, misrouted(p.route)}) })
 		}
 	}
-	o.askEach(context.WithoutCancel(ctx), group, questions) // the end of a dial must not cancel them
 }
 
 // result is the outcome of one of several questions.
@@ -150,17 +167,13 @@ type result struct {
 	err   error
 }
 
-// askEach sends each question in a pipeline of its own, so that a dead server delays no other's reply.
-func (o *opaqueClient) askEach(ctx context.Context, group *sync.WaitGroup, questions [][]any) <-chan result {
-	results := make(chan result, len(questions))
-	for i, question := range questions {
+// askEach asks n questions at once, so that a dead server delays no other's reply.
+func askEach(group *sync.WaitGroup, n int, ask func(i int) (wire.Value, error)) <-chan result {
+	results := make(chan result, n)
+	for i := range n {
 		group.Go(func() {
-			replies, err := o.send(ctx, question)
-			if err != nil {
-				results <- result{index: i, err: err}
-				return
-			}
-			results <- result{index: i, reply: replies[0]}
+			reply, err := ask(i)
+			results <- result{i, reply, err}
 		})
 	}
 	return results

@@ -22,19 +22,25 @@ type command struct{ *redis.Cmd }
 // NX would find the key of the first, and look like a refusal by another holder.
 func (*command) NoRetry() bool { return true }
 
-// route is a key as the last argument of a script. A cluster client sends the call to the primary of that key.
-type route string
+// misrouted is a key as the last argument of a script. It asks a cluster client to send the call to the primary of
+// that key, whatever keys the script declares.
+type misrouted string
 
-func routeTo(slot int) route { return route(wire.KeyIn(slot)) }
+// unanswered is the value of a command until the client reads a reply to it. Only this tells a server's error in
+// reply to the command from one in reply to the client's login, which the client may put on every command.
+type unanswered struct{}
 
 func newCmd(ctx context.Context, args []any) *redis.Cmd {
 	last := len(args) - 1
-	key, routed := args[last].(route)
-	if !routed {
-		return redis.NewCmd(ctx, args...)
+	key, isMisrouted := args[last].(misrouted)
+	if isMisrouted {
+		args = append(args[:last:last], string(key))
 	}
-	cmd := redis.NewCmd(ctx, append(args[:last:last], string(key))...)
-	cmd.SetFirstKeyPos(int8(last))
+	cmd := redis.NewCmd(ctx, args...)
+	if isMisrouted {
+		cmd.SetFirstKeyPos(int8(last))
+	}
+	cmd.SetVal(unanswered{})
 	return cmd
 }
 
@@ -50,40 +56,52 @@ func pipeline(ctx context.Context, client Client, commands [][]any) (replies []w
 	_, execErr := pipe.Exec(ctx)
 	replies = make([]wire.Value, 0, len(cmds))
 	for _, cmd := range cmds {
-		reply, err := cmd.Result()
-		switch {
-		case err == nil && reply == nil:
-			// If the server refuses the new connection, for a wrong password for instance, the client
-			// leaves the commands of a pipeline without a reply and without an error.
-			return replies, &wire.Unreached{Err: cmp.Or(execErr, errors.New("no reply"))}
-		case err == nil, errors.Is(err, redis.Nil):
-		case wire.IsReply(err):
-			reply = err
-		default:
+		reply, err := replyOf(cmd.Cmd, execErr)
+		if err != nil {
 			return replies, err
 		}
-		v, ok := wire.Of(reply)
-		if !ok {
-			v = wire.Value{Kind: wire.Failure, Text: fmt.Sprintf("unexpected reply of type %T", reply)}
-		}
-		replies = append(replies, v)
+		replies = append(replies, reply)
 	}
 	return replies, nil
 }
 
+// replyOf returns the server's reply to a command, which may be an error, or why there is none. execErr is the
+// error of its pipeline.
+func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
+	reply, err := cmd.Result()
+	_, isUnanswered := reply.(unanswered)
+	switch {
+	case errors.Is(err, redis.Nil):
+		return wire.Value{Kind: wire.Nil}, nil
+	case err != nil && !wire.IsReply(err):
+		return wire.Value{}, err
+	case isUnanswered:
+		return wire.Value{}, &wire.Unreached{Err: cmp.Or(err, execErr, errors.New("no reply"))}
+	case err != nil:
+		reply = err
+	}
+	v, ok := wire.Of(reply)
+	if !ok {
+		v = wire.Value{Kind: wire.Failure, Text: fmt.Sprintf("unexpected reply of type %T", reply)}
+	}
+	return v, nil
+}
+
 // safeClient returns a client with the settings of o. It gets its connections from dial and its
-// credentials from credentials, and calls greeted before the first command on a connection.
+// credentials from credentials, and calls loggedIn when a connection is ready for its first command.
 func safeClient(
-	o redis.Options, dial DialFunc, credentials func(context.Context) (string, string, error), greeted func(),
+	o redis.Options, dial DialFunc, credentials func(context.Context) (string, string, error), loggedIn func(),
 ) *redis.Client {
 	o.Dialer, o.CredentialsProviderContext, o.StreamingCredentialsProvider = dial, credentials, nil
 	onConnect := o.OnConnect
 	o.OnConnect = func(ctx context.Context, conn *redis.Conn) error {
-		defer greeted()
-		if onConnect == nil {
-			return nil
+		if onConnect != nil {
+			if err := safely("OnConnect", func() error { return onConnect(ctx, conn) }); err != nil {
+				return err
+			}
 		}
-		return safely("OnConnect", func() error { return onConnect(ctx, conn) })
+		loggedIn()
+		return nil
 	}
 	return redis.NewClient(&o)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -24,41 +23,43 @@ type cluster struct{ primaries []primary }
 type primary struct {
 	name  string
 	slots []redis.ClusterSlot
-	route route
-	runID string // if it is down: that of the former census, or ""
-	about identity
-	err   error // why it is down; nil if it is not
+	route string // a key that lies there
+	run   string // by wire.PrimaryRun; if it is down, that of the former census
+	info  string // its reply to INFO
+	err   error  // why it is down; nil if it is not
 }
 
 var (
 	errClusterChanged = errors.New("the primaries of the cluster have changed")
 	errStaleSlots     = errors.New("the client's map of slots is out of date")
+	errLoading        = wire.Error("LOADING")
+	errNoRunID        = refusedCensus{errors.New(wire.ClusterRefuses + "to tell the run_id of its primaries")}
 )
 
-// newCluster groups the slots by their primaries. Until it answers, each keeps its run_id from former (may be nil)
+// newCluster groups the slots by their primaries. Until it answers, each keeps its run from former (may be nil)
 // or that of its predecessor. So a failover counts only once holders can restore their keys on the successor.
 func newCluster(slots []redis.ClusterSlot, former *cluster) *cluster {
 	c := new(cluster)
 	for _, s := range slots {
-		if len(s.Nodes) == 0 {
+		if len(s.Nodes) == 0 || s.Start < 0 || s.Start > s.End || s.End >= wire.Slots {
 			continue
 		}
-		if c.find(s.Nodes[0].Addr) == nil {
-			c.primaries = append(c.primaries, primary{name: s.Nodes[0].Addr})
+		name := s.Nodes[0].Addr
+		if c.find(name) == nil {
+			c.primaries = append(c.primaries, primary{name: name, run: wire.PrimaryRun(name, "")})
 		}
-		p := c.find(s.Nodes[0].Addr)
+		p := c.find(name)
 		p.slots = append(p.slots, s)
+	}
+	if former == nil {
+		return c
 	}
 	for i := range c.primaries {
 		p := &c.primaries[i]
 		widest := slices.MaxFunc(p.slots, func(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) })
 		middle := (widest.Start + widest.End) / 2 // slots usually move away from the ends
-		p.route = routeTo(middle)
-		if former == nil {
-			continue
-		}
 		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
-			p.runID = was.runID
+			p.run = was.run
 		}
 	}
 	return c
@@ -74,37 +75,40 @@ func (c *cluster) find(name string) *primary {
 }
 
 func (c *cluster) ownerOf(slot int) *primary {
-	for i, p := range c.primaries {
-		if slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End }) {
+	for i := range c.primaries {
+		if c.primaries[i].serves(slot) {
 			return &c.primaries[i]
 		}
 	}
 	return nil
 }
 
-// question returns the command that asks p who it is.
-func (p *primary) question() []any { return []any{"eval", describeScript, 0, p.route} }
-
-// describe takes the reply to the question, and returns an error if it does not come from a working primary.
-func (p *primary) describe(reply wire.Value) error {
-	if err := reply.Err(); redis.HasErrorPrefix(err, "LOADING") || redis.HasErrorPrefix(err, "BUSY") {
-		return wire.Redact(err)
-	}
-	if len(reply.List) != 3 || wire.RunOf(reply.List[0].Text) == "" {
-		return errNoCensus
-	}
-	about := identity{server: reply.List[0], persistence: reply.List[1], replication: reply.List[2]}
-	if about.isReplica() {
+// describe takes the reply to INFO, and returns an error if it does not come from a working primary.
+func (p *primary) describe(info string) error {
+	switch {
+	case wire.InfoField(info, "loading") == "1":
+		return errLoading
+	case wire.InfoField(info, "role") == "slave":
 		return errStaleSlots
+	case wire.RunOf(info) == "":
+		return errNoRunID
 	}
-	p.about, p.runID = about, wire.RunOf(about.server.Text)
+	p.info, p.run = info, wire.PrimaryRun(p.name, wire.RunOf(info))
 	return nil
 }
 
-// isStill reports whether the reply to the question comes from the same run as in the census.
-func (p primary) isStill(reply wire.Value) bool {
-	runID := p.runID
-	return p.describe(reply) == nil && p.runID == runID
+// isUnmet reports whether p has never said who it is.
+func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
+
+// isStill reports whether a reply to INFO comes from the same run as in the census, as a working primary.
+func (p primary) isStill(info string) bool {
+	run := p.run
+	return p.describe(info) == nil && p.run == run
+}
+
+func (p primary) uptime() int {
+	seconds, _ := strconv.Atoi(wire.InfoField(p.info, "uptime_in_seconds"))
+	return seconds
 }
 
 // up returns the primaries that have answered.
@@ -118,48 +122,65 @@ func (c *cluster) isDegraded() bool {
 
 // check returns why a census is of no use, or nil.
 func (c *cluster) check() error {
-	up := c.up()
-	if len(up) == 0 {
-		return c.primaries[0].err
+	var failures []error
+	reached := make(map[string]bool)
+	for _, p := range c.primaries {
+		switch runID := wire.RunOf(p.info); {
+		case p.err != nil:
+			failures = append(failures, p.err)
+		case reached[runID]: // two routes lead to one server
+			return errStaleSlots
+		default:
+			reached[runID] = true
+		}
 	}
-	if len(runIDs(up)) < len(up) { // two routes lead to one server
-		return errStaleSlots
+	if len(reached) == 0 {
+		return worstOf(failures)
 	}
 	return nil
 }
 
-// runIDs returns the distinct run_ids of primaries, sorted.
-func runIDs(primaries []primary) (ids []string) {
-	for _, p := range primaries {
-		if p.runID != "" {
-			ids = append(ids, p.runID)
-		}
+// runOf returns the run of these primaries as one server.
+func runOf(primaries []primary) string {
+	runs := make([]string, len(primaries))
+	for i, p := range primaries {
+		runs[i] = p.run
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+	return wire.ClusterRun(runs)
 }
 
 // isLike reports whether two censuses have found the same runs up and down.
 func (c *cluster) isLike(other *cluster) bool {
-	return slices.Equal(runIDs(c.up()), runIDs(other.up())) && slices.Equal(runIDs(c.primaries), runIDs(other.primaries))
+	return runOf(c.up()) == runOf(other.up()) && runOf(c.primaries) == runOf(other.primaries)
 }
 
-// identity returns what the cluster says of itself as one server.
-func (c *cluster) identity() identity {
-	uptime := func(p primary) int {
-		seconds, _ := strconv.Atoi(wire.InfoField(p.about.server.Text, "uptime_in_seconds"))
-		return seconds
-	}
-	youngest := slices.MinFunc(c.up(), func(a, b primary) int { return cmp.Compare(uptime(a), uptime(b)) })
-	id := youngest.about
+func (c *cluster) youngest() primary {
+	return slices.MinFunc(c.up(), func(a, b primary) int { return cmp.Compare(a.uptime(), b.uptime()) })
+}
+
+// identity returns what the cluster says of itself as one server. serving tells whether its youngest primary takes
+// commands with keys.
+func (c *cluster) identity(serving bool) identity {
+	info := wire.Value{Kind: wire.Text, Text: c.youngest().info}
+	id := identity{server: info, replication: info}
 	// Of a repeated field, the last value counts.
-	id.server.Text += "\r\nrun_id:" + strings.Join(runIDs(c.primaries), ",") + "\r\nprocess_id:\r\n"
+	id.server.Text += "\r\nrun_id:" + runOf(c.primaries) + "\r\nprocess_id:\r\n"
+	switch {
+	case !id.inClusterMode():
+	case serving:
+		id.server.Text += "cluster_state:ok\r\n"
+	default:
+		id.server.Text += "cluster_state:fail\r\n"
+	}
 	return id
 }
 
-// has reports whether a primary with this run_id is up.
-func (c *cluster) has(runID string) bool {
-	return slices.ContainsFunc(c.primaries, func(p primary) bool { return p.err == nil && p.runID == runID })
+// has reports whether a reply to INFO comes from a primary that is up.
+func (c *cluster) has(info string) bool {
+	runID := wire.RunOf(info)
+	return slices.ContainsFunc(c.primaries, func(p primary) bool {
+		return p.err == nil && p.run == wire.PrimaryRun(p.name, runID)
+	})
 }
 
 // outageOf returns the error for a command about a key whose primary is down, and otherwise nil.

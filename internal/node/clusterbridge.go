@@ -2,83 +2,39 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
-	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A bridge to a cluster belongs to one census, as a connection belongs to one run of a server. Any sign of another
-// primary ends it, and the next greeting tells what has changed.
-
 // runIDScript follows a command with the same key, so that it takes the same way through all redirections.
 const runIDScript = `local info = redis.call('INFO', 'server')
 return string.match(info, 'run_id:%S+') .. '\n' .. (string.match(info, 'process_id:%S+') or '')`
 
-// greetCluster returns a connection to the primaries that a census finds.
-func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
-	n, c := o.node, newConn(o.node, nil)
-	c.asked = n.Pulse.moment()
-	found, err := o.census(ctx, &o.group)
-	if err != nil {
-		return nil, err
-	}
-	sent := n.Pulse.moment()
-	trial, err := o.send(ctx, append(n.Release.Trial(), found.up()[0].route))
-	if err != nil {
-		return nil, err
-	}
-	c.greetedIn, c.identity = n.Pulse.moment().latency(sent), found.identity()
-	c.identity.asked = c.asked.clock
-	c.out.single.Store(true)         // the keys of several locks may lie on different servers
-	c.out.scripting = wire.EvalFirst // SCRIPT LOAD would reach only one of them
-	if wire.Barred(trial[0].Err()) {
-		c.out.scripting = wire.EvalAlways
-	}
-	x := &clusterExchange{client: o, cluster: found, identity: c.identity, checked: c.asked.clock}
-	b := newBridge(o, x.exchange)
-	if found.isDegraded() {
-		o.group.Go(func() { o.awaitChange(b, found) })
-	}
-	c.socket, c.clustered = b, true
-	return c, nil
-}
+var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
-// awaitChange ends the bridge to a cluster with a primary that is down, once that is back or replaced.
-func (o *opaqueClient) awaitChange(b *bridge, was *cluster) {
-	for {
-		select {
-		case <-time.After(watchedProbe):
-		case <-b.ctx.Done():
-			return
-		}
-		var questions sync.WaitGroup
-		if found, err := o.census(b.ctx, &questions); err == nil && !found.isLike(was) {
-			b.end(errClusterChanged)
-		}
-		questions.Wait() // or they would pile up on a hung server
-	}
-}
-
-// clusterExchange is the exchange with a cluster.
+// clusterExchange is the exchange with a cluster. Its bridge runs one exchange at a time.
 type clusterExchange struct {
 	client   *opaqueClient
-	cluster  *cluster
+	cluster  *cluster // nil if the primaries refuse a census
 	identity identity
 	checked  clock.Instant // when all primaries were last asked who they are
+
+	seeksKey     bool // the census has failed only because the user may not use its keys
+	asksDirectly bool // the primaries refuse runIDScript
 }
 
-// clusterPipeline is the commands of one exchange, and what to do with each reply.
-type clusterPipeline struct {
-	commands [][]any
-	accept   []func(reply wire.Value) (asExpected bool)
-}
-
-func (p *clusterPipeline) add(args []any, accept func(reply wire.Value) bool) {
-	p.commands = append(p.commands, args)
-	p.accept = append(p.accept, accept)
+// keyedCommand is a command with keys that was sent to a cluster.
+type keyedCommand struct {
+	words []string
+	key   string      // the first
+	reply *wire.Value // to the command
+	runID wire.Value  // the reply to the runIDScript that has followed it, if there was one
 }
 
 // exchange answers INFO from the census, after it has made sure that this still holds: for the primaries that have
@@ -88,53 +44,160 @@ func (x *clusterExchange) exchange(ctx context.Context, sections []string, comma
 	for i, section := range sections {
 		replies[i] = x.identity.section(section)
 	}
-	var p clusterPipeline
-	for i, words := range commands {
-		x.addCommand(&p, words, &replies[len(sections)+i], sections != nil)
+	identifies := sections != nil && x.cluster != nil
+	awaitOthers := func() error { return nil }
+	if now := x.client.node.Clock(); identifies && now.Since(x.checked) >= watchedProbe {
+		x.checked, awaitOthers = now, x.checkAll(ctx)
 	}
-	if now := x.client.node.Clock(); sections != nil && now.Since(x.checked) >= watchedProbe {
-		x.checked = now
-		for _, primary := range x.cluster.up() {
-			p.add(primary.question(), primary.isStill)
-		}
+	votes, err := x.send(ctx, commands, replies[len(sections):], identifies)
+	if err == nil && identifies {
+		err = x.checkVotes(ctx, votes)
 	}
-	if p.commands == nil {
-		return replies, nil
+	if err == nil && x.seeksKey {
+		err = x.findKey(votes)
 	}
-	answers, err := x.client.send(ctx, p.commands...)
 	if err != nil {
 		return nil, err
 	}
-	redactLogins(answers)
-	for i, accept := range p.accept {
-		if !accept(answers[i]) {
-			return nil, errClusterChanged
-		}
+	for i := len(sections); i < len(replies); i++ { // after a redirection, a refused login looks like a reply
+		replies[i] = wire.RedactUnknown(replies[i])
 	}
-	return replies, nil
+	return replies, awaitOthers()
 }
 
-// addCommand adds a command whose reply goes to reply. If the primary of its key is down, the command fails without
-// being sent, because the client would hold up the whole pipeline with its dials.
-func (x *clusterExchange) addCommand(p *clusterPipeline, words []string, reply *wire.Value, identify bool) {
-	if x.identity.inClusterMode() {
-		wire.Colocate(words)
-	}
-	keys := wire.KeysOf(words)
-	if len(keys) > 0 {
-		if err := x.cluster.outageOf(keys[0]); err != nil {
-			*reply = wire.Value{Kind: wire.Failure, Text: err.Error()}
-			return
+// send sends the commands as one pipeline, and stores their replies. It returns those whose replies may be votes.
+func (x *clusterExchange) send(
+	ctx context.Context, commands [][]string, replies []wire.Value, identifies bool,
+) (votes []*keyedCommand, err error) {
+	var pipeline [][]any
+	var into []*wire.Value
+	for i, words := range commands {
+		if x.identity.inClusterMode() {
+			wire.Colocate(words)
+		}
+		keys := wire.KeysOf(words)
+		if outage := x.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
+			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
+			continue
+		}
+		pipeline, into = append(pipeline, argsOf(words)), append(into, &replies[i])
+		if len(keys) == 0 || calls(words, x.client.node.Release) {
+			continue
+		}
+		vote := &keyedCommand{words: words, key: keys[0], reply: &replies[i]}
+		votes = append(votes, vote)
+		if identifies && !x.asksDirectly {
+			pipeline, into = append(pipeline, []any{"eval", runIDScript, 1, vote.key}), append(into, &vote.runID)
 		}
 	}
-	p.add(argsOf(words), func(v wire.Value) bool {
-		*reply = v
-		return true
-	})
-	release := x.client.node.Release
-	if identify && len(keys) > 0 && !slices.Contains([]string{release.SHA, release.Body}, words[1]) {
-		p.add([]any{"eval", runIDScript, 1, keys[0]}, func(v wire.Value) bool {
-			return x.cluster.has(wire.RunOf(v.Text)) || v.Kind == wire.Failure && reply.Kind == wire.Failure
-		})
+	if pipeline == nil {
+		return nil, nil
 	}
+	answers, err := x.client.send(ctx, pipeline...)
+	for i, answer := range answers {
+		*into[i] = answer
+	}
+	return votes, err
+}
+
+func (x *clusterExchange) outageOf(keys []string) error {
+	if x.cluster == nil || len(keys) == 0 {
+		return nil
+	}
+	return x.cluster.outageOf(keys[0])
+}
+
+// calls reports whether a command with keys is a call of the script.
+func calls(words []string, s wire.Script) bool {
+	return words[0] != "set" && (words[1] == s.SHA || words[1] == s.Body)
+}
+
+// checkVotes returns an error unless all votes come from primaries of the census.
+func (x *clusterExchange) checkVotes(ctx context.Context, votes []*keyedCommand) error {
+	votes = slices.DeleteFunc(slices.Clone(votes), x.needsNoCheck)
+	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
+	if x.client.showsPrimaries() && slices.ContainsFunc(votes, refused) {
+		x.asksDirectly = true
+	}
+	if x.asksDirectly {
+		return x.checkDirectly(ctx, votes)
+	}
+	for _, v := range votes {
+		if v.runID.Kind != wire.Text || !x.cluster.has(v.runID.Text) {
+			return errClusterChanged
+		}
+	}
+	return nil
+}
+
+// needsNoCheck reports whether a reply means the same whichever server has given it. An error is not a vote, and a
+// server that still had the token has not lost it: that may be a new primary, to which the key has just moved.
+func (x *clusterExchange) needsNoCheck(v *keyedCommand) bool {
+	return v.reply.Kind == wire.Failure ||
+		calls(v.words, x.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+}
+
+// checkDirectly is checkVotes at the price of a second round trip. The client's map of slots may be out of date, so
+// each primary must also show that it serves the keys, which it does by not redirecting them.
+func (x *clusterExchange) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
+	var primaries []*redis.Client
+	questions := make(map[*redis.Client][][]any)
+	for _, v := range votes {
+		primary, err := x.client.primaryOf(ctx, v.key)
+		if err != nil {
+			return err
+		}
+		if questions[primary] == nil {
+			primaries = append(primaries, primary)
+		}
+		questions[primary] = append(questions[primary], []any{"exists", v.key})
+	}
+	return allAgree(&x.client.group, len(primaries), func(i int) (bool, error) {
+		replies, err := x.client.sendBy(ctx, primaries[i], append(questions[primaries[i]], infoServer)...)
+		if err != nil {
+			return false, err
+		}
+		failed := slices.ContainsFunc(replies, func(v wire.Value) bool { return v.Kind == wire.Failure })
+		return !failed && x.cluster.has(replies[len(replies)-1].Text), nil
+	})()
+}
+
+// checkAll asks the primaries that were up who they are. await returns an error unless all are as in the census.
+func (x *clusterExchange) checkAll(ctx context.Context) (await func() error) {
+	up := x.cluster.up()
+	return allAgree(&x.client.group, len(up), func(i int) (bool, error) {
+		info, err := x.client.infoOf(ctx, up[i].route)
+		return err == nil && up[i].isStill(info.Text), err
+	})
+}
+
+// allAgree asks n primaries at once whether the census still holds. await returns an error as soon as one does not
+// confirm that.
+func allAgree(group *sync.WaitGroup, n int, holds func(i int) (bool, error)) (await func() error) {
+	results := askEach(group, n, func(i int) (wire.Value, error) {
+		ok, err := holds(i)
+		if err == nil && !ok {
+			err = errClusterChanged
+		}
+		return wire.Value{}, err
+	})
+	return func() error {
+		for range n {
+			if r := <-results; r.err != nil {
+				return r.err
+			}
+		}
+		return nil
+	}
+}
+
+// findKey ends the bridge if a command has shown which keys the user may use, so that the next census can use them.
+func (x *clusterExchange) findKey(votes []*keyedCommand) error {
+	for _, v := range votes {
+		if v.reply.Kind != wire.Failure {
+			x.client.noteAllowed(v.key)
+			return errFoundRoute
+		}
+	}
+	return nil
 }

@@ -27,7 +27,7 @@ type conn struct {
 	known  atomic.Bool  // Met has accepted the latest identity
 	asking atomic.Int32 // open questions for the identity
 
-	leaving bool // the server has become a replica; belongs to the reader
+	left error // why the replies that still arrive do not count; belongs to the reader
 
 	// These belong to the worker.
 	out         encoder
@@ -204,8 +204,8 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 	}
 	for i := range requests {
 		call, a := requests[i].call, Answer{Reply: v, Known: c.known.Load()}
-		if v.Kind == wire.Failure || c.leaving || c.node.replica.Load() {
-			a = c.answerOfReplica(call.Class, a)
+		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() {
+			a = c.vet(call.Class, a)
 		}
 		switch {
 		case a.Err != nil:
@@ -230,6 +230,12 @@ func (c *conn) fail(why error) {
 		c.node.ended.Add(1)
 		c.node.rouse()
 	}
+}
+
+// leave ends the connection because it leads to the wrong server. The reader calls it.
+func (c *conn) leave(why error) {
+	c.left = why
+	c.fail(why)
 }
 
 // drain gives the reader a last moment for data that has arrived, and waits until it has failed.

@@ -39,15 +39,22 @@ func (n *Node) connect(ctx context.Context, limit time.Duration) (*conn, error) 
 func (c *conn) logIn(ctx context.Context) error {
 	g, settings := &greeting{Conn: c.socket}, *c.node.settings
 	settings.ReadTimeout, settings.WriteTimeout = -1, -1 // ctx is the only limit
+	loggedIn := false
 	client := safeClient(settings,
 		func(context.Context, string, string) (net.Conn, error) { return g, nil },
 		func(ctx context.Context) (string, string, error) { return c.login.begin(ctx, c.node.settings) },
-		func() { c.asked = c.node.Pulse.moment() }) // authentication is not a part of the round trip
+		func() {
+			loggedIn = true
+			c.asked = c.node.Pulse.moment() // authentication is not a part of the round trip
+		})
 	defer func() { _ = client.Close() }()
 	held := client.EphemeralConn()
 	defer func() { _ = held.Close() }()
 	return c.greet(func(commands ...[]any) ([]wire.Value, error) {
 		replies, err := pipeline(ctx, held, commands)
+		if err == nil && !loggedIn { // the connection may have another user or database
+			return nil, errors.New("not connected: the login did not finish")
+		}
 		c.login.redactAll(replies)
 		secret := c.login.hasPassword() || settings.OnConnect != nil // which may log in too
 		if err != nil && len(replies) == 0 {
@@ -60,15 +67,19 @@ func (c *conn) logIn(ctx context.Context) error {
 	})
 }
 
-// greet asks who the server is, loads the scripts and tries one. It fails if there is no way to call
-// scripts, because a lock could be neither renewed nor released then.
-func (c *conn) greet(send func(commands ...[]any) ([]wire.Value, error)) error {
+// sender sends commands as one pipeline. It returns the replies up to the first that is missing, and why that one is.
+type sender func(commands ...[]any) ([]wire.Value, error)
+
+// greet asks who the server is, loads the scripts and tries one. It fails if the server cannot say now who it is. It
+// also fails if there is no way to call scripts, because a lock could be neither renewed nor released then.
+func (c *conn) greet(send sender) error {
 	n, commands := c.node, [][]any{infoServer, infoPersistence, infoReplication}
 	for _, s := range n.Scripts {
 		commands = append(commands, s.Load())
 	}
+	trial := n.Release.Trial(n.Prefix + greetingKey)
 	c.asked = n.Pulse.moment()
-	replies, err := send(append(commands, n.Release.Trial())...)
+	replies, err := send(append(commands, trial)...)
 	if err != nil {
 		if len(replies) > 0 && replies[0].Kind == wire.Failure { // the server has said why it hangs up
 			err = &wire.Unreached{Err: replies[0].Err()}
@@ -76,18 +87,31 @@ func (c *conn) greet(send func(commands ...[]any) ([]wire.Value, error)) error {
 		return err
 	}
 	c.greetedIn, c.identity = n.Pulse.moment().latency(c.asked), identity{replies[0], replies[1], replies[2], c.asked.clock}
+	// Without the guard, an error that is not known here keeps no server out.
+	if doubt := c.identity.doubt(); doubt != nil && (!n.Trusted || wire.IsPassing(doubt)) {
+		return &wire.Unreached{Err: doubt}
+	}
 	var load error
 	for _, reply := range replies[3:len(commands)] {
 		load = cmp.Or(load, reply.Err())
 	}
-	c.out.scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), func() error {
-		replies, err := send(n.Release.ByEval(n.Release.Trial()))
+	c.out.scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), n.tryEval(send, trial))
+	return err
+}
+
+// greetingKey follows the prefix in the key that the scripts of a greeting declare. They do not touch it, but some
+// services refuse scripts without a key.
+const greetingKey = "redlock-greeting"
+
+// tryEval returns a function that sends the trial by EVAL, and returns its error.
+func (n *Node) tryEval(send sender, trial []any) func() error {
+	return func() error {
+		replies, err := send(n.Release.ByEval(trial))
 		if err != nil {
 			return err
 		}
 		return replies[0].Err()
-	})
-	return err
+	}
 }
 
 // lateError is the fault of a node not connected in time.

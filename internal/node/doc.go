@@ -34,6 +34,6 @@
 // dialer.go and connect.go make connections, and bridge.go makes a client look like one. silence.go
 // and breaker.go decide when a connection or the node is given up.
 //
-// The rest can wait: opaque.go connects through a client, census.go, cluster.go and clusterbridge.go do so for a
+// The rest can wait: opaque.go connects through a client, the files on clusters, census.go and route.go do so for a
 // cluster, and follow.go and replica.go leave a server that is no longer the right one.
 package node

@@ -93,8 +93,7 @@ func (f *fakeServer) answer(conn net.Conn, args []string) []byte {
 		return nil
 	}
 	command := strings.ToLower(strings.Join(args, " "))
-	trial := args[0] == "evalsha" && args[2] == "0"
-	if !trial && args[0] != "hello" && args[0] != "ping" && args[0] != "info" && args[0] != "script" {
+	if !isTrial(args) && args[0] != "hello" && args[0] != "ping" && args[0] != "info" && args[0] != "script" {
 		f.seen = append(f.seen, command)
 	}
 	if f.reply != nil {
@@ -112,6 +111,8 @@ func (f *fakeServer) answer(conn net.Conn, args []string) []byte {
 	}
 	return []byte("+OK\r\n")
 }
+
+func isTrial(args []string) bool { return args[len(args)-1] == greetingKey }
 
 func (f *fakeServer) isFull() bool {
 	f.mu.Lock()

@@ -22,16 +22,23 @@ var errClientMoved = errors.New("the client has gone to another server")
 // follower keeps track of the application's client. It belongs to the worker.
 type follower struct {
 	client *redis.Client
-	answer atomic.Pointer[string] // the run_id that the open question has found; "" for none
+	answer atomic.Pointer[clientsAnswer] // to the open question
 
 	reached  string // the latest answer, until a connection of the node's own has met that server
 	open     bool
 	asked    moment             // the latest question
 	cancel   context.CancelFunc // … and its end
 	nextAt   time.Duration      // by the pulse: the earliest time for another one
+	doubts   bool               // the latest question has failed, for a reason that may pass
 	holds    bool               // acquires wait for the open question
 	seen     poolCounts         // when the latest question was answered
 	lookedAt clock.Instant      // at the counts
+}
+
+// clientsAnswer is whom a client has reached.
+type clientsAnswer struct {
+	runID string // "" for none
+	err   error
 }
 
 // poolCounts tells what a client has done with its connections so far.
@@ -59,9 +66,10 @@ func (w *worker) follow(now moment) {
 	if f == nil || w.Opaque() {
 		return
 	}
-	if runID := f.answer.Swap(nil); runID != nil {
+	if answer := f.answer.Swap(nil); answer != nil {
 		f.cancel()
-		f.open, f.seen, f.reached = false, countsOf(f.client), cmp.Or(*runID, f.reached)
+		f.open, f.seen, f.reached = false, countsOf(f.client), cmp.Or(answer.runID, f.reached)
+		f.doubts = answer.err != nil && !wire.IsLasting(answer.err)
 		f.nextAt = now.pulse + min(10*(now.pulse-f.asked.pulse), time.Second) // some pools dial all the time
 	}
 	if f.open || now.pulse < f.nextAt || w.stopped() {
@@ -73,7 +81,8 @@ func (w *worker) follow(now moment) {
 	f.lookedAt = now.clock
 	counts := countsOf(f.client)
 	f.holds = counts.changes != f.seen.changes
-	if f.holds || counts.uses != f.seen.uses && now.clock.Since(f.asked.clock) >= opaquePeriod {
+	mayHaveMoved := f.doubts || counts.uses != f.seen.uses
+	if f.holds || mayHaveMoved && now.clock.Since(f.asked.clock) >= opaquePeriod {
 		f.open, f.asked = true, now
 		ctx, cancel := context.WithTimeout(context.Background(), contactTimeouts*w.Timeout)
 		f.cancel = cancel
@@ -113,9 +122,9 @@ func (n *Node) askClient(ctx context.Context, f *follower) {
 	n.client.busy.Add(1)
 	defer n.client.busy.Add(-1)
 	info := &command{redis.NewCmd(ctx, infoServer...)}
-	_ = safely("the client", func() error { return f.client.Process(ctx, info) }) // no answer proves nothing
+	err := safely("the client", func() error { return f.client.Process(ctx, info) })
 	reply, _ := wire.Of(info.Val())
-	f.answer.Store(new(wire.RunOf(reply.Text)))
+	f.answer.Store(&clientsAnswer{wire.RunOf(reply.Text), err})
 	n.rouse()
 }
 

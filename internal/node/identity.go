@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -40,6 +42,16 @@ func (id *identity) section(name string) wire.Value {
 		return id.replication
 	}
 	return id.server
+}
+
+// doubt returns an error with which the server has answered, unless it will always answer so.
+func (id *identity) doubt() error {
+	for _, reply := range []wire.Value{id.server, id.persistence, id.replication} {
+		if err := reply.Err(); err != nil && !wire.IsLasting(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (id *identity) isReplica() bool { return id.role() == "slave" }
@@ -109,16 +121,31 @@ func (c *conn) askInfo(now moment) {
 	}
 	c.out.addOwn(last, func(a Answer) {
 		if *reply = a.Reply; a.Err == nil {
-			c.meet(*id, false)
+			c.meetAgain(*id)
 		}
 		c.asking.Add(-1)
 		c.node.rouse() // to plan the next question
 	})
 }
 
+var errNewRun = errors.New("the server has restarted, or another one has taken its place")
+
+// meetAgain takes the answer to askInfo. A proxy or a client may carry a connection over to a new run. That ends the
+// connection, because only a greeting finds out all that the guard must know, such as whether the server is loading.
+func (c *conn) meetAgain(id identity) {
+	n, runID := c.node, wire.RunOf(id.server.Text)
+	switch {
+	case c.left != nil:
+	case runID != "" && runID != n.latestRunID() && !n.Trusted:
+		c.leave(errNewRun)
+	default:
+		c.meet(id, false)
+	}
+}
+
 // meet gives an identity to the hook Met, which decides whether the replies from now on are Known.
 func (c *conn) meet(id identity, greeting bool) {
-	n, info, err := c.node, "", id.server.Err()
+	n, info, err := c.node, "", cmp.Or(id.doubt(), id.server.Err())
 	if err == nil {
 		if info = id.server.Text; id.persistence.Err() == nil {
 			info += id.persistence.Text
@@ -127,7 +154,7 @@ func (c *conn) meet(id identity, greeting bool) {
 	if runID := wire.RunOf(id.server.Text); runID != "" && runID != n.latestRunID() {
 		n.runID.Store(new(strings.Clone(runID)))
 	}
-	told := n.Hooks.Met(info, err, id.asked) || n.Opaque() && n.Trusted
+	told := n.Hooks.Met(info, err, id.asked) || n.Trusted
 	c.noteRole(&id, greeting)
 	c.known.Store(told && !n.replica.Load()) // so a replica is asked again before each call
 }

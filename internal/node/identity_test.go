@@ -98,7 +98,7 @@ func (witness) Take(*Call) (wire.Command, bool) { return wire.Command{Args: []an
 func (w witness) Answer(_ *Call, a Answer)      { w(a) }
 
 func TestOpaqueClientIsAskedAfterALockCallAndMetBeforeItsAnswer(t *testing.T) {
-	for mode, roundTrips := range map[string]time.Duration{"standalone": 1, "cluster": 2} {
+	for _, mode := range []string{"standalone", "cluster"} { // a plain client reaches one server, even without a census
 		inBubble(t, true, func(t *testing.T, b *bench) {
 			var seen []string
 			b.set(func(args []string) []byte {
@@ -114,7 +114,7 @@ func TestOpaqueClientIsAskedAfterALockCallAndMetBeforeItsAnswer(t *testing.T) {
 			owner := witness(func(Answer) { meetings <- b.meetings() })
 			require.NoError(t, b.node.Submit(&Call{Owner: owner, Class: Acquire}, b.node.Clock()))
 			require.Equal(t, before+1, <-meetings)
-			require.Equal(t, roundTrips*time.Millisecond, time.Since(begin))
+			require.Equal(t, time.Millisecond, time.Since(begin))
 			b.note(func() { require.Equal(t, []string{"set", "info"}, seen) })
 		})
 	}

@@ -24,6 +24,8 @@ type Options struct {
 	Pulse   *Pulse
 	Scripts []wire.Script // every server must have them
 	Release wire.Script   // one of them
+	Renew   wire.Script   // another one
+	Prefix  string        // of all keys, if that is known; the user may lack the right to others
 	Closed  error         // the answer to calls after Stop
 	Trusted bool          // a restart of the server does not matter
 	Hooks   Hooks

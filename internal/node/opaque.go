@@ -2,10 +2,10 @@ package node
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -22,6 +22,9 @@ type opaqueClient struct {
 	busy    atomic.Int32            // pipelines that have not come back
 	ended   atomic.Uint32           // node.Ended at the latest connect
 	cluster atomic.Pointer[cluster] // by the latest census; nil if there was none
+
+	censuses   atomic.Uint32          // so far
+	allowedKey atomic.Pointer[string] // one that the user may use, if that is not so for those with the node's Prefix
 }
 
 func (o *opaqueClient) full() bool {
@@ -30,14 +33,37 @@ func (o *opaqueClient) full() bool {
 }
 
 func (o *opaqueClient) send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
+	return o.sendBy(ctx, o.Client, commands...)
+}
+
+// sendBy sends a pipeline through the client, or through one that it has for a server.
+func (o *opaqueClient) sendBy(ctx context.Context, client Client, commands ...[]any) ([]wire.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*o.node.Timeout)
 	defer cancel()
 	o.busy.Add(1)
-	replies, err := pipeline(ctx, o.Client, commands)
+	replies, err := pipeline(ctx, client, commands)
 	if o.busy.Add(-1) >= maxStuck-1 {
 		o.node.rouse() // it may be waiting for room to dial
 	}
 	return replies, wire.Redact(err)
+}
+
+// ask is sendBy for one command. It returns an error reply as an error, which is not redacted.
+func (o *opaqueClient) ask(ctx context.Context, client Client, command []any) (wire.Value, error) {
+	replies, err := o.sendBy(ctx, client, command)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	return replies[0], replies[0].Err()
+}
+
+// greeter returns the sender of a greeting.
+func (o *opaqueClient) greeter(ctx context.Context) sender {
+	return func(commands ...[]any) ([]wire.Value, error) {
+		replies, err := o.send(ctx, commands...)
+		new(login).redactAll(replies)
+		return replies, err
+	}
 }
 
 // connect greets the server, and returns a connection over a new bridge. After one connection of the
@@ -58,18 +84,16 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 
 // greet meets a cluster or a single server. A wrapper does not show which, so its first server tells.
 func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
-	if _, spreads := o.Client.(reloader); spreads || o.cluster.Load() != nil {
-		if c, err := o.greetCluster(ctx); !errors.Is(err, errNoCensus) {
-			return c, err
-		}
-		return o.greetServer(ctx)
+	if o.showsPrimaries() || o.cluster.Load() != nil {
+		return o.greetCluster(ctx)
 	}
 	single, err := o.greetServer(ctx)
 	if err != nil || !single.identity.inClusterMode() {
 		return single, err
 	}
 	c, err := o.greetCluster(ctx)
-	if errors.Is(err, errNoCensus) {
+	if _, isOneServer := o.Client.(*redis.Client); isOneServer && err == nil && c.identity.server.Kind == wire.Failure {
+		c.hangUp() // this client needs no census to reach the server that it has asked
 		return single, nil
 	}
 	single.hangUp()
@@ -78,23 +102,21 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 
 func (o *opaqueClient) greetServer(ctx context.Context) (*conn, error) {
 	c := newConn(o.node, nil)
-	err := c.greet(func(commands ...[]any) ([]wire.Value, error) {
-		replies, err := o.send(ctx, commands...)
-		c.login.redactAll(replies)
-		return replies, err
-	})
-	if err != nil {
+	if err := c.greet(o.greeter(ctx)); err != nil {
 		return nil, err
 	}
-	c.socket = newBridge(o, o.exchangeWithServer(c.identity.server.Kind == wire.Failure || c.identity.inClusterMode()))
+	c.socket = newBridge(o, o.exchangeWithServer)
 	return c, nil
 }
 
 // useUpIdle sends several pings at once, because the client would hand out its dead connections one
 // after the other. It returns at the first reply.
 func (o *opaqueClient) useUpIdle(ctx context.Context) {
-	pings := slices.Repeat([][]any{{"ping"}}, maxStuck-1)
-	results := o.askEach(ctx, &o.group, pings)
+	const pings = maxStuck - 1
+	results := askEach(&o.group, pings, func(int) (wire.Value, error) {
+		_, err := o.send(ctx, []any{"ping"})
+		return wire.Value{}, err
+	})
 	for range pings {
 		if (<-results).err == nil {
 			return

@@ -18,7 +18,7 @@ func (c *conn) noteRole(id *identity, greeting bool) {
 	}
 	switch wasReplica := n.replica.Swap(isReplica); {
 	case isReplica && !wasReplica && !greeting:
-		c.leave(readOnly.Err())
+		c.leaveReplica(readOnly.Err())
 		n.replica.Store(false) // the next greeting decides
 	case isReplica:
 		n.leftReplica = true
@@ -30,14 +30,14 @@ func (c *conn) noteRole(id *identity, greeting bool) {
 	}
 }
 
-// answerOfReplica returns the answer to a call, given that the server may be a replica.
-func (c *conn) answerOfReplica(class Class, a Answer) Answer {
+// vet returns the answer to a call, given that the server may be a replica, or the connection may have been left.
+func (c *conn) vet(class Class, a Answer) Answer {
 	switch {
 	case class == Question:
-	case c.leaving && (a.Reply.Kind == wire.Failure || class != Release):
-		return Answer{Err: broken(readOnly.Err())}
+	case c.left != nil && (a.Reply.Kind == wire.Failure || class != Release):
+		return Answer{Err: broken(c.left)}
 	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
-		c.leave(a.Reply.Err())
+		c.leaveReplica(a.Reply.Err())
 		return Answer{Err: broken(a.Reply.Err()), Unsent: true}
 	case c.node.replica.Load() && class != Release && a.Reply.Kind != wire.Failure:
 		a.Reply = readOnly
@@ -45,7 +45,7 @@ func (c *conn) answerOfReplica(class Class, a Answer) Answer {
 	return a
 }
 
-func (c *conn) leave(why error) {
-	c.leaving, c.node.leftReplica = true, true
-	c.fail(why)
+func (c *conn) leaveReplica(why error) {
+	c.node.leftReplica = true
+	c.leave(why)
 }

@@ -14,7 +14,7 @@ func TestCallsKeepTheirOrderAfterNoscript(t *testing.T) {
 			loaded := false
 			b.set(func(args []string) []byte {
 				switch loaded = loaded || args[0] == "script"; {
-				case args[0] != "evalsha" || args[2] == "0":
+				case args[0] != "evalsha" || isTrial(args):
 				case !loaded:
 					return []byte("-NOSCRIPT No matching script\r\n")
 				default:

@@ -2,15 +2,16 @@ package nodeset
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Node is one member of a Set: a [node.Node], which carries calls and debts, with a name and an identity.
@@ -22,6 +23,7 @@ type Node struct {
 	hash     uint64 // of its address, for the order of gates
 	guard    *guard.Guard
 	lostTime atomic.Pointer[lostTime] // the latest; nil for none
+	hidden   atomic.Pointer[error]    // why it has told no run_id; it counts only until it tells one
 }
 
 type lostTime struct {
@@ -40,6 +42,14 @@ func (n *Node) Err() error {
 
 // Identity returns what is known of the node's present run.
 func (n *Node) Identity() *guard.Identity { return n.guard.Identity(n.Index) }
+
+// Unguarded returns why the node's restarts go unnoticed, or nil if it has told its run_id or may still do so.
+func (n *Node) Unguarded() error {
+	if why := n.hidden.Load(); why != nil && n.Identity().Runs == 0 {
+		return *why
+	}
+	return nil
+}
 
 // Epoch changes whenever the node may have forgotten its votes: with each connection that ends, and with
 // each new run_id.
@@ -61,7 +71,8 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Hooks: s.hooksOf(n),
-		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Closed: ErrClosed, Trusted: s.Guard.Off,
+		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
+		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off,
 	}
 	subscriber := e.Client
 	if e.Client != nil {
@@ -110,9 +121,10 @@ func (s *Set) hooksOf(n *Node) node.Hooks {
 
 // identify takes the node's reply to INFO, which was asked for at sent. This is where a restart is noticed.
 // It returns false if the node can tell its identity, but not now; then its grants do not count until it does.
+// A node that has never told a run_id, and never will, votes without the guard.
 func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool) {
 	known := n.Identity().Runs > 0
-	if err != nil && (known || mayTellLater(err)) {
+	if err != nil && (known || !wire.IsLasting(err)) {
 		return false
 	}
 	info := guard.ParseInfo(reply)
@@ -120,10 +132,13 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 		return false // this process was stopped, and the age is too vague to compare: ask again
 	}
 	started, duplicates := s.Guard.Met(n.Index, info, sent, s.Now())
+	if !known && info.RunID == "" {
+		s.noteHidden(n, err)
+	}
 	if started {
 		s.cfg.Hooks.Started(n, n.Identity().Runs)
 	}
-	if started && known {
+	if started && n.Identity().Runs > 1 {
 		s.cfg.Hooks.Restarted(n)
 	}
 	for _, i := range duplicates {
@@ -132,13 +147,13 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	return !info.Loading && (info.RunID != "" || !known)
 }
 
-// mayTellLater reports whether a node that answered INFO with err is worth asking again. Other errors come
-// from servers without INFO, or without the right to use it. Such a node stays unknown, and its votes count.
-func mayTellLater(err error) bool {
-	for _, prefix := range []string{"BUSY", "LOADING", "MASTERDOWN", "NOAUTH", "WRONGPASS"} {
-		if redis.HasErrorPrefix(err, prefix) {
-			return true
-		}
+// noteHidden records why the guard cannot notice the restarts of a node, and reports it unless it was so before.
+func (s *Set) noteHidden(n *Node, refusal error) {
+	why := errors.New("its reply to INFO has no run_id")
+	if refusal != nil {
+		why = fmt.Errorf("it does not tell its run_id: %w", refusal)
 	}
-	return false
+	if n.hidden.Swap(&why) == nil && !s.Guard.Off {
+		s.cfg.Hooks.Unguarded(n, why)
+	}
 }

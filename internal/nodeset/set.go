@@ -23,6 +23,7 @@ type Config struct {
 	Patient bool          // a round may take its whole TTL
 	Guard   guard.Settings
 	Scripts wire.Scripts
+	Prefix  string               // of all keys
 	Channel string               // on which releases wake the waiters of this process
 	Now     func() clock.Instant // elapsed time, including suspensions
 	Hooks   Hooks
@@ -37,6 +38,7 @@ type Hooks struct {
 	Up        func(n *Node, down time.Duration) // it takes calls again
 	Refusing  func(n *Node, err error)          // it answers every command with err; nil: no longer
 	Duplicate func(n *Node, err error)          // it is a second name of another node's server; nil: no longer
+	Unguarded func(n *Node, why error)          // it hides its run_id, and votes all the same; once
 	Paid      func(n *Node, key string)         // an owed release has reached it
 	Sent      func(n *Node, calls int, elapsed time.Duration, err error)
 

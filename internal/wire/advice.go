@@ -129,16 +129,23 @@ func causeIn(text string) string {
 
 // Advised adds advice to err. The text of the server's error decides which.
 func Advised(err error, text string) error {
-	text = causeIn(text)
+	advice := adviceFor(causeIn(text))
+	if advice == "" || strings.HasSuffix(err.Error(), "("+advice+")") {
+		return err
+	}
+	return fmt.Errorf("%w (%s)", err, advice)
+}
+
+func adviceFor(cause string) string {
+	if strings.HasPrefix(cause, "NOPERM") && strings.Contains(cause, "to run the 'cluster") {
+		return "the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights"
+	}
 	for _, a := range advice {
-		if strings.HasPrefix(text, a.prefix) && strings.HasSuffix(err.Error(), "("+a.text+")") {
-			return err // it has the advice already
-		}
-		if strings.HasPrefix(text, a.prefix) {
-			return fmt.Errorf("%w (%s)", err, a.text)
+		if strings.HasPrefix(cause, a.prefix) {
+			return a.text
 		}
 	}
-	return err
+	return ""
 }
 
 // Unexpected returns the error for a reply this command cannot have. Such a reply may be the text

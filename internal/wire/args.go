@@ -21,8 +21,9 @@ func ScriptOf(body string) Script {
 	return Script{Body: body, SHA: hex.EncodeToString(sum[:])}
 }
 
-// Trial returns the arguments of a call without keys. It shows whether the script may be called.
-func (s Script) Trial() []any { return []any{"evalsha", s.SHA, 0} }
+// Trial returns the arguments of a call that declares a key and has no arguments. It shows whether the script may be
+// called.
+func (s Script) Trial(key string) []any { return []any{"evalsha", s.SHA, 1, key} }
 
 // Load returns the arguments of SCRIPT LOAD for the script.
 func (s Script) Load() []any { return []any{"script", "load", s.Body} }

@@ -1,6 +1,9 @@
 package wire
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // InfoField returns the last value of a field in a reply to INFO, or "".
 func InfoField(info, name string) (value string) {
@@ -24,4 +27,20 @@ func RunName(runID, processID string) string {
 		return runID
 	}
 	return runID + "/" + processID
+}
+
+// PrimaryRun names the run of a cluster's primary. run is a RunName, or "" if the primary has not told it yet.
+func PrimaryRun(name, run string) string { return name + "=" + run }
+
+// ClusterRun names a run of a whole cluster, which lasts for as long as these of its primaries do.
+func ClusterRun(primaries []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(primaries))), ",")
+}
+
+// Completes reports whether two different ClusterRuns are the same but for primaries that had not told their runs
+// before.
+func Completes(before, now string) bool {
+	return before != now && slices.EqualFunc(strings.Split(before, ","), strings.Split(now, ","), func(was, is string) bool {
+		return was == is || strings.HasSuffix(was, "=") && strings.HasPrefix(is, was)
+	})
 }

@@ -60,7 +60,9 @@ var turnedOff = regexp.MustCompile(`(?i)^ERR .*(disabled|not (support|allow|enab
 
 func isTurnedOff(err error) bool { return IsReply(err) && turnedOff.MatchString(err.Error()) }
 
-func refuses(err error) bool { return Barred(err) || isTurnedOff(err) }
+// refuses reports whether err says that scripts may not be called. A server checks the right to a key only after that
+// to the command.
+func refuses(err error) bool { return !DeniesKey(err) && (Barred(err) || isTurnedOff(err)) }
 
 func unfit(text string, err error) error {
 	return &Unfit{Text: fmt.Sprintf("%s (%.100s)", text, err), Err: err}

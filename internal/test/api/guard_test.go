@@ -357,6 +357,9 @@ func TestANodeThatWasLoadingIsAskedAgainHowOldItIs(t *testing.T) {
 			f.Answer(nil)
 		}
 		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorContains(t, err, "still loading")
+		time.Sleep(time.Second) // for the next dial
+		_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.ErrorContains(t, err, "may have forgotten keys")
 	})
 }

@@ -16,7 +16,7 @@ const identity = "INFO server"
 func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	command := strings.Join(append([]string{strings.ToUpper(cmd)}, args...), " ")
 	n.mu.Lock()
-	if n.records && (!strings.HasPrefix(command, "EVALSHA ") || args[1] != "0") { // 0 keys: a trial
+	if n.records && !isTrial(command) {
 		n.seen = append(n.seen, command)
 	}
 	answer, runID, uptime := n.answer, n.runID, time.Since(n.started)
@@ -42,6 +42,11 @@ func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	return true
 }
 
+// isTrial reports whether a command is the call of a script with which a Locker greets.
+func isTrial(command string) bool {
+	return strings.HasPrefix(command, "EVALSHA ") && strings.HasSuffix(command, "redlock-greeting")
+}
+
 func about(runID string, uptime time.Duration) string {
 	return fmt.Sprintf("# Server\r\nrun_id:%s\r\nuptime_in_seconds:%d\r\n", runID, int(uptime.Seconds()))
 }
@@ -55,7 +60,7 @@ func (n *Node) Answer(answer func(c *server.Peer, command string) bool) {
 }
 
 // Fail makes the node answer each command with the error reply(command), or normally for "". It
-// still tells its run_id, unless SetRunID has taken that away. Nil ends Fail.
+// still tells who it is, unless SetRunID has taken its run_id away. Nil ends Fail.
 func (n *Node) Fail(reply func(command string) string) {
 	if reply == nil {
 		n.Answer(nil)
@@ -63,7 +68,7 @@ func (n *Node) Fail(reply func(command string) string) {
 	}
 	n.Answer(func(c *server.Peer, command string) bool {
 		text := reply(command)
-		if text == "" || command == identity && n.RunID() != "" {
+		if text == "" || strings.HasPrefix(command, "INFO ") && n.RunID() != "" {
 			return false
 		}
 		c.WriteError(text)

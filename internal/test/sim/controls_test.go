@@ -96,8 +96,8 @@ var basicControls = []control{
 	}}},
 	{name: "a node that stops telling its run_id counts", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/nodeset/node.go",
-		"if err != nil && (known || mayTellLater(err)) {",
-		"if err != nil && mayTellLater(err) {",
+		"if err != nil && (known || !wire.IsLasting(err)) {",
+		"if err != nil && !wire.IsLasting(err) {",
 	}, {
 		"internal/nodeset/node.go",
 		"(info.RunID != \"\" || !known)",

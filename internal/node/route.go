@@ -1,0 +1,92 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A cluster client sends INFO to any server. A question for a certain primary therefore needs a route: a key that
+// lies there. A ClusterClient shows its client for that key. A wrapper does not, so it gets a script that declares
+// the key, and the server checks the user's right to that although the script does not touch it.
+
+// clusterClient is a *redis.ClusterClient, or a type that embeds one.
+type clusterClient interface {
+	MasterForKey(ctx context.Context, key string) (*redis.Client, error)
+	ReloadState(ctx context.Context)
+	Options() *redis.ClusterOptions
+}
+
+// infoScript returns the default sections, which include those of an identity.
+const infoScript = `return redis.call('INFO')`
+
+// infoOf returns the reply to INFO of the primary of a key.
+func (o *opaqueClient) infoOf(ctx context.Context, key string) (wire.Value, error) {
+	if !o.showsPrimaries() {
+		reply, err := o.ask(ctx, o.Client, []any{"eval", infoScript, 1, key})
+		return reply, refusalOf(err, "INFO in scripts, which a wrapped ClusterClient needs (give the client itself to New)")
+	}
+	client, err := o.primaryOf(ctx, key)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	reply, err := o.ask(ctx, client, []any{"info"})
+	return reply, refusalOf(err, "INFO")
+}
+
+func (o *opaqueClient) showsPrimaries() bool {
+	_, shows := o.Client.(clusterClient)
+	return shows
+}
+
+// primaryOf returns the client for the primary of a key, by the client's own map of slots. It needs showsPrimaries.
+func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis.Client, err error) {
+	defer rescue("the client", &err)
+	if client, err = o.Client.(clusterClient).MasterForKey(ctx, key); err != nil {
+		return nil, &wire.Unreached{Err: wire.Redact(err)}
+	}
+	return client, nil
+}
+
+// route gives each primary its route. Each census has other ones, because a key whose slot is moving leads to two
+// primaries.
+func (o *opaqueClient) route(c *cluster) {
+	stem := o.node.Prefix + greetingKey
+	if allowed := o.allowedKey.Load(); allowed != nil {
+		stem = *allowed
+	}
+	stem += "-" + strconv.FormatUint(uint64(o.censuses.Add(1)), 10) + "-"
+	for i := range c.primaries {
+		c.primaries[i].route = keyOn(&c.primaries[i], stem)
+	}
+}
+
+// keyOn returns a key that lies on p, and begins with as much of stem as that allows.
+func keyOn(p *primary, stem string) string {
+	if p.serves(wire.Slot(stem)) {
+		return stem
+	}
+	stem, _, _ = strings.Cut(stem, "}") // a {tag} would decide the slot
+	for n := 0; ; n++ {
+		if key := stem + strconv.Itoa(n); p.serves(wire.Slot(key)) {
+			return key
+		}
+	}
+}
+
+func (p *primary) serves(slot int) bool {
+	return slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End })
+}
+
+// maxStem is how much of a lock's key a route takes over. That is more than any pattern of rights needs.
+const maxStem = 256
+
+// noteAllowed makes further routes begin like a key that the user has the right to.
+func (o *opaqueClient) noteAllowed(key string) {
+	o.allowedKey.Store(new(key[:min(len(key), maxStem)]))
+}

@@ -1,0 +1,41 @@
+package wire
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+)
+
+// ClusterRefuses begins the error with which a cluster that poses as one server refuses INFO.
+const ClusterRefuses = "the cluster refuses "
+
+var (
+	// passingCause matches the errors that depend on the state of a server or of a login.
+	passingCause = regexp.MustCompile(
+		`^(BUSY|CLUSTERDOWN|LOADING|MASTERDOWN|MISCONF|NOAUTH|OOM|TRYAGAIN|WRONGPASS|max number of clients)\b`)
+
+	// lastingCause matches the wording with which servers, scripts and proxies refuse a command for what it is.
+	lastingCause = regexp.MustCompile(`(?i)` + strings.Join([]string{
+		`^NOPERM\b`, `ACL failure in script`, `the user executing the script can't`,
+		`(unknown|unsupported|invalid) (\w+ )?(command|subcommand|section)`,
+		`disabled`, `not (support|allow|enabled|implemented)`, `command.* not available`,
+		`wrong number of arguments`, `syntax error`, `^` + ClusterRefuses,
+	}, "|"))
+)
+
+// IsLasting reports whether err is a reply that the command will get for as long as the server and the user's rights
+// stay as they are. Any other error may pass, also one that is not known here.
+func IsLasting(err error) bool { return replyMatches(err, lastingCause) && !IsPassing(err) }
+
+// IsPassing reports whether err is a reply that is known to pass.
+func IsPassing(err error) bool { return replyMatches(err, passingCause) }
+
+func replyMatches(err error, cause *regexp.Regexp) bool {
+	reply, _ := errors.AsType[serverError](err)
+	return IsReply(err) && cause.MatchString(causeIn(reply.Error()))
+}
+
+// DeniesKey reports whether err says that the user may run a command, but not with this key.
+func DeniesKey(err error) bool {
+	return answers(err, "noperm") && strings.Contains(err.Error(), "permissions to access")
+}
