@@ -95,13 +95,18 @@ func Tuned(o *redis.Options, nodeTimeout time.Duration) *redis.Options {
 // SettingsOf returns the connection settings of a client, for use in another client.
 func SettingsOf(client *redis.Client) *redis.Options {
 	o := client.Options()
-	return &redis.Options{
+	settings := &redis.Options{
 		Network: o.Network, Addr: o.Addr, Dialer: o.Dialer, TLSConfig: o.TLSConfig, OnConnect: o.OnConnect, DB: o.DB,
 		ClientName: o.ClientName,
 		Username:   o.Username, Password: o.Password, CredentialsProvider: o.CredentialsProvider,
 		CredentialsProviderContext:   o.CredentialsProviderContext,
 		StreamingCredentialsProvider: o.StreamingCredentialsProvider,
 	}
+	const newer = "AuthEmptyPassword" // than the go-redis of go.mod; without it, the login would be skipped
+	if given := reflect.ValueOf(o).Elem().FieldByName(newer); given.IsValid() {
+		reflect.ValueOf(settings).Elem().FieldByName(newer).Set(given)
+	}
+	return settings
 }
 
 // NamesOf names the nodes of clients. The name is the address, or the position if a client has no

@@ -366,7 +366,7 @@ func TestAClientNameThatServersRefuseIsRefused(t *testing.T) {
 // A field that a new version of the client library adds belongs into one of the lists.
 func TestTheSettingsOfAClientAreThoseThatReachItsServer(t *testing.T) {
 	reach := strings.Fields("Network Addr Dialer TLSConfig OnConnect DB ClientName Username Password CredentialsProvider " +
-		"CredentialsProviderContext StreamingCredentialsProvider")
+		"CredentialsProviderContext StreamingCredentialsProvider AuthEmptyPassword")
 	others := strings.Fields("NodeAddress Protocol MaxRetries MinRetryBackoff MaxRetryBackoff DialTimeout DialerRetries " +
 		"DialerRetryTimeout DialerRetryBackoff ReadTimeout WriteTimeout ContextTimeoutEnabled ReadBufferSize " +
 		"WriteBufferSize PipelineReadBufferSize PipelineWriteBufferSize PipelinePoolSize AutoPipelineOptions PoolFIFO " +
@@ -374,13 +374,17 @@ func TestTheSettingsOfAClientAreThoseThatReachItsServer(t *testing.T) {
 		"ConnMaxLifetime ConnMaxLifetimeJitter Limiter DisableIndentity DisableIdentity IdentitySuffix UnstableResp3 " +
 		"PushNotificationProcessor FailingTimeoutSeconds MaintNotificationsConfig ClientSideCacheConfig ClientSideCache " +
 		"ClientSideCacheStrategy ClientSideCacheRefreshOnInvalidate ClientSideCacheCoalesceMisses " +
-		"ClientSideCacheInvalidationBatchWindow")
+		"ClientSideCacheInvalidationBatchWindow ClientSideCacheTrackingMode ClientSideCacheable CommandMetadata " +
+		"PipelineMinIdleConns ConnMaxLifetimeReapInterval OTelRecorder")
 	given := &redis.Options{
 		Addr: closedPort, TLSConfig: &tls.Config{}, DB: 3, ClientName: "shop", Username: "u", Password: "p",
 		OnConnect:                  func(context.Context, *redis.Conn) error { return nil },
 		CredentialsProvider:        func() (string, string) { return "u", "p" },
 		CredentialsProviderContext: func(context.Context) (string, string, error) { return "u", "p", nil },
 		MaxRetries:                 7, MinIdleConns: 5,
+	}
+	if newer := reflect.ValueOf(given).Elem().FieldByName("AuthEmptyPassword"); newer.IsValid() {
+		newer.SetBool(true)
 	}
 	client := redis.NewClient(given)
 	defer client.Close()

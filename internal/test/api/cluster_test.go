@@ -15,7 +15,7 @@ import (
 )
 
 // openSharded makes a Locker whose only node is a ClusterClient over two servers. The second has the upper slots.
-func openSharded(w *world.World) *redlock.Locker {
+func openSharded(w *world.World, opts ...redlock.Option) *redlock.Locker {
 	low, high := w.Nodes[0], w.Nodes[1]
 	client := redis.NewClusterClient(&redis.ClusterOptions{
 		PoolSize: 1000, Protocol: 2,
@@ -36,7 +36,7 @@ func openSharded(w *world.World) *redlock.Locker {
 		_ = client.Close()
 		time.Sleep(time.Minute) // its dials must end before the bubble does
 	})
-	l, err := redlock.New([]redis.UniversalClient{client})
+	l, err := redlock.New([]redis.UniversalClient{client}, opts...)
 	require.NoError(w.T, err)
 	w.CloseAtEnd(l)
 	return l
@@ -71,4 +71,34 @@ func TestAHolderNoticesTheRestartOfAnyPrimaryWithoutACall(t *testing.T) {
 			require.NoError(t, k.Err())
 		})
 	}
+}
+
+func TestAPrimaryThatIsSlowAtTheFirstContactIsJudgedByItsUptime(t *testing.T) {
+	const ttl = time.Minute
+	for age, votesIn := range map[time.Duration]time.Duration{24 * time.Hour: 0, 2 * ttl: 0, ttl / 2: ttl / 2} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			w.Nodes[1].StartedAgo(age)
+			w.Nodes[1].Hang()
+			time.AfterFunc(700*time.Millisecond, w.Nodes[1].Resume)
+			l, begin := openSharded(w, redlock.WithRestartGuard(redlock.GuardStrict)), time.Now()
+			time.Sleep(2 * time.Second)
+			_, err := l.Acquire(t.Context(), wire.KeyIn(wire.Slots-1), ttl, redlock.WaitForever())
+			require.NoError(t, err)
+			require.GreaterOrEqual(t, time.Since(begin), votesIn)
+			require.Less(t, time.Since(begin), votesIn+5*time.Second)
+			require.Zero(t, l.Stats().Nodes[0].Restarts)
+		})
+	}
+}
+
+func TestAPrimaryThatStartsAfterTheFirstContactHasRestarted(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		w.Nodes[1].Stop()
+		l := openSharded(w)
+		time.Sleep(5 * time.Second)
+		w.Nodes[1].StartEmpty()
+		time.Sleep(10 * time.Second)
+		_, err := l.TryAcquire(t.Context(), wire.KeyIn(wire.Slots-1), time.Minute)
+		require.ErrorContains(t, err, "vote withheld")
+	})
 }

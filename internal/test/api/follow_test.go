@@ -225,3 +225,15 @@ func TestAReplicaGrantsNothingAndIsNotUpUntilItIsPromoted(t *testing.T) {
 		})
 	}
 }
+
+func TestAClientIsAskedAgainAfterAPassingError(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		v := openWanderer(w, false)
+		k, err := v.TryAcquire(t.Context(), "stock", time.Hour)
+		require.NoError(t, err)
+		failOnce(w.Nodes[1], "INFO server", "BUSY")
+		v.moveTo(t, w.Nodes[1])
+		time.Sleep(6 * time.Second)
+		require.Equal(t, k.Token(), w.Nodes[1].Value("stock"))
+	})
+}

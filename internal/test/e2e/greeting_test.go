@@ -237,7 +237,7 @@ func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
 
 func TestGreetingOfAClusterRecoversFromAnyPassingFault(t *testing.T) {
 	slow(t)
-	for _, kind := range []string{"ClusterClient", "wrapper"} {
+	for _, kind := range clusterKinds {
 		t.Run(kind, func(t *testing.T) {
 			cluster := redistest.ClusterForTest(t)
 			greeter{

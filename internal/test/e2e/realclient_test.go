@@ -125,6 +125,11 @@ func TestRealServersEveryOptionOfAClientWorks(t *testing.T) {
 				option.SetInt(int64(soon))
 			case option.CanInt():
 				option.SetInt(4)
+			case option.CanUint():
+				option.SetUint(1)
+			case field.Name == "ClientSideCacheable": // this and the next are newer than the go-redis of go.mod
+				option.Set(reflect.ValueOf(func(string, []string) bool { return true }))
+			case field.Name == "OTelRecorder": // it only watches, and stays nil
 			case option.Kind() == reflect.Bool:
 				option.SetBool(true)
 			case option.Kind() == reflect.String:

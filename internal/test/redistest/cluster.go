@@ -28,6 +28,12 @@ const (
 	handOverLimit = 6 * time.Second
 )
 
+// clusterMode are the arguments of the servers of a Cluster.
+var clusterMode = slices.Concat(quickReplication, []string{
+	"--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1",
+	"--cluster-replica-no-failover", "yes", "--cluster-replica-validity-factor", "0",
+})
+
 // Cluster is a Redis Cluster. It fails over only when it is told to. Call its methods on the goroutine of the test,
 // which they fail after an error.
 type Cluster struct {
@@ -54,10 +60,7 @@ func ReplicatedClusterForTest(tb testing.TB) *Cluster {
 func startCluster(tb testing.TB, n int) *Cluster {
 	tb.Helper()
 	ctx := context.Background()
-	members := membersOf(tb, ForTest(tb, n, slices.Concat(quickReplication, []string{
-		"--cluster-enabled", "yes", "--cluster-announce-ip", "127.0.0.1",
-		"--cluster-replica-no-failover", "yes", "--cluster-replica-validity-factor", "0",
-	})...))
+	members := membersOf(tb, ForTest(tb, n, clusterMode...))
 	c := &Cluster{tb: tb}
 	for i, primary := range members[:Primaries] {
 		first, end := i*slotCount/Primaries, (i+1)*slotCount/Primaries
@@ -74,7 +77,7 @@ func startCluster(tb testing.TB, n int) *Cluster {
 		}
 	}
 	for i, replica := range members[Primaries:] {
-		id := c.id(i)
+		id := c.id(members[i])
 		await(tb, "a replica to meet its primary", func() error { return replica.do("cluster", "replicate", id) })
 		c.shards[i].replica = replica
 	}
@@ -177,15 +180,45 @@ func (c *Cluster) Restart(i int) {
 func (c *Cluster) MoveSlot(key string, i int, after func(step string)) {
 	c.tb.Helper()
 	slot := c.slotOf(key)
-	from := c.owners[slot]
-	source, target := c.shards[from].primary, c.shards[i].primary
+	c.moveSlot(slot, c.shards[i].primary, after)
+	c.owners[slot] = i
+	// The target tells the others at once, so gossip needs no short node timeout, and the Cluster stays up.
+	await(c.tb, "the new owner of a slot to be known", c.agreement)
+}
+
+// MoveSlotToNewPrimary is MoveSlot to an empty server that joins first. That has no number, so afterwards the Cluster
+// serves clients, but its methods no longer work.
+func (c *Cluster) MoveSlotToNewPrimary(key string, after func(step string)) {
+	c.tb.Helper()
+	slot, target := c.slotOf(key), membersOf(c.tb, ForTest(c.tb, 1, clusterMode...))[0]
+	must(c.tb, target.do("config", "set", "cluster-node-timeout", patientNodeTimeout.Milliseconds()))
+	for _, m := range c.members() {
+		must(c.tb, target.do("cluster", "meet", m.host, m.port))
+	}
+	for _, m := range append(c.members(), target) {
+		await(c.tb, "a new primary to join", func() error {
+			ctx := context.Background()
+			nodes, info := m.client.ClusterNodes(ctx).Val(), m.client.ClusterInfo(ctx).Val()
+			knowsAll := strings.Count(nodes, "\n") > len(c.members()) && !strings.Contains(nodes, "handshake")
+			if !knowsAll || !strings.Contains(info, "cluster_state:ok") {
+				return fmt.Errorf("%s knows %q", m.server.Addr(), nodes)
+			}
+			return nil
+		})
+	}
+	c.moveSlot(slot, target, after)
+}
+
+func (c *Cluster) moveSlot(slot int, target *member, after func(step string)) {
+	c.tb.Helper()
+	source := c.shards[c.owners[slot]].primary
 	step := func(name string, m *member, command ...any) {
 		c.tb.Helper()
 		must(c.tb, m.do(command...))
 		after(name)
 	}
-	step("importing", target, "cluster", "setslot", slot, "importing", c.id(from))
-	step("migrating", source, "cluster", "setslot", slot, "migrating", c.id(i))
+	step("importing", target, "cluster", "setslot", slot, "importing", c.id(source))
+	step("migrating", source, "cluster", "setslot", slot, "migrating", c.id(target))
 	for {
 		keys, err := source.client.ClusterGetKeysInSlot(context.Background(), slot, 1).Result()
 		must(c.tb, err)
@@ -194,11 +227,8 @@ func (c *Cluster) MoveSlot(key string, i int, after func(step string)) {
 		}
 		step("moved "+keys[0], source, "migrate", target.host, target.port, keys[0], 0, readyLimit.Milliseconds())
 	}
-	step("the target owns the slot", target, "cluster", "setslot", slot, "node", c.id(i))
-	step("the source knows the owner", source, "cluster", "setslot", slot, "node", c.id(i))
-	c.owners[slot] = i
-	// The target tells the others at once, so gossip needs no short node timeout, and the Cluster stays up.
-	await(c.tb, "the new owner of a slot to be known", c.agreement)
+	step("the target owns the slot", target, "cluster", "setslot", slot, "node", c.id(target))
+	step("the source knows the owner", source, "cluster", "setslot", slot, "node", c.id(target))
 }
 
 func (c *Cluster) members() (members []*member) {
@@ -212,9 +242,9 @@ func (s shard) members() []*member {
 	return slices.DeleteFunc([]*member{s.primary, s.replica}, func(m *member) bool { return m == nil })
 }
 
-func (c *Cluster) id(i int) string {
+func (c *Cluster) id(m *member) string {
 	c.tb.Helper()
-	id, err := c.shards[i].primary.client.ClusterMyID(context.Background()).Result()
+	id, err := m.client.ClusterMyID(context.Background()).Result()
 	must(c.tb, err)
 	return id
 }

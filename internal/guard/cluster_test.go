@@ -1,0 +1,38 @@
+package guard
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestGraceOfAClusterBeginsWhenItsYoungestPrimaryServesKeys(t *testing.T) {
+	const empty = "loading:0\nrdb_last_load_keys_expired:0\naof_enabled:0\n"
+	for info, wait := range map[string]time.Duration{
+		"uptime_in_seconds:1\ncluster_state:fail\n" + empty:  rejoinDelay + Grace,
+		"uptime_in_seconds:4\ncluster_state:ok\n" + empty:    rejoinDelay + Grace - 3*time.Second,
+		"uptime_in_seconds:9\ncluster_state:fail\nloading:0": rejoinDelay + Grace,
+		"uptime_in_seconds:9\ncluster_state:ok\nloading:0":   Grace,
+	} {
+		g := newGuard(1, after(0))
+		g.Met(0, ParseInfo("run_id:a=1\n"+info), after(0), after(0))
+		require.Equal(t, wait, g.VotesIn(0, Request{TTL: time.Minute}, after(0)), info)
+	}
+}
+
+func TestOnlyTheFirstRunOfAListedPrimaryIsNoChangeOfItsCluster(t *testing.T) {
+	for run, runs := range map[string]int32{"a=1,b=2": 1, "a=1,c=2": 2, "a=3,b=2": 2, "a=1,b=2,c=3": 2, "a=1": 2} {
+		g := newGuard(1, after(0))
+		g.Met(0, old("a=1,b="), after(0), after(0))
+		g.Met(0, old(run), after(time.Second), after(time.Second))
+		require.Equal(t, runs, g.Identity(0).Runs, run)
+	}
+}
+
+func TestASlowPrimaryMakesItsClusterNoOlder(t *testing.T) {
+	g := newGuard(1, after(0))
+	g.Met(0, Info{RunID: "a=1,b=", AtLeast: time.Second, AtMost: 2 * time.Second}, after(0), after(0))
+	g.Met(0, old("a=1,b=2"), after(time.Second), after(time.Second)) // a is silent
+	require.Equal(t, after(-time.Second), g.Identity(0).Started)
+}

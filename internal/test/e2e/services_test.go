@@ -1,0 +1,286 @@
+package e2e
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// These tests apply the documented rules of managed services to real servers.
+
+var clusterKinds = []string{"ClusterClient", "wrapper"}
+
+func isScript(command []string) bool { return strings.HasPrefix(strings.ToLower(command[0]), "eval") }
+
+// forbidsInfoInScripts is a rule of Redis Cloud and Redis Software.
+func forbidsInfoInScripts(command []string) redistest.Verdict {
+	if isScript(command) && strings.Contains(command[1], "'INFO'") {
+		return redistest.Verdict{Error: "ERR This Redis command is not allowed from script"}
+	}
+	return redistest.Verdict{}
+}
+
+// ElastiCache Serverless refuses a script without a key, and CLUSTER SLOTS in a script crashes Valkey 8.0.0.
+func TestClusterAndServerGetNoScriptThatLacksAKeyOrCallsCLUSTER(t *testing.T) {
+	slow(t)
+	cluster, server := redistest.ClusterForTest(t), redistest.ForTest(t, 1)[0]
+	relay := redistest.RelayForTest(t, func(command []string) redistest.Verdict {
+		if isScript(command) && (command[2] == "0" || strings.Contains(command[1], "CLUSTER")) {
+			t.Errorf("%.100q", command)
+		}
+		return redistest.Verdict{}
+	})
+	plain := func() redis.UniversalClient {
+		return redis.NewClient(&redis.Options{Addr: server.Addr(), Dialer: relay.Dial})
+	}
+	for _, node := range []newClient{
+		plain, func() redis.UniversalClient { return wrapper{plain()} },
+		relayedCluster(cluster, "ClusterClient", relay), relayedCluster(cluster, "wrapper", relay),
+	} {
+		a, b := deployment{node}.open(t), deployment{node}.open(t)
+		excludesRenewsAndReleases(t, a, b, unused("key"))
+		_, err := a.Check(t.Context())
+		require.NoError(t, err)
+	}
+}
+
+func TestClusterThatForbidsINFOInScriptsIsGuardedThroughItsClient(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	node := relayedCluster(cluster, "ClusterClient", redistest.RelayForTest(t, forbidsInfoInScripts))
+	var lockers [redistest.Primaries]*redlock.Locker
+	for i := range lockers {
+		lockers[i] = deployment{node}.open(t)
+		require.Empty(t, lockers[i].Stats().Nodes[0].Unguarded)
+	}
+	excludesRenewsAndReleases(t, lockers[0], lockers[1], unused("key"))
+	for i, l := range lockers {
+		cluster.Restart(i)
+		eventually(t, func() bool {
+			_, err := l.TryAcquire(t.Context(), cluster.KeyOn(i, unused("key")), ampleTTL)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			return l.Stats().Nodes[0].Restarts > 0
+		})
+	}
+}
+
+// The client still takes the former primary for the owner of the slot, and that is as it was.
+func TestClusterThatForbidsINFOInScriptsCountsNoVoteOfAnUnknownPrimary(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	var isStale atomic.Bool
+	relay := redistest.RelayForTest(t, func(command []string) redistest.Verdict {
+		if command[0] == "cluster" && isStale.Load() {
+			return redistest.Verdict{Error: "BUSY"}
+		}
+		return forbidsInfoInScripts(command)
+	})
+	l, key := deployment{relayedCluster(cluster, "ClusterClient", relay)}.open(t), cluster.KeyOn(0, "key")
+	isStale.Store(true)
+	cluster.MoveSlotToNewPrimary(key, func(string) {})
+	_, err := l.TryAcquire(t.Context(), key, ampleTTL)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+}
+
+// syncBuffer is a log.
+type syncBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *syncBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *syncBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+func TestClusterThatHidesItsPrimariesIsReportedAndAskedAgain(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	for kind, rule := range map[string]func([]string) redistest.Verdict{
+		"wrapper": forbidsInfoInScripts,
+		"ClusterClient": func(command []string) (v redistest.Verdict) {
+			if command[0] == "info" {
+				v.Error = "NOPERM this user has no permissions to run the 'info' command"
+			}
+			return v
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			var allowed atomic.Bool
+			relay := redistest.RelayForTest(t, func(command []string) redistest.Verdict {
+				if allowed.Load() {
+					return redistest.Verdict{}
+				}
+				return rule(command)
+			})
+			var log syncBuffer
+			d := deployment{relayedCluster(cluster, kind, relay)}
+			l := d.open(t, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+			excludesRenewsAndReleases(t, l, d.open(t), unused("key"))
+
+			require.Contains(t, l.Stats().Nodes[0].Unguarded, "the cluster refuses INFO")
+			require.Equal(t, 1, strings.Count(log.String(), "restarts go unnoticed"), log.String())
+			report, err := l.Check(t.Context())
+			require.NoError(t, err)
+			require.True(t, slices.ContainsFunc(report.Findings, func(f check.Finding) bool {
+				return f.Code == "no-run-id" && f.Severity == check.Critical
+			}), "%v", report.Findings)
+
+			allowed.Store(true)
+			eventually(t, func() bool { return l.Stats().Nodes[0].Unguarded == "" })
+			take(t, l, unused("key"))
+		})
+	}
+}
+
+// createDocumentedUser creates the user of docs/nodes.md, with the password "secret" and with changed rights.
+func createDocumentedUser(t *testing.T, servers []*redistest.Server, name string, change *strings.Replacer) {
+	page, err := os.ReadFile("../../../docs/nodes.md")
+	require.NoError(t, err)
+	line := regexp.MustCompile(`(?m)^ACL SETUSER locks (.*)$`).FindSubmatch(page)
+	require.NotNil(t, line)
+	command := []any{"acl", "setuser", name}
+	for word := range strings.FieldsSeq(change.Replace(string(line[1]))) {
+		command = append(command, word)
+	}
+	for _, s := range servers {
+		require.NoError(t, plainClient(t, s).Do(t.Context(), command...).Err())
+	}
+}
+
+var (
+	asDocumented = strings.NewReplacer()
+	underApp     = strings.NewReplacer("~*", "~app:* ~{app:*")
+)
+
+func clusterAs(cluster *redistest.Cluster, kind, user string) newClient {
+	return func() redis.UniversalClient {
+		options := cluster.Options()
+		options.Username, options.Password = user, "secret"
+		if kind == "wrapper" {
+			return wrapper{redis.NewClusterClient(options)}
+		}
+		return redis.NewClusterClient(options)
+	}
+}
+
+// worksUnderApp checks that Lockers whose keys begin with "app:" are guarded, whether or not they know that prefix.
+func worksUnderApp(t *testing.T, node newClient) {
+	for _, stem := range []string{"", "app:", "app:{tag}", "{app:tag}"} {
+		var options []redlock.Option
+		if stem == "" {
+			options = append(options, redlock.WithKeyPrefix("app:"))
+		}
+		var log syncBuffer
+		options = append(options, patient, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		l, err := redlock.New([]redis.UniversalClient{node.connect(t)}, options...)
+		require.NoError(t, err)
+		for range 10 { // on all primaries
+			key := unused(stem + "key")
+			k := take(t, l, key)
+			requireHeld(t, l, key)
+			require.NoError(t, k.Renew(t.Context(), ampleTTL))
+			require.NoError(t, k.Release(t.Context()))
+		}
+		require.Empty(t, l.Stats().Nodes[0].Unguarded, stem)
+		require.Empty(t, log.String(), stem)
+		require.NoError(t, l.Close())
+	}
+}
+
+func TestClusterWorksForTheDocumentedUser(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	servers := cluster.Servers()
+	needs(t, servers[0], 6, 2, "rights to channels")
+	createDocumentedUser(t, servers, "wide", asDocumented)
+	createDocumentedUser(t, servers, "narrow", underApp)
+	createDocumentedUser(t, servers, "blind", strings.NewReplacer(" +cluster|slots", ""))
+	for _, kind := range clusterKinds {
+		t.Run(kind, func(t *testing.T) {
+			offersEverything(t, deployment{clusterAs(cluster, kind, "wide")}, servers)
+			worksUnderApp(t, clusterAs(cluster, kind, "narrow"))
+			blind := overClients(t, []redis.UniversalClient{clusterAs(cluster, kind, "blind").connect(t)})
+			_, err := blind.TryAcquire(t.Context(), "key", ampleTTL)
+			require.ErrorContains(t, err, "add +cluster|slots")
+		})
+	}
+}
+
+func TestSentinelSetAndServerWorkForTheDocumentedUser(t *testing.T) {
+	slow(t)
+	set := redistest.SentinelSetForTest(t)
+	needs(t, set.Primary(), 6, 2, "rights to channels")
+	createDocumentedUser(t, set.Servers(), "wide", asDocumented)
+	createDocumentedUser(t, set.Servers(), "narrow", underApp)
+	for kind, client := range map[string]func(user string) redis.UniversalClient{
+		"server": func(user string) redis.UniversalClient {
+			return redis.NewClient(&redis.Options{Addr: set.Primary().Addr(), Username: user, Password: "secret", DB: 2})
+		},
+		"Sentinel": func(user string) redis.UniversalClient {
+			options := set.Options()
+			options.Username, options.Password = user, "secret"
+			return redis.NewFailoverClient(options)
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			offersEverything(t, deployment{func() redis.UniversalClient { return client("wide") }}, set.Servers())
+			worksUnderApp(t, func() redis.UniversalClient { return client("narrow") })
+		})
+	}
+}
+
+func TestClusterKeepsALockWhileItsSlotMovesToANewPrimary(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	tag := tagOn(cluster, 0)
+	var held []*redlock.Lock
+	for _, kind := range clusterKinds {
+		held = append(held, take(t, deployment{clusterClients(cluster)[kind]}.open(t), unused(tag)))
+	}
+	cluster.MoveSlotToNewPrimary(tag, func(step string) {
+		if strings.HasPrefix(step, "moved") { // the new primary has no slot yet, so no census finds it
+			for _, k := range held {
+				require.NoError(t, k.Renew(t.Context(), ampleTTL), step)
+			}
+		}
+	})
+	for _, k := range held {
+		awaitQuorum(t, func() error { return k.Renew(t.Context(), ampleTTL) })
+	}
+}
+
+// A restarted primary refuses keys for two seconds, in which no holder can restore one.
+func TestClusterUnderGuardBriefLeavesTimeToRestoreOnceItsPrimaryServesKeys(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	rival := deployment{clusterClients(cluster)["ClusterClient"]}.open(t, redlock.WithRestartGuard(redlock.GuardBrief))
+	take(t, rival, cluster.KeyOn(1, "other")) // so that it sees the restart at once
+	tag, begin := tagOn(cluster, 0), time.Now()
+	cluster.Restart(0)
+	awaitGrant(t, rival, tag, ampleTTL)
+	require.GreaterOrEqual(t, time.Since(begin), 2*guard.Grace)
+}
