@@ -42,6 +42,8 @@
 //	crowd             Do loops compete for a key; then standbys hand it on, and a minority fails
 //	rota              writers wait among readers that overlap all the time; the gate may lose the marker
 //	forced release    one reader is released by its token, and another is deleted before a writer comes
+//	brief restarts    under GuardBrief, nodes restart under a live holder and take time to load data
+//	brief absence     … while the holder is cut off
 //
 // In schedule and leaders, the lockers are at different distances, and a minority of the nodes is down, hung,
 // slow, cut off or restarted without its data (minority.go).

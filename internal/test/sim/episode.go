@@ -53,6 +53,8 @@ var plots = []plot{
 	{"crowd", 3, (*plan).gather, (*episode).crowd},
 	{"rota", 3, (*plan).mingle, (*episode).rota},
 	{"forced release", 1, func(p *plan, _ *rand.Rand) { p.permits = 1 }, (*episode).forcedRelease},
+	{"brief restarts", 3, (*plan).guardBriefly, (*episode).briefRestarts},
+	{"brief absence", 1, (*plan).guardBriefly, (*episode).briefAbsence},
 }
 
 // drawPlot draws the plot of a seed, unless part names one.

@@ -69,6 +69,21 @@ var episodeControls = []control{
 		"if !l.isExposed(i) {",
 		"if true {",
 	}}},
+	{name: "GuardBrief ignores loading", rule: OneHolder, episode: "brief restarts", mutations: []mutation{{
+		"internal/guard/guard.go",
+		"nodes[node] = was.told(",
+		"s.Loaded = s.Loaded && !(g.Brief && was.Runs == 0)\nnodes[node] = was.told(",
+	}}},
+	{name: "GuardBrief waits for old nodes", rule: FreeIsGranted, episode: "brief restarts", mutations: []mutation{{
+		"internal/guard/age.go",
+		"return min(left, Grace-now.Ago(n.ready))",
+		"return Grace - now.Ago(n.ready)",
+	}}},
+	{name: "GuardBrief excuses a late restore", rule: LossIsTold, episode: "brief absence", mutations: []mutation{{
+		"internal/lease/restore.go",
+		"id.Replaced || l.nodes.Guard.Brief || ",
+		"id.Replaced || ",
+	}}},
 	{name: "calls do not wait for a new deployment", rule: FreeIsGranted, episode: "new deployment", mutations: []mutation{{
 		"redlock.go",
 		"failure != nil && l.awaitVoters(",

@@ -16,6 +16,8 @@ func guardOptions(p plan, s Settings) []redlock.Option {
 		mode = redlock.GuardOff
 	case p.strict:
 		mode = redlock.GuardStrict
+	case p.brief:
+		mode = redlock.GuardBrief
 	}
 	if p.unlimited {
 		return []redlock.Option{redlock.WithRestartGuard(mode)}

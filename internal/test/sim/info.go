@@ -44,9 +44,12 @@ func (n *node) info(sections []string) any {
 	return text + fmt.Sprintf("run_id:%020x%020x\r\n", n.id+1, n.restarts+1)
 }
 
-// persistence is that section of INFO. Loading takes no time here.
+// persistence is that section of INFO.
 func (n *node) persistence() string {
 	text := "# Persistence\r\nloading:0\r\n"
+	if n.isLoading() {
+		text = "# Persistence\r\nloading:1\r\n"
+	}
 	if n.modern {
 		text += fmt.Sprintf("rdb_last_load_keys_expired:0\r\nrdb_last_load_keys_loaded:%d\r\n", n.loaded)
 	}

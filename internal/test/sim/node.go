@@ -43,6 +43,7 @@ type node struct {
 	deletions int       // by drop
 	loaded    int       // keys that survived the last restart
 	started   time.Time // of the process, by the node's clock
+	ready     time.Time // the end of its loading, in true time
 	modern    bool      // it tells server_time_usec
 	report    report
 
@@ -189,6 +190,9 @@ func (n *node) execute(s *session, args []string, late bool) execution {
 }
 
 func (n *node) run(s *session, args []string) words.Value {
+	if n.isLoading() && !worksWhileLoading(args[0]) {
+		return s.reply(valueOf(words.Error("LOADING Redis is loading the dataset in memory")))
+	}
 	switch strings.ToUpper(args[0]) {
 	case "INFO":
 		return s.reply(valueOf(n.info(args[1:])))

@@ -51,6 +51,7 @@ type plan struct {
 	lags        []int           // of the lockers' clocks, 0 or below
 	young       bool            // the nodes have only just been started
 	strict      bool            // GuardStrict instead of GuardAuto
+	brief       bool            // GuardBrief instead of GuardAuto; only in episodes
 	unlimited   bool            // no WithMaxTTL, so that a MinHold can outlast the guard window
 	modern      bool            // the nodes tell server_time_usec, as from Redis 7 on
 	staged      bool            // the plan of an episode

@@ -241,6 +241,11 @@ func (e *episode) absentHolder() {
 	} else {
 		e.take(e.newcomer, []string{"report"}, e.ttl/2, redlock.MinHold(e.minHold()))
 	}
+	e.returnsToLoss(o)
+}
+
+// returnsToLoss connects the holder again, and checks that it learns of the loss of its lock.
+func (e *episode) returnsToLoss(o *operation) {
 	e.log.add("episode", "the holder is back")
 	e.eachLink(e.holder.id, anyone, func(l *link) { l.unblock(e.way) })
 	time.Sleep(time.Second + 2*e.plan.clientTimeout())
