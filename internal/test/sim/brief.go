@@ -64,18 +64,13 @@ func (e *episode) briefRestarts() {
 		return
 	}
 	ends := time.Now().Add(o.lock.Validity())
-	// A Locker over a client that hides its connections may not learn that a node is loading, unless it is
-	// opened after the restart. This is a documented limit.
-	aware := !e.plan.hidden
-	if aware {
-		e.contend(e.rival, []*operation{o}, 400*time.Millisecond)
-	}
+	e.contend(e.rival, []*operation{o}, 400*time.Millisecond)
 	e.restartQuorum()
 	e.extras.Go(func() { e.servesNewProcess(e.bystander, "free", grace) })
 	e.restartProcess(e.newcomer)
 	e.try(e.newcomer, o.asked, e.ttl)
 	time.Sleep(grace)
-	if aware && time.Until(ends) > 0 {
+	if time.Until(ends) > 0 {
 		e.check.lives(o)
 	}
 	e.backed(o, e.holder)
