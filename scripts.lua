@@ -18,6 +18,10 @@
 --
 -- KEYS are the keys of one lock, followed by the keys of their fence numbers if the lock has a
 -- fence. ARGV[1] is the token. release, share, inspect and survey differ, as their sections say.
+--
+-- While a cluster moves a slot, a script with several KEYS runs only on a server that has them all. The
+-- slot's source refuses every command for a key that it lacks, even one that the script has just deleted
+-- or emptied, so read first. At its target, a side key that is not in KEYS may not have arrived yet.
 
 -- script: renew
 -- ARGV[2] = ttl in ms
@@ -339,9 +343,18 @@ local open = not holder or holder == marker
 if open then
 	redis.call('ZREMRANGEBYSCORE', readers, '-inf', holder and whole(now) or '+inf')
 end
--- mark makes the marker and the set expire with the last reader.
-local function mark()
-	local last = redis.call('ZRANGE', readers, '-1', '-1', 'WITHSCORES')[2]
+-- lastOfOthers returns when the last reader other than the caller expires, or nil if there is none.
+local function lastOfOthers()
+	local tail = redis.call('ZRANGE', readers, '-2', '-1', 'WITHSCORES')
+	for i = #tail - 1, 1, -2 do
+		if tail[i] ~= token then
+			return tonumber(tail[i + 1])
+		end
+	end
+	return nil
+end
+-- mark makes the marker and the set expire at last, or deletes the marker if that is nil.
+local function mark(last)
 	if not last then
 		return redis.call('DEL', key)
 	end
@@ -349,8 +362,9 @@ local function mark()
 	redis.call('SET', key, marker, 'PX', whole(last - now))
 end
 local function store(expiry)
+	local last = math.max(expiry, lastOfOthers() or 0)
 	redis.call('ZADD', readers, whole(expiry), token)
-	mark()
+	mark(last)
 end
 local function renew()
 	if not open then
@@ -367,8 +381,9 @@ local function release()
 	if not open then
 		return 0
 	end
+	local last = lastOfOthers() -- first, because a moving slot refuses to read the set once it is empty
 	local found = redis.call('ZREM', readers, token) == 1
-	mark()
+	mark(last)
 	return found and 1 or 2
 end
 local function refusal()
@@ -400,7 +415,7 @@ end
 -- probe is wake for a key that readers may still hold.
 local function probe(before)
 	local woke = wake(list, key, before)
-	if woke and redis.call('GET', key) == marker then
+	if woke and try('GET', key) == marker then -- a moving slot refuses this after the last reader's release
 		try('PEXPIRE', promise, probeLife)
 		try('PEXPIRE', list, listLife) -- readers would slip in between its expiry and the writer's return
 	end
@@ -484,6 +499,9 @@ if #value > 65536 then
 	return {2, 'string of ' .. #value .. ' bytes', redis.call('PTTL', KEYS[1])}
 end
 local function listReaders()
+	if isMoving(ARGV[2]) then -- the set may be on the other server, which must not look like an empty one
+		return 'the cluster is moving the slot of this key'
+	end
 	local time, found = redis.pcall('TIME'), nil
 	if ARGV[3] == '' then
 		found = redis.pcall('ZRANGE', ARGV[2], '-10000', '-1', 'WITHSCORES')
@@ -580,6 +598,17 @@ local function dateFences(from, to, life, ttl)
 			redis.pcall('PEXPIRE', first[KEYS[i]], left)
 		end
 	end
+end
+
+-- script: moving
+-- Helper of acquire, share and inspect.
+--
+-- isMoving reports whether a cluster is moving the slot, and this server lacks KEYS[1] or the side key.
+-- Only the refusal of a command with both keys tells that. Its wording depends on the server's version.
+local function isMoving(sideKey)
+	local answer = redis.pcall('EXISTS', KEYS[1], sideKey)
+	local refusal = type(answer) == 'table' and answer.err or ''
+	return string.find(refusal, 'non local key', 1, true) or string.find(refusal, 'rehashing', 1, true)
 end
 
 -- script: turns
@@ -682,6 +711,12 @@ if entry ~= '' and since == '' then
 	local now = effects and try('TIME') or {}
 	since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or callersTime
 end
+-- The list may be on the other server of a moving slot, and a second one here would make MIGRATE fail. So
+-- the caller stays out of it. In a cluster, every caller polls.
+local staysOut = entry ~= '' and polls and isMoving(list) and try('EXISTS', list) ~= 1
+if staysOut then
+	entry = ''
+end
 local function enter(result)
 	local added = entry ~= '' and try('ZADD', list, polls and since .. '.5' or since, entry)
 	if type(added) ~= 'number' then
@@ -689,7 +724,7 @@ local function enter(result)
 	end
 	return reply(result, since, limitLife(list), added)
 end
-if ARGV[others] then
+if ARGV[others] and not staysOut then
 	try('ZADD', list, unpack(ARGV, others))
 	limitLife(list)
 end

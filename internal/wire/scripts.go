@@ -8,11 +8,11 @@ type Scripts struct{ Acquire, Renew, Release, Share, Inspect, Survey Script }
 // SplitScripts makes the scripts from the text of scripts.lua. It panics if a section is missing.
 func SplitScripts(source string) Scripts {
 	return Scripts{
-		Acquire: joinSections(source, "fences", "reply", "acquire", "turns", "listing", "acquire in turn"),
+		Acquire: joinSections(source, "fences", "reply", "acquire", "turns", "moving", "listing", "acquire in turn"),
 		Renew:   joinSections(source, "fences", "renew"),
 		Release: joinSections(source, "release", "turns", "release and wake"),
-		Share:   joinSections(source, "reply", "share", "turns", "listing", "share in turn"),
-		Inspect: joinSections(source, "inspect"),
+		Share:   joinSections(source, "reply", "share", "turns", "moving", "listing", "share in turn"),
+		Inspect: joinSections(source, "moving", "inspect"),
 		Survey:  joinSections(source, "survey"),
 	}
 }

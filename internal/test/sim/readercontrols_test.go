@@ -26,7 +26,7 @@ var readerControls = []control{
 		}}},
 	{name: "a reader's release deletes the marker", rule: OneHolder, mutations: []mutation{{
 		"scripts.lua",
-		"	mark()\n	return found",
+		"	mark(last)\n	return found",
 		"	redis.call('DEL', key)\n	return found",
 	}}},
 	{name: "the set of readers never expires", rule: KeysEnd, mutations: []mutation{{

@@ -1,0 +1,171 @@
+package e2e
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// While a slot moves, its source refuses every command for a key that it lacks, even inside a script. Its target
+// refuses only those with several keys, so there a key that has not arrived yet looks missing.
+
+// slotMoving is a part of every error that a moving slot causes.
+const slotMoving = "the cluster is moving the slot"
+
+// slotMove is the move of one key's slot from primary 0 to primary 1.
+type slotMove struct {
+	deployment
+	t       *testing.T
+	cluster *redistest.Cluster
+	key     string
+}
+
+func newSlotMove(t *testing.T, cluster *redistest.Cluster) slotMove {
+	return slotMove{deployment{clusterClients(cluster)["ClusterClient"]}, t, cluster, tagOn(cluster, 0) + "key"}
+}
+
+// run moves the slot, and calls meanwhile when only the keys in moved are at the target.
+func (m slotMove) run(moved []string, meanwhile func()) {
+	source, target := m.cluster.Servers()[0], m.cluster.Servers()[1]
+	host, port, err := net.SplitHostPort(target.Addr())
+	require.NoError(m.t, err)
+	m.cluster.MoveSlot(m.key, 1, func(step string) {
+		if step != "migrating" {
+			return
+		}
+		for _, key := range moved {
+			reply, err := plainClient(m.t, source).Migrate(m.t.Context(), host, port, key, 0, soon).Result()
+			require.NoError(m.t, err)
+			require.Equal(m.t, "OK", reply, key)
+		}
+		meanwhile()
+	})
+}
+
+func TestClusterRenewsAndReleasesReadersWhileTheirSlotMoves(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	for _, place := range []string{"source", "target"} {
+		t.Log("at the", place) // the rig fails the test that started it, so these cannot be subtests
+		m := newSlotMove(t, cluster)
+		readers, writer := m.open(t), m.open(t)
+		held := []*redlock.Lock{take(t, readers, m.key, redlock.Shared()), take(t, readers, m.key, redlock.Shared())}
+		var moved []string
+		if place == "target" {
+			moved = []string{m.key, wire.ReadersName(m.key)}
+		}
+		m.run(moved, func() {
+			for _, k := range append(held, take(t, readers, m.key, redlock.Shared())) {
+				requireHeld(t, writer, m.key)
+				require.NoError(t, k.Renew(t.Context(), ampleTTL))
+				require.NoError(t, k.Release(t.Context()))
+			}
+			take(t, writer, m.key)
+		})
+		requireHeld(t, readers, m.key, redlock.Shared())
+	}
+}
+
+func TestClusterHandsAKeyFromItsLastReaderToAWriterWhileItsSlotMoves(t *testing.T) {
+	slow(t)
+	m := newSlotMove(t, redistest.ClusterForTest(t))
+	admins := newMeter(t, m.cluster.Servers())
+	reader := take(t, m.open(t), m.key, redlock.Shared())
+	granted := m.startWaiter(t, admins, m.key)
+	m.run(nil, func() {
+		require.NoError(t, reader.Release(t.Context()))
+		awaitWakeUp(t, granted)
+	})
+}
+
+func TestClusterKeepsWritersOutWhileAKeyAndItsReadersAreOnDifferentPrimaries(t *testing.T) {
+	slow(t)
+	cluster := redistest.ClusterForTest(t)
+	for _, ahead := range []func(string) string{wire.ReadersName, wire.KeyOf} {
+		m := newSlotMove(t, cluster)
+		t.Log("at the target:", ahead(m.key))
+		readers, writer := m.open(t), m.open(t)
+		leaves, stays := take(t, readers, m.key, redlock.Shared()), take(t, readers, m.key, redlock.Shared())
+		m.run([]string{ahead(m.key)}, func() {
+			require.ErrorContains(t, inspected(t, writer, m.key).Nodes[0].Err, slotMoving)
+			require.ErrorContains(t, stays.Renew(t.Context(), ampleTTL), slotMoving)
+			require.ErrorContains(t, leaves.Release(t.Context()), slotMoving)
+			requireHeld(t, writer, m.key)
+		})
+		eventually(t, func() bool { return len(readersOf(t, writer, m.key)) == 1 }, "the release is sent again")
+		requireHeld(t, writer, m.key)
+		require.NoError(t, stays.Release(t.Context()))
+		take(t, writer, m.key)
+	}
+}
+
+// MIGRATE refuses a key that the target has too, which stops a resharding.
+func TestClusterGetsNoSecondWaitingListWhileItsSlotMoves(t *testing.T) {
+	slow(t)
+	m := newSlotMove(t, redistest.ClusterForTest(t))
+	admins := newMeter(t, m.cluster.Servers())
+	holder, late := take(t, m.open(t), m.key), m.open(t)
+	granted := m.startWaiter(t, admins, m.key)
+	m.run([]string{m.key}, func() {
+		ctx, group := callers(t)
+		group.Go(func() {
+			if k, err := late.Acquire(ctx, m.key, ampleTTL, redlock.WaitForever()); err == nil {
+				_ = k.Release(ctx) // it may overtake the first waiter on a busy machine
+			}
+		})
+		eventually(t, func() bool { // the first attempt is a SET, and only the gate's script calls PTTL
+			return admins[1].InfoMap(ctx, "commandstats").Item("Commandstats", "cmdstat_pttl") != ""
+		}, "the second waiter has asked the target")
+	})
+	require.NoError(t, holder.Release(t.Context()))
+	awaitWakeUp(t, granted)
+}
+
+func TestClusterRefusesFreeLocksWithSideKeysUntilTheirSlotHasMoved(t *testing.T) {
+	slow(t)
+	m := newSlotMove(t, redistest.ClusterForTest(t))
+	l, fenced := m.open(t), m.open(t, redlock.WithFencing())
+	before := take(t, fenced, m.key)
+	require.NoError(t, before.Release(t.Context()))
+	m.run(nil, func() {
+		_, err := fenced.TryAcquire(t.Context(), m.key, ampleTTL)
+		require.ErrorContains(t, err, slotMoving)
+		_, err = l.TryAcquire(t.Context(), m.key, ampleTTL, redlock.Shared())
+		require.ErrorContains(t, err, slotMoving)
+		_, err = l.TryAcquire(t.Context(), m.key, ampleTTL, redlock.Permits(2))
+		require.ErrorContains(t, err, slotMoving)
+		_, err = l.TryAcquireAll(t.Context(), []string{m.key, m.key + "2"}, ampleTTL)
+		require.ErrorContains(t, err, slotMoving)
+	})
+	require.Greater(t, take(t, fenced, m.key).Fence(), before.Fence())
+}
+
+// A Cluster cannot tell whether a waiter still listens, so it gives each one its turn.
+func TestClusterAdmitsReadersAfterASecondForEachCrashedWriter(t *testing.T) {
+	slow(t)
+	const writers = 3
+	cluster := redistest.ClusterForTest(t)
+	node, admins := clusterClients(cluster)["ClusterClient"], newMeter(t, cluster.Servers())
+	l := deployment{node}.open(t)
+	take(t, l, "schema", redlock.Shared())
+	var clients []redis.UniversalClient
+	for range writers {
+		client := node()
+		clients = append(clients, client)
+		deployment{func() redis.UniversalClient { return client }}.startWaiter(t, admins, "schema")
+	}
+	for _, client := range clients {
+		require.NoError(t, client.Close()) // so that its Locker cannot leave the list
+	}
+	watch := startWatch()
+	_, err := l.Acquire(t.Context(), "schema", ampleTTL, redlock.Shared(), redlock.Wait(soon))
+	require.NoError(t, err)
+	require.Less(t, watch.took(), (writers+1)*time.Second)
+}
