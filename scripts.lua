@@ -332,13 +332,18 @@ local key, readers = KEYS[1], KEYS[2]
 local token, ttl, action, list = ARGV[1], ARGV[2], ARGV[3], ARGV[5]
 local try = redis.pcall
 local effects = not redis.replicate_commands or redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
-local time = redis.call('TIME')
+local holder = redis.call('GET', key)
+local open = not holder or holder == marker
+local time = try('TIME')
+if time.err and action == 'release' and holder ~= marker then -- after an error, the client would repeat it for a TTL
+	return open and 2 or 0
+elseif time.err then
+	return {err = 'NOTIME the node refuses TIME: ' .. time.err} -- the server's text may not name the command
+end
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 local function whole(number)
 	return string.format('%.0f', number)
 end
-local holder = redis.call('GET', key)
-local open = not holder or holder == marker
 -- The set counts only under the marker. Without that, a writer may have had the key meanwhile.
 if open then
 	redis.call('ZREMRANGEBYSCORE', readers, '-inf', holder and whole(now) or '+inf')
@@ -503,14 +508,16 @@ local function listReaders()
 		return 'the cluster is moving the slot of this key'
 	end
 	local time, found = redis.pcall('TIME'), nil
-	if ARGV[3] == '' then
+	if time.err then
+		return 'the node refuses TIME: ' .. time.err
+	elseif ARGV[3] == '' then
 		found = redis.pcall('ZRANGE', ARGV[2], '-10000', '-1', 'WITHSCORES')
 	else
 		local expiry = redis.pcall('ZSCORE', ARGV[2], ARGV[3])
 		found = type(expiry) == 'string' and {ARGV[3], expiry} or expiry or {}
 	end
-	if time.err or found.err then
-		return time.err or found.err
+	if found.err then
+		return found.err
 	end
 	local readers, now = {}, time[1] * 1000 + math.floor(time[2] / 1000)
 	for i = 1, #found, 2 do

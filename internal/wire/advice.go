@@ -46,7 +46,7 @@ func IsReply(err error) bool {
 const ReaderCommands = "TIME, ZADD, ZREM, ZRANGE, ZSCORE and ZREMRANGEBYSCORE"
 
 const rights = "the node's user needs SET, GET, DEL, EXISTS, PTTL, PEXPIRE, EVAL, EVALSHA and INFO, " +
-	"on this key and what stands beside it; fences also need TIME, and shared locks " + ReaderCommands
+	"on this key and what stands beside it; shared locks also need " + ReaderCommands
 
 const lacking = "the node lacks a command that locks need, or has renamed it"
 
@@ -75,6 +75,7 @@ var advice = []struct{ prefix, text string }{
 	{"ACL failure in script", rights},
 	{"unknown command", lacking},
 	{"Unknown Redis command", lacking}, // in a script
+	{"NOTIME", "shared locks need TIME in scripts; other locks work without it"},
 	{"WRONGTYPE", "the key holds something else than a lock"},
 	{"FENCEFULL",
 		"set this machine's clock if it is wrong; or else delete {key}:redlock-fence on all nodes, " +

@@ -439,7 +439,7 @@ func TestRealServersCheckNamesEachRightThatReadersLack(t *testing.T) {
 		})
 	}
 	_, err := openAs(t, servers, "before-readers").TryAcquire(t.Context(), "db", time.Minute, redlock.Shared())
-	require.ErrorContains(t, err, "shared locks TIME, ZADD, ZREM, ZRANGE, ZSCORE and ZREMRANGEBYSCORE")
+	require.ErrorContains(t, err, "shared locks also need TIME, ZADD, ZREM, ZRANGE, ZSCORE and ZREMRANGEBYSCORE")
 }
 
 func TestRealServersCheckFindsAClockThatIsOff(t *testing.T) {
