@@ -38,38 +38,40 @@ func TestOldLocksAreRespectedAndResumed(t *testing.T) {
 		before, now := n.peer(t, old, polling), n.peer(t, current, polling)
 		fence, token := before.do("try", "key")
 		n.awaitAll(t, "key")
-		now.send("try", "key")
-		require.Equal(t, "held", now.reply())
+		now.requireHeld("key")
 		resumed, _ := now.do("resume", "key", token)
 		require.GreaterOrEqual(t, resumed, fence)
-		before.send("try", "key")
-		require.Equal(t, "held", before.reply())
+		before.requireHeld("key")
 		now.do("release", "key")
 		before.do("acquire", "key")
 	})
 }
 
 func TestOldFencesAreContinued(t *testing.T) {
-	const lead = 3600e6 // an hour: fences follow the clock, so they would grow even if nobody read them
 	forEach(t, formats(t), func(t *testing.T, old version) {
 		n := startNodes(t)
-		before, now := n.peer(t, old, polling), n.peer(t, current, polling)
 		for _, key := range keys {
-			last, _ := before.do("try", key)
-			last += lead
-			n.awaitAll(t, key)
-			for _, node := range n.clients {
-				require.NoError(t, node.IncrBy(t.Context(), sideKey(node, key, "fence"), lead).Err())
-			}
-			before.do("release", key)
-			for _, p := range []*peer{now, before, now} {
-				fence, _ := p.do("acquire", key)
-				require.Greater(t, fence, last, "the fence of %s for %q", p.version, key)
-				last = fence
-				p.do("release", key)
-			}
+			n.fencesContinue(t, old, key)
 		}
 	})
+}
+
+func (n nodes) fencesContinue(t *testing.T, old version, key string) {
+	const lead = 3600e6 // an hour: fences follow the clock, so they would grow even if nobody read them
+	before, now := n.peer(t, old, polling), n.peer(t, current, polling)
+	last, _ := before.do("try", key)
+	last += lead
+	n.awaitAll(t, key)
+	for _, node := range n.clients {
+		require.NoError(t, node.IncrBy(t.Context(), sideKey(node, key, "fence"), lead).Err())
+	}
+	before.do("release", key)
+	for _, p := range []*peer{now, before, now} {
+		fence, _ := p.do("acquire", key)
+		require.Greater(t, fence, last, "the fence of %s for %q", p.version, key)
+		last = fence
+		p.do("release", key)
+	}
 }
 
 // With a released version, only a wake-up ends the wait in time, so both sides must agree on the
@@ -86,7 +88,7 @@ func TestWaitersAreServedAcrossVersions(t *testing.T) {
 			holder.do("try", key)
 			n.awaitAll(t, key)
 			waiter.send("acquire", key)
-			require.Eventually(t, func() bool { return n.listens(key) }, patience, time.Millisecond)
+			n.awaitListeners(t, key, 1)
 			holder.do("release", key)
 			waiter.wokenGrant()
 			waiter.do("release", key)
@@ -97,11 +99,12 @@ func TestWaitersAreServedAcrossVersions(t *testing.T) {
 
 func TestReleasedAndCurrentLockersRunSideBySide(t *testing.T) {
 	versions := append(released(t), current)
+	t.Parallel()
 	n := startNodes(t)
 	var holders, last atomic.Int64
 	var group sync.WaitGroup
 	for _, v := range slices.Repeat(versions, 2) {
-		group.Go(func() { // t.Parallel would run only as many as there are cores
+		group.Go(func() { // t.Parallel might not run them all at once
 			t.Run(string(v), func(t *testing.T) {
 				p := n.peer(t, v, polling)
 				for end := time.Now().Add(3 * time.Second); time.Now().Before(end); {
@@ -120,7 +123,10 @@ func TestReleasedAndCurrentLockersRunSideBySide(t *testing.T) {
 
 type nodes struct {
 	urls    []string
-	clients []*redis.Client
+	clients []*redis.Client // in a Cluster, only that of the primary with the test's keys
+
+	otherPrimaries []*redis.Client // of a Cluster; a waiter may subscribe at any of them
+	flags          []string        // of every peer
 }
 
 func startNodes(t *testing.T) nodes { return connect(t, redistest.ForTest(t, 3)) }
@@ -146,15 +152,25 @@ func sideKey(node *redis.Client, key, suffix string) string {
 	return cmp.Or(node.Keys(context.Background(), "*"+key+"*"+suffix).Val()...)
 }
 
-// listens reports whether a caller is in a waiting list of key and has subscribed to its wake-ups.
-func (n nodes) listens(key string) bool {
+// listeners returns how many callers are in a waiting list of key and have subscribed to its wake-ups.
+func (n nodes) listeners(key string) (count int) {
 	ctx := context.Background()
-	return slices.ContainsFunc(n.clients, func(node *redis.Client) bool {
-		return slices.ContainsFunc(node.ZRange(ctx, sideKey(node, key, "waiters"), 0, -1).Val(), func(entry string) bool {
-			channel, _, _ := strings.Cut(entry, " ")
-			return node.PubSubNumSub(ctx, channel).Val()[channel] > 0
-		})
-	})
+	for _, node := range n.clients {
+		for _, list := range node.Keys(ctx, "*"+key+"*waiters").Val() { // promises match too, but have no entries
+			for _, entry := range node.ZRange(ctx, list, 0, -1).Val() {
+				channel, _, _ := strings.Cut(entry, " ")
+				for _, server := range append([]*redis.Client{node}, n.otherPrimaries...) {
+					count += int(server.PubSubNumSub(ctx, channel).Val()[channel])
+				}
+			}
+		}
+	}
+	return count
+}
+
+func (n nodes) awaitListeners(t *testing.T, key string, count int) {
+	t.Helper()
+	require.Eventually(t, func() bool { return n.listeners(key) >= count }, patience, time.Millisecond)
 }
 
 // peer is a running ./peer.
@@ -166,14 +182,10 @@ type peer struct {
 	kill     func()
 }
 
-func (n nodes) peer(t *testing.T, v version, backoff string) *peer {
-	return n.start(t, v, v.path("peer"), backoff)
-}
-
-func (n nodes) start(t *testing.T, v version, program string, args ...string) *peer {
+func (n nodes) peer(t *testing.T, v version, backoff string, flags ...string) *peer {
 	ctx, kill := context.WithCancel(t.Context())
 	t.Cleanup(kill)
-	cmd := exec.CommandContext(ctx, program, slices.Concat(args, n.urls)...)
+	cmd := exec.CommandContext(ctx, v.path("peer"), slices.Concat(n.flags, flags, []string{backoff}, n.urls)...)
 	cmd.Stderr = os.Stderr
 	requests, err := cmd.StdinPipe()
 	require.NoError(t, err)
@@ -207,6 +219,12 @@ func (p *peer) grant() (fence int64, token string) {
 func (p *peer) wokenGrant() {
 	defer time.AfterFunc(20*time.Second, p.kill).Stop()
 	p.grant()
+}
+
+func (p *peer) requireHeld(key string) {
+	p.t.Helper()
+	p.send("try", key)
+	require.Equal(p.t, "held", p.reply(), "%s tries %q", p.version, key)
 }
 
 func (p *peer) do(words ...string) (fence int64, token string) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -11,12 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The kinds of holders. A writer with a peer has the name of its version instead.
+// The kinds of holders. A peer has the name of its version instead, followed by peerReader if it reads.
 const (
 	doReader    = "Do"
 	tryDoReader = "TryDo"
 	doWriter    = "writer"
 	plainWriter = "SET NX"
+	peerReader  = " reader"
 )
 
 // hold is a time in which a caller was certain to hold the key. All times come from the test's monotonic clock.
@@ -25,7 +27,9 @@ type hold struct {
 	asked, got, end time.Time
 }
 
-func (h hold) reads() bool { return h.kind == doReader || h.kind == tryDoReader }
+func (h hold) reads() bool {
+	return h.kind == doReader || h.kind == tryDoReader || strings.HasSuffix(h.kind, peerReader)
+}
 
 func (h hold) String() string {
 	return fmt.Sprintf("%s from %s for %v", h.kind, h.got.Format("15:04:05.000000"), h.end.Sub(h.got))

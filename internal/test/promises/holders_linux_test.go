@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -74,7 +73,7 @@ func TestReservationsAreHonouredAcrossVersions(t *testing.T) {
 		waiter := exec.CommandContext(ctx, second.path("redlock"), n.arguments(t, takePermit+" --wait 1m")...)
 		waiter.Env = []string{}
 		require.NoError(t, waiter.Start())
-		require.Eventually(t, func() bool { return n.listens("key") }, patience, time.Millisecond)
+		n.awaitListeners(t, "key", 1)
 
 		// The reservation stays, because the waiter is stopped and the node's clock nearly so.
 		require.NoError(t, waiter.Process.Signal(syscall.SIGSTOP))

@@ -2,6 +2,7 @@ package promises
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -39,13 +40,16 @@ func flagsAreAccepted(t *testing.T, old version) {
 	}
 }
 
+// commandDirs have the source of the command.
+const commandDirs = "cmd/redlock internal/config"
+
 // This test reads the source, because many fields and metrics appear only after a fault.
 func TestReleasedNamesRemain(t *testing.T) { forEach(t, released(t), namesRemain) }
 
 func namesRemain(t *testing.T, old version) {
 	const tags = `json:"[\w.-]+`
 	for dir, pattern := range map[string]string{
-		"cmd/redlock":           tags + `|"REDLOCK_\w+"`,
+		commandDirs:             tags + `|"REDLOCK_\w+"`,
 		"check":                 tags,
 		"bench/internal/result": tags,
 		"contrib/redlockprom":   `"redlock_\w+"`,
@@ -62,10 +66,11 @@ func namesRemain(t *testing.T, old version) {
 	}
 }
 
-// count returns how often each match of pattern occurs in the code below dir, tests excluded.
-func (v version) count(t *testing.T, dir, pattern string) map[string]int {
+// count returns how often each match of pattern occurs in the code below dirs, tests excluded. The dirs are
+// separated by spaces, and a version may lack some of them.
+func (v version) count(t *testing.T, dirs, pattern string) map[string]int {
 	found := map[string]int{}
-	require.NoError(t, filepath.WalkDir(v.path("src/"+dir), func(file string, _ fs.DirEntry, err error) error {
+	visit := func(file string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return err
 		}
@@ -74,7 +79,12 @@ func (v version) count(t *testing.T, dir, pattern string) map[string]int {
 			found[name]++
 		}
 		return err
-	}))
+	}
+	for dir := range strings.FieldsSeq(dirs) {
+		if err := filepath.WalkDir(v.path("src/"+dir), visit); !errors.Is(err, fs.ErrNotExist) {
+			require.NoError(t, err)
+		}
+	}
 	return found
 }
 
@@ -118,6 +128,15 @@ func script(t *testing.T, v version) (seen []string) {
 	redlock("status nightly --json")
 	redlock("ttl nightly")
 	redlock("release nightly --force --yes")
+	if v == current || slices.Contains(withReaders(t), v) {
+		token = redlock("acquire catalog --ttl 1h --shared --json").(map[string]any)["token"]
+		redlock("status catalog --json")
+		redlock("ttl catalog")
+		redlock("run catalog --ttl 1h --shared -- true")
+		redlock("run catalog --ttl 1h -- true")
+		redlock(fmt.Sprint("renew catalog --ttl 1h --json --token ", token))
+		redlock(fmt.Sprint("release catalog --token ", token))
+	}
 	return seen
 }
 
@@ -141,7 +160,7 @@ func TestOldConfigLeadsToTheSameLock(t *testing.T) {
 	forEach(t, formats(t), func(t *testing.T, old version) {
 		n := startNodes(t)
 		var others []string // without a value, which is enough to have an unknown setting refused
-		for declared := range old.count(t, "cmd/redlock", `yaml:"[\w-]+|"[\w-]+": &s\.`) {
+		for declared := range old.count(t, commandDirs, `yaml:"[\w-]+|"[\w-]+": &s\.`) {
 			if setting := strings.Split(declared, `"`)[1] + ":"; !strings.Contains(settings, setting) {
 				others = append(others, setting)
 			}

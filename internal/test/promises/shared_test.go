@@ -62,6 +62,7 @@ func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 	if !redistest.CanPause() {
 		t.Skip("needs servers that can be paused")
 	}
+	t.Parallel()
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("SHARED_FOR"), "0s"))
 	require.NoError(t, err, "SHARED_FOR")
 	servers := redistest.ForTest(t, 5)
@@ -73,15 +74,15 @@ func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 		_ = w.do(ctx, l, doWriter, writeTime, func(*redlock.Lock) {})
 		time.Sleep(restTime)
 	})
+	n.flags = []string{"-ttl", w.ttl.String()}
 	for _, old := range olds {
-		p := n.start(t, old, old.path("peer"), "-ttl", w.ttl.String(), "500ms")
 		kinds = append(kinds, string(old))
-		steps = append(steps, func(context.Context) {
-			asked := time.Now()
-			p.send("acquire", sharedKey)
-			w.finishWrite(p, asked)
-			time.Sleep(restTime)
-		})
+		steps = append(steps, w.stepOf(n.peer(t, old, "500ms"), string(old)))
+	}
+	for _, old := range withReaders(t) {
+		kind := string(old) + peerReader
+		kinds = append(kinds, kind)
+		steps = append(steps, w.stepOf(n.peer(t, old, "500ms", "-shared"), kind))
 	}
 	begin, stop := time.Now(), repeat(steps...)
 	defer stop()
@@ -163,7 +164,7 @@ func (w *workload) writeAmongReaders(l *redlock.Locker, p *peer, linger time.Dur
 	known := time.Now()
 	time.Sleep(linger)
 	require.NoError(t, earlier.Release(t.Context()))
-	w.finishWrite(p, asked)
+	w.finishTurn(p, string(p.version), asked)
 
 	w.requireNoOverlap(t)
 	holds := w.since(asked)
@@ -192,7 +193,7 @@ func TestReleaseOfAnOldWriterWakesAllReaders(t *testing.T) {
 				}()
 			}
 		}
-		require.Eventually(t, func() bool { return n.listeners(sharedKey) >= lockers }, patience, time.Millisecond)
+		n.awaitListeners(t, sharedKey, lockers)
 		n.awaitQuiet(t)
 		require.Empty(t, results)
 		writer.do("release", sharedKey)

@@ -1,11 +1,8 @@
 package promises
 
 import (
-	"context"
 	"fmt"
-	"os/exec"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -27,9 +24,8 @@ func TestWaitersForPermitsTakeTurnsAcrossVersions(t *testing.T) {
 func takeTurns(t *testing.T, old version, permits int) {
 	servers := redistest.SkewableForTest(t, 3)
 	n := connect(t, servers)
-	programs := make(map[version]string)
-	for _, v := range []version{old, current} {
-		programs[v] = v.peerProgram(t, permits)
+	if permits > 1 {
+		n.flags = []string{fmt.Sprint("-permits=", permits)}
 	}
 	for mix := range 8 {
 		versions := []version{current, current, current, current}
@@ -42,17 +38,17 @@ func takeTurns(t *testing.T, old version, permits int) {
 			key := fmt.Sprint("key", mix)
 			var queue []*peer
 			for _, v := range versions {
-				queue = append(queue, n.start(t, v, programs[v], notPolling))
+				queue = append(queue, n.peer(t, v, notPolling))
 			}
 			queue[0].do("try", key)
 			if permits == 2 { // the other permit stays where it is
-				n.start(t, current, programs[current], notPolling).do("try", key)
+				n.peer(t, current, notPolling).do("try", key)
 				n.awaitAll(t, "{"+key+"}:redlock-permit-1")
 			}
 			n.awaitAll(t, key)
 			for i, p := range queue[1:] {
 				p.send("acquire", key)
-				require.Eventually(t, func() bool { return n.listeners(key) == i+1 }, patience, time.Millisecond)
+				n.awaitListeners(t, key, i+1)
 			}
 			for i, next := range queue[1:] {
 				n.awaitQuiet(t)
@@ -60,8 +56,7 @@ func takeTurns(t *testing.T, old version, permits int) {
 				queue[i].do("release", key)
 				next.wokenGrant()
 				setClocks(t, servers, 1)
-				queue[i].send("try", key)
-				require.Equal(t, "held", queue[i].reply())
+				queue[i].requireHeld(key)
 			}
 		})
 	}
@@ -91,29 +86,4 @@ func setClocks(t *testing.T, servers []*redistest.Server, rate float64) {
 // withPermits returns the released versions that have permits, reservations and released tokens.
 func withPermits(t *testing.T) []version {
 	return slices.DeleteFunc(released(t), func(v version) bool { return v == "f6cdd6f" })
-}
-
-// peerProgram returns the path of a peer for keys with one or two permits.
-func (v version) peerProgram(t *testing.T, permits int) string {
-	if permits == 1 {
-		return v.path("peer")
-	}
-	program := v.path("peer-with-permits")
-	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-tags=permits", "-o", program, "./internal/test/promises/peer")
-	build.Dir = v.path("src")
-	output, err := build.CombinedOutput()
-	require.NoError(t, err, "%s", output)
-	return program
-}
-
-// listeners returns how many callers are in the waiting list of an untagged key and have subscribed to its wake-ups.
-func (n nodes) listeners(key string) (count int) {
-	ctx := context.Background()
-	for _, node := range n.clients {
-		for _, entry := range node.ZRange(ctx, "{"+key+"}:redlock-waiters", 0, -1).Val() {
-			channel, _, _ := strings.Cut(entry, " ")
-			count += int(node.PubSubNumSub(ctx, channel).Val()[channel])
-		}
-	}
-	return count
 }

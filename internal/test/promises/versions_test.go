@@ -34,9 +34,14 @@ func released(t *testing.T) []version { return commits(t, "PROMISES_RELEASED") }
 // formats returns the commits whose data must be understood, including the released ones.
 func formats(t *testing.T) []version { return commits(t, "PROMISES_FORMATS") }
 
+// forEach runs a test for each version, in parallel with all others, because they mostly wait.
 func forEach(t *testing.T, versions []version, test func(t *testing.T, old version)) {
+	t.Parallel()
 	for _, old := range versions {
-		t.Run(string(old), func(t *testing.T) { test(t, old) })
+		t.Run(string(old), func(t *testing.T) {
+			t.Parallel()
+			test(t, old)
+		})
 	}
 }
 

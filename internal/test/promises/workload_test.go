@@ -108,10 +108,20 @@ func (w *workload) do(
 	return err
 }
 
-// finishWrite follows a request to acquire the key, which p was sent at the time asked.
-func (w *workload) finishWrite(p *peer, asked time.Time) {
+// stepOf returns the step of a peer, which holds the key once and then rests.
+func (w *workload) stepOf(p *peer, kind string) func(context.Context) {
+	return func(context.Context) {
+		asked := time.Now()
+		p.send("acquire", sharedKey)
+		w.finishTurn(p, kind, asked)
+		time.Sleep(restTime)
+	}
+}
+
+// finishTurn follows a request to acquire the key, which p was sent at the time asked.
+func (w *workload) finishTurn(p *peer, kind string, asked time.Time) {
 	p.grant()
-	w.work(string(p.version), asked, writeTime, func() bool {
+	w.work(kind, asked, writeTime, func() bool {
 		p.send("err", sharedKey)
 		return strings.HasPrefix(p.reply(), "ok ")
 	})

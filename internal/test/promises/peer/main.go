@@ -1,7 +1,8 @@
 // Peer is a Locker driven over standard input. The tests build it with each version of the library,
-// so it may use only the API that all of them have.
+// so it may use only the API that all of them have, apart from the files that a build tag leaves out.
 //
-//	peer [-ttl D] BACKOFF URL…
+//	peer [-ttl D] [-permits N] [-shared] BACKOFF URL…
+//	peer -cluster [-ttl D] [-permits N] [-shared] BACKOFF ADDRESS…
 //
 // A request is a line "try|acquire|resume|err|release KEY [TOKEN]". The reply is a line "ok FENCE TOKEN",
 // "held", or the text of another error.
@@ -21,6 +22,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redlock-go/redlock"
 )
 
@@ -29,17 +32,19 @@ var options []redlock.AcquireOption // of every acquire
 func main() {
 	ctx := context.Background()
 	var ttl time.Duration
-	flag.DurationVar(&ttl, "ttl", time.Hour, "of every lock")
+	flag.DurationVar(&ttl, "ttl", 0, "of every lock")
+	cluster := flag.Bool("cluster", false, "the servers are one Cluster")
 	flag.Parse()
 	backoff, err := time.ParseDuration(flag.Arg(0))
 	if err != nil {
 		log.Fatal(err)
 	}
 	settings := []redlock.Option{redlock.WithFencing(), redlock.WithBackoff(time.Millisecond, backoff)}
-	if flag.NFlag() == 0 {
+	if ttl == 0 {
+		ttl = time.Hour
 		settings = append(settings, redlock.WithNodeTimeout(30*time.Second), redlock.WithRestartGuard(redlock.GuardOff))
 	}
-	locker, err := redlock.Open(flag.Args()[1:], settings...)
+	locker, err := open(*cluster, flag.Args()[1:], settings)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -70,4 +75,12 @@ func main() {
 			fmt.Println(err)
 		}
 	}
+}
+
+func open(cluster bool, servers []string, settings []redlock.Option) (*redlock.Locker, error) {
+	if !cluster {
+		return redlock.Open(servers, settings...)
+	}
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: servers})
+	return redlock.New([]redis.UniversalClient{client}, settings...)
 }

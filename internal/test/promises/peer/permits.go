@@ -1,8 +1,18 @@
-//go:build permits
+//go:build !nopermits
 
 package main
 
-import "github.com/redlock-go/redlock"
+import (
+	"flag"
+	"strconv"
 
-// With this tag, every key has two permits. The first released version cannot be built with it.
-func init() { options = append(options, redlock.Permits(2)) }
+	"github.com/redlock-go/redlock"
+)
+
+func init() {
+	flag.Func("permits", "of every key", func(text string) error {
+		n, err := strconv.Atoi(text)
+		options = append(options, redlock.Permits(n))
+		return err
+	})
+}

@@ -1,0 +1,83 @@
+package promises
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// withReaders returns the released versions that have shared locks, and that run on a Cluster.
+func withReaders(t *testing.T) []version {
+	return slices.DeleteFunc(withPermits(t), func(v version) bool { return v == "e1b9315" })
+}
+
+func TestReadersShareAKeyAcrossVersions(t *testing.T) {
+	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
+		n := startNodes(t)
+		for _, key := range keys {
+			n.readersShare(t, first, second, key)
+		}
+	})
+}
+
+// readersShare checks that the key stays closed to writers until the readers of both versions have left.
+func (n nodes) readersShare(t *testing.T, first, second version, key string) {
+	readers := []*peer{n.peer(t, first, polling, "-shared"), n.peer(t, second, polling, "-shared")}
+	writers := []*peer{n.peer(t, first, polling), n.peer(t, second, polling)}
+	for _, reader := range readers {
+		reader.do("try", key)
+	}
+	for _, reader := range readers {
+		for _, writer := range writers {
+			writer.requireHeld(key)
+		}
+		reader.do("release", key)
+	}
+	writers[0].do("acquire", key)
+	readers[1].requireHeld(key)
+	writers[0].do("release", key)
+}
+
+func TestTokensOfReadersAreRecognizedAcrossVersions(t *testing.T) {
+	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
+		n := startNodes(t)
+		_, token := n.peer(t, first, polling, "-shared").do("try", "app:key")
+		n.awaitAll(t, "app:key")
+		require.Contains(t, n.redlock(t, second, 0, "status key --json"), token)
+		n.redlock(t, second, 0, "renew key --ttl 1h --token "+token)
+		n.redlock(t, second, 0, "release key --token "+token)
+		n.redlock(t, first, 0, "acquire key --ttl 1h --wait 1m")
+	})
+}
+
+func TestReadersAndWritersTakeTurnsAcrossVersions(t *testing.T) {
+	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
+		startNodes(t).readersTakeTurns(t, first, second, "key")
+	})
+}
+
+// readersTakeTurns passes a key from a writer to two readers and on to another writer, none of which polls. A reader
+// that comes later must not join the two.
+func (n nodes) readersTakeTurns(t *testing.T, first, second version, key string) {
+	holder, writer := n.peer(t, first, notPolling), n.peer(t, second, notPolling)
+	readers := []*peer{n.peer(t, second, notPolling, "-shared"), n.peer(t, first, notPolling, "-shared")}
+	late := n.peer(t, first, notPolling, "-shared")
+	holder.do("try", key)
+	n.awaitAll(t, key)
+	for i, p := range append(readers, writer) {
+		p.send("acquire", key)
+		n.awaitListeners(t, key, i+1)
+	}
+	n.awaitQuiet(t)
+	holder.do("release", key)
+	for _, reader := range readers {
+		reader.wokenGrant()
+	}
+	late.requireHeld(key)
+	for _, reader := range readers {
+		reader.do("release", key)
+	}
+	writer.wokenGrant()
+	writer.do("release", key)
+}
