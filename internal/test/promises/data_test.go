@@ -152,16 +152,22 @@ func sideKey(node *redis.Client, key, suffix string) string {
 	return cmp.Or(node.Keys(context.Background(), "*"+key+"*"+suffix).Val()...)
 }
 
+// entriesOf returns the entries of the waiting list of key, in any format.
+func entriesOf(node *redis.Client, key string) (entries []string) {
+	ctx := context.Background()
+	for _, list := range node.Keys(ctx, "*"+key+"*waiters").Val() { // reservations match too, but have no entries
+		entries = append(entries, node.ZRange(ctx, list, 0, -1).Val()...)
+	}
+	return entries
+}
+
 // listeners returns how many callers are in a waiting list of key and have subscribed to its wake-ups.
 func (n nodes) listeners(key string) (count int) {
-	ctx := context.Background()
 	for _, node := range n.clients {
-		for _, list := range node.Keys(ctx, "*"+key+"*waiters").Val() { // promises match too, but have no entries
-			for _, entry := range node.ZRange(ctx, list, 0, -1).Val() {
-				channel, _, _ := strings.Cut(entry, " ")
-				for _, server := range append([]*redis.Client{node}, n.otherPrimaries...) {
-					count += int(server.PubSubNumSub(ctx, channel).Val()[channel])
-				}
+		for _, entry := range entriesOf(node, key) {
+			channel, _, _ := strings.Cut(entry, " ")
+			for _, server := range append([]*redis.Client{node}, n.otherPrimaries...) {
+				count += int(server.PubSubNumSub(context.Background(), channel).Val()[channel])
 			}
 		}
 	}

@@ -2,9 +2,12 @@ package promises
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // withReaders returns the released versions that have shared locks, and that run on a Cluster.
@@ -53,7 +56,9 @@ func TestTokensOfReadersAreRecognizedAcrossVersions(t *testing.T) {
 
 func TestReadersAndWritersTakeTurnsAcrossVersions(t *testing.T) {
 	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
-		startNodes(t).readersTakeTurns(t, first, second, "key")
+		servers := redistest.SkewableForTest(t, 3)
+		setClocks(t, servers, 0.01) // so that no turn is passed on merely because a reservation has expired
+		connect(t, servers).readersTakeTurns(t, first, second, "key")
 	})
 }
 
@@ -70,6 +75,11 @@ func (n nodes) readersTakeTurns(t *testing.T, first, second version, key string)
 		n.awaitListeners(t, key, i+1)
 	}
 	n.awaitQuiet(t)
+	for _, node := range n.clients {
+		if entries := entriesOf(node, key); entries != nil { // a reader that passed for a writer would only be late
+			require.Regexp(t, `^(\S+ 1 \S+\+\n){2}\S+$`, strings.Join(entries, "\n"))
+		}
+	}
 	holder.do("release", key)
 	for _, reader := range readers {
 		reader.wokenGrant()
