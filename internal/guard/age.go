@@ -75,7 +75,9 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		if s.Loaded { // holders count from the end of loading, and INFO does not tell when that was
 			n.ready = now
 		}
-		n.ready = servesFrom(s, n.ready, now)
+		if s.ClusterDown {
+			n.ready = now.Add(rejoinDelay)
+		}
 		if s.AtMost > Grace { // we did not see it come back
 			n.RestoreBy = n.earliest.Add(Grace)
 		}

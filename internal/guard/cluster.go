@@ -11,17 +11,6 @@ import (
 // holder cannot restore its keys meanwhile, and through a wrapper it cannot even see the restart.
 const rejoinDelay = 2 * time.Second
 
-// servesFrom returns since when a node takes commands with keys, at the latest, if it had loaded its data by loaded.
-func servesFrom(s Info, loaded, now clock.Instant) clock.Instant {
-	switch {
-	case s.ClusterDown:
-		return loaded.Add(rejoinDelay)
-	case s.Cluster:
-		return clock.Earlier(loaded.Add(rejoinDelay), now)
-	}
-	return loaded
-}
-
 // endsFirstContact reports whether a reply to INFO only adds primaries of a cluster that were too slow for the first
 // one, and have not started since. That is not a failover, so the uptime tells the node's age, as it did then.
 func (n *Identity) endsFirstContact(s Info, now clock.Instant) bool {

@@ -8,12 +8,10 @@ import (
 )
 
 func TestGraceOfAClusterBeginsWhenItsYoungestPrimaryServesKeys(t *testing.T) {
-	const empty = "loading:0\nrdb_last_load_keys_expired:0\naof_enabled:0\n"
+	const empty = "uptime_in_seconds:9\nloading:0\nrdb_last_load_keys_expired:0\naof_enabled:0\n"
 	for info, wait := range map[string]time.Duration{
-		"uptime_in_seconds:1\ncluster_state:fail\n" + empty:  rejoinDelay + Grace,
-		"uptime_in_seconds:4\ncluster_state:ok\n" + empty:    rejoinDelay + Grace - 3*time.Second,
-		"uptime_in_seconds:9\ncluster_state:fail\nloading:0": rejoinDelay + Grace,
-		"uptime_in_seconds:9\ncluster_state:ok\nloading:0":   Grace,
+		empty + "cluster_state:fail": rejoinDelay + Grace,
+		empty + "cluster_state:ok":   Grace,
 	} {
 		g := newGuard(1, after(0))
 		g.Met(0, ParseInfo("run_id:a=1\n"+info), after(0), after(0))

@@ -14,8 +14,7 @@ type Info struct {
 	AtLeast, AtMost time.Duration // its age
 	Loading         bool          // it is loading its data, and takes no commands
 	Loaded          bool          // it may have loaded data, so it may have taken no commands for a part of its age
-	Cluster         bool          // it stands for the primaries of a Redis Cluster
-	ClusterDown     bool          // the youngest of them refuses commands with keys
+	ClusterDown     bool          // it stands for a Redis Cluster, whose youngest primary refuses commands with keys
 }
 
 const oldest = 366 * 24 * time.Hour // longer than any window
@@ -37,8 +36,8 @@ func ParseInfo(text string) (s Info) {
 			s.Loaded = number > 0
 		case name == "rdb_last_load_keys_loaded", name == "aof_enabled":
 			s.Loaded = s.Loaded || number > 0
-		case name == "cluster_state":
-			s.Cluster, s.ClusterDown = true, value != "ok"
+		case name == "cluster_state": // it comes last; the other primaries may have loaded data too
+			s.Loaded, s.ClusterDown = true, value != "ok"
 		case name == "uptime_in_seconds" && err == nil:
 			uptime = time.Duration(max(0, min(number, int64(oldest/time.Second)))) * time.Second
 		case name == "server_time_usec" && err == nil && number > 0:

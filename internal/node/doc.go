@@ -15,6 +15,8 @@
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take
 //     together) is rewritten on the same connection, unless its call was dropped. Only then can later
 //     calls overtake it.
+//   - A dial fails unless the login has finished, and the server has said who it is or has refused that
+//     for good. A connection ends when it turns out to lead to another run of the server.
 //   - A reply is Known only after Hooks.Met has accepted the server behind its connection. With Over
 //     that is checked for every batch of lock calls.
 //   - A server that has said that it is a replica grants no acquire or renewal.
@@ -34,6 +36,7 @@
 // dialer.go and connect.go make connections, and bridge.go makes a client look like one. silence.go
 // and breaker.go decide when a connection or the node is given up.
 //
-// The rest can wait: opaque.go connects through a client, the files on clusters, census.go and route.go do so for a
-// cluster, and follow.go and replica.go leave a server that is no longer the right one.
+// The rest can wait. opaque.go connects through a client. For a cluster, census.go finds the primaries (cluster.go,
+// route.go), clustergreeting.go makes a bridge to them, and clusterbridge.go checks their votes. follow.go and
+// replica.go leave a server that is no longer the right one.
 package node

@@ -128,6 +128,16 @@ func TestGuardBriefLeavesTimeToRestoreAfterARestartThatHidesInThePool(t *testing
 	})
 }
 
+func TestGuardBriefNoticesLoadingAfterARestartThatHidesInThePool(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k, rival := w.Hold(w.Open(guardBrief), "job", time.Minute), openUnaware(w)
+		time.Sleep(time.Until(restartLoading(w.Nodes[0], 8*time.Second, loadedSnapshot)))
+		_, err := rival.TryAcquire(t.Context(), "job", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+	})
+}
+
 // A new Locker cannot see a failover, so it does not wait for the holder to restore its key.
 func TestUnderGuardBriefAnotherTokenAfterAFailoverEndsTheLock(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
