@@ -19,14 +19,6 @@ const (
 	takePermit = "acquire key --holders 2 --ttl 1h --json"
 )
 
-// bothWays pairs each version with the current one, in either order.
-func bothWays(t *testing.T, versions []version, test func(t *testing.T, first, second version)) {
-	forEach(t, versions, func(t *testing.T, old version) {
-		t.Run("first", func(t *testing.T) { test(t, old, current) })
-		t.Run("second", func(t *testing.T) { test(t, current, old) })
-	})
-}
-
 func (n nodes) arguments(t *testing.T, line string) []string {
 	return slices.Insert(strings.Fields(line), 1, "--config", n.config(t, "restart-guard: off"))
 }
@@ -106,5 +98,17 @@ func TestReleasedTokensAreRecognizedAcrossVersions(t *testing.T) {
 		heir := n.peer(t, second, polling)
 		heir.send("resume", "app:key", n.clients[0].Get(t.Context(), "app:key").Val())
 		require.Contains(t, heir.reply(), "lock lost")
+	})
+}
+
+func TestTokensOfReadersAreRecognizedAcrossVersions(t *testing.T) {
+	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
+		n := startNodes(t)
+		_, token := n.peer(t, first, polling, "-shared").do("try", "app:key")
+		n.awaitAll(t, "app:key")
+		require.Contains(t, n.redlock(t, second, 0, "status key --json"), token)
+		n.redlock(t, second, 0, "renew key --ttl 1h --token "+token)
+		n.redlock(t, second, 0, "release key --token "+token)
+		n.redlock(t, first, 0, "acquire key --ttl 1h --wait 1m")
 	})
 }

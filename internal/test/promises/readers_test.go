@@ -42,18 +42,6 @@ func (n nodes) readersShare(t *testing.T, first, second version, key string) {
 	writers[0].do("release", key)
 }
 
-func TestTokensOfReadersAreRecognizedAcrossVersions(t *testing.T) {
-	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
-		n := startNodes(t)
-		_, token := n.peer(t, first, polling, "-shared").do("try", "app:key")
-		n.awaitAll(t, "app:key")
-		require.Contains(t, n.redlock(t, second, 0, "status key --json"), token)
-		n.redlock(t, second, 0, "renew key --ttl 1h --token "+token)
-		n.redlock(t, second, 0, "release key --token "+token)
-		n.redlock(t, first, 0, "acquire key --ttl 1h --wait 1m")
-	})
-}
-
 func TestReadersAndWritersTakeTurnsAcrossVersions(t *testing.T) {
 	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
 		servers := redistest.SkewableForTest(t, 3)

@@ -72,3 +72,11 @@ func (v version) output(t *testing.T, program string, args ...string) string {
 	require.Zero(t, o.status, "%s %s %v: %s", v, program, args, o.stderr)
 	return o.stdout
 }
+
+// bothWays pairs each version with the current one, in either order.
+func bothWays(t *testing.T, versions []version, test func(t *testing.T, first, second version)) {
+	forEach(t, versions, func(t *testing.T, old version) {
+		t.Run("first", func(t *testing.T) { test(t, old, current) })
+		t.Run("second", func(t *testing.T) { test(t, current, old) })
+	})
+}
