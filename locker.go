@@ -32,8 +32,10 @@ type Locker struct {
 //	redis://[user:password@]host[:port][/database]    rediss:// for TLS; valkey:// and valkeys:// are the same
 //	unix://[user:password@]/path/to/socket[?db=number]
 //
-// Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name= and, with TLS,
-// ?skip_verify=. It ignores those for pools, timeouts, retries and the protocol, and refuses any other.
+// Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name=, with TLS
+// ?skip_verify=, and from go-redis 9.24 on ?auth_empty_password=. It ignores those for pools, timeouts,
+// retries and the protocol, and refuses any other.
+//
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
 // is retried in the background and is not an error.
 //
@@ -76,7 +78,8 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // sends pipelines through them, one at a time for each node. The node may have restarted unnoticed, so
 // every batch of lock commands costs one more question to it, and in a Cluster every acquire and renewal
 // does. An acquire that takes more than 10 ms costs a second round trip. GuardOff saves both. The restart
-// or failover of any primary of a Cluster counts as that of the whole node.
+// or failover of any primary of a Cluster counts as that of the whole node. The Locker asks the primaries
+// of a ClusterClient who they are through its clients for them (MasterForKey), which have other hooks.
 //
 // A panic in a dialer, provider or hook is an error of its node. The exception is code that a Ring or
 // ClusterClient runs on goroutines of its own, where the Locker cannot recover.

@@ -176,8 +176,9 @@ const (
 // The guard recognises a node by its run_id. It reads the run_id from INFO on every new connection.
 // If a client given to New hides its connections (see New), the guard reads it with every batch of
 // calls. After a failover, the window counts from when the Locker meets the new server.
-// If a node never tells a run_id, the guard cannot notice its restarts, and its votes count. If a node
-// stops telling its run_id, it has no vote until it tells it again.
+// If a node has never told a run_id and refuses that for good, its votes count although the guard cannot
+// notice its restarts; NodeStats.Unguarded, the log and Check report that. After any other error, and if
+// a node stops telling its run_id, it has no vote until it tells it.
 func WithRestartGuard(mode GuardMode) Option { return func(c *config) { c.guard = mode } }
 
 // WithMaxTTL is the longest TTL that any client uses on these nodes, for the restart guard. Set it

@@ -24,8 +24,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Parse returns client options for locks. It takes the parameters of redis.ParseURL, but only db, client_name and
-// skip_verify have an effect. In an invalid URL, any part may be a password. So errors about it show only its
+// Parse returns client options for locks. It takes the parameters of redis.ParseURL, but only those for the login
+// and for TLS have an effect. In an invalid URL, any part may be a password. So errors about it show only its
 // position, and the name of a parameter that is at fault.
 func Parse(urls []string, nodeTimeout time.Duration) ([]*redis.Options, error) {
 	if len(urls) == 0 {

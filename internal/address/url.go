@@ -94,7 +94,7 @@ func parametersOf(query string) (parameters []parameter) {
 
 // effective lists the parameters that apply to the connections of locks. The others tune pools, timeouts, retries
 // and the protocol for an application's own client.
-var effective = []string{"db", "client_name", "skip_verify"}
+var effective = []string{"db", "client_name", "skip_verify", "auth_empty_password"}
 
 // effectiveQuery checks all parameters and returns those that have an effect. It reports only the first fault,
 // because whatever follows ?password= may be the rest of that password.

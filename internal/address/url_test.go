@@ -31,15 +31,27 @@ func TestParametersForOtherClientsAreAcceptedAndHaveNoEffect(t *testing.T) {
 func TestURLsMeanTheSameAsToTheClientLibrary(t *testing.T) {
 	for _, raw := range []string{
 		"redis://", "redis:", "redis:///3", "redis://?db=3", "redis://:6380", "redis://u:p@", "redis://:p@/3",
-		"rediss://", "redis://h/3?db=", "redis://h#primary", "redis://h/-1", "redis://h?db=-1", "redis://h//3/",
+		"rediss://", "redis://h/3?db=", "redis://h#primary", "redis://h//3/",
 		"redis://h?db=1&db=2",
 		"redis://h?client_name=app@vm", "redis://h?%64b=3", "redis://:a,b@h", "unix:/run/redis.sock",
 		"unix://localhost/run/redis.sock", "unix:///run/redis@1.sock", "unix://:p@/run/redis%401.sock?db=3",
 	} {
 		want, err := redis.ParseURL(raw)
 		require.NoError(t, err, raw)
-		want.DB = max(want.DB, 0)
 		if got, err := parse(raw); assert.NoError(t, err, raw) {
+			assert.Equal(t, want, got, raw)
+		}
+	}
+}
+
+// go-redis 9.24 refuses a negative database, and adds a parameter for the login.
+func TestURLsThatDependOnTheVersionOfTheClientLibraryMeanTheSameAsToIt(t *testing.T) {
+	for _, raw := range []string{"redis://h/-1", "redis://h?db=-1", "redis://u@h?auth_empty_password=true"} {
+		want, wantErr := redis.ParseURL(raw)
+		got, err := parse(raw)
+		require.Equal(t, wantErr == nil, err == nil, "%s: %v", raw, err)
+		if err == nil {
+			want.DB = max(want.DB, 0)
 			assert.Equal(t, want, got, raw)
 		}
 	}

@@ -88,7 +88,7 @@ func (p *primary) describe(info string) error {
 	switch {
 	case wire.InfoField(info, "loading") == "1":
 		return errLoading
-	case wire.InfoField(info, "role") == "slave":
+	case isFromReplica(info):
 		return errStaleSlots
 	case wire.RunOf(info) == "":
 		return errNoRunID
@@ -96,6 +96,8 @@ func (p *primary) describe(info string) error {
 	p.info, p.run = info, wire.PrimaryRun(p.name, wire.RunOf(info))
 	return nil
 }
+
+func isFromReplica(info string) bool { return wire.InfoField(info, "role") == "slave" }
 
 // isUnmet reports whether p has never said who it is.
 func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
@@ -178,7 +180,7 @@ func (c *cluster) identity(serving bool) identity {
 // has reports whether a reply to INFO comes from a primary that is up.
 func (c *cluster) has(info string) bool {
 	runID := wire.RunOf(info)
-	return slices.ContainsFunc(c.primaries, func(p primary) bool {
+	return !isFromReplica(info) && slices.ContainsFunc(c.primaries, func(p primary) bool {
 		return p.err == nil && p.run == wire.PrimaryRun(p.name, runID)
 	})
 }

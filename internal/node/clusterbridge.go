@@ -12,9 +12,11 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// runIDScript follows a command with the same key, so that it takes the same way through all redirections.
-const runIDScript = `local info = redis.call('INFO', 'server')
-return string.match(info, 'run_id:%S+') .. '\n' .. (string.match(info, 'process_id:%S+') or '')`
+// runIDScript follows a command with the same key, so that it takes the same way through all redirections. A former
+// primary does not redirect it if the client reads from replicas, so it also tells the role.
+const runIDScript = `local info = redis.call('INFO', 'server') .. redis.call('INFO', 'replication')
+local function line(name) return (string.match(info, name .. ':%S+') or '') .. '\n' end
+return line('run_id') .. line('process_id') .. line('role')`
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
@@ -153,7 +155,7 @@ func (x *clusterExchange) checkDirectly(ctx context.Context, votes []*keyedComma
 		questions[primary] = append(questions[primary], []any{"exists", v.key})
 	}
 	return allAgree(&x.client.group, len(primaries), func(i int) (bool, error) {
-		replies, err := x.client.sendBy(ctx, primaries[i], append(questions[primaries[i]], infoServer)...)
+		replies, err := x.client.sendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
 		if err != nil {
 			return false, err
 		}

@@ -54,7 +54,7 @@ func (id *identity) doubt() error {
 	return nil
 }
 
-func (id *identity) isReplica() bool { return id.role() == "slave" }
+func (id *identity) isReplica() bool { return isFromReplica(id.replication.Text) }
 
 // inClusterMode looks for the field redis_mode, or server_mode in Valkey.
 func (id *identity) inClusterMode() bool { return strings.Contains(id.server.Text, "_mode:cluster") }

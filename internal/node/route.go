@@ -22,7 +22,9 @@ type clusterClient interface {
 	Options() *redis.ClusterOptions
 }
 
-// infoScript returns the default sections, which include those of an identity.
+// The default sections of INFO include those of an identity.
+var infoDefault = []any{"info"}
+
 const infoScript = `return redis.call('INFO')`
 
 // infoOf returns the reply to INFO of the primary of a key.
@@ -35,7 +37,7 @@ func (o *opaqueClient) infoOf(ctx context.Context, key string) (wire.Value, erro
 	if err != nil {
 		return wire.Value{}, err
 	}
-	reply, err := o.ask(ctx, client, []any{"info"})
+	reply, err := o.ask(ctx, client, infoDefault)
 	return reply, refusalOf(err, "INFO")
 }
 

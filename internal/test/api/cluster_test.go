@@ -3,9 +3,12 @@ package api
 import (
 	"context"
 	"net"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
@@ -101,4 +104,29 @@ func TestAPrimaryThatStartsAfterTheFirstContactHasRestarted(t *testing.T) {
 		_, err := l.TryAcquire(t.Context(), wire.KeyIn(wire.Slots-1), time.Minute)
 		require.ErrorContains(t, err, "vote withheld")
 	})
+}
+
+// With ReadOnly, a former primary redirects the SET to its successor, but runs the script that asks who it is.
+func TestAGrantDoesNotCountOnTheWordOfAReplica(t *testing.T) {
+	for _, allowsInfoInScripts := range []bool{true, false} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			var demoted atomic.Bool
+			w.Nodes[0].Answer(func(c *server.Peer, command string) bool {
+				switch {
+				case !allowsInfoInScripts && strings.HasPrefix(command, "EVAL ") && strings.Contains(command, "'INFO'"):
+					c.WriteError("ERR This Redis command is not allowed from script")
+				case demoted.Load() && (command == "INFO" || command == "INFO replication"):
+					c.WriteBulk("run_id:" + w.Nodes[0].RunID() + "\r\nrole:slave\r\n")
+				default:
+					return false
+				}
+				return true
+			})
+			l, tag := openSharded(w), "{"+wire.KeyIn(0)+"}"
+			w.Hold(l, tag+"before", time.Hour)
+			demoted.Store(true)
+			_, err := l.TryAcquire(t.Context(), tag+"after", time.Hour)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		})
+	}
 }
