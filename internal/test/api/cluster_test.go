@@ -130,3 +130,18 @@ func TestAGrantDoesNotCountOnTheWordOfAReplica(t *testing.T) {
 		})
 	}
 }
+
+func TestAClusterVotesUnguardedOnlyIfAllItsPrimariesRefuseForGood(t *testing.T) {
+	const lasting, passing = "NOPERM this user has no permissions to run the 'info' command", "BUSY"
+	for _, replies := range [][2]string{{passing, passing}, {lasting, passing}, {passing, lasting}, {lasting, lasting}} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			for i, f := range w.Nodes {
+				refuse(f, "INFO", replies[i])
+			}
+			l, refusesForGood := openSharded(w), replies == [2]string{lasting, lasting}
+			_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+			require.Equal(t, refusesForGood, err == nil, "%q: %v", replies, err)
+			require.Equal(t, refusesForGood, l.Stats().Nodes[0].Unguarded != "", replies)
+		})
+	}
+}
