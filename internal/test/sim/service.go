@@ -52,8 +52,10 @@ func (w *world) maintain(c *calls) (last time.Time) {
 		s.log.add("service", "client %d is cut off", s.holder.id)
 		s.eachLink(s.holder.id, anyone, (*link).block)
 	}
-	last = s.restartAll(last)
-	if w.plan.staged && held != nil && !absent {
+	report := s.report()
+	last = s.restartAll(last, report)
+	tellsRunID := report == honest || report == longUptime // without that, no holder knows that it must restore
+	if w.plan.staged && held != nil && !absent && tellsRunID {
 		s.outlives(held, ends)
 	}
 	s.hope(ends)
@@ -97,8 +99,7 @@ func (s *service) hold() (held *operation, ends time.Time) {
 }
 
 // restartAll restarts all nodes, or a quorum.
-func (s *service) restartAll(last time.Time) time.Time {
-	report := s.report()
+func (s *service) restartAll(last time.Time, report report) time.Time {
 	if s.plan.spaced(s.settings) && s.plan.young {
 		time.Sleep(time.Until(last.Add(s.plan.gap())))
 	}
