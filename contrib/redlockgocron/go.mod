@@ -6,7 +6,7 @@ require (
 	github.com/alicebob/miniredis/v2 v2.40.0
 	github.com/go-co-op/gocron/v2 v2.21.2
 	github.com/google/uuid v1.6.0
-	github.com/redlock-go/redlock v0.0.0-20261226031541-d107e11f3c50
+	github.com/redlock-go/redlock v0.0.0-20261226083438-171684008a0e
 	github.com/stretchr/testify v1.12.1
 )
 
