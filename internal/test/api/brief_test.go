@@ -132,7 +132,8 @@ func TestGuardBriefNoticesLoadingAfterARestartThatHidesInThePool(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		k, rival := w.Hold(w.Open(guardBrief), "job", time.Minute), openUnaware(w)
 		time.Sleep(time.Until(restartLoading(w.Nodes[0], 8*time.Second, loadedSnapshot)))
-		_, err := rival.TryAcquire(t.Context(), "job", time.Minute)
+		// The rival asks a loading node only once a second, so it must wait to learn that the loading has ended.
+		_, err := rival.Acquire(t.Context(), "job", time.Minute, redlock.Wait(5*time.Second))
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 	})
