@@ -57,7 +57,7 @@ sim:
 
 # All negative controls of the simulator.
 controls:
-	SIM_CONTROLS=all go test -count=1 -timeout 30m -run TestBrokenLibrariesAreFoundOut ./internal/test/sim
+	REDLOCK_LONG_TESTS=1 go test -count=1 -timeout 30m -run TestBrokenLibrariesAreFoundOut ./internal/test/sim
 
 # The models of the protocol, with more restarts and finer ticks than in CI.
 model:

@@ -7,6 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lease"
@@ -125,7 +126,7 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
 			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients,
 		},
-		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Hooks: l.nodeHooks(),
+		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Chance: cfg.chance, Hooks: l.nodeHooks(),
 	}, endpoints)
 	l.leases = lease.NewTable(l.nodes, lease.Config{
 		Drift: cfg.drift, Scripts: scripts, Prefix: cfg.prefix, MinTTL: minTTL, MaxTTL: cfg.longestTTL(),
@@ -199,6 +200,9 @@ func init() {
 	seam.Scripts = scripts
 	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
 		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })
+	}
+	seam.WithChance = func(source chance.Source) any {
+		return Option(func(c *config) { c.chance = source })
 	}
 	seam.LayersOf = func(locker any) seam.Layers {
 		l := locker.(*Locker)

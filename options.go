@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -42,6 +43,7 @@ type config struct {
 	// Only tests replace these.
 	now       func() clock.Instant
 	wallClock func() time.Time
+	chance    chance.Source
 }
 
 // defaultFenceLife is how long the nodes remember the fence of a key after its last grant or
@@ -62,6 +64,7 @@ func defaultConfig() config {
 		fenceLife:   defaultFenceLife,
 		now:         clock.Now,
 		wallClock:   time.Now,
+		chance:      chance.Runtime{},
 	}
 }
 

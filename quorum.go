@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -100,7 +99,8 @@ func (l *Locker) settleTie(
 			break
 		}
 		if n > 0 {
-			_ = l.nodes.Sleep(ctx, waiting.Backoff(max(trip, time.Millisecond)/2, timeout/8, n-1, rand.Float64()))
+			jitter := l.nodes.Chance.Float64("")
+			_ = l.nodes.Sleep(ctx, waiting.Backoff(max(trip, time.Millisecond)/2, timeout/8, n-1, jitter))
 		}
 		failure.Cause = l.nodes.Err(ctx)
 		if failure.Cause != nil || n > 0 && end.Over(l.nodes.Now()) {

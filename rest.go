@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"math"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -24,12 +23,12 @@ func (w *waiter) rest(failure *lease.Failure) bool {
 	}
 	now, place := w.now(), w.caller.List
 	loss := w.lossOf(failure, moved, now)
-	delay := w.pace.Delay(loss, now, rand.Float64)
+	delay := w.pace.Delay(loss, now, w.jitter)
 	if loss.Refused && failure.Gate.Holder == wire.Promised {
 		_, permit := wire.SplitPermit(failure.Key)
 		place.Yield(permit, loss.Left)
 	}
-	delay, over := w.pace.Fit(place.PlanPoll(delay), now, rand.Float64())
+	delay, over := w.pace.Fit(place.PlanPoll(delay), now, w.jitter())
 	if delay > 0 {
 		w.locker.lines.Keep(&w.caller)
 		w.announce(delay, w.gate)
@@ -38,6 +37,9 @@ func (w *waiter) rest(failure *lease.Failure) bool {
 	woken := delay > 0 && w.sleep(delay, failure)
 	return w.ended() == nil && (woken || !over)
 }
+
+// jitter returns a random number in [0, 1), which keeps waiters from asking in step.
+func (w *waiter) jitter() float64 { return w.locker.nodes.Chance.Float64(w.request.owner) }
 
 // mayFollow reports whether the caller can leave further attempts to the poller of its line. One that has lost its
 // turn to the other nodes must first enter the list again.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -132,7 +131,8 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 			return nil, failure
 		}
 		trip := min(max(failure.Elapsed, time.Millisecond), timeout/8)
-		_ = l.nodes.Sleep(ctx, trip+waiting.Backoff(2*trip, timeout/4, n, rand.Float64())) // the next round notices an end
+		jitter := l.nodes.Chance.Float64("")
+		_ = l.nodes.Sleep(ctx, trip+waiting.Backoff(2*trip, timeout/4, n, jitter)) // the next round notices an end
 	}
 }
 

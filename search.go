@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -40,6 +39,7 @@ func always(*lease.Failure) bool { return true }
 // search is one attempt through a gate. It does not keep the request, or that of every call would be allocated.
 type search struct {
 	locker  *Locker
+	owner   string
 	permits int
 	asked   guard.Request
 	approach
@@ -57,7 +57,7 @@ func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *le
 		limit = min(limit, a.end.Left(now))
 	}
 	s := search{
-		locker: l, permits: q.permits, asked: q.forGuard(), approach: a,
+		locker: l, owner: q.owner, permits: q.permits, asked: q.forGuard(), approach: a,
 		keys: l.leases.StoredKeys(q.keys), by: l.nodes.Deadline(now, limit),
 	}
 	if s.via.Gate == lease.NoGate {
@@ -81,13 +81,15 @@ func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *le
 }
 
 // all returns all permits in random order, but the one that the route has first stays in front.
-func (s *search) all() []int { return withFirst(rand.Perm(s.permits), s.via.Permits) }
+func (s *search) all() []int { return withFirst(s.shuffled(), s.via.Permits) }
+
+func (s *search) shuffled() []int { return s.locker.nodes.Chance.Perm(s.owner, s.permits) }
 
 // sample draws sampleSize different permits by Floyd's algorithm, whose cost does not depend on their number.
 func (s *search) sample() []int {
 	permits := make([]int, 0, sampleSize)
 	for largest := s.permits - sampleSize; largest < s.permits; largest++ {
-		permit := rand.IntN(largest + 1)
+		permit := s.locker.nodes.Chance.IntN(s.owner, largest+1)
 		if slices.Contains(permits, permit) {
 			permit = largest
 		}
@@ -273,7 +275,7 @@ func (s *search) outwaitHandOver(ctx context.Context, f *lease.Failure) bool {
 // findVacancies surveys the permits that have not been refused, in random order. If ctx or Close ends the wait, it
 // returns nil and gives f the cause.
 func (s *search) findVacancies(ctx context.Context, gate int, f *lease.Failure) *nodeset.Vacancies {
-	permits := slices.DeleteFunc(rand.Perm(s.permits), func(permit int) bool { return slices.Contains(s.refused, permit) })
+	permits := slices.DeleteFunc(s.shuffled(), func(permit int) bool { return slices.Contains(s.refused, permit) })
 	if len(permits) == 0 {
 		return nil
 	}

@@ -28,7 +28,6 @@ jobs:
       matrix: {os: [ubuntu-latest, windows-latest, macos-latest]}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
-    env: {SIM_CONTROLS: none}
     steps:
       - run: git config --global core.autocrlf false # tests read the docs and compare text files
       - uses: actions/checkout@v5

@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -12,7 +11,7 @@ import (
 // The caller holds l.mu.
 func (l *Lease) planRenewal(start clock.Instant, ttl time.Duration) {
 	validity := l.table.cfg.Drift.Until(start, ttl).Since(start)
-	l.renewal.next = start.Add(renewalDelay(validity, rand.Float64()))
+	l.renewal.next = start.Add(renewalDelay(validity, l.nodes.Chance.Float64("")))
 }
 
 // renewalDelay is between 0.4 and 0.5 of the validity. random, in [0, 1), keeps leases from renewing in step.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -103,7 +102,7 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 		state.failures, state.err = 0, nil
 	} else {
 		cfg := &l.table.cfg
-		delay := waiting.Backoff(cfg.BackoffBase, cfg.BackoffMax, state.failures, rand.Float64())
+		delay := waiting.Backoff(cfg.BackoffBase, cfg.BackoffMax, state.failures, l.nodes.Chance.Float64(""))
 		state.next = now.Add(min(delay, max(time.Millisecond, l.until.Left(now)/4))) // there must be time for more
 		state.failures++
 		f := e.failure()

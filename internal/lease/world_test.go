@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/node"
@@ -83,7 +84,7 @@ func deafTable(like *Table, now func() clock.Instant) *Table {
 		endpoints = append(endpoints, nodeset.Endpoint{Name: n.Name, Client: struct{ redis.UniversalClient }{}})
 	}
 	return NewTable(nodeset.New(nodeset.Config{
-		Quorum: like.nodes.Quorum, Timeout: time.Second, Now: now,
+		Quorum: like.nodes.Quorum, Timeout: time.Second, Chance: chance.Runtime{}, Now: now,
 		Guard: guard.Settings{Allowance: like.cfg.Drift.Allowance},
 	}, endpoints), like.cfg)
 }

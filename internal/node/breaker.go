@@ -1,7 +1,6 @@
 package node
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/wire"
@@ -137,7 +136,7 @@ func (w *worker) dial(now moment) {
 }
 
 func (w *worker) backOff(now moment) {
-	w.dialAt = now.pulse + probeDelay(w.failures, rand.Float64())
+	w.dialAt = now.pulse + probeDelay(w.failures, w.Chance.Float64(""))
 	w.failures++
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -216,6 +217,7 @@ func withTimeout(t *testing.T, pooled bool, timeout time.Duration, test func(t *
 		b := &bench{fakeServer: &fakeServer{delay: time.Millisecond}}
 		now := func() clock.Instant { return clock.At(time.Now(), time.Duration(b.stopped.Load())) }
 		o := Options{
+			Chance:  chance.Runtime{},
 			Timeout: timeout, Clock: now, Pulse: NewPulse(now, timeout),
 			Scripts: []wire.Script{wire.ScriptOf("release")}, Release: wire.ScriptOf("release"), Closed: net.ErrClosed,
 			Hooks: Hooks{

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"time"
@@ -107,7 +106,7 @@ func (s *Listener) run(exited chan struct{}) {
 				s.note(&s.deaf, fmt.Errorf("cannot subscribe to the channels redlock/*: %w", err))
 			}
 		}
-		delay := time.NewTimer(probeDelay(failures+1, rand.Float64()))
+		delay := time.NewTimer(probeDelay(failures+1, s.Node.Chance.Float64("")))
 		select {
 		case <-delay.C:
 		case <-s.Ctx.Done():

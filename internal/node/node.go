@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -22,6 +23,7 @@ type Options struct {
 	Timeout time.Duration
 	Clock   func() clock.Instant
 	Pulse   *Pulse
+	Chance  chance.Source
 	Scripts []wire.Script // every server must have them
 	Release wire.Script   // one of them
 	Renew   wire.Script   // another one

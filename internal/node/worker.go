@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +30,7 @@ type worker struct {
 // Run is the worker. It connects before the first call, and returns nil after Stop.
 func (n *Node) Run() error {
 	defer close(n.exited)
+	n.Chance.Yield(n.Index) // the workers start together, and a test may want them in order
 	w := &worker{Node: n, dialer: newDialer(n), connectBy: contactTimeouts * n.Timeout, exitBy: never}
 	w.timer = time.AfterFunc(never, func() { w.timerSet.Store(false); n.rouse() })
 	defer w.timer.Stop()
@@ -208,7 +208,7 @@ func (w *worker) sleep(now moment, wait time.Duration) {
 
 // yield lets other callers queue up. The larger batches give a third more throughput.
 func (n *Node) yield() {
-	runtime.Gosched()
+	n.Chance.Yield(n.Index)
 	select {
 	case <-n.wake: // the turn that follows serves them, too
 	default:

@@ -70,7 +70,7 @@ func (n *Node) LostTime() time.Duration {
 func (s *Set) newNode(i int, e Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{
-		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Hooks: s.hooksOf(n),
+		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance, Hooks: s.hooksOf(n),
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
 		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off,
 	}

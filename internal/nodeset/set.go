@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/node"
@@ -26,6 +27,7 @@ type Config struct {
 	Prefix  string               // of all keys
 	Channel string               // on which releases wake the waiters of this process
 	Now     func() clock.Instant // elapsed time, including suspensions
+	Chance  chance.Source
 	Hooks   Hooks
 }
 
@@ -76,8 +78,9 @@ func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration
 // Set is the nodes of one Locker. Its exported fields do not change.
 type Set struct {
 	Quorum int
-	Guard  *guard.Guard // knows which votes must not count
-	Pulse  *node.Pulse  // the clock for timeouts; it stands still while this process does
+	Guard  *guard.Guard  // knows which votes must not count
+	Pulse  *node.Pulse   // the clock for timeouts; it stands still while this process does
+	Chance chance.Source // for jitter
 
 	cfg         Config
 	nodes       []*Node
@@ -99,7 +102,7 @@ type Set struct {
 func New(cfg Config, endpoints []Endpoint) *Set {
 	s := &Set{
 		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: node.NewPulse(cfg.Now, cfg.Timeout),
-		cfg: cfg, idle: make(chan struct{}),
+		Chance: cfg.Chance, cfg: cfg, idle: make(chan struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.connecting.Store(int32(len(endpoints)))

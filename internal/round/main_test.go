@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/node"
@@ -64,7 +65,7 @@ func newNodes(t *testing.T, n int, opaque []int) *nodeset.Set {
 		endpoints[i].Client = struct{ redis.UniversalClient }{} // only a worker would use it
 	}
 	nodes := nodeset.New(nodeset.Config{
-		Quorum: majority(n), Timeout: time.Second,
+		Quorum: majority(n), Timeout: time.Second, Chance: chance.Runtime{},
 		Guard: guard.Settings{Allowance: func(time.Duration) time.Duration { return 0 }},
 		Now:   func() clock.Instant { return clock.At(time.Now(), 0) },
 		Hooks: nodeset.Hooks{Down: func(*nodeset.Node, error) {}},

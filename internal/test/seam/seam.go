@@ -6,6 +6,7 @@ package seam
 import (
 	"time"
 
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lease"
 	"github.com/redlock-go/redlock/internal/nodeset"
@@ -23,6 +24,9 @@ type Layers struct {
 var (
 	// WithClocks returns a redlock.Option that replaces the clock for elapsed time, and that for the time of day.
 	WithClocks func(now func() clock.Instant, wallClock func() time.Time) any
+
+	// WithChance returns a redlock.Option that replaces the Locker's random numbers, and the turns of its workers.
+	WithChance func(source chance.Source) any
 
 	// LayersOf returns the parts behind a *redlock.Locker.
 	LayersOf func(locker any) Layers

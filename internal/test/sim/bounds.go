@@ -61,16 +61,16 @@ func (p plan) longest() time.Duration {
 
 // forgets reports whether a node may lose its data in a restart. With GuardAuto a single node may
 // not, because a new Locker always takes it for a new deployment.
-func (p plan) forgets(node int, s Settings) bool {
+func (p plan) forgets(node int) bool {
 	if p.unguarded {
-		return s.Amnesia && node >= p.nodes-p.forgetful
+		return node >= p.nodes-p.forgetful
 	}
-	return s.Amnesia && (p.strict || p.nodes > 1)
+	return p.strict || p.nodes > 1
 }
 
 // spaced reports whether any two nodes must start at different times. GuardAuto takes nodes that
 // start together for a new deployment. A power cut needs GuardStrict.
-func (p plan) spaced(s Settings) bool { return s.Amnesia && !p.strict && !p.unguarded }
+func (p plan) spaced() bool { return !p.strict && !p.unguarded }
 
 // gap is the shortest time between two such starts:
 //

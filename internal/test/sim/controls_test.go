@@ -3,21 +3,23 @@ package sim
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 // control is a way to break the library, and the rule that must notice.
 type control struct {
-	name        string
-	rule        Rule
-	episode     string // that notices it; "" for the part with random faults
-	from        int    // the first seed to try, if the first finding comes late
-	mutations   []mutation
-	environment []string
+	name      string
+	rule      Rule
+	episode   string // that notices it; "" for the part with random faults
+	from      int    // the first seed to try, if the first finding comes late
+	mutations []mutation
+	unguarded bool // the lockers do without the restart guard
 }
 
 var controls = slices.Concat(
@@ -273,7 +275,7 @@ var basicControls = []control{
 		"if value == ARGV[i] then",
 		"if value then",
 	}}},
-	{name: "amnesia without a guard", rule: OneHolder, environment: []string{envAmnesia + "=1", envGuard + "=0"}},
+	{name: "amnesia without a guard", rule: OneHolder, unguarded: true},
 }
 
 func findControl(name string) (control, error) {
@@ -288,7 +290,7 @@ func findControl(name string) (control, error) {
 	return control{}, fmt.Errorf("%s=%q: there is no such control", envControl, name)
 }
 
-const controlSeeds = "1000"
+const controlSeeds = 1000
 
 // TestEveryControlStillFitsTheCode keeps the list from falling behind the library.
 func TestEveryControlStillFitsTheCode(t *testing.T) {
@@ -297,46 +299,31 @@ func TestEveryControlStillFitsTheCode(t *testing.T) {
 
 // controlMutants returns the mutations of all controls, so that one build has them all.
 func controlMutants() (mutants []mutant) {
-	for i, c := range controls {
+	for _, c := range controls {
 		for _, m := range c.mutations {
-			mutants = append(mutants, mutant{mutation: m, number: fmt.Sprint(i + 1)})
+			mutants = append(mutants, mutant{mutation: m, control: c.name})
 		}
 	}
 	return mutants
 }
 
 // TestBrokenLibrariesAreFoundOut proves that the simulator can fail. Each control breaks its rule
-// within 1,000 seeds, in a seed that passes without it. SIM_CONTROLS says how many controls to try: all,
-// half, a quarter or none.
+// within 1,000 seeds, in a seed that passes without it.
 func TestBrokenLibrariesAreFoundOut(t *testing.T) {
-	sample := 4
-	switch chosen := os.Getenv(envControls); {
-	case chosen == "all":
-		sample = 1
-	case chosen == "half":
-		sample = 2
-	case chosen == "none" || testing.Short():
-		t.Skip("takes long: make controls")
-	}
-	simulator := buildWithMutants(t, controlMutants())
-	for i, c := range controls {
-		if i%sample != 0 {
-			continue
-		}
+	long.Test(t)
+	broken := buildWithControls(t)
+	for _, c := range controls {
 		t.Run(c.name, func(t *testing.T) {
-			begin := time.Now()
-			scope := []string{envPart + "=" + cmp.Or(c.episode, randomFaults), envWant + "=" + string(c.rule)}
-			output, failed := simulator.run(slices.Concat(scope, c.environment, []string{
-				envSeeds + "=" + controlSeeds, envFrom + "=" + fmt.Sprint(max(1, c.from)),
-				envMutant + "=" + fmt.Sprint(i+1), envControl + "=" + c.name,
-			})...)
+			begin, part := time.Now(), cmp.Or(c.episode, randomFaults)
+			output, failed := broken.run(t, job{from: max(1, c.from), seeds: controlSeeds, part: part, control: c.name, want: c.rule})
 			found := regexp.MustCompile(`seed (\d+): ` + string(c.rule) + `:.*`).FindStringSubmatch(output)
 			if !failed || found == nil {
-				t.Fatalf("no violation of %s in %s seeds\n%s", c.rule, controlSeeds, output)
+				t.Fatalf("no violation of %s in %d seeds\n%s", c.rule, controlSeeds, output)
 			}
 			t.Logf("%s (found in %.1fs)", found[0], time.Since(begin).Seconds())
-			if output, failed := simulator.run(append(scope, envSeeds+"=1", envFrom+"="+found[1])...); failed {
-				t.Fatalf("seed %s also fails without the control\n%s", found[1], output)
+			seed, _ := strconv.Atoi(found[1])
+			if output, failed := shipped(t).run(t, job{from: seed, seeds: 1, part: part, want: c.rule}); failed {
+				t.Fatalf("seed %d also fails without the control\n%s", seed, output)
 			}
 		})
 	}

@@ -86,23 +86,20 @@
 //
 // A run has the same log each time. Goroutines that wake at the same instant run in random order, so
 // no two events share an instant: each connection has its own nanoseconds. Each part of a run has
-// its own random numbers. The tests build the library with go test -overlay, which replaces its
-// random numbers by those of package jitter. Three things are still random: the order of
+// its own random numbers. The library is the one that ships, and gets its random numbers through
+// package seam (chance.go). Three things are still random: the order of
 // callers that are woken together, each for its own key, that of the pings over a hidden pool after
 // a connection broke, and now and then two events that share an instant all the same. So about one
 // seed in ten does not repeat exactly.
 //
 // # Running it
 //
-//	go test ./internal/test/sim                                   40 seeds
+//	go test ./internal/test/sim                              20 seeds
 //	SIM_FROM=1000 SIM_SEEDS=5000 go test -count=1 -v -run TestSeeds ./internal/test/sim
 //	SIM_FROM=319 SIM_SEEDS=1 SIM_LOG=1 go test …             one run and its log
 //	SIM_PART='power cut' SIM_SEEDS=1000 go test …            only this episode, or only 'faults'
 //	SIM_CONTROL='drift 0' SIM_FROM=6 SIM_SEEDS=1 go test …   one run with a negative control
-//	SIM_CONTROLS=all go test -timeout 20m -run Broken …      all negative controls
-//
-// SIM_AMNESIA=0 keeps the data of restarted nodes, and SIM_GUARD=0 turns the restart guard off.
-// Both leave out the episode.
+//	make controls                                            all negative controls
 //
 // A violation prints the log of its run and the command that repeats it. A negative control is the
 // library with one line broken (controls_test.go). The simulator must notice each of them within

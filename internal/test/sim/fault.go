@@ -76,7 +76,7 @@ func (w *weather) bring(f *fault, lasts time.Duration) bool {
 		f.begin()
 		return true
 	}
-	if f.starts && w.plan.spaced(w.settings) {
+	if f.starts && w.plan.spaced() {
 		lasts = max(lasts, time.Until(w.starts.Add(w.plan.gap())))
 		w.starts = time.Now().Add(lasts)
 	}
@@ -105,7 +105,7 @@ func (w *weather) clearUp() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.clear = true
-	if w.plan.spaced(w.settings) {
+	if w.plan.spaced() {
 		w.mu.Unlock()
 		time.Sleep(time.Until(w.starts) + time.Nanosecond)
 		w.mu.Lock()
@@ -129,7 +129,7 @@ func (w *weather) draw() *fault {
 		return w.hang(node)
 	case 2, 3:
 		silent, memory := chance(w.rng, 0.3), chance(w.rng, 0.3)
-		return w.crash(node, silent, memory || !w.plan.forgets(node, w.settings))
+		return w.crash(node, silent, memory || !w.plan.forgets(node))
 	case 4:
 		return w.slow(fmt.Sprintf("node %d", node), anyone, node)
 	case 5:

@@ -2,11 +2,14 @@ package sim
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"maps"
+	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -16,10 +19,25 @@ import (
 	luaparse "github.com/yuin/gopher-lua/parse"
 )
 
-// mutant is a mutation, and the number of the control that it belongs to.
+const root = "../../.." // the library
+
+// mutation replaces a text in a file of the library, named by its path from the module's root. The
+// text is there exactly once.
+type mutation struct{ file, old, new string }
+
+func (m mutation) apply(t *testing.T, text string) string {
+	t.Helper()
+	if n := strings.Count(text, m.old); n != 1 {
+		t.Fatalf("%s has the text to mutate %d times, not once:\n%s\nadapt the control to the library",
+			m.file, n, m.old)
+	}
+	return strings.Replace(text, m.old, m.new, 1)
+}
+
+// mutant is a mutation, and the name of the control that it belongs to.
 type mutant struct {
 	mutation
-	number string // from 1
+	control string
 }
 
 // inGo returns the mutation of a Go file that stands for one of the scripts.
@@ -34,12 +52,9 @@ func (m mutation) inGo() mutation {
 }
 
 // withMutants puts all mutants of a file into its text, so one build has them all. A function with a mutant
-// begins with a changed copy of its body. The copy runs if the environment names the mutant.
+// begins with a changed copy of its body. The copy runs if the environment names its control.
 func withMutants(t *testing.T, mutants []mutant, file, text string) string {
 	t.Helper()
-	if !slices.ContainsFunc(mutants, func(m mutant) bool { return m.inGo().file == file }) {
-		return text
-	}
 	set := token.NewFileSet()
 	parsed, err := parser.ParseFile(set, file, text, parser.SkipObjectResolution)
 	if err != nil {
@@ -52,18 +67,18 @@ func withMutants(t *testing.T, mutants []mutant, file, text string) string {
 			continue
 		}
 		begin, end := set.Position(f.Body.Lbrace).Offset+1, set.Position(f.Body.Rbrace).Offset
-		copies, bodies := "", make(map[string]string) // by number: a control may change a function twice
+		copies, bodies := "", make(map[string]string) // by control: a control may change a function twice
 		for _, m := range mutants {
 			if change := m.inGo(); change.file == file && strings.Contains(text[begin:end], change.old) {
-				bodies[m.number] = change.apply(t, cmp.Or(bodies[m.number], text[begin:end]))
+				bodies[m.control] = change.apply(t, cmp.Or(bodies[m.control], text[begin:end]))
 			}
 		}
-		for _, number := range slices.Sorted(maps.Keys(bodies)) {
-			body := bodies[number]
+		for _, control := range slices.Sorted(maps.Keys(bodies)) {
+			body := bodies[control]
 			if f.Type.Results == nil {
 				body += "\nreturn"
 			}
-			copies += fmt.Sprintf("\nif %s == %q {\n//line mutant-%s:1\n%s\n}", chosen, number, number, body)
+			copies += fmt.Sprintf("\nif %s == %q {\n//line mutant-%s:1\n%s\n}", chosen, control, control, body)
 		}
 		if copies != "" {
 			changed = fmt.Sprintf("%s%s\n//line %s:%d\n%s", changed[:begin], copies, path.Base(file),
@@ -74,15 +89,51 @@ func withMutants(t *testing.T, mutants []mutant, file, text string) string {
 		return text
 	}
 	name := set.Position(parsed.Name.End()).Offset
-	return fmt.Sprintf("%s; import mutants \"os\"%s\nvar %s = mutants.Getenv(%q)\n", changed[:name], changed[name:], chosen, envMutant)
+	return fmt.Sprintf("%s; import mutants \"os\"%s\nvar %s = mutants.Getenv(%q)\n", changed[:name], changed[name:], chosen, envControl)
 }
 
-// buildWithMutants compiles the simulator with all mutants.
-func buildWithMutants(t *testing.T, mutants []mutant) *child {
+// buildWithControls compiles the simulator over a copy of the library that has the mutants of all controls.
+func buildWithControls(t *testing.T) simulator {
 	t.Helper()
-	return &child{t, compile(t, false, func(t *testing.T, file, text string) string {
-		return seeded(t, file, withMutants(t, mutants, file, text))
-	})}
+	dir := t.TempDir()
+	binary := filepath.Join(dir, "sim.test.exe")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w",
+		"-overlay", writeOverlay(t, dir, controlMutants()), "-o", binary, ".")
+	if output, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", cmd, err, output)
+	}
+	return simulator{binary}
+}
+
+// writeOverlay writes the changed files to dir, and returns their list for go build -overlay.
+func writeOverlay(t *testing.T, dir string, mutants []mutant) (list string) {
+	t.Helper()
+	library, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	copies := make(map[string]string)
+	for _, m := range mutants {
+		file := m.inGo().file
+		if original := filepath.Join(library, file); copies[original] == "" {
+			copies[original] = filepath.Join(dir, strings.ReplaceAll(file, "/", "+"))
+			write(t, copies[original], []byte(withMutants(t, mutants, file, read(t, original))))
+		}
+	}
+	data, err := json.Marshal(struct{ Replace map[string]string }{copies})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list = filepath.Join(dir, "overlay.json")
+	write(t, list, data)
+	return list
+}
+
+func write(t *testing.T, file string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(file, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // checkFit fails unless each mutant changes one place inside a function or a script, and the result parses.
@@ -93,7 +144,7 @@ func checkFit(t *testing.T, mutants []mutant) {
 		after := m.apply(t, read(t, filepath.Join(root, m.file)))
 		for _, script := range strings.Split(after, "-- script: ")[1:] {
 			if _, err := luaparse.Parse(strings.NewReader("--"+script), m.file); err != nil {
-				t.Errorf("mutant %s: %v", m.number, err)
+				t.Errorf("mutant %s: %v", m.control, err)
 			}
 		}
 		file := m.inGo().file
@@ -103,8 +154,8 @@ func checkFit(t *testing.T, mutants []mutant) {
 				t.Error(err)
 			}
 		}
-		if !strings.Contains(texts[file], fmt.Sprintf(" == %q {", m.number)) {
-			t.Errorf("mutant %s: %q in %s is outside of functions", m.number, m.old, m.file)
+		if !strings.Contains(texts[file], fmt.Sprintf(" == %q {", m.control)) {
+			t.Errorf("mutant %s: %q in %s is outside of functions", m.control, m.old, m.file)
 		}
 	}
 }

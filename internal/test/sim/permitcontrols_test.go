@@ -14,17 +14,17 @@ var permitControls = []control{
 	}}},
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
 		"search.go",
-		"withFirst(rand.Perm(s.permits)",
-		"withFirst(rand.Perm(s.permits+1)",
+		"withFirst(s.shuffled()",
+		"withFirst(s.locker.nodes.Chance.Perm(s.owner, s.permits+1)",
 	}}},
 	{name: "the gate overlooks a permit", rule: FreeIsGranted, mutations: []mutation{{
 		"search.go",
-		"withFirst(rand.Perm(s.permits)",
-		"withFirst(rand.Perm(s.permits)[1:]",
+		"withFirst(s.shuffled()",
+		"withFirst(s.shuffled()[1:]",
 	}, {
 		"search.go", // or the survey would find it
-		"DeleteFunc(rand.Perm(s.permits)",
-		"DeleteFunc(rand.Perm(s.permits)[1:]",
+		"DeleteFunc(s.shuffled()",
+		"DeleteFunc(s.shuffled()[1:]",
 	}}},
 	{name: "promise without expiry", rule: WaitersLeave, mutations: []mutation{{
 		"scripts.lua",

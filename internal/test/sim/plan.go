@@ -23,9 +23,8 @@ const (
 
 // Settings are the parameters of a run beside its seed.
 type Settings struct {
-	Amnesia bool   // nodes may also restart without their data
-	Guard   bool   // lockers use the restart guard
-	Part    string // the only part to run: "faults" or the name of an episode; "" for a whole run
+	Guard bool   // lockers use the restart guard
+	Part  string // the only part to run: "faults" or the name of an episode; "" for a whole run
 }
 
 // plan is drawn from the seed. The parts of a run draw the rest on the way.

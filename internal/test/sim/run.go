@@ -21,14 +21,14 @@ func (r *Result) Log() string { return r.log.String() }
 // Run runs a seed. Call it in a bubble of testing/synctest. It ends all goroutines that it starts.
 func Run(seed uint64, s Settings) *Result {
 	p := newPlan(seed)
-	// The library's jitter depends on the time of day (package jitter). So each seed begins at
+	// The library's jitter depends on the time of day (timedChance). So each seed begins at
 	// another time.
 	time.Sleep(time.Duration(stream(seed, "dawn").Int64N(int64(time.Hour))))
 	r := &Result{log: &eventLog{begin: time.Now()}}
 	if s.Part == "" || s.Part == randomFaults {
 		r.add(runFaults(p, s, r.log))
 	}
-	if s.Part != randomFaults && s.Amnesia && s.Guard {
+	if s.Part != randomFaults && s.Guard {
 		r.add(runEpisode(p, s, r.log))
 	}
 	r.Lasted = time.Since(r.log.begin)

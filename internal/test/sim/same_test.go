@@ -8,20 +8,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
-// TestTheSameSeedIsTheSameRun demands of each of 16 seeds that its whole log repeats, to the nanosecond.
+// TestTheSameSeedIsTheSameRun demands of each seed that its whole log repeats, to the nanosecond.
 // If two events share an instant, the Go runtime draws their order, so a seed may have a few logs.
 // A number or clock that is not seeded gives it a new one each time.
 func TestTheSameSeedIsTheSameRun(t *testing.T) {
-	t.Setenv(envSeeds, "1")
-	c := build(t, false)
-	for seed, left := uint64(1001), 16; left > 0; seed++ {
-		if p := newPlan(seed); p.actors > 1 || p.hidden { // they share instants all the time
+	for seed, left := 1001, long.Size(4, 16); left > 0; seed++ {
+		if p := newPlan(uint64(seed)); p.actors > 1 || p.hidden { // they share instants all the time
 			continue
 		}
 		left--
-		c.requireRepeat(fmt.Sprint(seed))
+		requireRepeat(t, seed)
 	}
 }
 
@@ -29,21 +29,21 @@ func TestTheSameSeedIsTheSameRun(t *testing.T) {
 const mostLogs = 16
 
 // requireRepeat runs a seed until it writes a log for the second time.
-func (c *child) requireRepeat(seed string) {
-	c.t.Helper()
-	dir := c.t.TempDir()
+func requireRepeat(t *testing.T, seed int) {
+	t.Helper()
+	dir := t.TempDir()
 	var logs []string
 	for len(logs) <= mostLogs {
-		if output, failed := c.run(envFrom+"="+seed, envDir+"="+dir); failed {
-			c.t.Fatal(output)
+		if output, failed := shipped(t).run(t, job{from: seed, seeds: 1, logs: dir}); failed {
+			t.Fatal(output)
 		}
-		log := canonical(read(c.t, filepath.Join(dir, seed)))
+		log := canonical(read(t, filepath.Join(dir, fmt.Sprint(seed))))
 		if slices.Contains(logs, log) {
 			return
 		}
 		logs = append(logs, log)
 	}
-	c.t.Fatalf("seed %s has another log in each of %d runs:\n%s", seed, len(logs), difference(logs[0], logs[1]))
+	t.Fatalf("seed %d has another log in each of %d runs:\n%s", seed, len(logs), difference(logs[0], logs[1]))
 }
 
 func read(t *testing.T, file string) string {

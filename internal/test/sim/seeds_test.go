@@ -11,55 +11,57 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
-// What the tests take from the environment. Children get all of it from their parent.
+// What the tests take from the environment. CONTRIBUTING.md describes it.
 const (
-	envSeeds    = "SIM_SEEDS"    // how many seeds to run
-	envFrom     = "SIM_FROM"     // the first of them
-	envLog      = "SIM_LOG"      // 1: print the log of every run
-	envAmnesia  = "SIM_AMNESIA"  // 1: nodes may lose their data in restarts; 0: they do not
-	envGuard    = "SIM_GUARD"    // 0: lockers do without the restart guard
-	envPart     = "SIM_PART"     // run only this part of each seed: faults, or the name of an episode
-	envControl  = "SIM_CONTROL"  // replay under this negative control
-	envControls = "SIM_CONTROLS" // all, half, quarter, or none of them, which is the default
-
-	envChild  = "SIM_CHILD"  // this is a child: the library is a copy with seeded jitter
-	envShare  = "SIM_SHARE"  // i/n: run each n-th seed, from the i-th
-	envWant   = "SIM_WANT"   // stop at the first violation of this rule, ignore others
-	envMutant = "SIM_MUTANT" // the number of the control that is switched on
-	envDir    = "SIM_DIR"    // write the logs there
+	envSeeds   = "SIM_SEEDS"
+	envFrom    = "SIM_FROM"
+	envLog     = "SIM_LOG"
+	envPart    = "SIM_PART"
+	envControl = "SIM_CONTROL"
 )
-
-// usualSeeds is how many seeds go test runs, with the race detector as without it.
-func usualSeeds() int { return 40 }
 
 func TestMain(m *testing.M) {
-	if os.Getenv(envControls) == "" {
-		_ = os.Setenv(envControls, "none") // they take long: .ci/run controls, make controls
-	}
 	redis.SetLogger(&logging.VoidLogger{})
 	os.Exit(m.Run())
 }
 
-// TestSeeds runs seeds, in children (see build); SIM_FROM=k SIM_SEEDS=n choose which.
+// TestSeeds runs the seeds that the environment chooses, in children.
 func TestSeeds(t *testing.T) {
-	if os.Getenv(envChild) == "" {
-		c, err := findControl(os.Getenv(envControl))
-		if err != nil {
-			t.Fatal(err)
-		}
-		output, failed := build(t, raceEnabled, c.mutations...).run(c.environment...)
-		t.Log(output)
-		if failed {
-			t.Error("the rules do not hold")
-		}
+	j := job{
+		from: number(t, envFrom, 1), seeds: number(t, envSeeds, long.Size(20, 100)),
+		part: os.Getenv(envPart), control: os.Getenv(envControl), want: Rule(*wantFlag), logs: *logsFlag,
+	}
+	c, err := findControl(j.control)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if *shareFlag != "" {
+		runShare(t, j, Settings{Guard: !c.unguarded, Part: j.part})
 		return
 	}
-	s := &seeds{want: Rule(os.Getenv(envWant)), begin: time.Now()}
-	first, share, of := number(t, envFrom, 1), 0, 1
-	_, _ = fmt.Sscanf(os.Getenv(envShare), "%d/%d", &share, &of)
-	for seed := first + share; seed < first+number(t, envSeeds, usualSeeds()) && !t.Failed(); seed += of {
+	simulator := shipped(t)
+	if c.mutations != nil {
+		simulator = buildWithControls(t)
+	}
+	output, failed := simulator.run(t, j)
+	t.Log(output)
+	if failed {
+		t.Error("the rules do not hold")
+	}
+}
+
+// runShare runs this child's seeds of a job.
+func runShare(t *testing.T, j job, settings Settings) {
+	var share, of int
+	if _, err := fmt.Sscanf(*shareFlag, "%d/%d", &share, &of); err != nil {
+		t.Fatal(err)
+	}
+	s := &seeds{job: j, settings: settings, begin: time.Now()}
+	for seed := j.from + share; seed < j.from+j.seeds && !t.Failed(); seed += of {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { s.run(t, seed) })
 	}
 	took := time.Since(s.begin)
@@ -69,12 +71,13 @@ func TestSeeds(t *testing.T) {
 
 // seeds are the runs of one process.
 type seeds struct {
-	want   Rule
-	begin  time.Time
-	ran    int
-	shared int // runs in which a reader got a key
-	grants int
-	lasted time.Duration
+	job
+	settings Settings
+	begin    time.Time
+	ran      int
+	shared   int // runs in which a reader got a key
+	grants   int
+	lasted   time.Duration
 }
 
 func (s *seeds) run(t *testing.T, seed int) {
@@ -89,15 +92,7 @@ func (s *seeds) run(t *testing.T, seed int) {
 		panic(fmt.Sprintf("seed %d stands still\n%s", seed, replay(seed)))
 	})
 	defer stuck.Stop()
-	synctest.Test(t, func(t *testing.T) { s.judge(t, seed, Run(uint64(seed), settings())) })
-}
-
-func settings() Settings {
-	s := Settings{Amnesia: true, Guard: os.Getenv(envGuard) != "0", Part: os.Getenv(envPart)}
-	if v := os.Getenv(envAmnesia); v != "" {
-		s.Amnesia = v != "0"
-	}
-	return s
+	synctest.Test(t, func(t *testing.T) { s.judge(t, seed, Run(uint64(seed), s.settings)) })
 }
 
 func (s *seeds) judge(t *testing.T, seed int, r *Result) {
@@ -107,8 +102,8 @@ func (s *seeds) judge(t *testing.T, seed int, r *Result) {
 	}
 	s.grants += r.Grants
 	s.lasted += r.Lasted
-	if dir := os.Getenv(envDir); dir != "" {
-		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(seed)), []byte(r.Log()), 0o600); err != nil {
+	if s.logs != "" {
+		if err := os.WriteFile(filepath.Join(s.logs, fmt.Sprint(seed)), []byte(r.Log()), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -129,7 +124,7 @@ func (s *seeds) judge(t *testing.T, seed int, r *Result) {
 // replay returns the command that repeats the run of a seed.
 func replay(seed int) string {
 	command := fmt.Sprintf("%s=%d %s=1 %s=1 ", envFrom, seed, envSeeds, envLog)
-	for _, name := range []string{envAmnesia, envGuard, envPart, envControl} {
+	for _, name := range []string{envPart, envControl} {
 		if v := os.Getenv(name); v != "" {
 			command += fmt.Sprintf("%s=%q ", name, v)
 		}

@@ -34,7 +34,7 @@ func (p *plan) roll(rng *rand.Rand) {
 // restart.
 func (w *world) maintain(c *calls) (last time.Time) {
 	last = time.Now()
-	if !w.plan.service || !w.settings.Amnesia {
+	if !w.plan.service {
 		return last
 	}
 	s := &service{world: w, calls: c, rng: stream(w.plan.seed, "maintenance"), ttl: w.plan.longTTL}
@@ -100,7 +100,7 @@ func (s *service) hold() (held *operation, ends time.Time) {
 
 // restartAll restarts all nodes, or a quorum.
 func (s *service) restartAll(last time.Time, report report) time.Time {
-	if s.plan.spaced(s.settings) && s.plan.young {
+	if s.plan.spaced() && s.plan.young {
 		time.Sleep(time.Until(last.Add(s.plan.gap())))
 	}
 	for k, i := range s.rng.Perm(s.plan.nodes)[:choose(s.rng, s.plan.nodes, s.check.quorum)] {
@@ -153,7 +153,7 @@ func (s *service) report() report {
 
 // pause draws the time between two restarts.
 func (s *service) pause() time.Duration {
-	if gap := s.plan.gap(); s.plan.spaced(s.settings) {
+	if gap := s.plan.gap(); s.plan.spaced() {
 		return gap + time.Duration(s.rng.Int64N(int64(gap/2)))
 	}
 	return choose(s.rng, time.Duration(s.rng.Int64N(int64(s.ttl/2000))), between(s.rng, time.Millisecond, s.ttl/10))

@@ -143,7 +143,8 @@ func (l *locker) open() {
 		l.clients = append(l.clients, l.client(i))
 	}
 	clocks := seam.WithClocks(l.machine.Now, l.machine.Today).(redlock.Option)
-	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks}
+	chance := seam.WithChance(timedChance{}).(redlock.Option)
+	options := []redlock.Option{redlock.WithOwner(l.owner()), clocks, chance}
 	if l.plan.nodeTimeout > 0 {
 		options = append(options, redlock.WithNodeTimeout(l.plan.nodeTimeout))
 	}
