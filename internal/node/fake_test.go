@@ -8,14 +8,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/seeded"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -213,11 +212,11 @@ func inBubble(t *testing.T, pooled bool, test func(t *testing.T, b *bench)) {
 
 func withTimeout(t *testing.T, pooled bool, timeout time.Duration, test func(t *testing.T, b *bench)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	seeded.Test(t, func(t *testing.T, dice *seeded.Dice) {
 		b := &bench{fakeServer: &fakeServer{delay: time.Millisecond}}
 		now := func() clock.Instant { return clock.At(time.Now(), time.Duration(b.stopped.Load())) }
 		o := Options{
-			Chance:  chance.Runtime{},
+			Chance:  dice,
 			Timeout: timeout, Clock: now, Pulse: NewPulse(now, timeout),
 			Scripts: []wire.Script{wire.ScriptOf("release")}, Release: wire.ScriptOf("release"), Closed: net.ErrClosed,
 			Hooks: Hooks{

@@ -53,17 +53,18 @@ func TestADueRenewalDoesNotOvertakeThoseThatWait(t *testing.T) {
 }
 
 func TestTheLockThatEndsFirstGoesFirst(t *testing.T) {
+	dice := rand.New(rand.NewPCG(1, 0))
 	for range 200 {
 		p := empty()
 		var want []clock.Instant
 		ends := make(map[*lock]clock.Instant)
-		for range 1 + rand.IntN(40) {
+		for range 1 + dice.IntN(40) {
 			k := &lock{}
-			ends[k] = moment(rand.Float64())
+			ends[k] = moment(dice.Float64())
 			p.Wait(k, ends[k])
 		}
 		for k, end := range ends {
-			if rand.IntN(3) == 0 {
+			if dice.IntN(3) == 0 {
 				p.Remove(k)
 				p.Remove(k) // does nothing
 				require.Zero(t, k.place)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -402,9 +401,9 @@ func TestDialsOfAFlappingNodeAreBounded(t *testing.T) {
 				var wg sync.WaitGroup
 				wg.Go(func() {
 					for ctx.Err() == nil { // down and up again every fraction of a second
-						time.Sleep(time.Duration(10+rand.IntN(200)) * time.Millisecond)
+						time.Sleep(10*time.Millisecond + w.Within(200*time.Millisecond))
 						f.Refuse(fakenode.ErrRefused)
-						time.Sleep(time.Duration(10+rand.IntN(200)) * time.Millisecond)
+						time.Sleep(10*time.Millisecond + w.Within(200*time.Millisecond))
 						f.Refuse(nil)
 					}
 				})

@@ -438,7 +438,7 @@ func TestCheckFindsSeveralServersBehindOneAddress(t *testing.T) {
 			return w.Nodes[dials.Add(1)%3].Dial(ctx, network, addr)
 		}})
 		defer func() { _ = client.Close() }()
-		l, err := redlock.New([]redis.UniversalClient{client})
+		l, err := w.New([]redis.UniversalClient{client})
 		require.NoError(t, err)
 		defer func() { _ = l.Close() }()
 		r, err := l.Check(t.Context())

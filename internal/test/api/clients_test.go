@@ -42,7 +42,7 @@ func openGiven(w *world.World, hides bool, change func(*redis.Options), opts ...
 	if hides {
 		client = world.HiddenClient{UniversalClient: client}
 	}
-	l, err := redlock.New([]redis.UniversalClient{client}, opts...)
+	l, err := w.New([]redis.UniversalClient{client}, opts...)
 	require.NoError(w.T, err)
 	w.CloseAtEnd(l)
 	return l

@@ -193,7 +193,7 @@ func TestCloseDoesNotTellThatAConnectionIsClosedAlready(t *testing.T) {
 			},
 		})
 		defer func() { _ = client.Close() }()
-		l, err := redlock.New([]redis.UniversalClient{client})
+		l, err := w.New([]redis.UniversalClient{client})
 		require.NoError(t, err)
 		time.Sleep(10 * time.Millisecond)
 		require.NoError(t, l.Close())

@@ -39,7 +39,7 @@ func openSharded(w *world.World, opts ...redlock.Option) *redlock.Locker {
 		_ = client.Close()
 		time.Sleep(time.Minute) // its dials must end before the bubble does
 	})
-	l, err := redlock.New([]redis.UniversalClient{client}, opts...)
+	l, err := w.New([]redis.UniversalClient{client}, opts...)
 	require.NoError(w.T, err)
 	w.CloseAtEnd(l)
 	return l

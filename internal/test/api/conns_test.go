@@ -814,7 +814,7 @@ func TestClientsMayHaveConnectionsWithoutDeadlines(t *testing.T) {
 			defer func() { _ = c.Close() }()
 			clients = append(clients, c)
 		}
-		l, err := redlock.New(clients)
+		l, err := w.New(clients)
 		require.NoError(t, err)
 		defer func() { _ = l.Close() }()
 		require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))

@@ -55,7 +55,7 @@ func openWanderer(w *world.World, hooked bool, opts ...redlock.Option) *wanderer
 		time.Sleep(time.Minute) // its dials must end before the bubble does
 	})
 	var err error
-	v.Locker, err = redlock.New([]redis.UniversalClient{v.client}, opts...)
+	v.Locker, err = w.New([]redis.UniversalClient{v.client}, opts...)
 	require.NoError(w.T, err)
 	w.CloseAtEnd(v.Locker)
 	return v

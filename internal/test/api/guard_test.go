@@ -374,7 +374,7 @@ func TestRestartsAreNoticedThroughClientsThatHideTheirConnections(t *testing.T) 
 			t.Cleanup(func() { _ = c.Close() })
 			clients = append(clients, world.HiddenClient{UniversalClient: c})
 		}
-		b, err := redlock.New(clients)
+		b, err := w.New(clients)
 		require.NoError(t, err)
 		defer func() { _ = b.Close() }()
 		time.Sleep(10 * time.Millisecond)

@@ -56,7 +56,7 @@ func TestAnUnfinishedLoginGrantsNoLockAndTellsWhy(t *testing.T) {
 				if wrapped {
 					client = world.HiddenClient{UniversalClient: client}
 				}
-				l, err := redlock.New([]redis.UniversalClient{client})
+				l, err := w.New([]redis.UniversalClient{client})
 				require.NoError(t, err)
 				w.CloseAtEnd(l)
 

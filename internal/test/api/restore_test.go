@@ -3,10 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
-	"os"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -17,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
@@ -38,25 +36,22 @@ func refusedToNewProcesses(w *world.World, key string, ttl, d time.Duration) {
 	}
 }
 
-// RESTART_RUNS=1000 tries each combination many times.
 func TestCommonRestartCostsNoLockAndGrantsNoneTwice(t *testing.T) {
 	const ttl = 30 * time.Second
-	runs, _ := strconv.Atoi(os.Getenv("RESTART_RUNS"))
-	for run := range max(16, runs) {
+	for run := range 16 {
 		nodes, down := 3+run%2*2, []time.Duration{0, 700, 3000, 10000}[run/2%4]*time.Millisecond
 		opts := [][]redlock.AcquireOption{nil, {redlock.AutoRenew()}}[run/8%2]
-		if runs == 0 && run%5 != 0 {
+		if !long.Enabled() && run%5 != 0 {
 			continue
 		}
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			world.Run(t, nodes, func(t *testing.T, w *world.World) {
-				random := rand.New(rand.NewPCG(uint64(run), 0))
 				k, idle := w.Hold(w.Open(), "orders", ttl, opts...), w.Open()
-				time.Sleep(time.Duration(random.Int64N(int64(14 * time.Second))))
+				time.Sleep(w.Within(14 * time.Second))
 				w.Each((*world.Node).Stop)
 				time.Sleep(down)
 				w.Each(func(f *world.Node) {
-					time.Sleep(time.Duration(random.Int64N(int64(50 * time.Millisecond))))
+					time.Sleep(w.Within(50 * time.Millisecond))
 					f.StartEmpty()
 				})
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -183,7 +178,7 @@ func openBehind(w *world.World, cut *atomic.Bool) *redlock.Locker {
 		w.T.Cleanup(func() { _ = c.Close() })
 		clients = append(clients, c)
 	}
-	l, err := redlock.New(clients)
+	l, err := w.New(clients)
 	require.NoError(w.T, err)
 	w.CloseAtEnd(l)
 	return l

@@ -343,7 +343,7 @@ func TestOneOfSeveralResumersGetsTheLock(t *testing.T) {
 			token := w.Hold(w.Open(), "orders", time.Minute).Token()
 			heirs := []*redlock.Locker{w.Open(), w.Open(), w.Open()}
 			w.Nodes[i%5].Server().Del("orders") // in turn, so also at the gate
-			w.Each(func(f *world.Node) { f.Up.Spread(2 * time.Millisecond) })
+			w.Each(func(f *world.Node) { f.Up.Spread(2*time.Millisecond, w.Dice.Split()) })
 			var results []<-chan error
 			for _, l := range heirs {
 				results = append(results, world.Go(func() error {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -111,14 +110,10 @@ func races() (all []race) {
 	return all
 }
 
-// SETTLE_SEEDS=n runs all races, n times; without it one in five.
 func TestOfCallersThatAskTogetherForAFreeKeyOneGetsIt(t *testing.T) {
 	rounds, slow := 0, 0
-	seeds, _ := strconv.Atoi(os.Getenv("SETTLE_SEEDS"))
-	all := races()
-	for n := range max(1, seeds) * len(all) {
-		c := all[n%len(all)]
-		if seeds == 0 && n%5 != 0 {
+	for n, c := range races() {
+		if n%long.Size(25, 5) != 0 {
 			continue
 		}
 		world.Run(t, c.nodes, func(t *testing.T, w *world.World) {
@@ -361,7 +356,7 @@ func TestOfCallersThatAskAtAboutTheSameTimeOneGetsTheKey(t *testing.T) {
 			world.Run(t, nodes, func(t *testing.T, w *world.World) {
 				dice := rand.New(rand.NewPCG(uint64(nodes), uint64(callers)))
 				spread := []time.Duration{100 * time.Microsecond, time.Millisecond, 15 * time.Millisecond}[dice.IntN(3)]
-				w.Each(func(f *world.Node) { f.Up.Spread(spread); f.Down.Spread(spread) })
+				w.Each(func(f *world.Node) { f.Up.Spread(spread, w.Dice.Split()); f.Down.Spread(spread, w.Dice.Split()) })
 				lockers := make([]*redlock.Locker, callers)
 				for i := range lockers {
 					lockers[i] = w.Open()
@@ -373,7 +368,7 @@ func TestOfCallersThatAskAtAboutTheSameTimeOneGetsTheKey(t *testing.T) {
 						if round%2 == 1 {
 							l = lockers[0]
 						}
-						time.Sleep(time.Duration(rand.Int64N(int64(spread))))
+						time.Sleep(w.Within(spread))
 						if wait := ways[round%3]; wait > 0 {
 							return l.Acquire(t.Context(), "orders", 10*time.Second, redlock.Wait(wait))
 						}

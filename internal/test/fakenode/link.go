@@ -13,6 +13,7 @@ type Link struct {
 	least  time.Duration
 	delay  time.Duration // beside the least
 	spread time.Duration // at random, beside both
+	random *rand.Rand    // draws the spread
 	each   time.Duration // that a byte takes
 	gate   chan struct{} // closed by Free; nil: open
 }
@@ -35,10 +36,10 @@ func (l *Link) Delay(d time.Duration) {
 }
 
 // Spread adds a random time of up to d. A connection keeps its order.
-func (l *Link) Spread(d time.Duration) {
+func (l *Link) Spread(d time.Duration, source rand.Source) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.spread = d
+	l.spread, l.random = d, rand.New(source)
 }
 
 // Limit lets each connection carry so many bytes a second.
@@ -84,7 +85,7 @@ func (l *Link) accept(data []byte, free *time.Time) piece {
 	*free = free.Add(time.Duration(len(data)) * l.each)
 	due := free.Add(l.least + l.delay)
 	if l.spread > 0 {
-		due = due.Add(rand.N(l.spread))
+		due = due.Add(time.Duration(l.random.Int64N(int64(l.spread))))
 	}
 	return piece{append([]byte(nil), data...), due, l.gate}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/test/seam"
 )
 
 // DefaultNodeTimeout is the documented default of redlock.WithNodeTimeout.
@@ -111,9 +112,15 @@ func (w *World) newClient(options *redis.Options) *redis.Client {
 	return c
 }
 
+// New is redlock.New with random numbers from the seed of the test.
+func (w *World) New(clients []redis.UniversalClient, opts ...redlock.Option) (*redlock.Locker, error) {
+	chance := seam.WithChance(w.Dice.Split()).(redlock.Option)
+	return redlock.New(clients, append([]redlock.Option{chance}, opts...)...)
+}
+
 func (w *World) newLocker(clients []redis.UniversalClient, opts []redlock.Option) *redlock.Locker {
 	w.T.Helper()
-	l, err := redlock.New(clients, opts...)
+	l, err := w.New(clients, opts...)
 	require.NoError(w.T, err)
 	w.CloseAtEnd(l)
 	return l

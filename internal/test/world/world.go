@@ -6,10 +6,10 @@
 package world
 
 import (
+	"math/rand/v2"
 	"runtime/debug"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -19,6 +19,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/seeded"
 )
 
 // Main runs the tests of a package and exits. It fails if they leave goroutines behind.
@@ -42,13 +43,14 @@ func SkipOn32Bits(t *testing.T) {
 type World struct {
 	T     *testing.T
 	Nodes []*Node
+	Dice  *seeded.Dice // for all that the test leaves to chance
 }
 
-// Run runs test in virtual time with n nodes, and closes what it opened.
+// Run runs test in virtual time with n nodes, and closes what it opened. A failure prints its seed.
 func Run(t *testing.T, n int, test func(t *testing.T, w *World)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		w := &World{T: t}
+	seeded.Test(t, func(t *testing.T, dice *seeded.Dice) {
+		w := &World{T: t, Dice: dice}
 		for i := range n {
 			w.Nodes = append(w.Nodes, NewNode(t, i))
 		}
@@ -67,6 +69,11 @@ func (w *World) Each(do func(f *Node)) {
 	for _, f := range w.Nodes {
 		do(f)
 	}
+}
+
+// Within returns a random duration in [0, d).
+func (w *World) Within(d time.Duration) time.Duration {
+	return time.Duration(rand.New(w.Dice).Int64N(int64(d)))
 }
 
 // Count returns how many nodes have token under key.
