@@ -117,8 +117,10 @@ func TestWaitersTakeTurnsAfterMinHold(t *testing.T) {
 	}
 }
 
+// Without stored promises the order is not strict: a waiter that has waited out one turn may take the key while a
+// distant waiter has a later one. So the shares are equal only in the long run.
 func TestWaitersTakeTurnsWithoutTheRightToPromisesOrTheTime(t *testing.T) {
-	for _, forbidden := range []string{wire.PromiseName("orders", 0), "TIME"} {
+	for forbidden, total := range map[string]int{wire.PromiseName("orders", 0): 400, "TIME": 100} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			w.Each(func(f *world.Node) {
 				f.Fail(func(command string) string {
@@ -128,7 +130,7 @@ func TestWaitersTakeTurnsWithoutTheRightToPromisesOrTheTime(t *testing.T) {
 					return ""
 				})
 			})
-			requireFair(t, takeTurns(t, openAt(w, unequalTrips...), 1, 100, 100*time.Millisecond))
+			requireFair(t, takeTurns(t, openAt(w, unequalTrips...), 1, total, 100*time.Millisecond))
 		})
 	}
 }
