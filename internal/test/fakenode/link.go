@@ -76,7 +76,7 @@ type piece struct {
 }
 
 // accept schedules bytes. free is the time when the link has carried all earlier ones.
-func (l *Link) accept(data []byte, free *time.Time) piece {
+func (l *Link) accept(data []byte, free *time.Time) *piece {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now := time.Now(); free.Before(now) {
@@ -87,19 +87,24 @@ func (l *Link) accept(data []byte, free *time.Time) piece {
 	if l.spread > 0 {
 		due = due.Add(time.Duration(l.random.Int64N(int64(l.spread))))
 	}
-	return piece{append([]byte(nil), data...), due, l.gate}
+	return &piece{append([]byte(nil), data...), due, l.gate}
 }
+
+type buffer = [64 << 10]byte
+
+var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
 // carry moves bytes from one end to the other, in order, until one end closes. It still delivers
 // the bytes read before, like the buffers of a stopped process.
 func (n *Node) carry(l *Link, from, to net.Conn) {
-	pieces := make(chan piece, 1<<12)
+	pieces := make(chan *piece, 1<<12)
 	n.carriers.Go(func() { deliver(pieces, to) })
 	defer close(pieces)
-	buf := make([]byte, 64<<10)
+	buf := buffers.Get().(*buffer)
+	defer buffers.Put(buf)
 	var free time.Time
 	for {
-		size, err := from.Read(buf)
+		size, err := from.Read(buf[:])
 		if size > 0 && !n.isDeaf(from) {
 			pieces <- l.accept(buf[:size], &free)
 		}
@@ -110,7 +115,7 @@ func (n *Node) carry(l *Link, from, to net.Conn) {
 	}
 }
 
-func deliver(pieces <-chan piece, to net.Conn) {
+func deliver(pieces <-chan *piece, to net.Conn) {
 	defer to.Close()
 	for p := range pieces {
 		time.Sleep(time.Until(p.due))

@@ -81,12 +81,12 @@ func (n *Node) newServer() *miniredis.Miniredis {
 	}
 	_ = conn.Close()
 	s := m.Server()
+	quick := &quickScripts{server: m, commands: s, compiled: n.quick}
 	s.SetPreHook(func(c *server.Peer, cmd string, args ...string) bool {
-		if cmd == "SCRIPT" && len(args) > 0 && args[0] == exists {
+		if cmd == "SCRIPT" && len(args) > 0 && (args[0] == ownExists || args[0] == ownLoad) {
 			return false
 		}
-		return n.hook(c, cmd, args...) || cmd == "EVALSHA" && n.evalsha(m, s, c, args) ||
-			cmd == "SCRIPT" && reload(s, c, args)
+		return n.hook(c, cmd, args...) || quick.answer(c, cmd, args)
 	})
 	return m
 }

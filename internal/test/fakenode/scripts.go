@@ -2,6 +2,7 @@ package fakenode
 
 import (
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/alicebob/miniredis/v2"
@@ -31,49 +32,76 @@ var nested = sync.OnceValue(func() (state reflect.Value) {
 	return state
 })
 
-// exists is a subcommand of SCRIPT. Only knows sends it, and the hook does not see it.
-const exists = "EXISTS"
+// Subcommands of SCRIPT as only quickScripts spells them. The hook does not see these.
+const (
+	ownExists = "Exists"
+	ownLoad   = "Load"
+)
 
-// evalsha runs a quick script. It returns false if miniredis has to answer: the server does not know
-// the script or wants a password, or the client has logged in, chosen a database or begun a
-// transaction.
-func (n *Node) evalsha(m *miniredis.Miniredis, s *server.Server, c *server.Peer, args []string) bool {
-	if len(args) < 2 {
+// quickScripts loads and runs the quick scripts of one server for its usual clients. miniredis would parse each script
+// for each SCRIPT LOAD, and make an interpreter for each call.
+type quickScripts struct {
+	server   *miniredis.Miniredis
+	commands *server.Server
+	compiled map[string]luascript.Script // by SHA-1
+	loaded   sync.Map                    // SHA-1 → text, of those that miniredis has not seen
+}
+
+// answer answers a command, or returns false if miniredis has to.
+func (q *quickScripts) answer(c *server.Peer, cmd string, args []string) bool {
+	switch {
+	case cmd == "SCRIPT" && len(args) > 0 && strings.EqualFold(args[0], "flush"):
+		q.loaded.Clear()
+	case cmd == "SCRIPT" && len(args) == 2 && args[0] == "load":
+		return isUsual(c) && q.load(c, args[1])
+	case cmd == "EVALSHA" && len(args) >= 2 && isUsual(c):
+		return q.run(c, args[0], args[1:])
+	case cmd == "EVALSHA" && len(args) >= 2:
+		if body, ok := q.loaded.LoadAndDelete(args[0]); ok {
+			luascript.Dispatch(q.commands, nil, "SCRIPT", ownLoad, body.(string))
+		}
+	}
+	return false
+}
+
+// isUsual reports whether a client speaks RESP2, and has not logged in, chosen a database or begun a transaction.
+func isUsual(c *server.Peer) bool {
+	return !c.Resp3 && (c.Ctx == nil || reflect.ValueOf(c.Ctx).Elem().IsZero())
+}
+
+func (q *quickScripts) load(c *server.Peer, body string) bool {
+	sha := wire.ScriptOf(body).SHA
+	_, quick := q.compiled[sha]
+	if _, open := q.lookUp(sha); !quick || !open {
 		return false
 	}
-	script, quick := n.quick[args[0]]
-	if !quick || c.Resp3 || c.Ctx != nil && !reflect.ValueOf(c.Ctx).Elem().IsZero() {
-		return false
-	}
-	if !knows(s, args[0]) {
+	q.loaded.Store(sha, body)
+	c.WriteBulk(sha)
+	return true
+}
+
+func (q *quickScripts) run(c *server.Peer, sha string, args []string) bool {
+	script, quick := q.compiled[sha]
+	if known, open := q.lookUp(sha); !quick || !open || !known {
 		return false
 	}
 	state := reflect.New(nested().Type()) // a copy, because commands may change it
 	state.Elem().Set(nested())
-	m.Lock()
-	reply := script.Run(args[1:], func(args []string) wire.Value {
-		return luascript.Dispatch(s, state.Interface(), args...)
+	q.server.Lock()
+	reply := script.Run(args, func(args []string) wire.Value {
+		return luascript.Dispatch(q.commands, state.Interface(), args...)
 	})
-	m.Unlock()
+	q.server.Unlock()
 	c.WriteRaw(string(wire.AppendReply(nil, reply)))
 	return true
 }
 
-func knows(s *server.Server, sha string) bool {
-	known := luascript.Dispatch(s, nil, "SCRIPT", exists, sha).List
-	return len(known) > 0 && known[0].Int != 0
-}
-
-// reload answers SCRIPT LOAD for a script that the server has. miniredis would parse it again, which
-// takes half of the time of a test with many Lockers.
-func reload(s *server.Server, c *server.Peer, args []string) bool {
-	if len(args) != 2 || args[0] != "load" {
-		return false
+// lookUp reports whether a script is loaded, and whether the server is open to clients without a password.
+func (q *quickScripts) lookUp(sha string) (known, open bool) {
+	reply := luascript.Dispatch(q.commands, nil, "SCRIPT", ownExists, sha).List
+	if len(reply) == 0 {
+		return false, false
 	}
-	sha := wire.ScriptOf(args[1]).SHA
-	if !knows(s, sha) {
-		return false
-	}
-	c.WriteBulk(sha)
-	return true
+	_, loaded := q.loaded.Load(sha)
+	return loaded || reply[0].Int != 0, true
 }
