@@ -19,6 +19,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
 	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -394,7 +395,7 @@ func cycleKeys(w *world.World, l *redlock.Locker, callers int, d time.Duration) 
 // A node that cannot keep up answers all the time, so it never counts as down. Its backlog is on the
 // connection, or in the queue if the client carries one pipeline at a time.
 func TestASlowNodeCostsABoundedQueue(t *testing.T) {
-	skipLoad(t)
+	long.Test(t)
 	const callers, roundTrip, timeout, lasts = 24, 5 * time.Millisecond, 200 * time.Millisecond, 2 * time.Second
 	t.Run("on the connection", func(t *testing.T) {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -431,7 +432,7 @@ func TestASlowNodeCostsABoundedQueue(t *testing.T) {
 }
 
 func TestASlowGateStarvesNobody(t *testing.T) {
-	skipLoad(t)
+	long.Test(t)
 	for _, away := range []time.Duration{40 * time.Millisecond, 150 * time.Millisecond} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -478,17 +479,9 @@ func TestASlowGateStarvesNobody(t *testing.T) {
 	}
 }
 
-// skipLoad skips a test with thousands of callers or locks in go test -short, as CI runs the race detector.
-func skipLoad(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("takes much CPU time")
-	}
-}
-
 // Distant nodes that serve a thousand cycles a second.
 func TestMoreCallersNeverMeanLessWorkAndHeldLocksLive(t *testing.T) {
-	skipLoad(t)
+	long.Test(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		w.Each(func(f *world.Node) {

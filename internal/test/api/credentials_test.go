@@ -215,6 +215,7 @@ func TestAServerWithoutHELLOTellsTheRealReason(t *testing.T) {
 }
 
 func TestARealServerWithoutAUTHShowsNoCredentials(t *testing.T) {
+	t.Parallel()
 	s := redistest.ForTest(t, 1, "--rename-command", "AUTH", "")[0]
 	o := redis.Options{Addr: s.Addr(), Username: secretUser, Password: strings.Repeat(secretPassword+"\r\n", 10)}
 	text := transcriptOf(t, struct{ *redis.Client }{redis.NewClient(&o)}, func() {})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -146,7 +147,7 @@ func TestFencesGrowWhileAMinorityForgets(t *testing.T) {
 		fast := w.Open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff))
 		slow := w.Open(redlock.WithFencing(), redlock.WithRestartGuard(redlock.GuardOff), wallClockAhead(-time.Second))
 		last := int64(0)
-		for i := range 60 {
+		for i := range long.Size(15, 60) {
 			l := fast
 			if i%3 > 0 {
 				l = slow

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -449,7 +450,7 @@ func TestMinHoldOutlivesARestart(t *testing.T) {
 // Nobody could be reached for a minute after the client began. The first node to come back has restarted without its
 // keys. Its vote is judged before the next one has told its age.
 func TestAYoungNodeDoesNotVoteBeforeTheOthersHaveToldTheirAge(t *testing.T) {
-	for range 20 { // it depends on the moment of the probes
+	for range long.Size(3, 20) { // it depends on the moment of the probes
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			w.Each(func(f *world.Node) { f.StartedAgo(time.Hour) })
 			w.Nodes[2].Refuse(syscall.ENETUNREACH)

@@ -15,13 +15,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // Each machine's process exits after its call, so the nodes alone remember the job.
 func TestThirtyNightsHaveThirtyRuns(t *testing.T) {
 	const day = 24 * time.Hour
-	for _, hold := range []time.Duration{5 * time.Minute, time.Hour, 12 * time.Hour, day - 5*time.Minute} {
+	holds := []time.Duration{day - 5*time.Minute, 5 * time.Minute, time.Hour, 12 * time.Hour}
+	for _, hold := range holds[:long.Size(1, len(holds))] {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			random := rand.New(rand.NewPCG(1, uint64(hold)))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -458,7 +459,7 @@ func manyHeld(w *world.World, l *redlock.Locker, locks int, ttl time.Duration) {
 // All are due within moments of each other, and together are many times what the nodes serve within
 // a node timeout. Each is kept, since they wait in the process and not at the nodes.
 func TestThousandsOfLocksAreKeptByNodesThatServeAFewHundredInANodeTimeout(t *testing.T) {
-	skipLoad(t)
+	long.Test(t)
 	const locks = 1000
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
@@ -476,7 +477,7 @@ func TestThousandsOfLocksAreKeptByNodesThatServeAFewHundredInANodeTimeout(t *tes
 }
 
 func TestThousandsOfLocksAreKeptThroughAnOutageOfAThirdOfTheirTTL(t *testing.T) {
-	skipLoad(t)
+	long.Test(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		const locks = 500
 		l := w.Open()

@@ -400,7 +400,7 @@ func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
 			})
 		},
 	} {
-		for d := 900 * time.Millisecond; d < 2300*time.Millisecond; d += 37 * time.Millisecond {
+		for d := 900 * time.Millisecond; d < 2300*time.Millisecond; d += long.Size(5*37*time.Millisecond, 37*time.Millisecond) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				k, rival := w.Hold(w.Open(), "job", 20*time.Second, redlock.AutoRenew()), w.Open()
 				time.Sleep(time.Second)

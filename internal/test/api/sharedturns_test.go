@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -232,11 +233,12 @@ func readContinuously(t *testing.T, lockers []*redlock.Locker, longest time.Dura
 }
 
 func TestWriterWaitsOnlyForTheReadersBeforeIt(t *testing.T) {
+	writes := long.Size(3, 15)
 	for _, c := range []struct {
 		longest time.Duration
 		waits   bool
 		writes  int
-	}{{100 * time.Millisecond, true, 15}, {100 * time.Millisecond, false, 15}, {100 * time.Second, true, 1}} {
+	}{{100 * time.Millisecond, true, writes}, {100 * time.Millisecond, false, writes}, {100 * time.Second, true, 1}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				writers := openAt(w, 50*time.Millisecond, 0, 10*time.Millisecond)
@@ -270,7 +272,7 @@ func TestSlowWriterKeepsItsTurnWhileReadersHoldTheKey(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		reader := w.StartWaiting(l, "orders", shared)
 		w.StartWaiting(l, "orders", shared) // so that the list is never empty, which would give it a new life
-		for range 10 {
+		for range long.Size(3, 10) {
 			time.Sleep(wire.ListLife)
 			require.False(t, reader.IsOver())
 			_ = leaving.Release(t.Context())
@@ -428,7 +430,7 @@ func TestReadersAndWritersThatCannotBeWokenTakeTurns(t *testing.T) {
 }
 
 func TestOfAReaderAndWritersThatAskTogetherOneSideGetsTheKey(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range long.Size[uint64](6, 30) {
 		world.Run(t, 5, func(t *testing.T, w *world.World) {
 			dice := rand.New(rand.NewPCG(seed, 0))
 			var lockers []*redlock.Locker

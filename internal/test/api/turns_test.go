@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -95,6 +96,9 @@ func TestWaitersTakeTurnsAtAnyDistance(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		for _, c := range []struct{ permits, callers int }{{1, 1}, {1, 3}, {3, 3}, {20, 10}} {
 			t.Run(fmt.Sprintf("%d nodes, %d permits, %d callers", nodes, c.permits, c.callers), func(t *testing.T) {
+				if nodes == 1 || c.permits == 20 {
+					long.Test(t)
+				}
 				world.Run(t, nodes, func(t *testing.T, w *world.World) {
 					total := max(100, 20*c.permits)
 					requireFair(t, takeTurns(t, openAt(w, unequalTrips...), c.callers, total, time.Second, redlock.Permits(c.permits)))

@@ -38,7 +38,7 @@ const (
 	ownLoad   = "Load"
 )
 
-// quickScripts loads and runs the quick scripts of one server for its usual clients. miniredis would parse each script
+// quickScripts loads and runs the quick scripts of one server for its plain clients. miniredis would parse each script
 // for each SCRIPT LOAD, and make an interpreter for each call.
 type quickScripts struct {
 	server   *miniredis.Miniredis
@@ -53,8 +53,8 @@ func (q *quickScripts) answer(c *server.Peer, cmd string, args []string) bool {
 	case cmd == "SCRIPT" && len(args) > 0 && strings.EqualFold(args[0], "flush"):
 		q.loaded.Clear()
 	case cmd == "SCRIPT" && len(args) == 2 && args[0] == "load":
-		return isUsual(c) && q.load(c, args[1])
-	case cmd == "EVALSHA" && len(args) >= 2 && isUsual(c):
+		return isPlain(c) && q.load(c, args[1])
+	case cmd == "EVALSHA" && len(args) >= 2 && isPlain(c) && !c.Resp3:
 		return q.run(c, args[0], args[1:])
 	case cmd == "EVALSHA" && len(args) >= 2:
 		if body, ok := q.loaded.LoadAndDelete(args[0]); ok {
@@ -64,10 +64,8 @@ func (q *quickScripts) answer(c *server.Peer, cmd string, args []string) bool {
 	return false
 }
 
-// isUsual reports whether a client speaks RESP2, and has not logged in, chosen a database or begun a transaction.
-func isUsual(c *server.Peer) bool {
-	return !c.Resp3 && (c.Ctx == nil || reflect.ValueOf(c.Ctx).Elem().IsZero())
-}
+// isPlain reports whether a client has not logged in, chosen a database or begun a transaction.
+func isPlain(c *server.Peer) bool { return c.Ctx == nil || reflect.ValueOf(c.Ctx).Elem().IsZero() }
 
 func (q *quickScripts) load(c *server.Peer, body string) bool {
 	sha := wire.ScriptOf(body).SHA
