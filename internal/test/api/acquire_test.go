@@ -3,11 +3,14 @@ package api
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
@@ -62,19 +65,6 @@ func TestAcquireEndsAtTheQuorumsLastGrantAndLateGrantsCount(t *testing.T) {
 		require.Equal(t, 3, k.Nodes())
 		time.Sleep(160 * time.Millisecond)
 		require.Equal(t, 5, k.Nodes())
-	})
-}
-
-func TestTheSlowestNodeDoesNotSetTheLatencyOfRenewAndRelease(t *testing.T) {
-	world.Run(t, 5, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		k := w.Hold(l, "orders", 10*time.Second)
-		w.Nodes[0].Delay(150 * time.Millisecond)
-		w.Nodes[3].Delay(150 * time.Millisecond)
-		begin := time.Now()
-		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-		require.NoError(t, k.Release(t.Context()))
-		require.Less(t, time.Since(begin), 2*time.Millisecond)
 	})
 }
 
@@ -357,88 +347,6 @@ func TestAReplyThatIsNoVoteIsAFailureWithAdvice(t *testing.T) {
 	}
 }
 
-func TestClientsWithDefaultSettingsNeitherHangNorMisvote(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.OpenDefault()
-		k := w.Hold(l, "orders", 10*time.Second)
-		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-		require.NoError(t, k.Release(t.Context()))
-
-		w.Nodes[0].Mute() // executes, but its reply is lost until the client's own timeout of 5 s
-		w.Nodes[1].Mute()
-		begin := time.Now()
-		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.NotErrorIs(t, err, redlock.ErrHeld, "the client must not send SET again and read its own key as taken")
-		require.Equal(t, 200*time.Millisecond, time.Since(begin))
-		time.Sleep(time.Millisecond)
-		begin = time.Now()
-		_, err = l.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.Zero(t, time.Since(begin), "a worker that is overdue costs nothing")
-
-		time.Sleep(6 * time.Second)
-		require.Len(t, w.Nodes[0].Commands("SET orders"), 2, "one for each lock, none repeated")
-		w.Nodes[0].Resume()
-		w.Nodes[1].Resume()
-		time.Sleep(4 * time.Second)
-		w.RequireNoKey("orders")
-		require.NoError(t, w.Hold(l, "orders", 10*time.Second).Release(t.Context()))
-	})
-}
-
-// A SET whose reply is lost may have run: the node is owed a release, and ErrHeld would be wrong.
-func TestALostReplyIsADebtNotARefusal(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		w.Nodes[0].Mute()
-		w.Nodes[1].Mute()
-		_, err := l.TryAcquire(t.Context(), "orders", 60*time.Second)
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.NotEmpty(t, w.Nodes[0].Value("orders"))
-		w.Nodes[0].Resume()
-		w.Nodes[1].Resume()
-		time.Sleep(2500 * time.Millisecond)
-		w.RequireNoKey("orders")
-		require.Len(t, w.Nodes[0].Commands("SET orders"), 1)
-	})
-}
-
-func TestAMinorityThatIsDownNeverMatters(t *testing.T) {
-	for name, fault := range map[string]func(*world.Node){
-		"refused": (*world.Node).Stop,
-		"hung":    (*world.Node).Hang,
-		"black hole": func(f *world.Node) {
-			f.Refuse(context.DeadlineExceeded) // what a dial timeout says
-		},
-		"wrong password": func(f *world.Node) { f.Server().RequireAuth("other") },
-	} {
-		for _, before := range []bool{true, false} {
-			t.Run(fmt.Sprintf("%s, before Open %v", name, before), func(t *testing.T) {
-				world.Run(t, 5, func(t *testing.T, w *world.World) {
-					if before {
-						fault(w.Nodes[1])
-						fault(w.Nodes[4])
-					}
-					l := w.Open()
-					if !before {
-						fault(w.Nodes[1])
-						fault(w.Nodes[4])
-					}
-					begin := time.Now()
-					for i := range 20 {
-						k := w.Hold(l, fmt.Sprint("orders", i), 10*time.Second)
-						require.GreaterOrEqual(t, k.Nodes(), 3)
-						require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-						require.NoError(t, k.Release(t.Context()))
-					}
-					require.Less(t, time.Since(begin), 30*time.Millisecond)
-				})
-			})
-		}
-	}
-}
-
 func TestGoroutinesDoNotGrowWithTheNumberOfLocks(t *testing.T) {
 	world.Run(t, 5, func(t *testing.T, w *world.World) {
 		l := w.Open()
@@ -454,5 +362,342 @@ func TestGoroutinesDoNotGrowWithTheNumberOfLocks(t *testing.T) {
 		synctest.Wait()
 		require.LessOrEqual(t, goroutinesInBubble(), before+1)
 		require.Equal(t, 201, l.Stats().Holding)
+	})
+}
+
+func TestCancelEndsEveryCallAtOnce(t *testing.T) {
+	for name, open := range map[string]func(w *world.World) *redlock.Locker{
+		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
+		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() }, // whose clients sit out 5 s
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := open(w)
+				k := w.Hold(l, "orders", time.Minute)
+				time.Sleep(time.Millisecond)
+				w.Each((*world.Node).Hang)
+				ctx, cancel := context.WithCancel(t.Context())
+				calls := map[string]chan error{
+					"Renew":         world.Go(func() error { return k.Renew(ctx, time.Minute) }),
+					"another Renew": world.Go(func() error { return k.Renew(ctx, time.Minute) }),
+					"TryAcquire":    world.Go(func() error { _, err := l.TryAcquire(ctx, "a", time.Minute); return err }),
+					"Acquire": world.Go(func() error {
+						_, err := l.Acquire(ctx, "b", time.Minute, redlock.Wait(0))
+						return err
+					}),
+					"Do": world.Go(func() error {
+						return l.Do(ctx, "c", time.Minute, func(context.Context, *redlock.Lock) error { panic("ran") })
+					}),
+				}
+				time.Sleep(50 * time.Millisecond)
+				cancel()
+				begin := time.Now()
+				for call, done := range calls {
+					require.ErrorIs(t, <-done, context.Canceled, call)
+					require.Zero(t, time.Since(begin), call)
+				}
+				require.NoError(t, k.Err())
+			})
+		})
+	}
+}
+
+func TestTheNodesKeepAKeyForItsTTLAndLongerThanTheHolderBelieves(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		world.SkipOn32Bits(t) // a year in milliseconds
+		l := w.Open()
+		check := func(k *redlock.Lock, asked time.Duration) {
+			time.Sleep(time.Millisecond)
+			for _, f := range w.Nodes {
+				left := f.TTL("orders")
+				require.LessOrEqual(t, left, asked.Truncate(time.Millisecond)-time.Millisecond)
+				require.Greater(t, left, asked-3*time.Millisecond)
+				require.Greater(t, left, k.Validity())
+			}
+		}
+		for _, ttl := range []time.Duration{
+			10 * time.Millisecond, 10*time.Millisecond + 999_999, 33_333_333, 1234*time.Millisecond + 567_890,
+			1500 * time.Millisecond, 90 * time.Minute, 365 * 24 * time.Hour,
+		} {
+			k := w.Hold(l, "orders", ttl)
+			check(k, ttl)
+			require.NoError(t, k.Renew(t.Context(), ttl+777_777))
+			check(k, ttl+777_777)
+			require.NoError(t, k.Release(t.Context()))
+			time.Sleep(time.Millisecond)
+		}
+	})
+}
+
+// Random faults, and renewals with random TTLs in any number at once. While the machine is suspended,
+// the nodes go on.
+func TestALockThatIsValidStandsOnAQuorum(t *testing.T) {
+	ttls := []time.Duration{50 * time.Millisecond, time.Second, 3 * time.Second, 10 * time.Second, time.Minute}
+	for seed := range uint64(30) {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			upTo := func(d time.Duration) time.Duration { return 1 + time.Duration(rng.Int64N(int64(d))) }
+			machine, slept := &world.Machine{}, time.Duration(0)
+			k := w.Hold(w.OpenWithClock(machine.Now), "orders", time.Minute)
+			for k.Validity() > 0 && slept < time.Minute {
+				switch f := w.Nodes[rng.IntN(3)]; rng.IntN(10) {
+				case 0:
+					f.Hang()
+				case 1:
+					f.Mute()
+				case 2, 3:
+					f.Resume()
+				case 4:
+					f.Cut()
+				case 5:
+					f.Delay(upTo(100 * time.Millisecond))
+				case 6:
+					d := upTo(5 * time.Second)
+					slept += d
+					w.Each(func(f *world.Node) { f.Server().FastForward(d) })
+					machine.SetSlept(slept)
+				default:
+					go func(ttl time.Duration) { _ = k.Renew(t.Context(), ttl) }(ttls[rng.IntN(len(ttls))])
+				}
+				for range 3 {
+					if k.Validity() > 0 {
+						require.GreaterOrEqual(t, w.Count("orders", k.Token()), 2, "seed %d, valid for %v", seed, k.Validity())
+					}
+					time.Sleep(upTo(150 * time.Millisecond))
+				}
+			}
+		})
+	}
+}
+
+func TestASetWhoseReplyIsCutOffIsNotSentAgain(t *testing.T) {
+	for name, open := range map[string]func(w *world.World) *redlock.Locker{
+		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
+		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() }, // with the client library's retries
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := open(w)
+				for _, f := range w.Nodes[:2] {
+					f.Fail(func(command string) string {
+						if strings.HasPrefix(command, "SET ") {
+							f.Cut() // executed all the same
+						}
+						return ""
+					})
+				}
+				_, err := l.TryAcquire(t.Context(), "orders", 30*time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.NotErrorIs(t, err, redlock.ErrHeld, "its own key, read as another's")
+				time.Sleep(5 * time.Second)
+				for _, set := range w.Nodes[0].Commands(" nx px ") {
+					require.Len(t, w.Nodes[0].Commands(set), 1, "each round has a fresh token")
+				}
+				w.RequireNoKey("orders")
+			})
+		})
+	}
+}
+
+// A proxy may answer for a node that has executed the command.
+func TestAKeyThatWasStoredInSpiteOfAnErrorIsDeleted(t *testing.T) {
+	for name, answer := range map[string]func(c *server.Peer){
+		"an error":         func(c *server.Peer) { c.WriteError("ERR no answer from upstream") },
+		"an unknown reply": func(c *server.Peer) { c.WriteInline("QUEUED") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				for _, f := range w.Nodes[:2] {
+					f.Answer(func(c *server.Peer, command string) bool {
+						words := strings.Fields(command)
+						if words[0] != "SET" {
+							return false
+						}
+						_ = f.Server().Set(words[1], words[2])
+						answer(c)
+						return true
+					})
+				}
+				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				time.Sleep(time.Second)
+				w.RequireNoKey("orders")
+			})
+		})
+	}
+}
+
+// A handle that is used after its end must not affect a later grant of the same key.
+func TestEveryGrantIsAHandleOfItsOwn(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithOwner("one:1"))
+		var mu sync.Mutex
+		var handles []*redlock.Lock
+		var wg sync.WaitGroup
+		for range 50 {
+			wg.Go(func() {
+				k, err := l.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(0))
+				require.NoError(t, err)
+				token, until := k.Token(), k.Until()
+				require.NoError(t, k.Err())
+				require.NoError(t, k.Release(t.Context()))
+				time.Sleep(time.Second) // others hold the key meanwhile
+				require.Equal(t, token, k.Token())
+				require.Equal(t, until, k.Until())
+				require.ErrorIs(t, k.Err(), redlock.ErrReleased)
+				require.ErrorIs(t, k.Release(t.Context()), redlock.ErrReleased)
+				mu.Lock()
+				handles = append(handles, k)
+				mu.Unlock()
+			})
+		}
+		wg.Wait()
+		tokens := make(map[string]bool)
+		for _, k := range handles {
+			tokens[k.Token()] = true
+		}
+		require.Len(t, tokens, 50)
+	})
+}
+
+func TestAQueuedAcquireOfALostAttemptIsNotSent(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.OpenHidden()
+		for _, f := range w.Nodes[:2] {
+			f.Fail(func(command string) string {
+				if strings.HasPrefix(command, "SET late") {
+					return "ERR no"
+				}
+				return ""
+			})
+		}
+		w.Nodes[2].Delay(150 * time.Millisecond)
+		first := w.Hold(l, "first", 10*time.Second) // keeps the slow node's worker busy
+		time.Sleep(time.Millisecond)
+		_, err := l.TryAcquire(t.Context(), "late", 10*time.Second)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		held := w.Hold(l, "held", 10*time.Second)
+		time.Sleep(time.Second)
+		require.Empty(t, w.Nodes[2].Commands("late"), "dropped from the queue, with nothing to undo")
+		require.Equal(t, held.Token(), w.Nodes[2].Value("held"), "sent although the attempt was won without it")
+		require.Equal(t, 3, first.Nodes())
+	})
+}
+
+// The first round of an acquire with a fence is won while its call to a slow node is still queued.
+// The second round is lost: that call must not leave a key after the undo.
+func TestWhatIsQueuedOfAWonFirstRoundIsNotSentAfterTheUndo(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		world.SkipOn32Bits(t)
+		l := w.OpenHidden(redlock.WithFencing()) // a pool, whose calls about one key wait for each other
+		for i, f := range w.Nodes[:2] {
+			f.SetFence(t, "orders", ahead(time.Duration(i+1)*time.Hour))
+			f.Fail(func(command string) string {
+				if strings.HasPrefix(command, "EVALSHA "+world.RenewScript.SHA) {
+					return "ERR no"
+				}
+				return ""
+			})
+		}
+		w.Nodes[2].Delay(150 * time.Millisecond)
+		w.Hold(l, "first", 10*time.Second) // keeps the worker of the slow node busy
+		time.Sleep(time.Millisecond)
+		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(time.Second)
+		require.Empty(t, w.Nodes[2].Commands("orders"))
+		w.RequireNoKey("orders")
+	})
+}
+
+func TestHungNodeLeavesTimeToRepeatARound(t *testing.T) {
+	for name, call := range lockCalls {
+		if name == "inspect" { // it wants an answer from every node
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				k := w.Hold(l, "orders", time.Minute)
+				time.Sleep(10 * time.Millisecond)
+				w.Nodes[2].Hang()
+				w.Nodes[0].Deafen()
+				require.NoError(t, call(t.Context(), l, k, time.Minute))
+			})
+		})
+	}
+}
+
+func TestAcquireIsRepeatedIfItsConfirmationFails(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Nodes[1].Delay(20 * time.Millisecond)
+		w.Nodes[2].Deafen()
+		time.AfterFunc(2*time.Millisecond, w.Nodes[2].Cut)
+		time.AfterFunc(5*time.Millisecond, w.Nodes[0].Stop)
+		w.Hold(l, "orders", time.Minute)
+	})
+}
+
+// A connection ends after its node has voted, and before the attempt is won: the node may have restarted.
+func TestAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
+	restart := func(f *world.Node) { f.Stop(); f.StartEmpty() }
+	full := func(f *world.Node) { f.Fail(func(string) string { return "OOM" }) }
+	open := func(w *world.World) *redlock.Locker { return w.Open() }
+	openFenced := func(w *world.World) *redlock.Locker { return w.Open(redlock.WithFencing()) }
+	openHidden := func(w *world.World) *redlock.Locker { return w.OpenHidden() }
+	for name, c := range map[string]struct {
+		open    func(w *world.World) *redlock.Locker
+		before  func(f *world.Node) // to a node whose vote does not count
+		within  func(f *world.Node) // to the node that votes first
+		granted bool
+	}{
+		"restarted without its keys":                {open, full, restart, false},
+		"… and with fences":                         {openFenced, full, restart, false},
+		"… and with a client that hides it":         {openHidden, full, restart, false},
+		"… and another one restarted before":        {open, restart, restart, false},
+		"only the connection ended":                 {open, full, (*world.Node).Cut, true},
+		"… with fences":                             {openFenced, full, (*world.Node).Cut, true},
+		"nothing, with a client that would hide it": {openHidden, full, func(*world.Node) {}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := c.open(w)
+				time.Sleep(3 * time.Second)
+				c.before(w.Nodes[1])
+				w.Nodes[2].Delay(100 * time.Millisecond) // the second vote comes late
+				time.Sleep(time.Second)
+				time.AfterFunc(30*time.Millisecond, func() { c.within(w.Nodes[0]) })
+				k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+				w.Nodes[1].Fail(nil)
+				if !c.granted {
+					require.ErrorIs(t, err, redlock.ErrNoQuorum)
+					time.Sleep(time.Second)
+					w.RequireNoKey("orders")
+					return
+				}
+				require.NoError(t, err)
+				require.Equal(t, 2, w.Count("orders", k.Token()))
+				require.Equal(t, strings.Contains(name, "with fences"), k.Fence() > 0)
+				require.NoError(t, k.Release(t.Context()))
+			})
+		})
+	}
+}
+
+// Rounds are reused, and a slow node answers long after its round was won.
+func TestLateGrantsDoNotCountForTheNextLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		for _, f := range w.Nodes[1:] {
+			require.NoError(t, f.Server().Set("taken", "theirs"))
+		}
+		w.Nodes[2].Delay(20 * time.Millisecond)
+		for _, key := range []string{"a", "b", "c", "d", "e"} {
+			w.Hold(l, key, time.Minute)
+			_, err := l.TryAcquire(t.Context(), "taken", time.Minute)
+			require.ErrorIs(t, err, redlock.ErrHeld)
+		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -19,6 +20,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // checked is a Check that must not fail.
@@ -480,5 +482,95 @@ func TestCheckDoesNotTrustAnFsyncThatPauses(t *testing.T) {
 		})
 		require.Contains(t, findings(w, checked(w, w.Open(redlock.WithRestartGuard(redlock.GuardOff)))),
 			"critical forgets-on-restart 0")
+	})
+}
+
+func TestCheckTellsOfACommandThatOnlyReadersNeedAndLeavesNoKey(t *testing.T) {
+	for _, command := range []string{"ZREMRANGEBYSCORE", "ZADD", "ZRANGE", "ZSCORE", "ZREM"} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			w.Nodes[1].Fail(func(sent string) string {
+				if strings.HasPrefix(sent, command+" ") && strings.Contains(sent, ":redlock-readers") {
+					return "ERR unknown command"
+				}
+				return ""
+			})
+			r := checked(w, l)
+			require.Equal(t, []string{"info no-shared-locks 1"}, findings(w, r, "no-run-id"), command)
+			require.Contains(t, r.Findings[len(r.Findings)-1].Text, "the node lacks a command")
+			requireNoProbeKey(w)
+		})
+	}
+}
+
+func TestCheckReleasesAReaderThatADelayedCommandStoresAgain(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		f := w.Nodes[1]
+		loseReplyTo(f, probeSteps["share"])
+		checked(w, l)
+		acquire := strings.Fields(f.Commands(probeSteps["share"])[0])
+		key, set, token := acquire[3], acquire[4], acquire[5]
+		time.Sleep(100 * time.Millisecond)
+		f.Store(key, wire.Readers, time.Minute)
+		_, err := f.Server().ZAdd(set, float64(time.Now().Add(time.Minute).UnixMilli()), token)
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		requireNoProbeKey(w)
+	})
+}
+
+// probeSteps has the start of each command that check sends for its probe key.
+var probeSteps = map[string]string{
+	"set": "SET redlock-check:", "pttl": "PTTL redlock-check:",
+	"renew": "EVALSHA " + world.RenewScript.SHA, "release": "EVALSHA " + world.ReleaseScript.SHA,
+	"share": "EVALSHA " + world.ShareScript.SHA,
+}
+
+// loseReplyTo lets the node run the first command that begins with start, and breaks the connection before the reply
+// arrives.
+func loseReplyTo(f *world.Node, start string) {
+	lose := sync.OnceFunc(func() {
+		f.Mute()
+		time.AfterFunc(10*time.Millisecond, func() {
+			f.Cut()
+			f.Resume()
+		})
+	})
+	f.Answer(func(_ *server.Peer, command string) bool {
+		if strings.HasPrefix(command, start) {
+			lose()
+		}
+		return false
+	})
+}
+
+func TestARepeatedCommandOfCheckCausesNoFinding(t *testing.T) {
+	for name, start := range probeSteps {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				f := w.Nodes[1]
+				f.Record()
+				loseReplyTo(f, start)
+				require.Empty(t, findings(w, checked(w, l), "no-run-id"))
+				require.GreaterOrEqual(t, len(f.Commands(start)), 2)
+				requireNoProbeKey(w)
+			})
+		})
+	}
+}
+
+func TestCheckRemovesAProbeKeyThatADelayedSetStoresAgain(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		f := w.Nodes[1]
+		loseReplyTo(f, probeSteps["set"])
+		checked(w, l)
+		set := strings.Fields(f.Commands(probeSteps["set"])[0])
+		time.Sleep(100 * time.Millisecond)
+		f.Store(set[1], set[2], time.Minute)
+		time.Sleep(time.Second)
+		requireNoProbeKey(w)
 	})
 }

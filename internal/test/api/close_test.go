@@ -2,19 +2,24 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
@@ -363,5 +368,74 @@ func TestCloseNamesANodeThatHangsWhenItIsPaidWhatIsOwed(t *testing.T) {
 		seam.LayersOf(l).Nodes.Node(1).OweAgain(node.Debt{Key: "orders", Token: "me"})
 		w.Nodes[1].Hang()
 		require.ErrorContains(t, l.Close(), "node 1")
+	})
+}
+
+func TestAClosedLockerIsForgottenByItsClients(t *testing.T) {
+	f := world.NewNode(t, 0)
+	client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial})
+	t.Cleanup(func() { f.End() })
+	defer func() { _ = client.Close() }()
+	var gone weak.Pointer[nodeset.Node]
+	for range 2 {
+		func() {
+			l, err := redlock.New([]redis.UniversalClient{client})
+			require.NoError(t, err)
+			n := seam.LayersOf(l).Nodes.Node(0)
+			require.Eventually(t, n.Introduced, time.Minute, time.Millisecond)
+			gone = weak.Make(n)
+			require.NoError(t, l.Close())
+		}()
+		require.Eventually(t, func() bool { runtime.GC(); return gone.Value() == nil }, 5*time.Second, 10*time.Millisecond,
+			"the client keeps the node of a closed locker, with all that it points to")
+	}
+}
+
+func TestConnectionsThatBreakDuringCloseDropNoRelease(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) { f.Delay(20 * time.Millisecond) })
+		ctx, cancel := context.WithTimeout(t.Context(), 15*time.Millisecond)
+		defer cancel()
+		_, err := l.TryAcquire(ctx, "orders", time.Minute)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		time.AfterFunc(5*time.Millisecond, func() { w.Each((*world.Node).Cut) })
+		require.NoError(t, l.Close())
+		time.Sleep(time.Second)
+		w.RequireNoKey("orders")
+	})
+}
+
+func TestAClosedLockerRunsNoTimers(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var readings atomic.Int32
+		l := w.OpenWithClock(func() clock.Instant { readings.Add(1); return world.Now() })
+		w.Hold(l, "orders", time.Minute)
+		require.NoError(t, l.Close())
+		time.Sleep(20 * time.Millisecond) // the last beat of the pulse
+		readings.Store(0)
+		time.Sleep(2 * time.Minute)
+		require.Zero(t, readings.Load())
+	})
+}
+
+func TestCloseEndsRunningRenewalsAsLostAndWaitsForThem(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var lost atomic.Int32
+		l := w.Open(redlock.WithTrace(&redlock.Trace{Renewed: func(_ context.Context, info redlock.RenewalInfo) {
+			time.Sleep(190 * time.Millisecond)
+			if errors.Is(info.Err, redlock.ErrLost) {
+				lost.Add(1)
+			}
+		}}))
+		for i := range 50 {
+			w.Hold(l, fmt.Sprint(i), time.Second, redlock.AutoRenew())
+		}
+		w.Each((*world.Node).Mute)
+		time.Sleep(510 * time.Millisecond)
+		time.AfterFunc(time.Millisecond, func() { w.Each((*world.Node).Resume) })
+		require.NoError(t, l.Close())
+		require.EqualValues(t, 50, lost.Load())
 	})
 }

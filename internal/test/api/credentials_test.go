@@ -222,3 +222,27 @@ func TestARealServerWithoutAUTHShowsNoCredentials(t *testing.T) {
 	require.Contains(t, text, "unknown command")
 	require.NotContains(t, text, secretMark)
 }
+
+func TestStreamedCredentialsReachTheNode(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		f, v := w.Nodes[0], &vault{onSubscribe: func() {}, onUnsubscribe: func() {}}
+		streams := func(o *redis.Options) { o.StreamingCredentialsProvider = v }
+		f.Server().RequireAuth("first")
+		v.rotate("first")
+		l := openGiven(w, false, streams)
+		k := w.Hold(l, "stock", time.Minute)
+
+		f.Server().RequireAuth("second")
+		v.rotate("second")
+		time.Sleep(time.Millisecond)
+		require.Len(t, f.Commands("AUTH second"), 1)
+		require.Equal(t, 1, f.Dials())
+		f.Cut()
+		require.NoError(t, k.Release(t.Context()))
+
+		other := openGiven(w, false, streams)
+		require.Less(t, passKey(w, other, l), world.HandoverTime)
+		require.NoError(t, errors.Join(l.Close(), other.Close()))
+		require.Zero(t, v.rotate("third"), "listeners are left")
+	})
+}

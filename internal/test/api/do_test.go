@@ -148,14 +148,6 @@ func TestTryDoRunsOnceAndSkipsWithoutWaiting(t *testing.T) {
 	})
 }
 
-func TestWaitForeverOutlastsTheDefaultLimit(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		w.Hold(w.Open(), "job", time.Minute)
-		idle := func(context.Context, *redlock.Lock) error { return nil }
-		require.NoError(t, w.Open().Do(t.Context(), "job", time.Second, idle, redlock.WaitForever()))
-	})
-}
-
 // recipe is Do, TryDo or Lead.
 type recipe func(
 	*redlock.Locker, context.Context, string, time.Duration, func(context.Context, *redlock.Lock) error,
@@ -235,5 +227,121 @@ func TestWorkOfALockThatEndedBeforeItBeganHasAnEndedContext(t *testing.T) {
 			return nil
 		})
 		require.ErrorIs(t, err, redlock.ErrLost)
+	})
+}
+
+func TestDoRunsUnderTheLockAndReleases(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		err := l.Do(t.Context(), "orders", time.Second, func(ctx context.Context, k *redlock.Lock) error {
+			time.Sleep(5 * time.Second) // renewed meanwhile
+			require.NoError(t, ctx.Err())
+			require.Equal(t, 3, w.Count("orders", k.Token()))
+			return nil
+		})
+		require.NoError(t, err)
+		time.Sleep(time.Millisecond)
+		w.RequireNoKey("orders")
+	})
+}
+
+func TestDoReturnsTheErrorOfItsFunctionFirst(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		business := errors.New("out of stock")
+		err := l.Do(t.Context(), "orders", time.Second, func(context.Context, *redlock.Lock) error { return business })
+		require.Equal(t, business, err)
+
+		err = l.Do(t.Context(), "orders", time.Second, func(ctx context.Context, k *redlock.Lock) error {
+			for _, f := range w.Nodes {
+				f.Hang()
+			}
+			<-ctx.Done()
+			require.ErrorIs(t, context.Cause(ctx), redlock.ErrLost)
+			return business
+		})
+		require.ErrorIs(t, err, business)
+		require.ErrorIs(t, err, redlock.ErrLost)
+		require.Regexp(t, "^out of stock", err.Error())
+	})
+}
+
+func TestDoTellsOfALossThatItsFunctionDidNotNotice(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		err := w.Open().Do(t.Context(), "orders", time.Second, func(ctx context.Context, k *redlock.Lock) error {
+			for _, f := range w.Nodes {
+				f.Hang()
+			}
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+		require.ErrorIs(t, err, redlock.ErrLost)
+	})
+}
+
+func TestDoTellsOfALossAlsoIfItsFunctionReleases(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		err := w.Open().Do(t.Context(), "orders", time.Second, func(ctx context.Context, k *redlock.Lock) error {
+			defer func() { _ = k.Release(ctx) }()
+			w.Each((*world.Node).Hang)
+			time.Sleep(2 * time.Second)
+			w.Each((*world.Node).Resume)
+			return nil
+		})
+		require.ErrorIs(t, err, redlock.ErrLost)
+	})
+}
+
+func TestDoWithoutTheLockDoesNotRunItsFunction(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Hold(l, "orders", 10*time.Second)
+		err := l.Do(t.Context(), "orders", time.Second, func(context.Context, *redlock.Lock) error { panic("ran") })
+		require.ErrorIs(t, err, redlock.ErrHeld)
+	})
+}
+
+func TestDoReleasesWhenItsFunctionPanicsOrReleasesItself(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		require.PanicsWithValue(t, "boom", func() {
+			_ = l.Do(t.Context(), "orders", time.Second, func(context.Context, *redlock.Lock) error { panic("boom") })
+		})
+		time.Sleep(time.Millisecond)
+		w.RequireNoKey("orders")
+		err := l.Do(t.Context(), "orders", time.Second, func(ctx context.Context, k *redlock.Lock) error {
+			return k.Release(ctx)
+		})
+		require.NoError(t, err)
+	})
+}
+
+func TestDoTellsOfTheWorkWhateverTheReleaseMeets(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var release error
+		l := w.Open(redlock.WithTrace(&redlock.Trace{Released: func(_ context.Context, info redlock.ReleaseInfo) {
+			release = info.Err
+		}}))
+		for i, call := range []func(context.Context, string, time.Duration, func(context.Context, *redlock.Lock) error,
+			...redlock.AcquireOption) error{
+			l.Do, l.Lead,
+		} {
+			require.NoError(t, call(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
+				w.Each(func(f *world.Node) { f.Refuse(errors.New("unreachable")) })
+				return nil
+			}))
+			require.ErrorIs(t, release, redlock.ErrNoQuorum)
+			require.NotErrorIs(t, release, redlock.ErrNotAcquired)
+			require.EqualValues(t, i+1, l.Stats().ReleaseFailed)
+			w.Each(func(f *world.Node) { f.Refuse(nil) })
+			time.Sleep(2 * time.Second)
+			w.RequireNoKey("orders")
+
+			requireClasses(t, call(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
+				w.Each(func(f *world.Node) { f.Server().Del("orders") })
+				return nil
+			}), redlock.ErrLost)
+			require.ErrorIs(t, release, redlock.ErrLost)
+		}
 	})
 }

@@ -1,10 +1,15 @@
 package api
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -14,10 +19,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
-
-var allClasses = []error{
-	redlock.ErrNotAcquired, redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrLost, redlock.ErrReleased, redlock.ErrClosed,
-}
 
 func TestANodeErrorIsItsCause(t *testing.T) {
 	e := redlock.NodeError{Node: "10.0.0.1:6379", Err: fmt.Errorf("read: %w", io.EOF)}
@@ -67,5 +68,55 @@ func TestAGrantThatComesTooLateTellsHowLongItTook(t *testing.T) {
 		time.AfterFunc(time.Microsecond, func() { machine.SetSlept(312 * time.Millisecond) })
 		_, err := l.TryAcquire(t.Context(), "orders", 300*time.Millisecond)
 		require.EqualError(t, err, `redlock: acquire "orders": answered after 312ms of a 300ms ttl: 1 of 1 needed`)
+	})
+}
+
+// Texts end in logs, line by line, whatever keys callers choose and whatever nodes say.
+func TestTextsStayShort(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var log bytes.Buffer
+		key := strings.Repeat("\x01", 1<<20)
+		l := w.Open(redlock.WithNodeTimeout(5*time.Second), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		k := w.Hold(l, key, 30*time.Second)
+		_, held := l.TryAcquire(t.Context(), key, 30*time.Second)
+		require.ErrorIs(t, held, redlock.ErrHeld)
+		for _, f := range w.Nodes {
+			f.Fail(func(string) string { return "ERR odd " + strings.Repeat("x", 60_000) + " end" })
+		}
+		renewal := k.Renew(t.Context(), 30*time.Second)
+		require.ErrorContains(t, renewal, "ERR odd xxx")
+		for range 5 {
+			_, err := l.TryAcquire(t.Context(), "others", 20*time.Second)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		}
+		<-k.Done()
+		synctest.Wait()
+		for _, err := range []error{held, renewal, k.Err(), k.Release(t.Context())} {
+			require.Less(t, len(err.Error()), 3_000)
+		}
+		require.Contains(t, log.String(), "lock lost")
+		require.Contains(t, log.String(), "every command")
+		for line := range strings.Lines(log.String()) {
+			require.Less(t, len(line), 4_000)
+		}
+	})
+}
+
+func TestALossNamesTheCauseOfTheLastFailedRenewals(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 2*time.Second, redlock.AutoRenew())
+		for _, f := range w.Nodes {
+			f.Fail(func(command string) string { return "NOAUTH Authentication required." })
+		}
+		<-k.Done()
+		for _, err := range []error{k.Err(), k.Release(t.Context())} {
+			require.ErrorIs(t, err, redlock.ErrLost)
+			require.ErrorContains(t, err, "its validity ran out; the last renewal failed: ")
+			require.ErrorContains(t, err, "NOAUTH")
+			q, ok := errors.AsType[*redlock.QuorumError](err)
+			require.True(t, ok)
+			require.Equal(t, "renew", q.Op)
+		}
 	})
 }

@@ -515,3 +515,19 @@ func TestTheLifeOfNumbersIsBounded(t *testing.T) {
 		})
 	}
 }
+
+// Both copies are executed. The second one finds its token, and neither makes nor takes a number of
+// its own.
+func TestRepeatedAcquireHasItsFenceOnAQuorum(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing())
+		time.Sleep(4 * time.Second)
+		w.Each(cutOnce)
+		first := w.Hold(l, "orders", time.Minute)
+		time.Sleep(50 * time.Millisecond)
+		require.GreaterOrEqual(t, w.Count(fenceName("orders"), fmt.Sprint(first.Fence())), 2)
+		require.NoError(t, first.Release(t.Context()))
+		next := w.Hold(l, "orders", time.Minute)
+		require.Greater(t, next.Fence(), first.Fence())
+	})
+}

@@ -1,16 +1,13 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -123,107 +120,6 @@ func TestDebtsOfSeveralKeysArePaid(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		w.RequireNoKey("a")
 		w.RequireNoKey("b")
-	})
-}
-
-func TestSeveralKeysInOppositeOrdersNeverDeadlock(t *testing.T) {
-	for _, lockers := range []int{1, 2} {
-		world.Run(t, 3, func(t *testing.T, w *world.World) {
-			ls := []*redlock.Locker{w.Open()}
-			ls = append(ls, ls[0])
-			if lockers == 2 {
-				ls[1] = w.Open()
-			}
-			var group sync.WaitGroup
-			begin := time.Now()
-			for i, keys := range [][]string{{"a", "b"}, {"b", "a"}, {"b"}, {"c", "a"}} {
-				group.Go(func() {
-					for range 20 {
-						k, err := ls[i%2].AcquireAll(t.Context(), keys, time.Minute, redlock.Wait(0))
-						require.NoError(t, err)
-						time.Sleep(time.Millisecond)
-						require.NoError(t, k.Release(t.Context()))
-					}
-				})
-			}
-			group.Wait()
-			t.Logf("80 grants in %v", time.Since(begin))
-			require.Less(t, time.Since(begin), 5*time.Second)
-			time.Sleep(time.Second)
-			w.RequireNoWaiters("a")
-			w.RequireNoWaiters("b")
-		})
-	}
-}
-
-func TestWhoeverFreesTheLastOfSeveralKeysWakesWhoWaitsForAll(t *testing.T) {
-	for _, last := range []string{"a", "b"} {
-		world.Run(t, 5, func(t *testing.T, w *world.World) {
-			l := w.Open()
-			held := map[string]*redlock.Lock{
-				"a": w.Hold(w.Open(), "a", time.Minute), "b": w.Hold(w.Open(), "b", time.Minute),
-			}
-			next := &world.Acquiring{Done: make(chan struct{})}
-			go func() {
-				defer close(next.Done)
-				next.Lock, next.Err = l.AcquireAll(t.Context(), []string{"b", "a"}, time.Minute, redlock.Wait(0))
-				next.At = time.Now()
-			}()
-			time.Sleep(time.Second)
-			for key, k := range held {
-				if key != last {
-					require.NoError(t, k.Release(t.Context()))
-				}
-			}
-			time.Sleep(time.Second)
-			require.False(t, next.IsOver())
-			released := time.Now()
-			require.NoError(t, held[last].Release(t.Context()))
-			next.Granted(t)
-			require.Less(t, next.At.Sub(released), 2*world.HandoverTime)
-		})
-	}
-}
-
-func TestTheReleaseOfSeveralKeysWakesWhoWaitsForOne(t *testing.T) {
-	world.Run(t, 5, func(t *testing.T, w *world.World) {
-		for range 5 {
-			l := w.Open()
-			k := w.HoldAll(l, []string{"a", "b"}, time.Minute)
-			for i := range 2 { // the second lock has places in lines, the first has not
-				single := w.StartWaiting(w.Open(), "b")
-				released := time.Now()
-				require.NoError(t, k.Release(t.Context()))
-				one := single.Granted(t)
-				require.Less(t, single.At.Sub(released), world.HandoverTime)
-				require.NoError(t, one.Release(t.Context()))
-				if i == 0 {
-					var err error
-					k, err = l.AcquireAll(t.Context(), []string{"a", "b"}, time.Minute)
-					require.NoError(t, err)
-				}
-			}
-		}
-		time.Sleep(10 * time.Millisecond)
-		w.RequireNoWaiters("a")
-		w.RequireNoWaiters("b")
-	})
-}
-
-func TestTheReleaseOfSeveralKeysWakesACallerOfTheSameLocker(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		for range 10 {
-			k := w.HoldAll(l, []string{"a", "b"}, time.Minute) // it has no place in the local queue
-			next := w.StartWaiting(l, "b")
-			released := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			one := next.Granted(t)
-			require.Less(t, next.At.Sub(released), world.HandoverTime)
-			require.NoError(t, one.Release(t.Context()))
-		}
-		time.Sleep(10 * time.Millisecond)
-		w.RequireNoWaiters("b")
 	})
 }
 
@@ -350,35 +246,4 @@ func TestALockHasAThousandKeysAtMost(t *testing.T) {
 		})
 		require.Less(t, time.Since(begin), time.Second)
 	}
-}
-
-// Texts end in logs, line by line, whatever keys callers choose and whatever nodes say.
-func TestTextsStayShort(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		var log bytes.Buffer
-		key := strings.Repeat("\x01", 1<<20)
-		l := w.Open(redlock.WithNodeTimeout(5*time.Second), redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
-		k := w.Hold(l, key, 30*time.Second)
-		_, held := l.TryAcquire(t.Context(), key, 30*time.Second)
-		require.ErrorIs(t, held, redlock.ErrHeld)
-		for _, f := range w.Nodes {
-			f.Fail(func(string) string { return "ERR odd " + strings.Repeat("x", 60_000) + " end" })
-		}
-		renewal := k.Renew(t.Context(), 30*time.Second)
-		require.ErrorContains(t, renewal, "ERR odd xxx")
-		for range 5 {
-			_, err := l.TryAcquire(t.Context(), "others", 20*time.Second)
-			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		}
-		<-k.Done()
-		synctest.Wait()
-		for _, err := range []error{held, renewal, k.Err(), k.Release(t.Context())} {
-			require.Less(t, len(err.Error()), 3_000)
-		}
-		require.Contains(t, log.String(), "lock lost")
-		require.Contains(t, log.String(), "every command")
-		for line := range strings.Lines(log.String()) {
-			require.Less(t, len(line), 4_000)
-		}
-	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -319,69 +318,4 @@ func TestLeadersThatStopInTimeRotateWithoutOverlapOrLoss(t *testing.T) {
 			require.EqualValues(t, 7, terms.Load())
 		})
 	}
-}
-
-func TestOnWaitTellsAnOutageFromStandingBy(t *testing.T) {
-	inCourt(t, func(ctx context.Context, w *world.World, c *court) {
-		w.Hold(w.Open(), "leader", time.Hour)
-		reasons := make(chan error, 1000)
-		c.lead(ctx, w.Open(), 10*time.Second, redlock.OnWait(func(reason error) { reasons <- reason }))
-		time.Sleep(25 * time.Second)
-		require.Len(w.T, reasons, 1)
-		requireClasses(w.T, <-reasons, redlock.ErrNotAcquired, redlock.ErrHeld)
-
-		w.Each(func(f *world.Node) { f.Fail(func(string) string { return "NOAUTH Authentication required." }) })
-		time.Sleep(25 * time.Second)
-		require.Len(w.T, reasons, 3)
-		for range 3 {
-			reason := <-reasons
-			requireClasses(w.T, reason, redlock.ErrNotAcquired, redlock.ErrNoQuorum)
-			require.ErrorContains(w.T, reason, "NOAUTH")
-		}
-
-		w.Each(func(f *world.Node) { f.Fail(nil) })
-		time.Sleep(3 * time.Second)
-		require.Len(w.T, reasons, 1)
-		require.ErrorIs(w.T, <-reasons, redlock.ErrHeld)
-
-		hangQuorum(w) // the last node still says that the key is held
-		time.Sleep(9 * time.Second)
-		require.Len(w.T, reasons, 1)
-		require.ErrorIs(w.T, <-reasons, redlock.ErrNoQuorum)
-	})
-}
-
-func TestOnWaitHearsOfTheLocalQueueAndMayPanic(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open(redlock.WithLogger(slog.New(slog.DiscardHandler)))
-		var heard error
-		option := redlock.OnWait(func(reason error) { heard = reason; panic("broken") })
-		_, err := l.Acquire(t.Context(), "job", time.Second, option)
-		require.NoError(t, err)
-		require.NoError(t, heard, "a free key needs no waiting")
-		k, err := l.Acquire(t.Context(), "job", time.Second, option, redlock.WaitForever())
-		require.NoError(t, err)
-		require.ErrorIs(t, heard, redlock.ErrHeld)
-
-		_, err = l.Acquire(t.Context(), "other", time.Second, redlock.OnWait(nil))
-		require.ErrorContains(t, err, "OnWait: nil")
-		_, err = l.TryAcquire(t.Context(), "other", time.Second, option)
-		require.ErrorContains(t, err, "OnWait")
-		_, err = l.Resume(t.Context(), "job", k.Token(), time.Second, option)
-		require.ErrorContains(t, err, "OnWait")
-	})
-}
-
-func TestHeldKeysLeavesOutLocksThatHaveEnded(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open(redlock.WithKeyPrefix("app:"))
-		w.Hold(l, "leader", time.Minute)
-		w.Hold(l, "exports", time.Hour, redlock.Permits(2))
-		w.Hold(l, "exports", time.Hour, redlock.Permits(2))
-		w.Hold(l, "expired", time.Second)
-		require.NoError(t, w.Hold(l, "finished", time.Minute, redlock.MinHold(time.Hour)).Release(t.Context()))
-		time.Sleep(time.Second)
-		require.Equal(t, []string{"exports", "exports", "leader"}, l.HeldKeys())
-		require.Empty(t, new(redlock.Locker).HeldKeys())
-	})
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -292,65 +291,6 @@ func TestANodeThatAnswersEveryCommandWithAnErrorIsTold(t *testing.T) {
 	})
 }
 
-func TestALossNamesTheCauseOfTheLastFailedRenewals(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		k := w.Hold(l, "orders", 2*time.Second, redlock.AutoRenew())
-		for _, f := range w.Nodes {
-			f.Fail(func(command string) string { return "NOAUTH Authentication required." })
-		}
-		<-k.Done()
-		for _, err := range []error{k.Err(), k.Release(t.Context())} {
-			require.ErrorIs(t, err, redlock.ErrLost)
-			require.ErrorContains(t, err, "its validity ran out; the last renewal failed: ")
-			require.ErrorContains(t, err, "NOAUTH")
-			q, ok := errors.AsType[*redlock.QuorumError](err)
-			require.True(t, ok)
-			require.Equal(t, "renew", q.Op)
-		}
-	})
-}
-
-func TestAZeroLockPanicsNowhere(t *testing.T) {
-	for name, k := range map[string]*redlock.Lock{"zero": {}, "nil": nil} {
-		t.Run(name, func(t *testing.T) {
-			require.Empty(t, k.Key())
-			require.Empty(t, k.Keys())
-			require.Empty(t, k.Token())
-			require.Empty(t, k.Owner())
-			require.Zero(t, k.Fence())
-			require.True(t, k.Until().IsZero())
-			require.Zero(t, k.Validity())
-			require.Zero(t, k.Nodes())
-			<-k.Done()
-			require.ErrorIs(t, k.Err(), redlock.ErrReleased)
-			require.ErrorIs(t, k.Renew(t.Context(), time.Second), redlock.ErrReleased)
-			require.ErrorIs(t, k.Release(t.Context()), redlock.ErrReleased)
-			ctx, cancel := k.Context(t.Context())
-			defer cancel()
-			require.ErrorIs(t, context.Cause(ctx), redlock.ErrReleased)
-		})
-	}
-}
-
-func TestAZeroLockerIsLikeAClosedOne(t *testing.T) {
-	var l redlock.Locker
-	ctx, both := t.Context(), []string{"a", "b"}
-	_, try := l.TryAcquire(ctx, "a", time.Second)
-	_, tryAll := l.TryAcquireAll(ctx, both, time.Second)
-	_, acquire := l.Acquire(ctx, "a", time.Second)
-	_, acquireAll := l.AcquireAll(ctx, both, time.Second)
-	_, resume := l.Resume(ctx, "a", "token", time.Second)
-	_, inspect := l.Inspect(ctx, "a")
-	_, check := l.Check(ctx)
-	do := l.Do(ctx, "a", time.Second, func(context.Context, *redlock.Lock) error { panic("not acquired") })
-	for _, err := range []error{try, tryAll, acquire, acquireAll, resume, inspect, check, do} {
-		require.ErrorIs(t, err, redlock.ErrClosed)
-	}
-	require.Zero(t, l.Stats())
-	require.NoError(t, l.Close())
-}
-
 // tracing returns a Trace each function of which counts under its name, apart from those left out.
 func tracing(calls map[string]int, without ...string) *redlock.Trace {
 	var t redlock.Trace
@@ -430,5 +370,55 @@ func TestALossThatTheReleaseFindsIsTold(t *testing.T) {
 		time.Sleep(time.Second)
 		require.EqualValues(t, 1, l.Stats().Lost)
 		require.EqualValues(t, 1, told.Load())
+	})
+}
+
+type buggyWriter struct{}
+
+func (buggyWriter) Write([]byte) (int, error) { panic("a bug that this test has planted") }
+
+func TestPanicsInTraceAndLoggerLeaveNoKey(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithLogger(slog.New(slog.NewTextHandler(buggyWriter{}, nil))),
+			redlock.WithTrace(&redlock.Trace{AttemptDone: func(context.Context, redlock.AttemptInfo) { panic("a bug") }}))
+		w.Nodes[0].Stop()
+		require.NoError(t, l.Do(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
+			return nil
+		}))
+		time.Sleep(time.Second)
+		w.RequireNoKey("orders")
+	})
+}
+
+// traceCalling returns a Trace in which every function calls f with its name.
+func traceCalling(f func(name string)) *redlock.Trace {
+	var trace redlock.Trace
+	for field, value := range reflect.ValueOf(&trace).Elem().Fields() {
+		value.Set(reflect.MakeFunc(field.Type, func([]reflect.Value) []reflect.Value { f(field.Name); return nil }))
+	}
+	return &trace
+}
+
+func TestEveryTraceFunctionMayPanic(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var book, first, second logbook
+		joined := redlock.JoinTraces(
+			traceCalling(func(name string) { _, _ = first.Write([]byte("<" + name + ">")); panic("a bug") }),
+			traceCalling(func(name string) { _, _ = second.Write([]byte("<" + name + ">")) }))
+		l := w.Open(redlock.WithTrace(joined), redlock.WithLogger(book.logger()))
+		for range 2 {
+			w.Hold(l, "auto", 10*time.Second, redlock.AutoRenew())
+			eventful(w, l, w.Hold(l, "orders", time.Minute))
+			w.Each(func(f *world.Node) { f.Refuse(nil) })
+			time.Sleep(2 * time.Minute) // the keys expire, and the node that has restarted votes again
+		}
+		require.NoError(t, l.Close())
+		synctest.Wait()
+		for field := range reflect.TypeFor[redlock.Trace]().Fields() {
+			panics := first.count("<" + field.Name + ">")
+			require.GreaterOrEqual(t, panics, 2, field.Name)
+			require.Equal(t, panics, second.count("<"+field.Name+">"), "%s of the second trace", field.Name)
+			require.Equal(t, 1, book.count("Trace."+field.Name+" panicked"), field.Name)
+		}
 	})
 }

@@ -394,25 +394,6 @@ func TestRestartsAreNoticedThroughClientsThatHideTheirConnections(t *testing.T) 
 	})
 }
 
-func TestClocksWithinTheDriftAllowanceRaiseNoAlarm(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		for i, f := range w.Nodes {
-			f.Delay(time.Duration(10+20*i) * time.Millisecond)
-		}
-		k := w.Hold(l, "orders", 10*time.Second)
-		for range 50 {
-			time.Sleep(5 * time.Second)
-			for _, f := range w.Nodes {
-				f.Server().FastForward(45 * time.Millisecond) // 0.9 %
-			}
-			require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-			time.Sleep(100 * time.Millisecond)
-			require.Equal(t, 3, k.Nodes())
-		}
-	})
-}
-
 func TestAFreshDeploymentGrantsThroughTheEndOfItsWindow(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		for _, f := range w.Nodes {
@@ -422,27 +403,6 @@ func TestAFreshDeploymentGrantsThroughTheEndOfItsWindow(t *testing.T) {
 		for range 130 {
 			require.NoError(t, w.Hold(l, "orders", 10*time.Second).Release(t.Context()))
 			time.Sleep(100 * time.Millisecond)
-		}
-	})
-}
-
-// One node missed the job, and another one forgot it.
-func TestMinHoldOutlivesARestart(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		const ttl, hold = 20 * time.Second, 5 * time.Minute
-		a, b := openForgetful(w), w.Open()
-		w.Nodes[2].Stop()
-		begin := time.Now()
-		require.NoError(t, a.Do(t.Context(), "nightly", ttl, func(context.Context, *redlock.Lock) error {
-			return nil
-		}, redlock.MinHold(hold)))
-		w.Nodes[2].Start()
-		w.Nodes[0].Stop()
-		w.Nodes[0].StartEmpty()
-		for time.Since(begin) < hold {
-			_, err := b.TryAcquire(t.Context(), "nightly", ttl, redlock.MinHold(hold))
-			require.Error(t, err, "the job runs again after %v", time.Since(begin))
-			time.Sleep(time.Second)
 		}
 	})
 }
@@ -547,10 +507,76 @@ func TestAnotherProcessWithTheSameRunIDIsARestart(t *testing.T) {
 	})
 }
 
-func TestTwoProcessesWithTheSameRunIDBothVote(t *testing.T) {
-	world.Run(t, 2, func(t *testing.T, w *world.World) {
-		drawRunID(w.Nodes[0], 4711)
-		drawRunID(w.Nodes[1], 4712)
-		w.Hold(w.Open(), "orders", time.Minute)
+// Two addresses lead to other servers from one moment to the next, and the old connections are
+// forgotten.
+func TestAddressesThatLeadToOtherServersGrantNoHeldKey(t *testing.T) {
+	for name, open := range bothEngines {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				holder, other := w.Open(), open(w)
+				require.NoError(t, w.Hold(other, "warm", time.Minute).Release(t.Context()))
+				k := w.Hold(holder, "orders", time.Minute)
+				time.Sleep(4 * time.Second)
+				for _, f := range w.Nodes[:2] {
+					f.Move()
+				}
+				for k.Validity() > 0 {
+					_, err := other.TryAcquire(t.Context(), "orders", time.Minute)
+					require.Error(t, err, "granted while the first lock is valid for %v", k.Validity())
+					time.Sleep(time.Second)
+				}
+			})
+		})
+	}
+}
+
+func TestFirstCallIsServedByNodesOfEveryAge(t *testing.T) {
+	for _, nodes := range []int{1, 3, 5} {
+		world.Run(t, nodes, func(t *testing.T, w *world.World) {
+			for _, age := range []time.Duration{0, 500, 1000, 2000, 2500, 3000, 6000, 10000} {
+				for _, ttl := range []time.Duration{100, 1000, 2000, 5000, 60000} {
+					w.Each(func(f *world.Node) { f.StartedAgo(age * time.Millisecond) })
+					l, begin := w.OpenNow(), time.Now()
+					require.NoError(t, w.Hold(l, "orders", ttl*time.Millisecond).Release(t.Context()))
+					require.Less(t, time.Since(begin), min(2*time.Second, ttl*1020*time.Microsecond)+50*time.Millisecond)
+					require.NoError(t, l.Close())
+				}
+			}
+		})
+	}
+}
+
+func TestWaitLimitCountsFromTheFirstVotesOfANewDeployment(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Each((*world.Node).RestartEmpty)
+		lockers := []*redlock.Locker{w.OpenNow(), w.OpenNow()}
+		var calls []<-chan error
+		for i := range 6 {
+			calls = append(calls, world.Go(func() error {
+				return lockers[i%2].Do(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
+					time.Sleep(20 * time.Millisecond)
+					return nil
+				})
+			}))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := lockers[0].TryAcquire(ctx, "stock", time.Minute)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		for _, call := range calls {
+			require.NoError(t, <-call)
+		}
+	})
+}
+
+func TestWaitForANewDeploymentEndsWithTheContext(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Each(func(f *world.Node) { f.StartedAgo(0) })
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		begin := time.Now()
+		_, err := w.OpenNow().TryAcquire(ctx, "orders", time.Minute)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, 100*time.Millisecond, time.Since(begin))
 	})
 }

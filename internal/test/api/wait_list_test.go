@@ -2,23 +2,19 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/redlock-go/redlock"
-	remote "github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
-
-// backoffStep is the longest time that a lost wake-up costs.
-const backoffStep = 500*time.Millisecond + world.HandoverTime
 
 func TestAReleaseHandsTheKeyToAWaitingLockerInAFewRoundTrips(t *testing.T) {
 	for _, nodes := range []int{1, 3, 5} {
@@ -275,70 +271,6 @@ func TestACrashedHoldersKeyIsTakenWhenItExpires(t *testing.T) {
 	})
 }
 
-func TestWhatGoesWrongAtTheGateCostsABackoffStep(t *testing.T) {
-	const nodeTimeout = 200 * time.Millisecond
-	for name, c := range map[string]struct {
-		fault func(w *world.World, gate *world.Node)
-		bound time.Duration
-	}{
-		"crashed":         {func(_ *world.World, gate *world.Node) { gate.Stop() }, backoffStep},
-		"hung":            {func(_ *world.World, gate *world.Node) { gate.Hang() }, backoffStep + nodeTimeout},
-		"mute":            {func(_ *world.World, gate *world.Node) { gate.Mute() }, backoffStep + nodeTimeout},
-		"restarted empty": {func(_ *world.World, gate *world.Node) { gate.Stop(); gate.StartEmpty() }, backoffStep},
-		"connections cut": {func(_ *world.World, gate *world.Node) { gate.Cut() }, backoffStep},
-		"list lost":       {func(_ *world.World, gate *world.Node) { gate.Server().Del(listName("orders")) }, backoffStep},
-		"list of a stranger": {func(_ *world.World, gate *world.Node) {
-			gate.Server().Del(listName("orders"))
-			require.NoError(t, gate.Server().Set(listName("orders"), "not a list"))
-		}, backoffStep},
-		"no right to publish": {func(_ *world.World, gate *world.Node) { gate.Fail(forbidding("PUBLISH")) }, backoffStep},
-		"no right to lists":   {func(_ *world.World, gate *world.Node) { gate.Fail(forbidding("Z")) }, backoffStep},
-		"no scripts": {func(w *world.World, _ *world.Node) {
-			w.Each((*world.Node).FlushScripts)
-		}, world.HandoverTime},
-	} {
-		t.Run(name, func(t *testing.T) {
-			world.Run(t, 5, func(t *testing.T, w *world.World) {
-				holder, l := w.Open(), w.Open()
-				gate := w.GateOf(l, "orders")
-				k := w.Hold(holder, "orders", time.Minute)
-				for range 5 { // again and again: the gate is another one then, or refuses still
-					next := w.StartWaiting(l, "orders")
-					time.Sleep(time.Second)
-					c.fault(w, gate)
-					time.Sleep(time.Millisecond)
-					released := time.Now()
-					require.NoError(t, k.Release(t.Context()))
-					k = next.Granted(t)
-					require.LessOrEqual(t, next.At.Sub(released), c.bound)
-					gate.Resume()
-					holder, l = l, holder
-				}
-			})
-		})
-	}
-}
-
-// A replica, or a server that loads its data, answers every command with an error.
-func TestAGateThatRefusesEverythingCostsABackoffStepOnce(t *testing.T) {
-	world.Run(t, 5, func(t *testing.T, w *world.World) {
-		holder, l := w.Open(), w.Open()
-		k := w.Hold(holder, "orders", time.Minute)
-		w.GateOf(l, "orders").Fail(func(string) string { return "READONLY You can't write against a read only replica." })
-		for i := range 8 {
-			next := w.StartWaiting(l, "orders")
-			time.Sleep(time.Second)
-			released := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			k = next.Granted(t)
-			if took := next.At.Sub(released); i > 1 { // by now both lockers know it
-				require.LessOrEqual(t, took, world.HandoverTime)
-			}
-			holder, l = l, holder
-		}
-	})
-}
-
 func TestAReleaseReleasesWithoutAnyRightToLists(t *testing.T) {
 	for _, right := range []string{"Z", "ZREM", "ZPOPMIN", "PUBLISH", "TIME", "ZADD"} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -358,49 +290,6 @@ func TestAReleaseReleasesWithoutAnyRightToLists(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAReleaseBeforeTheSubscriptionStandsIsNotMissed(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		for delay := time.Duration(0); delay < 2*time.Millisecond; delay += 43 * time.Microsecond {
-			k := w.Hold(w.Open(), "orders", time.Minute)
-			next := w.StartAcquire(t.Context(), w.Open(), "orders", time.Minute, redlock.Wait(0))
-			time.Sleep(delay)
-			released := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			require.NoError(t, next.Granted(t).Release(t.Context()))
-			require.Less(t, next.At.Sub(released), 2*world.HandoverTime, "released after %v", delay)
-		}
-	})
-}
-
-func TestWhoWaitsAtANodeThatIsGoneLooksForAnotherGateAtOnce(t *testing.T) {
-	world.Run(t, 5, func(t *testing.T, w *world.World) {
-		w.Hold(w.Open(), "orders", time.Minute)
-		l := w.Open()
-		w.StartWaiting(l, "orders")
-		for range 2 {
-			gate := w.GateOf(l, "orders")
-			gate.Stop()
-			time.Sleep(5 * time.Millisecond)
-			require.NotSame(t, gate, w.GateOf(l, "orders"))
-			require.Equal(t, 1, w.GateOf(l, "orders").Waiters("orders"))
-		}
-	})
-}
-
-func TestTheVoteOfARestartedGateIsWithheld(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		holder, l := w.Open(), w.Open()
-		k := w.Hold(holder, "orders", 10*time.Second)
-		next := w.StartWaiting(l, "orders")
-		gate := world.GateIndex(l, "orders")
-		w.Nodes[(gate+1)%3].Server().Del("orders") // as if it had been away: a lock on a bare quorum
-		w.Nodes[gate].Stop()
-		w.Nodes[gate].StartEmpty()
-		next.Granted(t)
-		require.True(t, next.At.After(k.Until()), "granted %v before the holder's end", k.Until().Sub(next.At))
-	})
 }
 
 func TestALostAttemptWakesThoseInWhoseWayItStoodAtTheGate(t *testing.T) {
@@ -454,63 +343,6 @@ func forbidding(command string) func(string) string {
 		}
 		return ""
 	}
-}
-
-func TestLockersThatDisagreeAboutTheGateWaitABackoffStep(t *testing.T) {
-	world.Run(t, 5, func(t *testing.T, w *world.World) {
-		renamed := w.Endpoints()
-		for i := range renamed {
-			renamed[i].Addr = fmt.Sprintf("redis-%d.internal:6379", 10-i)
-		}
-		b := w.OpenAt(renamed)
-		a := w.Open() // meanwhile b meets its nodes too
-		key := ""
-		for i := 0; key == "" || world.GateIndex(a, key) == world.GateIndex(b, key); i++ {
-			key = fmt.Sprint("orders", i)
-		}
-		k := w.Hold(a, key, time.Minute)
-		for range 10 {
-			next := w.StartWaiting(b, key)
-			released := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			k = next.Granted(t)
-			require.LessOrEqual(t, next.At.Sub(released), backoffStep)
-			a, b = b, a
-		}
-	})
-}
-
-func TestAMinorityGateThatHangsHoldsUpTheLocalQueueForANodeTimeoutOnce(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		k, err := l.Acquire(t.Context(), "orders", time.Minute)
-		require.NoError(t, err)
-		w.GateOf(l, "orders").Hang()
-		for _, most := range []time.Duration{200 * time.Millisecond, 0, 0} {
-			next := w.StartWaiting(l, "orders")
-			released := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			require.Less(t, time.Since(released), world.HandoverTime, "the release itself does not wait for the gate")
-			k = next.Granted(t)
-			require.Less(t, next.At.Sub(released), most+world.HandoverTime)
-		}
-		require.NoError(t, k.Release(t.Context()))
-	})
-}
-
-func TestAnAttemptThroughASlowGateHasANodeTimeoutForTheOthersToo(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		a, b := w.Open(), w.Open()
-		w.Each(func(f *world.Node) { f.Delay(150 * time.Millisecond) }) // two of them are more than the node timeout
-		time.Sleep(time.Second)
-		w.Hold(a, "orders", 10*time.Second)
-		next := w.StartWaiting(b, "orders")
-		time.Sleep(time.Second)
-		w.Each(func(f *world.Node) { f.Server().Del("orders") }) // without a wake-up
-		k := next.Granted(t)
-		require.LessOrEqual(t, k.Validity(), 10*time.Second-300*time.Millisecond-102*time.Millisecond, "counted from before the gate was asked")
-		require.Equal(t, 2, len(b.Stats().Nodes)-1)
-	})
 }
 
 func TestOptionsApplyToLocksThatWereWaitedFor(t *testing.T) {
@@ -593,39 +425,6 @@ func TestCloseEndsTheWaitingAndLeavesTheLists(t *testing.T) {
 		w.RequireNoWaiters("orders")
 		_, err := l.Acquire(t.Context(), "orders", time.Minute)
 		require.ErrorIs(t, err, redlock.ErrClosed)
-	})
-}
-
-func TestOneSubscriptionForALockerAndNodeWhileSomebodyWaits(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		holder, l := w.Open(), w.Open()
-		subscriptions := func() (n int) {
-			for _, f := range w.Nodes {
-				for _, channel := range f.Server().PubSubChannels("") { // only l waits
-					n += f.Server().PubSubNumSub(channel)[channel]
-				}
-			}
-			return n
-		}
-		var held []*redlock.Lock
-		var waiting []*world.Acquiring
-		gates := make(map[int]bool)
-		for i := range 30 {
-			key := fmt.Sprint("orders", i)
-			held = append(held, w.Hold(holder, key, time.Hour))
-			waiting = append(waiting, w.StartWaiting(l, key))
-			gates[world.GateIndex(l, key)] = true
-		}
-		require.Len(t, gates, 3)
-		require.Equal(t, 3, subscriptions())
-		for i, k := range held {
-			require.NoError(t, k.Release(t.Context()))
-			waiting[i].Granted(t)
-		}
-		require.Equal(t, 3, subscriptions(), "kept for a while")
-		time.Sleep(2*remote.ListenPeriod + time.Millisecond)
-		require.Zero(t, subscriptions())
-		require.NoError(t, holder.Close())
 	})
 }
 
@@ -733,20 +532,37 @@ func TestWhoGivesUpInTheLocalQueueIsToldSo(t *testing.T) {
 	})
 }
 
-func TestADeadSubscriptionIsFoundAndMadeAnew(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		holder, l := w.Open(), w.Open()
-		gate := w.GateOf(l, "orders")
-		k := w.Hold(holder, "orders", time.Hour)
-		next := w.StartWaiting(l, "orders")
-		dials := gate.Dials()
-		gate.Cut()
-		time.Sleep(time.Second)
-		require.Less(t, gate.Dials()-dials, 8)
-		require.True(t, seam.LayersOf(l).Nodes.Node(world.GateIndex(l, "orders")).Listener.IsHearing())
-		released := time.Now()
-		require.NoError(t, k.Release(t.Context()))
-		next.Granted(t)
-		require.Less(t, next.At.Sub(released), world.HandoverTime)
+func TestTheListSharesTheSlotOfItsKey(t *testing.T) {
+	for key, list := range map[string]string{
+		"orders": "{orders}:redlock-waiters", "{orders}:4711": "{orders}:4711:redlock-waiters", "a{b}c": "a{b}c:redlock-waiters",
+		"{}orders": "{{}orders}:redlock-waiters", "or{ders": "{or{ders}:redlock-waiters", "or}d{ers": "{or}d{ers}:redlock-waiters", "a{}{b}": "{a{}{b}}:redlock-waiters",
+	} {
+		require.Equal(t, list, listName(key))
+	}
+}
+
+// slotPart is what Redis hashes of a key, by its cluster specification.
+func slotPart(key string) string {
+	for i := range key {
+		if key[i] != '{' {
+			continue
+		}
+		for j := i + 1; j < len(key); j++ {
+			if key[j] == '}' {
+				if j > i+1 {
+					return key[i+1 : j]
+				}
+				return key
+			}
+		}
+		return key
+	}
+	return key
+}
+
+func TestTheListOfAnyKeyWithoutBracesInsideSharesItsSlot(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		key := rapid.StringMatching(`[ab:]{1,8}(\{[ab]{1,3}\})?[ab{]{0,3}`).Draw(t, "key")
+		require.Equal(t, slotPart(key), slotPart(listName(key)))
 	})
 }

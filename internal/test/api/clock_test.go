@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"io"
 	"strings"
 	"sync/atomic"
@@ -141,6 +142,104 @@ func TestHolderLearnsOfItsLossAfterAPauseLongerThanItsLockerHasRun(t *testing.T)
 		k := w.Hold(l, "orders", 10*time.Second)
 		paused.Store(int64(time.Minute))
 		time.Sleep(11 * time.Second)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}
+
+// A process that is stopped, or whose machine is suspended, between the send and the reply reads
+// the reply late. The lease began when it was sent.
+func TestAStoppedClockOfTheHolderCountsFromBeforeTheSend(t *testing.T) {
+	for _, stopped := range []time.Duration{9 * time.Second, 9898 * time.Millisecond, time.Minute} {
+		t.Run(fmt.Sprint(stopped), func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				machine := &world.Machine{}
+				l := w.Open(world.WithClocks(machine.Now, time.Now))
+				w.Each(func(f *world.Node) { f.Delay(20 * time.Millisecond) })
+				time.AfterFunc(10*time.Millisecond, func() { machine.SetSlept(stopped) })
+				k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+				if stopped < 9800*time.Millisecond {
+					require.NoError(t, err)
+					require.LessOrEqual(t, k.Validity(), 10*time.Second-stopped-102*time.Millisecond)
+					machine.SetSlept(stopped + time.Second) // and stopped again, between grant and use
+					require.Zero(t, k.Validity())
+					require.ErrorIs(t, k.Err(), redlock.ErrLost)
+					return
+				}
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.Regexp(t, `answered after (9\.9|1m0).*of a 10s ttl`, err.Error())
+				time.Sleep(50 * time.Millisecond)
+				w.RequireNoKey("orders")
+			})
+		})
+	}
+}
+
+func TestClocksWithinTheDriftAllowanceRaiseNoAlarm(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		for i, f := range w.Nodes {
+			f.Delay(time.Duration(10+20*i) * time.Millisecond)
+		}
+		k := w.Hold(l, "orders", 10*time.Second)
+		for range 50 {
+			time.Sleep(5 * time.Second)
+			for _, f := range w.Nodes {
+				f.Server().FastForward(45 * time.Millisecond) // 0.9 %
+			}
+			require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+			time.Sleep(100 * time.Millisecond)
+			require.Equal(t, 3, k.Nodes())
+		}
+	})
+}
+
+// The node answered a longer renewal with an error, so its key has the life that it had.
+func TestANodeThatRefusedALongerRenewalIsNotTakenForOneWhoseClockRunsAhead(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second)
+		time.Sleep(time.Millisecond)
+		w.Nodes[0].Fail(func(command string) string {
+			if strings.HasPrefix(command, "EVALSHA") {
+				return "ERR busy with something else"
+			}
+			return ""
+		})
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		time.Sleep(time.Millisecond)
+		w.Nodes[0].Fail(nil)
+		w.Nodes[2].Stop() // so that the vote of the first node is needed
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		w.Hold(l, "other", time.Minute)
+	})
+}
+
+// The second copy finds the short life that the first one has set. No node may lose its votes for that.
+func TestTheSecondCopyOfAShorterRenewalMakesNoNodeAFastClock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", time.Minute)
+		time.Sleep(3 * time.Second)
+		w.Each(cutOnce)
+		_ = k.Renew(t.Context(), 10*time.Second)
+		time.Sleep(time.Second)
+		for i := range w.Nodes {
+			require.Zero(t, l.Stats().Nodes[i].LostTime, "node %d kept time", i)
+		}
+		w.Hold(l, "another", time.Minute)
+	})
+}
+
+func TestTimeLostOnABareQuorumEndsALock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		witness, k := w.Hold(l, "witness", time.Minute), w.Hold(l, "orders", 10*time.Second)
+		time.Sleep(time.Second)
+		for _, f := range w.Nodes[:2] {
+			f.Server().FastForward(20 * time.Second)
+		}
+		require.NoError(t, witness.Renew(t.Context(), time.Minute))
+		time.Sleep(10 * time.Millisecond)
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 	})
 }

@@ -328,3 +328,95 @@ func TestPermitCountsOutOfRangeAndPermitNamesAsKeysAreRefused(t *testing.T) {
 		require.ErrorContains(t, err, "keeps names")
 	})
 }
+
+func TestWaitersForPermitsFollowTheirPollerToAnotherGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		locks := holdPermits(w, w.Open(), 4, redlock.AutoRenew())
+		l := w.Open()
+		var waiting []*world.Acquiring
+		for range locks {
+			waiting = append(waiting, w.StartWaiting(l, "exports", redlock.Permits(4)))
+		}
+		gate := w.GateOf(l, "exports")
+		gate.Stop()
+		time.Sleep(time.Second)
+		require.Equal(t, 4, w.GateOf(l, "exports").Waiters("exports"))
+		gate.Start()
+		time.Sleep(2 * longestPoll)
+		require.Equal(t, 4, gate.Waiters("exports"), "it is the gate again")
+		for i, next := range waiting {
+			require.NoError(t, locks[i].Release(t.Context()))
+			time.Sleep(world.HandoverTime)
+			require.True(t, next.IsOver(), "waiter %d", i)
+		}
+		w.RequireNoWaiters("exports")
+	})
+}
+
+func TestPermitsThatExpireTogetherAreAllHandedOut(t *testing.T) {
+	const n = 40
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		locks := holdPermits(w, w.Open(), n)
+		expiry := time.Now().Add(time.Minute)
+		lockers := []*redlock.Locker{w.Open(), w.Open()}
+		var waiting []*world.Acquiring
+		for i := range locks {
+			waiting = append(waiting, w.StartWaiting(lockers[i%2], "exports", redlock.Permits(n)))
+		}
+		for _, next := range waiting {
+			next.Granted(t)
+			require.Less(t, next.At.Sub(expiry), 10*time.Millisecond)
+		}
+	})
+}
+
+func TestOneWaiterPollsForAllPermitsOfItsLocker(t *testing.T) {
+	const n = 40
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		holdPermits(w, w.Open(), n, redlock.AutoRenew())
+		l := w.Open()
+		for range n {
+			w.StartAcquire(t.Context(), l, "exports", time.Minute, redlock.Permits(n), redlock.WaitForever())
+		}
+		time.Sleep(10 * time.Second)
+		attempts := l.Stats().Attempts
+		time.Sleep(time.Minute)
+		require.Less(t, l.Stats().Attempts-attempts, uint64(35))
+		require.Equal(t, n, w.GateOf(l, "exports").Waiters("exports"))
+	})
+}
+
+func TestTheLastFreePermitIsFound(t *testing.T) {
+	const n = 100
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := holdPermits(w, w.Open(), n)[n/2]
+		for _, wait := range []redlock.AcquireOption{nil, redlock.Wait(time.Nanosecond), redlock.WaitForever()} {
+			require.NoError(t, k.Release(t.Context()))
+			l := w.Open()
+			begin := time.Now()
+			if wait == nil {
+				k = w.Hold(l, "exports", time.Minute, redlock.Permits(n))
+			} else {
+				k = w.StartAcquire(t.Context(), l, "exports", time.Minute, redlock.Permits(n), wait).Granted(t)
+			}
+			require.Equal(t, n/2, k.Permit())
+			require.Less(t, time.Since(begin), world.HandoverTime)
+		}
+	})
+}
+
+func TestTheWaitLimitHoldsIfEveryNodeHasMissedGrants(t *testing.T) {
+	const n, trip, limit = 90, 60 * time.Millisecond, 100 * time.Millisecond
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		holdPermits(w, w.Open(), n)
+		l := w.Open()
+		for permit := range n {
+			w.Nodes[permit%3].Server().Del(wire.PermitName("exports", permit))
+		}
+		w.Each(func(f *world.Node) { f.Delay(trip) })
+		begin := time.Now()
+		_, err := l.Acquire(t.Context(), "exports", time.Minute, redlock.Permits(n), redlock.Wait(limit))
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.Less(t, time.Since(begin), limit+5*trip)
+	})
+}

@@ -231,202 +231,37 @@ func TestAHandOverIsPromptAndInOrderAfterTheListHasExpired(t *testing.T) {
 	}
 }
 
-func TestWaitersForPermitsFollowTheirPollerToAnotherGate(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		locks := holdPermits(w, w.Open(), 4, redlock.AutoRenew())
-		l := w.Open()
-		var waiting []*world.Acquiring
-		for range locks {
-			waiting = append(waiting, w.StartWaiting(l, "exports", redlock.Permits(4)))
-		}
-		gate := w.GateOf(l, "exports")
-		gate.Stop()
-		time.Sleep(time.Second)
-		require.Equal(t, 4, w.GateOf(l, "exports").Waiters("exports"))
-		gate.Start()
-		time.Sleep(2 * longestPoll)
-		require.Equal(t, 4, gate.Waiters("exports"), "it is the gate again")
-		for i, next := range waiting {
-			require.NoError(t, locks[i].Release(t.Context()))
-			time.Sleep(world.HandoverTime)
-			require.True(t, next.IsOver(), "waiter %d", i)
-		}
-		w.RequireNoWaiters("exports")
-	})
-}
-
-func TestPermitsThatExpireTogetherAreAllHandedOut(t *testing.T) {
-	const n = 40
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		locks := holdPermits(w, w.Open(), n)
-		expiry := time.Now().Add(time.Minute)
-		lockers := []*redlock.Locker{w.Open(), w.Open()}
-		var waiting []*world.Acquiring
-		for i := range locks {
-			waiting = append(waiting, w.StartWaiting(lockers[i%2], "exports", redlock.Permits(n)))
-		}
-		for _, next := range waiting {
-			next.Granted(t)
-			require.Less(t, next.At.Sub(expiry), 10*time.Millisecond)
-		}
-	})
-}
-
-func TestOneWaiterPollsForAllPermitsOfItsLocker(t *testing.T) {
-	const n = 40
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		holdPermits(w, w.Open(), n, redlock.AutoRenew())
-		l := w.Open()
-		for range n {
-			w.StartAcquire(t.Context(), l, "exports", time.Minute, redlock.Permits(n), redlock.WaitForever())
-		}
-		time.Sleep(10 * time.Second)
-		attempts := l.Stats().Attempts
-		time.Sleep(time.Minute)
-		require.Less(t, l.Stats().Attempts-attempts, uint64(35))
-		require.Equal(t, n, w.GateOf(l, "exports").Waiters("exports"))
-	})
-}
-
-func TestTheLastFreePermitIsFound(t *testing.T) {
-	const n = 100
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		k := holdPermits(w, w.Open(), n)[n/2]
-		for _, wait := range []redlock.AcquireOption{nil, redlock.Wait(time.Nanosecond), redlock.WaitForever()} {
-			require.NoError(t, k.Release(t.Context()))
-			l := w.Open()
-			begin := time.Now()
-			if wait == nil {
-				k = w.Hold(l, "exports", time.Minute, redlock.Permits(n))
-			} else {
-				k = w.StartAcquire(t.Context(), l, "exports", time.Minute, redlock.Permits(n), wait).Granted(t)
-			}
-			require.Equal(t, n/2, k.Permit())
-			require.Less(t, time.Since(begin), world.HandoverTime)
-		}
-	})
-}
-
-func TestTheWaitLimitHoldsIfEveryNodeHasMissedGrants(t *testing.T) {
-	const n, trip, limit = 90, 60 * time.Millisecond, 100 * time.Millisecond
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		holdPermits(w, w.Open(), n)
-		l := w.Open()
-		for permit := range n {
-			w.Nodes[permit%3].Server().Del(wire.PermitName("exports", permit))
-		}
-		w.Each(func(f *world.Node) { f.Delay(trip) })
-		begin := time.Now()
-		_, err := l.Acquire(t.Context(), "exports", time.Minute, redlock.Permits(n), redlock.Wait(limit))
-		require.ErrorIs(t, err, redlock.ErrHeld)
-		require.Less(t, time.Since(begin), limit+5*trip)
-	})
-}
-
-func TestADeadTokenAtTheGateDoesNotDelayAHandOver(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		w.GateOf(l, "orders").Store("orders", newToken("dead"), time.Hour)
-		k := w.Hold(l, "orders", time.Minute)
-		waiting := []*world.Acquiring{w.StartWaiting(w.Open(), "orders"), w.StartWaiting(w.Open(), "orders")}
-		for _, next := range waiting {
-			require.NoError(t, k.Release(t.Context()))
-			time.Sleep(world.HandoverTime)
-			require.True(t, next.IsOver())
-			k = next.Granted(t)
-		}
-	})
-}
-
-func TestAWaiterLooksPastADeadTokenBeforeItGivesUp(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		gate := w.GateOf(l, "orders")
-		w.Hold(w.Open(), "orders", time.Minute)
-		next := w.StartAcquire(t.Context(), l, "orders", time.Minute)
-		time.Sleep(100 * time.Millisecond)
-		w.Each(func(f *world.Node) {
-			if f != gate { // the release has missed the gate
-				f.Server().Del("orders")
-			}
-		})
-		next.Granted(t)
-	})
-}
-
-func TestAHolderHealsANodeOnceARivalsTokenIsGone(t *testing.T) {
-	for _, gone := range []time.Duration{time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond} {
-		for _, delay := range []time.Duration{0, time.Millisecond} { // its answer comes before the verdict, or after
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				l := w.Open()
-				w.Nodes[0].Store("orders", newToken("rival"), gone+delay)
-				w.Nodes[0].Delay(delay)
-				k := w.Hold(l, "orders", time.Minute)
-				time.Sleep(time.Second)
-				require.Equal(t, 3, w.Count("orders", k.Token()), "gone after %v", gone)
-			})
+// keyAt returns a key whose gate is the given node.
+func keyAt(l *redlock.Locker, gate int) string {
+	for i := 0; ; i++ {
+		if key := fmt.Sprint("key", i); world.GateIndex(l, key) == gate {
+			return key
 		}
 	}
 }
 
-func TestHealingGivesUpOnATokenThatStays(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		w.Nodes[0].Store("orders", "rival", time.Hour)
-		w.Hold(w.Open(), "orders", time.Minute)
-		time.Sleep(10 * time.Second)
-		require.Len(t, w.Nodes[0].Commands("EVALSHA "+world.RenewScript.SHA), 5)
-		require.Equal(t, "rival", w.Nodes[0].Value("orders"))
-	})
-}
-
-func TestACallerBehindItsOwnLockerGetsAKeyThatWasDeleted(t *testing.T) {
-	for name, c := range map[string]struct {
-		keys    []string
-		permits int
-	}{"plain": {[]string{"b"}, 1}, "the second of two keys": {[]string{"a", "b"}, 1}, "permits": {[]string{"b"}, 3}} {
-		t.Run(name, func(t *testing.T) {
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				l := w.Open()
-				var locks []*redlock.Lock
-				for range c.permits {
-					k, err := l.AcquireAll(t.Context(), c.keys, time.Hour, redlock.Permits(c.permits))
-					require.NoError(t, err)
-					locks = append(locks, k)
-				}
-				time.Sleep(world.HandoverTime)
-				w.Each(func(f *world.Node) { f.Server().Del(wire.PermitName("b", locks[0].Permit())) })
-				next, err := l.Acquire(t.Context(), "b", time.Hour, redlock.Permits(c.permits))
-				require.NoError(t, err)
-				require.Equal(t, locks[0].Permit(), next.Permit())
-				require.ErrorIs(t, locks[0].Err(), redlock.ErrLost, "the two do not overlap")
-				for _, k := range locks[1:] {
-					require.NoError(t, k.Err())
-				}
-			})
-		})
-	}
-}
-
-func TestACallerBehindItsOwnLockerLearnsOfAnOutage(t *testing.T) {
-	for name, fail := range map[string]func(*world.Node){"stopped": (*world.Node).Stop, "hung": (*world.Node).Hang} {
-		t.Run(name, func(t *testing.T) {
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				l := w.Open(redlock.WithRestartGuard(redlock.GuardOff)) // which does not watch the nodes
-				k, err := l.Acquire(t.Context(), "orders", time.Hour)
-				require.NoError(t, err)
-				reasons := make(chan error, 10)
-				w.StartWaiting(l, "orders", redlock.OnWait(func(reason error) { reasons <- reason }))
-				require.ErrorIs(t, <-reasons, redlock.ErrHeld)
-
-				fail(w.Nodes[0])
-				fail(w.Nodes[1])
-				_, err = l.Acquire(t.Context(), "orders", time.Hour)
-				requireClasses(t, err, redlock.ErrNotAcquired, redlock.ErrNoQuorum)
-				time.Sleep(time.Second)
-				require.Len(t, reasons, 1)
-				require.ErrorIs(t, <-reasons, redlock.ErrNoQuorum)
-				require.NoError(t, k.Err(), "an outage is not a loss")
-			})
-		})
+func TestTheOrderOfArrivalHoldsWhereTheGateIsFarAway(t *testing.T) {
+	const hold = 50 * time.Millisecond
+	for _, away := range []time.Duration{0, 20 * time.Millisecond, 150 * time.Millisecond} {
+		for _, callers := range []int{1, 3} {
+			for _, keys := range []int{1, 2} {
+				t.Run(fmt.Sprintf("gate %v away, %d callers, %d keys", away, callers, keys), func(t *testing.T) {
+					world.Run(t, 3, func(t *testing.T, w *world.World) {
+						lockers := []*redlock.Locker{w.Open(), w.Open()}
+						names := []string{keyAt(lockers[0], 1), keyAt(lockers[0], 0)}[:keys]
+						if away > 0 {
+							w.Nodes[1].Delay(away)
+						}
+						time.Sleep(time.Second)
+						grants, longest := contest(t, lockers, callers, names, hold, min(80*(hold+away), 15*time.Second))
+						t.Logf("grants %v, longest wait %v", grants, longest)
+						require.InDelta(t, grants[0], grants[1], float64(grants[0]+grants[1])/5)
+						if keys == 1 { // several have as many lists, and one may wait in either
+							require.Less(t, longest, time.Duration(callers)*4*(hold+3*away)+world.HandoverTime)
+						}
+					})
+				})
+			}
+		}
 	}
 }

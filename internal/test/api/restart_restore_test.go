@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -95,45 +96,6 @@ func TestRollingRestartCostsNoLockAndTellsWhenFreeKeysAreGranted(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestFirstCallIsServedByNodesOfEveryAge(t *testing.T) {
-	for _, nodes := range []int{1, 3, 5} {
-		world.Run(t, nodes, func(t *testing.T, w *world.World) {
-			for _, age := range []time.Duration{0, 500, 1000, 2000, 2500, 3000, 6000, 10000} {
-				for _, ttl := range []time.Duration{100, 1000, 2000, 5000, 60000} {
-					w.Each(func(f *world.Node) { f.StartedAgo(age * time.Millisecond) })
-					l, begin := w.OpenNow(), time.Now()
-					require.NoError(t, w.Hold(l, "orders", ttl*time.Millisecond).Release(t.Context()))
-					require.Less(t, time.Since(begin), min(2*time.Second, ttl*1020*time.Microsecond)+50*time.Millisecond)
-					require.NoError(t, l.Close())
-				}
-			}
-		})
-	}
-}
-
-func TestWaitLimitCountsFromTheFirstVotesOfANewDeployment(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		w.Each((*world.Node).RestartEmpty)
-		lockers := []*redlock.Locker{w.OpenNow(), w.OpenNow()}
-		var calls []<-chan error
-		for i := range 6 {
-			calls = append(calls, world.Go(func() error {
-				return lockers[i%2].Do(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
-					time.Sleep(20 * time.Millisecond)
-					return nil
-				})
-			}))
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := lockers[0].TryAcquire(ctx, "stock", time.Minute)
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		for _, call := range calls {
-			require.NoError(t, <-call)
-		}
-	})
 }
 
 func TestCallsRightAfterARestartSucceed(t *testing.T) {
@@ -298,22 +260,6 @@ func TestHolderNoticesARestartBehindAProxyThatKeepsItsConnection(t *testing.T) {
 	})
 }
 
-func TestGateWithoutAVoteStillWakesWaiters(t *testing.T) {
-	for i := range 3 {
-		world.Run(t, 3, func(t *testing.T, w *world.World) {
-			w.Nodes[i].RestartEmpty()
-			k := w.Hold(w.Open(), "orders", time.Minute)
-			next := w.StartWaiting(w.Open(), "orders")
-			time.Sleep(3 * time.Second)
-			free := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			next.Granted(t)
-			require.Less(t, next.At.Sub(free), world.HandoverTime)
-			require.Empty(t, w.Nodes[i].Commands("SET orders"))
-		})
-	}
-}
-
 func TestNodesReplacedOneByOneCostNoLock(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		k := w.Hold(w.Open(), "orders", 20*time.Second, redlock.AutoRenew())
@@ -462,4 +408,119 @@ func TestRestoreIsNoRenewalAndCarriesFencesAndMinHold(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Connections die without a word, and what is begun during the outage hangs for ever.
+func TestAHolderMeetsANodeSoonAfterAPowerCut(t *testing.T) {
+	const ms = time.Millisecond
+	for _, hangs := range []string{"dial", "greeting"} {
+		for _, timeout := range []time.Duration{200 * ms, 5000 * ms} {
+			for _, outage := range []time.Duration{0, 900 * ms, 1600 * ms, 3100 * ms, 30_000 * ms} {
+				onBothClients(t, fmt.Sprint(hangs, " ", timeout, outage), func(t *testing.T, w *world.World, hides bool) {
+					var off atomic.Bool
+					var open atomic.Int32
+					l := openGiven(w, hides, func(o *redis.Options) {
+						o.DialerRetries, o.PipelinePoolSize = 1, -1 // a small pool would soon refuse to dial
+						slowDials(o, &open, func() time.Duration {
+							if off.Load() && hangs == "dial" {
+								return time.Hour
+							}
+							return 0
+						})
+						wrapConns(o, func(c net.Conn) net.Conn {
+							if off.Load() {
+								w.Nodes[0].Deafen()
+							}
+							return c
+						})
+					}, redlock.WithNodeTimeout(timeout))
+					w.Hold(l, "orders", time.Hour)
+					off.Store(true)
+					w.Nodes[0].Deafen()
+					w.Nodes[0].SetRunID("after the power cut")
+					time.Sleep(outage)
+					require.Less(t, open.Load(), int32(60))
+					off.Store(false)
+					time.Sleep(max(0, 500*ms-outage) + 270*ms) // a probe period, a greeting, and a last look at the old connection
+					require.Equal(t, 1, l.Stats().Nodes[0].Restarts)
+					if !hides {
+						require.Zero(t, open.Load(), "the other dials are cancelled")
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestBusyHolderRestoresBehindAProxyThatKeepsItsConnections(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", time.Minute)
+		time.Sleep(5 * time.Second)
+		w.Each(func(f *world.Node) { f.Server().FlushAll(); f.SetRunID("behind " + f.Addr); f.StartedAgo(0) })
+		for range 7 {
+			_, _ = l.Inspect(t.Context(), "stock")
+			time.Sleep(100 * time.Millisecond)
+		}
+		require.NoError(t, k.Err())
+		require.Equal(t, 3, w.Count("orders", k.Token()))
+	})
+}
+
+func TestPowerCutThatSwallowsDialsGrantsNoLockTwice(t *testing.T) {
+	for _, timeout := range []time.Duration{200 * time.Millisecond, time.Second, 5 * time.Second} {
+		for outage := 5 * time.Second; outage < 12*time.Second; outage += 1300 * time.Millisecond {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var dialTime atomic.Int64
+				k := w.Hold(openGiven(w, false, func(o *redis.Options) {
+					slowDials(o, new(atomic.Int32), func() time.Duration { return time.Duration(dialTime.Load()) })
+				}, redlock.WithNodeTimeout(timeout)), "orders", time.Minute)
+				dialTime.Store(int64(time.Hour))
+				w.Nodes[0].Deafen()
+				time.Sleep(outage)
+				w.Nodes[0].Move()
+				dialTime.Store(0)
+				_, err := w.Open().TryAcquire(t.Context(), "orders", time.Minute)
+				require.ErrorIs(t, err, redlock.ErrHeld, "timeout %v, outage %v", timeout, outage)
+				require.NoError(t, k.Err())
+			})
+		}
+	}
+}
+
+func TestRestoredKeyOutlastsItsLockByTheDriftAllowance(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", time.Minute)
+		time.Sleep(time.Second)
+		w.Each((*world.Node).RestartEmpty)
+		time.Sleep(time.Second)
+		state, err := l.Inspect(t.Context(), "orders")
+		require.NoError(t, err)
+		require.Greater(t, state.TTL, k.Validity()*101/100)
+	})
+}
+
+func TestLateRestoreWithAFenceIsALoss(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(redlock.WithFencing()), "orders", time.Minute)
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) { f.RestartEmpty(); f.Refuse(io.EOF) })
+		time.Sleep(5 * time.Second)
+		w.Each(func(f *world.Node) { f.Refuse(nil) })
+		time.Sleep(time.Second)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}
+
+func TestFormerHandleLearnsOfItsHeirAfterOneRestart(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		former := w.Hold(w.Open(), "orders", time.Minute)
+		_, err := w.Open().Resume(t.Context(), "orders", former.Token(), time.Minute)
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(3 * time.Second)
+		require.ErrorIs(t, former.Err(), redlock.ErrLost)
+	})
 }

@@ -237,3 +237,15 @@ func TestAClientIsAskedAgainAfterAPassingError(t *testing.T) {
 		require.Equal(t, k.Token(), w.Nodes[1].Value("stock"))
 	})
 }
+
+// failOnce is refuse for the next such command.
+func failOnce(f *world.Node, prefix, reply string) {
+	var failed atomic.Bool
+	f.Answer(func(c *server.Peer, command string) bool {
+		fails := strings.HasPrefix(command, prefix) && !failed.Swap(true)
+		if fails {
+			c.WriteError(reply)
+		}
+		return fails
+	})
+}

@@ -1,0 +1,187 @@
+package api
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+func TestALockOfABareMajorityBecomesWholeAtItsRenewals(t *testing.T) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		a := w.Open()
+		w.Nodes[3].Stop()
+		w.Nodes[4].Hang()
+		k := w.Hold(a, "orders", 10*time.Second, redlock.AutoRenew())
+		require.Equal(t, 3, k.Nodes())
+		w.Nodes[3].StartEmpty()
+		w.Nodes[4].Resume()
+		time.Sleep(11 * time.Second)
+		require.Equal(t, 5, k.Nodes())
+		b := w.Open()
+		for _, f := range w.Nodes[:2] { // two of the three that granted it
+			f.Server().Del("orders")
+		}
+		_, err := b.TryAcquire(t.Context(), "orders", 10*time.Second)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		time.Sleep(11 * time.Second)
+		require.NoError(t, k.Err())
+		require.Equal(t, 5, w.Count("orders", k.Token()))
+	})
+}
+
+func TestNodeWhoseConnectionBrokeInAWonRoundGetsTheKey(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		time.Sleep(time.Second)
+		w.Nodes[0].Deafen()
+		k := w.Hold(l, "orders", 10*time.Second, redlock.MinHold(time.Hour))
+		time.Sleep(3 * time.Second)
+		require.Equal(t, 3, k.Nodes())
+		w.Nodes[1].Deafen()
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(20 * time.Second)
+		require.Equal(t, 3, w.Count("orders", released(k)))
+	})
+}
+
+func TestRenewGivesTheTokenBackToANodeThatForgot(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second)
+		time.Sleep(time.Millisecond)
+		w.Nodes[1].Server().Del("orders")
+		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+		time.Sleep(time.Millisecond)
+		require.Equal(t, 3, w.Count("orders", k.Token()))
+		require.Equal(t, 3, k.Nodes())
+	})
+}
+
+func TestRenewReachesANodeThatWasDownAtTheAcquire(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[1].Stop()
+		l := w.Open()
+		k := w.Hold(l, "orders", 60*time.Second)
+		require.Equal(t, 2, k.Nodes())
+		w.Nodes[1].StartEmpty()
+		time.Sleep(3 * time.Second)
+		require.NoError(t, k.Renew(t.Context(), 60*time.Second))
+		time.Sleep(time.Millisecond)
+		require.Equal(t, 3, k.Nodes())
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(time.Millisecond)
+		w.RequireNoKey("orders")
+	})
+}
+
+func TestHealedNodesDoNotCountInTheRenewalThatHealsThem(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second)
+		time.Sleep(time.Millisecond)
+		w.Nodes[0].Server().Del("orders")
+		w.Nodes[1].Server().Del("orders")
+		err := k.Renew(t.Context(), 10*time.Second)
+		require.ErrorIs(t, err, redlock.ErrLost)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost, "a definite loss ends the lock at once")
+		<-k.Done()
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+		time.Sleep(time.Millisecond)
+		w.RequireNoKey("orders")
+	})
+}
+
+func TestHealedNodesCountFromTheNextRenewalOn(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second)
+		time.Sleep(time.Millisecond)
+		w.Nodes[0].Server().Del("orders")
+		w.Nodes[1].Stop()
+		require.ErrorIs(t, k.Renew(t.Context(), 10*time.Second), redlock.ErrNoQuorum,
+			"one holds, one is healed, one is down")
+		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+	})
+}
+
+func TestThreeNodesRestartedOneByOneWithTwoRenewalsBetweenKeepTheLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		for _, f := range w.Nodes {
+			f.Stop()
+			time.Sleep(time.Second)
+			f.StartEmpty()
+			time.Sleep(10 * time.Second)
+			require.NoError(t, k.Err())
+		}
+		require.Equal(t, 3, k.Nodes())
+		require.Equal(t, 3, w.Count("orders", k.Token()))
+	})
+}
+
+func TestRenewalThatHeardTooFewNodesHealsNone(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		time.Sleep(10 * time.Millisecond)
+		for i, f := range w.Nodes {
+			f.Server().FlushAll()
+			f.Delay(time.Duration(i) * 10 * time.Millisecond)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, k.Renew(ctx, time.Minute), context.DeadlineExceeded)
+		time.Sleep(100 * time.Millisecond)
+		w.RequireNoKey("orders")
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrLost)
+	})
+}
+
+func TestRenewalDoesNotSpinOnNodesThatCannotBeHealed(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		time.Sleep(5 * time.Second)
+		w.Each(func(f *world.Node) {
+			f.Fail(func(command string) string {
+				if strings.HasPrefix(command, "SET ") {
+					return "OOM"
+				}
+				return ""
+			})
+			f.RestartEmpty()
+		})
+		require.ErrorContains(t, k.Renew(t.Context(), time.Minute), "had lost the key in a restart")
+		require.Less(t, len(w.Nodes[0].Commands(" extend ")), 10)
+	})
+}
+
+func TestAHolderHealsANodeOnceARivalsTokenIsGone(t *testing.T) {
+	for _, gone := range []time.Duration{time.Millisecond, 100 * time.Millisecond, 400 * time.Millisecond} {
+		for _, delay := range []time.Duration{0, time.Millisecond} { // its answer comes before the verdict, or after
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				w.Nodes[0].Store("orders", newToken("rival"), gone+delay)
+				w.Nodes[0].Delay(delay)
+				k := w.Hold(l, "orders", time.Minute)
+				time.Sleep(time.Second)
+				require.Equal(t, 3, w.Count("orders", k.Token()), "gone after %v", gone)
+			})
+		}
+	}
+}
+
+func TestHealingGivesUpOnATokenThatStays(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("orders", "rival", time.Hour)
+		w.Hold(w.Open(), "orders", time.Minute)
+		time.Sleep(10 * time.Second)
+		require.Len(t, w.Nodes[0].Commands("EVALSHA "+world.RenewScript.SHA), 5)
+		require.Equal(t, "rival", w.Nodes[0].Value("orders"))
+	})
+}
