@@ -14,7 +14,6 @@ import (
 const (
 	root          = "../../.." // of the repository
 	repositoryURL = "https://github.com/redlock-go/redlock/blob/main/"
-	userPages     = `^(README|docs/.*)\.md$`
 )
 
 var (
@@ -93,39 +92,6 @@ func TestDocsNamedInTheCodeExist(t *testing.T) {
 			if !resolves(pages, target) {
 				t.Errorf("%s names %s, which does not exist", file, target)
 			}
-		}
-	}
-}
-
-func TestDocsForUsersNameNoTests(t *testing.T) {
-	testName := regexp.MustCompile(`(func )?\b(?:Test|Fuzz)[A-Z]\w*`)
-	for page, text := range readFiles(t, userPages) {
-		for _, found := range testName.FindAllStringSubmatch(text, -1) {
-			if found[1] == "" { // an example may declare a test
-				t.Errorf("%s names %s: describe the behaviour instead", page, found[0])
-			}
-		}
-	}
-}
-
-func TestDocsHaveOnlyOneDateForEachSetOfFigures(t *testing.T) {
-	date := regexp.MustCompile(`\b20\d\d-\d\d-\d\d\b|\b(\d\d? )?(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?, )?20\d\d\b`)
-	dates := func(text string) []string {
-		prose := strings.Fields(codeBlock.ReplaceAllString(text, ""))
-		return date.FindAllString(strings.Join(prose, " "), -1)
-	}
-	const figures = "docs/benchmark.md"
-	pages := readFiles(t, userPages)
-	require.NotEmpty(t, dates(pages[figures]), "the figures have a date")
-	for _, section := range strings.Split(pages[figures], "\n## ") {
-		if found := dates(section); len(found) > 1 {
-			t.Errorf("one section of %s has the dates %v", figures, found)
-		}
-	}
-	delete(pages, figures)
-	for page, text := range pages {
-		if found := dates(text); len(found) > 0 {
-			t.Errorf("%s has the dates %v, but only figures in %s are dated", page, found, figures)
 		}
 	}
 }

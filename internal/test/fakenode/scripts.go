@@ -21,7 +21,7 @@ var nested = sync.OnceValue(func() (state reflect.Value) {
 	if err != nil {
 		panic(err)
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	m.Server().SetPreHook(func(c *server.Peer, cmd string, _ ...string) bool {
 		if cmd == "TIME" {
 			state = reflect.ValueOf(c.Ctx).Elem()
