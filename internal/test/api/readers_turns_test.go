@@ -291,23 +291,29 @@ func TestWriterIsWokenByAReaderThatReleasesAtOnce(t *testing.T) {
 	})
 }
 
+// The near reader's release wakes the writer while the distant reader is still on its way. On three nodes, the other
+// two may grant the key before the gate answers, so only the single node always shows that the gate admits it.
 func TestDistantReaderKeepsItsTurnAfterANearOneHasFinished(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		first := w.Hold(w.Open(), "orders", time.Minute)
-		var calls []*world.Acquiring
-		for i, way := range []time.Duration{100 * time.Microsecond, 10 * time.Millisecond, 25 * time.Millisecond} {
-			// A poll of the writer that is under way would reach the gate before the distant reader.
-			l := openAway(w, func(int) (up, down time.Duration) { return way, way }, world.Patient)
-			calls = append(calls, w.StartWaiting(l, "orders", []redlock.AcquireOption{shared}[:1-i/2]...))
-			time.Sleep(time.Second)
-		}
-		near, distant, writer := calls[0], calls[1], calls[2]
-		require.NoError(t, first.Release(t.Context()))
-		require.NoError(t, near.Granted(t).Release(t.Context()))
-		time.Sleep(time.Second)
-		require.True(t, distant.IsOver())
-		require.False(t, writer.IsOver())
-	})
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			world.Run(t, nodes, func(t *testing.T, w *world.World) {
+				first := w.Hold(w.Open(), "orders", time.Minute)
+				var calls []*world.Acquiring
+				for i, way := range []time.Duration{100 * time.Microsecond, 10 * time.Millisecond, 25 * time.Millisecond} {
+					// A poll of the writer that is under way would reach the gate before the distant reader.
+					l := openAway(w, func(int) (up, down time.Duration) { return way, way }, world.Patient)
+					calls = append(calls, w.StartWaiting(l, "orders", []redlock.AcquireOption{shared}[:1-i/2]...))
+					time.Sleep(time.Second)
+				}
+				near, distant, writer := calls[0], calls[1], calls[2]
+				require.NoError(t, first.Release(t.Context()))
+				require.NoError(t, near.Granted(t).Release(t.Context()))
+				time.Sleep(time.Second)
+				require.True(t, distant.IsOver())
+				require.False(t, writer.IsOver())
+			})
+		})
+	}
 }
 
 func TestReadersDoNotWakeEachOtherAtAGateWithoutAVote(t *testing.T) {
