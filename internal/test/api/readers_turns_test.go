@@ -363,30 +363,50 @@ func TestReaderJoinsTheReadersThatHaveWonATie(t *testing.T) {
 	})
 }
 
+// The limits are those of docs/safety.md. The writers go just after the first has answered a probe, which is the worst
+// moment: the gate probes again only when that promise has ended and a reader polls.
 func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
-	for name, limit := range map[string]time.Duration{
-		"gives up": wire.PromiseLife, "freezes": 2*probeLife + wire.PromiseLife,
+	const firstFrozen = 2300 * time.Millisecond
+	for name, c := range map[string]struct {
+		writers     int
+		freezes     bool
+		least, most time.Duration
+	}{
+		"gives up":     {1, false, 0, wire.PromiseLife + 10*time.Millisecond},
+		"freezes":      {1, true, probeLife, firstFrozen},
+		"three freeze": {3, true, 3 * probeLife, firstFrozen + 2*probeLife},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				l, writer := w.Open(), w.Open(world.Patient)
-				frozen := freezable(writer)
+				l := w.Open()
 				w.Hold(l, "orders", time.Hour, shared)
+				leaving := w.Hold(l, "orders", time.Hour, shared)
 				ctx, giveUp := context.WithCancel(t.Context())
 				defer giveUp()
-				w.StartAcquire(ctx, writer, "orders", time.Minute, redlock.WaitForever())
-				time.Sleep(10 * time.Millisecond)
+				var frozen []*atomic.Bool
+				for range c.writers {
+					writer := w.Open(world.Patient)
+					frozen = append(frozen, freezable(writer))
+					w.StartAcquire(ctx, writer, "orders", time.Minute, redlock.WaitForever())
+					time.Sleep(10 * time.Millisecond)
+				}
 				reader := w.StartWaiting(l, "orders", shared)
-				time.Sleep(5 * time.Second)
+				time.Sleep(5*time.Second + w.Within(probeLife))
+				require.NoError(t, leaving.Release(t.Context())) // a probe, at any point between two polls
+				time.Sleep(world.HandoverTime)
 				require.False(t, reader.IsOver())
-				if name == "freezes" {
-					frozen.Store(true)
-				} else {
+
+				gone := time.Now()
+				for _, f := range frozen {
+					f.Store(c.freezes)
+				}
+				if !c.freezes {
 					giveUp()
 				}
-				time.Sleep(limit + 10*time.Millisecond)
+				time.Sleep(c.most)
 				require.True(t, reader.IsOver())
 				reader.Granted(t)
+				require.GreaterOrEqual(t, reader.At.Sub(gone), c.least)
 			})
 		})
 	}
