@@ -60,6 +60,21 @@ func TestHealingByAnOlderHandleLeavesTheLongerTTL(t *testing.T) {
 	}
 }
 
+// The fence would expire after a second, but Inspect and Resume need it for as long as the lock is held.
+func TestFenceLivesAtLeastAsLongAsItsLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing(), redlock.WithFenceLife(time.Second))
+		k := w.Hold(l, "orders", time.Minute)
+		for _, after := range []string{"the grant", "a renewal"} {
+			time.Sleep(50 * time.Second)
+			state, err := l.Inspect(t.Context(), "orders")
+			require.NoError(t, err)
+			require.Equal(t, k.Fence(), state.Fence, "after %s", after)
+			require.NoError(t, k.Renew(t.Context(), time.Minute))
+		}
+	})
+}
+
 // The key is promised to a frozen reader, and a newcomer makes the gate wake the reader behind that one. A promise
 // that outlasted the turn of the readers would keep this reader's release from waking the writer.
 func TestWriterIsWokenAfterTheReadersThoughTheFirstOfThemIsFrozen(t *testing.T) {
