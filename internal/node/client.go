@@ -71,7 +71,7 @@ func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
 	reply, err := cmd.Result()
 	_, isUnanswered := reply.(unanswered)
 	switch {
-	case errors.Is(err, redis.Nil):
+	case errors.Is(err, redis.Nil) && !isUnanswered: // OnConnect or a provider of credentials may return it too
 		return wire.Value{Kind: wire.Nil}, nil
 	case err != nil && !wire.IsReply(err):
 		return wire.Value{}, err

@@ -223,21 +223,27 @@ func (stampedNil) Is(target error) bool { return target == redis.Nil }
 // like an empty reply to each command of the greeting, and the connection is still in database 0.
 func TestLoginThatFailsWithRedisNilGrantsNoLock(t *testing.T) {
 	for name, failure := range map[string]error{"plain": redis.Nil, "on every command": stampedNil{}} {
-		t.Run(name, func(t *testing.T) {
-			world.Run(t, 1, func(t *testing.T, w *world.World) {
-				client := redis.NewClient(&redis.Options{
-					Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial,
-					OnConnect: func(context.Context, *redis.Conn) error { return failure },
-				})
-				t.Cleanup(func() { _ = client.Close() })
-				l, err := w.New([]redis.UniversalClient{client})
-				require.NoError(t, err)
-				w.CloseAtEnd(l)
+		for _, wrapped := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, wrapped %v", name, wrapped), func(t *testing.T) {
+				world.Run(t, 1, func(t *testing.T, w *world.World) {
+					var client redis.UniversalClient = redis.NewClient(&redis.Options{
+						Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial,
+						OnConnect: func(context.Context, *redis.Conn) error { return failure },
+					})
+					t.Cleanup(func() { _ = client.Close() })
+					if wrapped {
+						client = world.HiddenClient{UniversalClient: client}
+					}
+					l, err := w.New([]redis.UniversalClient{client})
+					require.NoError(t, err)
+					w.CloseAtEnd(l)
 
-				_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
-				require.ErrorIs(t, err, redlock.ErrNoQuorum)
-				w.RequireNoKey("orders")
+					_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+					require.ErrorIs(t, err, redlock.ErrNoQuorum)
+					require.Empty(t, l.Stats().Nodes[0].Unguarded)
+					w.RequireNoKey("orders")
+				})
 			})
-		})
+		}
 	}
 }
