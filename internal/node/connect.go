@@ -39,22 +39,15 @@ func (n *Node) connect(ctx context.Context, limit time.Duration) (*conn, error) 
 func (c *conn) logIn(ctx context.Context) error {
 	g, settings := &greeting{Conn: c.socket}, *c.node.settings
 	settings.ReadTimeout, settings.WriteTimeout = -1, -1 // ctx is the only limit
-	loggedIn := false
 	client := safeClient(settings,
 		func(context.Context, string, string) (net.Conn, error) { return g, nil },
 		func(ctx context.Context) (string, string, error) { return c.login.begin(ctx, c.node.settings) },
-		func() {
-			loggedIn = true
-			c.asked = c.node.Pulse.moment() // authentication is not a part of the round trip
-		})
+		func() { c.asked = c.node.Pulse.moment() }) // authentication is not a part of the round trip
 	defer func() { _ = client.Close() }()
 	held := client.EphemeralConn()
 	defer func() { _ = held.Close() }()
 	return c.greet(func(commands ...[]any) ([]wire.Value, error) {
 		replies, err := pipeline(ctx, held, commands)
-		if err == nil && !loggedIn { // the connection may have another user or database
-			return nil, errors.New("not connected: the login did not finish")
-		}
 		c.login.redactAll(replies)
 		secret := c.login.hasPassword() || settings.OnConnect != nil // which may log in too
 		if err != nil && len(replies) == 0 {
