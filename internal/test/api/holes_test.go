@@ -142,7 +142,9 @@ func TestKeysOfAPrimaryAreGrantedSoonAfterItCanBeReachedAgain(t *testing.T) {
 // An operator grants the right to INFO while the Locker runs, which then asks again within ten seconds.
 func TestClusterIsGuardedOnceItsPrimariesAllowInfo(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
-		w.Each(func(f *world.Node) { refuse(f, "INFO", "NOPERM this user has no permissions to run the 'info' command") })
+		w.Each(func(f *world.Node) {
+			refuse(f, "INFO", "NOPERM this user has no permissions to run the 'info' command")
+		})
 		l := openSharded(w)
 		w.Hold(l, "orders", time.Minute)
 		require.NotEmpty(t, l.Stats().Nodes[0].Unguarded)
@@ -230,7 +232,10 @@ func TestLoginThatFailsWithRedisNilGrantsNoLock(t *testing.T) {
 						Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial,
 						OnConnect: func(context.Context, *redis.Conn) error { return failure },
 					})
-					t.Cleanup(func() { _ = client.Close() })
+					t.Cleanup(func() {
+						_ = client.Close()
+						time.Sleep(time.Minute) // its dials must end before the bubble does
+					})
 					if wrapped {
 						client = world.HiddenClient{UniversalClient: client}
 					}
