@@ -363,6 +363,20 @@ func TestReaderJoinsTheReadersThatHaveWonATie(t *testing.T) {
 	})
 }
 
+// freezingContext stops its callers before their next attempt once it is frozen, and until it ends. A waiter that only
+// missed its wake-ups would keep its turn by polling.
+type freezingContext struct {
+	context.Context
+	frozen atomic.Bool
+}
+
+func (c *freezingContext) Err() error {
+	if c.frozen.Load() {
+		<-c.Done()
+	}
+	return c.Context.Err()
+}
+
 // The limits are those of docs/safety.md. The writers go just after the first has answered a probe, which is the worst
 // moment: the gate probes again only when that promise has ended and a reader polls.
 func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
@@ -383,11 +397,9 @@ func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
 				leaving := w.Hold(l, "orders", time.Hour, shared)
 				ctx, giveUp := context.WithCancel(t.Context())
 				defer giveUp()
-				var frozen []*atomic.Bool
+				writing := &freezingContext{Context: ctx}
 				for range c.writers {
-					writer := w.Open(world.Patient)
-					frozen = append(frozen, freezable(writer))
-					w.StartAcquire(ctx, writer, "orders", time.Minute, redlock.WaitForever())
+					w.StartAcquire(writing, w.Open(), "orders", time.Minute, redlock.WaitForever())
 					time.Sleep(10 * time.Millisecond)
 				}
 				reader := w.StartWaiting(l, "orders", shared)
@@ -397,10 +409,9 @@ func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
 				require.False(t, reader.IsOver())
 
 				gone := time.Now()
-				for _, f := range frozen {
-					f.Store(c.freezes)
-				}
-				if !c.freezes {
+				if c.freezes {
+					writing.frozen.Store(true)
+				} else {
 					giveUp()
 				}
 				time.Sleep(c.most)
