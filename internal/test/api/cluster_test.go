@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -144,4 +145,36 @@ func TestAClusterVotesUnguardedOnlyIfAllItsPrimariesRefuseForGood(t *testing.T) 
 			require.Equal(t, refusesForGood, l.Stats().Nodes[0].Unguarded != "", replies)
 		})
 	}
+}
+
+// No connection breaks when the primary returns, and the Locker sends it no command while it counts as down.
+func TestKeysOfAPrimaryAreGrantedSoonAfterItCanBeReachedAgain(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		w.Nodes[1].Refuse(fakenode.ErrRefused)
+		l, key := openSharded(w), wire.KeyIn(wire.Slots-1)
+		time.Sleep(2 * time.Second)
+		w.Hold(l, wire.KeyIn(0), time.Minute)
+		_, err := l.TryAcquire(t.Context(), key, time.Minute)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+
+		w.Nodes[1].Refuse(nil)
+		time.Sleep(2 * time.Second) // the client dials a dead server once a second
+		w.Hold(l, key, time.Minute)
+	})
+}
+
+// An operator grants the right to INFO while the Locker runs, which then asks again within ten seconds.
+func TestClusterIsGuardedOnceItsPrimariesAllowInfo(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		w.Each(func(f *world.Node) {
+			refuse(f, "INFO", "NOPERM this user has no permissions to run the 'info' command")
+		})
+		l := openSharded(w)
+		w.Hold(l, "orders", time.Minute)
+		require.NotEmpty(t, l.Stats().Nodes[0].Unguarded)
+
+		w.Each(func(f *world.Node) { f.Answer(nil) })
+		time.Sleep(11 * time.Second)
+		require.Empty(t, l.Stats().Nodes[0].Unguarded)
+	})
 }

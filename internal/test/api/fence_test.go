@@ -531,3 +531,18 @@ func TestRepeatedAcquireHasItsFenceOnAQuorum(t *testing.T) {
 		require.Greater(t, next.Fence(), first.Fence())
 	})
 }
+
+// The fence would expire after a second, but Inspect and Resume need it for as long as the lock is held.
+func TestFenceLivesAtLeastAsLongAsItsLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing(), redlock.WithFenceLife(time.Second))
+		k := w.Hold(l, "orders", time.Minute)
+		for _, after := range []string{"the grant", "a renewal"} {
+			time.Sleep(50 * time.Second)
+			state, err := l.Inspect(t.Context(), "orders")
+			require.NoError(t, err)
+			require.Equal(t, k.Fence(), state.Fence, "after %s", after)
+			require.NoError(t, k.Renew(t.Context(), time.Minute))
+		}
+	})
+}

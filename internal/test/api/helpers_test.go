@@ -141,3 +141,6 @@ func contest(
 
 // backoffStep is the longest time that a lost wake-up costs.
 const backoffStep = 500*time.Millisecond + world.HandoverTime
+
+// readerAndWriter has the options of both kinds of holder, whose renewals run different scripts.
+var readerAndWriter = map[string][]redlock.AcquireOption{"reader": {shared}, "writer": nil}

@@ -420,3 +420,19 @@ func TestTheWaitLimitHoldsIfEveryNodeHasMissedGrants(t *testing.T) {
 		require.Less(t, time.Since(begin), limit+5*trip)
 	})
 }
+
+// A restarted gate has no vote for a whole TTL. Another node chooses the permit meanwhile, without a survey first.
+func TestPermitTakesTwoRoundTripsWhileItsGateHasNoVote(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		const trip = 10 * time.Millisecond
+		l := openAt(w, trip)[0]
+		gate := w.GateOf(l, "exports")
+		gate.RestartEmpty()
+		time.Sleep(5 * time.Second)
+
+		begin := time.Now()
+		k := w.Hold(l, "exports", time.Minute, redlock.Permits(5))
+		require.Less(t, time.Since(begin), 2*trip+trip/2)
+		require.Empty(t, gate.Value(wire.PermitName("exports", k.Permit())), "the gate has no vote")
+	})
+}

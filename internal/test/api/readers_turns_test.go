@@ -497,3 +497,51 @@ func TestOfAReaderAndWritersThatAskTogetherOneSideGetsTheKey(t *testing.T) {
 		})
 	}
 }
+
+// The key is promised to a frozen reader, and a newcomer makes the gate wake the reader behind that one. A promise
+// that outlasted the turn of the readers would keep this reader's release from waking the writer.
+func TestWriterIsWokenAfterTheReadersThoughTheFirstOfThemIsFrozen(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, stalled := w.Open(), w.Open(world.Patient)
+		frozen := freezable(stalled)
+		holder := w.Hold(w.Open(), "orders", time.Minute)
+		w.StartWaiting(stalled, "orders", shared)
+		reader := w.StartWaiting(w.Open(world.Patient), "orders", shared)
+		writer := w.StartWaiting(w.Open(world.Patient), "orders")
+		frozen.Store(true)
+		require.NoError(t, holder.Release(t.Context()))
+		time.Sleep(world.HandoverTime)
+		require.Contains(t, requireRefused(t, l, shared), "writer's turn")
+
+		time.Sleep(world.HandoverTime)
+		require.True(t, reader.IsOver())
+		require.NoError(t, reader.Granted(t).Release(t.Context()))
+		time.Sleep(world.HandoverTime)
+		require.True(t, writer.IsOver())
+		writer.Granted(t)
+	})
+}
+
+// Waiters enter an expired list again, but distant ones take a round trip to do so. A reader that meets waiting
+// writers therefore extends the life of the list, or the next reader could slip in during that round trip.
+func TestReaderDoesNotOvertakeDistantWritersWhenTheirListIsDueToExpire(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		const way = 20 * time.Millisecond
+		l := w.Open()
+		w.Hold(l, "orders", time.Hour, shared)
+		// The waiter that has made the list would be back just in time, so this one gives up.
+		maker := w.StartWaiting(w.Open(), "orders", redlock.Wait(2*time.Second))
+		time.Sleep(time.Second)
+		for range 3 { // a wake-up takes two off the list, and one that was empty gets a new life anyway
+			far := openAway(w, func(int) (up, down time.Duration) { return way, way }, world.Patient)
+			w.StartWaiting(far, "orders")
+			time.Sleep(time.Second)
+		}
+		require.True(t, maker.IsOver())
+		expiry := time.Now().Add(w.GateOf(l, "orders").TTL(listName("orders")))
+		require.Contains(t, requireRefused(t, l, shared), "writer's turn")
+
+		time.Sleep(time.Until(expiry) + way/2)
+		require.Contains(t, requireRefused(t, l, shared), "writer's turn")
+	})
+}

@@ -185,3 +185,25 @@ func TestHealingGivesUpOnATokenThatStays(t *testing.T) {
 		require.Equal(t, "rival", w.Nodes[0].Value("orders"))
 	})
 }
+
+// Two processes share a token, and the second has extended its TTL. After a restart, the first one heals the nodes
+// for the time that its own handle has left. It is farther away, so its command is the last to arrive.
+func TestHealingByAnOlderHandleLeavesTheLongerTTL(t *testing.T) {
+	for name, opts := range readerAndWriter {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				lockers := openAt(w, 20*time.Millisecond, 0)
+				older := w.Hold(lockers[0], "orders", 10*time.Second, opts...)
+				newer, err := lockers[1].Resume(t.Context(), "orders", older.Token(), time.Hour, redlock.KeepToken())
+				require.NoError(t, err)
+				time.Sleep(time.Second)
+				w.Each(func(f *world.Node) { f.Restart() })
+
+				time.Sleep(20 * time.Second)
+				require.ErrorIs(t, older.Err(), redlock.ErrLost)
+				require.NoError(t, newer.Err())
+				requireRefused(t, w.Open())
+			})
+		})
+	}
+}

@@ -409,3 +409,23 @@ func TestKeepTokenKeepsTheFenceWhateverOtherNumbersTheNodesHave(t *testing.T) {
 		})
 	}
 }
+
+// The nodes run the command of Resume, but their answers come too late. The holder knows nothing of this, and still
+// relies on its own TTL.
+func TestFailedResumeWithAShorterTTLLeavesTheHolderProtected(t *testing.T) {
+	for name, opts := range readerAndWriter {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				holder, next, rival := w.Hold(w.Open(), "orders", time.Minute, opts...), w.Open(), w.Open()
+				w.Each(func(f *world.Node) { f.Mute() })
+				_, err := next.Resume(t.Context(), "orders", holder.Token(), time.Second, redlock.KeepToken())
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				w.Each(func(f *world.Node) { f.Resume() })
+
+				time.Sleep(5 * time.Second)
+				require.NoError(t, holder.Err())
+				requireRefused(t, rival)
+			})
+		})
+	}
+}

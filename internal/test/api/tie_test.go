@@ -472,3 +472,18 @@ func TestATieIsSettledIfTheSilentNodeBreaksAtTheLastMoment(t *testing.T) {
 		w.Hold(l, "job", time.Minute)
 	})
 }
+
+// The rival's attempt is soon gone, which leaves the key free on a quorum. One of the three cases has the dead token
+// on the node that settles ties, and that node refuses every attempt that asks it first.
+func TestTieIsSettledWhicheverNodeKeepsADeadToken(t *testing.T) {
+	for dead := range 3 {
+		t.Run(fmt.Sprint("node ", dead), func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				w.Nodes[dead].Store("orders", newToken("dead"), time.Hour)
+				w.Nodes[(dead+1)%3].Store("orders", newToken("rival"), 10*time.Millisecond)
+				w.Hold(l, "orders", time.Minute)
+			})
+		})
+	}
+}

@@ -388,3 +388,31 @@ func TestAnAttemptThroughASlowGateHasANodeTimeoutForTheOthersToo(t *testing.T) {
 		require.Equal(t, 2, len(b.Stats().Nodes)-1)
 	})
 }
+
+// The woken waiter is near the gate and far from the other nodes. So for a moment only the gate has its token, which
+// looks just like the token of a dead client.
+func TestWaiterDoesNotPassTheGateDuringASlowHandOver(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, newcomer, two := w.Open(), w.Open(), redlock.Permits(2)
+		gate := world.GateIndex(l, "exports")
+		slow := openAway(w, func(node int) (up, down time.Duration) {
+			if node == gate {
+				return 100 * time.Microsecond, 100 * time.Microsecond
+			}
+			return 40 * time.Millisecond, 40 * time.Millisecond
+		}, world.Patient)
+		time.Sleep(time.Second)
+		holder := holdPermits(w, l, 2)[1]
+		first := w.StartWaiting(slow, "exports", two)
+		time.Sleep(time.Second)
+
+		require.NoError(t, holder.Release(t.Context()))
+		time.Sleep(world.HandoverTime)
+		second := w.StartAcquire(t.Context(), newcomer, "exports", time.Minute, two, redlock.WaitForever())
+		time.Sleep(time.Second)
+		require.False(t, second.IsOver(), "it has overtaken the waiter whose turn it was")
+		require.True(t, first.IsOver())
+		require.NoError(t, first.Granted(t).Release(t.Context()))
+		second.Granted(t)
+	})
+}
