@@ -14,8 +14,11 @@ import (
 // HandoverTime is a few round trips: the nodes answer after 0.2 ms.
 const HandoverTime = 2 * time.Millisecond
 
-// Patient Lockers make no attempt after a back-off, which may be lucky and overtake the list.
-var Patient = redlock.WithBackoff(time.Hour, time.Hour)
+// Patient Lockers make no attempt after a back-off, which may be lucky and overtake the list. A back-off is a random
+// part of its limit, so the limit must be vastly longer than a test.
+var Patient = redlock.WithBackoff(year, year)
+
+const year = 365 * 24 * time.Hour
 
 // Acquiring is a call of Acquire on its way. The other fields may be read once Done is closed.
 type Acquiring struct {
