@@ -67,10 +67,14 @@ for i = n + 1, #KEYS do
 	largest = number < 2 ^ 53 and math.max(largest, number) or largest
 	numbers[i] = number
 end
+local longest = ARGV[2] -- of the keys' lives; their numbers must not end sooner
 -- A full server refuses SET, unless the script has written before. So PEXPIRE comes first.
 for i = 1, n do
 	local keeps = not shortens and ends[i] > tonumber(ARGV[2])
 	local life = keeps and string.format('%.0f', ends[i] + 1) or ARGV[2] -- PTTL rounds down
+	if keeps and tonumber(life) > tonumber(longest) then
+		longest = life
+	end
 	local lives = ends[i] ~= -2 and redis.call('PEXPIRE', KEYS[i], life) == 1
 	if not (ours[i] and lives) then
 		redis.call('SET', KEYS[i], ARGV[1], 'PX', life)
@@ -78,10 +82,10 @@ for i = 1, n do
 end
 local now = effects and redis.pcall('TIME') or {}
 for i = n + 1, #KEYS do
-	writeFence(KEYS[i], math.max(numbers[i], fence), now, ARGV[5], ARGV[2])
+	writeFence(KEYS[i], math.max(numbers[i], fence), now, ARGV[5], longest)
 end
 if n < #KEYS and not effects then
-	dateFences(n + 1, #KEYS, ARGV[5], ARGV[2])
+	dateFences(n + 1, #KEYS, ARGV[5], longest)
 end
 if missing then
 	return {2}

@@ -546,3 +546,23 @@ func TestFenceLivesAtLeastAsLongAsItsLock(t *testing.T) {
 		}
 	})
 }
+
+// The renewals of the first handle leave the longer TTL of the second alone, and must leave its fence alone too.
+func TestRenewalWithAShorterTTLDoesNotEndTheFenceBeforeItsLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open(redlock.WithFencing(), redlock.WithFenceLife(time.Second))
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		other := w.Open(redlock.WithFencing(), redlock.WithFenceLife(time.Second))
+		_, err := other.Resume(t.Context(), "orders", k.Token(), time.Hour, redlock.KeepToken())
+		require.NoError(t, err)
+		time.Sleep(10 * time.Second)
+		require.Positive(t, l.Stats().Renewed)
+		require.NoError(t, l.Close())
+
+		time.Sleep(time.Minute)
+		state, err := other.Inspect(t.Context(), "orders")
+		require.NoError(t, err)
+		require.Equal(t, k.Token(), state.Token)
+		require.Equal(t, k.Fence(), state.Fence)
+	})
+}
