@@ -31,7 +31,9 @@ func (w *worker) goDown(why error, now moment) {
 	if w.fault = why; wasUp {
 		w.downAt = now.clock
 	}
+	w.faultAt = now.clock
 	w.mu.Unlock()
+	w.rechecking = false
 	w.introduce()
 	w.rejectQueued(why)
 	if wasUp {
@@ -85,7 +87,7 @@ func (w *worker) connectionLost(why error, now moment) {
 func (w *worker) dialFailed(why error, now moment) {
 	took := now.pulse - w.dialer.began.pulse
 	stoodStill := now.clock.Since(w.dialer.began.clock)-took >= w.Timeout
-	if w.down() || !w.dialer.busy && !stoodStill {
+	if w.blamed() || !w.dialer.busy && !stoodStill {
 		w.goDown(w.advised(why), now)
 		w.dialAt -= took
 	}
@@ -94,7 +96,8 @@ func (w *worker) dialFailed(why error, now moment) {
 // checkConnectBy takes the node down if connecting takes too long, or else returns the time left.
 func (w *worker) checkConnectBy(now moment) (left time.Duration) {
 	switch {
-	case w.down():
+	case w.blamed():
+		return probeMax // for reviewFault, even if no dial can begin
 	case now.pulse < w.connectBy:
 		return w.connectBy - now.pulse
 	case w.Introduced():
@@ -129,7 +132,7 @@ func (w *worker) untilDial(now moment) time.Duration {
 }
 
 func (w *worker) dial(now moment) {
-	if !w.down() { // otherwise the node has been blamed already
+	if !w.blamed() {
 		w.Pulse.touch(now.clock)
 	}
 	w.dialer.start(now)

@@ -85,6 +85,8 @@ type Node struct {
 	ledger ledger
 	fault  error         // why the node is down; nil if it is up. Only the worker writes it
 	downAt clock.Instant // since when
+
+	faultAt clock.Instant // when the worker last had reason to believe fault. Only the worker writes it
 }
 
 // Open makes a node that dials and greets as a client with these settings would, and then writes and
@@ -120,7 +122,7 @@ func (n *Node) Opaque() bool { return n.opaque.Load() }
 func (n *Node) IsCluster() bool { return n.clustered.Load() }
 
 // Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is
-// down, and no acquires while it is overdue.
+// down, unless that is stale, and no acquires while it is overdue.
 func (n *Node) Submit(c *Call, now clock.Instant) error {
 	n.Pulse.touch(now)
 	c.at = n.Pulse.At(now)
@@ -129,7 +131,7 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 	switch {
 	case n.stopping.Load():
 		return n.Closed
-	case n.fault != nil:
+	case n.fault != nil && !n.faultIsStale(now):
 		return n.fault
 	case c.Class == Acquire:
 		if age := n.age(c.at); age >= n.Timeout {

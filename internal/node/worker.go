@@ -22,6 +22,8 @@ type worker struct {
 	exitBy    time.Duration // never until the worker has noticed Stop
 	lastDial  bool          // one more dial is allowed after Stop
 
+	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
+
 	timer    *time.Timer
 	timerAt  clock.Instant
 	timerSet atomic.Bool
@@ -51,6 +53,7 @@ func (w *worker) open() *conn {
 		if w.stopped() && (now.pulse >= w.exitBy || !w.hasWork() || !w.lastDial && !w.dialer.busy) {
 			return nil
 		}
+		w.reviewFault(now)
 		if d, ok := w.dialer.result(); ok {
 			if d.err == nil {
 				return d.conn
