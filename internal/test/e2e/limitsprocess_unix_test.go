@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -139,13 +140,16 @@ func TestLimitsAHundredThousandLocksAreRestored(t *testing.T) {
 func TestRealServersServeAProcessThatWasFrozen(t *testing.T) {
 	t.Parallel()
 	const ttl = 2500 * time.Millisecond
+	const outage = "a majority is down before, and comes back"
+	restartMajority := func(t *testing.T, r *realNodes) { restartEmpty(t, r.servers[:2]...) }
 	for name, meanwhile := range map[string]func(*testing.T, *realNodes){
 		"idle connections are cut": func(t *testing.T, r *realNodes) {
 			for _, c := range r.clients {
 				require.NoError(t, c.ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
 			}
 		},
-		"a majority restarts": func(t *testing.T, r *realNodes) { restartEmpty(t, r.servers[:2]...) },
+		"a majority restarts": restartMajority,
+		outage:                restartMajority,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -155,6 +159,9 @@ func TestRealServersServeAProcessThatWasFrozen(t *testing.T) {
 				k, err := l.TryAcquire(t.Context(), "before", ttl)
 				require.NoError(t, err)
 				require.NoError(t, k.Release(t.Context()))
+				if name == outage {
+					shutDown(t, l, 2)
+				}
 				require.NoError(t, os.WriteFile(idleMark(os.Getpid()), nil, 0o600))
 				<-thawed
 				_, err = l.TryAcquire(t.Context(), "after", ttl)
@@ -165,13 +172,33 @@ func TestRealServersServeAProcessThatWasFrozen(t *testing.T) {
 			again(t, r.servers, func(p *os.Process, _ <-chan struct{}) {
 				t.Cleanup(func() { _ = p.Kill() })
 				eventually(t, func() bool { return os.Remove(idleMark(p.Pid)) == nil })
-				require.NoError(t, p.Signal(syscall.SIGSTOP))
+				freeze(t, p)
 				meanwhile(t, r)
 				outlive(t, r.servers, ttl)
 				require.NoError(t, errors.Join(p.Signal(syscall.SIGUSR1), p.Signal(syscall.SIGCONT)))
 			})
 		})
 	}
+}
+
+// shutDown ends the first n servers of a Locker, and waits until it has noticed that.
+func shutDown(t *testing.T, l *redlock.Locker, n int) {
+	t.Helper()
+	for i, node := range l.Stats().Nodes[:n] {
+		c := redis.NewClient(&redis.Options{Addr: node.Node, MaxRetries: -1})
+		require.NoError(t, errors.Join(c.ShutdownNoSave(t.Context()).Err(), c.Close()))
+		eventually(t, func() bool { return l.Stats().Nodes[i].Err != nil })
+	}
+}
+
+// freeze stops a child, and waits until it stands still. Its threads run on until one of them has taken the signal.
+func freeze(t *testing.T, p *os.Process) {
+	t.Helper()
+	require.NoError(t, p.Signal(syscall.SIGSTOP))
+	var status syscall.WaitStatus
+	_, err := syscall.Wait4(p.Pid, &status, syscall.WUNTRACED, nil)
+	require.NoError(t, err)
+	require.False(t, status.Exited(), "the child has ended")
 }
 
 // idleMark is the file by which a process says that it is between two requests.
