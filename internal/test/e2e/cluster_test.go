@@ -51,13 +51,13 @@ func tagOn(cluster *redistest.Cluster, i int) string {
 }
 
 func TestClusterOffersEverythingThroughEveryKindOfClient(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	offersEverythingThrough(t, clusterClients(cluster), cluster.Servers())
 }
 
 func TestClustersAsThreeNodesOfferEverything(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	var d deployment
 	var servers []*redistest.Server
 	for range 3 {
@@ -69,7 +69,7 @@ func TestClustersAsThreeNodesOfferEverything(t *testing.T) {
 }
 
 func TestClusterRefusesKeysOfDifferentSlotsAndNamesTheRemedy(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for name, node := range clusterClients(cluster) {
 		t.Run(name, func(t *testing.T) {
@@ -110,12 +110,12 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 }
 
 func TestClusterHasNoVoteForAWhileAfterAPlannedFailoverOfAnyPrimary(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	forEachPrimary(t, true, (*redistest.Cluster).FailOver)
 }
 
 func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	forEachPrimary(t, true, func(cluster *redistest.Cluster, i int) {
 		cluster.Crash(i)
 		cluster.Promote(i)
@@ -123,12 +123,12 @@ func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
 }
 
 func TestClusterHasNoVoteForAWhileAfterARestartOfAnyPrimary(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	forEachPrimary(t, false, (*redistest.Cluster).Restart)
 }
 
 func TestClusterServesTheKeysOfOtherPrimariesWhileOneIsDown(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	dead, alive := tagOn(cluster, 0), tagOn(cluster, 1)
 	kinds, held := clusterClients(cluster), make(map[*redlock.Locker]*redlock.Lock)
@@ -150,7 +150,7 @@ func TestClusterServesTheKeysOfOtherPrimariesWhileOneIsDown(t *testing.T) {
 }
 
 func TestClusterIsNoCriticalFindingOfCheck(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for name, node := range clusterClients(cluster) {
 		if name == "dynamic resolver" { // it refuses to send INFO and CONFIG in a pipeline
@@ -168,7 +168,7 @@ func TestClusterIsNoCriticalFindingOfCheck(t *testing.T) {
 }
 
 func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	for name, node := range clusterClients(cluster) {
 		// The rig fails the test that started it, so the kinds cannot be subtests.
@@ -203,7 +203,7 @@ func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
 }
 
 func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAMovingSlot(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	kinds, tags := clusterClients(cluster), []string{tagOn(cluster, 0), tagOn(cluster, 1), tagOn(cluster, 2)}
 	w := startWorkload(t, []newClient{kinds["ClusterClient"], kinds["RouteRandomly"], kinds["wrapper"]}, tags)

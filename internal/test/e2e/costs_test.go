@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -169,7 +170,7 @@ func TestCostOfAFreePermitHardlyDependsOnTheirNumber(t *testing.T) {
 		return m.read(t).since(before, cycles)
 	}
 	measure(5, 1) // loads the scripts
-	few, many := measure(5, scaled(t, 200)), measure(1000, scaled(t, 200))
+	few, many := measure(5, 200), measure(1000, 200)
 	t.Logf("acquire and release on three nodes, n = 5: %v", few)
 	t.Logf("acquire and release on three nodes, n = 1,000: %v", many)
 	require.LessOrEqual(t, many.commands, 4*few.commands)
@@ -223,7 +224,7 @@ func (q *queue) drain(t *testing.T) cost {
 }
 
 func TestCostOfWaitingHardlyDependsOnTheWaitersInALocker(t *testing.T) {
-	long(t)
+	long.Test(t)
 	for _, c := range []struct{ permits, waiters int }{{1, 100}, {100, 200}} {
 		t.Run(fmt.Sprintf("Permits(%d)", c.permits), func(t *testing.T) {
 			few, many := newQueue(t, c.permits, c.waiters), newQueue(t, c.permits, 10*c.waiters)
@@ -234,7 +235,7 @@ func TestCostOfWaitingHardlyDependsOnTheWaitersInALocker(t *testing.T) {
 
 			// Both wait side by side, so a slow machine slows both down. The time is up after so many polls.
 			begin, fewBefore, manyBefore := time.Now(), few.read(t), many.read(t)
-			for polls := float64(scaled(t, 60)); few.read(t).scripts < fewBefore.scripts+polls; {
+			for polls := 60.0; few.read(t).scripts < fewBefore.scripts+polls; {
 				require.Less(t, time.Since(begin), ampleWait, "waiters poll")
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -252,14 +253,14 @@ func TestCostOfWaitingHardlyDependsOnTheWaitersInALocker(t *testing.T) {
 }
 
 // idleRates logs the requests that each server gets from one of n Lockers in a second, and returns the largest rate.
-// A holder renews about twice a minute, so its figure needs TURNS_SCALE=12 or more.
+// A holder renews about twice a minute, so its figure needs SOAK_FOR=2m or more.
 func idleRates(t *testing.T, servers []*redistest.Server, n int) (most float64) {
 	var stops []func() []string
 	begin := time.Now()
 	for _, s := range servers {
 		stops = append(stops, monitor(t, s))
 	}
-	time.Sleep(time.Duration(scaled(t, 10)) * time.Second)
+	time.Sleep(soakFor(t, 10*time.Second))
 	for i, stop := range stops {
 		requests, counts := stop(), make(map[string]int)
 		lockerSeconds := float64(n) * time.Since(begin).Seconds()
@@ -278,7 +279,7 @@ func idleRates(t *testing.T, servers []*redistest.Server, n int) (most float64) 
 }
 
 func TestCostOfAnIdleHolder(t *testing.T) {
-	long(t)
+	long.Test(t)
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
 	lockers := fleet(t, servers, 10, 0)
@@ -291,7 +292,7 @@ func TestCostOfAnIdleHolder(t *testing.T) {
 }
 
 func TestCostOfAStandby(t *testing.T) {
-	long(t)
+	long.Test(t)
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
 	lockers := fleet(t, servers, 10, 0)

@@ -198,7 +198,7 @@ func serverGreeter(t *testing.T, s *redistest.Server, open func(*testing.T, *red
 }
 
 func TestGreetingOfAServerRecoversFromAnyPassingFault(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	for _, kind := range []string{"URL", "URL without HELLO", "client", "wrapper"} {
 		t.Run(kind, func(t *testing.T) {
 			s := redistest.ForTest(t, 1)[0]
@@ -226,7 +226,7 @@ func TestGreetingOfAServerRecoversFromAnyPassingFault(t *testing.T) {
 }
 
 func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	serverGreeter(t, set.Primary(), through(func(relay *redistest.Relay) redis.UniversalClient {
 		options := set.Options()
@@ -236,7 +236,7 @@ func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
 }
 
 func TestGreetingOfAClusterRecoversFromAnyPassingFault(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	for _, kind := range clusterKinds {
 		t.Run(kind, func(t *testing.T) {
 			cluster := redistest.ClusterForTest(t)

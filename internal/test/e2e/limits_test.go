@@ -17,12 +17,15 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
+// isQuiet reports whether the tests have the machine to themselves, and minutes of time.
+func isQuiet() bool { return os.Getenv("LIMITS") != "" }
+
 // needsQuiet skips a test that measures how far the engine goes. Its figures mean nothing on a busy machine:
 //
 //	LIMITS=1 go test -v -run TestLimits ./internal/test/e2e
 func needsQuiet(t *testing.T) {
 	t.Helper()
-	if os.Getenv("LIMITS") == "" {
+	if !isQuiet() {
 		t.Skip("takes a quiet machine, and minutes: LIMITS=1")
 	}
 }

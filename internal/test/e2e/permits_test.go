@@ -5,16 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -27,11 +26,10 @@ const (
 
 // TestPermitsUnderRestarts lets 50 callers compete for 5 permits, and 50 others for one lock, while
 // two of five servers restart empty. Each permit's history must be that of a lock with growing fences.
-// It runs for 2 s, or for PERMITS_FOR ("1m"), and logs the figures of both keys.
+// It runs for up to 2 s, or for SOAK_FOR ("1m"), and logs the figures of both keys.
 func TestPermitsUnderRestarts(t *testing.T) {
 	t.Parallel()
-	length, err := time.ParseDuration(cmp.Or(os.Getenv("PERMITS_FOR"), "2s"))
-	require.NoError(t, err, "PERMITS_FOR")
+	length := soakFor(t, long.Size(time.Second/2, 2*time.Second))
 	servers := redistest.ForTest(t, 5)
 	outlive(t, servers, crowdTTL)
 	var urls []string

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -87,10 +87,7 @@ func TestRealServersPairsOfKeysNeverDeadlockOrOverlap(t *testing.T) {
 	servers := redistest.ForTest(t, 5)
 	lockers := settled(t, servers, 4)
 	const enough = 200
-	lasts := 2 * time.Second // or longer, until there were enough grants
-	if os.Getenv("SOAK_FOR") != "" {
-		lasts = soakLength(t)
-	}
+	lasts := soakFor(t, long.Size(0, 2*time.Second)) // or longer, until there were enough grants
 	var held [10]atomic.Int32
 	var grants atomic.Int64
 	var group sync.WaitGroup

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -139,15 +138,15 @@ func TestRealServersCloseIsQuickAndNamesNoNodeWithEveryKindOfClient(t *testing.T
 // A new deployment refuses no first call, whatever its age and the TTL.
 func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
 	t.Parallel()
-	runs, ages, every := restartRuns(t), 10*time.Second, 70*time.Millisecond
+	ages, every := 10*time.Second, 70*time.Millisecond
 	ttls := []time.Duration{
 		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute,
 	}
-	if runs == 0 {
+	if !isQuiet() {
 		// A round gets a quarter of its TTL, so short ones need a quiet machine, or the virtual time of package api.
-		runs, ages, every, ttls = 1, 3*time.Second, 140*time.Millisecond, []time.Duration{8 * time.Second, time.Minute}
+		ages, every, ttls = 3*time.Second, 140*time.Millisecond, []time.Duration{8 * time.Second, time.Minute}
 	}
-	for _, n := range slices.Repeat([]int{1, 3, 5}, runs) {
+	for _, n := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			t.Parallel()
 			urls := redistest.URLs(redistest.FreshForTest(t, n))

@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
-	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,22 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// restartRuns returns how often to run each kind of start and restart, or 0 for a few quick cases:
+// The tests here try a few quick cases. On a quiet machine they can try each kind of start and restart:
 //
-//	RESTART_RUNS=10 go test -v -parallel 8 -run 'Together|RollingRestart' ./internal/test/e2e
-func restartRuns(t *testing.T) int {
-	t.Helper()
-	text := os.Getenv("RESTART_RUNS")
-	if text == "" {
-		return 0
-	}
-	runs, err := strconv.ParseUint(text, 10, 16)
-	require.NoError(t, err, "RESTART_RUNS")
-	return int(runs)
-}
+//	LIMITS=1 go test -v -count 10 -parallel 8 -run 'Together|RollingRestart' ./internal/test/e2e
 
 // asNewProcess makes one attempt through a Locker that has never met the nodes. A granted key is left to its TTL.
 func asNewProcess(ctx context.Context, urls []string, key string, ttl time.Duration) error {
@@ -49,7 +37,7 @@ func asNewProcess(ctx context.Context, urls []string, key string, ttl time.Durat
 // it returns waits for their answers and counts them.
 func (r *realNodes) besiege(ttl time.Duration, held ...*redlock.Lock) (end func() int32) {
 	every := 20 * time.Millisecond
-	if restartRuns(r.t) == 0 {
+	if !isQuiet() {
 		every *= 10 // so many new connections would starve the tests beside this one
 	}
 	ctx, cancel := context.WithCancel(r.t.Context())
@@ -123,9 +111,9 @@ func TestRealServersRestartedTogetherKeepTheirHolder(t *testing.T) {
 		renews bool
 	}
 	kinds := []kind{{3, 0, false}, {3, 700 * time.Millisecond, true}}
-	if runs := restartRuns(t); runs > 0 {
+	if isQuiet() {
 		kinds = nil
-		for _, nodes := range slices.Repeat([]int{3, 5}, runs) {
+		for _, nodes := range []int{3, 5} {
 			for _, down := range []time.Duration{0, 700 * time.Millisecond, 3 * time.Second, 10 * time.Second} {
 				kinds = append(kinds, kind{nodes, down, false}, kind{nodes, down, true})
 			}
@@ -174,14 +162,12 @@ func TestRealServersRestartedTogetherWithDataKeepTheirHolders(t *testing.T) {
 
 func TestRealServersInARollingRestartKeepTheirHolderAndSayWhenTheyVote(t *testing.T) {
 	t.Parallel()
-	runs := restartRuns(t)
-	if runs == 0 && testing.Short() {
-		t.Skip("takes the time of the restarts")
-	}
-	if runs == 0 {
+	if !isQuiet() {
+		long.Test(t)
 		rollingRestart(t, 3, 3*time.Second)
+		return
 	}
-	for _, nodes := range slices.Repeat([]int{3, 5}, runs) {
+	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			t.Parallel()
 			rollingRestart(t, nodes, 7*time.Second)

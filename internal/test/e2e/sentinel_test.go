@@ -48,14 +48,14 @@ func sentinelClients(t *testing.T, set *redistest.SentinelSet) map[string]newCli
 }
 
 func TestSentinelSetOffersEverythingThroughEveryKindOfClient(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	offersEverythingThrough(t, sentinelClients(t, set), set.Servers())
 }
 
 // The former primary takes writes for some more seconds, and keeps its connections.
 func TestSentinelSetGrantsNothingOnTheFormerPrimaryOnceTheClientHasMoved(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	type user struct {
 		node   newClient
 		client redis.UniversalClient
@@ -116,7 +116,7 @@ func sharesNoKey(t *testing.T, early, late *redlock.Locker, client redis.Univers
 }
 
 func TestSentinelSetHasNoVoteForAWhileAfterAPlannedFailover(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	kinds := make(map[string]newClient)
 	var clients []redis.UniversalClient
@@ -138,7 +138,7 @@ func TestSentinelSetHasNoVoteForAWhileAfterAPlannedFailover(t *testing.T) {
 }
 
 func TestSentinelSetHasNoVoteForAWhileAfterItsPrimaryHasCrashed(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	crash := func() {
 		set.Crash()
@@ -148,7 +148,7 @@ func TestSentinelSetHasNoVoteForAWhileAfterItsPrimaryHasCrashed(t *testing.T) {
 }
 
 func TestSentinelSetAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailovers(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	w := startWorkload(t, slices.Collect(maps.Values(sentinelClients(t, set))), []string{"{a}", "{b}"})
 	set.FailOver()

@@ -37,7 +37,7 @@ func forbidsInfoInScripts(command []string) redistest.Verdict {
 
 // ElastiCache Serverless refuses a script without a key, and CLUSTER SLOTS in a script crashes Valkey 8.0.0.
 func TestClusterAndServerGetNoScriptThatLacksAKeyOrCallsCLUSTER(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster, server := redistest.ClusterForTest(t), redistest.ForTest(t, 1)[0]
 	relay := redistest.RelayForTest(t, func(command []string) redistest.Verdict {
 		if isScript(command) && (command[2] == "0" || strings.Contains(command[1], "CLUSTER")) {
@@ -60,7 +60,7 @@ func TestClusterAndServerGetNoScriptThatLacksAKeyOrCallsCLUSTER(t *testing.T) {
 }
 
 func TestClusterThatForbidsINFOInScriptsIsGuardedThroughItsClient(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	node := relayedCluster(cluster, "ClusterClient", redistest.RelayForTest(t, forbidsInfoInScripts))
 	var lockers [redistest.Primaries]*redlock.Locker
@@ -81,7 +81,7 @@ func TestClusterThatForbidsINFOInScriptsIsGuardedThroughItsClient(t *testing.T) 
 
 // The client still takes the former primary for the owner of the slot, and that is as it was.
 func TestClusterThatForbidsINFOInScriptsCountsNoVoteOfAnUnknownPrimary(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	var isStale atomic.Bool
 	relay := redistest.RelayForTest(t, func(command []string) redistest.Verdict {
@@ -116,7 +116,7 @@ func (b *syncBuffer) String() string {
 }
 
 func TestClusterThatHidesItsPrimariesIsReportedAndAskedAgain(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for kind, rule := range map[string]func([]string) redistest.Verdict{
 		"wrapper": forbidsInfoInScripts,
@@ -212,7 +212,7 @@ func worksUnderApp(t *testing.T, node newClient) {
 }
 
 func TestClusterWorksForTheDocumentedUser(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	servers := cluster.Servers()
 	needs(t, servers[0], 6, 2, "rights to channels")
@@ -231,7 +231,7 @@ func TestClusterWorksForTheDocumentedUser(t *testing.T) {
 }
 
 func TestSentinelSetAndServerWorkForTheDocumentedUser(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	needs(t, set.Primary(), 6, 2, "rights to channels")
 	createDocumentedUser(t, set.Servers(), "wide", asDocumented)
@@ -254,7 +254,7 @@ func TestSentinelSetAndServerWorkForTheDocumentedUser(t *testing.T) {
 }
 
 func TestClusterKeepsALockWhileItsSlotMovesToANewPrimary(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	tag := tagOn(cluster, 0)
 	var held []*redlock.Lock
@@ -275,7 +275,7 @@ func TestClusterKeepsALockWhileItsSlotMovesToANewPrimary(t *testing.T) {
 
 // A restarted primary refuses keys for two seconds, in which no holder can restore one.
 func TestClusterUnderGuardBriefLeavesTimeToRestoreOnceItsPrimaryServesKeys(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	rival := deployment{clusterClients(cluster)["ClusterClient"]}.open(t, redlock.WithRestartGuard(redlock.GuardBrief))
 	take(t, rival, cluster.KeyOn(1, "other")) // so that it sees the restart at once

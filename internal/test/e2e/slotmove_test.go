@@ -50,7 +50,7 @@ func (m slotMove) run(moved []string, meanwhile func()) {
 }
 
 func TestClusterRenewsAndReleasesReadersWhileTheirSlotMoves(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for _, place := range []string{"source", "target"} {
 		t.Log("at the", place) // the rig fails the test that started it, so these cannot be subtests
@@ -74,7 +74,7 @@ func TestClusterRenewsAndReleasesReadersWhileTheirSlotMoves(t *testing.T) {
 }
 
 func TestClusterHandsAKeyFromItsLastReaderToAWriterWhileItsSlotMoves(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	m := newSlotMove(t, redistest.ClusterForTest(t))
 	admins := newMeter(t, m.cluster.Servers())
 	reader := take(t, m.open(t), m.key, redlock.Shared())
@@ -86,7 +86,7 @@ func TestClusterHandsAKeyFromItsLastReaderToAWriterWhileItsSlotMoves(t *testing.
 }
 
 func TestClusterKeepsWritersOutWhileAKeyAndItsReadersAreOnDifferentPrimaries(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for _, ahead := range []func(string) string{wire.ReadersName, wire.KeyOf} {
 		m := newSlotMove(t, cluster)
@@ -108,7 +108,7 @@ func TestClusterKeepsWritersOutWhileAKeyAndItsReadersAreOnDifferentPrimaries(t *
 
 // MIGRATE refuses a key that the target has too, which stops a resharding.
 func TestClusterGetsNoSecondWaitingListWhileItsSlotMoves(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	m := newSlotMove(t, redistest.ClusterForTest(t))
 	admins := newMeter(t, m.cluster.Servers())
 	holder, late := take(t, m.open(t), m.key), m.open(t)
@@ -129,7 +129,7 @@ func TestClusterGetsNoSecondWaitingListWhileItsSlotMoves(t *testing.T) {
 }
 
 func TestClusterRefusesFreeLocksWithSideKeysUntilTheirSlotHasMoved(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	m := newSlotMove(t, redistest.ClusterForTest(t))
 	l, fenced := m.open(t), m.open(t, redlock.WithFencing())
 	before := take(t, fenced, m.key)
@@ -149,7 +149,7 @@ func TestClusterRefusesFreeLocksWithSideKeysUntilTheirSlotHasMoved(t *testing.T)
 
 // A Cluster cannot tell whether a waiter still listens, so it gives each one its turn.
 func TestClusterAdmitsReadersAfterASecondForEachCrashedWriter(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	const writers = 3
 	cluster := redistest.ClusterForTest(t)
 	node, admins := clusterClients(cluster)["ClusterClient"], newMeter(t, cluster.Servers())

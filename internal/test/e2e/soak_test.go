@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -31,11 +33,11 @@ var (
 
 // TestSoak lets workers take, renew, release, outstay and abandon locks on real servers. Meanwhile
 // servers are paused, killed and restarted empty, networks are cut and slow, and clocks are set. The
-// history must be that of locks, and of fences that grow. It runs for 10 s, or for SOAK_FOR ("5m"),
+// history must be that of locks, and of fences that grow. It runs for seconds, or for SOAK_FOR ("5m"),
 // and longer if bad luck with the faults or a busy machine left too few grants.
 func TestSoak(t *testing.T) {
 	t.Parallel()
-	length := soakLength(t)
+	length := soakFor(t, long.Size(3*time.Second, 10*time.Second))
 	if !redistest.CanPause() {
 		t.Skip("needs servers that can be paused, and Windows cannot")
 	}
@@ -109,17 +111,12 @@ func soakNodes(t *testing.T) (nodes []*node, kinds []fault) {
 	return nodes, kinds
 }
 
-func soakLength(t *testing.T) time.Duration {
+// soakFor returns the duration in SOAK_FOR, or else the usual one of a test.
+func soakFor(t *testing.T, usual time.Duration) time.Duration {
 	t.Helper()
-	if text := os.Getenv("SOAK_FOR"); text != "" {
-		length, err := time.ParseDuration(text)
-		require.NoError(t, err, "SOAK_FOR")
-		return length
-	}
-	if testing.Short() {
-		return 3 * time.Second
-	}
-	return 10 * time.Second
+	length, err := time.ParseDuration(cmp.Or(os.Getenv("SOAK_FOR"), usual.String()))
+	require.NoError(t, err, "SOAK_FOR")
+	return length
 }
 
 // soakWorker takes one lock after the other and does with it what users do, and should not do.

@@ -18,15 +18,6 @@ import (
 // The files topology*_test.go have what the tests of Sentinel sets and of Clusters share. This one is about healthy
 // nodes.
 
-// slow begins a test that starts many servers and mostly waits for them.
-func slow(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("waits for a Sentinel set or a Cluster")
-	}
-	t.Parallel()
-}
-
 // newClient makes another client of one node.
 type newClient func() redis.UniversalClient
 

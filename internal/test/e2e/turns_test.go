@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,13 +16,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // The tests here and in costs_test.go count turns and commands, so they hold on a machine of any speed. They log
-// their figures, and TURNS_SCALE makes them run so many times longer:
+// their figures:
 //
-//	REDLOCK_LONG_TESTS=1 TURNS_SCALE=5 go test -v -run 'TestTurns|TestCost' ./internal/test/e2e
+//	REDLOCK_LONG_TESTS=1 go test -v -run 'TestTurns|TestCost' ./internal/test/e2e
 
 const (
 	ampleTTL  = 5 * time.Minute // no lock expires or is renewed during a test
@@ -32,21 +31,6 @@ const (
 )
 
 var veryPatient = redlock.WithNodeTimeout(20 * time.Second)
-
-func long(t *testing.T) {
-	t.Helper()
-	if os.Getenv("REDLOCK_LONG_TESTS") != "1" {
-		t.Skip("takes some seconds; set REDLOCK_LONG_TESTS=1")
-	}
-}
-
-func scaled(t *testing.T, n int) int {
-	t.Helper()
-	scale, err := strconv.Atoi(cmp.Or(os.Getenv("TURNS_SCALE"), "1"))
-	require.NoError(t, err, "TURNS_SCALE")
-	require.Positive(t, scale, "TURNS_SCALE")
-	return n * scale
-}
 
 // routes returns an address for each server, at which it is a round trip away.
 func routes(t *testing.T, servers []*redistest.Server, roundTrip time.Duration) (addrs []string) {
@@ -249,14 +233,14 @@ func receive[T any](t *testing.T, from <-chan T) (value T) {
 func share(turns []int) float64 { return float64(slices.Min(turns)) / float64(slices.Max(turns)) }
 
 func TestTurnsAreEqualAtUnequalDistances(t *testing.T) {
-	long(t)
+	long.Test(t)
 	t.Parallel()
 	const n, farthest = 16, 50 * time.Millisecond
 	var rivals []rival
 	for i := range time.Duration(n) {
 		rivals = append(rivals, rival{roundTrip: farthest * i / (n - 1)})
 	}
-	turns := takeTurns(t, redistest.ForTest(t, 3), rivals, scaled(t, 10))
+	turns := takeTurns(t, redistest.ForTest(t, 3), rivals, 10)
 	t.Logf("turns from near to far: %v; least/most %.2f", turns, share(turns))
 	require.GreaterOrEqual(t, share(turns), 0.8)
 }
@@ -276,7 +260,7 @@ func TestTurnsAreTakenWithFewerRights(t *testing.T) {
 			addUser(t, servers, "deaf", "~*", "&*", "+@all", "-subscribe")
 			addUser(t, servers, "mute", "~*", "&*", "+@all", "-publish")
 			addUser(t, servers, "narrow", narrowRights...)
-			turns := takeTurns(t, servers, rivals, scaled(t, 10))
+			turns := takeTurns(t, servers, rivals, 10)
 			t.Logf("%s: turns %v; least/most %.2f", name, turns, share(turns))
 			require.GreaterOrEqual(t, share(turns), 0.5, "a waiter that polls may miss a turn on a busy machine")
 		})
@@ -285,7 +269,7 @@ func TestTurnsAreTakenWithFewerRights(t *testing.T) {
 
 // Standbys that took tokens out of turn would leave a new leader on a bare quorum.
 func TestTurnsLeaveLeadersAbleToLoseANode(t *testing.T) {
-	long(t)
+	long.Test(t)
 	const leaders, standbys = 24, 50
 	servers := redistest.ForTest(t, 3)
 	lockers := fleet(t, servers, standbys+2, 20*time.Millisecond)
@@ -335,7 +319,7 @@ func TestTurnsLeaveLeadersAbleToLoseANode(t *testing.T) {
 }
 
 func TestTurnsGiveEveryCallerOfABurstAFreePermit(t *testing.T) {
-	long(t)
+	long.Test(t)
 	const n = 1000
 	servers := redistest.ForTest(t, 3)
 	lockers, m := fleet(t, servers, 10, 0), newMeter(t, servers)

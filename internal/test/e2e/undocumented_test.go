@@ -59,7 +59,7 @@ func TestUndocumentedAFailoverClientHasAFixedAddress(t *testing.T) {
 
 // See reload in package node. A client either heeds the wrong route and is redirected, or notices the failed dial.
 func TestUndocumentedAClusterClientReloadsItsSlotsAfterAMisroutedCallOfADeadPrimary(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	dead, alive := cluster.KeyOn(0, "key"), cluster.KeyOn(1, "key")
 	options := cluster.Options()

@@ -55,7 +55,7 @@ func phases(servers []*redistest.Server, gate int) []phase {
 	}
 }
 
-// The test goes through all phases once, or again and again for SHARED_FOR ("5m").
+// The test goes through all phases once, or again and again for SOAK_FOR ("5m").
 func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 	const turns = 8 // of each kind, in each phase
 	olds := withRestores(t)
@@ -63,8 +63,8 @@ func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 		t.Skip("needs servers that can be paused")
 	}
 	t.Parallel()
-	length, err := time.ParseDuration(cmp.Or(os.Getenv("SHARED_FOR"), "0s"))
-	require.NoError(t, err, "SHARED_FOR")
+	length, err := time.ParseDuration(cmp.Or(os.Getenv("SOAK_FOR"), "0s"))
+	require.NoError(t, err, "SOAK_FOR")
 	servers := redistest.ForTest(t, 5)
 	n := connect(t, servers)
 	gate := n.gate(t)
