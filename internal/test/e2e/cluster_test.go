@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -53,10 +54,11 @@ func tagOn(cluster *redistest.Cluster, i int) string {
 func TestClusterOffersEverythingThroughEveryKindOfClient(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
-	offersEverythingThrough(t, clusterClients(cluster), cluster.Servers())
+	offersEverythingThrough(t, quickly(clusterClients(cluster), clusterKinds...), cluster.Servers())
 }
 
 func TestClustersAsThreeNodesOfferEverything(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	var d deployment
 	var servers []*redistest.Server
@@ -95,6 +97,9 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 	}
 	for i, names := range kinds {
 		t.Run(fmt.Sprint("primary ", i), func(t *testing.T) {
+			if !slices.Contains(names, "wrapper") {
+				long.Test(t)
+			}
 			t.Parallel()
 			cluster := redistest.ReplicatedClusterForTest(t)
 			clients := clusterClients(cluster)
@@ -115,6 +120,7 @@ func TestClusterHasNoVoteForAWhileAfterAPlannedFailoverOfAnyPrimary(t *testing.T
 }
 
 func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	forEachPrimary(t, true, func(cluster *redistest.Cluster, i int) {
 		cluster.Crash(i)
@@ -123,6 +129,7 @@ func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
 }
 
 func TestClusterHasNoVoteForAWhileAfterARestartOfAnyPrimary(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	forEachPrimary(t, false, (*redistest.Cluster).Restart)
 }
@@ -170,7 +177,7 @@ func TestClusterIsNoCriticalFindingOfCheck(t *testing.T) {
 func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
 	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
-	for name, node := range clusterClients(cluster) {
+	for name, node := range quickly(clusterClients(cluster), "ClusterClient") {
 		// The rig fails the test that started it, so the kinds cannot be subtests.
 		t.Log("through", name)
 		d, tag := deployment{node}, tagOn(cluster, 0)
@@ -203,6 +210,7 @@ func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
 }
 
 func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAMovingSlot(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	kinds, tags := clusterClients(cluster), []string{tagOn(cluster, 0), tagOn(cluster, 1), tagOn(cluster, 2)}

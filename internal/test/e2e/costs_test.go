@@ -170,7 +170,8 @@ func TestCostOfAFreePermitHardlyDependsOnTheirNumber(t *testing.T) {
 		return m.read(t).since(before, cycles)
 	}
 	measure(5, 1) // loads the scripts
-	few, many := measure(5, 200), measure(1000, 200)
+	cycles := long.Size(40, 200)
+	few, many := measure(5, cycles), measure(1000, cycles)
 	t.Logf("acquire and release on three nodes, n = 5: %v", few)
 	t.Logf("acquire and release on three nodes, n = 1,000: %v", many)
 	require.LessOrEqual(t, many.commands, 4*few.commands)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -135,11 +136,12 @@ func until(t *testing.T, trials []trial, try func(trial) error) {
 
 func (g greeter) recoversFromEachFault(t *testing.T) {
 	var trials []trial
+	faults := quickly(passingFaults, "LOADING", "WRONGPASS", "a cut connection")
 	for _, at := range g.places(t) {
-		for fault := range passingFaults {
+		for fault := range faults {
 			trials = append(trials, g.begin(t, at, fault))
 		}
-		until(t, trials[len(trials)-len(passingFaults):], func(tr trial) error { // or they would all dial at once
+		until(t, trials[len(trials)-len(faults):], func(tr trial) error { // or they would all dial at once
 			if tr.seen.snapshot()[at.name] == 0 {
 				return fmt.Errorf("it has not sent %s", at.name)
 			}
@@ -199,7 +201,7 @@ func serverGreeter(t *testing.T, s *redistest.Server, open func(*testing.T, *red
 
 func TestGreetingOfAServerRecoversFromAnyPassingFault(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"URL", "URL without HELLO", "client", "wrapper"} {
+	for _, kind := range long.Size([]string{"URL", "wrapper"}, []string{"URL", "URL without HELLO", "client", "wrapper"}) {
 		t.Run(kind, func(t *testing.T) {
 			s := redistest.ForTest(t, 1)[0]
 			g := serverGreeter(t, s, through(func(relay *redistest.Relay) redis.UniversalClient {
@@ -226,6 +228,7 @@ func TestGreetingOfAServerRecoversFromAnyPassingFault(t *testing.T) {
 }
 
 func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	serverGreeter(t, set.Primary(), through(func(relay *redistest.Relay) redis.UniversalClient {
@@ -236,6 +239,7 @@ func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
 }
 
 func TestGreetingOfAClusterRecoversFromAnyPassingFault(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, kind := range clusterKinds {
 		t.Run(kind, func(t *testing.T) {

@@ -11,12 +11,15 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
 	"go.uber.org/goleak"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if parallel := flag.Lookup("test.parallel"); runtime.GOOS != "windows" && parallel.Value.String() == fmt.Sprint(runtime.GOMAXPROCS(0)) {
-		_ = parallel.Value.Set(map[bool]string{false: "16", true: "8"}[raceDetector]) // they mostly wait
+		// They mostly wait, but the long ones need more of the processors.
+		_ = parallel.Value.Set(map[bool]string{false: long.Size("24", "16"), true: "12"}[raceDetector])
 	}
 	go watchTheMachine()
 	redis.SetLogger(&logging.VoidLogger{}) // tests fail dials on purpose

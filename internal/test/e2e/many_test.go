@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redlock-go/redlock"
-
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 // heapNow returns the live heap and the goroutines.
@@ -43,6 +44,8 @@ func TestRealServersTenThousandLocksRenewThemselves(t *testing.T) {
 	locks := 10_000
 	if raceDetector {
 		locks = 2_000 // it costs several times the CPU; .ci/run runs the whole number without it
+	} else {
+		long.Test(t) // it measures the heap, so all other tests wait for it
 	}
 	r := startReal(t, 5)
 	l := r.open()

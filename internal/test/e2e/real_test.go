@@ -83,6 +83,7 @@ func (r *realNodes) pause(t *testing.T, servers ...*redistest.Server) (resume fu
 }
 
 func TestRealServersStoreTheTokenWithTheTTLAndExcludeOtherClients(t *testing.T) {
+	t.Parallel()
 	r := startReal(t, 5)
 	l := r.open()
 	ctx := t.Context()
@@ -120,6 +121,7 @@ func TestRealServersStoreTheTokenWithTheTTLAndExcludeOtherClients(t *testing.T) 
 }
 
 func TestRealServersGrantToOneHolderAtATime(t *testing.T) {
+	t.Parallel()
 	r := startReal(t, 3)
 	lockers := []*redlock.Locker{r.open(), r.open(), r.open()}
 	var holders, grants atomic.Int32
@@ -292,6 +294,7 @@ func TestRealServersRestartedOneByOneKeepARenewedLock(t *testing.T) {
 }
 
 func TestRealServersScriptFlushGoesUnnoticed(t *testing.T) {
+	t.Parallel()
 	r := startReal(t, 3)
 	l := r.open()
 	for range 5 {
@@ -309,6 +312,7 @@ func TestRealServersScriptFlushGoesUnnoticed(t *testing.T) {
 }
 
 func TestRealServersAKeyOfAnotherTypeIsRefusedAndNamed(t *testing.T) {
+	t.Parallel()
 	r := startReal(t, 3)
 	l := r.open()
 	k := r.hold(l, "orders", time.Minute, false)
@@ -325,6 +329,7 @@ func TestRealServersAKeyOfAnotherTypeIsRefusedAndNamed(t *testing.T) {
 }
 
 func TestRealServersPasswordUserAndDatabaseComeFromTheURL(t *testing.T) {
+	t.Parallel()
 	r := startReal(t, 3, "--requirepass", "s3cret/word", "--user", "locker", "on", ">other#pass", "~lock:*", "+@all")
 	var good, bad, forbidden []string
 	for _, s := range r.servers {
@@ -352,6 +357,7 @@ func TestRealServersPasswordUserAndDatabaseComeFromTheURL(t *testing.T) {
 }
 
 func TestRealServersOverTLS(t *testing.T) {
+	t.Parallel()
 	_, addr := redistest.TLSForTest(t, redistest.CertificateForTest(t, "127.0.0.1"), "--tls-auth-clients", "no")
 
 	l := openURLs(t, []string{"rediss://" + addr + "?skip_verify=true"})
@@ -364,6 +370,7 @@ func TestRealServersOverTLS(t *testing.T) {
 }
 
 func TestRealServersOverTLSWithClientCertificates(t *testing.T) {
+	t.Parallel()
 	files := redistest.CertificateForTest(t, "127.0.0.1")
 	_, addr := redistest.TLSForTest(t, files)
 	roots := x509.NewCertPool()
@@ -393,6 +400,7 @@ func TestRealServersOverTLSWithClientCertificates(t *testing.T) {
 }
 
 func TestRealServersOverAUnixSocket(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("servers for Windows have no Unix sockets")
 	}

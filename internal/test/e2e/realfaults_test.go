@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -22,7 +23,10 @@ import (
 func TestAStoppedNodeCostsItsCallersNeitherErrorsNorGoroutines(t *testing.T) {
 	// With this node timeout, a single call that waits for the stopped node fails the test.
 	t.Run("while it is silent", func(t *testing.T) { cycleBesideAStoppedNode(t, 2*soon, true) })
-	t.Run("until it is down", func(t *testing.T) { cycleBesideAStoppedNode(t, 2*time.Second, false) })
+	t.Run("until it is down", func(t *testing.T) {
+		long.Test(t)
+		cycleBesideAStoppedNode(t, 2*time.Second, false)
+	})
 }
 
 // cycleBesideAStoppedNode lets each caller go on until it has made a number of cycles in which the

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -129,6 +130,9 @@ func TestRealServersConnectionsThatDiedWhileIdleFailNoCall(t *testing.T) {
 				continue
 			}
 			t.Run(kind.name+", "+name, func(t *testing.T) {
+				if kind.name != "Open" && (kind.name != "Client" || name != "forgotten") {
+					long.Test(t)
+				}
 				t.Parallel()
 				var proxies []*redistest.Proxy
 				for _, s := range startFor(t, 3, kind.cluster) {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -106,6 +107,7 @@ func TestNodesRestartedSecondsAfterTheirFirstStartAreNoNewDeployment(t *testing.
 
 // No Locker that is opened after a rolling restart may take the nodes for a new deployment.
 func TestRealServersThatAreRestartedInTurnGrantNoHeldKey(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const gap, ttl = 3500 * time.Millisecond, 12 * time.Second
 	r := startReal(t, 3)

@@ -42,16 +42,8 @@ func settle(t *testing.T, l *redlock.Locker) {
 // listening waits until n subscribers wait for wake-ups on the servers.
 func listening(t *testing.T, servers []*redistest.Server, n int) {
 	t.Helper()
-	eventually(t, func() bool {
-		heard := 0
-		for _, s := range servers {
-			channels, err := plainClient(t, s).PubSubChannels(context.Background(), "redlock/*").Result()
-			if err == nil {
-				heard += len(channels)
-			}
-		}
-		return heard == n
-	})
+	admins := newMeter(t, servers)
+	eventually(t, func() bool { return listeners(t.Context(), admins) == n })
 }
 
 func waitingLists(t *testing.T, servers []*redistest.Server) (lists []string) {
@@ -68,7 +60,9 @@ func waitingLists(t *testing.T, servers []*redistest.Server) (lists []string) {
 func inLine(t *testing.T, servers []*redistest.Server, key string) (n int) {
 	t.Helper()
 	for _, s := range servers {
-		n += int(plainClient(t, s).ZCard(t.Context(), "{"+key+"}:redlock-waiters").Val())
+		c := briefClient(s)
+		n += int(c.ZCard(t.Context(), "{"+key+"}:redlock-waiters").Val())
+		_ = c.Close()
 	}
 	return n
 }

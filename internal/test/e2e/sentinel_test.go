@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -50,11 +51,12 @@ func sentinelClients(t *testing.T, set *redistest.SentinelSet) map[string]newCli
 func TestSentinelSetOffersEverythingThroughEveryKindOfClient(t *testing.T) {
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
-	offersEverythingThrough(t, sentinelClients(t, set), set.Servers())
+	offersEverythingThrough(t, quickly(sentinelClients(t, set), "FailoverClient"), set.Servers())
 }
 
 // The former primary takes writes for some more seconds, and keeps its connections.
 func TestSentinelSetGrantsNothingOnTheFormerPrimaryOnceTheClientHasMoved(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	type user struct {
 		node   newClient
@@ -138,6 +140,7 @@ func TestSentinelSetHasNoVoteForAWhileAfterAPlannedFailover(t *testing.T) {
 }
 
 func TestSentinelSetHasNoVoteForAWhileAfterItsPrimaryHasCrashed(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	crash := func() {
@@ -148,6 +151,7 @@ func TestSentinelSetHasNoVoteForAWhileAfterItsPrimaryHasCrashed(t *testing.T) {
 }
 
 func TestSentinelSetAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailovers(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	w := startWorkload(t, slices.Collect(maps.Values(sentinelClients(t, set))), []string{"{a}", "{b}"})

@@ -18,6 +18,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -60,6 +61,7 @@ func TestClusterAndServerGetNoScriptThatLacksAKeyOrCallsCLUSTER(t *testing.T) {
 }
 
 func TestClusterThatForbidsINFOInScriptsIsGuardedThroughItsClient(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	node := relayedCluster(cluster, "ClusterClient", redistest.RelayForTest(t, forbidsInfoInScripts))
@@ -81,6 +83,7 @@ func TestClusterThatForbidsINFOInScriptsIsGuardedThroughItsClient(t *testing.T) 
 
 // The client still takes the former primary for the owner of the slot, and that is as it was.
 func TestClusterThatForbidsINFOInScriptsCountsNoVoteOfAnUnknownPrimary(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	var isStale atomic.Bool
@@ -116,6 +119,7 @@ func (b *syncBuffer) String() string {
 }
 
 func TestClusterThatHidesItsPrimariesIsReportedAndAskedAgain(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for kind, rule := range map[string]func([]string) redistest.Verdict{
@@ -212,6 +216,7 @@ func worksUnderApp(t *testing.T, node newClient) {
 }
 
 func TestClusterWorksForTheDocumentedUser(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	servers := cluster.Servers()
@@ -231,6 +236,7 @@ func TestClusterWorksForTheDocumentedUser(t *testing.T) {
 }
 
 func TestSentinelSetAndServerWorkForTheDocumentedUser(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	needs(t, set.Primary(), 6, 2, "rights to channels")
@@ -254,6 +260,7 @@ func TestSentinelSetAndServerWorkForTheDocumentedUser(t *testing.T) {
 }
 
 func TestClusterKeepsALockWhileItsSlotMovesToANewPrimary(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	tag := tagOn(cluster, 0)

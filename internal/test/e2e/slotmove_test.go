@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -86,6 +87,7 @@ func TestClusterHandsAKeyFromItsLastReaderToAWriterWhileItsSlotMoves(t *testing.
 }
 
 func TestClusterKeepsWritersOutWhileAKeyAndItsReadersAreOnDifferentPrimaries(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	for _, ahead := range []func(string) string{wire.ReadersName, wire.KeyOf} {
@@ -149,6 +151,7 @@ func TestClusterRefusesFreeLocksWithSideKeysUntilTheirSlotHasMoved(t *testing.T)
 
 // A Cluster cannot tell whether a waiter still listens, so it gives each one its turn.
 func TestClusterAdmitsReadersAfterASecondForEachCrashedWriter(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const writers = 3
 	cluster := redistest.ClusterForTest(t)

@@ -3,6 +3,8 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -30,6 +33,13 @@ func (n newClient) connect(t *testing.T) redis.UniversalClient {
 
 func plainNode(s *redistest.Server) newClient {
 	return func() redis.UniversalClient { return redis.NewClient(&redis.Options{Addr: s.Addr()}) }
+}
+
+// quickly returns only the entries with these names, unless the long tests are wanted.
+func quickly[V any](all map[string]V, names ...string) map[string]V {
+	some := maps.Clone(all)
+	maps.DeleteFunc(some, func(name string, _ V) bool { return !slices.Contains(names, name) })
+	return long.Size(some, all)
 }
 
 // deployment is the nodes of a Locker.
@@ -71,7 +81,7 @@ func requireHeld(t *testing.T, l *redlock.Locker, key string, opts ...redlock.Ac
 
 // keyShapes are formats of keys. Braces decide on the slot of a key, and the names that the library derives from a
 // key must have the same slot.
-var keyShapes = []string{"%s", "a}%s", "}%s", "{}%s", "%s{", "{tag}%s"}
+var keyShapes = long.Size([]string{"%s", "a}%s", "{tag}%s"}, []string{"%s", "a}%s", "}%s", "{}%s", "%s{", "{tag}%s"})
 
 // offersEverything tries all kinds of locks with all shapes of keys. servers are all that store keys for d.
 func offersEverything(t *testing.T, d deployment, servers []*redistest.Server) {
@@ -88,7 +98,7 @@ func offersEverything(t *testing.T, d deployment, servers []*redistest.Server) {
 			t.Run("readers", func(t *testing.T) { sharesAmongReaders(t, a, b, key()) })
 		})
 	}
-	for _, shape := range []string{"%s", "a}%s", "{tag}%s"} { // each needs new Lockers
+	for _, shape := range long.Size([]string{"a}%s"}, []string{"%s", "a}%s", "{tag}%s"}) { // each needs new Lockers
 		t.Run("waiters for "+fmt.Sprintf(shape, "x"), func(t *testing.T) {
 			wakesWaitersInOrder(t, d, servers, take(t, a, fmt.Sprintf(shape, unused("x"))))
 		})
@@ -225,6 +235,7 @@ func offersEverythingThrough(t *testing.T, kinds map[string]newClient, servers [
 	for name, node := range kinds {
 		t.Run(name+" alone", func(t *testing.T) { offersEverything(t, deployment{node}, servers) })
 		t.Run(name+" beside a server", func(t *testing.T) {
+			long.Test(t)
 			offersEverything(t, deployment{node, plainNode(plain)}, append(servers, plain))
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -59,6 +60,7 @@ func TestUndocumentedAFailoverClientHasAFixedAddress(t *testing.T) {
 
 // See reload in package node. A client either heeds the wrong route and is redirected, or notices the failed dial.
 func TestUndocumentedAClusterClientReloadsItsSlotsAfterAMisroutedCallOfADeadPrimary(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ReplicatedClusterForTest(t)
 	dead, alive := cluster.KeyOn(0, "key"), cluster.KeyOn(1, "key")

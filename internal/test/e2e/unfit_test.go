@@ -39,6 +39,7 @@ var openers = map[string]func(t *testing.T, addrs ...string) *redlock.Locker{
 
 // Nobody could release such a lock.
 func TestRealServersWithoutScriptsGrantNoLock(t *testing.T) {
+	t.Parallel()
 	for name, open := range openers {
 		t.Run(name, func(t *testing.T) {
 			r := startReal(t, 1, "--rename-command", "EVAL", "", "--rename-command", "EVALSHA", "", "--rename-command", "SCRIPT", "")
@@ -56,6 +57,7 @@ func TestRealServersWithoutScriptsGrantNoLock(t *testing.T) {
 
 // The same where the server knows scripts, and its user may not call them.
 func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
+	t.Parallel()
 	for _, rights := range []string{"-evalsha", "-script"} {
 		for name, open := range openers {
 			t.Run(name+" "+rights, func(t *testing.T) {
@@ -88,6 +90,7 @@ func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
 
 // A user without the rights to SCRIPT LOAD and EVAL may call those that another user has loaded.
 func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
+	t.Parallel()
 	for name, open := range openers {
 		t.Run(name, func(t *testing.T) {
 			r := startReal(t, 1)
@@ -107,6 +110,7 @@ func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
 }
 
 func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
+	t.Parallel()
 	startReal(t, 1) // skips without redis-server
 	port := redistest.PortForTest(t)
 	addr := net.JoinHostPort("127.0.0.1", port)
@@ -142,6 +146,7 @@ func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 
 // A server says why before it closes the connection; the write that fails then says nothing.
 func TestRealServersSayWhyTheyTakeNoConnection(t *testing.T) {
+	t.Parallel()
 	requireTold := func(t *testing.T, addr, words, advice string) {
 		for name, open := range openers {
 			t.Run(name, func(t *testing.T) {
@@ -177,6 +182,7 @@ func TestRealServersSayWhyTheyTakeNoConnection(t *testing.T) {
 
 // Without a password, Redis hangs up at a command as long as that of a waiting caller.
 func TestRealServersThatWantAPasswordSaySoToWhoWaits(t *testing.T) {
+	t.Parallel()
 	r := startReal(t, 1, "--requirepass", "secret")
 	for name, open := range openers {
 		t.Run(name, func(t *testing.T) {
