@@ -2,15 +2,11 @@ package e2e
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -72,48 +68,6 @@ func awaitClusters(t *testing.T, servers []*redistest.Server) {
 	}
 }
 
-// Two of three nodes restart empty while a lock is held. A locker that was open all the time must not count
-// their votes, whatever the kind of its clients.
-func TestRealServersThatRestartAreNoticedThroughEveryKindOfClient(t *testing.T) {
-	t.Parallel()
-	for _, kind := range clientKinds {
-		t.Run(kind.name, func(t *testing.T) {
-			t.Parallel()
-			servers := startFor(t, 3, kind.cluster)
-			open := func() *redlock.Locker {
-				var clients []redis.UniversalClient
-				for _, s := range servers {
-					c := kind.make(s.Addr())
-					t.Cleanup(func() { _ = c.Close() })
-					clients = append(clients, c)
-				}
-				return overClients(t, clients)
-			}
-			const ttl = 2 * time.Minute
-			r, holder, other := &realNodes{t: t, servers: servers}, open(), open()
-			// A grant needs only two nodes. To a locker that has not met the third, that one is new, not restarted.
-			require.NoError(t, r.hold(other, "warm", ttl, false).Release(t.Context()))
-			r.hold(holder, "orders", ttl, false)
-			require.NoError(t, holder.Close()) // it restores nothing, so only the guard protects its lock
-			for _, s := range servers[1:] {
-				// The keys go and the slots stay: a ClusterClient would remember an empty map of slots for long.
-				require.NoError(t, errors.Join(s.Kill(), s.Restart()))
-			}
-			for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-				_, err := other.TryAcquire(t.Context(), "orders", ttl)
-				require.ErrorIs(t, err, redlock.ErrNotAcquired)
-				if strings.Count(err.Error(), "vote withheld") == 2 {
-					break
-				}
-				require.Less(t, time.Since(begin), soon, err)
-			}
-			for i, restarts := range []int{0, 1, 1} {
-				require.Equal(t, restarts, other.Stats().Nodes[i].Restarts, "node %d", i)
-			}
-		})
-	}
-}
-
 // A waiter has listened for wake-ups: its subscription ends at once, too.
 func TestRealServersCloseIsQuickAndNamesNoNodeWithEveryKindOfClient(t *testing.T) {
 	t.Parallel()
@@ -131,36 +85,6 @@ func TestRealServersCloseIsQuickAndNamesNoNodeWithEveryKindOfClient(t *testing.T
 			watch := startWatch()
 			require.NoError(t, l.Close())
 			require.Less(t, watch.took(), time.Second, "much less than a node timeout")
-		})
-	}
-}
-
-// A new deployment refuses no first call, whatever its age and the TTL.
-func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
-	t.Parallel()
-	ages, every := 10*time.Second, 70*time.Millisecond
-	ttls := []time.Duration{
-		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute,
-	}
-	if !isQuiet() {
-		// A round gets a quarter of its TTL, so short ones need a quiet machine, or the virtual time of package api.
-		ages, every, ttls = 3*time.Second, 140*time.Millisecond, []time.Duration{8 * time.Second, time.Minute}
-	}
-	for _, n := range []int{1, 3, 5} {
-		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
-			t.Parallel()
-			urls := redistest.URLs(redistest.FreshForTest(t, n))
-			var calls sync.WaitGroup
-			for i, begin := 0, time.Now(); time.Since(begin) < ages; i++ {
-				age, ttl := time.Since(begin), ttls[i%len(ttls)]
-				calls.Go(func() {
-					watch := startWatch()
-					assert.NoError(t, asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl), "%v old, ttl %v", age, ttl)
-					assert.Less(t, watch.took(), 3*time.Second)
-				})
-				time.Sleep(every)
-			}
-			calls.Wait()
 		})
 	}
 }

@@ -44,3 +44,24 @@ func TestRealServersWhoseClocksAreSlewedNeedALargerAllowance(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, k.Validity(), "two holders")
 }
+
+func TestANodeWhoseClockRunsAheadIsNamedAtARenewal(t *testing.T) {
+	t.Parallel()
+	servers := redistest.SkewableForTest(t, 3)
+	l := openURLs(t, redistest.URLs(servers))
+	require.NoError(t, servers[0].SetClock(0, 2)) // more than any delay on a busy machine explains
+	k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+	require.NoError(t, err)
+	eventually(t, func() bool { return k.Nodes() == 3 })
+	time.Sleep(time.Second)
+	require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+	eventually(t, func() bool { return l.Stats().Nodes[0].LostTime > 0 })
+	for _, n := range l.Stats().Nodes[1:] {
+		require.Zero(t, n.LostTime, "a true clock is not suspected")
+	}
+
+	require.NoError(t, servers[1].Kill())
+	_, err = l.TryAcquire(t.Context(), "other", 5*time.Second)
+	require.NoError(t, err, "the node keeps its vote")
+	require.NoError(t, k.Release(t.Context()))
+}

@@ -2,10 +2,9 @@ package e2e
 
 import (
 	"net"
+	"strings"
 	"testing"
-	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -149,26 +148,58 @@ func TestClusterRefusesFreeLocksWithSideKeysUntilTheirSlotHasMoved(t *testing.T)
 	require.Greater(t, take(t, fenced, m.key).Fence(), before.Fence())
 }
 
-// A Cluster cannot tell whether a waiter still listens, so it gives each one its turn.
-func TestClusterAdmitsReadersAfterASecondForEachCrashedWriter(t *testing.T) {
+func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.ReplicatedClusterForTest(t)
+	for name, node := range quickly(clusterClients(cluster), "ClusterClient") {
+		// The rig fails the test that started it, so the kinds cannot be subtests.
+		t.Log("through", name)
+		d, tag := deployment{node}, tagOn(cluster, 0)
+		holder, other, fenced := d.open(t), d.open(t), d.open(t, redlock.WithFencing())
+		held := []*redlock.Lock{take(t, holder, tag+"first"), take(t, holder, tag+"second")}
+		before := take(t, fenced, tag+"fenced")
+		permit := take(t, holder, tag+"permits", redlock.Permits(2))
+		staysAvailable := func(step string) {
+			t.Log("after the step:", step)
+			for _, k := range held {
+				requireHeld(t, other, k.Key())
+				require.NoError(t, k.Renew(t.Context(), ampleTTL))
+			}
+			free := take(t, other, unused(tag))
+			requireHeld(t, holder, free.Key())
+			require.NoError(t, free.Release(t.Context()))
+		}
+		cluster.MoveSlot(tag, 1, staysAvailable)
+		staysAvailable("all servers know the owner")
+
+		require.NoError(t, before.Release(t.Context()))
+		require.Greater(t, take(t, fenced, before.Key()).Fence(), before.Fence())
+		require.NotEqual(t, permit.Permit(), take(t, other, permit.Key(), redlock.Permits(2)).Permit())
+		requireHeld(t, other, permit.Key(), redlock.Permits(2))
+		for _, k := range held {
+			require.NoError(t, k.Release(t.Context()))
+			take(t, other, k.Key())
+		}
+	}
+}
+
+func TestClusterKeepsALockWhileItsSlotMovesToANewPrimary(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	const writers = 3
 	cluster := redistest.ClusterForTest(t)
-	node, admins := clusterClients(cluster)["ClusterClient"], newMeter(t, cluster.Servers())
-	l := deployment{node}.open(t)
-	take(t, l, "schema", redlock.Shared())
-	var clients []redis.UniversalClient
-	for range writers {
-		client := node()
-		clients = append(clients, client)
-		deployment{func() redis.UniversalClient { return client }}.startWaiter(t, admins, "schema")
+	tag := tagOn(cluster, 0)
+	var held []*redlock.Lock
+	for _, kind := range clusterKinds {
+		held = append(held, take(t, deployment{clusterClients(cluster)[kind]}.open(t), unused(tag)))
 	}
-	for _, client := range clients {
-		require.NoError(t, client.Close()) // so that its Locker cannot leave the list
+	cluster.MoveSlotToNewPrimary(tag, func(step string) {
+		if strings.HasPrefix(step, "moved") { // the new primary has no slot yet, so no census finds it
+			for _, k := range held {
+				require.NoError(t, k.Renew(t.Context(), ampleTTL), step)
+			}
+		}
+	})
+	for _, k := range held {
+		awaitQuorum(t, func() error { return k.Renew(t.Context(), ampleTTL) })
 	}
-	watch := startWatch()
-	_, err := l.Acquire(t.Context(), "schema", ampleTTL, redlock.Shared(), redlock.Wait(soon))
-	require.NoError(t, err)
-	require.Less(t, watch.took(), (writers+1)*time.Second)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
@@ -174,41 +175,6 @@ func TestClusterIsNoCriticalFindingOfCheck(t *testing.T) {
 	}
 }
 
-func TestClusterKeepsAndGrantsLocksWhileTheirSlotMoves(t *testing.T) {
-	t.Parallel()
-	cluster := redistest.ReplicatedClusterForTest(t)
-	for name, node := range quickly(clusterClients(cluster), "ClusterClient") {
-		// The rig fails the test that started it, so the kinds cannot be subtests.
-		t.Log("through", name)
-		d, tag := deployment{node}, tagOn(cluster, 0)
-		holder, other, fenced := d.open(t), d.open(t), d.open(t, redlock.WithFencing())
-		held := []*redlock.Lock{take(t, holder, tag+"first"), take(t, holder, tag+"second")}
-		before := take(t, fenced, tag+"fenced")
-		permit := take(t, holder, tag+"permits", redlock.Permits(2))
-		staysAvailable := func(step string) {
-			t.Log("after the step:", step)
-			for _, k := range held {
-				requireHeld(t, other, k.Key())
-				require.NoError(t, k.Renew(t.Context(), ampleTTL))
-			}
-			free := take(t, other, unused(tag))
-			requireHeld(t, holder, free.Key())
-			require.NoError(t, free.Release(t.Context()))
-		}
-		cluster.MoveSlot(tag, 1, staysAvailable)
-		staysAvailable("all servers know the owner")
-
-		require.NoError(t, before.Release(t.Context()))
-		require.Greater(t, take(t, fenced, before.Key()).Fence(), before.Fence())
-		require.NotEqual(t, permit.Permit(), take(t, other, permit.Key(), redlock.Permits(2)).Permit())
-		requireHeld(t, other, permit.Key(), redlock.Permits(2))
-		for _, k := range held {
-			require.NoError(t, k.Release(t.Context()))
-			take(t, other, k.Key())
-		}
-	}
-}
-
 func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAMovingSlot(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -225,4 +191,40 @@ func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAM
 	cluster.Promote(1)
 	w.goesOn("after the crash")
 	w.finish()
+}
+
+// A restarted primary refuses keys for two seconds, in which no holder can restore one.
+func TestClusterUnderGuardBriefLeavesTimeToRestoreOnceItsPrimaryServesKeys(t *testing.T) {
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	rival := deployment{clusterClients(cluster)["ClusterClient"]}.open(t, redlock.WithRestartGuard(redlock.GuardBrief))
+	take(t, rival, cluster.KeyOn(1, "other")) // so that it sees the restart at once
+	tag, begin := tagOn(cluster, 0), time.Now()
+	cluster.Restart(0)
+	awaitGrant(t, rival, tag, ampleTTL)
+	require.GreaterOrEqual(t, time.Since(begin), 2*guard.Grace)
+}
+
+// A Cluster cannot tell whether a waiter still listens, so it gives each one its turn.
+func TestClusterAdmitsReadersAfterASecondForEachCrashedWriter(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const writers = 3
+	cluster := redistest.ClusterForTest(t)
+	node, admins := clusterClients(cluster)["ClusterClient"], newMeter(t, cluster.Servers())
+	l := deployment{node}.open(t)
+	take(t, l, "schema", redlock.Shared())
+	var clients []redis.UniversalClient
+	for range writers {
+		client := node()
+		clients = append(clients, client)
+		deployment{func() redis.UniversalClient { return client }}.startWaiter(t, admins, "schema")
+	}
+	for _, client := range clients {
+		require.NoError(t, client.Close()) // so that its Locker cannot leave the list
+	}
+	watch := startWatch()
+	_, err := l.Acquire(t.Context(), "schema", ampleTTL, redlock.Shared(), redlock.Wait(soon))
+	require.NoError(t, err)
+	require.Less(t, watch.took(), (writers+1)*time.Second)
 }

@@ -2,10 +2,7 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math/rand/v2"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -60,128 +56,6 @@ func TestRealServersFencesGrowWhileTwoOfFiveForgetAgainAndAgain(t *testing.T) {
 		}
 		require.NoError(t, k.Release(t.Context()))
 	}
-}
-
-// Lua has a limit to what it can pass on at once.
-func TestRealServersReleaseALockOfAThousandKeys(t *testing.T) {
-	t.Parallel()
-	servers := redistest.ForTest(t, 3)
-	l := openURLs(t, redistest.URLs(servers))
-	keys := make([]string, 1000)
-	for i := range keys {
-		keys[i] = fmt.Sprint("key", i)
-	}
-	k, err := l.TryAcquireAll(t.Context(), keys, time.Minute)
-	require.NoError(t, err)
-	require.NoError(t, k.Release(t.Context()))
-	for _, s := range servers {
-		eventually(t, func() bool {
-			left, err := plainClient(t, s).DBSize(t.Context()).Result()
-			return err == nil && left == 0
-		})
-	}
-}
-
-func TestRealServersPairsOfKeysNeverDeadlockOrOverlap(t *testing.T) {
-	t.Parallel()
-	servers := redistest.ForTest(t, 5)
-	lockers := settled(t, servers, 4)
-	const enough = 200
-	lasts := soakFor(t, long.Size(0, 2*time.Second)) // or longer, until there were enough grants
-	var held [10]atomic.Int32
-	var grants atomic.Int64
-	var group sync.WaitGroup
-	end := time.Now().Add(lasts)
-	for i := range 60 {
-		group.Go(func() {
-			for time.Now().Before(end) || grants.Load() <= enough {
-				pair := rand.Perm(10)[:2]
-				keys := []string{fmt.Sprint("key", pair[0]), fmt.Sprint("key", pair[1])}
-				k, err := lockers[i%4].AcquireAll(context.Background(), keys, 20*time.Second, redlock.Wait(30*time.Second))
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				for _, p := range pair {
-					if held[p].Add(1) != 1 {
-						t.Errorf("key%d is held twice", p)
-					}
-				}
-				grants.Add(1)
-				time.Sleep(2 * time.Millisecond) // or a second holder would have no time to show
-				for _, p := range pair {
-					held[p].Add(-1)
-				}
-				if err := k.Release(context.Background()); err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	group.Wait()
-	t.Logf("%d grants of pairs in %v", grants.Load(), lasts)
-	eventually(t, func() bool {
-		for _, s := range servers {
-			keys, err := plainClient(t, s).Keys(context.Background(), "*key*").Result()
-			if err != nil || len(keys) > 0 {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-func TestRealServersALockIsHandedOverByItsToken(t *testing.T) {
-	t.Parallel()
-	servers := redistest.ForTest(t, 3)
-	first := openURLs(t, redistest.URLs(servers), redlock.WithFencing())
-	settle(t, first)
-	k, err := first.TryAcquire(t.Context(), "orders", 20*time.Second)
-	require.NoError(t, err)
-	everywhere(t, k, 3)
-	second := openURLs(t, redistest.URLs(servers), redlock.WithFencing())
-	settle(t, second) // servers that it meets during the call might have started then, as their age is in whole seconds
-	again, err := second.Resume(t.Context(), "orders", k.Token(), 20*time.Second)
-	require.NoError(t, err)
-	require.NotEqual(t, k.Token(), again.Token())
-	require.Equal(t, k.Owner(), again.Owner())
-	require.Greater(t, again.Fence(), k.Fence())
-	_, err = second.Resume(t.Context(), "orders", k.Token(), 20*time.Second)
-	require.ErrorIs(t, err, redlock.ErrLost, "a token can be resumed once")
-	require.ErrorIs(t, k.Renew(t.Context(), 20*time.Second), redlock.ErrLost)
-	require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
-
-	same, err := first.Resume(t.Context(), "orders", again.Token(), 20*time.Second, redlock.KeepToken())
-	require.NoError(t, err, "the former holder has not touched the new lock")
-	require.Equal(t, again.Token(), same.Token())
-	require.Equal(t, again.Fence(), same.Fence())
-	require.NoError(t, same.Release(t.Context()))
-	_, err = second.Resume(t.Context(), "orders", again.Token(), 20*time.Second)
-	require.ErrorIs(t, err, redlock.ErrLost)
-}
-
-func TestRealServersHandALockToOneOfSeveralThatResumeIt(t *testing.T) {
-	t.Parallel()
-	r := startReal(t, 3)
-	lockers := []*redlock.Locker{r.open(), r.open(), r.open()}
-	k := r.hold(r.open(), "orders", time.Minute, false)
-	for range 2 {
-		heirs := make(chan *redlock.Lock, len(lockers))
-		var resuming sync.WaitGroup
-		for _, l := range lockers {
-			resuming.Go(func() {
-				if heir, err := l.Resume(t.Context(), "orders", k.Token(), time.Minute); err == nil {
-					heirs <- heir
-				} else if !errors.Is(err, redlock.ErrLost) {
-					t.Error(err)
-				}
-			})
-		}
-		resuming.Wait()
-		require.Len(t, heirs, 1)
-		k = <-heirs
-	}
-	require.NoError(t, k.Release(t.Context()))
 }
 
 func TestRealServersContinueAFenceOfTheFirstFormat(t *testing.T) {
@@ -298,57 +172,6 @@ func TestRealServersKeepTheNumberOfAClockThatIsAhead(t *testing.T) {
 	require.NoError(t, k.Release(t.Context()))
 }
 
-// rightsOfLocks are those that docs/nodes.md names for locks, with fences.
-const rightsOfLocks = "set get del exists pttl pexpire evalsha script|load info"
-
-func TestRealServersTheDocumentedRightsAreEnough(t *testing.T) {
-	t.Parallel()
-	for name, rights := range map[string]string{"with TIME": rightsOfLocks + " time", "without TIME": rightsOfLocks} {
-		t.Run(name, func(t *testing.T) {
-			servers := redistest.ForTest(t, 3)
-			needs(t, servers[0], 6, 2, "rights to channels")
-			var urls []string
-			for _, s := range servers {
-				args := []any{"acl", "setuser", "locks", "on", ">pw", "resetkeys", "resetchannels", "-@all", "~orders*", "~{orders*}:redlock-fence"}
-				for command := range strings.FieldsSeq(rights) {
-					args = append(args, "+"+command)
-				}
-				require.NoError(t, plainClient(t, s).Do(t.Context(), args...).Err())
-				urls = append(urls, fmt.Sprintf("redis://locks:pw@%s", s.Addr()))
-			}
-			l := openURLs(t, urls, redlock.WithRestartGuard(redlock.GuardOff), redlock.WithFencing())
-			k, err := l.TryAcquireAll(t.Context(), []string{"orders1", "orders2"}, 20*time.Second)
-			require.NoError(t, err)
-			require.NoError(t, k.Renew(t.Context(), 20*time.Second))
-			everywhere(t, k, 3)
-			week := 7 * 24 * time.Hour
-			if name == "without TIME" {
-				week += 366 * 24 * time.Hour
-			}
-			for _, left := range plainly(t, servers, "pttl", "{orders2}:redlock-fence") {
-				require.InDelta(t, week, time.Duration(left.(int64))*time.Millisecond, float64(20*time.Second))
-			}
-			waits := make(chan error, 1)
-			go func() {
-				k, err := l.Acquire(t.Context(), "orders1", 20*time.Second, redlock.Wait(10*time.Second))
-				if err == nil {
-					err = k.Release(t.Context())
-				}
-				waits <- err
-			}()
-			time.Sleep(100 * time.Millisecond)
-			require.NoError(t, k.Release(t.Context()))
-			require.NoError(t, <-waits)
-			k, err = l.TryAcquire(t.Context(), "orders3", 20*time.Second)
-			require.NoError(t, err)
-			again, err := l.Resume(t.Context(), "orders3", k.Token(), 20*time.Second)
-			require.NoError(t, err)
-			require.GreaterOrEqual(t, again.Fence(), k.Fence())
-			require.NoError(t, again.Release(t.Context()))
-		})
-	}
-}
-
 // The keys beside a lock hold lists and strings where they should not.
 func TestRealServersKeysOfOtherTypesBesideALockLeaveNothingBehind(t *testing.T) {
 	t.Parallel()
@@ -376,43 +199,4 @@ func TestRealServersKeysOfOtherTypesBesideALockLeaveNothingBehind(t *testing.T) 
 		require.NoError(t, k.Release(t.Context()))
 		require.NoError(t, <-waits)
 	}
-}
-
-// A lock of as many keys as there may be, beside another caller of the locker.
-func TestRealServersALockOfAThousandKeysHurtsNobody(t *testing.T) {
-	t.Parallel()
-	servers := redistest.ForTest(t, 3)
-	l := settled(t, servers, 1, redlock.WithFencing())[0]
-	keys := make([]string, 50_000)
-	for i := range keys {
-		keys[i] = fmt.Sprint("key", i)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var other sync.WaitGroup
-	grants := 0
-	other.Go(func() {
-		for i := 0; i == 0 || ctx.Err() == nil; i++ {
-			k, err := l.TryAcquire(context.Background(), fmt.Sprint("other", i), time.Minute)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			grants++
-			if err := k.Release(context.Background()); err != nil {
-				t.Error(err)
-			}
-		}
-	})
-	for range 2 {
-		_, err := l.TryAcquireAll(t.Context(), keys, time.Minute)
-		require.EqualError(t, err, "redlock: keys: 50,000 given; a lock has at most 1,000")
-		k, err := l.TryAcquireAll(t.Context(), keys[:1000], time.Minute)
-		require.NoError(t, err)
-		require.NoError(t, k.Renew(t.Context(), time.Minute))
-		require.NoError(t, k.Release(t.Context()))
-	}
-	cancel()
-	other.Wait()
-	eventually(t, func() bool { return l.Stats().Nodes[0].Debts == 0 })
-	t.Logf("%d grants of the other caller", grants)
 }

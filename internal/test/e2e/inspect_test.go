@@ -11,49 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
-
-// briefClient returns a client for one command, which spends no round trips on introducing itself. The caller closes it.
-func briefClient(s *redistest.Server) *redis.Client {
-	return redis.NewClient(&redis.Options{
-		Addr: s.Addr(), MaxRetries: -1, ContextTimeoutEnabled: true, DisableIdentity: true,
-		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-	})
-}
-
-// plainly runs a command on each server, as any client would.
-func plainly(t *testing.T, servers []*redistest.Server, args ...any) (replies []any) {
-	t.Helper()
-	for _, s := range servers {
-		c := briefClient(s)
-		reply, err := c.Do(t.Context(), args...).Result()
-		require.NoError(t, c.Close())
-		if err != nil {
-			require.ErrorIs(t, err, redis.Nil)
-		}
-		replies = append(replies, reply)
-	}
-	return replies
-}
-
-func inspected(t *testing.T, l *redlock.Locker, key string) *redlock.State {
-	t.Helper()
-	s, err := l.Inspect(t.Context(), key)
-	require.NoError(t, err)
-	return s
-}
-
-// everywhere waits until all nodes have a lock, which a won acquire does not.
-func everywhere(t *testing.T, k *redlock.Lock, n int) {
-	t.Helper()
-	eventually(t, func() bool { return k.Nodes() == n })
-}
 
 func randomBytes(n int) []byte {
 	b := make([]byte, n)

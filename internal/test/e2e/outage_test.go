@@ -2,21 +2,17 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/long"
-	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // Not parallel: it counts the goroutines of the process.
@@ -67,131 +63,70 @@ func cycleBesideAStoppedNode(t *testing.T, timeout time.Duration, up bool) {
 	}
 }
 
-func TestANodeWhoseClockRunsAheadIsNamedAtARenewal(t *testing.T) {
-	t.Parallel()
-	servers := redistest.SkewableForTest(t, 3)
-	l := openURLs(t, redistest.URLs(servers))
-	require.NoError(t, servers[0].SetClock(0, 2)) // more than any delay on a busy machine explains
-	k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-	require.NoError(t, err)
-	eventually(t, func() bool { return k.Nodes() == 3 })
-	time.Sleep(time.Second)
-	require.NoError(t, k.Renew(t.Context(), 10*time.Second))
-	eventually(t, func() bool { return l.Stats().Nodes[0].LostTime > 0 })
-	for _, n := range l.Stats().Nodes[1:] {
-		require.Zero(t, n.LostTime, "a true clock is not suspected")
-	}
-
-	require.NoError(t, servers[1].Kill())
-	_, err = l.TryAcquire(t.Context(), "other", 5*time.Second)
-	require.NoError(t, err, "the node keeps its vote")
-	require.NoError(t, k.Release(t.Context()))
-}
-
-func TestAConnectionCutAtTheSetLeavesNoKeyOnItsNode(t *testing.T) {
-	t.Parallel()
-	servers := redistest.ForTest(t, 3)
-	direct := plainClient(t, servers[2])
-	theirs := plainClient(t, servers[0])
-	for i := range 4 { // one node less: half of the attempts hang on the third, and are lost with it
-		for _, name := range []string{"before", "after"} {
-			require.NoError(t, theirs.Set(t.Context(), fmt.Sprintf("%s-%d-theirs", name, i), 1, 0).Err())
-		}
-	}
-	var running sync.WaitGroup
-	for name, cut := range map[string]func(*redistest.Proxy){
-		"before": (*redistest.Proxy).CutBefore,
-		"after":  (*redistest.Proxy).CutAfter,
+func TestRealServersTwoOfFiveStoppedCostNothingAndWakeUpWithoutKeys(t *testing.T) {
+	r := startReal(t, 5)
+	for name, open := range map[string]func() *redlock.Locker{
+		"Open":                      func() *redlock.Locker { return r.open() },
+		"New with default settings": r.openDefault,
 	} {
-		for i := range 4 {
-			p := redistest.ProxyForTest(t, servers[2].Addr())
-			l := openURLs(t, []string{servers[0].URL(), servers[1].URL(), p.URL()}, redlock.WithNodeTimeout(time.Second))
-			key := fmt.Sprintf("%s-%d", name, i)
-			warm, err := l.TryAcquire(t.Context(), key+"-warm", time.Minute)
-			require.NoError(t, err)
-			everywhere(t, warm, 3) // or the cut strikes the handshake
-			require.NoError(t, warm.Release(t.Context()))
-			eventually(t, func() bool { return direct.Exists(t.Context(), warm.Key()).Val() == 0 })
-			running.Go(func() {
-				if err := cutAtTheSet(t.Context(), l, p, cut, key, i%2 == 0); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-	}
-	running.Wait()
-	staysEmpty(t, direct)
-}
-
-// cutAtTheSet makes an attempt for a minute, with the connection to the third node cut at its
-// SET: one that is won and released, or one that is lost for want of that node's vote.
-func cutAtTheSet(ctx context.Context, l *redlock.Locker, p *redistest.Proxy, cut func(*redistest.Proxy), name string, win bool) error {
-	struck := func(context.Context, *redlock.Lock) error {
-		for begin := time.Now(); time.Since(begin) < soon; time.Sleep(5 * time.Millisecond) {
-			if strings.Contains(p.String(), "struck") {
-				return nil
-			}
-		}
-		return fmt.Errorf("%s: the cut has not struck: %v", name, p)
-	}
-	cut(p)
-	if win {
-		return l.Do(ctx, name, time.Minute, struck)
-	}
-	// The second copy, on the next connection, may bring the vote that was missing.
-	if k, err := l.TryAcquire(ctx, name+"-theirs", time.Minute); err == nil {
-		defer func() { _ = k.Release(ctx) }()
-	} else if !errors.Is(err, redlock.ErrNotAcquired) {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	return struck(ctx, nil)
-}
-
-func TestANodeThatWakesUpHoldsNoKeyOfAttemptsLostMeanwhile(t *testing.T) {
-	t.Parallel()
-	servers := redistest.ForTest(t, 3)
-	for _, s := range servers[:2] {
-		c := plainClient(t, s)
-		for i := range 8 {
-			require.NoError(t, c.Set(t.Context(), fmt.Sprintf("theirs-%d", i), 1, 0).Err())
-		}
-	}
-	var lockers []*redlock.Locker
-	for range 4 {
-		lockers = append(lockers, openURLs(t, redistest.URLs(servers), redlock.WithNodeTimeout(time.Second)))
-	}
-	for _, l := range lockers {
-		require.NoError(t, l.Do(t.Context(), "warm", 4*time.Second, func(context.Context, *redlock.Lock) error { return nil }, redlock.Wait(soon)))
-	}
-	servers[2].PauseForTest(t)
-	var running sync.WaitGroup
-	for _, l := range lockers {
-		for key := range 8 {
-			running.Go(func() {
-				for range 4 {
-					_, err := l.TryAcquire(t.Context(), fmt.Sprintf("theirs-%d", key), time.Minute)
-					if !errors.Is(err, redlock.ErrNotAcquired) {
-						t.Errorf("acquired a key that others hold: %v", err)
+		t.Run(name, func(t *testing.T) {
+			l := open()
+			require.NoError(t, l.Do(t.Context(), "warm", 10*time.Second, func(context.Context, *redlock.Lock) error { return nil }))
+			resume := r.pause(t, r.servers[1], r.servers[3])
+			defer resume()
+			var wg sync.WaitGroup
+			for c := range 32 {
+				wg.Go(func() {
+					for i := range 30 {
+						k, err := l.TryAcquire(t.Context(), fmt.Sprintf("k%d-%d", c, i), 60*time.Second)
+						require.NoError(t, err)
+						require.NoError(t, k.Renew(t.Context(), 60*time.Second))
+						require.NoError(t, k.Release(t.Context()))
 					}
-					time.Sleep(between(0, 100))
-				}
-			})
-		}
+				})
+			}
+			begin := time.Now()
+			wg.Wait()
+			t.Logf("960 cycles in %v", time.Since(begin))
+			resume()
+			r.eventuallyEmpty() // with default settings the client sits out its own 5 s
+		})
 	}
-	running.Wait()
-	require.NoError(t, servers[2].Resume())
-	staysEmpty(t, plainClient(t, servers[2]))
 }
 
-// staysEmpty waits until a server has no keys, and then for as long as a command may be late and its release be
-// repeated: two node timeouts of a second.
-func staysEmpty(t *testing.T, direct *redis.Client) {
-	t.Helper()
-	empty := func() bool {
-		left, err := direct.DBSize(t.Context()).Result()
-		return err == nil && left == 0
+func TestRealServersAllStoppedLossIsToldAndNothingHangs(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 5)
+	l := r.open(usual)
+	for _, opts := range [][]redlock.AcquireOption{nil, {redlock.AutoRenew()}} {
+		opts = append(opts, redlock.Wait(soon)) // nodes that are just old enough not to be a fresh deployment
+		k, err := l.Acquire(t.Context(), "orders", 2*time.Second, opts...)
+		require.NoError(t, err)
+		resume := r.pause(t, r.servers...)
+		for time.Now().Before(k.Until()) { // a renewal may have been under way
+			time.Sleep(time.Until(k.Until()))
+		}
+		watch := startWatch()
+		<-k.Done()
+		late := watch.took()
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		require.Less(t, late, 250*time.Millisecond)
+
+		watch = startWatch()
+		_, err = l.TryAcquire(t.Context(), "other", 2*time.Second)
+		acquire := watch.took()
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		watch = startWatch()
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+		release := watch.took()
+		t.Logf("done %v after until, TryAcquire back after %v, Release after %v", late, acquire, release)
+		require.Less(t, acquire, time.Second)
+		require.Less(t, release, time.Second)
+		resume()
+		r.eventuallyEmpty()
+		eventually(t, func() bool { // the breakers close
+			k, err := l.TryAcquire(t.Context(), "orders", 2*time.Second)
+			return err == nil && k.Release(t.Context()) == nil
+		})
 	}
-	eventually(t, empty)
-	time.Sleep(2500 * time.Millisecond)
-	require.True(t, empty(), "a key came back")
 }

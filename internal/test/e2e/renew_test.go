@@ -11,6 +11,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // heapNow returns the live heap and the goroutines.
@@ -82,4 +83,39 @@ func TestRealServersTenThousandLocksRenewThemselves(t *testing.T) {
 	for _, k := range held {
 		require.NoError(t, k.Err())
 	}
+}
+
+func TestRealServersRestartedOneByOneKeepARenewedLock(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 3)
+	l := r.open()
+	k, err := l.TryAcquire(t.Context(), "orders", 30*time.Second)
+	require.NoError(t, err)
+	for _, s := range r.servers {
+		require.NoError(t, s.Kill())
+		require.NoError(t, s.Restart())
+		eventually(t, func() bool { // once the breaker has closed, a renewal gives the token back
+			return k.Renew(t.Context(), 30*time.Second) == nil && k.Nodes() == 3
+		})
+	}
+	require.NoError(t, k.Err())
+	eventually(t, func() bool { // Nodes counts a node until it is heard of its restart
+		return k.Renew(t.Context(), 30*time.Second) == nil && len(r.keys()) == 3
+	})
+	require.NoError(t, k.Release(t.Context()))
+}
+
+func TestRealServersThatAreFullRenewAndTakeAHold(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 1)
+	l := r.open(redlock.WithFencing())
+	k, err := l.TryAcquire(t.Context(), "nightly", ampleTTL, redlock.MinHold(time.Hour))
+	require.NoError(t, err)
+	plainly(t, r.servers, "config", "set", "maxmemory", "1")
+	require.ErrorContains(t, r.clients[0].Set(t.Context(), "other", "", 0).Err(), "OOM")
+
+	require.NoError(t, k.Renew(t.Context(), ampleTTL))
+	require.NoError(t, k.Release(t.Context()))
+	require.True(t, wire.IsReleased(r.clients[0].Get(t.Context(), "nightly").Val()))
+	require.Greater(t, r.clients[0].PTTL(t.Context(), "nightly").Val(), 50*time.Minute)
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"sync"
@@ -56,31 +55,6 @@ func (r *realNodes) besiege(ttl time.Duration, held ...*redlock.Lock) (end func(
 	end = func() int32 { cancel(); running.Wait(); return asked.Load() }
 	r.t.Cleanup(func() { end() })
 	return end
-}
-
-// hold returns a lock that all nodes have granted.
-func (r *realNodes) hold(l *redlock.Locker, key string, ttl time.Duration, renews bool) *redlock.Lock {
-	r.t.Helper()
-	var opts []redlock.AcquireOption
-	if renews {
-		opts = append(opts, redlock.AutoRenew())
-	}
-	k, err := l.TryAcquire(r.t.Context(), key, ttl, opts...)
-	require.NoError(r.t, err)
-	eventually(r.t, func() bool { return k.Nodes() == len(r.servers) })
-	return k
-}
-
-// atOnce does the same to all servers in parallel.
-func (r *realNodes) atOnce(do func(*redistest.Server) error) {
-	r.t.Helper()
-	errs := make([]error, len(r.servers))
-	var group sync.WaitGroup
-	for i, s := range r.servers {
-		group.Go(func() { errs[i] = do(s) })
-	}
-	group.Wait()
-	require.NoError(r.t, errors.Join(errs...))
 }
 
 // survivesPowerCut checks that k stays its holder's alone, and that a free key is granted within 3 s.
@@ -202,5 +176,35 @@ func rollingRestart(t *testing.T, nodes int, gap time.Duration) {
 	for _, k := range held {
 		require.Equal(t, nodes, r.storing(k))
 		require.NoError(t, k.Release(t.Context()))
+	}
+}
+
+// A new deployment refuses no first call, whatever its age and the TTL.
+func TestRealServersThatWereStartedTogetherServeTheFirstCall(t *testing.T) {
+	t.Parallel()
+	ages, every := 10*time.Second, 70*time.Millisecond
+	ttls := []time.Duration{
+		100 * time.Millisecond, 300 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, time.Minute,
+	}
+	if !isQuiet() {
+		// A round gets a quarter of its TTL, so short ones need a quiet machine, or the virtual time of package api.
+		ages, every, ttls = 3*time.Second, 140*time.Millisecond, []time.Duration{8 * time.Second, time.Minute}
+	}
+	for _, n := range []int{1, 3, 5} {
+		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
+			t.Parallel()
+			urls := redistest.URLs(redistest.FreshForTest(t, n))
+			var calls sync.WaitGroup
+			for i, begin := 0, time.Now(); time.Since(begin) < ages; i++ {
+				age, ttl := time.Since(begin), ttls[i%len(ttls)]
+				calls.Go(func() {
+					watch := startWatch()
+					assert.NoError(t, asNewProcess(t.Context(), urls, fmt.Sprint("key", i), ttl), "%v old, ttl %v", age, ttl)
+					assert.Less(t, watch.took(), 3*time.Second)
+				})
+				time.Sleep(every)
+			}
+			calls.Wait()
+		})
 	}
 }

@@ -1,10 +1,13 @@
 package e2e
 
 import (
+	"errors"
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -160,4 +163,46 @@ func TestRealServersAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
 
 	require.ErrorIs(t, <-attempt, redlock.ErrNotAcquired, "two holders")
 	require.NoError(t, k.Renew(t.Context(), longTTL))
+}
+
+// Two of three nodes restart empty while a lock is held. A locker that was open all the time must not count
+// their votes, whatever the kind of its clients.
+func TestRealServersThatRestartAreNoticedThroughEveryKindOfClient(t *testing.T) {
+	t.Parallel()
+	for _, kind := range clientKinds {
+		t.Run(kind.name, func(t *testing.T) {
+			t.Parallel()
+			servers := startFor(t, 3, kind.cluster)
+			open := func() *redlock.Locker {
+				var clients []redis.UniversalClient
+				for _, s := range servers {
+					c := kind.make(s.Addr())
+					t.Cleanup(func() { _ = c.Close() })
+					clients = append(clients, c)
+				}
+				return overClients(t, clients)
+			}
+			const ttl = 2 * time.Minute
+			r, holder, other := &realNodes{t: t, servers: servers}, open(), open()
+			// A grant needs only two nodes. To a locker that has not met the third, that one is new, not restarted.
+			require.NoError(t, r.hold(other, "warm", ttl, false).Release(t.Context()))
+			r.hold(holder, "orders", ttl, false)
+			require.NoError(t, holder.Close()) // it restores nothing, so only the guard protects its lock
+			for _, s := range servers[1:] {
+				// The keys go and the slots stay: a ClusterClient would remember an empty map of slots for long.
+				require.NoError(t, errors.Join(s.Kill(), s.Restart()))
+			}
+			for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+				_, err := other.TryAcquire(t.Context(), "orders", ttl)
+				require.ErrorIs(t, err, redlock.ErrNotAcquired)
+				if strings.Count(err.Error(), "vote withheld") == 2 {
+					break
+				}
+				require.Less(t, time.Since(begin), soon, err)
+			}
+			for i, restarts := range []int{0, 1, 1} {
+				require.Equal(t, restarts, other.Stats().Nodes[i].Restarts, "node %d", i)
+			}
+		})
+	}
 }

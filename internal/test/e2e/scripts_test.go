@@ -5,27 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
-
-func TestRealServersThatAreFullRenewAndTakeAHold(t *testing.T) {
-	t.Parallel()
-	r := startReal(t, 1)
-	l := r.open(redlock.WithFencing())
-	k, err := l.TryAcquire(t.Context(), "nightly", ampleTTL, redlock.MinHold(time.Hour))
-	require.NoError(t, err)
-	plainly(t, r.servers, "config", "set", "maxmemory", "1")
-	require.ErrorContains(t, r.clients[0].Set(t.Context(), "other", "", 0).Err(), "OOM")
-
-	require.NoError(t, k.Renew(t.Context(), ampleTTL))
-	require.NoError(t, k.Release(t.Context()))
-	require.True(t, wire.IsReleased(r.clients[0].Get(t.Context(), "nightly").Val()))
-	require.Greater(t, r.clients[0].PTTL(t.Context(), "nightly").Val(), 50*time.Minute)
-}
 
 func TestRealServersWithoutReplicateCommandsKeepAFenceForItsLife(t *testing.T) {
 	t.Parallel()
@@ -42,5 +28,95 @@ func TestRealServersWithoutReplicateCommandsKeepAFenceForItsLife(t *testing.T) {
 			life := c.PTTL(t.Context(), wire.FenceName(key.(string))).Val()
 			require.InDelta(t, 25*time.Hour, life, float64(10*time.Minute), "its life, and its lead on the clock")
 		}
+	}
+}
+
+func TestRealServersScriptFlushGoesUnnoticed(t *testing.T) {
+	t.Parallel()
+	r := startReal(t, 3)
+	l := r.open()
+	for range 5 {
+		k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+		require.NoError(t, err)
+		for _, c := range r.clients {
+			require.NoError(t, c.ScriptFlush(t.Context()).Err())
+		}
+		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+		for _, c := range r.clients {
+			require.NoError(t, c.ScriptFlush(t.Context()).Err())
+		}
+		require.NoError(t, k.Release(t.Context()))
+	}
+}
+
+// Nobody could release such a lock.
+func TestRealServersWithoutScriptsGrantNoLock(t *testing.T) {
+	t.Parallel()
+	for name, open := range openers {
+		t.Run(name, func(t *testing.T) {
+			r := startReal(t, 1, "--rename-command", "EVAL", "", "--rename-command", "EVALSHA", "", "--rename-command", "SCRIPT", "")
+			l := open(t, r.servers[0].Addr())
+			for range 3 {
+				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, "knows no scripts")
+				require.ErrorContains(t, err, "unknown command")
+			}
+			require.False(t, l.Stats().Nodes[0].Up)
+		})
+	}
+}
+
+// The same where the server knows scripts, and its user may not call them.
+func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
+	t.Parallel()
+	for _, rights := range []string{"-evalsha", "-script"} {
+		for name, open := range openers {
+			t.Run(name+" "+rights, func(t *testing.T) {
+				r := startReal(t, 1)
+				needs(t, r.servers[0], 6, 2, "rights to channels")
+				admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr(), Username: "admin", Password: "a"})
+				defer admin.Close()
+				plain := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})
+				defer plain.Close()
+				set := func(by *redis.Client, user ...any) {
+					require.NoError(t, by.Do(t.Context(), append([]any{"ACL", "SETUSER"}, user...)...).Err())
+				}
+				set(plain, "admin", "on", ">a", "~*", "&*", "+@all")
+				set(admin, "default", "-eval", rights)
+				l := open(t, r.servers[0].Addr())
+				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, "may not call scripts")
+				require.False(t, l.Stats().Nodes[0].Up)
+
+				set(admin, "default", "+@all") // it is seen at the next try, without a new Locker
+				eventually(t, func() bool {
+					k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+					return err == nil && k.Release(t.Context()) == nil
+				})
+			})
+		}
+	}
+}
+
+// A user without the rights to SCRIPT LOAD and EVAL may call those that another user has loaded.
+func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
+	t.Parallel()
+	for name, open := range openers {
+		t.Run(name, func(t *testing.T) {
+			r := startReal(t, 1)
+			first := open(t, r.servers[0].Addr())
+			_, err := first.TryAcquire(t.Context(), "stock", 10*time.Second)
+			require.NoError(t, err)
+			require.NoError(t, first.Close())
+			admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})
+			defer admin.Close()
+			require.NoError(t, admin.Do(t.Context(), "ACL", "SETUSER", "default", "-script", "-eval").Err())
+			l := open(t, r.servers[0].Addr())
+			k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
+			require.NoError(t, err)
+			require.NoError(t, k.Release(t.Context()))
+		})
 	}
 }

@@ -21,24 +21,6 @@ import (
 // Figures are logged and bounded generously: other tests share the processors. What waiting costs is
 // measured by bench/peers -waiting.
 
-// settled opens lockers on servers that are no fresh deployment to them any more.
-func settled(t *testing.T, servers []*redistest.Server, n int, opts ...redlock.Option) (lockers []*redlock.Locker) {
-	t.Helper()
-	for range n {
-		lockers = append(lockers, openURLs(t, redistest.URLs(servers), opts...))
-	}
-	settle(t, lockers[0])
-	return lockers
-}
-
-func settle(t *testing.T, l *redlock.Locker) {
-	t.Helper()
-	eventually(t, func() bool {
-		k, err := l.TryAcquire(t.Context(), "settled", 10*time.Second)
-		return err == nil && k.Release(t.Context()) == nil
-	})
-}
-
 // listening waits until n subscribers wait for wake-ups on the servers.
 func listening(t *testing.T, servers []*redistest.Server, n int) {
 	t.Helper()
@@ -253,42 +235,4 @@ func TestRealServersGrantsGoOnWhenTheGateIsStoppedAndKilled(t *testing.T) {
 		require.NoError(t, gate.Kill())
 		c.goOn(t, fmt.Sprintf("gate %d is killed", round+1))
 	}
-}
-
-// A user without any right to what waiting needs takes, renews and releases locks all the same, and
-// waits by back-off.
-func TestRealServersWithoutRightsToWaitingListsStillWork(t *testing.T) {
-	t.Parallel()
-	servers := redistest.ForTest(t, 3)
-	needs(t, servers[0], 6, 2, "rights to channels")
-	var poor, rich []string
-	for i, s := range servers {
-		require.NoError(t, plainClient(t, s).Do(t.Context(), "acl", "setuser", "poor", "on", ">pw", "resetchannels", "~orders*",
-			"+set", "+get", "+del", "+pttl", "+pexpire", "+evalsha", "+script", "+info", "+hello", "+select").Err())
-		poor = append(poor, fmt.Sprintf("redis://poor:pw@%s", s.Addr()))
-		rich = append(rich, redistest.URLs(servers)[i])
-	}
-	holder, waiter, other := openURLs(t, poor), openURLs(t, poor), openURLs(t, rich)
-	for range 3 {
-		k, err := holder.TryAcquire(t.Context(), "orders", 20*time.Second)
-		require.NoError(t, err)
-		require.NoError(t, k.Renew(t.Context(), 20*time.Second))
-		var group sync.WaitGroup
-		for _, l := range []*redlock.Locker{waiter, other} {
-			group.Go(func() {
-				next, err := l.Acquire(t.Context(), "orders", 20*time.Second, redlock.Wait(10*time.Second))
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				if err := next.Release(t.Context()); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		time.Sleep(300 * time.Millisecond)
-		require.NoError(t, k.Release(t.Context()))
-		group.Wait()
-	}
-	eventually(t, func() bool { return holder.Stats().Nodes[0].Debts == 0 })
 }

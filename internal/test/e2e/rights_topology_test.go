@@ -1,0 +1,115 @@
+package e2e
+
+import (
+	"log/slog"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// createDocumentedUser creates the user of docs/nodes.md, with the password "secret" and with changed rights.
+func createDocumentedUser(t *testing.T, servers []*redistest.Server, name string, change *strings.Replacer) {
+	page, err := os.ReadFile("../../../docs/nodes.md")
+	require.NoError(t, err)
+	line := regexp.MustCompile(`(?m)^ACL SETUSER locks (.*)$`).FindSubmatch(page)
+	require.NotNil(t, line)
+	command := []any{"acl", "setuser", name}
+	for word := range strings.FieldsSeq(change.Replace(string(line[1]))) {
+		command = append(command, word)
+	}
+	for _, s := range servers {
+		require.NoError(t, plainClient(t, s).Do(t.Context(), command...).Err())
+	}
+}
+
+var (
+	asDocumented = strings.NewReplacer()
+	underApp     = strings.NewReplacer("~*", "~app:* ~{app:*")
+)
+
+func clusterAs(cluster *redistest.Cluster, kind, user string) newClient {
+	return func() redis.UniversalClient {
+		options := cluster.Options()
+		options.Username, options.Password = user, "secret"
+		if kind == "wrapper" {
+			return wrapper{redis.NewClusterClient(options)}
+		}
+		return redis.NewClusterClient(options)
+	}
+}
+
+// worksUnderApp checks that Lockers whose keys begin with "app:" are guarded, whether or not they know that prefix.
+func worksUnderApp(t *testing.T, node newClient) {
+	for _, stem := range []string{"", "app:", "app:{tag}", "{app:tag}"} {
+		var options []redlock.Option
+		if stem == "" {
+			options = append(options, redlock.WithKeyPrefix("app:"))
+		}
+		var log syncBuffer
+		options = append(options, patient, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		l, err := redlock.New([]redis.UniversalClient{node.connect(t)}, options...)
+		require.NoError(t, err)
+		for range 10 { // on all primaries
+			key := unused(stem + "key")
+			k := take(t, l, key)
+			requireHeld(t, l, key)
+			require.NoError(t, k.Renew(t.Context(), ampleTTL))
+			require.NoError(t, k.Release(t.Context()))
+		}
+		require.Empty(t, l.Stats().Nodes[0].Unguarded, stem)
+		require.Empty(t, log.String(), stem)
+		require.NoError(t, l.Close())
+	}
+}
+
+func TestClusterWorksForTheDocumentedUser(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	servers := cluster.Servers()
+	needs(t, servers[0], 6, 2, "rights to channels")
+	createDocumentedUser(t, servers, "wide", asDocumented)
+	createDocumentedUser(t, servers, "narrow", underApp)
+	createDocumentedUser(t, servers, "blind", strings.NewReplacer(" +cluster|slots", ""))
+	for _, kind := range clusterKinds {
+		t.Run(kind, func(t *testing.T) {
+			offersEverything(t, deployment{clusterAs(cluster, kind, "wide")}, servers)
+			worksUnderApp(t, clusterAs(cluster, kind, "narrow"))
+			blind := overClients(t, []redis.UniversalClient{clusterAs(cluster, kind, "blind").connect(t)})
+			_, err := blind.TryAcquire(t.Context(), "key", ampleTTL)
+			require.ErrorContains(t, err, "add +cluster|slots")
+		})
+	}
+}
+
+func TestSentinelSetAndServerWorkForTheDocumentedUser(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	needs(t, set.Primary(), 6, 2, "rights to channels")
+	createDocumentedUser(t, set.Servers(), "wide", asDocumented)
+	createDocumentedUser(t, set.Servers(), "narrow", underApp)
+	for kind, client := range map[string]func(user string) redis.UniversalClient{
+		"server": func(user string) redis.UniversalClient {
+			return redis.NewClient(&redis.Options{Addr: set.Primary().Addr(), Username: user, Password: "secret", DB: 2})
+		},
+		"Sentinel": func(user string) redis.UniversalClient {
+			options := set.Options()
+			options.Username, options.Password = user, "secret"
+			return redis.NewFailoverClient(options)
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			offersEverything(t, deployment{func() redis.UniversalClient { return client("wide") }}, set.Servers())
+			worksUnderApp(t, func() redis.UniversalClient { return client("narrow") })
+		})
+	}
+}
