@@ -76,7 +76,7 @@ func (t checkTarget) Meet(ctx context.Context) bool {
 func (t checkTarget) Put(ctx context.Context, args ...any) (await func() check.Answer) {
 	answered := make(chan check.Answer, 1)
 	sent := t.set.Now()
-	taken := t.node.query(args, sent, func(reply wire.Value, repeated bool, err error) {
+	taken := t.node.query(args, t.set.Pulse.At(sent), func(reply wire.Value, repeated bool, err error) {
 		answered <- check.Answer{Reply: reply.Any(), Err: err, Repeated: repeated, Sent: sent, Heard: t.set.Now()}
 	})
 	return func() check.Answer {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -133,7 +132,7 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 	arrivals := make(chan arrival, len(q.commands)*len(s.nodes))
 	for c, args := range q.commands {
 		for i, n := range s.nodes {
-			n.query(args, s.Now(), func(reply wire.Value, _ bool, err error) {
+			n.query(args, s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
 				arrivals <- arrival{c, i, q.read(reply, err)}
 			})
 		}
@@ -166,16 +165,16 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 
 // query queues a question, and repeats it for a node timeout while connections break. It calls onReply once,
 // with the reply or an error, and reports whether the node took the question. If the question was repeated, the node
-// may run an earlier copy too, before or after the one that it has answered.
+// may run an earlier copy too, before or after the one that it has answered. since is by the pulse.
 func (n *Node) query(
-	args []any, since clock.Instant, onReply func(reply wire.Value, repeated bool, err error),
+	args []any, since time.Duration, onReply func(reply wire.Value, repeated bool, err error),
 ) (taken bool) {
 	err := n.Ask(args, n.Clock(), func(reply wire.Value, err error) {
 		err = cmp.Or(err, reply.Err())
 		switch {
 		case err == nil:
 			onReply(reply, false, nil)
-		case errors.Is(err, node.ErrBroken) && n.Clock().Since(since) < n.Timeout:
+		case errors.Is(err, node.ErrBroken) && n.Pulse.Now()-since < n.Timeout:
 			n.query(args, since, func(reply wire.Value, _ bool, err error) { onReply(reply, true, err) })
 		default:
 			onReply(wire.Value{}, false, wire.Explain(err))

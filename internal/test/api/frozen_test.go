@@ -94,3 +94,21 @@ func TestOnlyTheFirstCallAfterAFreezeWaitsForNodesThatAreStillDown(t *testing.T)
 		})
 	}
 }
+
+func TestInspectAsksAgainIfItsConnectionBrokeDuringAFreeze(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		l, node := w.OpenWithClock(machine.Now), w.Nodes[0]
+		k := w.Hold(l, "orders", 2*frozenFor)
+		node.Hang()
+		time.AfterFunc(5*time.Millisecond, func() {
+			machine.SetSlept(frozenFor)
+			node.Cut()
+			node.Resume()
+		})
+		state, err := l.Inspect(t.Context(), "orders")
+		require.NoError(t, err)
+		require.NoError(t, state.Nodes[0].Err)
+		require.Equal(t, k.Token(), state.Token)
+	})
+}
