@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -127,20 +126,23 @@ func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, c
 		c.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
 	results := askEach(group, len(routes), func(i int) (wire.Value, error) { return o.infoOf(ctx, routes[i]) })
-	var limit <-chan time.Time
-	for range routes {
+	limit := new(Timer) // by the pulse, or a process that stood still would take a primary for down
+	for pending := len(routes); pending > 0; {
 		select {
 		case r := <-results:
+			pending--
 			p := &c.primaries[r.index]
 			p.err = r.err
 			if p.err == nil {
 				p.err = p.describe(r.reply.Text)
 			}
-			if p.err == nil && limit == nil {
-				limit = time.After(patience)
+			if p.err == nil && limit.C == nil {
+				limit = o.node.Pulse.Timer(patience)
 			}
-		case <-limit:
-			return
+		case <-limit.C:
+			if limit.Over() {
+				return
+			}
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Cloud platforms freeze a function between requests. What its Locker knew about a node before says nothing after.
@@ -110,5 +111,21 @@ func TestInspectAsksAgainIfItsConnectionBrokeDuringAFreeze(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, state.Nodes[0].Err)
 		require.Equal(t, k.Token(), state.Token)
+	})
+}
+
+// The process stands still from 25 ms on, for longer than a census waits. Its timers are due when it runs again, before
+// it has read the reply of the second primary.
+func TestFreezeDuringACensusBlamesNoPrimary(t *testing.T) {
+	const stall = 600 * time.Millisecond
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		time.AfterFunc(25*time.Millisecond, func() { machine.SetSlept(stall) })
+		time.AfterFunc(36*time.Millisecond, func() { machine.SetSlept(0) }) // the pulse has lost that time for good
+		w.Nodes[1].Hang()
+		time.AfterFunc(stall, w.Nodes[1].Resume)
+		l := openSharded(w, world.WithClocks(machine.Now, time.Now))
+		_, err := l.TryAcquire(t.Context(), wire.KeyIn(wire.Slots-1), time.Minute)
+		require.NoError(t, err)
 	})
 }
