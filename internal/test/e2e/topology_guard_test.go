@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"strings"
 	"sync"
 	"testing"
@@ -38,12 +39,12 @@ func isGuardedAgainst(t *testing.T, u upset, kinds map[string]newClient) {
 	for name, node := range kinds {
 		witnesses[name] = newWitness(t, u, node)
 	}
-	begin := time.Now()
+	watch := startWatch()
 	u.happen()
 	// All kinds ask at once, since one that asked only after the guard window would prove nothing.
 	var group sync.WaitGroup
 	for name, w := range witnesses {
-		group.Go(func() { t.Run(name, func(t *testing.T) { w.testify(t, begin) }) })
+		group.Go(func() { t.Run(name, func(t *testing.T) { w.testify(t, watch) }) })
 	}
 	group.Wait()
 }
@@ -67,23 +68,40 @@ func newWitness(t *testing.T, u upset, node newClient) *witness {
 	return w
 }
 
-// testify follows the Lockers from an upset that began at begin until they grant again.
-func (w *witness) testify(t *testing.T, begin time.Time) {
+// testify follows the Lockers from an upset that began with watch until they grant again.
+func (w *witness) testify(t *testing.T, watch stopwatch) {
 	w.awaitWithheld(t, w.forgotten)
 	if w.upset.spared != "" {
 		w.awaitWithheld(t, unused(w.upset.spared))
 	}
 
 	awaitGrant(t, w.brief, w.upset.hit, time.Hour)
-	assert.GreaterOrEqual(t, time.Since(begin), guard.Grace, "the pause of GuardBrief")
+	assert.GreaterOrEqual(t, time.Since(watch.begin), guard.Grace, "the pause of GuardBrief")
 	awaitGrant(t, w.strict, w.upset.hit, briefTTL)
-	assert.GreaterOrEqual(t, time.Since(begin), briefTTL, "the pause of the default guard")
+	assert.GreaterOrEqual(t, time.Since(watch.begin), briefTTL, "the pause of the default guard")
 	w.awaitWithheld(t, w.forgotten) // its TTL is not over
 
 	if w.upset.failover {
-		awaitQuorum(t, func() error { return w.replicated.Renew(t.Context(), ampleTTL) })
+		w.keepsReplicated(t, watch)
 		require.Equal(t, w.replicated.Token(), inspected(t, w.strict, w.replicated.Key()).Token)
 	}
+}
+
+// keepsReplicated checks that a lock survives the failover. Its holder must confirm the key within guard.Grace or
+// give it up, so only a process that has waited that long for a processor may lose it, and only for that reason.
+func (w *witness) keepsReplicated(t *testing.T, watch stopwatch) {
+	t.Helper()
+	awaitQuorum(t, func() error {
+		err := w.replicated.Renew(t.Context(), ampleTTL)
+		if !errors.Is(err, redlock.ErrLost) {
+			return err
+		}
+		starved := time.Since(watch.begin) - watch.took()
+		t.Logf("after %v without a processor: %v", starved, err)
+		require.ErrorContains(t, err, "not restored in time")
+		require.GreaterOrEqual(t, starved, guard.Grace, err)
+		return nil
+	})
 }
 
 // awaitWithheld asks for a key until the guard is the reason of the refusal. Before that, the node may be down.
