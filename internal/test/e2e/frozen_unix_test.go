@@ -68,7 +68,7 @@ func TestRealServersServeAProcessThatWasFrozen(t *testing.T) {
 			if l := lockerAgain(t, patient); l != nil {
 				thawed := make(chan os.Signal, 1)
 				signal.Notify(thawed, syscall.SIGUSR1)
-				k, err := l.TryAcquire(t.Context(), "before", ttl)
+				k, err := l.TryAcquire(t.Context(), "before", ampleTTL)
 				require.NoError(t, err)
 				require.NoError(t, k.Release(t.Context()))
 				if name == outage {
