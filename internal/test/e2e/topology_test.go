@@ -192,6 +192,11 @@ func (d deployment) startWaiter(
 			queued.Store(true)
 		}
 	}}
+	trace.AttemptDone = func(_ context.Context, info redlock.AttemptInfo) {
+		if info.Key == key { // it tells why a waiter has missed its turn
+			t.Logf("%s waiter %p: after %v: %v", time.Now().Format("04:05.000"), trace, info.Elapsed, info.Err)
+		}
+	}
 	others, granted := listeners(t.Context(), admins), make(chan *redlock.Lock, 1)
 	l := d.open(t, redlock.WithTrace(trace), redlock.WithBackoff(time.Hour, time.Hour))
 	ctx, group := callers(t)
