@@ -59,7 +59,7 @@ func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
 				plainly(t, servers, "acl", "setuser", "default", "resetpass", ">s3cretdefault")
 				defer func() {
 					c := redis.NewClient(&redis.Options{Addr: servers[0].Addr(), Password: "s3cretdefault"})
-					defer c.Close()
+					defer func() { _ = c.Close() }()
 					require.NoError(t, c.Do(t.Context(), "acl", "setuser", "default", "nopass").Err())
 				}()
 				url = servers[0].URL()

@@ -32,7 +32,7 @@ func TestRealServersPasswordUserAndDatabaseComeFromTheURL(t *testing.T) {
 	require.NoError(t, err)
 	everywhere(t, k, 3)
 	c := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr(), Password: "s3cret/word", DB: 2})
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	require.Equal(t, k.Token(), c.Get(t.Context(), "orders").Val())
 
 	for want, urls := range map[string][]string{"check user and password": bad, "the node's user needs": forbidden} {

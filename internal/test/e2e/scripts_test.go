@@ -76,9 +76,9 @@ func TestRealServersWhereNoScriptMayBeCalledGrantNoLock(t *testing.T) {
 				r := startReal(t, 1)
 				needs(t, r.servers[0], 6, 2, "rights to channels")
 				admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr(), Username: "admin", Password: "a"})
-				defer admin.Close()
+				defer func() { _ = admin.Close() }()
 				plain := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})
-				defer plain.Close()
+				defer func() { _ = plain.Close() }()
 				set := func(by *redis.Client, user ...any) {
 					require.NoError(t, by.Do(t.Context(), append([]any{"ACL", "SETUSER"}, user...)...).Err())
 				}
@@ -111,7 +111,7 @@ func TestRealServersWithLoadedScriptsNeedNoRightToLoad(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, first.Close())
 			admin := redis.NewClient(&redis.Options{Addr: r.servers[0].Addr()})
-			defer admin.Close()
+			defer func() { _ = admin.Close() }()
 			require.NoError(t, admin.Do(t.Context(), "ACL", "SETUSER", "default", "-script", "-eval").Err())
 			l := open(t, r.servers[0].Addr())
 			k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
