@@ -1,14 +1,19 @@
 package api
 
 import (
+	"context"
 	"fmt"
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -126,6 +131,211 @@ func TestFreezeDuringACensusBlamesNoPrimary(t *testing.T) {
 		time.AfterFunc(stall, w.Nodes[1].Resume)
 		l := openSharded(w, world.WithClocks(machine.Now, time.Now))
 		_, err := l.TryAcquire(t.Context(), wire.KeyIn(wire.Slots-1), time.Minute)
+		require.NoError(t, err)
+	})
+}
+
+func TestAReplyThatWakesAStoppedHolderDoesNotReviveItsLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		machine := &world.Machine{}
+		l := w.Open(world.WithClocks(machine.Now, time.Now))
+		k := w.Hold(l, "orders", 10*time.Second)
+		time.Sleep(5 * time.Second)
+		w.Each(func(f *world.Node) { f.Delay(50 * time.Millisecond) })
+		renewed := make(chan error, 1)
+		go func() { renewed <- k.Renew(t.Context(), 10*time.Second) }()
+		time.Sleep(40 * time.Millisecond)
+		machine.SetSlept(5 * time.Second) // suspended past until; the reply comes before the timer
+		require.ErrorIs(t, <-renewed, redlock.ErrLost)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		require.Zero(t, k.Validity())
+	})
+}
+
+func TestAStalledProcessSeesInTheTraceHowLateItsRenewalsAre(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var r recorder
+		var l *redlock.Locker
+		machine := &world.Machine{}
+		l = w.Open(redlock.WithTrace(r.trace(&l)), world.WithClocks(machine.Now, time.Now))
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		time.Sleep(time.Second)
+		machine.SetSlept(2 * time.Second)
+		time.Sleep(5 * time.Second)
+		require.NoError(t, k.Err())
+		require.True(t, r.has("renewed orders true on 3 late 2s"), strings.Join(r.all(), "\n"))
+	})
+}
+
+// stall makes the next 300 ms of the process pass as if it had been stopped in them: to its timers
+// they are the last of half a second, and no time of the pulse.
+func stall(s *world.Machine) {
+	time.AfterFunc(25*time.Millisecond, func() { s.SetSlept(300 * time.Millisecond) })
+	time.AfterFunc(36*time.Millisecond, func() { s.SetSlept(0) })
+}
+
+// The nodes answer after 350 ms, of which the process was stopped for 300.
+func TestNoCallBlamesTheNodesForTheSilenceOfItsOwnProcess(t *testing.T) {
+	calls := map[string]func(ctx context.Context, l *redlock.Locker, k *redlock.Lock, ttl time.Duration) error{
+		"check": func(ctx context.Context, l *redlock.Locker, _ *redlock.Lock, _ time.Duration) error {
+			r, err := l.Check(ctx)
+			if err != nil {
+				return err
+			}
+			for _, n := range r.Nodes {
+				if n.Err != nil {
+					return n.Err
+				}
+			}
+			return nil
+		},
+	}
+	for name, call := range lockCalls {
+		calls[name] = call
+	}
+	for name, call := range calls {
+		for _, stalls := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, ", stalls ", stalls), func(t *testing.T) {
+				world.Run(t, 3, func(t *testing.T, w *world.World) {
+					machine := &world.Machine{}
+					l := w.OpenWithClock(machine.Now)
+					time.Sleep(3 * time.Millisecond)
+					k := w.Hold(l, "orders", time.Minute)
+					time.Sleep(5 * time.Second)
+					w.Each(func(f *world.Node) { f.Delay(350 * time.Millisecond) })
+					if stalls {
+						stall(machine)
+					}
+					time.AfterFunc(400*time.Millisecond, func() {
+						w.Each(func(f *world.Node) { f.Delay(time.Millisecond) })
+					})
+					err := call(t.Context(), l, k, time.Minute)
+					if stalls {
+						require.NoError(t, err)
+						for _, n := range l.Stats().Nodes {
+							require.True(t, n.Up)
+						}
+					} else {
+						require.ErrorContains(t, err, "no answer within 200ms")
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestAnOverdueWorkerFailsFurtherCallsAtOnce(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.OpenDefault()
+		w.Nodes[0].Hang()
+		_, err := l.TryAcquire(t.Context(), "a", 10*time.Second)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(time.Second)
+		begin := time.Now()
+		_, err = l.TryAcquire(t.Context(), "b", 10*time.Second)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "no answer within 200ms")
+		require.Zero(t, time.Since(begin))
+	})
+}
+
+func TestAfterTheMachineHasSleptTheFirstCallSucceeds(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		machine := &world.Machine{}
+		l := w.OpenWithClock(machine.Now)
+		time.Sleep(4 * time.Second)
+		w.Each((*world.Node).Deafen)
+		machine.SetSlept(time.Hour)
+		_, err := l.TryAcquire(t.Context(), "orders", 20*time.Second)
+		require.NoError(t, err)
+	})
+}
+
+// The network is back a second after the machine.
+func TestNodesAreFoundAgainSoonAfterTheMachineHasSlept(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		machine := &world.Machine{}
+		l := w.OpenWithClock(machine.Now)
+		time.Sleep(3 * time.Second)
+		machine.SetSlept(time.Hour)
+		w.Each(func(f *world.Node) { f.Refuse(syscall.ENETUNREACH) })
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) { f.Refuse(nil) })
+		time.Sleep(2 * time.Second) // the longest delay between two probes
+		_, err := l.TryAcquire(t.Context(), "orders", 20*time.Second)
+		require.NoError(t, err)
+	})
+}
+
+// A call reads the clock, is stopped for 300 ms, and only then looks at its nodes.
+func TestAnInstantFromBeforeAStallBlamesNoNode(t *testing.T) {
+	for _, age := range []time.Duration{5 * time.Millisecond, 500 * time.Millisecond} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			machine := &world.Machine{}
+			l := w.OpenWithClock(machine.Now)
+			time.Sleep(age)
+			k, begin := w.Hold(l, "orders", time.Minute), machine.Now()
+			machine.SetSlept(300 * time.Millisecond)
+			time.Sleep(20 * time.Millisecond)
+			for _, n := range seam.LayersOf(l).Nodes.All() {
+				require.True(t, n.Answers(begin))
+				require.Less(t, n.Pulse.Now()-n.Pulse.At(begin), 25*time.Millisecond)
+			}
+			require.NoError(t, k.Release(t.Context()))
+		})
+	}
+}
+
+func TestASuspendedMachineFindsItsLocksLost(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		machine := &world.Machine{}
+		l := w.Open(world.WithClocks(machine.Now, time.Now))
+		k := w.Hold(l, "orders", 10*time.Second)
+		machine.SetSlept(9 * time.Second)
+		require.InDelta(t, 0.9, k.Validity().Seconds(), 0.1)
+		require.NoError(t, k.Err())
+		machine.SetSlept(11 * time.Second)
+		require.Zero(t, k.Validity())
+		sent := len(w.Nodes[0].Commands("orders"))
+		require.ErrorIs(t, k.Renew(t.Context(), 10*time.Second), redlock.ErrLost)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		<-k.Done()
+		require.Len(t, w.Nodes[0].Commands("orders"), sent)
+	})
+}
+
+func TestASuspensionDuringAShorterRenewalIsALoss(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		machine := &world.Machine{}
+		k := w.Hold(w.OpenWithClock(machine.Now), "orders", time.Minute)
+		time.Sleep(time.Millisecond)
+		w.Each((*world.Node).Mute)
+		renewed := make(chan error)
+		go func() { renewed <- k.Renew(t.Context(), time.Second) }()
+		time.Sleep(time.Millisecond)
+		synctest.Wait()
+		machine.SetSlept(2 * time.Second) // the nodes have dropped the key by now
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		require.ErrorIs(t, <-renewed, redlock.ErrLost)
+	})
+}
+
+// The nodes greet after 5.5 s, of which the process was stopped for one.
+func TestTheFirstContactBlamesNoNodeForTheSilenceOfItsOwnProcess(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		for _, f := range w.Nodes {
+			f.Answer(func(_ *server.Peer, command string) bool {
+				if command == "PING" {
+					time.Sleep(5500 * time.Millisecond)
+				}
+				return false
+			})
+		}
+		machine := &world.Machine{}
+		l := w.OpenWithClock(machine.Now, redlock.WithNodeTimeout(time.Second))
+		time.AfterFunc(3005*time.Millisecond, func() { machine.SetSlept(time.Second) })
+		time.AfterFunc(3016*time.Millisecond, func() { machine.SetSlept(0) })
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
 	})
 }
