@@ -91,7 +91,8 @@ type Place struct {
 	since  int64 // when it entered that list, as told by the node; 0: not known
 	permit int   // the latest one that it was promised or has taken there
 
-	expected bool          // the attempt under way should find it in the list
+	entering clock.Instant // when the attempt under way began …
+	expected bool          // … which should find it in the list
 	missed   clock.Instant // when it last found that it had been taken off without hearing of it
 }
 

@@ -41,7 +41,7 @@ func (p *Place) Enter(gate int) (caller wire.Waiter, others []wire.Waiter) {
 		p.gate = gate
 	}
 	now := p.lines.cfg.Now()
-	p.expected = p.listed && !p.reenter.Over(now)
+	p.entering, p.expected = now, p.listed && !p.reenter.Over(now)
 	p.listed = false
 	if p.reenter.Over(now) {
 		p.reenter = now.Add(wire.ListLife)
@@ -61,7 +61,7 @@ func (p *Place) Entered(at wire.Place, permit int) {
 	defer p.lines.mu.Unlock()
 	now := p.lines.cfg.Now()
 	p.since, p.listed = at.Since, at.Listed
-	if p.expected && at.Added {
+	if p.expected && at.Added && !p.mayHaveExpired(now) {
 		p.missed = now
 	}
 	if permit != NoPermit {
@@ -74,6 +74,13 @@ func (p *Place) Entered(at wire.Place, permit int) {
 		p.reenter = now
 		p.post(Notice{Due: now, Permit: NoPermit})
 	}
+}
+
+// mayHaveExpired reports whether the list may have expired before the latest attempt reached it. reenter is late by
+// expiryGrain, and by the way back of the answer that it was computed from. Lines.mu is held.
+func (p *Place) mayHaveExpired(now clock.Instant) bool {
+	roundTrip := now.Since(p.entering)
+	return p.reenter.Left(now) <= expiryGrain+roundTrip
 }
 
 // gatherFollowers moves the followers that wait at another gate to that of the poller, behind it and in their
