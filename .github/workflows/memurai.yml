@@ -76,7 +76,7 @@ jobs:
       # Tests that pause a server or skew its clock skip themselves on Windows.
       - name: Test on real servers
         if: ${{ !cancelled() && steps.install.outcome == 'success' }}
-        env: {REDLOCK_REQUIRE_SERVERS: "1"}
+        env: {REDLOCK_REQUIRE_SERVERS: "1", REDLOCK_LONG_TESTS: "1"}
         run: |
           $env:REDIS_SERVER = "$env:ProgramFiles\Memurai\memurai.exe" # a redis-server on PATH would come first
           $unsuited = @(
