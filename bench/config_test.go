@@ -5,11 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
@@ -34,20 +36,33 @@ func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing
 	file := tempfile.With(t, settings+"cacert: "+pair.Cert)
 	t.Setenv("REDLOCK_PASSWORD_FILE", tempfile.With(t, "s3cret\n"))
 
-	for _, mode := range []string{"-c 4", "-fencing", "-rate 100", "-contend -lockers 2 -c 4 -hold 1ms"} {
+	measure := func(t *testing.T, mode string) {
 		page := filepath.Join(t.TempDir(), "page.html")
 		status, r, stderr := runJSON(t, t.Context(), append(strings.Fields(mode), "-config", file, "-d", "1s", "-report", page)...)
-		require.Equal(t, exitMeasured, status, "%s: %s", mode, stderr)
-		require.Empty(t, r.Failures, mode)
+		require.Equal(t, exitMeasured, status, stderr)
+		require.Empty(t, r.Failures)
 		require.Equal(t, 5000.0, r.Inputs.NodeTimeoutMs)
 		for _, n := range r.Nodes {
-			require.Empty(t, n.Error+n.Refuses, mode)
+			require.Empty(t, n.Error+n.Refuses)
 			require.Regexp(t, `^(Redis|Valkey|Memurai) \d`, n.Version)
 		}
 		html, err := os.ReadFile(page)
 		require.NoError(t, err)
 		require.NotRegexp(t, "s3cret|PRIVATE KEY", fmt.Sprintf("%+v %s %s", r, stderr, html))
 	}
+	var modes sync.WaitGroup // Setenv rules out t.Parallel
+	for name, mode := range map[string]string{
+		"callers":    "-c 4 " + paced,
+		"fencing":    "-fencing " + paced,
+		"open loop":  "-rate 100",
+		"contention": "-contend -lockers 2 -c 4 -hold 1ms",
+	} {
+		modes.Go(func() { t.Run(name, func(t *testing.T) { measure(t, mode) }) })
+		if long.Enabled() { // at full speed they would compete for the processors
+			modes.Wait()
+		}
+	}
+	modes.Wait()
 	for _, admin := range admins {
 		denied, err := admin.Do(t.Context(), "ACL", "LOG").Slice()
 		require.NoError(t, err)

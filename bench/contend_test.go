@@ -10,8 +10,9 @@ import (
 )
 
 func TestContendingCallersAreAllServed(t *testing.T) {
+	t.Parallel()
 	redistest.ForTest(t, 1) // skips where there is none
-	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-contend", "-c", "6", "-lockers", "3", "-d", "2s")
+	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-contend", "-c", "6", "-lockers", "3", "-d", "2s", paced)
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Equal(t, 1, r.Inputs.Keys)
 	require.Equal(t, 3, r.Inputs.Lockers)

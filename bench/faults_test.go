@@ -11,6 +11,7 @@ import (
 
 // Package load checks the exact figures of an outage in virtual time.
 func TestStoppedMajorityHoldsUpAcquiresForTheReportedTime(t *testing.T) {
+	t.Parallel()
 	redistest.ForTest(t, 1)[0].PauseForTest(t) // skips where there is none, or none that can be paused
 	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-rate", "50", "-d", "4s", "-fault", "stop:0@1s+1500ms,stop:1@1s+1500ms")
 	require.Equal(t, exitMeasured, status, stderr)
@@ -30,8 +31,9 @@ func TestStoppedMajorityHoldsUpAcquiresForTheReportedTime(t *testing.T) {
 }
 
 func TestFaultsOfEveryKindAreDoneAndOver(t *testing.T) {
+	t.Parallel()
 	redistest.ForTest(t, 1) // skips where there is none
-	status, r, stderr := runJSON(t, t.Context(), "-rtt", "0s,1ms,2ms", "-d", "3s",
+	status, r, stderr := runJSON(t, t.Context(), "-rtt", "0s,1ms,2ms", "-d", "3s", paced,
 		"-fault", "kill:0@100ms,restart:0@1s,delay:1=5ms@100ms+200ms,hang:2@300ms+200ms,cut:1@600ms,delay:2=3ms@700ms")
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Len(t, r.Faults, 6)
@@ -51,6 +53,7 @@ func TestFaultsOfEveryKindAreDoneAndOver(t *testing.T) {
 }
 
 func TestInterruptEndsFaultsAndSaysSo(t *testing.T) {
+	t.Parallel()
 	redistest.ForTest(t, 1)[0].PauseForTest(t) // skips where there is none, or none that can be paused
 	status, stdout, stderr := runInterrupted(t, "-spawn", "3", "-hold", "500ms", "-d", "1m", "-fault", "stop:0@0s+50s,stop:1@40s+1s", "-json")
 	require.Equal(t, exitInterrupted, status, stderr)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestHeldLocksTakeThatLongAndTheInputsTell(t *testing.T) {
+	t.Parallel()
 	status, r, stderr := runJSON(t, t.Context(), "-d", "200ms", "-c", "2", "-hold", "20ms", "-fencing")
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Equal(t, 20.0, r.Inputs.HoldMs)

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -20,10 +22,15 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func TestMain(m *testing.M) {
+	// The default is set before the flags are parsed, so -parallel still decides.
+	if !long.Enabled() && runtime.GOOS != "windows" {
+		_ = flag.Set("test.parallel", "16") // paced runs mostly wait
+	}
 	logging.Disable() // as main does
 	// A client of go-redis that is closed while its dials fail sleeps off a second before it ends.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
@@ -42,6 +49,10 @@ func unreachable(t *testing.T) string {
 
 // patient keeps a node that waits for a processor from failing a call.
 var patient = redlock.WithNodeTimeout(2 * time.Second)
+
+// paced is a flag that keeps a closed loop from taking a whole processor, except in the long tests. A shorter run
+// would save as much, but a stall of the machine could cover all of it.
+var paced = "-hold=" + long.Size("20ms", "0s")
 
 func runWith(ctx context.Context, args []string, options ...redlock.Option) (status int, stdout, stderr string) {
 	var out, errs bytes.Buffer
@@ -66,7 +77,7 @@ func runJSON(t *testing.T, ctx context.Context, args ...string) (int, result.Res
 }
 
 // runInterrupted interrupts a run at the first release of a cycle that began after the warm-up. The
-// arguments must ask for one caller and a closed loop.
+// arguments must ask for one caller and a closed loop, or for a sweep that begins so.
 func runInterrupted(t *testing.T, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
 	ctx, interrupt := context.WithTimeout(t.Context(), time.Minute)
@@ -97,7 +108,7 @@ func givenNodes(t *testing.T, n int) ([]string, []*miniredis.Miniredis) {
 
 func TestWithoutServersEmbeddedNodesAreMeasured(t *testing.T) {
 	t.Setenv("REDIS_SERVER", "no-such-server")
-	status, r, stderr := runJSON(t, t.Context(), "-d", "1s", "-c", "4")
+	status, r, stderr := runJSON(t, t.Context(), "-d", "1s", "-c", "4", paced)
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Empty(t, stderr)
 	require.Equal(t, "embedded", r.Inputs.Nodes)
@@ -122,8 +133,9 @@ func TestWithoutServersEmbeddedNodesAreMeasured(t *testing.T) {
 }
 
 func TestSpawnedNodesAreIdentifiedAndStopped(t *testing.T) {
+	t.Parallel()
 	redistest.ForTest(t, 1) // skips where there is none
-	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-d", "1s", "-c", "4")
+	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-d", "1s", "-c", "4", paced)
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Equal(t, "spawned", r.Inputs.Nodes)
 	require.Equal(t, 2, r.Quorum)
@@ -153,11 +165,12 @@ func TestAbandonStopsSpawnedNodes(t *testing.T) {
 }
 
 func TestUnreachableMinorityIsNamedAndTheRunGoesOn(t *testing.T) {
+	t.Parallel()
 	urls, servers := givenNodes(t, 2)
 	down := unreachable(t)
 	_, addr, _ := strings.Cut(down, "@")
 	nodes := strings.Join(append(urls, down), ",")
-	status, stdout, stderr := runFor(t, t.Context(), "-nodes", nodes, "-d", "1s", "-c", "2")
+	status, stdout, stderr := runFor(t, t.Context(), "-nodes", nodes, "-d", "1s", "-c", "2", paced)
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Contains(t, stdout, "3 nodes; a quorum is 2")
 	require.Contains(t, stdout, addr+" left pings unanswered: ")
@@ -169,12 +182,13 @@ func TestUnreachableMinorityIsNamedAndTheRunGoesOn(t *testing.T) {
 }
 
 func TestHungNodeIsNamedThoughItNeverRefuses(t *testing.T) {
+	t.Parallel()
 	urls, _ := givenNodes(t, 2)
 	hung, err := net.Listen("tcp", "127.0.0.1:0") // the kernel connects, nobody answers
 	require.NoError(t, err)
 	defer func() { _ = hung.Close() }()
 	nodes := strings.Join(append(urls, "redis://"+hung.Addr().String()), ",")
-	status, r, stderr := runJSON(t, t.Context(), "-nodes", nodes, "-d", "1s", "-c", "2")
+	status, r, stderr := runJSON(t, t.Context(), "-nodes", nodes, "-d", "1s", "-c", "2", paced)
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Positive(t, r.Locks())
 	require.Zero(t, r.Nodes[2].Ping.Count)
@@ -215,8 +229,9 @@ func TestANodeThatWantsAPasswordIsNotSentForItToTheCommandLine(t *testing.T) {
 }
 
 func TestInterruptedRunPrintsWhatItHasAsPartial(t *testing.T) {
+	t.Parallel()
 	urls, servers := givenNodes(t, 1)
-	status, stdout, stderr := runInterrupted(t, "-nodes", urls[0], "-d", "1h")
+	status, stdout, stderr := runInterrupted(t, "-nodes", urls[0], "-d", "1h", paced)
 	require.Equal(t, exitInterrupted, status, stderr)
 	require.Regexp(t, `PARTIAL: interrupted after .* of 1h`, stdout)
 	require.Regexp(t, `acquire +[1-9]`, stdout)
@@ -233,6 +248,7 @@ func TestInterruptBeforeTheLoadMeasuresNothing(t *testing.T) {
 }
 
 func TestFewerKeysThanCallersShowRefusals(t *testing.T) {
+	t.Parallel()
 	urls, servers := givenNodes(t, 1)
 	status, stdout, stderr := runFor(t, t.Context(), "-nodes", urls[0], "-d", "1s", "-c", "8", "-keys", "1", "-hold", "20ms")
 	require.Equal(t, exitMeasured, status, stderr)

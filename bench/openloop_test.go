@@ -7,6 +7,7 @@ import (
 )
 
 func TestOpenLoopStartsWhatTheScheduleSays(t *testing.T) {
+	t.Parallel()
 	status, r, stderr := runJSON(t, t.Context(), "-embed", "-rate", "100", "-d", "500ms", "-c", "20")
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Equal(t, "open", r.Inputs.Loop)
@@ -20,6 +21,7 @@ func TestOpenLoopStartsWhatTheScheduleSays(t *testing.T) {
 }
 
 func TestWhatNoCallerWasFreeForIsNotStarted(t *testing.T) {
+	t.Parallel()
 	// One caller that waits for nodes that are not there can begin a few of the 50 at most.
 	status, r, _ := runJSON(t, t.Context(), "-nodes", unreachable(t), "-rate", "100", "-d", "500ms", "-c", "1", "-wait", "2s")
 	require.Equal(t, exitNothing, status)

@@ -54,8 +54,9 @@ type fullDisk struct{}
 func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 
 func TestReportGoesWhereItIsAsked(t *testing.T) {
+	t.Parallel()
 	path := t.TempDir() + "/report.html"
-	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-d", "300ms", "-report", path)
+	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-d", "300ms", paced, "-report", path)
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Contains(t, stdout, "rate/s")
 	page, err := os.ReadFile(path)

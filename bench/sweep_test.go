@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -24,8 +25,10 @@ func parseSweep(t *testing.T, text string) result.SweepResult {
 }
 
 func TestSweepOverNodesMeasuresEachNumberOfThem(t *testing.T) {
+	t.Parallel()
 	path := t.TempDir() + "/sweep.html"
-	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "200ms", "-json", "-report", path)
+	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "200ms", paced,
+		"-json", "-report", path)
 	require.Equal(t, exitMeasured, status, stderr)
 	swept := parseSweep(t, stdout)
 	require.Regexp(t, `(?m)^step 3 of 5, \w+ left; 5 nodes: [\d.,]+ cycles/s`, stderr)
@@ -46,9 +49,11 @@ func TestSweepOverNodesMeasuresEachNumberOfThem(t *testing.T) {
 	require.ErrorContains(t, err, "sweep.runs")
 }
 
+// This test is not parallel, because thousands of callers would starve the others.
 func TestSweepOverCallersKeepsTheNodes(t *testing.T) {
 	urls := redistest.URLs(redistest.ForTest(t, 3))
-	status, stdout, stderr := runFor(t, t.Context(), "-sweep", "callers", "-nodes", strings.Join(urls, ","), "-d", "50ms", "-runs", "2")
+	status, stdout, stderr := runFor(t, t.Context(), "-sweep", "callers", "-nodes", strings.Join(urls, ","), "-d", "50ms",
+		"-runs", long.Size("1", "2"))
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Regexp(t, `callers +cycles a second +acquire p50 +acquire p99 +failed calls`, stdout)
 	for _, callers := range []string{"1", "4", "16", "64", "256", "1,024", "4,096"} {
@@ -57,16 +62,22 @@ func TestSweepOverCallersKeepsTheNodes(t *testing.T) {
 }
 
 func TestInterruptedSweepIsPartial(t *testing.T) {
-	for wait, runs := range map[time.Duration]int{0: 0, 3 * time.Second: 1} {
-		ctx, cancel := context.WithTimeout(t.Context(), wait)
-		status, stdout, stderr := runFor(t, ctx, "-embed", "-sweep", "callers", "-d", "1h", "-json")
-		cancel()
+	t.Parallel()
+	args := []string{"-embed", "-sweep", "callers", "-d", "1h", paced, "-json"}
+	check := func(runs, status int, stdout, stderr string) {
+		t.Helper()
 		require.Equal(t, exitInterrupted, status, stderr)
 		require.Contains(t, stderr, "the sweep is partial")
 		swept := parseSweep(t, stdout)
 		require.True(t, swept.Partial)
 		require.Len(t, swept.Sweep.Runs, runs)
 	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	status, stdout, stderr := runFor(t, ctx, args...)
+	check(0, status, stdout, stderr)
+	status, stdout, stderr = runInterrupted(t, args...)
+	check(1, status, stdout, stderr)
 }
 
 func TestSweepWithoutAnyLockTellsWhy(t *testing.T) {

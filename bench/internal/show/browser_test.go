@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 // harness shows the page in frames of both widths, since no browser window is as narrow as a telephone, and
@@ -132,9 +133,7 @@ func (b *browser) look(t *testing.T, path string) (narrow, wide seen, console []
 }
 
 func TestTheReportInABrowser(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes some seconds")
-	}
+	long.Test(t)
 	page := reported(t, crowded())
 	bad := strings.Replace(page, "<main>", `<main><div style="width:600px">wide</div><img src="/outside.png" alt="">`, 1)
 	b := startBrowser(t, map[string]string{
