@@ -2,20 +2,28 @@ package examples_test
 
 import (
 	"context"
+	"flag"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// build compiles a package or a file, and returns the path of the program.
-func build(t *testing.T, source string) string {
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "8") // they mostly wait; -parallel is parsed later, and still decides
+	os.Exit(m.Run())
+}
+
+func needGo(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds a program")
@@ -23,8 +31,14 @@ func build(t *testing.T, source string) string {
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skip("needs the go command")
 	}
+}
+
+// build compiles a package or a file, and returns the path of the program.
+func build(t *testing.T, source string) string {
+	t.Helper()
+	needGo(t)
 	program := filepath.Join(t.TempDir(), "program.exe")
-	run(t, "go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program, source)
+	run(t, "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, source)
 	return program
 }
 
@@ -33,27 +47,52 @@ func run(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	output, err := exec.CommandContext(ctx, program, args...).CombinedOutput()
+	command := exec.CommandContext(ctx, program, args...)
+	command.WaitDelay = time.Minute // after a timeout, its children may keep the output open
+	output, err := command.CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	return string(output)
 }
 
 func TestTheExamplesTellTheirStories(t *testing.T) {
-	for _, example := range []struct{ name, events, story string }{
-		{"orders", "charges|paid|stop", "charges paid paid stop charges paid paid"},
-		{"nightly", "night|writes|stop", "night writes stop night writes night writes writes night"},
-		{"leader", "leads|stop|lost|shutting", "leads stop shutting leads shutting leads shutting"},
+	t.Parallel()
+	needGo(t)
+	for _, example := range []struct {
+		name, events, story string
+		flags               []string
+		slow                bool // it takes seconds, to which new servers add two
+	}{
+		{name: "orders", events: "charges|paid|stop", story: "charges paid paid stop charges paid paid"},
+		{
+			name: "nightly", events: "night|writes|stop", slow: true,
+			story: "night writes stop night writes night writes writes night",
+		},
+		{
+			name: "leader", events: "leads|stop|lost|shutting", slow: true,
+			story: "leads stop shutting leads shutting leads shutting",
+			flags: long.Size([]string{"-batch", "400ms"}, nil),
+		},
 	} {
 		t.Run(example.name, func(t *testing.T) {
 			t.Parallel()
-			program := build(t, "./"+example.name)
+			goRun := func(t *testing.T, args ...string) string { // unlike go build, it caches the linked program
+				return run(t, "go", slices.Concat([]string{"run", "./" + example.name}, example.flags, args)...)
+			}
 			check := func(t *testing.T, args ...string) {
-				output := run(t, program, args...)
+				output := goRun(t, args...)
 				events := regexp.MustCompile(example.events).FindAllString(output, -1)
 				require.Equal(t, example.story, strings.Join(events, " "), output)
 			}
-			check(t)
+			t.Run("in memory", func(t *testing.T) {
+				t.Parallel()
+				check(t)
+			})
 			t.Run("on new servers", func(t *testing.T) {
+				if example.slow {
+					long.Test(t)
+				}
+				t.Parallel()
+				goRun(t, "-h") // or the servers would grow old while it is built
 				check(t, "-nodes", strings.Join(redistest.URLs(redistest.FreshForTest(t, 3)), ","))
 			})
 		})

@@ -62,6 +62,7 @@ func main() {
 `
 
 func TestTheLibraryExampleOfTheReadmeChargesOnceForTwoRequests(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "main.go")
 	require.NoError(t, os.WriteFile(file, []byte(aroundTheListings+strings.Join(readmeListings(t, "go"), "")), 0o600))
 	require.Equal(t, "charging 4711\n200 charged\n200 charged\n", run(t, build(t, file)))
@@ -71,17 +72,18 @@ func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the lines are for a Unix shell")
 	}
+	t.Parallel()
 	dir := t.TempDir()
-	require.NoError(t, os.Rename(build(t, "../cmd/redlock"), filepath.Join(dir, "redlock")))
 	for _, job := range []string{"report", "post"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, job), []byte("#!/bin/sh\necho ran $0\n"), 0o700))
 	}
+	require.NoError(t, os.Rename(build(t, "../cmd/redlock"), filepath.Join(dir, "redlock")))
 	_, lines, found := strings.Cut(readmeListings(t, "sh")[1], "@latest\n")
 	require.True(t, found, "the first line installs the command")
-	t.Chdir(dir)
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 
-	output := run(t, "sh", "-c", strings.Repeat(lines, 3)+"true") // three machines; the status of a held key is not 0
+	const enter = `cd "$1" || exit; PATH=$1:$PATH` + "\n"
+	script := enter + strings.Repeat(lines, 3) + "true" // three machines; the status of a held key is not 0
+	output := run(t, "sh", "-c", script, "sh", dir)
 	require.Equal(t, 1, strings.Count(output, "ran ./report"), output)
 	require.Equal(t, 3, strings.Count(output, "ran ./post"), output)
 	require.Regexp(t, "finished.*kept until", output)

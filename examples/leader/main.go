@@ -1,12 +1,13 @@
 // Leader elects one of three instances. It stays the leader when a node stops, and a standby takes over
 // when it shuts down.
 //
-//	go run ./examples/leader [-nodes URL,URL,URL]
+//	go run ./examples/leader [-nodes URL,URL,URL] [-batch 1s]
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"log"
 	"os"
 	"os/signal"
@@ -39,6 +40,7 @@ func dispatch(ctx context.Context, locker *redlock.Locker, logger *log.Logger, s
 }
 
 func main() {
+	batch := flag.Duration("batch", time.Second, "how long the leader takes for one batch")
 	nodes := demo.Start()
 	stopNode := sync.OnceFunc(nodes.StopOne)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -49,7 +51,7 @@ func main() {
 		defer shutDown(nil)
 		batches := 0
 		return dispatch(ctx, in.Locker, in.Log, func() {
-			time.Sleep(time.Second)
+			time.Sleep(*batch)
 			batches++
 			in.Log.Print("dispatched batch ", batches)
 			switch batches {
