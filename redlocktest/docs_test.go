@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 func TestTheTestInTheDocsPasses(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("builds a program")
 	}
@@ -23,7 +26,8 @@ func TestTheTestInTheDocsPasses(t *testing.T) {
 	require.Len(t, listings, 1)
 	file := filepath.Join(t.TempDir(), "lock_test.go")
 	require.NoError(t, os.WriteFile(file, listings[0][1], 0o600))
-	output, err := exec.CommandContext(t.Context(), "go", "test", "-v", file).CombinedOutput()
+	args := long.Size([]string{"test", "-v", "-vet=off", file}, []string{"test", "-v", file}) // vet takes longer than the rest
+	output, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	require.Contains(t, string(output), "--- PASS")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -129,6 +130,7 @@ func TestTheHandlerChargesNothingIfItCannotReadTheOrder(t *testing.T) {
 }
 
 func TestNoOrderIsChargedTwiceWithoutAWarning(t *testing.T) {
+	t.Parallel()
 	const s = time.Second
 	for _, c := range []struct {
 		silent            string
@@ -148,7 +150,7 @@ func TestNoOrderIsChargedTwiceWithoutAWarning(t *testing.T) {
 				time.AfterFunc(c.from, nodes.Hang)
 				time.AfterFunc(c.until, nodes.Resume)
 				time.Sleep(s)
-				orders := slices.Repeat([]purchase{{takes: c.work}}, 1000)
+				orders := slices.Repeat([]purchase{{takes: c.work}}, long.Size(100, 1000))
 				var clients sync.WaitGroup
 				for i := range orders {
 					clients.Go(func() { orders[i].submit(t.Context(), locker, strconv.Itoa(i)) })

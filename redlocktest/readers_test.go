@@ -16,6 +16,7 @@ import (
 )
 
 func TestReportsRunTogetherButNotDuringTheMigration(t *testing.T) {
+	t.Parallel()
 	for fault, happens := range map[string]func(redlocktest.Set){
 		"none":              func(redlocktest.Set) {},
 		"one node stops":    func(n redlocktest.Set) { n[0].Stop() },
