@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -54,22 +54,13 @@ func scheduled(t *testing.T, nodes []string, key, job string, gap time.Duration,
 	return bytes.Count(text, []byte("\n"))
 }
 
-// rounds is how often to try: REDLOCK_JOB_ROUNDS, or once.
-func rounds() int {
-	n, _ := strconv.Atoi(os.Getenv("REDLOCK_JOB_ROUNDS"))
-	return max(1, n)
-}
-
 func TestRealServersAJobThatAllMachinesStartTogetherRunsOnce(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
 	for _, n := range []int{3, 12} {
-		nodes := machines(t, n, servers)
-		for round := range rounds() {
-			// A process may start late.
-			ran := scheduled(t, nodes, fmt.Sprintf("job%d-%d", n, round), "sleep 1", 0, "--min-hold", "20s")
-			require.Equal(t, 1, ran, "%d machines, round %d", n, round)
-		}
+		// A process may start late.
+		ran := scheduled(t, machines(t, n, servers), fmt.Sprint("job", n), "sleep 1", 0, "--min-hold", "20s")
+		require.Equal(t, 1, ran, "%d machines", n)
 	}
 }
 
@@ -77,16 +68,11 @@ func TestRealServersAShortJobThatMachinesStartOneAfterTheOtherRunsOnce(t *testin
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
 	nodes := machines(t, 3, servers)
-	for round := range rounds() {
-		ran := scheduled(t, nodes, fmt.Sprint("job", round), "sleep 0.1", time.Second, "--min-hold", "10s")
-		require.Equal(t, 1, ran, "round %d", round)
-	}
+	require.Equal(t, 1, scheduled(t, nodes, "job", "sleep 0.1", time.Second, "--min-hold", "10s"))
 }
 
 func TestRealServersEachTickOfAScheduleRunsOnce(t *testing.T) {
-	if os.Getenv("REDLOCK_LONG_TESTS") != "1" {
-		t.Skip("takes 40 s; set REDLOCK_LONG_TESTS=1")
-	}
+	longtests.Test(t)
 	t.Parallel()
 	const period, stagger = 12 * time.Second, 400 * time.Millisecond
 	for _, hold := range []time.Duration{period / 2, period - 100*time.Millisecond} {
