@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"flag"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -19,7 +20,13 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
-func TestMain(m *testing.M) { roletest.Main(m) }
+func TestMain(m *testing.M) {
+	// The default is set before the flags are parsed, so -parallel still decides.
+	if runtime.GOOS != "windows" {
+		_ = flag.Set("test.parallel", "12") // the parallel tests mostly wait
+	}
+	roletest.Main(m)
+}
 
 // invocation is one run of the program inside the test.
 type invocation struct {

@@ -131,7 +131,11 @@ func TestADaemonEndsWithItsJob(t *testing.T) {
 		"the time is over":     func(*exec.Cmd) {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--max-hold", "3s", "job"+strconv.Itoa(len(name)), "--", "sh", "-c", job)
+			maxHold := "1h" // a limit that ended the job first would hide the effect of a kill
+			if name == "the time is over" {
+				maxHold = "3s"
+			}
+			c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--max-hold", maxHold, "job"+strconv.Itoa(len(name)), "--", "sh", "-c", job)
 			daemon := readPID(t, startWithOutput(t, c))
 			end(c)
 			awaitEnd(t, daemon)

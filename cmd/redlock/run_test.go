@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -64,6 +65,10 @@ func init() {
 	}
 }
 
+// shortTTL is for tests that wait for a renewal or for the end of a lock. With the least TTL, a stall of half a
+// second would end the lock before the test has done its part.
+const shortTTL = 3 * time.Second
+
 // redlockCommand is the program under test, as a process of its own. It is patient with its nodes.
 func redlockCommand(nodes, innerRole string, args ...string) *exec.Cmd {
 	c := exec.Command(roletest.Program(), args...)
@@ -108,6 +113,30 @@ func startCopying(t *testing.T, c *exec.Cmd) (stdin io.Closer) {
 	require.NoError(t, err)
 	require.Equal(t, "ready\n", roletest.ReadLine(t, startWithOutput(t, c)))
 	return input
+}
+
+// awaitExit waits for a redlock that must end by itself.
+func awaitExit(t *testing.T, c *exec.Cmd) {
+	t.Helper()
+	ended := make(chan struct{})
+	go func() {
+		_ = c.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(roletest.Patience):
+		_ = c.Process.Kill()
+		require.FailNow(t, "it does not end")
+	}
+}
+
+// forgetful starts a node for a test that takes a lock away. There is only one, because several cannot be flushed at
+// once, and a holder restores its key from a node that a late command has reached after the flush.
+func forgetful(t *testing.T) (*miniredis.Miniredis, invocation) {
+	t.Helper()
+	servers, i := embedded(t, 1)
+	return servers[0], i
 }
 
 func nodeList(servers []*redistest.Server) string {
@@ -215,8 +244,9 @@ func TestRunSaysByItsStatusWhyTheCommandDidNotRun(t *testing.T) {
 	got = runRedlock(t, nodes, "exit", "run", "--wait", "0s", "job", "--", roletest.Program(), "0")
 	assert.Equal(t, cli.ExitHeld, got.status, "0s is not for ever")
 
-	servers[0].Close()
-	servers[2].Close()
+	// The port of a closed node could go to a node of another test, but these are reserved.
+	down := func() string { return "127.0.0.1:" + redistest.PortForTest(t) }
+	nodes = strings.Join([]string{down(), servers[1].Addr(), down()}, ",")
 	got = runRedlock(t, nodes, "exit", "run", "free", "--", roletest.Program(), "0")
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
 	assert.Regexp(t, `^redlock: acquire "free": no quorum.*\(redlock check says what is wrong with the nodes\)\n$`, got.err)
@@ -235,7 +265,7 @@ func TestForeverIsLongerThanAnyLimit(t *testing.T) {
 
 func TestRunEndsTheCommandWhenItsLockIsTakenAway(t *testing.T) {
 	t.Parallel()
-	servers, i := embedded(t, 3)
+	node, i := forgetful(t)
 	nodes := i.env["REDLOCK_NODES"]
 	for _, test := range []struct {
 		flags  []string
@@ -245,15 +275,13 @@ func TestRunEndsTheCommandWhenItsLockIsTakenAway(t *testing.T) {
 		{[]string{"--exit-lost", "9"}, 9},
 	} {
 		var errText bytes.Buffer
-		args := append([]string{"run", "--ttl", "1s", "--grace", "0s"}, test.flags...)
+		args := append([]string{"run", "--ttl", shortTTL.String(), "--grace", "0s"}, test.flags...)
 		c := redlockCommand(nodes, "stubborn", append(args, "job", "--", roletest.Program())...)
 		c.Stderr = &errText
 		output := startWithOutput(t, c)
 		roletest.ReadLine(t, output)
-		for _, s := range servers {
-			s.FlushAll()
-		}
-		_ = c.Wait()
+		node.FlushAll()
+		awaitExit(t, c)
 		assert.Equal(t, test.status, c.ProcessState.ExitCode())
 		assert.Regexp(t, `^redlock: renew "job": lock lost: .*; the command is asked to stop, and killed in 0s\n$`, errText.String())
 	}
@@ -302,9 +330,10 @@ func TestRunTellsAReleaseThatTooFewNodesConfirmed(t *testing.T) {
 func TestRunEndsTheCommandWhenMaxHoldIsOver(t *testing.T) {
 	t.Parallel()
 	servers, i := embedded(t, 3)
-	got := runRedlock(t, i.env["REDLOCK_NODES"], "stubborn", "run", "--ttl", "1s", "--max-hold", "1200ms", "job", "--", roletest.Program())
+	got := runRedlock(t, i.env["REDLOCK_NODES"], "stubborn",
+		"run", "--ttl", shortTTL.String(), "--max-hold", "3600ms", "job", "--", roletest.Program())
 	assert.Equal(t, cli.ExitLost, got.status)
-	assert.Regexp(t, "by --max-hold of 1.2s|MaxHold of 1.2s is over", got.err) // the second if a busy machine was late
+	assert.Regexp(t, "by --max-hold of 3.6s|MaxHold of 3.6s is over", got.err) // the second if a busy machine was late
 	unlocked(t, "job", servers)
 }
 

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"runtime"
@@ -111,7 +110,8 @@ func TestASignalEndsTheWaitingForTheLock(t *testing.T) {
 func TestACommandThatWasStoppedUntilItsLockRanOutNeverGoesOn(t *testing.T) {
 	t.Parallel()
 	_, i := embedded(t, 3)
-	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--ttl", "1s", "job", "--", "/bin/sh", "-c", "echo here; kill -TSTP $$; echo went on")
+	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--ttl", shortTTL.String(), "job", "--",
+		"/bin/sh", "-c", "echo here; kill -TSTP $$; echo went on")
 	var errText bytes.Buffer
 	c.Stderr = &errText
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a job of this test's, as of a shell's
@@ -121,7 +121,7 @@ func TestACommandThatWasStoppedUntilItsLockRanOutNeverGoesOn(t *testing.T) {
 	_, err := syscall.Wait4(c.Process.Pid, &status, syscall.WUNTRACED, nil)
 	require.NoError(t, err)
 	require.True(t, status.Stopped())
-	time.Sleep(time.Second) // the ttl
+	time.Sleep(shortTTL)
 	require.NoError(t, c.Process.Signal(syscall.SIGCONT))
 	rest, err := io.ReadAll(output)
 	require.NoError(t, err)
@@ -154,18 +154,16 @@ func TestAnInterruptDoesNotWaitForNodesThatHang(t *testing.T) {
 
 func TestAMessageThatNobodyCanReadAnyMoreDoesNotEndRedlock(t *testing.T) {
 	t.Parallel()
-	servers, i := embedded(t, 3)
-	c := redlockCommand(i.env["REDLOCK_NODES"], "stubborn", "run", "--ttl", "1s", "job", "--", roletest.Program())
+	node, i := forgetful(t)
+	c := redlockCommand(i.env["REDLOCK_NODES"], "stubborn", "run", "--ttl", shortTTL.String(), "job", "--", roletest.Program())
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
 	c.Stderr = w
 	pid := readPID(t, startWithOutput(t, c))
 	require.NoError(t, w.Close())
 	require.NoError(t, r.Close())
-	for _, s := range servers {
-		s.FlushAll()
-	}
-	_ = c.Wait()
+	node.FlushAll()
+	awaitExit(t, c)
 	assert.Equal(t, cli.ExitLost, c.ProcessState.ExitCode(), c.ProcessState)
 	awaitEnd(t, pid)
 }
@@ -255,14 +253,12 @@ func awaitEnd(t *testing.T, pid int) {
 
 func TestRunEndsThoughNobodyReadsItsMessages(t *testing.T) {
 	t.Parallel()
-	servers, i := embedded(t, 3)
-	c := redlockCommand(i.env["REDLOCK_NODES"], "stubborn", "run", "--ttl", "1s", "--grace", "0s", "job", "--", roletest.Program())
+	node, i := forgetful(t)
+	c := redlockCommand(i.env["REDLOCK_NODES"], "stubborn", "run", "--ttl", shortTTL.String(), "--grace", "0s", "job", "--", roletest.Program())
 	c.Stderr = fullPipe(t)
 	roletest.ReadLine(t, startWithOutput(t, c))
-	for _, s := range servers {
-		s.FlushAll()
-	}
-	endsWithoutReaders(t, c)
+	node.FlushAll()
+	awaitExit(t, c)
 	assert.Equal(t, cli.ExitLost, c.ProcessState.ExitCode())
 }
 
@@ -273,23 +269,8 @@ func TestRunStartsTheCommandThoughNobodyReadsItsMessages(t *testing.T) {
 	c := redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "-v", "--ttl", "2s", "job", "--", roletest.Program(), "3")
 	c.Stderr = fullPipe(t)
 	require.NoError(t, c.Start())
-	endsWithoutReaders(t, c)
+	awaitExit(t, c)
 	assert.Equal(t, 3, c.ProcessState.ExitCode())
-}
-
-func endsWithoutReaders(t *testing.T, c *exec.Cmd) {
-	t.Helper()
-	ended := make(chan struct{})
-	go func() {
-		_ = c.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ended:
-	case <-time.After(roletest.Patience):
-		_ = c.Process.Kill()
-		require.FailNow(t, "it waits for a reader")
-	}
 }
 
 // fullPipe returns the end to write to of a pipe that takes no more.

@@ -18,6 +18,7 @@ import (
 )
 
 func TestStandbyOutlivesReloadSignalsAndTakesOver(t *testing.T) {
+	t.Parallel()
 	heedSignals(t)
 	servers, i := embedded(t, 1)
 	node := servers[0]

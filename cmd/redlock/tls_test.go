@@ -46,7 +46,11 @@ func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
 		"it holds something": {[]string{"--nodes", node, "--cacert", key}, cli.ExitUsage, "holds no certificate in PEM"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := invocation{}.run(t, append(test.args, "--node-timeout", "2s", "status", "job")...)
+			timeout := "20s"            // a handshake takes processor time
+			if name == "no TLS there" { // the server never answers it
+				timeout = "2s"
+			}
+			got := invocation{}.run(t, append(test.args, "--node-timeout", timeout, "status", "job")...)
 			assert.Equal(t, test.status, got.status, got.err)
 			// On Windows the reset comes before its reason.
 			if test.text != "" && !(runtime.GOOS == "windows" && name == "no certificate") {

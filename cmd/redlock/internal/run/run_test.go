@@ -19,7 +19,7 @@ import (
 func TestASignalAtTheMomentOfTheGrantLeavesNoLockBehind(t *testing.T) {
 	server := miniredis.RunT(t)
 	server.ClockTTL(true)
-	l, err := redlock.Open([]string{"redis://" + server.Addr()})
+	l, err := redlock.Open([]string{"redis://" + server.Addr()}, redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	defer l.Close()
 	for range 200 {
