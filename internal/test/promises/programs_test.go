@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -176,11 +175,9 @@ func TestOldConfigLeadsToTheSameLock(t *testing.T) {
 
 func TestOldBenchDocumentsAreRead(t *testing.T) {
 	forEach(t, formats(t), func(t *testing.T, old version) {
-		var o outcome
-		for end := time.Now().Add(patience); o.stdout == ""; { // on a busy machine, a run may fail to start
-			require.True(t, time.Now().Before(end), o.stderr)
-			o = old.run(t, "bench", "-spawn", "3", "-c", "1", "-d", "1s", "-json")
-		}
+		// With -spawn, the oldest versions would take ports that other tests have reserved for their servers.
+		o := old.run(t, "bench", "-nodes", strings.Join(startNodes(t).urls, ","), "-c", "1", "-d", "1s", "-json")
+		require.NotEmpty(t, o.stdout, o.stderr) // a run that got no lock fails, but still prints its document
 		document := write(t, o.stdout)
 		require.Contains(t, current.output(t, "bench", "compare", document, document), "p50")
 	})
