@@ -33,7 +33,7 @@ func needGo(t *testing.T) {
 	}
 }
 
-// build compiles a package or a file, and returns the path of the program.
+// build compiles a package, and returns the path of the program.
 func build(t *testing.T, source string) string {
 	t.Helper()
 	needGo(t)

@@ -12,16 +12,26 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
-// readmeListings starts three servers, and returns the README's listings in a language, with their addresses.
-func readmeListings(t *testing.T, language string) (listings []string) {
+// readmeServers starts the README's three servers, and returns their addresses.
+func readmeServers(t *testing.T) (addrs []string) {
+	t.Helper()
+	for _, server := range redistest.FreshForTest(t, 3, "--requirepass", "secret") {
+		addrs = append(addrs, server.Addr())
+	}
+	return addrs
+}
+
+// readmeListings returns the README's listings in a language, with other text for the addresses of its servers.
+func readmeListings(t *testing.T, language string, addrs ...string) (listings []string) {
 	t.Helper()
 	page, err := os.ReadFile("../README.md")
 	require.NoError(t, err)
 	var pairs []string
-	for i, server := range redistest.FreshForTest(t, 3, "--requirepass", "secret") {
-		pairs = append(pairs, fmt.Sprint("127.0.0.1:", 6379+i), server.Addr())
+	for i, addr := range addrs {
+		pairs = append(pairs, fmt.Sprint("127.0.0.1:", 6379+i), addr)
 	}
 	for _, found := range regexp.MustCompile("(?s)```"+language+"(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		listings = append(listings, strings.NewReplacer(pairs...).Replace(found[1]))
@@ -32,7 +42,7 @@ func readmeListings(t *testing.T, language string) (listings []string) {
 
 const aroundTheListings = `package main
 
-import ("context"; "errors"; "fmt"; "sync"; "sync/atomic"; "time"; "github.com/redlock-go/redlock")
+import ("context"; "errors"; "fmt"; "os"; "sync"; "sync/atomic"; "time"; "github.com/redlock-go/redlock")
 
 var orderPaid atomic.Bool
 
@@ -63,9 +73,12 @@ func main() {
 
 func TestTheLibraryExampleOfTheReadmeChargesOnceForTwoRequests(t *testing.T) {
 	t.Parallel()
-	file := filepath.Join(t.TempDir(), "main.go")
-	require.NoError(t, os.WriteFile(file, []byte(aroundTheListings+strings.Join(readmeListings(t, "go"), "")), 0o600))
-	require.Equal(t, "charging 4711\n200 charged\n200 charged\n", run(t, build(t, file)))
+	needGo(t)
+	// The addresses are arguments, so that the source stays the same and the program comes from the cache.
+	listings := readmeListings(t, "go", `"+os.Args[1]+"`, `"+os.Args[2]+"`, `"+os.Args[3]+"`)
+	overlay := tempfile.Overlay(t, "main.go", aroundTheListings+strings.Join(listings, ""))
+	output := run(t, "go", append([]string{"run", overlay, "main.go"}, readmeServers(t)...)...)
+	require.Equal(t, "charging 4711\n200 charged\n200 charged\n", output)
 }
 
 func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
@@ -78,7 +91,7 @@ func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, job), []byte("#!/bin/sh\necho ran $0\n"), 0o700))
 	}
 	require.NoError(t, os.Rename(build(t, "../cmd/redlock"), filepath.Join(dir, "redlock")))
-	_, lines, found := strings.Cut(readmeListings(t, "sh")[1], "@latest\n")
+	_, lines, found := strings.Cut(readmeListings(t, "sh", readmeServers(t)...)[1], "@latest\n")
 	require.True(t, found, "the first line installs the command")
 
 	const enter = `cd "$1" || exit; PATH=$1:$PATH` + "\n"

@@ -3,13 +3,12 @@ package redlocktest_test
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
 func TestTheTestInTheDocsPasses(t *testing.T) {
@@ -24,10 +23,9 @@ func TestTheTestInTheDocsPasses(t *testing.T) {
 	require.NoError(t, err)
 	listings := regexp.MustCompile("(?s)```go(.*?)```").FindAllSubmatch(page, -1)
 	require.Len(t, listings, 1)
-	file := filepath.Join(t.TempDir(), "lock_test.go")
-	require.NoError(t, os.WriteFile(file, listings[0][1], 0o600))
-	args := long.Size([]string{"test", "-v", "-vet=off", file}, []string{"test", "-v", file}) // vet takes longer than the rest
-	output, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
+	const file = "../docs/lock_test.go" // the directory must exist, and have no package
+	overlay := tempfile.Overlay(t, file, string(listings[0][1]))
+	output, err := exec.CommandContext(t.Context(), "go", "test", "-v", "-count=1", overlay, file).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	require.Contains(t, string(output), "--- PASS")
 }
