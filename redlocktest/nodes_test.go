@@ -2,6 +2,7 @@ package redlocktest_test
 
 import (
 	"context"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"testing"
@@ -19,6 +20,7 @@ import (
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(&logging.VoidLogger{}) // tests break connections on purpose
+	debug.SetGCPercent(400)                // the nodes in memory make much garbage with each script
 	goleak.VerifyTestMain(m)
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 	if runtime.GOOS != "windows" {
 		_ = flag.Set("test.parallel", "12") // the parallel tests mostly wait
 	}
+	debug.SetGCPercent(400) // the nodes in memory make much garbage with each script
 	roletest.Main(m)
 }
 
