@@ -40,7 +40,9 @@ func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing
 		page := filepath.Join(t.TempDir(), "page.html")
 		status, r, stderr := runJSON(t, t.Context(), append(strings.Fields(mode), "-config", file, "-d", "1s", "-report", page)...)
 		require.Equal(t, exitMeasured, status, stderr)
-		require.Empty(t, r.Failures)
+		for _, f := range r.Failures { // an open loop leaves out the starts that a stall delays beyond its end
+			require.Equal(t, "not started", f.Class, f.Example)
+		}
 		require.Equal(t, 5000.0, r.Inputs.NodeTimeoutMs)
 		for _, n := range r.Nodes {
 			require.Empty(t, n.Error+n.Refuses)

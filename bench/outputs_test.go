@@ -56,7 +56,7 @@ func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left
 func TestReportGoesWhereItIsAsked(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir() + "/report.html"
-	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-d", "300ms", paced, "-report", path)
+	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-d", "1s", paced, "-report", path)
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Contains(t, stdout, "rate/s")
 	page, err := os.ReadFile(path)

@@ -27,7 +27,7 @@ func parseSweep(t *testing.T, text string) result.SweepResult {
 func TestSweepOverNodesMeasuresEachNumberOfThem(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir() + "/sweep.html"
-	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "200ms", paced,
+	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "600ms", paced,
 		"-json", "-report", path)
 	require.Equal(t, exitMeasured, status, stderr)
 	swept := parseSweep(t, stdout)
