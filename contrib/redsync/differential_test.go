@@ -51,7 +51,11 @@ func TestTheAllowedDifferencesAreThoseOfTheDocs(t *testing.T) {
 
 // REDSYNC_SEEDS sets the number of sequences. The name of a failed subtest repeats it with -run.
 func TestRandomSequencesHaveTheOutcomesOfRedsync(t *testing.T) {
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("REDSYNC_SEEDS"), "40"))
+	usual := "10"
+	if longTests {
+		usual = "40"
+	}
+	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("REDSYNC_SEEDS"), usual))
 	require.NoError(t, err)
 	seen := make(map[string]int)
 	for seed := range seeds {

@@ -3,6 +3,7 @@ package redsync_test
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,9 @@ import (
 	"github.com/redlock-go/redlock/contrib/redsync/redis/goredis/v9"
 	"github.com/redlock-go/redlock/redlocktest"
 )
+
+// longTests stands for package long, which the required version of the library lacks.
+var longTests = os.Getenv("REDLOCK_LONG_TESTS") == "1"
 
 // inBubble runs test in virtual time over three nodes.
 func inBubble(t *testing.T, test func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync)) {
@@ -173,15 +177,20 @@ func TestACopyIsTheSameMutex(t *testing.T) {
 }
 
 func TestManyTriesAreALongWait(t *testing.T) {
+	t.Parallel()
+	manyTries, held := 10_000, 12*time.Minute // far beyond the 1,000 tries whose delays are added up
+	if longTests {
+		manyTries, held = 1_000_000, 20*time.Hour
+	}
 	inBubble(t, func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync) {
 		holder := redsync.From(nodes.Locker(redlock.WithRestartGuard(redlock.GuardOff))) // it does not watch the nodes
 		m := holder.NewMutex("orders", redsync.WithExpiry(24*time.Hour))
 		require.NoError(t, m.Lock())
-		time.AfterFunc(20*time.Hour, func() { _, _ = m.Unlock() })
-		second := rs.NewMutex("orders", redsync.WithTries(1_000_000), redsync.WithRetryDelay(100*time.Millisecond))
+		time.AfterFunc(held, func() { _, _ = m.Unlock() })
+		second := rs.NewMutex("orders", redsync.WithTries(manyTries), redsync.WithRetryDelay(100*time.Millisecond))
 		begin := time.Now()
 		require.NoError(t, second.Lock())
-		require.InDelta(t, 20*time.Hour, time.Since(begin), float64(time.Second))
+		require.InDelta(t, held, time.Since(begin), float64(time.Second))
 		require.Equal(t, redsync.ErrFailed, rs.NewMutex("others", redsync.WithTries(0)).Lock())
 	})
 }
