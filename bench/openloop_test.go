@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// This test is not parallel, because the start of the others can take all of its half second.
 func TestOpenLoopStartsWhatTheScheduleSays(t *testing.T) {
-	t.Parallel()
 	status, r, stderr := runJSON(t, t.Context(), "-embed", "-rate", "100", "-d", "500ms", "-c", "20")
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Equal(t, "open", r.Inputs.Loop)
