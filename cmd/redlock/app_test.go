@@ -23,7 +23,8 @@ import (
 
 func TestMain(m *testing.M) {
 	// The default is set before the flags are parsed, so -parallel still decides.
-	if runtime.GOOS != "windows" {
+	// Under the race detector the nodes in memory are too slow to serve that many tests at once.
+	if runtime.GOOS != "windows" && !raceDetector {
 		_ = flag.Set("test.parallel", "12") // the parallel tests mostly wait
 	}
 	debug.SetGCPercent(400) // the nodes in memory make much garbage with each script

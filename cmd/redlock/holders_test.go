@@ -63,12 +63,15 @@ func TestWrongHoldersAreRefused(t *testing.T) {
 
 func TestTheLastOfTheMostHoldersIsFound(t *testing.T) {
 	servers, i := embedded(t, 1)
-	got := i.patiently(t, "acquire --ttl 1m --holders 1024 other")
+	run := func(line string) outcome { // a thousand scripts take a node in memory seconds under the race detector
+		return i.run(t, append(strings.Fields(line), "--node-timeout", "1m")...)
+	}
+	got := run("acquire --ttl 1h --holders 1024 other")
 	require.Zero(t, got.status, got.err)
 
-	put(t, wire.PermitName("job", 1023), token, time.Minute, servers...)
+	put(t, wire.PermitName("job", 1023), token, time.Hour, servers...)
 	for _, line := range []string{"status", "status job", "release job --token " + token} {
-		got := i.patiently(t, line)
+		got := run(line)
 		require.Zero(t, got.status, got.err)
 		if strings.HasPrefix(line, "status") {
 			assert.Contains(t, got.out, "1023", line)

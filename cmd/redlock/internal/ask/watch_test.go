@@ -101,7 +101,7 @@ func lockerOnOne(t *testing.T) (*miniredis.Miniredis, *redlock.Locker) {
 	t.Helper()
 	server := miniredis.RunT(t)
 	server.ClockTTL(true)
-	l, err := redlock.Open([]string{"redis://" + server.Addr()})
+	l, err := redlock.Open([]string{"redis://" + server.Addr()}, redlock.WithNodeTimeout(20*time.Second))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	return server, l
