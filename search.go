@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lease"
@@ -39,6 +40,7 @@ func always(*lease.Failure) bool { return true }
 // search is one attempt through a gate. It does not keep the request, or that of every call would be allocated.
 type search struct {
 	locker  *Locker
+	chance  chance.Source
 	owner   string
 	permits int
 	asked   guard.Request
@@ -57,7 +59,7 @@ func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *le
 		limit = min(limit, a.end.Left(now))
 	}
 	s := search{
-		locker: l, owner: q.owner, permits: q.permits, asked: q.forGuard(), approach: a,
+		locker: l, chance: l.nodes.Chance, owner: q.owner, permits: q.permits, asked: q.forGuard(), approach: a,
 		keys: l.leases.StoredKeys(q.keys), by: l.nodes.Deadline(now, limit),
 	}
 	if s.via.Gate == lease.NoGate {
@@ -83,13 +85,13 @@ func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *le
 // all returns all permits in random order, but the one that the route has first stays in front.
 func (s *search) all() []int { return withFirst(s.shuffled(), s.via.Permits) }
 
-func (s *search) shuffled() []int { return s.locker.nodes.Chance.Perm(s.owner, s.permits) }
+func (s *search) shuffled() []int { return s.chance.Perm(s.owner, s.permits) }
 
 // sample draws sampleSize different permits by Floyd's algorithm, whose cost does not depend on their number.
 func (s *search) sample() []int {
 	permits := make([]int, 0, sampleSize)
 	for largest := s.permits - sampleSize; largest < s.permits; largest++ {
-		permit := s.locker.nodes.Chance.IntN(s.owner, largest+1)
+		permit := s.chance.IntN(s.owner, largest+1)
 		if slices.Contains(permits, permit) {
 			permit = largest
 		}

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/chance"
 )
 
 func TestSampleHasDifferentPermitsBelowTheLimit(t *testing.T) {
 	for permits := sampleSize + 1; permits <= 1024; permits++ {
-		s := search{permits: permits}
+		s := search{chance: chance.Runtime{}, permits: permits}
 		sample := withFirst(s.sample(), []int{permits / 2})
 		require.Equal(t, permits/2, sample[0])
 		slices.Sort(sample)

@@ -15,7 +15,7 @@ var permitControls = []control{
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
 		"search.go",
 		"withFirst(s.shuffled()",
-		"withFirst(s.locker.nodes.Chance.Perm(s.owner, s.permits+1)",
+		"withFirst(s.chance.Perm(s.owner, s.permits+1)",
 	}}},
 	{name: "the gate overlooks a permit", rule: FreeIsGranted, mutations: []mutation{{
 		"search.go",
