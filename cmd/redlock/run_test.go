@@ -131,12 +131,16 @@ func awaitExit(t *testing.T, c *exec.Cmd) {
 	}
 }
 
-// forgetful starts a node for a test that takes a lock away. There is only one, because several cannot be flushed at
-// once, and a holder restores its key from a node that a late command has reached after the flush.
-func forgetful(t *testing.T) (*miniredis.Miniredis, invocation) {
+// takeAway deletes a held key from all nodes. It waits until each has it, because a SET that came after the deletion
+// could help the holder to heal the others.
+func takeAway(t *testing.T, key string, servers []*miniredis.Miniredis) {
 	t.Helper()
-	servers, i := embedded(t, 1)
-	return servers[0], i
+	for _, s := range servers {
+		require.Eventually(t, func() bool { return s.Exists(key) }, roletest.Patience, time.Millisecond)
+	}
+	for _, s := range servers {
+		s.FlushAll()
+	}
 }
 
 func nodeList(servers []*redistest.Server) string {
@@ -265,7 +269,7 @@ func TestForeverIsLongerThanAnyLimit(t *testing.T) {
 
 func TestRunEndsTheCommandWhenItsLockIsTakenAway(t *testing.T) {
 	t.Parallel()
-	node, i := forgetful(t)
+	servers, i := embedded(t, 3)
 	nodes := i.env["REDLOCK_NODES"]
 	for _, test := range []struct {
 		flags  []string
@@ -280,7 +284,7 @@ func TestRunEndsTheCommandWhenItsLockIsTakenAway(t *testing.T) {
 		c.Stderr = &errText
 		output := startWithOutput(t, c)
 		roletest.ReadLine(t, output)
-		node.FlushAll()
+		takeAway(t, "job", servers)
 		awaitExit(t, c)
 		assert.Equal(t, test.status, c.ProcessState.ExitCode())
 		assert.Regexp(t, `^redlock: renew "job": lock lost: .*; the command is asked to stop, and killed in 0s\n$`, errText.String())

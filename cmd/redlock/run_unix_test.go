@@ -154,7 +154,7 @@ func TestAnInterruptDoesNotWaitForNodesThatHang(t *testing.T) {
 
 func TestAMessageThatNobodyCanReadAnyMoreDoesNotEndRedlock(t *testing.T) {
 	t.Parallel()
-	node, i := forgetful(t)
+	servers, i := embedded(t, 3)
 	c := redlockCommand(i.env["REDLOCK_NODES"], "stubborn", "run", "--ttl", shortTTL.String(), "job", "--", roletest.Program())
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
@@ -162,7 +162,7 @@ func TestAMessageThatNobodyCanReadAnyMoreDoesNotEndRedlock(t *testing.T) {
 	pid := readPID(t, startWithOutput(t, c))
 	require.NoError(t, w.Close())
 	require.NoError(t, r.Close())
-	node.FlushAll()
+	takeAway(t, "job", servers)
 	awaitExit(t, c)
 	assert.Equal(t, cli.ExitLost, c.ProcessState.ExitCode(), c.ProcessState)
 	awaitEnd(t, pid)
@@ -253,11 +253,11 @@ func awaitEnd(t *testing.T, pid int) {
 
 func TestRunEndsThoughNobodyReadsItsMessages(t *testing.T) {
 	t.Parallel()
-	node, i := forgetful(t)
+	servers, i := embedded(t, 3)
 	c := redlockCommand(i.env["REDLOCK_NODES"], "stubborn", "run", "--ttl", shortTTL.String(), "--grace", "0s", "job", "--", roletest.Program())
 	c.Stderr = fullPipe(t)
 	roletest.ReadLine(t, startWithOutput(t, c))
-	node.FlushAll()
+	takeAway(t, "job", servers)
 	awaitExit(t, c)
 	assert.Equal(t, cli.ExitLost, c.ProcessState.ExitCode())
 }
