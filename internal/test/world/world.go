@@ -7,6 +7,7 @@ package world
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"testing"
@@ -19,11 +20,15 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/seeded"
 )
 
 // Main runs the tests of a package and exits. It fails if they leave goroutines behind.
 func Main(m *testing.M) {
+	if !long.Enabled() {
+		runtime.GOMAXPROCS(1) // a second thread in one bubble only costs time; -cpu still decides
+	}
 	clock.Step = 0                         // the tests' figures are those of virtual time, and of all systems
 	debug.SetGCPercent(400)                // the heap is small, and each connection in memory leaves large buffers behind
 	redis.SetLogger(&logging.VoidLogger{}) // tests fail dials on purpose
