@@ -25,7 +25,6 @@ var differs = map[string]string{
 // TestTheirSuite runs the tests of redsync against this package. They are fetched, and stay as they
 // are but for imports. TestScripts_Hash is left out, as it is about scripts that are not here.
 func TestTheirSuite(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}
