@@ -101,6 +101,38 @@ func TestOnlyTheFirstCallAfterAFreezeWaitsForNodesThatAreStillDown(t *testing.T)
 	}
 }
 
+func TestCallThatWaitsForADialAfterAFreezeEndsWithItsContextOrLocker(t *testing.T) {
+	const after = world.DefaultNodeTimeout / 4
+	for _, want := range []error{context.Canceled, redlock.ErrClosed} {
+		t.Run(want.Error(), func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				var machine world.Machine
+				l := w.OpenWithClock(machine.Now)
+				freezeDuringOutage(t, l, &machine, w.Nodes[:2])
+				for _, n := range w.Nodes[:2] {
+					n.Start()
+					n.Hang()
+				}
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				end := cancel
+				if want == redlock.ErrClosed {
+					end = func() { _ = l.Close() }
+				}
+				time.AfterFunc(after, end)
+				begin := time.Now()
+				_, err := l.TryAcquire(ctx, "after", time.Minute)
+				require.ErrorIs(t, err, want)
+				require.WithinRange(t, time.Now(), begin.Add(after), begin.Add(after+world.HandoverTime))
+
+				w.Each((*world.Node).Resume)
+				time.Sleep(5 * time.Second)
+				w.Each(func(n *world.Node) { require.Empty(t, n.Value("after")) })
+			})
+		})
+	}
+}
+
 func TestInspectAsksAgainIfItsConnectionBrokeDuringAFreeze(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		var machine world.Machine

@@ -78,10 +78,10 @@ func TestClusterHandsAKeyFromItsLastReaderToAWriterWhileItsSlotMoves(t *testing.
 	m := newSlotMove(t, redistest.ClusterForTest(t))
 	admins := newMeter(t, m.cluster.Servers())
 	reader := take(t, m.open(t), m.key, redlock.Shared())
-	granted := m.startWaiter(t, admins, m.key)
+	first := startWaiter(t, m.open, admins, m.key)
 	m.run(nil, func() {
 		require.NoError(t, reader.Release(t.Context()))
-		awaitWakeUp(t, granted)
+		awaitWakeUp(t, first.isGranted)
 	})
 }
 
@@ -113,7 +113,7 @@ func TestClusterGetsNoSecondWaitingListWhileItsSlotMoves(t *testing.T) {
 	m := newSlotMove(t, redistest.ClusterForTest(t))
 	admins := newMeter(t, m.cluster.Servers())
 	holder, late := take(t, m.open(t), m.key), m.open(t)
-	granted := m.startWaiter(t, admins, m.key)
+	first := startWaiter(t, m.open, admins, m.key)
 	m.run([]string{m.key}, func() {
 		ctx, group := callers(t)
 		group.Go(func() {
@@ -126,7 +126,7 @@ func TestClusterGetsNoSecondWaitingListWhileItsSlotMoves(t *testing.T) {
 		}, "the second waiter has asked the target")
 	})
 	require.NoError(t, holder.Release(t.Context()))
-	awaitWakeUp(t, granted)
+	awaitWakeUp(t, first.isGranted)
 }
 
 func TestClusterRefusesFreeLocksWithSideKeysUntilTheirSlotHasMoved(t *testing.T) {

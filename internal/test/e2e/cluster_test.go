@@ -218,7 +218,7 @@ func TestClusterAdmitsReadersAfterASecondForEachCrashedWriter(t *testing.T) {
 	for range writers {
 		client := node()
 		clients = append(clients, client)
-		deployment{func() redis.UniversalClient { return client }}.startWaiter(t, admins, "schema")
+		startWaiter(t, deployment{func() redis.UniversalClient { return client }}.open, admins, "schema")
 	}
 	for _, client := range clients {
 		require.NoError(t, client.Close()) // so that its Locker cannot leave the list

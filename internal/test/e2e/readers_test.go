@@ -89,21 +89,6 @@ func givesReadersAndWritersTurns(t *testing.T, d deployment, servers []*redistes
 	admins := newMeter(t, servers)
 	eventually(t, func() bool { return listeners(t.Context(), admins) == 0 }, "no Locker listens")
 	shared := redlock.Shared()
-	wait := func(opts ...redlock.AcquireOption) <-chan *redlock.Lock {
-		return d.startWaiter(t, admins, k.Key(), opts...)
-	}
-	turns := [][]<-chan *redlock.Lock{{wait(shared), wait(shared)}, {wait()}, {wait(shared)}}
-	holders := []*redlock.Lock{k}
-	for i, turn := range turns {
-		for _, holder := range holders {
-			for _, later := range slices.Concat(turns[i:]...) {
-				require.Empty(t, later, "granted before turn %d", i)
-			}
-			require.NoError(t, holder.Release(t.Context()))
-		}
-		holders = nil
-		for _, granted := range turn {
-			holders = append(holders, awaitWakeUp(t, granted))
-		}
-	}
+	wait := func(opts ...redlock.AcquireOption) *waiter { return startWaiter(t, d.open, admins, k.Key(), opts...) }
+	requireTurns(t, k, []*waiter{wait(shared), wait(shared)}, []*waiter{wait()}, []*waiter{wait(shared)})
 }

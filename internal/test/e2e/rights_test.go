@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -137,9 +136,9 @@ func readerRightsByKey() []any {
 	}
 }
 
-func openAs(t *testing.T, servers []*redistest.Server, user string) *redlock.Locker {
+func openAs(t *testing.T, servers []*redistest.Server, user string, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
-	l := openURLs(t, []string{"redis://" + user + ":pw@" + servers[0].Addr()}, redlock.WithKeyPrefix("app:"))
+	l := openURLs(t, []string{"redis://" + user + ":pw@" + servers[0].Addr()}, append(opts, redlock.WithKeyPrefix("app:"))...)
 	settle(t, l)
 	return l
 }
@@ -154,7 +153,8 @@ func TestRealServersReadersTakeTurnsWithTheDocumentedRights(t *testing.T) {
 			}
 			addUser(t, servers, user, rights...)
 			ctx := t.Context()
-			early, writers, late := openAs(t, servers, user), openAs(t, servers, user), openAs(t, servers, user)
+			open := func(t *testing.T, opts ...redlock.Option) *redlock.Locker { return openAs(t, servers, user, opts...) }
+			early, late := open(t), open(t)
 			r := checked(t, early, servers)
 			require.Empty(t, faults(r))
 			require.Empty(t, aboutReaders(t, r))
@@ -166,20 +166,8 @@ func TestRealServersReadersTakeTurnsWithTheDocumentedRights(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, state.Readers, 1)
 
-			var order []string
-			var mu sync.Mutex
-			var callers sync.WaitGroup
-			wait := func(l *redlock.Locker, name string, opts ...redlock.AcquireOption) {
-				callers.Go(func() {
-					assert.NoError(t, l.Do(ctx, "db", time.Minute, func(context.Context, *redlock.Lock) error {
-						mu.Lock()
-						defer mu.Unlock()
-						order = append(order, name)
-						return nil
-					}, append(opts, redlock.Wait(time.Minute))...))
-				})
-			}
-			wait(writers, "writer")
+			admins := newMeter(t, servers)
+			writer := startWaiter(t, open, admins, "db")
 			eventually(t, func() bool {
 				other, err := late.TryAcquire(ctx, "db", time.Minute, redlock.Shared())
 				if err == nil {
@@ -187,10 +175,7 @@ func TestRealServersReadersTakeTurnsWithTheDocumentedRights(t *testing.T) {
 				}
 				return errors.Is(err, redlock.ErrHeld)
 			})
-			wait(late, "reader", redlock.Shared())
-			require.NoError(t, reader.Release(ctx))
-			callers.Wait()
-			require.Equal(t, []string{"writer", "reader"}, order)
+			requireTurns(t, reader, []*waiter{writer}, []*waiter{startWaiter(t, open, admins, "db", redlock.Shared())})
 		})
 	}
 }

@@ -1,16 +1,13 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -172,65 +169,11 @@ func locksKeysOfOneTagTogether(t *testing.T, a, b *redlock.Locker) {
 func wakesWaitersInOrder(t *testing.T, d deployment, servers []*redistest.Server, k *redlock.Lock) {
 	admins := newMeter(t, servers)
 	eventually(t, func() bool { return listeners(t.Context(), admins) == 0 }, "no Locker listens")
-	var waiters []<-chan *redlock.Lock
+	var turns [][]*waiter
 	for range 3 {
-		waiters = append(waiters, d.startWaiter(t, admins, k.Key()))
+		turns = append(turns, []*waiter{startWaiter(t, d.open, admins, k.Key())})
 	}
-	for _, granted := range waiters {
-		require.NoError(t, k.Release(t.Context()))
-		k = awaitWakeUp(t, granted)
-	}
-}
-
-// startWaiter lets a new Locker that does not poll wait for key, and returns when it is listed and listens.
-func (d deployment) startWaiter(
-	t *testing.T, admins []*redis.Client, key string, opts ...redlock.AcquireOption,
-) <-chan *redlock.Lock {
-	var queued atomic.Bool
-	trace := &redlock.Trace{Waiting: func(_ context.Context, info redlock.WaitInfo) {
-		if info.Gate != "" {
-			queued.Store(true)
-		}
-	}}
-	trace.AttemptDone = func(_ context.Context, info redlock.AttemptInfo) {
-		if info.Key == key { // it tells why a waiter has missed its turn
-			t.Logf("%s waiter %p: after %v: %v", time.Now().Format("04:05.000"), trace, info.Elapsed, info.Err)
-		}
-	}
-	others, granted := listeners(t.Context(), admins), make(chan *redlock.Lock, 1)
-	l := d.open(t, redlock.WithTrace(trace), redlock.WithBackoff(time.Hour, time.Hour))
-	ctx, group := callers(t)
-	group.Go(func() {
-		k, err := l.Acquire(ctx, key, ampleTTL, append(opts, redlock.WaitForever())...)
-		if err != nil {
-			assert.ErrorIs(t, err, context.Canceled)
-			return
-		}
-		granted <- k
-	})
-	eventually(t, queued.Load, "the waiter is in the waiting list")
-	eventually(t, func() bool { return listeners(ctx, admins) == others+1 }, "the waiter listens")
-	return granted
-}
-
-// awaitWakeUp returns the lock of a waiter whose turn it is.
-func awaitWakeUp(t *testing.T, granted <-chan *redlock.Lock) *redlock.Lock {
-	t.Helper()
-	select {
-	case k := <-granted:
-		return k
-	case <-time.After(soon / 2): // every waiter asks again when its list expires, after 30 s
-		require.FailNow(t, "the next waiter has not got the key")
-		return nil
-	}
-}
-
-// listeners returns how many Lockers have subscribed to wake-ups.
-func listeners(ctx context.Context, admins []*redis.Client) (n int) {
-	for _, c := range admins {
-		n += len(c.PubSubChannels(ctx, "redlock/*").Val())
-	}
-	return n
+	requireTurns(t, k, turns...)
 }
 
 // offersEverythingThrough tries each kind of client of one node: alone, and beside one plain server, so that a quorum

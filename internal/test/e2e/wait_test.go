@@ -52,37 +52,17 @@ func inLine(t *testing.T, servers []*redistest.Server, key string) (n int) {
 func TestRealServersHandTheKeyOverInTheOrderOfArrival(t *testing.T) {
 	t.Parallel()
 	servers := redistest.ForTest(t, 5)
-	// An attempt after a back-off may be lucky: there should be none.
-	lockers := settled(t, servers, 6, redlock.WithBackoff(time.Hour, time.Hour))
-	k, err := lockers[0].TryAcquire(t.Context(), "orders", time.Minute)
-	require.NoError(t, err)
-	everywhere(t, k, 5) // or the first waiter finds the gate free
-	type grant struct {
-		locker int
-		lock   *redlock.Lock
-		at     time.Time
-	}
-	grants := make(chan grant)
-	for i, l := range lockers[1:] {
-		go func() {
-			k, err := l.Acquire(context.Background(), "orders", 20*time.Second, redlock.Wait(time.Minute))
-			if err == nil {
-				grants <- grant{i, k, time.Now()}
-			}
-		}()
-		listening(t, servers, i+1)
+	admins := newMeter(t, servers)
+	k := take(t, settled(t, servers, 1)[0], "orders")
+	open := func(t *testing.T, opts ...redlock.Option) *redlock.Locker { return settled(t, servers, 1, opts...)[0] }
+	var turns [][]*waiter
+	for i := range 5 {
+		turns = append(turns, []*waiter{startWaiter(t, open, admins, "orders")})
 		eventually(t, func() bool { return inLine(t, servers, "orders") == i+1 })
 	}
-	for i := range lockers[1:] {
-		released := time.Now()
-		require.NoError(t, k.Release(t.Context()))
-		g := <-grants
-		t.Logf("handed over in %v", g.at.Sub(released))
-		require.Equal(t, i, g.locker)
-		k = g.lock
+	if requireTurns(t, k, turns...) {
+		eventually(t, func() bool { return len(waitingLists(t, servers)) == 0 })
 	}
-	require.NoError(t, k.Release(t.Context()))
-	eventually(t, func() bool { return len(waitingLists(t, servers)) == 0 })
 }
 
 func TestRealServersACrashedHoldersKeyIsTakenWhenItExpires(t *testing.T) {
