@@ -114,6 +114,8 @@ type waiter struct {
 	woken    bool // … or was its turn
 	asked    bool // it has made that attempt since it last waited for other callers of this Locker
 
+	tiedAt clock.Instant // when one of its attempts last split the votes; zero for never
+
 	reported   error // the class of the latest reason given to OnWait
 	reportedAt clock.Instant
 }
@@ -129,11 +131,17 @@ func (w *waiter) acquire() (*Lock, *lease.Failure) {
 	}
 	// A tie may take three node timeouts, and the call may exceed its limit by five.
 	inTime := !w.pace.IsOver(w.now().Add(-2 * w.locker.nodes.TimeoutFor(w.request.ttl)))
-	if failure.IsTie() && w.ended() == nil && inTime {
+	if w.mayBeTied(failure) && w.ended() == nil && inTime {
 		return w.locker.settleTie(w.ctx, &w.request, failure, w.begin)
 	}
 	failure.Elapsed = w.now().Since(w.begin)
 	return nil, failure
+}
+
+// mayBeTied reports whether the key may be free although the last attempt has failed. Soon after a tie, the gate
+// may refuse all callers because of a rival's attempt, or of a promise to one that has given up.
+func (w *waiter) mayBeTied(last *lease.Failure) bool {
+	return last.IsTie() || last.RefusedAtGate() && w.now().Since(w.tiedAt) < w.locker.lingerFor(w.request.ttl)
 }
 
 // makeAttempts makes attempts until it wins or the time is over. Before each attempt it needs the
@@ -154,6 +162,9 @@ func (w *waiter) makeAttempts() (*Lock, *lease.Failure) {
 		k, failure := w.try()
 		if failure == nil {
 			return k, nil
+		}
+		if failure.IsTie() {
+			w.tiedAt = w.now()
 		}
 		ended := w.ended() != nil
 		if last == nil || !ended {

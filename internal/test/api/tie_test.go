@@ -18,6 +18,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // openAway makes a locker with links of its own to the nodes.
@@ -385,6 +386,17 @@ func TestOfCallersThatAskAtAboutTheSameTimeOneGetsTheKey(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestWaiterSettlesATieThoughTheGateHasPromisedTheKeyToARivalThatGaveUp(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		l := openAt(w, 10*time.Millisecond)[0]
+		gate := w.GateOf(l, "orders")
+		gate.Store("orders", newToken("rival"), 20*time.Millisecond)
+		gate.Store(wire.PromiseName("orders", 0), "redlock/gone", wire.PromiseLife)
+		_, err := l.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(45*time.Millisecond))
+		require.NoError(t, err)
+	})
 }
 
 func TestTheEndOfCtxEndsASettling(t *testing.T) {
