@@ -139,9 +139,11 @@ func TestWaitersTakeTurnsWithoutTheRightToPromisesOrTheTime(t *testing.T) {
 	}
 }
 
+// With two permits, a Locker's turns also depend on how long it works and how late it polls. So the shares are equal
+// only in the long run.
 func TestLockersThatCannotBeWokenTakeTurns(t *testing.T) {
 	for _, right := range []string{"SUBSCRIBE", "PUBLISH"} {
-		for _, permits := range []int{1, 2} {
+		for permits, total := range map[int]int{1: 100, 2: 300} {
 			t.Run(fmt.Sprint(right, "/", permits), func(t *testing.T) {
 				world.Run(t, 3, func(t *testing.T, w *world.World) {
 					lockers := openAt(w, 0, 0, 0, 20*time.Millisecond)
@@ -152,7 +154,7 @@ func TestLockersThatCannotBeWokenTakeTurns(t *testing.T) {
 						w.StartWaiting(lockers[1], key)
 					}
 					w.Each(func(f *world.Node) { f.Fail(forbidding(right)) })
-					requireFair(t, takeTurns(t, lockers, permits, 100, 300*time.Millisecond, redlock.Permits(permits)))
+					requireFair(t, takeTurns(t, lockers, permits, total, 300*time.Millisecond, redlock.Permits(permits)))
 				})
 			})
 		}
