@@ -21,13 +21,6 @@ import (
 // Figures are logged and bounded generously: other tests share the processors. What waiting costs is
 // measured by bench/peers -waiting.
 
-// listening waits until n subscribers wait for wake-ups on the servers.
-func listening(t *testing.T, servers []*redistest.Server, n int) {
-	t.Helper()
-	admins := newMeter(t, servers)
-	eventually(t, func() bool { return listeners(t.Context(), admins) == n })
-}
-
 func waitingLists(t *testing.T, servers []*redistest.Server) (lists []string) {
 	t.Helper()
 	for _, s := range servers {
