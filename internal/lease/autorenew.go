@@ -44,15 +44,16 @@ func (l *Lease) autoRenew() {
 	l.renewal.running = true
 	late := now.Since(l.renewal.next)
 	ttl := max(l.ttl, l.table.cfg.Drift.TTLFor(l.until.Left(now)))
+	values := l.holder.values
 	l.mu.Unlock()
 
-	result := l.renew(l.values, ttl)
+	result := l.renew(values, ttl)
 	l.table.renewals.Done(pacer.Ending{
 		Start: now, Elapsed: result.Elapsed, Timeout: l.nodes.TimeoutFor(ttl),
 		Won: result.Err == nil, Failed: result.Err != nil && l.Err() == nil,
 	})
 	result.Late = late
-	l.table.cfg.Observer.RenewalDone(l.values, result)
+	l.table.cfg.Observer.RenewalDone(values, result)
 }
 
 // leavePacer takes the lease out of the pacer's queue. The caller holds l.mu.

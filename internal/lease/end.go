@@ -44,17 +44,18 @@ func (l *Lease) lose(why string) { l.end(dropped, &endError{lease: l, class: Err
 func (l *Lease) Supervise(shutdown <-chan struct{}, stop context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.shutdown, l.stopWork = shutdown, stop
 	if l.err != nil {
 		stop(l.err)
+		return
 	}
+	l.holder.shutdown, l.holder.stopWork = shutdown, stop
 }
 
 // beginClose ends the lease, unless it may linger. Then it is no longer renewed or restored, so it must end
 // before restarted nodes could vote.
 func (l *Lease) beginClose() {
 	select {
-	case <-l.shutdown:
+	case <-l.holder.shutdown:
 		if now := l.nodes.Now(); l.stage == held {
 			l.until = clock.Earlier(l.until, now.Add(guard.Grace/2))
 			l.setTimer(now)
@@ -83,8 +84,8 @@ func (l *Lease) end(next stage, cause error) {
 	if l.lifetime != nil {
 		l.lifetime.cancel(cause)
 	}
-	if l.stopWork != nil {
-		l.stopWork(cause)
+	if l.holder.stopWork != nil {
+		l.holder.stopWork(cause)
 	}
 	l.leavePacer()
 	if l.latest != nil {
@@ -99,8 +100,9 @@ func (l *Lease) end(next stage, cause error) {
 		l.places = nil
 	}
 	if next == dropped {
-		l.table.cfg.Observer.LockLost(l.values, l.Key(), cause)
+		l.table.cfg.Observer.LockLost(l.holder.values, l.Key(), cause)
 	}
+	l.holder = holder{}
 }
 
 // endError is the reason why a lease has ended. Its text is built only when it is read.

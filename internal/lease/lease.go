@@ -39,12 +39,11 @@ type Lease struct {
 	ttl        time.Duration // of the acquire
 	minHold    time.Duration
 	maxHold    time.Duration
-	fence      int64           // 0 without fencing
-	values     context.Context // of the caller, for the Observer; it never ends
-	keepsToken bool            // other handles may have this token too
-	repeats    bool            // … and so may later leases: see value.go
-	reader     bool            // see reader.go
-	fenced     bool            // the table has fences, and this is not a reader
+	fence      int64 // 0 without fencing
+	keepsToken bool  // other handles may have this token too
+	repeats    bool  // … and so may later leases: see value.go
+	reader     bool  // see reader.go
+	fenced     bool  // the table has fences, and this is not a reader
 
 	stage    stage // guarded by mu, like all that follows
 	mu       sync.Mutex
@@ -58,9 +57,15 @@ type Lease struct {
 	err      error            // why it has ended
 	lifetime *lifetime        // nil until Context is called
 
-	lossAtRelease error                   // a loss that only the release has found
-	shutdown      <-chan struct{}         // see Supervise
-	stopWork      context.CancelCauseFunc // likewise
+	lossAtRelease error  // a loss that only the release has found
+	holder        holder // zero once the lease has ended, because a hold may stay in memory for days
+}
+
+// holder is all that a lease refers to of its caller.
+type holder struct {
+	values   context.Context         // for the Observer; it never ends
+	shutdown <-chan struct{}         // see Supervise
+	stopWork context.CancelCauseFunc // likewise
 }
 
 // stage is how far a lease has come. From dropped on, no round stores or extends its token.
@@ -96,7 +101,7 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 	l.minHold, l.maxHold = terms.MinHold, terms.MaxHold
 	l.renewal.auto = terms.AutoRenew
 	l.repeats = terms.Repeats
-	l.values = t.cfg.Observer.Detach(ctx)
+	l.holder.values = t.cfg.Observer.Detach(ctx)
 	l.on = make([]presence, t.nodes.Len())
 
 	if len(terms.Keys) == 1 && permits == nil {

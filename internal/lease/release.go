@@ -24,6 +24,7 @@ func (l *Lease) Release(now clock.Instant) error {
 	}
 	l.checkTime(now)
 	lost, overrun := l.err, now.Since(l.until)
+	values := l.holder.values
 	d, h := l.endByRelease(now)
 	l.mu.Unlock()
 
@@ -52,7 +53,7 @@ func (l *Lease) Release(now clock.Instant) error {
 		l.lossAtRelease = err
 		l.endHold()
 		l.mu.Unlock()
-		l.table.cfg.Observer.LockLost(l.values, l.Key(), err)
+		l.table.cfg.Observer.LockLost(values, l.Key(), err)
 	}
 	return err
 }
