@@ -27,6 +27,6 @@
 // renew.go and release.go are the three operations. Each runs rounds through an exchange (exchange.go), which
 // reads the replies (command.go) and updates the state. begin.go makes a lease held, and end.go ends it.
 //
-// The rest can wait: restarts (restore.go, heal.go), clocks (losttime.go, verify.go), waiters (handover.go), and the
-// options (timer.go, autorenew.go, fence.go, minhold.go, resume.go, reader.go).
+// The rest can wait: restarts (restore.go, backlog.go, heal.go), clocks (losttime.go, verify.go), waiters
+// (handover.go), and the options (timer.go, autorenew.go, fence.go, minhold.go, resume.go, reader.go).
 package lease

@@ -65,6 +65,7 @@ type healing struct {
 	owed   bool            // it comes from the node's ledger, and returns there if it fails
 	group  *sync.WaitGroup // nil if nobody waits for it
 	stored bool            // the result: the node has what it should have
+	taken  bool            // … or it has another token
 
 	retryIn time.Duration // if it meets another token; 0 for no retry
 	stage   stage         // of the lease, when the command was sent
@@ -87,6 +88,9 @@ func (h *healing) submit() {
 		h.end()
 	}
 }
+
+// IsStored follows Answer, and reports whether the node has what it should have.
+func (h *healing) IsStored() bool { return h.stored }
 
 func (h *healing) end() {
 	if h.group != nil {
@@ -150,7 +154,8 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		}
 	}
 	h.stored = (e.outcome == wire.Done || e.outcome == wire.Healed) && l.stage == h.stage
-	if e.outcome == wire.OtherToken && l.stage == held && h.retryIn > 0 && h.retryIn <= lastHealRetry {
+	h.taken = e.outcome == wire.OtherToken
+	if h.taken && l.stage == held && h.retryIn > 0 && h.retryIn <= lastHealRetry {
 		time.AfterFunc(h.retryIn, (&healing{lease: l, node: h.node, retryIn: 2 * h.retryIn}).submit)
 	}
 	l.mu.Unlock()

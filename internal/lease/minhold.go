@@ -18,6 +18,13 @@ func (l *Lease) holdToken() string {
 	return wire.Released(cmp.Or(wire.OwnerOf(l.Token()), "redlock"), l.Token())
 }
 
+// isKept reports whether the lease is released, but within its MinHold.
+func (l *Lease) isKept() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stage == kept
+}
+
 func (l *Lease) minHoldEnd() clock.Instant { return l.start.Add(l.minHold) }
 
 // holdTTL returns the rest of MinHold, rounded up. No work relies on a hold, so it has no drift allowance,
@@ -60,8 +67,7 @@ func (l *Lease) planEndOfHold() {
 
 // oweHold enters the hold in the ledger of node i. The caller holds l.mu.
 func (l *Lease) oweHold(i int, owed debt) {
-	h := &healing{lease: l, node: i, owed: true}
-	d := node.Debt{Call: &node.Call{Owner: h, Class: node.Renew}, Expires: l.minHoldEnd()}
+	d := node.Debt{Hold: &healing{lease: l, node: i, owed: true}, Expires: l.minHoldEnd()}
 	if owed == holdAgain {
 		l.nodes.Node(i).OweAgain(d)
 	} else {
@@ -82,7 +88,7 @@ func spreadHolds(leases []*Lease, limit time.Duration) {
 	}
 }
 
-// spreadHold sends the hold to the nodes that are up and have not confirmed it, and reports whether there
+// spreadHold sends the hold to the nodes that work and have not confirmed it, and reports whether there
 // are none.
 func (l *Lease) spreadHold() (done bool) {
 	l.mu.Lock()
@@ -92,7 +98,7 @@ func (l *Lease) spreadHold() (done bool) {
 	}
 	done = true
 	for i, p := range l.on {
-		if p.kept && !l.forgot(i) || l.nodes.Node(i).IsDown() {
+		if p.kept && !l.forgot(i) || l.nodes.Node(i).Err() != nil {
 			continue
 		}
 		done = false

@@ -2,7 +2,6 @@ package lease
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -21,7 +20,6 @@ import (
 //     GuardBrief treats every restart and failover in this way.
 
 const (
-	restoreBatch    = 2048 // under way to one node; renewals queue behind no more than these
 	restorePauseMin = 5 * time.Millisecond
 	restorePauseMax = 100 * time.Millisecond
 )
@@ -33,9 +31,9 @@ func (t *Table) watchNodes(on bool) {
 	}
 }
 
-// Restore puts the keys of all leases back on a node that has begun a new run, in the order in which they end.
-// It works in the background until each lease is restored or over, the node starts again, or the nodes are shut
-// down. A restore is not a renewal: it moves no until, and is not a vote.
+// Restore puts the keys of all leases back on a node that has begun a new run: held ones in the order in which
+// they end, and then holds. It works in the background until each lease is restored or over, the node starts again,
+// or the nodes are shut down. A restore is not a renewal: it moves no until, and is not a vote.
 func (t *Table) Restore(n *nodeset.Node, run int32) {
 	t.spawn(func() { t.restore(n, run) })
 }
@@ -52,48 +50,40 @@ func (t *Table) spawn(f func()) {
 func (t *Table) sleep(d time.Duration) bool { return t.nodes.Sleep(t.nodes.Context(), d) == nil }
 
 func (t *Table) restore(n *nodeset.Node, run int32) {
-	unrestored := slices.DeleteFunc(t.All(), func(l *Lease) bool { return !t.nodes.Guard.StartedSince(n.Index, l.start) })
-	if leases := slices.Clone(unrestored); len(leases) > 0 {
+	held, kept := t.startedBefore(n)
+	if len(held) > 0 {
+		leases := slices.Clone(held)
 		t.spawn(func() { t.endTakenOver(n, leases) })
 	}
-	for pause := restorePauseMin; len(unrestored) > 0; pause = min(2*pause, restorePauseMax) {
-		if t.nodes.IsClosed() || n.Identity().Runs != run {
-			return
+	isOver := func() bool { return t.nodes.IsClosed() || n.Identity().Runs != run }
+	if isOver() {
+		return
+	}
+	// Each held lease gets a first try whatever the node answers, because its gap is judged by that.
+	locks, holds := newBacklog(n, run, held), newBacklog(n, run, kept)
+	if missed := locks.tryAll(); len(missed) > 0 {
+		t.spawn(func() { t.endUnrestored(n, run, missed) })
+	}
+	for pause := restorePauseMin; !isOver() && !(locks.isEmpty() && holds.isEmpty()); {
+		if n.IsDown() || !locks.trySome() && !holds.trySome() {
+			t.sleep(pause)
+			pause = min(2*pause, restorePauseMax)
 		}
-		first := pause == restorePauseMin
-		if first || !n.IsDown() {
-			unrestored = restoreOnce(n, run, unrestored)
-		}
-		if missed := unrestored; first && len(missed) > 0 {
-			t.spawn(func() { t.endUnrestored(n, run, missed) })
-		}
-		t.sleep(pause)
 	}
 }
 
-// restoreOnce tries once to restore each lease, and returns those that are still unrestored.
-func restoreOnce(n *nodeset.Node, run int32, leases []*Lease) (unrestored []*Lease) {
-	for batch := range slices.Chunk(leases, restoreBatch) {
-		var group sync.WaitGroup
-		group.Add(len(batch))
-		tries := make([]healing, len(batch))
-		for i, l := range batch {
-			plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // SET NX would make a writer of a reader
-			tries[i] = healing{lease: l, node: n.Index, plain: plain, group: &group}
-			tries[i].submit()
-		}
-		group.Wait()
-		for i, l := range batch {
-			l.mu.Lock()
-			if !tries[i].stored {
-				l.on[n.Index].missed = max(l.on[n.Index].missed, run)
-				unrestored = append(unrestored, l)
-			}
-			l.checkGaps(false)
-			l.mu.Unlock()
+// startedBefore returns the leases that began before the present run of a node, ordered by Until.
+func (t *Table) startedBefore(n *nodeset.Node) (held, kept []*Lease) {
+	for _, l := range t.All() {
+		switch {
+		case !t.nodes.Guard.StartedSince(n.Index, l.start):
+		case l.isKept():
+			kept = append(kept, l)
+		default:
+			held = append(held, l)
 		}
 	}
-	return unrestored
+	return held, kept
 }
 
 // endTakenOver asks the nodes that did not restart with n whether these leases are still ours. One that was

@@ -16,7 +16,7 @@ type Debt struct {
 	Listed     bool          // at the gate: the first payment should wake a waiter …
 	Channel    string        // … and take this one off the list
 	Args       []any         // if set, this command is sent instead of the release
-	Call       *Call         // if set, this is sent instead, once; its owner decides whether it is still owed then
+	Hold       Hold          // if set, this is sent instead, once; it decides whether it is still owed then
 
 	due      clock.Instant // when to repeat it
 	always   bool          // see WakeNext
@@ -24,11 +24,29 @@ type Debt struct {
 	courtesy bool          // it is sent once, and may get lost
 }
 
+// mayMatter reports whether the key may still have the token.
+func (d *Debt) mayMatter(now clock.Instant) bool { return d.Late || !d.Expires.Over(now) }
+
+// Hold makes the command that stores a hold.
+type Hold interface {
+	Owner
+	IsStored() bool // follows Answer
+}
+
+// ledgerOf returns where a debt is kept. Holds have a ledger of their own, because a full server refuses them for as
+// long as they last, but accepts releases.
+func (n *Node) ledgerOf(d *Debt) *ledger {
+	if d.Hold != nil {
+		return &n.holds
+	}
+	return &n.ledger
+}
+
 // Owe adds a debt: a release that the node must still get.
 func (n *Node) Owe(d Debt) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ledger.owe(d)
+	n.ledgerOf(&d).owe(d)
 	n.rouse()
 }
 
@@ -41,7 +59,7 @@ const repeatTimeouts = 2
 func (n *Node) OweAgain(d Debt) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ledger.repeat(d, n.Clock().Add(repeatTimeouts*n.Timeout))
+	n.ledgerOf(&d).repeat(d, n.Clock().Add(repeatTimeouts*n.Timeout))
 	n.rouse()
 }
 
@@ -62,29 +80,20 @@ func (n *Node) hint(d Debt) {
 	_ = n.Submit(newPayment(n, d), n.Clock())
 }
 
-// untilDebt returns the time until the next debt is due, or never. Until Stop only one batch of debts
-// is under way at a time. The caller holds n.mu.
+// untilDebt returns the time until the next debt is due, or never. The caller holds n.mu.
 func (n *Node) untilDebt(now clock.Instant) time.Duration {
-	switch left, owes := n.ledger.nextDue(now); {
-	case owes && n.stopping.Load():
-		return 0
-	case n.ledger.out == 0:
-		return left
-	}
-	return never
+	stopping := n.stopping.Load()
+	return min(n.ledger.untilBatch(now, stopping), n.holds.untilBatch(now, stopping))
 }
 
-// takeDebts appends up to limit payments that are due to calls. The caller holds n.mu.
+// takeDebts fills calls up to limit with payments that are due, releases first. The caller holds n.mu.
 func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
-	if n.untilDebt(now) <= 0 {
-		for _, d := range n.ledger.take(limit, now, n.stopping.Load()) {
-			if d.Call != nil {
-				calls = append(calls, d.Call)
-				continue
-			}
-			n.ledger.out++
-			calls = append(calls, newPayment(n, d))
-		}
+	stopping := n.stopping.Load()
+	for _, d := range n.ledger.takeBatch(limit-len(calls), now, stopping) {
+		calls = append(calls, newPayment(n, d))
+	}
+	for _, d := range n.holds.takeBatch(limit-len(calls), now, stopping) {
+		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew})
 	}
 	return calls
 }
@@ -123,6 +132,11 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 	n.mu.Lock()
 	n.ledger.out--
 	due := n.Clock().Add(repeatTimeouts * n.Timeout)
+	if refused {
+		n.ledger.noteRefusal(due)
+	} else if answered {
+		n.ledger.noteSuccess()
+	}
 	switch {
 	case n.stopping.Load() && answered: // no second payment at the end
 	case refused && !d.Expires.Over(n.Clock()):
@@ -130,13 +144,44 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 		answered = false
 	default:
 		n.ledger.settle(d, answered, due)
-		if answered {
-			n.ledger.refused = 0
-		}
 	}
 	n.rouse()
 	n.mu.Unlock()
 	if answered && !d.again && n.Hooks.Paid != nil {
 		n.Hooks.Paid(d.Key.(string))
 	}
+}
+
+// holdPayment is a hold being sent.
+type holdPayment struct {
+	node *Node
+	hold Hold
+}
+
+func (p holdPayment) Take(c *Call) (wire.Command, bool) {
+	cmd, wanted := p.hold.Take(c)
+	if !wanted {
+		p.end(false)
+	}
+	return cmd, wanted
+}
+
+func (p holdPayment) Answer(c *Call, a Answer) {
+	p.hold.Answer(c, a)
+	p.end(a.Err == nil)
+}
+
+func (p holdPayment) end(answered bool) {
+	n := p.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.holds.out--
+	switch {
+	case !answered:
+	case p.hold.IsStored():
+		n.holds.noteSuccess()
+	default:
+		n.holds.noteRefusal(n.Clock().Add(repeatTimeouts * n.Timeout))
+	}
+	n.rouse()
 }

@@ -24,7 +24,8 @@
 //   - A server is blamed only for its own silence: timeouts count by a [Pulse], which stands still
 //     while this process does. The periods of [Node.Watch] blame no server, and count by the clock.
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
-//     command can set it again. It is sent once more two node timeouts later.
+//     command can set it again. It is sent once more two node timeouts later. A server that refuses
+//     debts gets only a few at a time, however many there are.
 //   - A panic in a dialer, connection, provider or client is an error of the node.
 //   - Errors are redacted where they enter, so that none quotes credentials: see [wire.Redact].
 //   - Submit, Owe, Watch and Stop never wait for the server.

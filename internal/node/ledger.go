@@ -10,16 +10,22 @@ import (
 // oldest debts are dropped, and their keys live out their TTL.
 const maxDebts = 1 << 16
 
+// probeSize is how many debts a node gets in two node timeouts while it refuses them all.
+const probeSize = 8
+
 // ledger keeps the debts of a node. Debts are paid before anything else, and once more two node
 // timeouts later: a hung node may execute commands from an old connection after those from the new
 // one.
+//
+// All debts back off as one. Each refusal takes one from the room of the next batches, and each success gives
+// three back. When no room is left, the ledger pauses and then sends a probe.
 type ledger struct {
 	owed    []Debt
 	repeats []Debt // ordered by due
 	out     int    // debts on their way
 
-	refused int           // payments refused in a row; after a whole batch of them …
-	pause   clock.Instant // … nothing is due before
+	strikes int           // the room that refusals have taken, up to maxChunk
+	pause   clock.Instant // when there is room for a probe again
 }
 
 func (l *ledger) len() int { return len(l.owed) + len(l.repeats) }
@@ -33,9 +39,24 @@ func (l *ledger) repeat(d Debt, due clock.Instant) {
 
 // postpone keeps a debt after the server refused it. A server that loads its data refuses all.
 func (l *ledger) postpone(d Debt, due clock.Instant) {
-	d.due, l.pause = due, due
-	l.refused++
+	d.due = due
 	l.repeats = appendBounded(l.repeats, d)
+}
+
+// noteRefusal takes room for one debt. If that was the last, the ledger pauses until then.
+func (l *ledger) noteRefusal(then clock.Instant) {
+	l.strikes = min(l.strikes+1, maxChunk)
+	l.pause = then
+}
+
+func (l *ledger) noteSuccess() { l.strikes = max(0, l.strikes-3) }
+
+// room returns how many debts the next batch may have.
+func (l *ledger) room(now clock.Instant) int {
+	if l.pause.Over(now) {
+		l.strikes = min(l.strikes, maxChunk-probeSize)
+	}
+	return maxChunk - l.strikes
 }
 
 func appendBounded(debts []Debt, d Debt) []Debt {
@@ -54,10 +75,35 @@ func (l *ledger) nextDue(now clock.Instant) (time.Duration, bool) {
 	if len(l.owed) > 0 {
 		next = 0
 	}
-	if l.refused >= maxChunk/2 {
+	if l.strikes == maxChunk {
 		next = max(next, l.pause.Left(now))
 	}
 	return next, next != never
+}
+
+// untilBatch returns the time until the next batch is due, or never. Unless the node is stopping, only one batch is
+// under way at a time.
+func (l *ledger) untilBatch(now clock.Instant, stopping bool) time.Duration {
+	switch left, owes := l.nextDue(now); {
+	case owes && stopping:
+		return 0
+	case l.out == 0:
+		return left
+	}
+	return never
+}
+
+// takeBatch returns the next batch if it is due, with up to limit debts. They count as on their way.
+func (l *ledger) takeBatch(limit int, now clock.Instant, stopping bool) []Debt {
+	if l.untilBatch(now, stopping) > 0 {
+		return nil
+	}
+	if !stopping {
+		limit = min(limit, l.room(now))
+	}
+	batch := l.take(limit, now, stopping)
+	l.out += len(batch)
+	return batch
 }
 
 // take removes up to limit due debts, and drops expired ones. With all it also takes debts not due
@@ -65,14 +111,17 @@ func (l *ledger) nextDue(now clock.Instant) (time.Duration, bool) {
 func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {
 	for len(l.owed) > 0 && len(taken) < limit {
 		d := l.owed[0]
-		l.owed = l.owed[1:]
-		if d.Late || !d.Expires.Over(now) {
+		l.owed[0], l.owed = Debt{}, l.owed[1:]
+		if d.mayMatter(now) {
 			taken = append(taken, d)
 		}
 	}
 	for len(l.repeats) > 0 && len(taken) < limit && (all || l.repeats[0].due.Over(now)) {
-		taken = append(taken, l.repeats[0])
-		l.repeats = l.repeats[1:]
+		d := l.repeats[0]
+		l.repeats[0], l.repeats = Debt{}, l.repeats[1:]
+		if d.again || d.mayMatter(now) {
+			taken = append(taken, d)
+		}
 	}
 	return taken
 }

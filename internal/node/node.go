@@ -82,7 +82,8 @@ type Node struct {
 
 	mu     sync.Mutex
 	queue  queue
-	ledger ledger
+	ledger ledger // of releases
+	holds  ledger
 	fault  error         // why the node is down; nil if it is up. Only the worker writes it
 	downAt clock.Instant // since when
 
@@ -211,7 +212,8 @@ type Stats struct {
 func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Stats{Fault: n.fault, RoundTrip: n.RoundTrip(), Queued: n.queue.len(), Debts: n.ledger.len() + n.ledger.out}
+	s := Stats{Fault: n.fault, RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
 	if why := n.refusing.Load(); why != nil {
 		s.Refusing = *why
 	}

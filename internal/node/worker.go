@@ -165,14 +165,14 @@ func (w *worker) collect(now moment) (wait time.Duration) {
 func (w *worker) hasWork() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.queue.oldest() != never || w.ledger.len() > 0
+	return w.queue.oldest() != never || w.ledger.len() > 0 || w.holds.len() > 0
 }
 
 // end gives up what is left, and waits for the goroutines of the node.
 func (w *worker) end() {
 	w.rejectQueued(w.Closed)
 	w.mu.Lock()
-	w.ledger = ledger{}
+	w.ledger, w.holds = ledger{}, ledger{}
 	w.mu.Unlock()
 	w.introduce()
 	w.dialer.stop()
