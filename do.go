@@ -23,7 +23,8 @@ import (
 //     Release or Inspect, that class is hidden, because it would say that fn did not run.
 //
 // If fn fails to acquire another lock and returns that error, it keeps its class, so that nested
-// calls of Do act as one. Therefore take all locks before the work begins.
+// calls of Do act as one. Therefore take all locks before the work begins. A call for the key that
+// its caller holds waits for itself, unless both are readers or Reentrant.
 func (l *Locker) Do(
 	ctx context.Context, key string, ttl time.Duration,
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
@@ -31,16 +32,19 @@ func (l *Locker) Do(
 	if l.enter() { // so that Close waits for fn and the release
 		defer l.nodes.Leave()
 	}
-	q, err := l.newRequest([]string{key}, ttl, opts)
+	q, err := l.checkArguments([]string{key}, ttl, opts)
 	if err != nil {
 		return err
+	}
+	if outer := l.outerCall(ctx, &q); outer != nil {
+		return outer.reenter(ctx, &q, fn)
 	}
 	q.autoRenew = true
 	k, err := l.await(ctx, &q)
 	if err != nil {
 		return err
 	}
-	return outcome(k.work(ctx, fn))
+	return outcome(k.work(k.enclose(ctx, &q.acquireConfig), fn))
 }
 
 // TryDo runs fn like Do if key is free, and skips it otherwise. It acquires like TryAcquire, so it
@@ -57,16 +61,22 @@ func (l *Locker) TryDo(
 	if l.enter() { // so that Close waits for fn and the release
 		defer l.nodes.Leave()
 	}
-	q, err := l.newRequest([]string{key}, ttl, opts)
+	q, err := l.checkArguments([]string{key}, ttl, opts)
+	if err == nil {
+		err = q.checkTry()
+	}
 	if err != nil {
 		return err
+	}
+	if outer := l.outerCall(ctx, &q); outer != nil {
+		return hide(outer.reenter(ctx, &q, fn), ErrNotAcquired, ErrHeld, ErrNoQuorum)
 	}
 	q.autoRenew = true
 	k, err := l.try(ctx, &q)
 	if err != nil {
 		return err
 	}
-	return hide(outcome(k.work(ctx, fn)), ErrNotAcquired, ErrHeld, ErrNoQuorum)
+	return hide(outcome(k.work(k.enclose(ctx, &q.acquireConfig), fn)), ErrNotAcquired, ErrHeld, ErrNoQuorum)
 }
 
 // work calls fn and releases the lock. lost is not nil if the lock was lost before fn returned.

@@ -58,7 +58,7 @@
 // Paused holders, wrong clocks and nodes that lose keys can break the promise. The limits and their
 // remedies are listed in https://github.com/redlock-go/redlock/blob/main/docs/safety.md.
 //
-// Locks are not re-entrant.
+// A holder that acquires its key again waits for itself, unless both calls are Reentrant or Shared.
 //
 // # Words
 //

@@ -115,6 +115,9 @@ func (k *Lock) Err() error {
 // Context returns a child of parent that ends with the lock. Its context.Cause then wraps ErrLost
 // or ErrReleased. Call cancel when you are done with it.
 func (k *Lock) Context(parent context.Context) (context.Context, context.CancelFunc) {
+	if wire.IsReader(k.Token()) {
+		parent = k.enclose(parent, &acquireConfig{shared: true})
+	}
 	ctx, cancel := context.WithCancelCause(parent)
 	life := k.lifetime()
 	if life.Err() != nil {

@@ -117,7 +117,10 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 	channel := wire.NewToken("redlock")
 	l.lines = waiting.New(waiting.Config{
 		Now: cfg.now, Backoff: cfg.backoffMax, Channel: channel,
-		Leave:  func(key, entry string, gate int) { l.nodes.Node(gate).Withdraw(key, entry) },
+		Leave: func(key, entry string, gate int) { l.nodes.Node(gate).Withdraw(key, entry) },
+		Admit: func(key, entry string, gate int) {
+			l.nodes.Node(gate).Tell(wire.Share{Script: scripts.Share, Key: key}.AdmitArgs(entry))
+		},
 		Verify: func(key string, tokens []string) { l.leases.Verify(key, tokens) },
 	})
 	l.nodes = nodeset.New(nodeset.Config{

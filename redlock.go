@@ -53,8 +53,8 @@ var scripts = wire.SplitScripts(scriptsLua)
 // (see GuardAuto). Only ctx and Close end that sooner.
 //
 // ttl is the life of the key on the nodes: 10 ms to 366 days, rounded down to whole milliseconds.
-// The holder's validity is ttl − elapsed − drift. The lock is not re-entrant: a second acquire of a
-// held key is refused, even for the holder.
+// The holder's validity is ttl − elapsed − drift. A second acquire of a held key is refused, even
+// for the holder; only Do and TryDo can be Reentrant.
 //
 // Errors: ErrHeld or ErrNoQuorum, both ErrNotAcquired, with the nodes' answers in a *QuorumError.
 // If the end of ctx or Close ended the call, the error also wraps ctx's error or ErrClosed. If that
@@ -81,12 +81,10 @@ func (l *Locker) TryAcquireAll(
 
 // try is TryAcquireAll for a request.
 func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
-	if q.waitSet {
-		return nil, errors.New("redlock: Wait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
+	if err := q.checkTry(); err != nil {
+		return nil, err
 	}
-	if q.onWait != nil {
-		return nil, errors.New("redlock: OnWait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
-	}
+	q.outer = l.outerReader(ctx, q)
 	k, failure := l.attempt(ctx, q, approach{via: lease.Route{Gate: lease.NoGate}, persists: always})
 	if failure != nil && failure.IsTie() {
 		k, failure = l.settleTie(ctx, q, failure, l.nodes.Now().Add(-failure.Elapsed))

@@ -20,9 +20,20 @@ type request struct {
 	acquireConfig
 	keys []string
 	ttl  time.Duration
+
+	outer *Lock // of a reader: another reader of the key, inside which it runs; or nil
 }
 
+// newRequest returns the request of any call but Do and TryDo.
 func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOption) (request, error) {
+	q, err := l.checkArguments(keys, ttl, opts)
+	if err == nil && q.reentrant {
+		err = errors.New("redlock: Reentrant: only Do and TryDo can run under an outer lock")
+	}
+	return q, err
+}
+
+func (l *Locker) checkArguments(keys []string, ttl time.Duration, opts []AcquireOption) (request, error) {
 	if l.isZero() {
 		return request{}, errNoLocker
 	}
@@ -41,6 +52,17 @@ func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOpti
 		err = keyname.CheckPermits(keys, l.cfg.prefix, a.permits)
 	}
 	return request{acquireConfig: a, keys: keys, ttl: ttl}, err
+}
+
+// checkTry refuses the options for waiting.
+func (q *request) checkTry() error {
+	if q.waitSet {
+		return errors.New("redlock: Wait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
+	}
+	if q.onWait != nil {
+		return errors.New("redlock: OnWait: TryAcquire does not wait, nor does TryDo; use Acquire or Do")
+	}
+	return nil
 }
 
 // terms returns what the lease needs to know of a request.
@@ -76,6 +98,7 @@ type acquireConfig struct {
 	keepToken bool
 	permits   int
 	shared    bool
+	reentrant bool
 	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
 
 	// Only the redsync adapter sets these.
@@ -145,7 +168,8 @@ func MaxHold(d time.Duration) AcquireOption {
 // After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
 // by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed
 // it or restart. After Close, a majority that restarts without its keys forgets the finished job;
-// see GuardStrict.
+// see GuardStrict. Until d, each hold takes about 850 bytes in the Locker, and keeps nothing of its
+// caller's context.
 func MinHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
 }

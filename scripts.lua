@@ -330,7 +330,8 @@ return reply({1, fence, first - 1}, since)
 -- clock. While the set has a reader, the key holds a marker, so other clients see an ordinary lock.
 --
 -- ARGV[3] is 'acquire', 'release' or a mode of renew other than 'hold'. The reply is that of the script
--- with this name, for one key. At a gate, the arguments from ARGV[5] on are those of acquire.
+-- with this name, for one key. At a gate, the arguments from ARGV[5] on are those of acquire, and ARGV[3]
+-- may also be 'admit'.
 local marker = 'readers/redlock-shared-holders'
 local key, readers = KEYS[1], KEYS[2]
 local token, ttl, action, list = ARGV[1], ARGV[2], ARGV[3], ARGV[5]
@@ -398,7 +399,7 @@ end
 local function refusal()
 	return {0, 1, redis.call('PTTL', key), string.sub(holder, 1, 1024)}
 end
-if action ~= 'acquire' and action ~= 'release' then
+if action ~= 'acquire' and action ~= 'release' and action ~= 'admit' then
 	return renew()
 elseif not list and action == 'release' then
 	return release()
@@ -436,26 +437,42 @@ if action == 'release' then -- the first waiter is woken even if readers remain,
 end
 -- admitReaders wakes the readers at the head of the list if they can have the key. It returns the entry and
 -- the time of arrival of the writer that is at the head then, or nothing.
-local function admitReaders()
+local function admitReaders(isOpen)
 	while true do
 		local first = try('ZRANGE', list, '0', '0', 'WITHSCORES')
 		if not first[1] or not isReader(first[1]) then
 			return first[1], tonumber(first[2] or 0)
-		elseif not (open and votes) or try('ZREM', list, first[1]) ~= 1 then
+		elseif not isOpen or try('ZREM', list, first[1]) ~= 1 then
 			return nil
 		elseif first[1] ~= entry then
 			publish(first[1], key, '')
 		end
 	end
 end
+local writerIsOnItsWay = onItsWay and not isReader(heir)
+local function dropReadersPromise()
+	if heir and isReader(heir) then -- all readers whose turn it is have been woken
+		try('DEL', promise)
+	end
+end
+-- A gate with a dead token, or without a vote, cannot tell that the key is open to readers. So a reader that
+-- has got it from the other nodes says so, and leaves the list.
+if action == 'admit' then
+	try('ZREM', list, entry)
+	if not writerIsOnItsWay then
+		admitReaders(true)
+	end
+	dropReadersPromise()
+	return 1
+end
 -- isWritersTurn reports whether a writer that has come before the caller is still waiting.
 local function isWritersTurn()
-	if onItsWay and not isReader(heir) then
+	if writerIsOnItsWay then
 		return true
 	end
 	local passed -- a writer that could not be woken
 	while true do
-		local writer, arrival = admitReaders()
+		local writer, arrival = admitReaders(open and votes)
 		if not writer or writer == passed or arrival >= (tonumber(since) or math.huge) then
 			return false
 		elseif heir or probe(arrival + 0.5) then -- a probe would take the promise from a reader that was woken
@@ -477,9 +494,7 @@ store(now + ttl)
 if entry ~= '' then
 	try('ZREM', list, entry)
 end
-if heir and isReader(heir) then -- all readers whose turn it is have been woken
-	try('DEL', promise)
-end
+dropReadersPromise()
 return reply({1, 0, 0}, since)
 
 -- script: inspect

@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/lease"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -18,14 +19,18 @@ import (
 //
 // Readers and writers take turns like all callers of Acquire, and readers that are next in line get the key
 // together. Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer
-// that does not wait, or belongs to another library, has no turn, and gets the key only if it finds no reader.
+// that does not wait, or belongs to another library, has no turn, and gets the key only if it finds no reader. One
+// with several keys has a turn at only one of them at a time, so readers of the others can starve it.
 //
 // A reader that does not have to wait takes one round trip. It also needs the answer of the key's gate, the node
 // that knows of waiting writers, so a silent gate costs a node timeout until it counts as down.
 //
-// A reader cannot become a writer: it would wait for itself. One that acquires its key a second time may wait
-// behind a writer that waits for it. Its Fence is 0, even with WithFencing. MinHold, Permits, several keys and Lead
-// are refused with this option, and Resume takes the token of a reader only with KeepToken.
+// A reader whose ctx descends from that of another reader of the key, as given by Do, TryDo or Lock.Context, does
+// not wait for writers while that reader holds the key. With any other ctx, a reader that acquires its key a second
+// time may wait behind a writer that waits for it.
+//
+// A reader cannot become a writer: it would wait for itself. Its Fence is 0, even with WithFencing. MinHold, Permits,
+// several keys and Lead are refused with this option, and Resume takes the token of a reader only with KeepToken.
 func Shared() AcquireOption { return func(c *acquireConfig) { c.shared = true } }
 
 // errWritersTurn is the class of a reader's acquire that the gate has refused for the sake of a writer.
@@ -61,8 +66,8 @@ func (q *request) checkResumable(token string) error {
 }
 
 // join is take for a reader. Readers do not compete with each other, so they ask all nodes at once, and the gate
-// has a veto. But even grants that are undone are in a writer's way, so a Locker that has lately met a veto asks
-// the gate first, as do its readers that wait.
+// has a veto. But even grants that are undone keep a writer from the nodes that it lacks. So a Locker that the gate
+// has lately refused asks the gate first, as do its readers that wait, and passes it only after a survey.
 func (l *Locker) join(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
 	key, via := l.cfg.prefix+q.keys[0], a.via
 	via.Places = nil // they are for the next readers
@@ -70,14 +75,26 @@ func (l *Locker) join(ctx context.Context, q *request, a approach) (*Lock, *leas
 		// Not ConnectedGate, or a process that has just started would often miss the veto.
 		via.Gate, via.AtOnce = l.nodes.Gate(key, l.nodes.Now()), !l.lines.HasWriter(key)
 	}
+	if q.outer != nil && q.outer.Err() == nil {
+		via.AtOnce, via.Nested = true, true
+	}
 	k, failure := l.runRounds(ctx, q, via)
 	if failure != nil && !via.AtOnce && mayBeStuck(failure) && a.persists != nil && a.persists(failure) {
-		k, failure = l.runRounds(ctx, q, lease.Route{Gate: via.Gate, AtOnce: true})
+		held := l.isHeldByWriter(ctx, key, q.ttl)
+		failure.Cause = l.nodes.Err(ctx)
+		if !held && failure.Cause == nil {
+			k, failure = l.runRounds(ctx, q, lease.Route{Gate: via.Gate, AtOnce: true})
+		}
 	}
-	if failure != nil && failure.IsWritersTurn() {
+	if failure != nil && failure.RefusedAtGate() {
 		l.lines.NoteWriter(key)
 	}
 	return k, failure
+}
+
+// isHeldByWriter follows a gate's refusal, and reports whether a writer is seen to hold the key on a quorum.
+func (l *Locker) isHeldByWriter(ctx context.Context, key string, ttl time.Duration) bool {
+	return l.nodes.Len() == 1 || l.nodes.AreHeld(ctx, []string{key}, wire.HolderOf(wire.Readers), l.nodes.TimeoutFor(ttl))
 }
 
 // mayBeStuck reports whether the gate has refused a reader because of a token, which may be that of a dead writer.

@@ -65,6 +65,7 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 		return nil, l.requestError(q, q.notAsked(ErrClosed))
 	}
 	defer l.nodes.Leave()
+	q.outer = l.outerReader(ctx, q)
 	w := l.newWaiter(ctx, q)
 	k, failure := w.acquire()
 	if failure != nil {
@@ -94,7 +95,7 @@ func (l *Locker) newWaiter(ctx context.Context, q *request) *waiter {
 		pace:   waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
 	}
 	if q.shared {
-		w.caller = waiting.NewReader(w.caller.Keys[0])
+		w.caller = waiting.NewReader(w.caller.Keys[0], q.outer != nil)
 	}
 	return w
 }
@@ -113,6 +114,7 @@ type waiter struct {
 	polls    bool // its latest attempt was for its whole line
 	woken    bool // … or was its turn
 	asked    bool // it has made that attempt since it last waited for other callers of this Locker
+	askedAll bool // one of its attempts did not stop at the gate
 
 	tiedAt clock.Instant // when one of its attempts last split the votes; zero for never
 
@@ -122,6 +124,9 @@ type waiter struct {
 
 func (w *waiter) acquire() (*Lock, *lease.Failure) {
 	k, failure := w.makeAttempts()
+	if failure == nil && w.request.shared && w.gate != lease.NoGate && !k.lease.IsStoredOn(w.gate) {
+		w.caller.List.Admit()
+	}
 	w.listenAt(lease.NoGate)
 	if failure != nil || w.request.shared { // any other lock keeps the places
 		w.locker.lines.Quit(&w.caller)
@@ -242,6 +247,8 @@ func (w *waiter) try() (*Lock, *lease.Failure) {
 	w.asked, w.polls, w.woken = true, false, false
 	if w.attempts > 0 || w.findsQueue(now) {
 		w.throughGate(&a, now)
+	} else {
+		w.askedAll = true
 	}
 	if a.via.List != nil || w.request.permits > 1 {
 		a.persists, a.end = w.persists, w.pace.After(searchTimeouts*w.locker.nodes.TimeoutFor(w.request.ttl))
@@ -276,7 +283,9 @@ func (w *waiter) persists(refusal *lease.Failure) bool {
 	}
 	place.Sighted(refusal.Gate.Holder, now)
 	firstForPermit := w.request.permits > 1 && w.attempts <= 2 // that for a plain lock has asked all nodes
-	return place.ShouldLook(now) || w.pace.IsLast(now) || firstForPermit
+	firstForReaders := w.request.shared && !w.askedAll         // those that follow it may wait for less than it does
+	w.askedAll = true
+	return place.ShouldLook(now) || w.pace.IsLast(now) || firstForPermit || firstForReaders
 }
 
 // findsQueue reports whether others wait for one of the keys at its gate. If so, it chooses the

@@ -23,6 +23,7 @@ type Route struct {
 	AtOnce  bool             // ask the others without waiting for the gate, as on the caller's turn
 	Places  []*waiting.Place // in this process's lines; a lease that begins keeps them until it ends
 	Permits []int            // those that the gate chooses from, as given to Init; nil for a plain lock
+	Nested  bool             // the caller is a reader that runs inside another, so it has no turn to wait for
 
 	List    *waiting.Place // the caller enters this key's waiting list at the gate; nil for none
 	Polls   bool           // it cannot hear wake-ups there
@@ -30,9 +31,11 @@ type Route struct {
 }
 
 // claim returns the right of the caller to the first permit. A plain call that does not wait ignores turns at a
-// gate, as it does on its way to all nodes. A reader does so only if it was woken.
+// gate, as it does on its way to all nodes. A reader does so only if it was woken, or is nested.
 func (via *Route) claim(reader bool) wire.Claim {
 	switch {
+	case via.Nested:
+		return wire.Now
 	case reader && (via.List == nil || !via.AtOnce):
 		return wire.InTurn
 	case via.AtOnce && len(via.Permits) <= 1, via.List == nil && via.Permits == nil:

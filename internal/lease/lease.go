@@ -191,6 +191,13 @@ func (l *Lease) Holders() int {
 	return l.countHolders()
 }
 
+// IsStoredOn reports whether node i is known to have the token.
+func (l *Lease) IsStoredOn(i int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.on[i].token == present
+}
+
 // Err returns nil while the lease is held, and then an error that wraps ErrLost or ErrReleased. It reads the
 // clock, so it does not depend on a timer that may be late.
 func (l *Lease) Err() error {

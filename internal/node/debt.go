@@ -74,7 +74,10 @@ func (n *Node) WakeNext(key, token string, always bool) {
 	n.hint(Debt{Key: key, Token: token, always: always})
 }
 
-// hint is sent once. On the wire it is a release of a token nobody has.
+// Tell sends a command about a waiting list once, in order with those of Withdraw.
+func (n *Node) Tell(args []any) { n.hint(Debt{Args: args}) }
+
+// hint is sent once. Without Args it is a release of a token nobody has.
 func (n *Node) hint(d Debt) {
 	d.Listed, d.courtesy = true, true
 	_ = n.Submit(newPayment(n, d), n.Clock())

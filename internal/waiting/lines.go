@@ -22,6 +22,9 @@ type Config struct {
 	// names a permit. The calls come in the order in which the process enters and leaves the lists.
 	Leave func(key, entry string, gate int)
 
+	// Admit takes the place of Leave for a reader that has the key, and wakes the readers whose turn it is too.
+	Admit func(key, entry string, gate int)
+
 	// Verify ends those of the locks with these tokens that have lost their permit of the key.
 	Verify func(key string, tokens []string)
 }
@@ -45,6 +48,7 @@ type lineID struct {
 	Key     string
 	permits int
 	reads   bool // see readers.go
+	nested  bool // likewise
 }
 
 // line has the callers of one key with one number of permits. It has a place at its head for each
@@ -105,11 +109,12 @@ type Caller struct {
 
 	permits int
 	reads   bool
+	nested  bool
 	arrival uint64
 	queued  *line
 }
 
-func (c *Caller) lineID(key string) lineID { return lineID{key, c.permits, c.reads} }
+func (c *Caller) lineID(key string) lineID { return lineID{key, c.permits, c.reads, c.nested} }
 
 // NewCaller returns a caller that has no place yet. The keys must be sorted.
 func NewCaller(keys []string, permits int) Caller {
@@ -296,6 +301,10 @@ func (s *Lines) free(places []*Place) {
 	for _, p := range places {
 		p.taken, p.token, p.follows = false, "", false
 		p.resign()
+		if p.reads { // or readers that never stop arriving would inherit a turn before a writer's
+			p.notice = Notice{}
+			p.leaveList()
+		}
 	}
 	for _, p := range places {
 		s.serve(p)

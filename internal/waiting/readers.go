@@ -1,6 +1,9 @@
 package waiting
 
-import "github.com/redlock-go/redlock/internal/wire"
+import (
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
+)
 
 // The readers of a key have a line of their own. It works like that of a key with many permits, so each reader has
 // its own entry in the waiting list and one of them polls. But a reader leaves the line once it has the lock.
@@ -8,10 +11,11 @@ import "github.com/redlock-go/redlock/internal/wire"
 // readerPlaces limits how many readers of one key ask the nodes, or are in the waiting list, at a time.
 const readerPlaces = 1024
 
-// NewReader is NewCaller for a reader.
-func NewReader(key string) Caller {
+// NewReader is NewCaller for a reader. Nested readers, which run inside another one, have a line of their own, because
+// the others may wait for a writer that waits for them.
+func NewReader(key string, nested bool) Caller {
 	c := NewCaller([]string{key}, 1)
-	c.reads = true
+	c.reads, c.nested = true, nested
 	return c
 }
 
@@ -33,7 +37,19 @@ func (id lineID) entry(channel string, number uint64) string {
 	return wire.Entry(channel, id.permits, number)
 }
 
-// NoteWriter notes that a gate has refused a reader of key because it was a writer's turn.
+// Admit follows the success of a reader that has waited, if its gate may not have granted. Such a gate wakes no
+// further readers unless it is told to.
+func (p *Place) Admit() {
+	p.lines.mu.Lock()
+	defer p.lines.mu.Unlock()
+	p.crowded = clock.Instant{}
+	if gate := p.gate; gate != NoGate {
+		p.gate, p.listed, p.since = NoGate, false, 0
+		p.lines.cfg.Admit(p.Key, p.Entry, gate)
+	}
+}
+
+// NoteWriter notes that a gate has refused a reader of key, because a writer has the key or the next turn.
 func (s *Lines) NoteWriter(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -52,6 +52,12 @@ func (s Share) ReleaseArgs(atGate bool) []any {
 	return args
 }
 
+// AdmitArgs returns the arguments with which a reader that has the key takes its entry off the list at the gate,
+// and wakes the readers whose turn it is too.
+func (s Share) AdmitArgs(entry string) []any {
+	return append(s.args(0, "admit"), "", ListName(s.Key), entry)
+}
+
 func (s Share) args(ttl time.Duration, action string) []any {
 	return []any{"evalsha", s.Script.SHA, 2, s.Key, ReadersName(s.Key), s.Token, ttl.Milliseconds(), action}
 }

@@ -49,7 +49,7 @@ var basicControls = []control{
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
 		"internal/node/debt.go",
-		"n.ledger.owe(",
+		"n.ledgerOf(&d).owe(",
 		"func(Debt) {}(",
 	}}},
 	{name: "renewals count healed nodes", rule: RenewalHolds, from: 24, mutations: []mutation{{
