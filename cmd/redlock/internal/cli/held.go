@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -14,28 +15,54 @@ const askHolder = 2 * time.Second
 
 // NameHolder adds the holder of the lock to a refusal. If the key has a value that is no lock, it
 // returns an error that says so: waiting would not help. Other errors stay as they are.
+// IsSameJob tells more about the result.
 func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, err error) error {
 	if !errors.Is(err, redlock.ErrHeld) {
 		return err
 	}
+	found := inspectKeys(l, keys, h)
+	named := nameHolder(found, reader, err)
+	if !bool(reader) && isOneJob(found) {
+		return sameJobError{named}
+	}
+	return named
+}
+
+// inspectKeys returns the permits of each key, or nil for a key about which too few nodes answered.
+func inspectKeys(l *redlock.Locker, keys []string, h Holders) [][]*redlock.State {
 	ctx, cancel := context.WithTimeout(context.Background(), askHolder)
 	defer cancel()
-	for _, key := range keys {
-		states, failed := l.InspectPermits(ctx, key, h.Permits())
-		if failed != nil {
+	found := make([][]*redlock.State, len(keys))
+	var asking sync.WaitGroup
+	for i, key := range keys {
+		asking.Go(func() { // together, because a hung node delays each answer
+			if permits, err := l.InspectPermits(ctx, key, h.Permits()); err == nil {
+				found[i] = permits
+			}
+		})
+	}
+	asking.Wait()
+	return found
+}
+
+// nameHolder describes the first key that explains the refusal.
+func nameHolder(found [][]*redlock.State, reader Shared, refusal error) error {
+	for _, permits := range found {
+		if permits == nil {
 			continue
 		}
-		if bool(reader) && IsOpenToReaders(states[0]) {
-			return &heldError{key, "closed to new readers, because " + WritersTurn, err}
+		key := permits[0].Key
+		if bool(reader) && IsOpenToReaders(permits[0]) {
+			return &heldError{key, "closed to new readers, because " + WritersTurn, refusal}
 		}
-		if o := OccupantsOf(states); o.String() != "" {
-			return &heldError{key, o.withTTL(), err}
+		if o := OccupantsOf(permits); o.String() != "" {
+			return &heldError{key, o.withTTL(), refusal}
 		}
-		if blocked := Blocked(states[0]); blocked != nil && len(states) == 1 {
+		if blocked := Blocked(permits[0]); blocked != nil && len(permits) == 1 {
 			return blocked
 		}
 	}
-	return err
+	return refusal
 }
 
 // Blocked returns an error if so many nodes have a value under the key that is no lock, that nobody

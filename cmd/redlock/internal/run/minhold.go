@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,43 +12,47 @@ import (
 )
 
 // try acquires the lock without waiting for a running command. It does wait out the last moment of
-// an earlier --min-hold, because a schedule with that period starts the next job just then.
+// an earlier --min-hold, because a schedule with that period starts the next job just then. It also
+// tries again for a moment if it is refused but finds no holder, or else the job might run nowhere.
 func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 	begun, options := time.Now(), r.options()
-	deadline := begun.Add(r.lastMoment())
+	var refused time.Time // for the first time
 	for {
 		lock, err := cli.TryAcquire(ctx, r.locker, r.keys, r.ttl, options...)
-		if !errors.Is(err, redlock.ErrHeld) || time.Until(deadline) <= 0 {
+		if !errors.Is(err, redlock.ErrHeld) || r.minHold == 0 {
 			return lock, err
 		}
+		refused = cmp.Or(refused, time.Now())
 		rest := r.restOfHold(ctx)
-		if rest > time.Until(deadline) {
+		switch {
+		case !r.scheduled && rest <= r.moment()-time.Since(begun):
+			// The new hold counts from our start, or the delays would add up from run to run.
+			r.keptUntil = begun.Add(r.minHold)
+		case rest > 0 || time.Since(refused) > r.moment():
 			return nil, err
 		}
 		select {
 		case <-ctx.Done():
 			return nil, err
-		case <-time.After(rest + 2*time.Millisecond): // the nodes round down
+		case <-time.After(cmp.Or(rest, tiePause) + 2*time.Millisecond): // the nodes round down
 		}
-		// The new hold counts from our start, or the delays would add up from run to run.
-		r.keptUntil = begun.Add(r.minHold)
-		options = append(r.options(), redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
+		if !r.keptUntil.IsZero() {
+			options = append(r.options(), redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
+		}
 	}
 }
 
-// lastMoment is the part of a hold in which a start counts as the next job. Before it, a start is
-// the same job on a machine that is late.
-func (r *run) lastMoment() time.Duration {
-	if r.scheduled {
-		return 0
-	}
-	return min(time.Second, r.minHold/5)
-}
+// moment is how long try goes on. It is a small part of the hold, so a start earlier in a hold counts
+// as the same job on a machine that is late, and not as the next job.
+func (r *run) moment() time.Duration { return min(time.Second, r.minHold/5) }
+
+// tiePause is the time between two attempts for a key without a holder.
+const tiePause = 10 * time.Millisecond
 
 const unknownRest = time.Duration(1<<63 - 1)
 
-// restOfHold returns the time until one permit is free on all keys. That is unknownRest if running
-// commands hold them, or if the nodes do not tell.
+// restOfHold returns the time until one permit is free on all keys. That is 0 if it has no
+// holder now, and unknownRest if running commands hold them all, or if the nodes do not tell.
 func (r *run) restOfHold(ctx context.Context) time.Duration {
 	rests := make([]time.Duration, r.holders.Permits())
 	for _, key := range r.keys {
@@ -58,7 +63,6 @@ func (r *run) restOfHold(ctx context.Context) time.Duration {
 		for permit, s := range states {
 			switch {
 			case !s.Held: // it has just expired, or other callers share the votes
-				rests[permit] = max(rests[permit], 10*time.Millisecond)
 			case cli.IsFinished(s.Token, s.TTL):
 				rests[permit] = max(rests[permit], s.TTL)
 			default:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -111,8 +112,8 @@ func (r *run) ask(ctx context.Context) (*redlock.Lock, error) {
 	return r.locker.AcquireAll(ctx, r.keys, r.ttl, options...)
 }
 
-// notRun gives an acquire's error its exit status. With status 0 it is no failure, and only people
-// on a terminal are told.
+// notRun gives an acquire's error its exit status. With status 0, only a message can tell that the job
+// may have run nowhere, so it is left out only if the job is known to run or have run elsewhere.
 func (r *run) notRun(err error) error {
 	if _, ok := errors.AsType[*cli.StatusError](err); ok {
 		return err
@@ -124,11 +125,15 @@ func (r *run) notRun(err error) error {
 	case errors.Is(err, redlock.ErrNoQuorum):
 		status = r.exitNoQuorum
 	}
-	if status == 0 {
-		if r.verbose || r.app.Asks {
-			r.tell("the command was not run: %w", err)
-		}
-		return nil
+	switch {
+	case status != 0:
+		return cli.Exit(status, err)
+	case errors.Is(err, redlock.ErrHeld) && !cli.IsSameJob(err):
+		// Not wrapped, because the usual advice to wait would run the job on every machine.
+		r.tell("the command was not run, and may not have run elsewhere: %s (see \"Scheduled jobs\" in redlock help run)",
+			strings.TrimPrefix(err.Error(), "redlock: "))
+	case !cli.IsSameJob(err) || r.verbose || r.app.Asks:
+		r.tell("the command was not run: %w", err)
 	}
-	return cli.Exit(status, err)
+	return nil
 }
