@@ -99,5 +99,5 @@ func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
 	output := run(t, "sh", "-c", script, "sh", dir)
 	require.Equal(t, 1, strings.Count(output, "ran ./report"), output)
 	require.Equal(t, 3, strings.Count(output, "ran ./post"), output)
-	require.Regexp(t, "finished.*kept until", output)
+	require.Regexp(t, "ended.*kept until", output)
 }

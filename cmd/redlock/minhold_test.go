@@ -16,7 +16,7 @@ import (
 )
 
 func TestFinishedJobIsNotCalledHeld(t *testing.T) {
-	const finished = `finished, kept until (\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d`
+	const finished = `ended, kept until (\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d`
 	_, i := embedded(t, 3)
 	for _, want := range []int{0, cli.ExitHeld} {
 		got := runRedlock(t, i.env["REDLOCK_NODES"], "exit", "run", "-v", "--min-hold", "1h", "job", "--", roletest.Program(), "0")
@@ -69,7 +69,7 @@ func TestRealServersRunStaysUntilItsHoldIsStored(t *testing.T) {
 	}
 	require.NoError(t, c.Wait())
 	assert.Empty(t, errText.String())
-	assert.Regexp(t, `finished, kept until .* 59m`, runRedlock(t, nodeList(servers), "", "status", "job").out)
+	assert.Regexp(t, `ended, kept until .* 59m`, runRedlock(t, nodeList(servers), "", "status", "job").out)
 }
 
 func TestRunBringsItsHoldToANodeThatARivalBlocks(t *testing.T) {

@@ -94,7 +94,7 @@ func TestReleasedTokensAreRecognizedAcrossVersions(t *testing.T) {
 	bothWays(t, withPermits(t), func(t *testing.T, first, second version) {
 		n := connect(t, redistest.ForTest(t, 1))
 		n.redlock(t, first, 0, "run key --ttl 1h --min-hold 1h -- true")
-		require.Contains(t, n.redlock(t, current, 0, "status key"), "finished, kept until")
+		require.Contains(t, n.redlock(t, current, 0, "status key"), "ended, kept until")
 		heir := n.peer(t, second, polling)
 		heir.send("resume", "app:key", n.clients[0].Get(t.Context(), "app:key").Val())
 		require.Contains(t, heir.reply(), "lock lost")

@@ -168,7 +168,7 @@ func (r *release) releaseAdopted(ctx context.Context, h holding, lock *redlock.L
 	case wire.IsReader(h.token):
 		what = "one reader of " + what
 	case wire.IsReleased(h.token):
-		state = "finished and kept"
+		state = "ended and kept"
 	}
 	_, err = fmt.Fprintf(r.app.Out, "released %s, %s %s\n", what, state, h)
 	return err
@@ -201,7 +201,7 @@ func (r *release) confirm(ctx context.Context, found permits) error {
 	question := "Release %s? Its holder may still be at work. [y/N] "
 	switch {
 	case !slices.ContainsFunc(found, func(v view) bool { return !v.isFinished() }):
-		question = "Release %s? Its job has finished, and could then run again. [y/N] "
+		question = "Release %s? Its job has ended, and could then run again. [y/N] "
 	case len(found) > 1:
 		question = "Release all permits of %s? Their holders may still be at work. [y/N] "
 	case found[0].state.Shared:

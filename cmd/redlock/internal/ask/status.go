@@ -47,8 +47,9 @@ A key is held if a majority of the nodes has the same token. TTL is how long the
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that
 disagree are listed below the key; --all-nodes lists every node.
 
-A job that has ended within its --min-hold shows as "finished, kept until" a local time. With
---json it has "finished" and "kept_until", and "held" is still true, because the key is not free.
+A job that has ended within its --min-hold shows as "ended, kept until" a local time, whether it
+has succeeded or failed. With --json it has "finished" and "kept_until", and "held" is still true,
+because the key is not free.
 
 A key with several holders (--holders) has a line for each, with its number under PERMIT. With
 --json, "holders" lists them all, and the other fields describe the one with the longest TTL.

@@ -91,7 +91,7 @@ func (v view) held() string {
 	case v.err != nil:
 		return "unknown"
 	case v.isFinished():
-		return cli.Finished(v.state.TTL)
+		return cli.Ended(v.state.TTL)
 	case v.state.Held:
 		return "yes"
 	}
@@ -129,7 +129,7 @@ func nodeText(n redlock.NodeState) string {
 	case n.Token == wire.Readers:
 		return "has readers for " + ttlText(n.TTL)
 	case cli.IsFinished(n.Token, n.TTL):
-		return fmt.Sprintf("%s with %s", cli.Finished(n.TTL), cli.Printable(n.Token))
+		return fmt.Sprintf("%s with %s", cli.Ended(n.TTL), cli.Printable(n.Token))
 	}
 	return fmt.Sprintf("holds %s for %s", cli.Printable(n.Token), ttlText(n.TTL))
 }

@@ -21,7 +21,7 @@ func TTLCommand(a *cli.App) *cobra.Command {
 		Long: `Print for how many seconds the key stays held without a renewal, rounded up. Like redis-cli TTL,
 it prints -1 for a lock that does not expire and -2 for a key that is not held. If the key has
 several holders (--holders) or readers (--shared), it prints the longest of their times. The key of
-a finished job counts as held until its --min-hold ends.
+a job that has ended counts as held until its --min-hold ends.
 
 Exit status: 0 if the key is held, 1 if it is not, 69 if too few nodes answered.`,
 		Example: `  sh:          redlock ttl lock:jobprocessor

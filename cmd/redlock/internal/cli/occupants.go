@@ -15,12 +15,12 @@ import (
 // keeps the key for ttl.
 func IsFinished(token string, ttl time.Duration) bool { return wire.IsReleased(token) && ttl >= 0 }
 
-// Finished describes a finished job whose key is kept for rest. It gives the local time, and the date
-// unless that is today.
-func Finished(rest time.Duration) string {
+// Ended describes a job whose key is kept for rest. The nodes do not know whether it has succeeded. It
+// gives the local time, and the date unless that is today.
+func Ended(rest time.Duration) string {
 	now := time.Now()
 	until := now.Add(rest).Format(time.DateTime)
-	return "finished, kept until " + strings.TrimPrefix(until, now.Format(time.DateOnly)+" ")
+	return "ended, kept until " + strings.TrimPrefix(until, now.Format(time.DateOnly)+" ")
 }
 
 // Occupants are the permits of one key that are not free.
@@ -51,7 +51,7 @@ func (o Occupants) String() string {
 	}
 	if len(o.finished) > 0 {
 		first := slices.MinFunc(o.finished, func(a, b *redlock.State) int { return cmp.Compare(a.TTL, b.TTL) })
-		parts = append(parts, Finished(first.TTL)+" after a run by "+owners(o.finished))
+		parts = append(parts, Ended(first.TTL)+" after a run by "+owners(o.finished))
 	}
 	return strings.Join(parts, ", and otherwise ")
 }

@@ -38,7 +38,7 @@ func (r *run) release(lock *redlock.Lock, status int, await func(step func() err
 	if !r.scheduled {
 		r.linger = cmp.Or(r.nodes.NodeTimeout, cli.DefaultNodeTimeout)
 	}
-	r.note("%s: %s", r.named(r.keys...), cli.Finished(time.Until(r.keptUntil)))
+	r.note("%s: %s", r.named(r.keys...), cli.Ended(time.Until(r.keptUntil)))
 	return nil
 }
 
