@@ -17,6 +17,8 @@ type view struct {
 	state  *redlock.State
 	permit int
 	err    error
+
+	waiting *waiters // for the whole key, in its first view; nil: unknown
 }
 
 func (v view) isFinished() bool {
@@ -36,11 +38,11 @@ func inspectPermits(ctx context.Context, l *redlock.Locker, key string, n int) (
 	var found permits
 	for i, state := range states {
 		if slices.ContainsFunc(state.Nodes, func(n redlock.NodeState) bool { return n.Token != "" || n.TTL != 0 }) {
-			found = append(found, view{state, i, cmp.Or(err, doubt(state))})
+			found = append(found, view{state: state, permit: i, err: cmp.Or(err, doubt(state))})
 		}
 	}
 	if found == nil {
-		found = permits{{states[0], 0, err}}
+		found = permits{{state: states[0], err: err}}
 	}
 	return found, nil
 }

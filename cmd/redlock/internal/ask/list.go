@@ -45,15 +45,15 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 
 // search calls find for all nodes at the same time, merges the results, and closes the clients. More
 // than half of the calls must succeed.
-func search(
-	ctx context.Context, clients []*redis.Client, find func(node int) (keys map[string]int, cut bool, err error),
-) (keys map[string]int, cut bool, err error) {
+func search[K comparable](
+	ctx context.Context, clients []*redis.Client, find func(node int) (keys map[K]int, cut bool, err error),
+) (keys map[K]int, cut bool, err error) {
 	var (
 		group  sync.WaitGroup
 		mu     sync.Mutex
 		failed []string
 	)
-	keys = make(map[string]int)
+	keys = make(map[K]int)
 	for node, c := range clients {
 		group.Go(func() {
 			defer func() { _ = c.Close() }()

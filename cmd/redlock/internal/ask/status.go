@@ -57,6 +57,10 @@ A key with several holders (--holders) has a line for each, with its number unde
 The readers of a key (--shared) are listed below it, and its TTL is the longest of theirs. With
 --json, "shared" is true and "readers" lists them. They count as one holder, with number 0.
 
+Clients that wait for a key are counted below it, and under "waiting" with --json. That is null if
+the user may not read {KEY}:redlock-waiters with ZRANGE. Several callers in one process may count
+as one, and a client that has crashed counts for up to 30s.
+
 Exit status: 0, or 69 if too few nodes answered or the list ended before any lock was found.`,
 		Example: `  sh:          redlock status lock:jobprocessor lock:invoices
                redlock status --watch lock:jobprocessor
@@ -115,8 +119,18 @@ func (s *status) printOrigin() {
 	}
 }
 
-// look asks about the keys. Without keys it asks about all locks under the prefix.
+// look asks who holds the keys, and who waits for them.
 func (s *status) look(ctx context.Context, l *redlock.Locker, keys []string) ([]permits, error) {
+	views, err := s.findHolders(ctx, l, keys)
+	if err != nil {
+		return nil, err
+	}
+	addWaiters(ctx, s.settings, views)
+	return views, ctx.Err()
+}
+
+// findHolders asks about the keys. Without keys it asks about all locks under the prefix.
+func (s *status) findHolders(ctx context.Context, l *redlock.Locker, keys []string) ([]permits, error) {
 	if len(keys) > 0 {
 		return inspectAll(keys, func(key string) (permits, error) { return findPermits(ctx, s.settings, l, key) })
 	}

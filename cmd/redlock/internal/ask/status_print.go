@@ -16,7 +16,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// writeViews prints a table for people. Readers and details of single nodes stand below the line of their key.
+// writeViews prints a table for people. Readers, waiters and details of single nodes stand below the line
+// of their key.
 func writeViews(w io.Writer, views []view, allNodes bool) error {
 	var text bytes.Buffer
 	t := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
@@ -40,6 +41,7 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 	for i, v := range views {
 		out.WriteString(lines[i+1])
 		out.WriteString(readersText(v.state.Readers))
+		out.WriteString(v.waitersText())
 		for _, n := range v.state.Nodes {
 			if allNodes || v.differs(n) {
 				fmt.Fprintf(&out, "  %s: %s\n", n.Node, nodeText(n))
@@ -160,6 +162,8 @@ type keyJSON struct {
 
 	Shared  bool         `json:"shared"` // readers hold the key; among Holders they are permit 0
 	Readers []readerJSON `json:"readers"`
+
+	Waiting *waiters `json:"waiting"` // null: the nodes do not tell
 }
 
 type readerJSON struct {
@@ -213,6 +217,7 @@ func viewsJSON(views []permits) []keyJSON {
 		s := v.state
 		k := keyJSON{Key: s.Key, Token: s.Token, Owner: s.Owner, Fence: s.Fence, Holders: holdersJSON(p)}
 		k.Shared, k.Readers = p[0].state.Shared, readersJSON(p[0].state.Readers)
+		k.Waiting = p[0].waiting
 		if v.err != nil {
 			k.Error = cli.Words(v.err.Error())
 		} else {
