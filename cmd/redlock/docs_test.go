@@ -46,3 +46,26 @@ func TestEveryFlagThatTheDocsShowExists(t *testing.T) {
 	}
 	assert.Greater(t, flags, 20, "of all those in the examples")
 }
+
+func TestEveryRecipeForAScheduledJobHasATimeLimit(t *testing.T) {
+	texts := map[string]string{"redlock --help": examples, "redlock help run": invocation{}.run(t, "help", "run").out}
+	for _, page := range []string{"README.md", "docs/jobs.md", "docs/windows.md", "docs/kubernetes/cronjob.yaml"} {
+		texts[page] = readPage(t, page)
+	}
+	recipe := regexp.MustCompile(`run\W+(--exit-held\W+0\W+)?--min-hold.*`)
+	for page, text := range texts {
+		lines := recipe.FindAllString(text, -1)
+		assert.NotEmpty(t, lines, page)
+		for _, line := range lines {
+			assert.Contains(t, line, "--max-hold", page)
+		}
+	}
+}
+
+// readPage takes a path from the root of the repository.
+func readPage(t *testing.T, page string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", "..", page))
+	require.NoError(t, err)
+	return string(text)
+}

@@ -60,9 +60,9 @@ REDLOCK_NODES or from the config file. --nodes takes none: every user of a machi
 lines. The user's name comes from REDLOCK_USERNAME, from the URLs or from the config file.`
 
 	examples = `  sh:          export REDLOCK_NODES=10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379
-               redlock run --exit-held 0 --min-hold 5m nightly -- ./report.sh
+               redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh
   PowerShell:  $env:REDLOCK_NODES = "10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379"
-               redlock run --min-hold 5m nightly -- powershell -NonInteractive -File report.ps1`
+               redlock run --min-hold 5m --max-hold 1h nightly -- powershell -NonInteractive -File report.ps1`
 )
 
 func command(a *cli.App) *cobra.Command {

@@ -15,7 +15,9 @@ spec:
           containers:
             - name: report
               image: example.com/report # with redlock and report
-              command: [redlock, run, --exit-held, "0", --min-hold, 5m, report, --, report, --all]
+              # Without --max-hold, a job that hangs would block all later ones.
+              command: [redlock, run, --exit-held, "0", --min-hold, 5m, --max-hold, 1h, report, --,
+                        report, --all]
               envFrom: [{configMapRef: {name: redlock}}]
               volumeMounts: [{name: secret, mountPath: /etc/redlock-secret, readOnly: true}]
           volumes: [{name: secret, secret: {secretName: redlock}}]

@@ -13,21 +13,32 @@ in the same way, but another one may start meanwhile; --grace 0s kills at once.
 
 Scheduled jobs: a lock is not a calendar. Machines start a job at slightly different times, and a
 short job may be over when the last machine starts it. --min-hold 5m keeps the key for 5m from
-the start, so the job runs once. Choose more than the starts differ, and less than the time
-between two runs. A start in the last second of a hold (the last fifth, below 5s) waits for its
-end. If a majority of the nodes restarts empty, it forgets finished jobs. --restart-guard strict
-prevents a second run even then: it gives a node no vote until it has run for --min-hold.
+the start, so the job runs once. Make it longer than the start times differ, and shorter than the
+interval between runs. A start in the last second of a hold (the last fifth, below 5s) waits for
+its end. If a majority of the nodes restarts empty, it forgets finished jobs. With
+--restart-guard strict the job runs once even then: a node has no vote until it has run for
+--min-hold.
 
-Keep --ttl short: it does not limit the job, it says how long a crashed machine blocks the others.
+--max-hold stops a job that hangs, which would otherwise block all later runs. Set it well above
+a normal run, and below the interval. Keep --ttl short: it does not limit the job, it
+says how long a crashed machine blocks the others.
+
 With --exit-held 0 it is not a failure when another machine has the lock. Such a job keeps the key
-for at least 1s, unless it fails or is --shared, or --wait or --min-hold says otherwise.
+for at least 1s, unless it fails or is --shared, or --wait or --min-hold says otherwise. A skip is
+silent only if another machine runs the job or has run it; any other is reported on stderr. To wait
+for readers of db and still run once, give the job a key of its own:
+
+    redlock run --exit-held 0 --min-hold 5m --max-hold 2h --pass-nodes cleanup -- \
+        redlock run --wait 1h db -- ./cleanup
 
 With --holders 3, up to three commands run at a time. Each finds a number that it has alone, 0, 1
 or 2, in REDLOCK_PERMIT. Use the same --holders everywhere, because the largest is the limit.
 
 With --shared, the command is a reader. Any number of readers run at a time, but none beside a
 writer, which is a command without --shared. Once a writer waits (--wait), new readers wait behind
-it or are refused. A reader has one key, and cannot have --holders, --fence or --min-hold.
+it or are refused. But a writer of several keys waits for one at a time, so readers of the others
+can keep it out indefinitely. A reader has one key, and cannot have --holders, --fence or
+--min-hold.
 
 The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
@@ -44,15 +55,16 @@ on without the lock. On Windows they end with it, and the command survives a kil
 Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.
 
 Exit status: that of the command, or 128+n if signal n ended it; 126 or 127 if it cannot be
-started. 75: somebody else has the lock. 69: too few nodes answered, or may vote. 74: the lock
-was lost while the command ran, even if only the release finds that out. 64: wrong arguments or
-settings. A release that too few nodes confirm is reported, but does not change the status.`
+started. 75: somebody else has the lock. 69: too few nodes answered, or may vote. 74: the command
+reached --max-hold, or the lock was lost while it ran, even if only the release finds that out.
+64: wrong arguments or settings. A release that too few nodes confirm is reported, but does not
+change the status.`
 
-	examples = `  sh:          redlock run --exit-held 0 --min-hold 5m nightly -- ./report.sh --all
-               redlock run --exit-held 0 --min-hold 30s sync -- ./sync.sh    # cron, every minute
+	examples = `  sh:          redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh --all
+               redlock run --exit-held 0 --min-hold 30s --max-hold 50s sync -- ./sync.sh # each minute
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --shared --wait 1h db -- ./job.sh       # any number, but no writer
                redlock run --wait 30s deploy -- sh -c './build && ./install'
-  PowerShell:  redlock run --min-hold 5m nightly -- powershell -NonInteractive -File report.ps1`
+  PowerShell:  redlock run --min-hold 5m --max-hold 1h nightly -- powershell -NonInteractive -File report.ps1`
 )
