@@ -7,13 +7,28 @@
 // CronJob, DailyJob, WeeklyJob and MonthlyJob, in one time zone. The first instance runs the job, and
 // the others skip it until minHold has passed:
 //
-//	const ttl, minHold = 20 * time.Second, 30 * time.Minute // half the period
-//	locker := redlockgocron.NewLocker(nodes, ttl, minHold)
+//	const ttl = 20 * time.Second
+//	const minHold, maxHold = 30 * time.Minute, 50 * time.Minute // half the period, and the limit of a run
+//	locker := redlockgocron.NewLockerWithMaxHold(nodes, ttl, minHold, maxHold)
 //	scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker), gocron.WithLocation(time.UTC))
 //	…
 //	_, err = scheduler.NewJob(gocron.CronJob("0 * * * *", false), locker.Task(report), gocron.WithName("report"))
 //
 // Give jobs with another period a Locker of their own, with gocron.WithDistributedJobLocker.
+//
+// gocron tells a Locker only the name of a job, which becomes its key. So there are limits to what it can
+// report:
+//
+//   - Jobs with one name share a key, and only one of them runs. The default name is that of the function,
+//     whatever its arguments. The others get an error if they use the same Locker, but with different
+//     Lockers or processes they look like one job. Conversely, give each scheduler its own Locker.
+//   - Any other writer of the key looks like a run of the job. If the job needs a key that others lock too,
+//     such as one with readers, take that inside the task with redlock.Locker.Do and redlock.Wait.
+//   - RunNow counts as a tick. Within minHold after a run it is skipped with redlock.ErrHeld, and so is a
+//     tick within minHold after RunNow.
+//   - A run that lasts into the next tick looks like that tick to the other instances. Its own instance
+//     reports the skip, unless minHold is 0 or gocron holds the tick back, as in WithSingletonMode. A maxHold
+//     below the period prevents this.
 //
 // # Elector
 //
@@ -40,7 +55,8 @@
 // # Failures
 //
 // Task of either gives the job a ctx that ends when the lock is lost. Then the job must stop, because
-// another instance may run it. gocron reports failed and skipped runs only to listeners:
+// another instance may run it. gocron reports failed and skipped runs only to listeners. Ignore only
+// redlock.ErrHeld, which means that another instance has run the tick or is running it:
 //
 //	gocron.WithEventListeners(
 //		gocron.AfterJobRunsWithError(func(_ uuid.UUID, job string, err error) {
@@ -51,6 +67,9 @@
 //				slog.Error("job skipped", "job", job, "error", err)
 //			}
 //		}))
+//
+// A job that ignores its ctx is reported only when it returns, but redlock.WithLogger logs the loss of its
+// lock immediately. With an Elector, limit a run with context.WithTimeout.
 //
 // gocron discards the errors of an Elector, so ask it in your health check:
 //

@@ -28,7 +28,7 @@ func Example() {
 			panic(err)
 		}
 		defer nodes.Close()
-		locker := redlockgocron.NewLocker(nodes, 30*time.Second, 5*time.Second)
+		locker := redlockgocron.NewLockerWithMaxHold(nodes, 30*time.Second, time.Minute, time.Hour)
 		scheduler, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
 		if err != nil {
 			panic(err)

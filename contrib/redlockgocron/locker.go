@@ -1,8 +1,10 @@
 package redlockgocron
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -12,60 +14,97 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-// ErrNoName refuses a job without a name, because all jobs made with Task would share one lock.
-var ErrNoName = errors.New("redlockgocron: the job has no name: give it one with gocron.WithName")
-
-// unnamed is the end of the default name of a job: gocron takes the name of the function.
-const unnamed = "/redlockgocron.(*task).run-fm"
-
-// Locker is a gocron.Locker. It uses the name of a job as the key, so give each job a name with
-// gocron.WithName.
+// Locker is a gocron.Locker. It uses the name of a job as the key, so give each job a name of its own
+// with gocron.WithName. It is safe for concurrent use.
 type Locker struct {
-	locker  *redlock.Locker
-	ttl     time.Duration
-	options []redlock.AcquireOption
+	locker                *redlock.Locker
+	ttl, minHold, maxHold time.Duration
+	names                 names
 
 	mu   sync.Mutex
-	held map[context.Context]*redlock.Lock // by the ctx of the job that runs
+	held map[context.Context]*run // by the ctx of the job that runs
 }
 
-// NewLocker makes a Locker. It renews the lock while the job runs, for however long. If the process
-// crashes, other instances can run the job after ttl.
+// NewLocker makes a Locker. It renews the lock while the job runs, for however long, so a job that
+// hangs keeps all later ticks from running: see [NewLockerWithMaxHold]. If the process crashes, other
+// instances can run the job after ttl.
 //
 // Schedulers start the same tick at different moments, so the key is kept for minHold from the start
-// of the job, even if the job ends earlier. If the starts may differ by d, including any time in
-// gocron's queues, choose more than d and less than the period minus d. Half the period allows for the
-// largest d. With 0 the key is free when the job ends.
+// of the tick, even if the job ends earlier. If the starts may differ by d, including any time in
+// gocron's queues and the retries of [Locker.Lock], choose more than d and less than the period minus d.
+// Half the period allows for the largest d. With 0 the key is free when the job ends.
 //
 // ttl and minHold have the limits of redlock. If one is out of range, no job runs. gocron tells the
 // reason to its listener AfterLockError.
 func NewLocker(locker *redlock.Locker, ttl, minHold time.Duration) *Locker {
-	options := []redlock.AcquireOption{redlock.AutoRenew()}
-	if minHold > 0 {
-		options = append(options, redlock.MinHold(minHold))
-	}
-	return &Locker{locker: locker, ttl: ttl, options: options, held: make(map[context.Context]*redlock.Lock)}
+	return NewLockerWithMaxHold(locker, ttl, minHold, 0)
 }
 
-// Lock makes one attempt to get the lock of a run. gocron calls it, and skips the run after an
-// error:
-//   - redlock.ErrHeld: the job runs elsewhere, or has just run there;
-//   - redlock.ErrNoQuorum: too few nodes answered, or are old enough to vote;
-//   - ErrNoName.
+// NewLockerWithMaxHold is [NewLocker] with a time limit for each run, or none if maxHold is 0. After
+// maxHold the lock is lost and the key is free, even if the job goes on. The ctx of a [Locker.Task] then
+// ends, and the run fails with redlock.ErrLost.
 //
-// If all nodes have just started, it waits about two seconds until they vote.
+// maxHold must be at least ttl. Choose at least minHold, because a lost lock leaves no hold, and less than
+// the period, so that the next tick can run.
+func NewLockerWithMaxHold(locker *redlock.Locker, ttl, minHold, maxHold time.Duration) *Locker {
+	return &Locker{
+		locker: locker, ttl: ttl, minHold: minHold, maxHold: maxHold,
+		names: names{jobs: make(map[string]map[jobID]context.Context)},
+		held:  make(map[context.Context]*run),
+	}
+}
+
+// Lock gets the lock of a run. gocron calls it, and skips the run after an error.
+//
+// redlock.ErrHeld means that the job runs elsewhere, or has just run there. After any other error it
+// may have run nowhere:
+//   - redlock.ErrNoQuorum: too few nodes answered, or are old enough to vote;
+//   - another redlock.ErrNotAcquired, with the reason in its text: readers hold the key, its holder
+//     cannot be found, another job of this Locker has the same name, or the job's previous run is still
+//     going on in this process after a minHold above 0;
+//   - ErrNoName, redlock.ErrClosed or the error of ctx.
+//
+// Lock does not wait for a running job. While it finds neither that nor a free key, it retries for a
+// quarter of minHold, but at most ten seconds and only until ctx ends or the redlock.Locker is closed.
+// If all nodes have just started, its first attempt waits about two seconds until they vote.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName
 	}
-	lock, err := l.locker.TryAcquire(ctx, key, l.ttl, l.options...)
+	l.names.add(ctx, key) // before the attempt, so that the jobs which it refuses find it
+	lock, err := l.acquire(ctx, key)
+	if errors.Is(err, redlock.ErrHeld) {
+		return nil, cmp.Or(l.localConflict(ctx, key), err)
+	}
 	if err != nil {
 		return nil, err
 	}
+	r := &run{locker: l, job: ctx, lock: lock, begun: time.Now()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.held[ctx] = lock
-	return &run{locker: l, job: ctx, lock: lock}, nil
+	l.held[ctx] = r
+	return r, nil
+}
+
+// localConflict returns an error if this process knows that the key may be held for another job or tick.
+func (l *Locker) localConflict(job context.Context, key string) error {
+	if l.names.isShared(job, key) {
+		return fmt.Errorf("redlockgocron: job %q: %w: several jobs have this name; give each its own with gocron.WithName",
+			key, redlock.ErrNotAcquired)
+	}
+	r := l.runOf(job)
+	if r != nil && r.lock.Key() == key && r.lock.Err() == nil && l.minHold > 0 && time.Since(r.begun) > l.minHold {
+		return fmt.Errorf("redlockgocron: job %q: %w: its previous run has lasted %v; limit runs with NewLockerWithMaxHold",
+			key, redlock.ErrNotAcquired, time.Since(r.begun).Round(time.Millisecond))
+	}
+	return nil
+}
+
+// runOf returns the latest run of a job, or nil if that has ended.
+func (l *Locker) runOf(job context.Context) *run {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.held[job]
 }
 
 // Task makes a task for a job. The ctx of fn ends with the lock of the run, or with the job. When fn
@@ -84,13 +123,11 @@ type task struct {
 }
 
 func (t *task) run(ctx context.Context) error {
-	t.locker.mu.Lock()
-	lock := t.locker.held[ctx]
-	t.locker.mu.Unlock()
-	if lock == nil {
+	r := t.locker.runOf(ctx)
+	if r == nil {
 		return t.fn(ctx)
 	}
-	return under(ctx, lock, t.locker.ttl, t.fn)
+	return under(ctx, r.lock, t.locker.ttl, t.fn)
 }
 
 // run is the lock of one run of a job.
@@ -98,13 +135,14 @@ type run struct {
 	locker *Locker
 	job    context.Context
 	lock   *redlock.Lock
+	begun  time.Time
 }
 
 // Unlock frees the key, at once or after minHold. It fails only if the lock had ended before, or
 // if the release proves that it was lost.
 func (r *run) Unlock(ctx context.Context) error {
 	r.locker.mu.Lock()
-	if r.locker.held[r.job] == r.lock {
+	if r.locker.held[r.job] == r {
 		delete(r.locker.held, r.job)
 	}
 	r.locker.mu.Unlock()
