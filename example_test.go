@@ -78,8 +78,11 @@ func ExampleLocker_TryAcquire() {
 // A job that every instance of a service starts by the same schedule runs once.
 //
 // MinHold keeps the key for longer than the instances' clocks and schedulers differ: an instance that is late finds it held,
-// also where the job was done in a moment. The ttl is short. It is the time for which a crash keeps the key, and no limit
-// to the job, since TryDo renews the lock. A job that failed is not tried again by another instance before MinHold is over.
+// also where the job was done in a moment. The ttl is short. It is the time for which a crash keeps the key, whereas MaxHold
+// limits a job that hangs. A job that failed is not tried again by another instance before MinHold is over.
+//
+// ErrHeld does not tell who holds the key, and a short outage makes every instance miss the tick. To skip in silence,
+// use the recipe in docs/use.md#skip-work-that-is-already-running, which checks the holder and retries.
 //
 // The instances come at the same moment, and may split the votes so that none of them has a
 // quorum. Such a tie is settled: one of them gets the lock.
@@ -93,35 +96,30 @@ func ExampleLocker_TryDo() {
 			return err
 		}
 		defer locker.Close()
-		err = locker.TryDo(ctx, "daily-report", 20*time.Second, func(context.Context, *redlock.Lock) error { return job() },
-			redlock.MinHold(time.Minute))
-		if errors.Is(err, redlock.ErrHeld) {
-			return nil // another instance has it
-		}
-		return err
+		return locker.TryDo(ctx, "daily-report", 20*time.Second, func(context.Context, *redlock.Lock) error { return job() },
+			redlock.MinHold(time.Minute), redlock.MaxHold(time.Hour))
 	}
 
-	reports := make(chan string, 3)
 	var instances sync.WaitGroup
 	for range 3 {
 		instances.Go(func() {
 			err := instance(context.Background(), func() error {
-				reports <- "the report of the day"
+				fmt.Println("the report of the day")
 				return nil
 			})
-			if err != nil {
+			if errors.Is(err, redlock.ErrHeld) {
+				fmt.Println("skipped: the key is held")
+			} else if err != nil {
 				fmt.Println(err)
 			}
 		})
 	}
 	instances.Wait()
-	close(reports)
-	for report := range reports {
-		fmt.Println(report)
-	}
 
-	// Output:
+	// Unordered output:
 	// the report of the day
+	// skipped: the key is held
+	// skipped: the key is held
 }
 
 // A long job runs under a short ttl: Do renews the lock while the job runs. The job looks at

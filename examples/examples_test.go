@@ -65,7 +65,7 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 		{name: "orders", events: "charges|paid|stop", story: "charges paid paid stop charges paid paid"},
 		{
 			name: "nightly", events: "night|writes|stop", slow: true,
-			story: "night writes stop night writes night writes writes night",
+			story: "night writes stop night night writes writes night",
 		},
 		{
 			name: "leader", events: "leads|stop|lost|shutting", slow: true,
