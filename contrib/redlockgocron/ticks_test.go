@@ -272,7 +272,7 @@ func TestOneJobIsNotTakenForTwoAfterRunNowAnUpdateOrARestart(t *testing.T) {
 
 func TestMaxHoldEndsAHungRunAndLetsTheNextTickRun(t *testing.T) {
 	for name, hang := range map[string]func(context.Context){
-		"it stops with its ctx": func(ctx context.Context) { <-ctx.Done() },
+		"it stops with its ctx": func(ctx context.Context) { _ = new(runs).job(70 * time.Second)(ctx) },
 		"it ignores its ctx":    func(context.Context) { time.Sleep(70 * time.Second) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -288,7 +288,7 @@ func TestMaxHoldEndsAHungRunAndLetsTheNextTickRun(t *testing.T) {
 			require.Equal(t, 2, r.count(), name)
 			require.Len(t, a.all(), 1, name)
 			require.ErrorIs(t, a.all()[0], redlock.ErrLost, name)
-			require.ErrorContains(t, a.all()[0], "MaxHold", name)
+			require.ErrorContains(t, a.all()[0], "its MaxHold of 50s is over", name)
 		})
 	}
 }
