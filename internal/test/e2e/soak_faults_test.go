@@ -27,6 +27,23 @@ type node struct {
 	*redistest.Server
 	network *redistest.Proxy
 	ahead   time.Duration
+	kills   []period
+}
+
+// period is the time within which something happened.
+type period struct{ from, to time.Time }
+
+// Kill records when the server loses its keys.
+func (n *node) Kill() error {
+	from := time.Now()
+	err := n.Server.Kill()
+	n.kills = append(n.kills, period{from, time.Now()})
+	return err
+}
+
+// killedIn reports whether the server may have lost its keys within p.
+func (n *node) killedIn(p period) bool {
+	return slices.ContainsFunc(n.kills, func(kill period) bool { return kill.to.After(p.from) && kill.from.Before(p.to) })
 }
 
 // fault is one kind of harm with the weight of its being chosen. It leaves all servers running and
@@ -173,10 +190,13 @@ func restartElsewhen(victims []*node) error {
 	})
 }
 
+// clockRateError is the most by which a clock is fast or slow.
+const clockRateError = 0.005
+
 // setClock sets the wall clock. It also changes the rate, by less than the allowance for drift.
 func (n *node) setClock(ahead time.Duration) error {
 	n.ahead = ahead
-	return n.SetClock(ahead, 0.995+rand.Float64()/100)
+	return n.SetClock(ahead, 1+clockRateError*(2*rand.Float64()-1))
 }
 
 func each(nodes []*node, do func(*node) error) error {

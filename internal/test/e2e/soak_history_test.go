@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -22,39 +21,48 @@ type grant struct {
 	end        time.Duration // … to here: Until, or the call of Release or the end of Done where that came first
 	how        string        // released, lost or abandoned
 	fence      int64         // 0 without WithFencing
+	shared     bool
+	permits    int // the n of Permits; 0 without that option
+	permit     int
+}
+
+// lock names what the grant holds. Each permit is a lock of its own.
+func (g grant) lock() string {
+	if g.permit == 0 {
+		return g.key
+	}
+	return fmt.Sprintf("%s, permit %d", g.key, g.permit)
 }
 
 func (g grant) String() string {
-	return fmt.Sprintf("%s: worker %d as %s, fence %d, %v to %v, %s", g.key, g.worker, g.token, g.fence, g.got, g.end, g.how)
+	return fmt.Sprintf("%s: worker %d as %s, fence %d, %v to %v, %s", g.lock(), g.worker, g.token, g.fence, g.got, g.end, g.how)
 }
 
 // history records grants and what else the workers saw. Safe for concurrent use.
 type history struct {
 	begin time.Time
 
-	mu     sync.Mutex
-	grants []grant
-	counts map[string]int
+	mu      sync.Mutex
+	grants  []grant
+	counts  map[string]int
+	reached map[milestone]time.Duration // when it last happened
 }
 
-func newHistory() *history { return &history{begin: time.Now(), counts: make(map[string]int)} }
+func newHistory() *history {
+	return &history{begin: time.Now(), counts: make(map[string]int), reached: make(map[milestone]time.Duration)}
+}
 
 func (h *history) now() time.Duration { return time.Since(h.begin) }
 
 func (h *history) add(g grant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if g.end <= g.got { // the machine stood still, so the holder could never act
+		h.counts["ended: before the holder saw it"]++
+		return
+	}
 	h.grants = append(h.grants, g)
 	h.counts["ended: "+g.how]++
-}
-
-// await returns when the history is so long and has more than so many grants, or when ctx ends.
-func (h *history) await(ctx context.Context, length time.Duration, grants int) {
-	for done := false; !done && sleep(ctx, 100*time.Millisecond); {
-		h.mu.Lock()
-		done = h.now() >= length && len(h.grants) > grants
-		h.mu.Unlock()
-	}
 }
 
 func (h *history) count(what string) {
@@ -84,41 +92,34 @@ func listed(counts map[string]int, prefix string) string {
 	return strings.Join(list, ", ")
 }
 
-// longestGap is the longest time to end in which no grant came.
-func (h *history) longestGap(end time.Duration) time.Duration {
-	times := []time.Duration{0}
+// overlaps is the naive twin of the model. It compares every grant of a lock with the one that lasts
+// longest of those before it that it excludes, and every fence with the largest before it. It returns
+// the number of comparisons and what it found.
+func (h *history) overlaps() (checked int, found []string) {
+	byLock := make(map[string][]grant)
 	for _, g := range h.grants {
-		if g.got < end {
-			times = append(times, g.got)
+		byLock[g.lock()] = append(byLock[g.lock()], g)
+		if g.permit < 0 || g.permit >= max(g.permits, 1) { // or there could be more than n holders
+			found = append(found, fmt.Sprintf("not one of %d permits:\n\t%v", g.permits, g))
 		}
 	}
-	times = append(times, end)
-	slices.Sort(times)
-	var gap time.Duration
-	for i := 1; i < len(times); i++ {
-		gap = max(gap, times[i]-times[i-1])
-	}
-	return gap
-}
-
-// overlaps is the naive twin of the model. It compares every grant of a key with the one that lasts
-// longest of those before it, and every fence with the largest before it. It returns the number of
-// comparisons and what it found.
-func (h *history) overlaps() (checked int, found []string) {
-	byKey := make(map[string][]grant)
-	for _, g := range h.grants {
-		byKey[g.key] = append(byKey[g.key], g)
-	}
-	for _, grants := range byKey {
+	for _, grants := range byLock {
 		slices.SortFunc(grants, func(a, b grant) int { return cmp.Compare(a.got, b.got) })
-		last, highest := grants[0], grants[0]
-		for _, g := range grants[1:] {
+		var last, lastWriter, highest grant
+		for _, g := range grants {
 			checked++
-			if g.got < last.end {
-				found = append(found, fmt.Sprintf("%v too early:\n\t%v\n\t%v", last.end-g.got, last, g))
+			rival := last
+			if g.shared {
+				rival = lastWriter
+			}
+			if g.got < rival.end {
+				found = append(found, fmt.Sprintf("%v too early:\n\t%v\n\t%v", rival.end-g.got, rival, g))
 			}
 			if g.end > last.end {
 				last = g
+			}
+			if !g.shared && g.end > lastWriter.end {
+				lastWriter = g
 			}
 			if g.fence != 0 && g.fence <= highest.fence {
 				found = append(found, fmt.Sprintf("the fence did not grow:\n\t%v\n\t%v", highest, g))
@@ -135,6 +136,7 @@ func (h *history) overlaps() (checked int, found []string) {
 // step is the input of an operation on the model: a lock taken, or given up.
 type step struct {
 	acquire    bool
+	shared     bool
 	key, token string
 	how        string
 	fence      int64
@@ -142,12 +144,14 @@ type step struct {
 
 // holding is the state of a lock.
 type holding struct {
-	token string // "" while nobody holds it
-	fence int64  // the last one given
+	token   string // "" while no writer holds it
+	readers int
+	fence   int64 // the last one given
 }
 
-// exclusive is a lock per key that one token holds at a time. Each fence is larger than the last.
-var exclusive = porcupine.Model{
+// lockModel is a lock per key that either one writer or any number of readers hold. Each fence is
+// larger than the last.
+var lockModel = porcupine.Model{
 	Partition: func(all []porcupine.Operation) (parts [][]porcupine.Operation) {
 		byKey := make(map[string][]porcupine.Operation)
 		for _, op := range all {
@@ -162,11 +166,19 @@ var exclusive = porcupine.Model{
 	Init: func() any { return holding{} },
 	Step: func(state, input, _ any) (bool, any) {
 		h, s := state.(holding), input.(step)
-		if s.acquire {
+		switch {
+		case s.shared && s.acquire:
+			h.readers++
+			return h.token == "", h
+		case s.shared:
+			h.readers--
+			return h.readers >= 0, h
+		case s.acquire:
 			grows := s.fence == 0 || s.fence > h.fence
-			return h.token == "" && grows, holding{s.token, max(s.fence, h.fence)}
+			return h.token == "" && h.readers == 0 && grows, holding{token: s.token, fence: max(s.fence, h.fence)}
+		default:
+			return h.token == s.token, holding{fence: h.fence}
 		}
-		return h.token == s.token, holding{"", h.fence}
 	},
 	DescribeOperation: func(input, _ any) string {
 		s := input.(step)
@@ -176,7 +188,8 @@ var exclusive = porcupine.Model{
 		return fmt.Sprintf("%s %s of %s", s.how, s.key, s.token)
 	},
 	DescribeState: func(state any) string {
-		return fmt.Sprintf("held by %q, last fence %d", state.(holding).token, state.(holding).fence)
+		h := state.(holding)
+		return fmt.Sprintf("held by %q and %d readers, last fence %d", h.token, h.readers, h.fence)
 	},
 }
 
@@ -185,9 +198,12 @@ var exclusive = porcupine.Model{
 func (h *history) operations(workers int) (ops []porcupine.Operation) {
 	for _, g := range h.grants {
 		token := g.token[strings.LastIndex(g.token, "/")+1:][:8]
+		if g.shared { // this is stricter, and spares porcupine the orders of readers that wait together
+			g.asked = g.got
+		}
 		ops = append(ops, porcupine.Operation{
 			ClientId: g.worker, Call: int64(g.asked), Return: int64(g.got),
-			Input: step{acquire: true, key: g.key, token: token, fence: g.fence},
+			Input: step{acquire: true, shared: g.shared, key: g.lock(), token: token, fence: g.fence},
 		})
 		client := g.worker
 		if g.how != "released" {
@@ -195,7 +211,7 @@ func (h *history) operations(workers int) (ops []porcupine.Operation) {
 		}
 		ops = append(ops, porcupine.Operation{
 			ClientId: client, Call: int64(max(g.end, g.got)), Return: int64(max(g.end, g.got)),
-			Input: step{key: g.key, token: token, how: g.how},
+			Input: step{shared: g.shared, key: g.lock(), token: token, how: g.how},
 		})
 	}
 	return ops
@@ -204,7 +220,7 @@ func (h *history) operations(workers int) (ops []porcupine.Operation) {
 // check returns why the history is not that of a lock, nil if it is. The error names the file
 // with porcupine's picture of it.
 func (h *history) check(workers int) error {
-	result, info := porcupine.CheckOperationsVerbose(exclusive, h.operations(workers), 30*time.Second)
+	result, info := porcupine.CheckOperationsVerbose(lockModel, h.operations(workers), 30*time.Second)
 	_, found := h.overlaps()
 	if result == porcupine.Ok && len(found) == 0 {
 		return nil
@@ -218,7 +234,7 @@ func (h *history) check(workers int) error {
 		return fmt.Errorf("%s\nno picture: %w", text, err)
 	}
 	defer file.Close()
-	if err := porcupine.Visualize(exclusive, info, file); err != nil {
+	if err := porcupine.Visualize(lockModel, info, file); err != nil {
 		return fmt.Errorf("%s\nno picture: %w", text, err)
 	}
 	return fmt.Errorf("%s\npicture: %s", text, file.Name())

@@ -5,10 +5,13 @@ import (
 	"context"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -17,22 +20,25 @@ import (
 )
 
 const (
-	soakWorkers   = 12
-	soakNewcomers = 3 // of the workers
-	soakLockers   = 4
-	soakLeast     = 800 // ms of ttl
-	soakMost      = 2000
+	soakLockers = 4
+	soakLeast   = 800 // ms of ttl
+	soakMost    = 2000
+	soakPermits = 3
+
+	readersKey = "catalog"
+	permitsKey = "exports"
 )
 
 var (
-	soakKeys    = []string{"orders", "invoices", "migrations", "reports"}
+	soakKeys    = []string{"orders", "invoices", "migrations", "reports"} // of plain locks
 	soakOptions = []redlock.Option{usual, redlock.WithMaxTTL(soakMost * time.Millisecond)}
 )
 
-// TestSoak lets workers take, renew, release, outstay and abandon locks on real servers. Meanwhile
-// servers are paused, killed and restarted empty, networks are cut and slow, and clocks are set. The
-// history must be that of locks, and of fences that grow. It runs for seconds, or for SOAK_FOR ("5m"),
-// and longer if bad luck with the faults or a busy machine left too few grants.
+// TestSoak lets workers take, renew, release, outstay and abandon locks on real servers: plain locks,
+// shared ones and permits. Others run scheduled jobs. Meanwhile servers are paused, killed and restarted
+// empty, networks are cut and slow, and clocks are set. The history must be that of locks, of fences that
+// grow, and of jobs that do not run again within their hold. It runs for seconds, or for SOAK_FOR ("5m"),
+// and longer if bad luck with the faults or a busy machine left too little progress.
 func TestSoak(t *testing.T) {
 	t.Parallel()
 	length := soakFor(t, long.Size(3*time.Second, 10*time.Second))
@@ -52,7 +58,9 @@ func TestSoak(t *testing.T) {
 		}
 		lockers[i] = openURLs(t, urls, opts...)
 	}
+	jobLockers := []*redlock.Locker{openURLs(t, urls, jobOptions...), openURLs(t, urls, jobOptions...)}
 	h := newHistory()
+	jobs := &schedule{nodes: nodes, begin: h.begin}
 	faults := &saboteur{nodes: nodes, faults: kinds, begin: h.begin}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -61,15 +69,33 @@ func TestSoak(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), length+2*soon)
 	defer cancel()
-	enough := int(2 * length.Seconds())
 	var running sync.WaitGroup
-	running.Go(func() { h.await(ctx, length, enough); cancel() })
-	for i := range soakWorkers {
-		w := &soakWorker{t: t, h: h, index: i, locker: lockers[i%soakLockers]}
-		if i < soakNewcomers {
-			running.Go(func() { w.comeAndGo(ctx, urls) })
-		} else {
-			running.Go(func() { w.run(ctx) })
+	running.Go(func() { h.await(ctx, length); cancel() })
+	workers := 0
+	for _, team := range []struct {
+		turn    soakTurn
+		workers int
+		lockers []*redlock.Locker // for workers that stay
+		options []redlock.Option  // for workers that come and go
+	}{
+		{turn: (*soakWorker).takePlainLock, workers: 9, lockers: lockers},
+		{turn: (*soakWorker).takePlainLock, workers: 3, options: soakOptions},
+		{turn: (*soakWorker).readOrWrite, workers: 5, lockers: lockers},
+		{turn: (*soakWorker).readOrWrite, workers: 1, options: soakOptions},
+		{turn: (*soakWorker).takePermit, workers: soakPermits + 2, lockers: lockers},
+		{turn: (*soakWorker).takePermit, workers: 1, options: soakOptions},
+		{turn: jobs.runAndStay, workers: 2, lockers: jobLockers},
+		{turn: jobs.runAndExit, workers: 2, options: jobOptions},
+	} {
+		for i := range team.workers {
+			w := &soakWorker{t: t, h: h, index: workers}
+			workers++
+			if team.lockers == nil {
+				running.Go(func() { w.comeAndGo(ctx, team.turn, urls, team.options) })
+			} else {
+				w.locker = team.lockers[i%len(team.lockers)]
+				running.Go(func() { w.run(ctx, team.turn) })
+			}
 		}
 	}
 	err := faults.run(ctx)
@@ -77,23 +103,60 @@ func TestSoak(t *testing.T) {
 	running.Wait()
 	require.NoError(t, err)
 
-	grants, gap := len(h.grants), h.longestGap(length)
+	gap := h.longestGap(length)
 	checked, _ := h.overlaps()
-	t.Logf("%v: %d grants: %s\nnot acquired: %s\nrenewals: %s; releases: %s\nfaults: %s\nlongest time without a grant %v; %d pairs of holders checked for overlap",
-		length, grants, h.counted("ended: "), h.counted("not acquired: "), h.counted("renewal: "), h.counted("release: "),
-		listed(faults.counts, ""), gap.Round(time.Millisecond), checked)
-	require.NoError(t, h.check(soakWorkers))
-	require.Greater(t, grants, enough, "too few grants to have seen anything")
+	excused, reruns := jobs.reruns()
+	t.Logf("%v: %d grants: %s\nnot acquired: %s\nrenewals: %s; releases: %s\nprogress: %s\nfaults: %s\n"+
+		"longest time without a plain lock %v; %d holders checked for overlap; %d runs within a hold that restarts explain",
+		length, len(h.grants), h.counted("ended: "), h.counted("not acquired: "), h.counted("renewal: "), h.counted("release: "),
+		h.counted("reached: "), listed(faults.counts, ""), gap.Round(time.Millisecond), checked, excused)
+	assert.NoError(t, h.check(workers))
+	assert.Empty(t, reruns, "finished jobs ran again")
+	assert.Empty(t, h.missing(length), "too little progress to have seen anything")
 	if os.Getenv("SOAK_FOR") != "" { // the machine is its own then
 		require.Less(t, gap, 10*time.Second)
 	}
+	requireAllFree(t, openURLs(t, urls, soakOptions...))
+	requireNothingLeft(t, nodes, slices.Concat(lockers, jobLockers))
+}
 
-	late := openURLs(t, urls, soakOptions...)
-	for _, key := range soakKeys { // what was abandoned is free again, and no node is left out
-		k, err := late.Acquire(t.Context(), key, time.Second, redlock.Wait(soon))
+// requireAllFree takes every key, because what was abandoned must become free again.
+func requireAllFree(t *testing.T, l *redlock.Locker) {
+	t.Helper()
+	for _, key := range slices.Concat(soakKeys, jobKeys, []string{readersKey, permitsKey}) {
+		k, err := l.Acquire(t.Context(), key, time.Second, redlock.Wait(soon))
 		require.NoError(t, err)
 		require.NoError(t, k.Release(t.Context()))
 	}
+}
+
+// requireNothingLeft waits until the lockers hold and owe nothing, and the nodes have no token, reader or hold.
+func requireNothingLeft(t *testing.T, nodes []*node, lockers []*redlock.Locker) {
+	t.Helper()
+	var clients []*redis.Client
+	for _, n := range nodes {
+		clients = append(clients, plainClient(t, n.Server))
+	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		for _, l := range lockers {
+			stats := l.Stats()
+			assert.Zero(c, stats.Holding, "locks held")
+			assert.Zero(c, stats.Waiting, "callers waiting")
+			for _, n := range stats.Nodes {
+				assert.Zero(c, n.Debts, "debts to %s", n.Node)
+			}
+		}
+		for _, client := range clients {
+			keys, err := client.Keys(t.Context(), "*").Result()
+			assert.NoError(c, err)
+			assert.Empty(c, slices.DeleteFunc(keys, outlivesLocks), "keys on %v", client)
+		}
+	}, soon, 50*time.Millisecond)
+}
+
+// outlivesLocks reports whether a key is a fence, which stays for days, or a waiting list, which may stay for 30 s.
+func outlivesLocks(key string) bool {
+	return strings.HasSuffix(key, ":redlock-fence") || strings.HasSuffix(key, ":redlock-waiters")
 }
 
 // soakNodes starts five servers behind networks, and returns the faults that they can have.

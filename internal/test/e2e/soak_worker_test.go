@@ -18,43 +18,72 @@ type soakWorker struct {
 	locker *redlock.Locker
 }
 
-// comeAndGo is run with a new locker for each lock, as of a process that has only just started.
-func (w *soakWorker) comeAndGo(ctx context.Context, urls []string) {
+// comeAndGo is run with a new locker for each turn, as of a process that has only just started.
+func (w *soakWorker) comeAndGo(ctx context.Context, turn soakTurn, urls []string, opts []redlock.Option) {
 	for ctx.Err() == nil {
-		l, err := redlock.Open(urls, soakOptions...)
+		l, err := redlock.Open(urls, opts...)
 		if err != nil {
 			w.t.Error(err)
 			return
 		}
 		w.locker = l
-		w.once(ctx)
-		if err := l.Close(); err != nil {
-			w.t.Errorf("close: %v", err)
-		}
+		turn(w, ctx)
+		w.close()
 	}
 }
 
-func (w *soakWorker) run(ctx context.Context) {
+func (w *soakWorker) close() {
+	if err := w.locker.Close(); err != nil {
+		w.t.Errorf("close: %v", err)
+	}
+}
+
+func (w *soakWorker) run(ctx context.Context, turn soakTurn) {
 	for ctx.Err() == nil {
-		w.once(ctx)
+		turn(w, ctx)
 	}
 }
 
-func (w *soakWorker) once(ctx context.Context) {
+// soakTurn is what a worker does again and again.
+type soakTurn func(*soakWorker, context.Context)
+
+func (w *soakWorker) takePlainLock(ctx context.Context) {
+	w.take(ctx, grant{key: soakKeys[rand.IntN(len(soakKeys))]})
+}
+
+func (w *soakWorker) takePermit(ctx context.Context) {
+	if k := w.take(ctx, grant{key: permitsKey, permits: soakPermits}); k != nil {
+		w.h.reach(permitGranted(k.Permit()))
+	}
+}
+
+// options returns those that ask for a grant like g.
+func (g grant) options() (opts []redlock.AcquireOption) {
+	if g.shared {
+		opts = append(opts, redlock.Shared())
+	}
+	if g.permits > 0 {
+		opts = append(opts, redlock.Permits(g.permits))
+	}
+	return opts
+}
+
+// take waits for a grant like g, and uses it in one of several ways. It returns nil if it was refused.
+func (w *soakWorker) take(ctx context.Context, g grant) *redlock.Lock {
 	plan := rand.IntN(100)
 	ttl := between(soakLeast, soakMost)
-	opts := []redlock.AcquireOption{redlock.Wait(between(100, 1500))}
+	opts := append(g.options(), redlock.Wait(between(100, 1500)))
 	if plan < 8 {
 		opts = append(opts, redlock.AutoRenew())
 	}
-	g := grant{worker: w.index, key: soakKeys[rand.IntN(len(soakKeys))], asked: w.h.now()}
+	g.worker, g.asked = w.index, w.h.now()
 	k, err := w.locker.Acquire(ctx, g.key, ttl, opts...)
 	g.got = w.h.now()
 	if err != nil {
 		w.refused(ctx, err)
-		return
+		return nil
 	}
-	g.token, g.fence = k.Token(), k.Fence()
+	g.token, g.fence, g.permit = k.Token(), k.Fence(), k.Permit()
 	switch {
 	case plan < 8: // renews itself
 		w.release(k, g, w.hold(ctx, k, between(100, 2500)))
@@ -70,6 +99,7 @@ func (w *soakWorker) once(ctx context.Context) {
 	default:
 		w.release(k, g, w.hold(ctx, k, between(1, 150)))
 	}
+	return k
 }
 
 // hold keeps k for d and returns when it was seen to end before; forever if it was not.
@@ -110,8 +140,9 @@ func (w *soakWorker) renew(ctx context.Context, k *redlock.Lock, ttl time.Durati
 	return forever
 }
 
-// release records the grant up to the moment that Release is called, if it lasted so long.
-func (w *soakWorker) release(k *redlock.Lock, g grant, ended time.Duration) {
+// release records the grant up to the moment that Release is called, if it lasted so long. It reports
+// whether a quorum has confirmed the release while the lock was valid.
+func (w *soakWorker) release(k *redlock.Lock, g grant, ended time.Duration) (confirmed bool) {
 	called := w.h.now()
 	err := k.Release(context.Background())
 	g.end = min(called, ended, w.until(k)) // until stays where it was
@@ -128,6 +159,7 @@ func (w *soakWorker) release(k *redlock.Lock, g grant, ended time.Duration) {
 		w.t.Errorf("release: %v", err)
 	}
 	w.h.add(g)
+	return err == nil && w.h.now() < w.until(k)
 }
 
 func (w *soakWorker) until(k *redlock.Lock) time.Duration { return k.Until().Sub(w.h.begin) }
