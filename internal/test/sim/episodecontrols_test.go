@@ -4,8 +4,8 @@ package sim
 var episodeControls = []control{
 	{name: "holders do not restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"internal/lease/restore.go",
-		"unrestored = restoreOnce(n, run, unrestored)",
-		"unrestored = nil",
+		"newBacklog(n, run, held), newBacklog(n, run, kept)",
+		"newBacklog(n, run, held[:0]), newBacklog(n, run, kept[:0])",
 	}}},
 	{name: "no time to restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
 		"internal/guard/age.go",

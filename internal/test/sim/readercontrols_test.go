@@ -3,7 +3,7 @@ package sim
 // readerControls break the rules for shared locks.
 var readerControls = []control{
 	{name: "a reader is restored as a writer", rule: LocksLive, episode: "power cut", mutations: []mutation{{
-		"internal/lease/restore.go",
+		"internal/lease/backlog.go",
 		" && !l.reader",
 		"",
 	}}},

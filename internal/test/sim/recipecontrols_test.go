@@ -49,8 +49,8 @@ var recipeControls = []control{
 	}}},
 	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", from: 394, mutations: []mutation{{
 		"internal/lease/minhold.go",
-		"h := &healing{",
-		"return\n	h := &healing{",
+		"d := node.Debt{Hold: ",
+		"return\n	d := node.Debt{Hold: ",
 	}, {
 		"internal/lease/minhold.go",
 		"l.heal(i)",
