@@ -62,6 +62,7 @@ type line struct {
 	places  []*Place      // made when they are needed
 	queue   []*Caller     // by arrival; empty unless all places are taken
 	crowded clock.Instant // when others were last seen waiting for the key
+	writer  Writer        // in a line of readers: where they were refused then
 	fading  bool          // a timer will check whether they still wait
 
 	poller   *Place        // polls the gate for the whole line; nil for none

@@ -49,19 +49,31 @@ func (p *Place) Admit() {
 	}
 }
 
-// NoteWriter notes that a gate has refused a reader of key, because a writer has the key or the next turn.
-func (s *Lines) NoteWriter(key string) {
+// Writer tells where the readers of a key have lately been refused for a writer.
+type Writer uint8
+
+const (
+	NoWriter       Writer = iota
+	WriterAtGate          // it has the key there, or the next turn
+	WriterPastGate        // it has the key on other nodes, and the gate does not show that
+)
+
+// NoteWriter notes that a reader of key was refused.
+func (s *Lines) NoteWriter(key string, where Writer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ln := s.lineOf(readersOf(key))
-	ln.crowded = s.cfg.Now()
+	ln.crowded, ln.writer = s.cfg.Now(), where
 	s.drop(ln)
 }
 
-// HasWriter reports whether NoteWriter was called for key within the longest back-off.
-func (s *Lines) HasWriter(key string) bool {
+// Writer returns what NoteWriter was told last about key, within the longest back-off.
+func (s *Lines) Writer(key string) Writer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ln := s.byKey[readersOf(key)]
-	return ln != nil && ln.isCrowded(s.cfg.Now())
+	if ln == nil || !ln.isCrowded(s.cfg.Now()) {
+		return NoWriter
+	}
+	return ln.writer
 }
