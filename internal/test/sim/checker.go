@@ -46,6 +46,15 @@ const (
 
 	NobodyStarves Rule = "NobodyStarves" // in a crowd or a rota, later callers rarely overtake a waiter, and all get turns
 	HoldersStay   Rule = "HoldersStay"   // … and after hand-overs the failure of a minority costs no holder its lock
+
+	ReadersGetIn      Rule = "ReadersGetIn"      // with a node at fault, readers get a key that is free or open to readers
+	ReadersGoTogether Rule = "ReadersGoTogether" // … and those that wait in one locker get it together
+	WriterGetsTurn    Rule = "WriterGetsTurn"    // a writer follows the readers before it, however many are behind it
+	NestedGetsIn      Rule = "NestedGetsIn"      // a reader inside a reader of its key does not wait for a writer
+
+	TrafficIsBounded Rule = "TrafficIsBounded" // a node that refuses writes gets only probes from an idle locker
+	NodeCatchesUp    Rule = "NodeCatchesUp"    // … and all locks, holds and releases soon after it has recovered
+	LocksGoFirst     Rule = "LocksGoFirst"     // … held locks before the holds from before its restart
 )
 
 // Violation is a rule that was broken.

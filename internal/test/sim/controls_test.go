@@ -23,7 +23,7 @@ type control struct {
 }
 
 var controls = slices.Concat(
-	basicControls, episodeControls, permitControls, recipeControls, crowdControls, readerControls,
+	basicControls, episodeControls, permitControls, recipeControls, crowdControls, readerControls, arrearsControls,
 )
 
 var basicControls = []control{

@@ -45,6 +45,16 @@
 //	brief restarts    under GuardBrief, nodes restart under a live holder and take time to load data
 //	brief absence     … while the holder is cut off
 //
+// About one seed in six also plays an encore, which is a further episode in a world of its own:
+//
+//	rush              readers of several lockers wait for a writer while a node is at fault, mostly the gate
+//	siege             a writer has missed a minority of the nodes, and readers ask for its key all the time
+//	throng            a writer waits among more readers of one locker than its line has places
+//	nested reader     the function of a reader reads too, while a writer waits
+//	arrears           a node refuses the holds, releases and restores of a locker, and then recovers
+//
+// In rush and arrears a node may also be full, load its data or have dead tokens under the keys (refusal.go).
+//
 // In schedule and leaders, the lockers are at different distances, and a minority of the nodes is down, hung,
 // slow, cut off or restarted without its data (minority.go).
 //
@@ -88,7 +98,7 @@
 // no two events share an instant: each connection has its own nanoseconds. Each part of a run has
 // its own random numbers. The library is the one that ships, and gets its random numbers through
 // package seam (chance.go). Three things are still random: the order of
-// callers that are woken together, each for its own key, that of the pings over a hidden pool after
+// callers that are woken or cancelled together, that of the pings over a hidden pool after
 // a connection broke, and now and then two events that share an instant all the same. So about one
 // seed in ten does not repeat exactly.
 //

@@ -32,7 +32,7 @@ type episode struct {
 // plot is a kind of episode.
 type plot struct {
 	name    string
-	weight  int
+	weight  int                     // its lots among the plots; for an encore, how many seeds in a thousand play it
 	prepare func(*plan, *rand.Rand) // nil if the quiet plan will do
 	play    func(*episode)
 }
@@ -57,18 +57,36 @@ var plots = []plot{
 	{"brief absence", 1, (*plan).guardBriefly, (*episode).briefAbsence},
 }
 
-// drawPlot draws the plot of a seed, unless part names one.
-func drawPlot(seed uint64, part string) plot {
+// encores are plots that a few seeds play in addition, each with a chance of its own that suits its cost.
+var encores = []plot{
+	{"rush", 80, (*plan).rush, (*episode).rush},
+	{"siege", 20, (*plan).besiege, (*episode).siege},
+	{"throng", 5, (*plan).throng, (*episode).throng},
+	{"nested reader", 40, (*plan).mingle, (*episode).nestedReader},
+	{"arrears", 20, (*plan).owe, (*episode).arrears},
+}
+
+// drawPlots draws the plot of a seed and its encores, unless part names one of them.
+func drawPlots(seed uint64, part string) []plot {
+	if part != "" {
+		all := slices.Concat(plots, encores)
+		i := slices.IndexFunc(all, func(p plot) bool { return p.name == part })
+		if i < 0 {
+			panic(fmt.Sprintf("a run has no part %q; episode.go has the names", part))
+		}
+		return all[i : i+1]
+	}
 	var lots []plot
 	for _, p := range plots {
-		if part == "" || part == p.name {
-			lots = append(lots, slices.Repeat([]plot{p}, p.weight)...)
+		lots = append(lots, slices.Repeat([]plot{p}, p.weight)...)
+	}
+	drawn := []plot{choose(stream(seed, "plot"), lots...)}
+	for _, p := range encores {
+		if stream(seed, p.name).IntN(1000) < p.weight {
+			drawn = append(drawn, p)
 		}
 	}
-	if len(lots) == 0 {
-		panic(fmt.Sprintf("a run has no part %q; episode.go has the names", part))
-	}
-	return choose(stream(seed, "plot"), lots...)
+	return drawn
 }
 
 // quiet returns a plan with the same kinds of nodes and clients, short links and no faults.
@@ -100,9 +118,9 @@ func (p *plan) equip(rng *rand.Rand) {
 	p.drift(rng)
 }
 
-// runEpisode plays the episode of a seed, and returns its world.
-func runEpisode(p plan, s Settings, log *eventLog) *world {
-	plot, rng := drawPlot(p.seed, s.Part), stream(p.seed, "episode")
+// runEpisode plays a plot, and returns its world.
+func runEpisode(plot plot, p plan, s Settings, log *eventLog) *world {
+	rng := stream(p.seed, "episode")
 	if p = p.quiet(rng); plot.prepare != nil {
 		plot.prepare(&p, rng)
 	}

@@ -45,6 +45,8 @@ type node struct {
 	started   time.Time // of the process, by the node's clock
 	ready     time.Time // the end of its loading, in true time
 	modern    bool      // it tells server_time_usec
+	full      bool      // it is out of memory
+	written   bool      // the present command has written something
 	report    report
 
 	subscribers map[string][]*session // by channel
@@ -179,7 +181,7 @@ func (n *node) execute(s *session, args []string, late bool) execution {
 	e := execution{node: n, client: s.conn.client, args: args, late: late, locks: n.scripts.locksOf(args)}
 	var earlier, later []string // readers
 	e.before, earlier = n.seen(e.locks)
-	n.published, n.executing = nil, e.list
+	n.published, n.executing, n.written = nil, e.list, false
 	e.reply = n.run(s, args)
 	e.isRead = s.mark()
 	e.wakes = n.published
@@ -192,6 +194,9 @@ func (n *node) execute(s *session, args []string, late bool) execution {
 func (n *node) run(s *session, args []string) words.Value {
 	if n.isLoading() && !worksWhileLoading(args[0]) {
 		return s.reply(valueOf(words.Error("LOADING Redis is loading the dataset in memory")))
+	}
+	if n.lacksRoomFor(args[0]) {
+		return s.reply(valueOf(outOfMemory))
 	}
 	switch strings.ToUpper(args[0]) {
 	case "INFO":
@@ -215,6 +220,9 @@ func (n *node) run(s *session, args []string) words.Value {
 
 // direct runs one command of a script.
 func (n *node) direct(args []string) words.Value {
+	if n.lacksRoomFor(args[0]) {
+		return valueOf(outOfMemory)
+	}
 	switch strings.ToUpper(args[0]) {
 	case "ZPOPMIN":
 		n.popped = args[1]

@@ -56,4 +56,34 @@ var readerControls = []control{
 		"publish(first[1], key, '')",
 		"",
 	}}},
+	{name: "a reader believes a dead token", rule: ReadersGetIn, episode: "rush", from: 19, mutations: []mutation{{
+		"shared.go",
+		"!held && failure.Cause == nil",
+		"held && failure.Cause == nil",
+	}}},
+	{name: "a reader past its gate wakes no others", rule: ReadersGoTogether, episode: "rush", mutations: []mutation{{
+		"wait.go",
+		"w.caller.List.Admit()",
+		"",
+	}}},
+	{name: "refused readers go on asking all nodes", rule: HoldersStay, episode: "siege", mutations: []mutation{{
+		"shared.go",
+		"writer == waiting.NoWriter",
+		"true",
+	}}},
+	{name: "refused readers go on asking a gate that grants", rule: HoldersStay, episode: "siege", mutations: []mutation{{
+		"shared.go",
+		"writer == waiting.WriterPastGate",
+		"false",
+	}}},
+	{name: "a reader inherits the turn with the place", rule: WriterGetsTurn, episode: "throng", mutations: []mutation{{
+		"internal/waiting/lines.go",
+		"if p.reads {",
+		"if false {",
+	}}},
+	{name: "a nested reader waits for its turn", rule: NestedGetsIn, episode: "nested reader", mutations: []mutation{{
+		"shared.go",
+		"via.AtOnce, via.Nested = true, true",
+		"",
+	}}},
 }

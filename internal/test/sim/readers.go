@@ -91,6 +91,34 @@ func (e *episode) takeShared(l *locker, key string, ttl time.Duration, options .
 	return o
 }
 
+// newReader returns a reader's call of Do or TryDo.
+func (e *episode) newReader(l *locker, key string) *work {
+	w := e.calls.newWork(l, fmt.Sprintf("%s-read%d", l.name(), e.asked.Add(1)), 1, key)
+	w.op.reads = true
+	return w
+}
+
+// idle is a function that has nothing to do.
+func idle(context.Context) error { return nil }
+
+// await makes a reader or a writer wait for a key until ctx ends. The result delivers its lock, or nil.
+func (e *episode) await(ctx context.Context, l *locker, key string, reads bool) <-chan *operation {
+	o := e.check.asks(l, fmt.Sprintf("%s-wait%d", l.name(), e.asked.Add(1)), 1, key)
+	o.reads = reads
+	grant := make(chan *operation, 1)
+	e.log.add(o.name, "waits for %s", key)
+	e.extras.Go(func() {
+		defer close(grant)
+		lock, err := l.current.Acquire(ctx, key, e.ttl, o.with(redlock.Wait(0), redlock.AutoRenew(), redlock.Owner(o.name))...)
+		e.check.gets(o, lock)
+		e.log.add(o.name, "has waited for %s: %v", key, err)
+		if err == nil {
+			grant <- o
+		}
+	})
+	return grant
+}
+
 // hold takes a key for the holder, which is a reader in runs that have readers.
 func (e *episode) hold(key string, ttl time.Duration, options ...redlock.AcquireOption) *operation {
 	if e.plan.readers > 0 {
@@ -122,6 +150,31 @@ func (e *episode) forcedRelease() {
 		e.takeShared(e.newcomer, key, e.ttl)
 	}
 	e.check.expect(!e.renew(first, e.ttl), LossIsTold, "%s has renewed %q after a writer had it", first.name, key)
+}
+
+// nestedReader lets a writer wait for a reader, and another reader for that writer. Then the function of the first
+// reader reads too, through any locker.
+func (e *episode) nestedReader() {
+	const key = "menu"
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	e.connect()
+	outer := e.newReader(e.holder, key)
+	inner := e.newReader(choose(e.rng, e.holder, e.holder, e.rival, e.bystander), key)
+	var grant <-chan *operation
+	outer.do(ctx, outer.current.Do, e.ttl, func(inside context.Context) error {
+		grant = e.await(ctx, e.rival, key, false)
+		time.Sleep(e.joining())
+		e.await(ctx, inner.locker, key, true)
+		time.Sleep(e.joining() + upTo(e.rng, time.Second))
+		inner.do(inside, choose[runner](e.rng, inner.current.Do, inner.current.TryDo), e.ttl, idle)
+		return nil
+	})
+	e.check.expect(inner.runs > 0, NestedGetsIn, "%s was refused inside %s", inner.op.name, outer.op.name)
+	if outer.runs > 0 {
+		defer time.AfterFunc(e.handOver(), cancel).Stop()
+		e.check.expect(<-grant != nil, KeyIsTaken, "the writer has no key after the readers")
+	}
 }
 
 // releaseByToken makes another locker resume a reader with KeepToken, and release it.

@@ -154,18 +154,13 @@ func (r *rota) takes(v visit) {
 
 // watchGate notes from now on which tokens a gate stores.
 func (r *rota) watchGate() {
-	for _, n := range r.nodes {
-		n.mu.Lock()
-		n.observer = func(x execution) {
-			r.executed(x)
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			if x.list != "" && x.after[0] == x.tokens[0] {
-				r.admitted[x.tokens[0]] = true
-			}
+	r.observe(func(x execution) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if x.list != "" && x.after[0] == x.tokens[0] {
+			r.admitted[x.tokens[0]] = true
 		}
-		n.mu.Unlock()
-	}
+	})
 }
 
 // judge checks each visit against those before it.

@@ -29,7 +29,9 @@ func Run(seed uint64, s Settings) *Result {
 		r.add(runFaults(p, s, r.log))
 	}
 	if s.Part != randomFaults && s.Guard {
-		r.add(runEpisode(p, s, r.log))
+		for _, plot := range drawPlots(seed, s.Part) {
+			r.add(runEpisode(plot, p, s, r.log))
+		}
 	}
 	r.Lasted = time.Since(r.log.begin)
 	return r

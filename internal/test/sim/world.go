@@ -97,6 +97,18 @@ func (w *world) executed(e execution) {
 	}
 }
 
+// observe also calls f for each command from now on, in place of an earlier f. The node's mutex is held meanwhile.
+func (w *world) observe(f func(execution)) {
+	for _, n := range w.nodes {
+		n.mu.Lock()
+		n.observer = func(e execution) {
+			w.executed(e)
+			f(e)
+		}
+		n.mu.Unlock()
+	}
+}
+
 // eachDirection calls f for the links between a client and a node. anyone stands for all of them.
 func (w *world) eachDirection(client, node int, upwards, downwards bool, f func(*link)) {
 	for c, wires := range w.wires {
