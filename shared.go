@@ -3,11 +3,9 @@ package redlock
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/round"
 	"github.com/redlock-go/redlock/internal/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -71,25 +69,23 @@ func (q *request) checkResumable(token string) error {
 // join is take for a reader. Readers do not compete with each other, so they ask all nodes at once, and the gate
 // has a veto. But even grants that are undone keep a writer from the nodes that it lacks. So a Locker that the gate
 // has lately refused asks the gate first, as do its readers that wait, and passes it only after a survey. If the
-// writer lacks the gate itself, a reader that does not wait begins with the survey.
+// writer lacks the gate itself, the survey comes first.
 func (l *Locker) join(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
 	key, via := l.cfg.prefix+q.keys[0], a.via
 	via.Places = nil // they are for the next readers
-	nested := q.outer != nil && q.outer.Err() == nil
+	writer := l.lines.Writer(key)
 	if via.Gate == lease.NoGate {
-		writer := l.lines.Writer(key)
-		if writer == waiting.WriterPastGate && !nested && l.isHeldByWriter(ctx, key, q.ttl) {
-			l.lines.NoteWriter(key, writer)
-			return nil, l.seenHeld(q)
-		}
 		// Not ConnectedGate, or a process that has just started would often miss the veto.
 		via.Gate, via.AtOnce = l.nodes.Gate(key, l.nodes.Now()), writer == waiting.NoWriter
 	}
-	if nested {
+	switch {
+	case q.outer != nil && q.outer.Err() == nil:
 		via.AtOnce, via.Nested = true, true
+	case writer == waiting.WriterPastGate && l.isHeldByWriter(ctx, key, q.ttl):
+		via.AtOnce, via.OnlyList = false, true
 	}
 	k, failure := l.runRounds(ctx, q, via)
-	if failure != nil && !via.AtOnce && mayBeStuck(failure) && a.persists != nil && a.persists(failure) {
+	if failure != nil && !via.AtOnce && !via.OnlyList && mayBeStuck(failure) && a.persists != nil && a.persists(failure) {
 		held := l.isHeldByWriter(ctx, key, q.ttl)
 		failure.Cause = l.nodes.Err(ctx)
 		if !held && failure.Cause == nil {
@@ -104,13 +100,6 @@ func (l *Locker) join(ctx context.Context, q *request, a approach) (*Lock, *leas
 		l.lines.NoteWriter(key, waiting.WriterPastGate)
 	}
 	return k, failure
-}
-
-// seenHeld returns the failure of a reader that has asked no node for its vote, because a survey has shown a writer.
-func (l *Locker) seenHeld(q *request) *lease.Failure {
-	f := q.notAsked(nil)
-	f.Denied, f.Reasons = true, slices.Repeat([]error{round.ErrNotAsked}, l.nodes.Len())
-	return f
 }
 
 // isHeldByWriter follows a refusal, and reports whether a writer is seen to hold the key on a quorum.

@@ -28,6 +28,8 @@ type Route struct {
 	List    *waiting.Place // the caller enters this key's waiting list at the gate; nil for none
 	Polls   bool           // it cannot hear wake-ups there
 	Yielded bool           // it has waited out another waiter's promise of the first permit
+
+	OnlyList bool // the key is known to be held, so the gate stores no token, and its answer counts as a refusal
 }
 
 // claim returns the right of the caller to the first permit. A plain call that does not wait ignores turns at a
@@ -132,6 +134,7 @@ type gateRequest struct {
 	proposal string       // for the fence
 	listing  wire.Listing // the place in the waiting list, if the caller waits
 	withheld error        // the gate has no vote, and only keeps the list; set when the call is sent
+	onlyList bool         // see Route
 	result   wire.Result  // guarded by lease.mu until the round is closed
 
 	late chan wire.Result // 1 place: takes an answer after the verdict; nil unless the gate has a veto
@@ -154,7 +157,7 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 		a.chooseCommand(proposal)
 	}
 	if via.Gate != NoGate {
-		a.gate = &gateRequest{node: via.Gate, proposal: proposal, listing: l.listing(&via)}
+		a.gate = &gateRequest{node: via.Gate, proposal: proposal, listing: l.listing(&via), onlyList: via.OnlyList}
 		if l.reader && via.AtOnce && a.gate.listing.Claim == wire.InTurn {
 			a.gate.late = make(chan wire.Result, 1)
 		}
@@ -267,7 +270,7 @@ func (a *acquisition) failure() *Failure {
 	f.Key = a.lease.storedKey(a.takenKey)
 	if a.gate != nil {
 		f.Gate = &a.gate.result
-		f.Denied = f.Denied || f.RefusedAtGate()
+		f.Denied = f.Denied || f.RefusedAtGate() || a.gate.onlyList && f.Tally.Refused > 0
 	}
 	return f
 }
@@ -279,6 +282,8 @@ func (a *acquisition) isGate(i int) bool { return a.gate != nil && a.gate.node =
 func (a *acquisition) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	i, l := int(c.Index), a.lease
 	switch why := a.withheld(i); {
+	case a.isGate(i) && a.gate.onlyList:
+		cmd.Args = l.acquireArgs(0, "", a.gate.listing)
 	case why != nil && a.isGate(i) && (a.gate.listing.Caller.Entry != "" || l.reader): // it still keeps the waiting list
 		a.gate.withheld = why
 		cmd.Args = l.acquireArgs(0, "", a.gate.listing)
@@ -305,6 +310,10 @@ func (a *acquisition) Answer(c *node.Call, from node.Answer) {
 	if reply.vote == round.Granted && a.isGate(i) && a.gate.withheld != nil {
 		reply.Outcome = wire.Missing // it has taken nothing
 		reply.vote, reply.err = round.Failed, a.gate.withheld
+	}
+	if reply.vote == round.Granted && a.isGate(i) && a.gate.onlyList {
+		reply.Outcome = wire.Missing
+		reply.vote, reply.err = round.Refused, ErrOtherToken
 	}
 	a.checkGrant(i, &reply, from.Known)
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -40,6 +41,7 @@ func countOver(calls []*world.Acquiring) (n int) {
 
 func TestReadersGetTheKeyTogetherAndInTurnAtAFaultyGate(t *testing.T) {
 	const trip = 10 * time.Millisecond
+	const together = 2*3*trip + trip/2 // a wake-up, a survey and an attempt, for the first reader and then for all
 	for name, fault := range gateFaults {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -51,7 +53,7 @@ func TestReadersGetTheKeyTogetherAndInTurnAtAFaultyGate(t *testing.T) {
 				early := startReaders(w, 8, lockers[1:]...)
 				writer := w.StartWaiting(lockers[0], "orders")
 				require.NoError(t, first.Release(t.Context()))
-				time.Sleep(4 * trip)
+				time.Sleep(together)
 				require.Equal(t, len(early), countOver(early))
 
 				late := startReaders(w, 8, lockers[1:]...)
@@ -63,27 +65,27 @@ func TestReadersGetTheKeyTogetherAndInTurnAtAFaultyGate(t *testing.T) {
 				second := writer.Granted(t)
 				require.Zero(t, countOver(late))
 				require.NoError(t, second.Release(t.Context()))
-				time.Sleep(4 * trip)
+				time.Sleep(together)
 				require.Equal(t, len(late), countOver(late))
 			})
 		})
 	}
 }
 
-func TestReadersAtAFaultyGateDoNotWakeThoseBehindAWriterThatIsOnItsWay(t *testing.T) {
+// A writer that the gate has woken is not in the list until it has asked again.
+func TestReaderPastADeadTokenWakesNobodyBehindAWriterThatIsOnItsWay(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		gateFaults["dead token"](w.GateOf(l, "orders"))
+		l := w.Open(world.Patient)
+		gate := w.GateOf(l, "orders")
+		gateFaults["dead token"](gate)
 		first := w.Hold(w.Open(), "orders", time.Minute)
-		early := startReaders(w, 1, openAt(w, 100*time.Millisecond)...)
-		time.Sleep(time.Second)
-		writer := w.StartAcquire(t.Context(), openAt(w, 150*time.Millisecond)[0], "orders", time.Minute, redlock.WaitForever())
-		time.Sleep(time.Second)
+		early := startReaders(w, 1, openAt(w, 20*time.Millisecond)...)
 		late := startReaders(w, 1, l)
 		require.NoError(t, first.Release(t.Context()))
-		reader := early[0].Granted(t)
-		require.NoError(t, reader.Release(t.Context()))
-		writer.Granted(t)
+		time.Sleep(25 * time.Millisecond) // the gate has seen the attempt of the first reader, but not its success
+		gate.Store(wire.PromiseName("orders", 0), "redlock/writer", time.Minute)
+		early[0].Granted(t)
+		time.Sleep(100 * time.Millisecond)
 		require.Zero(t, countOver(late))
 	})
 }
@@ -132,25 +134,42 @@ func TestQueuedReaderInheritsNoTurnBeforeAWriter(t *testing.T) {
 
 func TestRefusedReadersLeaveAWriterRoomToHeal(t *testing.T) {
 	const trip = 60 * time.Millisecond
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		lockers := openAt(w, trip, trip)
-		missed := w.Nodes[(world.GateIndex(lockers[0], "orders")+1)%3]
-		missed.Fail(func(string) string { return "BUSY" })
-		writer := w.Hold(lockers[0], "orders", 2*time.Second, redlock.AutoRenew())
-		time.Sleep(trip)
-		missed.Fail(nil)
-		var readers sync.WaitGroup
-		for range 75 {
-			readers.Go(func() {
-				_ = lockers[1].TryDo(t.Context(), "orders", time.Minute, func(context.Context, *redlock.Lock) error {
-					t.Error("a reader runs beside the writer")
-					return nil
-				}, shared)
+	for name, call := range wrappers {
+		for fromGate, missing := range []string{"the gate", "another node"} {
+			t.Run(name+", "+missing, func(t *testing.T) {
+				world.Run(t, 3, func(t *testing.T, w *world.World) {
+					lockers := openAt(w, trip, trip)
+					missed := w.Nodes[(world.GateIndex(lockers[0], "orders")+fromGate)%3]
+					missed.Fail(func(string) string { return "BUSY" })
+					writer := w.Hold(lockers[0], "orders", 2*time.Second, redlock.AutoRenew())
+					time.Sleep(trip)
+					missed.Fail(nil)
+					var readers sync.WaitGroup
+					for range 75 {
+						readers.Go(func() {
+							assert.ErrorIs(t, call(lockers[1], t.Context(), "orders", time.Minute, doNothing, shared), redlock.ErrHeld)
+						})
+						time.Sleep(trip / 3)
+					}
+					assert.Equal(t, writer.Token(), missed.Value("orders"))
+					readers.Wait()
+				})
 			})
-			time.Sleep(trip / 3)
 		}
-		require.Equal(t, writer.Token(), missed.Value("orders"))
-		readers.Wait()
+	}
+}
+
+func TestReadersKeepTheirTurnWhileTheWriterLacksTheGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		writer := w.Hold(w.Open(), "orders", time.Hour)
+		time.Sleep(10 * time.Millisecond)
+		w.GateOf(l, "orders").Server().Del("orders")
+		calls := startReaders(w, 5, l)
+		require.Equal(t, len(calls), w.GateOf(l, "orders").Waiters("orders"))
+		require.NoError(t, writer.Release(t.Context()))
+		time.Sleep(20 * time.Millisecond)
+		require.Equal(t, len(calls), countOver(calls))
 	})
 }
 

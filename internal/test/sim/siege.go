@@ -17,7 +17,7 @@ func (p *plan) besiege(rng *rand.Rand) {
 	}
 }
 
-// siege lets a writer miss a minority of the nodes, while readers ask for its key all the time without waiting. It
+// siege lets a writer miss a minority of the nodes, while readers ask for its key all the time, waiting or not. It
 // must get these nodes back, or the failure of another minority would end its lock.
 func (e *episode) siege() {
 	const key = "index"
@@ -31,10 +31,15 @@ func (e *episode) siege() {
 		return
 	}
 	pause := between(e.rng, farthest/3, farthest)
+	waits := stream(e.plan.seed, "waits").IntN(2) == 0
 	e.extras.Go(func() {
 		for rng := stream(e.plan.seed, "readers"); !e.over.Load(); time.Sleep(upTo(rng, pause)) {
 			reader := e.newReader(choose(rng, e.rival, e.bystander), key)
-			e.extras.Go(func() { reader.do(context.Background(), reader.current.TryDo, e.ttl, idle) })
+			call := reader.current.TryDo
+			if waits {
+				call = reader.current.Do
+			}
+			e.extras.Go(func() { reader.do(context.Background(), call, e.ttl, idle) })
 		}
 	})
 	time.Sleep(e.joining())
