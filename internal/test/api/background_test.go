@@ -105,8 +105,10 @@ func TestRefusingNodeGetsLittleTrafficUntilItRecovers(t *testing.T) {
 				f.Record()
 				time.Sleep(2 * time.Second)
 				require.LessOrEqual(t, len(sentAboutJobs(f)), 2*c.perSecond)
+				const trip = 10 * time.Millisecond
+				f.Delay(trip)
 				f.Fail(nil)
-				time.Sleep(2*world.DefaultNodeTimeout + 50*time.Millisecond)
+				time.Sleep(2*world.DefaultNodeTimeout + 10*trip) // a probe, and then batches that grow
 				require.Equal(t, c.keys, countJobs(f))
 			})
 		})
