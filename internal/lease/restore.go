@@ -64,7 +64,10 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 	if missed := locks.tryAll(); len(missed) > 0 {
 		t.spawn(func() { t.endUnrestored(n, run, missed) })
 	}
-	for pause := restorePauseMin; !isOver() && !(locks.isEmpty() && holds.isEmpty()); {
+	for pause := restorePauseMin; !isOver(); {
+		if locks.isEmpty() && holds.isEmpty() {
+			return
+		}
 		if n.IsDown() || !locks.trySome() && !holds.trySome() {
 			t.sleep(pause)
 			pause = min(2*pause, restorePauseMax)
