@@ -26,6 +26,7 @@ var job, migrate, compact func(context.Context, *redlock.Lock) error
 
 func isPaid(context.Context, string) (bool, error) { return false, nil }
 func charge(context.Context, string) error         { return nil }
+func writeReports(context.Context) error           { return nil }
 func step()                                        {}
 
 type oldLock interface {

@@ -221,13 +221,15 @@ func TestAJobWithTwoKeysWaitsForReadersAndRunsOnce(t *testing.T) {
 				runs.Add(1)
 				return nil
 			}
+			start := func(locker *redlock.Locker) error {
+				return runOnce(ctx, locker, "compact", 5*time.Minute, time.Hour, func(ctx context.Context, _ *redlock.Lock) error {
+					return locker.Do(ctx, "schema", 20*time.Second, compact, redlock.Wait(10*time.Minute))
+				})
+			}
 			var all sync.WaitGroup
 			for _, locker := range connect(t, 3, nodes.Locker) {
 				all.Go(func() {
-					err := runOnce(ctx, locker, "compact", 5*time.Minute, time.Hour, func(ctx context.Context, _ *redlock.Lock) error {
-						return locker.Do(ctx, "schema", 20*time.Second, compact, redlock.Wait(10*time.Minute))
-					})
-					if err != nil {
+					if start(locker) != nil {
 						reports.Add(1)
 					}
 				})
