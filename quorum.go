@@ -106,10 +106,7 @@ func (l *Locker) settleTie(
 		if failure.Cause != nil || n > 0 && end.Over(l.nodes.Now()) {
 			break
 		}
-		gate := l.nodes.ConnectedGate(failure.Key, l.nodes.Now())
-		if n > 0 { // the rivals may disagree about the key's gate
-			gate = l.nodes.TieGate(failure.Key, q.forGuard(), l.nodes.Now())
-		}
+		gate := l.nodes.TieGate(failure.Key, q.forGuard(), l.nodes.Now())
 		// Now and then all nodes are asked, because the gate may keep the token of a process that has ended.
 		a := approach{via: lease.Route{Gate: gate}, persists: always, end: end}
 		a.via.AtOnce = q.permits == 1 && n%4 == 3

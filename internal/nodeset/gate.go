@@ -21,8 +21,8 @@ func (s *Set) ConnectedGate(key string, now clock.Instant) int {
 	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) && n.Introduced() })
 }
 
-// TieGate returns the gate for a tie that the key's gate has not settled, because it has no vote or Lockers
-// name the nodes differently. It is the voter with the largest run_id, which is the same for all of them.
+// TieGate returns the gate through which callers settle a tie: the voter with the largest run_id. The key's gate
+// would not do, because it may have no vote, and Lockers that name the nodes differently disagree about it.
 func (s *Set) TieGate(key string, r guard.Request, now clock.Instant) int {
 	gate, largest := s.ConnectedGate(key, now), ""
 	for i, n := range s.nodes {
