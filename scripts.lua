@@ -435,8 +435,9 @@ if action == 'release' then -- the first waiter is woken even if readers remain,
 	local result = release()
 	return not onItsWay and probe(math.huge) and result + 4 or result
 end
--- admitReaders wakes the readers at the head of the list if they can have the key. It returns the entry and
--- the time of arrival of the writer that is at the head then, or nothing.
+-- admitReaders wakes the readers at the head of the list if they can have the key. A free key is promised to
+-- the first of them, or a nearer writer would take it. It returns the entry and the time of arrival of the
+-- writer that is at the head then, or nothing.
 local function admitReaders(isOpen)
 	while true do
 		local first = try('ZRANGE', list, '0', '0', 'WITHSCORES')
@@ -446,6 +447,10 @@ local function admitReaders(isOpen)
 			return nil
 		elseif first[1] ~= entry then
 			publish(first[1], key, '')
+			if not holder and not heir then
+				heir = first[1]
+				try('SET', promise, heir, 'PX', promiseLife)
+			end
 		end
 	end
 end

@@ -545,3 +545,24 @@ func TestReaderDoesNotOvertakeDistantWritersWhenTheirListIsDueToExpire(t *testin
 		require.Contains(t, requireRefused(t, l, shared), "writer's turn")
 	})
 }
+
+// The key becomes free without a release, and a passing reader is the first to notice.
+func TestNearWriterDoesNotOvertakeADistantReaderAtAKeyThatNoReleaseHasFreed(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		lockers := openAt(w, 40*time.Millisecond, 0, 0)
+		far, near, passer := lockers[0], lockers[1], lockers[2]
+		holder := newToken("holder")
+		w.Each(func(f *world.Node) { f.Store("orders", holder, time.Hour) })
+		reader := w.StartWaiting(far, "orders", shared)
+		time.Sleep(time.Second)
+		writer := w.StartWaiting(near, "orders")
+		time.Sleep(100 * time.Millisecond)
+
+		w.Each(func(f *world.Node) { f.Server().Del("orders") })
+		require.Contains(t, requireRefused(t, passer, shared), "writer's turn")
+		time.Sleep(100 * time.Millisecond)
+		require.False(t, writer.IsOver(), "the writer has overtaken")
+		require.NoError(t, reader.Granted(t).Release(t.Context()))
+		writer.Granted(t)
+	})
+}
