@@ -33,7 +33,8 @@ type Elector struct {
 
 // NewElector makes an Elector and takes part in elections in the background. All schedulers with
 // the same jobs need the same key and ttl. If the leader crashes, the next one leads within ttl and
-// a second. Close the Elector before the Locker.
+// a second. Use the key for nothing else: any holder of it, even a reader, is taken for the leader.
+// Close the Elector before the Locker.
 func NewElector(locker *redlock.Locker, key string, ttl time.Duration) *Elector {
 	e := &Elector{ttl: ttl, tried: make(chan struct{}), done: make(chan struct{})}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
