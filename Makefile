@@ -22,7 +22,7 @@ test:
 
 # As CI runs the tests: real servers are required.
 race:
-	@.ci/run servers race
+	@.ci/run servers race race_api
 
 # All tests of the adapters, also the long ones, on real servers.
 contrib:
