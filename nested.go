@@ -80,7 +80,7 @@ func (l *Locker) outerCall(ctx context.Context, q *request) *scope {
 
 // reenter runs fn under the lock of the scope, unless the request needs more than that lock gives.
 func (s *scope) reenter(ctx context.Context, q *request, fn func(ctx context.Context, lock *Lock) error) error {
-	k, key := s.lock, keyname.List(q.keys)
+	k, key := s.lock, keyname.List(s.lock.Keys()) // q.keys would escape, and cost every Do an allocation
 	if s.shared && !q.shared {
 		return fmt.Errorf("redlock: Reentrant: a reader of %s cannot become a writer; make the outer call a writer", key)
 	}

@@ -168,7 +168,7 @@ func MaxHold(d time.Duration) AcquireOption {
 // After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
 // by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed
 // it or restart. After Close, a majority that restarts without its keys forgets the finished job;
-// see GuardStrict. Until d, each hold takes about 850 bytes in the Locker, and keeps nothing of its
+// see GuardStrict. Until d, each hold takes about 900 bytes in the Locker, and keeps nothing of its
 // caller's context.
 func MinHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
