@@ -1,12 +1,16 @@
 package child
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,9 +35,40 @@ func strays(mark string, pgid int, s syscall.Signal) (found int) {
 	return found
 }
 
+// execPatience is how many ms a process gets to finish an exec, during which it shows no environment.
+const execPatience = 200
+
 func isMarked(pid int, mark string) bool {
-	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	environment, err := environmentOf(pid)
+	for range execPatience {
+		if err != nil || len(environment) > 0 || hasNoEnvironment(pid) {
+			break
+		}
+		time.Sleep(time.Millisecond)
+		environment, err = environmentOf(pid)
+	}
 	return bytes.Contains(append([]byte{0}, environment...), []byte("\x00"+mark+"\x00"))
+}
+
+// environmentOf reads an environment of usual size in one piece, because an exec would cut off the further ones.
+func environmentOf(pid int) ([]byte, error) {
+	file, err := os.Open(fmt.Sprintf("/proc/%d/environ", pid))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return io.ReadAll(bufio.NewReaderSize(file, 64<<10))
+}
+
+// hasNoEnvironment tells a process that really has none from one that is in an exec, or has just finished it.
+func hasNoEnvironment(pid int) bool {
+	const memory, codeStart, environmentStart, environmentEnd = 23 - 3, 26 - 3, 50 - 3, 51 - 3 // numbers in proc(5)
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // from the third on
+	if len(fields) <= environmentEnd || fields[memory] == "0" {
+		return true
+	}
+	return fields[codeStart] != "0" && fields[environmentStart] == fields[environmentEnd]
 }
 
 // isDead reports whether all processes of a group have ended, though some parents have not waited
