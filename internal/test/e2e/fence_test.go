@@ -47,12 +47,17 @@ func TestRealServersFencesGrowWhileTwoOfFiveForgetAgainAndAgain(t *testing.T) {
 		}
 		workers.Wait()
 
-		// A renewal carries the fence to all nodes, so a quorum keeps it through the next restarts.
+		// A renewal carries the fence to the nodes that it reaches, unless another token is in the way or a failed attempt
+		// has left a larger number. All must have it, so that a quorum keeps it through the next restarts.
+		plainly(t, r.servers, "del", "orders")
 		k := r.hold(open(), "orders", time.Minute, false)
 		require.NoError(t, grows(t.Context(), k))
-		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		for _, c := range r.clients {
-			eventually(t, func() bool { return c.Get(t.Context(), number).Val() == fmt.Sprint(k.Fence()) })
+			require.EventuallyWithT(t, func(collect *assert.CollectT) {
+				assert.NoError(collect, k.Renew(t.Context(), time.Minute))
+				stored, _ := c.Get(t.Context(), number).Int64()
+				assert.GreaterOrEqual(collect, stored, k.Fence(), c)
+			}, soon, 2*time.Millisecond)
 		}
 		require.NoError(t, k.Release(t.Context()))
 	}
