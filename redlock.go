@@ -234,7 +234,7 @@ func (k *Lock) Release(ctx context.Context) error {
 	}
 	l := k.locker
 	now := l.nodes.Now()
-	err := k.lease.Release(now)
+	err := k.lease.Release(ctx, now)
 	if !errors.Is(err, ErrReleased) {
 		l.observer.releaseDone(ctx, ReleaseInfo{
 			Key: k.Key(), Held: now.Latency(k.lease.Start()), Elapsed: l.nodes.Now().Latency(now), Err: err,

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -28,7 +29,7 @@ func ParseInfo(text string) (s Info) {
 	uptime, fraction := time.Duration(0), time.Duration(-1)
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		number, err := strconv.ParseInt(value, 10, 64)
+		number, err := numberIn(value)
 		switch {
 		case name == "loading": // servers before Redis 7 tell no more
 			s.Loading = number == 1
@@ -48,4 +49,14 @@ func ParseInfo(text string) (s Info) {
 		s.AtLeast, s.AtMost = max(0, uptime-time.Second+fraction), uptime+fraction+100*time.Millisecond
 	}
 	return s
+}
+
+var errNoNumber = errors.New("not a number")
+
+// numberIn is ParseInt, which would allocate an error for most lines. An opaque client brings a reply with each acquire.
+func numberIn(value string) (int64, error) {
+	if strings.ContainsFunc(value, func(r rune) bool { return r != '-' && (r < '0' || r > '9') }) || value == "" {
+		return 0, errNoNumber
+	}
+	return strconv.ParseInt(value, 10, 64)
 }

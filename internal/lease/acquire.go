@@ -57,6 +57,7 @@ func (via *Route) claim(reader bool) wire.Claim {
 func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grants, *Failure) {
 	l.places = via.Places
 	a := l.newAcquisition(via)
+	a.caller = ctx
 	gateFirst := via.Gate != NoGate && !via.AtOnce
 	gateChooses := len(via.Permits) > 1
 	passed := true

@@ -14,7 +14,7 @@ func TestWithdrawnCallIsNotSent(t *testing.T) {
 	InWorld(t, 3, func(t *testing.T, w *World) {
 		l := w.Hold("orders", time.Minute)
 		e := queuedRenewal(l)
-		require.NoError(t, l.Release(l.nodes.Now()))
+		require.NoError(t, l.Release(t.Context(), l.nodes.Now()))
 		_, wanted := e.Take(callTo(0))
 		require.False(t, wanted)
 	})

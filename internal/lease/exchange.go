@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -23,6 +24,8 @@ type exchange struct {
 	args  []any         // nil for commands that are encoded when they are sent
 	ttl   time.Duration // 0 for a release without MinHold
 
+	caller context.Context // see Context; set before the first send
+
 	// Guarded by lease.mu.
 	fences  fenceTally // of the grants that were counted
 	loss    *timeLoss  // nil while all nodes have kept time
@@ -44,13 +47,28 @@ func (x *exchange) begin(l *Lease, k kind, cmd *command, start clock.Instant, tt
 	x.cmd, x.ttl = cmd, ttl
 	isRelease := cmd.op == OpRelease
 	l.table.rounds.Begin(&x.round, round.Spec{
-		Mutex: &l.mu, Owner: k, Class: cmd.class, Start: start, MustArrive: isRelease,
+		Mutex: &l.mu, Owner: k, Start: start, MustArrive: isRelease,
+		Class: cmd.class, Key: l.onlyKey(), Deletes: cmd.effect == deletes,
 	})
 	l.withdraw()
 	if !isRelease {
 		l.latest = x
 	}
 }
+
+// onlyKey returns the key of a lease that has one, whatever its permits, and otherwise node.AnyKey.
+func (l *Lease) onlyKey() string {
+	key := wire.KeyOf(l.storedKey(0))
+	for i := 1; i < len(l.keys); i++ {
+		if wire.KeyOf(l.storedKey(i)) != key {
+			return node.AnyKey
+		}
+	}
+	return key
+}
+
+// Context returns the ctx of the application's call that has begun the round, or nil.
+func (x *exchange) Context() context.Context { return x.caller }
 
 // withdraw stops the calls of the latest round that have not been sent. The caller holds l.mu.
 func (l *Lease) withdraw() {
@@ -137,13 +155,24 @@ func (x *exchange) record(i int, a *answer, list listDuty) (counted bool) {
 	return counted
 }
 
-// restartTime is less than a server needs to restart and to get the key of another holder back.
-const restartTime = 10 * time.Millisecond
+// A client that hides its connections does not show a restart, so its vote on an acquire counts only for a moment.
+const (
+	// restartTime is less than a server needs to restart and to get the key of another holder back. That holder
+	// could otherwise leave this lease a node whose vote comes later.
+	restartTime = 10 * time.Millisecond
 
-// stands reports whether a quorum of the grants of a won round still counts. If a client hides the end of its
-// connections, its vote on an acquire counts only for a moment. The caller holds lease.mu.
+	// loneVoteTime applies to a single node, where there is no later vote. A restart after its vote is like one after
+	// the grant, provided that the holder asks the node again as soon as if it had held the lock since.
+	loneVoteTime = node.WatchedPeriod
+)
+
+// stands reports whether a quorum of the grants of a won round still counts. The caller holds lease.mu.
 func (x *exchange) stands(now clock.Instant) bool {
-	trustOpaque := x.cmd.effect != takes || now.Since(x.round.Start()) <= restartTime || x.lease.nodes.Guard.Off
+	nodes, voteTime := x.lease.nodes, restartTime
+	if nodes.Len() == 1 {
+		voteTime = loneVoteTime
+	}
+	trustOpaque := x.cmd.effect != takes || now.Since(x.round.Start()) <= voteTime || nodes.Guard.Off
 	return x.round.Stands(trustOpaque)
 }
 
@@ -183,6 +212,7 @@ func (x *exchange) retire() {
 // so the caller, who holds lease.mu, must not touch x again.
 func (x *exchange) recycle() {
 	if x.retired && x.pool != nil && x.round.IsComplete() {
+		x.caller = nil
 		x.pool.Put(x.kind)
 	}
 }

@@ -49,14 +49,18 @@ func TestOnlyTheReplyOfTheKnownServerIsAGrant(t *testing.T) {
 }
 
 func TestVoteThroughAnOpaqueClientCountsOnlyForAMoment(t *testing.T) {
-	InWorld(t, 1, func(t *testing.T, w *World) {
-		table := w.OpenHidden()
-		time.Sleep(10 * time.Millisecond)
-		_, a := sentAcquire(t, table)
-		a.Answer(callTo(0), okAnswer)
-		require.True(t, a.stands(a.round.Start().Add(restartTime)))
-		require.False(t, a.stands(a.round.Start().Add(restartTime+1)))
-	})
+	for nodes, moment := range map[int]time.Duration{1: loneVoteTime, 2: restartTime} {
+		InWorld(t, nodes, func(t *testing.T, w *World) {
+			table := w.OpenHidden()
+			time.Sleep(10 * time.Millisecond)
+			_, a := sentAcquire(t, table)
+			for i := range nodes {
+				a.Answer(callTo(i), okAnswer)
+			}
+			require.True(t, a.stands(a.round.Start().Add(moment)))
+			require.False(t, a.stands(a.round.Start().Add(moment+1)))
+		})
+	}
 }
 
 func TestAnswersAfterTheVerdictChangePlacesButNoVotes(t *testing.T) {

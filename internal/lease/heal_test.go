@@ -12,7 +12,7 @@ import (
 func TestReleasedLockIsNotHealed(t *testing.T) {
 	InWorld(t, 3, func(t *testing.T, w *World) {
 		l := w.Hold("orders", time.Minute)
-		require.NoError(t, l.Release(l.nodes.Now()))
+		require.NoError(t, l.Release(t.Context(), l.nodes.Now()))
 		_, wanted := (&healing{lease: l}).Take(nil)
 		require.False(t, wanted)
 	})
@@ -46,7 +46,7 @@ func TestHealingThatTheReleaseOvertakesIsTakenBack(t *testing.T) {
 		})
 		l.heal(0)
 		time.Sleep(time.Microsecond)
-		require.NoError(t, l.Release(l.nodes.Now()))
+		require.NoError(t, l.Release(t.Context(), l.nodes.Now()))
 		time.Sleep(10 * time.Millisecond)
 		w.RequireNoKey("orders")
 	})

@@ -15,8 +15,8 @@ import (
 
 // Release ends the lease at now, and deletes its token wherever it may be. It returns when a quorum has
 // confirmed, and after the node timeout at the latest; the other nodes are owed the release.
-// redlock.Lock.Release has the whole contract.
-func (l *Lease) Release(now clock.Instant) error {
+// Only the values of ctx are used. redlock.Lock.Release has the whole contract.
+func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	l.mu.Lock()
 	if l.stage == kept || l.stage == freed {
 		l.mu.Unlock()
@@ -26,6 +26,7 @@ func (l *Lease) Release(now clock.Instant) error {
 	lost, overrun := l.err, now.Since(l.until)
 	values := l.holder.values
 	d, h := l.endByRelease(now)
+	d.caller = ctx
 	l.mu.Unlock()
 
 	by := l.nodes.Deadline(now, l.nodes.TimeoutFor(l.ttl))

@@ -40,7 +40,7 @@ func TestAReleaseGoesWhereACutOffRenewalMayStillArrive(t *testing.T) {
 		require.NotZero(t, l.on[2].late)
 		l.mu.Unlock()
 		w.Nodes[2].Server().Del("orders")
-		require.NoError(t, l.Release(l.nodes.Now()))
+		require.NoError(t, l.Release(t.Context(), l.nodes.Now()))
 		w.Nodes[2].Store("orders", l.Token(), time.Minute) // as if the late command had stored it
 		w.Nodes[2].Resume()
 		time.Sleep(3 * time.Second)

@@ -87,6 +87,7 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 	var e *extension
 	for range 1 + 2*l.nodes.Len() { // a node may refuse to be healed
 		e = l.newRenewal(ttl)
+		e.caller = ctx
 		e.round.Run(ctx, by)
 		l.applyRenewal(e)
 		if !e.shouldRepeat(by) {

@@ -31,6 +31,7 @@ func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 
 	start, timeout := l.nodes.Now(), l.nodes.TimeoutFor(l.ttl)
 	e := l.newExtension(resumeCmd, start, l.ttl, wire.Extends) // no other goroutine knows the lease yet
+	e.caller = ctx
 	if from.GateFirst && l.nodes.Len() > 1 {
 		gate := l.nodes.ConnectedGate(l.storedKey(0), start)
 		// The token may be missing just there, so a refusal only delays the others.

@@ -19,11 +19,15 @@ import (
 func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, *Failure) {
 	l.token, l.former, l.keepsToken = value, won.token, true
 	l.places = won.places
+	won.mu.Lock()
+	won.withdraw() // a SET that is still queued for a distant node could otherwise follow the release
+	won.mu.Unlock()
 	by := l.nodes.Deadline(l.nodes.Now(), l.nodes.TimeoutFor(l.ttl))
 	for {
 		l.mu.Lock()
 		e := l.newExtension(resumeCmd, l.nodes.Now(), l.ttl, wire.Extends)
 		l.mu.Unlock()
+		e.caller = ctx
 		e.round.Run(ctx, by)
 		if e.round.Won() {
 			return Grants{exchange: &e.exchange}, nil

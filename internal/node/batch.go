@@ -10,6 +10,7 @@ const (
 	maxChunk = 512     // calls taken from the queue at a time, and releases in one command
 	maxBatch = 4096    // calls in one write, about
 	maxBytes = 1 << 20 // of one write, about
+	maxArgs  = 1 << 15 // in one pipeline, about; that makes maxBytes with usual keys
 	maxSpare = 32      // answered batches that are kept for reuse
 )
 
@@ -19,7 +20,10 @@ type request struct {
 	cmd    wire.Command
 	shared int32 // so many following requests are releases within the same command
 	misses uint8 // how often the server lacked the script
+	own    bool  // the node itself has made it
 }
+
+func isCall(r request) bool { return !r.own }
 
 // batch is the requests of one write, in the order of their replies.
 type batch struct {
@@ -27,6 +31,14 @@ type batch struct {
 	own      int // how many of them the node itself has made
 	answered int
 	sent     moment
+
+	identifies bool // it asks who the server is
+
+	// These are for a bridge, and do not change once the batch is open.
+	commands [][]any
+	args     int      // in all commands
+	keys     []string // of the calls
+	overlaps bool     // it was sent beside others, so the client may have had to connect for it
 }
 
 // The order of commands within a chunk. Releases may safely overtake other calls: a command for a
@@ -57,6 +69,8 @@ type encoder struct {
 	batch *batch
 	bytes []byte
 
+	keepsArgs bool // the commands go into the batch as they are, and not into bytes
+
 	scripting wire.Scripting
 	evaled    map[string]bool // the scripts that were sent by EVAL, by SHA-1
 	single    atomic.Bool     // the server refuses joined releases; set by the reader
@@ -66,7 +80,9 @@ type encoder struct {
 	joined []wire.Release
 }
 
-func (e *encoder) full() bool { return len(e.bytes) >= maxBytes || len(e.batch.requests) >= maxBatch }
+func (e *encoder) full() bool {
+	return len(e.bytes) >= maxBytes || e.batch.args >= maxArgs || len(e.batch.requests) >= maxBatch
+}
 
 // take returns the batch, and its bytes, which are valid until the next batch is begun.
 func (e *encoder) take() (*batch, []byte) {
@@ -85,7 +101,9 @@ func (e *encoder) take() (*batch, []byte) {
 // recycle keeps an answered batch for reuse. The reader calls it.
 func (e *encoder) recycle(b *batch) {
 	clear(b.requests)
-	*b = batch{requests: b.requests[:0]}
+	clear(b.commands)
+	clear(b.keys)
+	*b = batch{requests: b.requests[:0], commands: b.commands[:0], keys: b.keys[:0]}
 	select {
 	case e.spare <- b:
 	default:
@@ -95,7 +113,18 @@ func (e *encoder) recycle(b *batch) {
 // addOwn adds a command of the node itself.
 func (e *encoder) addOwn(args []any, heed func(Answer)) {
 	e.batch.own++
-	e.batch.requests = append(e.batch.requests, request{call: newQuestion(args, heed), cmd: wire.Command{Args: args}})
+	r := request{call: newQuestion(args, heed), cmd: wire.Command{Args: args}, own: true}
+	e.batch.requests = append(e.batch.requests, r)
+	e.write(args)
+}
+
+// write adds a command to the bytes, or to the commands of the batch.
+func (e *encoder) write(args []any) {
+	if e.keepsArgs {
+		e.batch.commands = append(e.batch.commands, args)
+		e.batch.args += len(args)
+		return
+	}
 	e.bytes = wire.AppendCommand(e.bytes, args)
 }
 
@@ -121,11 +150,18 @@ func (e *encoder) add(lists ...[]request) {
 	for _, requests := range lists {
 		b.requests = append(b.requests, requests...)
 	}
+	if e.keepsArgs {
+		for _, r := range b.requests[next:] {
+			b.keys = append(b.keys, r.call.Key)
+		}
+	}
 	for next < len(b.requests) {
 		r := &b.requests[next]
 		switch {
 		case r.cmd.Args != nil:
-			e.bytes = wire.AppendCommand(e.bytes, e.spell(r.cmd.Args, r.misses))
+			e.write(e.spell(r.cmd.Args, r.misses))
+		case r.cmd.Own() && e.keepsArgs:
+			e.write(r.cmd.Set.Args())
 		case r.cmd.Own():
 			e.bytes = r.cmd.Set.Append(e.bytes)
 		default:
@@ -149,8 +185,8 @@ func (e *encoder) joinReleases(requests []request) int {
 		}
 		e.joined = append(e.joined, r.cmd.Release)
 	}
-	if e.mayEval(misses) {
-		e.bytes = wire.AppendCommand(e.bytes, e.spell(wire.ReleaseArgs(nil, e.node.Release, e.joined), misses))
+	if e.mayEval(misses) || e.keepsArgs {
+		e.write(e.spell(wire.ReleaseArgs(nil, e.node.Release, e.joined), misses))
 	} else {
 		e.bytes = wire.AppendReleases(e.bytes, e.node.Release, e.joined)
 	}

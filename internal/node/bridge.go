@@ -1,109 +1,149 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"net"
+	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// bridge is an opaque client as a net.Conn. Each Write is one pipeline of whole commands, and must wait
-// for the replies to the one before.
+// A bridge carries each batch of a connection through an opaque client, as one pipeline. The server may restart
+// between any two pipelines, and the client does not show it. Three rules make up for that:
 //
-// Any pipeline may reach a server that has just restarted. So INFO at the start of a pipeline runs
-// last, but is answered first: the reader learns of a restart before it sees any reply from after it.
+//   - A pipeline with an acquire, a renewal or a hold ends with INFO. A run never returns, so if that is still the
+//     known one, it has served all commands before. The answer is heard before theirs.
+//   - A deleted token is gone on any run, so a release needs no INFO, and its reply is not Known. If it finds no
+//     token, the lock counts as lost, which is the safe side.
+//   - Pipelines take different connections, and may overtake each other. So those that are open together have no
+//     key in common (overlap.go).
+
+// bridge takes the place of a connection's socket.
 type bridge struct {
-	net.Conn // the reader's end of a pipe
-	far      net.Conn
+	conn     *conn
 	client   *opaqueClient
 	exchange exchange
-	ctx      context.Context // its cause is why the bridge has ended
-	cancel   context.CancelCauseFunc
+	ctx      context.Context // ends with the connection
+	cancel   context.CancelFunc
+	reader   chan struct{} // 1 place; the goroutine that has filled it is the reader of the connection
+	awaited  atomic.Bool   // the worker must be roused at the end of a batch
+	carriers chan pipe     // idle goroutines wait here
 }
 
-// exchange returns the replies to the questions for these sections of INFO, followed by those to the commands.
-type exchange func(ctx context.Context, sections []string, commands [][]string) ([]wire.Value, error)
-
-func newBridge(o *opaqueClient, x exchange) *bridge {
-	b := &bridge{client: o, exchange: x}
-	b.Conn, b.far = net.Pipe()
-	b.ctx, b.cancel = context.WithCancelCause(context.Background())
-	return b
+// pipe is a batch on its way to a carrier.
+type pipe struct {
+	ctx   context.Context
+	batch *batch
 }
 
-func (b *bridge) Write(p []byte) (int, error) {
-	var sections []string
-	var commands [][]string
-	for rest := p; len(rest) > 0; {
-		words, after, ok, _ := wire.ParseCommand(rest)
-		if !ok {
-			return 0, wire.ErrProtocol
-		}
-		if rest = after; commands == nil && words[0] == "info" && len(words) == 2 {
-			sections = append(sections, words[1])
-		} else {
-			commands = append(commands, words)
+// exchange returns the replies to the questions for these sections of INFO, followed by those to the commands. It
+// asks the questions last, and is safe for concurrent use.
+type exchange func(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error)
+
+// bridgeOver makes c send through a client.
+func (c *conn) bridgeOver(o *opaqueClient, x exchange) {
+	c.bridge = &bridge{conn: c, client: o, exchange: x, reader: make(chan struct{}, 1), carriers: make(chan pipe)}
+	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
+	c.out.keepsArgs = true
+}
+
+// send begins the pipeline for an open batch.
+func (br *bridge) send(b *batch) {
+	ctx := br.ctx
+	if len(b.requests) == b.own+1 {
+		ctx = withValuesOf(ctx, b.requests[slices.IndexFunc(b.requests, isCall)].call)
+	}
+	select {
+	case br.carriers <- pipe{ctx, b}:
+	default:
+		br.client.group.Go(func() { br.runCarrier(pipe{ctx, b}) })
+	}
+}
+
+// runCarrier carries batches until the connection ends. A new goroutine for each would spend a tenth of a lock's CPU
+// time on growing its stack.
+func (br *bridge) runCarrier(p pipe) {
+	for {
+		br.carry(p.ctx, p.batch)
+		select {
+		case p = <-br.carriers:
+		case <-br.ctx.Done():
+			return
 		}
 	}
-	b.client.group.Go(func() { b.carry(sections, commands) })
-	return len(p), nil
 }
 
-// carry passes on the replies to all commands, or ends the bridge.
-func (b *bridge) carry(sections []string, commands [][]string) {
-	replies, err := b.exchange(b.ctx, sections, commands)
-	if err != nil {
-		b.end(err)
+// carry sends a batch and delivers its replies, or ends the connection. The worker may close that meanwhile and
+// answer the calls, so only the reader may touch them.
+func (br *bridge) carry(ctx context.Context, b *batch) {
+	c := br.conn
+	sections, commands := splitInfo(b.commands)
+	replies, err := br.exchange(ctx, sections, commands)
+	select {
+	case br.reader <- struct{}{}:
+		defer func() { <-br.reader }()
+	case <-br.ctx.Done():
 		return
 	}
-	var data []byte
-	for _, reply := range replies {
-		data = wire.AppendReply(data, reply)
-	}
-	_, _ = b.far.Write(data) // it fails only after the end
-}
-
-// end makes the reader fail with why.
-func (b *bridge) end(why error) {
-	b.cancel(why)
-	_ = b.far.Close()
-}
-
-func (b *bridge) Read(p []byte) (int, error) {
-	n, err := b.Conn.Read(p)
 	if err != nil {
-		err = cmp.Or(context.Cause(b.ctx), err)
+		c.fail(err)
+		if _, refused := errors.AsType[hookError](err); refused { // so it is not ErrBroken: asking again would not help
+			c.abandon(b, err)
+		}
+		return
 	}
-	return n, err
+	c.noteArrival()
+	for _, v := range replies {
+		c.login.redact(&v)
+		c.hear(b, v)
+	}
+	c.out.recycle(b)
+	if br.awaited.Swap(false) || c.node.stopping.Load() {
+		c.node.rouse()
+	}
 }
 
-func (b *bridge) Close() error {
-	b.cancel(net.ErrClosed)
-	return b.Conn.Close()
+// awaitReader follows the end of the connection. It returns when no reply is being delivered, or will be.
+func (br *bridge) awaitReader() { br.reader <- struct{}{} }
+
+// splitInfo takes the questions for sections of INFO off the front of a batch's commands.
+func splitInfo(commands [][]any) (sections []string, rest [][]any) {
+	for len(commands) > 0 && len(commands[0]) == 2 && commands[0][0] == "info" {
+		sections, commands = append(sections, commands[0][1].(string)), commands[1:]
+	}
+	return sections, commands
 }
 
 // exchangeWithServer is the exchange with one server.
-func (o *opaqueClient) exchangeWithServer(ctx context.Context, sections []string, commands [][]string) ([]wire.Value, error) {
-	var all [][]any
-	for _, words := range commands {
-		all = append(all, argsOf(words))
-	}
+func (o *opaqueClient) exchangeWithServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
+	all := slices.Clip(commands)
 	for _, section := range sections {
 		all = append(all, []any{"info", section})
 	}
 	replies, err := o.send(ctx, all...)
-	if err != nil {
-		return nil, err
+	if err != nil || len(sections) == 0 {
+		return replies, err
 	}
 	return slices.Concat(replies[len(commands):], replies[:len(commands)]), nil
 }
 
-func argsOf(words []string) []any {
-	args := make([]any, len(words))
-	for i, word := range words {
-		args[i] = word
+// withValuesOf gives ctx the values of a call's caller, in which the client's hooks find its trace.
+func withValuesOf(ctx context.Context, c *Call) context.Context {
+	if owner, ok := c.Owner.(Caller); ok && owner.Context() != nil {
+		return borrowedValues{ctx, context.WithoutCancel(owner.Context())}
 	}
-	return args
+	return ctx
+}
+
+type borrowedValues struct {
+	context.Context
+	lender context.Context
+}
+
+func (c borrowedValues) Value(key any) any {
+	if value := c.lender.Value(key); value != nil {
+		return value
+	}
+	return c.Context.Value(key)
 }

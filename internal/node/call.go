@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -18,13 +19,18 @@ const (
 	Release                   // first; it is sent even if nobody waits for it any more
 )
 
+// AnyKey is the Key of a call that keeps its order with all others.
+const AnyKey = ""
+
 // Call is one command for one node. Its exported fields are set once, before it is submitted.
 type Call struct {
 	Owner   Owner
+	Key     string        // of the lock, whichever permit or side key the command is about; or AnyKey
 	at      time.Duration // when it was submitted, by the pulse
 	dropped atomic.Bool
 	Index   uint16 // for the owner
 	Class   Class
+	Deletes bool // it only deletes a token, so it does not matter whether the server has restarted
 }
 
 // Drop withdraws a call: it is not written after any call that is submitted later. Drop never blocks.
@@ -39,6 +45,12 @@ type Owner interface {
 	// Answer is called once for each call that Submit accepted, unless the call was dropped in the
 	// queue or Take returned false. It must not block.
 	Answer(c *Call, a Answer)
+}
+
+// Caller is an Owner that acts for one call of the application.
+type Caller interface {
+	// Context returns the ctx of that call, or nil. Only its values are used.
+	Context() context.Context
 }
 
 // Answer is the outcome of a call.

@@ -116,7 +116,7 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 
 // describeAll asks each primary who it is. After the first answer, the others have only a moment.
 func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, c *cluster) {
-	patience := min(o.node.Timeout/2, watchedPeriod)
+	patience := min(o.node.Timeout/2, WatchedPeriod)
 	if slices.ContainsFunc(c.primaries, primary.isUnmet) {
 		patience *= 4 // the client must connect first
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -31,10 +33,11 @@ type misrouted string
 type unanswered struct{}
 
 func newCmd(ctx context.Context, args []any) *redis.Cmd {
+	args = slices.Clone(args) // other nodes send them too, and a hook may change them
 	last := len(args) - 1
 	key, isMisrouted := args[last].(misrouted)
 	if isMisrouted {
-		args = append(args[:last:last], string(key))
+		args[last] = string(key)
 	}
 	cmd := redis.NewCmd(ctx, args...)
 	if isMisrouted {
@@ -85,6 +88,21 @@ func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
 		v = wire.Value{Kind: wire.Failure, Text: fmt.Sprintf("unexpected reply of type %T", reply)}
 	}
 	return v, nil
+}
+
+// hookError is the error of a pipeline that comes from the application's own code, such as a circuit breaker.
+type hookError struct{ error }
+
+func (e hookError) Unwrap() error { return e.error }
+
+// blameHook returns a hookError unless err comes from the network, a server or the client library.
+func blameHook(err error) error {
+	_, fromNetwork := errors.AsType[net.Error](err) // as is the end of a time limit
+	_, fromServer := errors.AsType[redis.Error](err)
+	if err == nil || fromNetwork || fromServer || wasClosed(err) || strings.Contains(err.Error(), "redis: ") {
+		return err
+	}
+	return hookError{err}
 }
 
 // safeClient returns a client with the settings of o. It gets its connections from dial and its

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
 
@@ -20,20 +21,22 @@ return line('run_id') .. line('process_id') .. line('role')`
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
-// clusterExchange is the exchange with a cluster. Its bridge runs one exchange at a time.
+// clusterExchange is the exchange with a cluster.
 type clusterExchange struct {
 	client   *opaqueClient
 	cluster  *cluster // nil if the primaries refuse a census
 	identity identity
-	checked  clock.Instant // when all primaries were last asked who they are
+	seeksKey bool // the census has failed only because the user may not use its keys
 
-	seeksKey     bool // the census has failed only because the user may not use its keys
-	asksDirectly bool // the primaries refuse runIDScript
+	asksDirectly atomic.Bool // the primaries refuse runIDScript
+
+	mu      sync.Mutex
+	checked clock.Instant // when all primaries were last asked who they are
 }
 
 // keyedCommand is a command with keys that was sent to a cluster.
 type keyedCommand struct {
-	words []string
+	args  []any
 	key   string      // the first
 	reply *wire.Value // to the command
 	runID wire.Value  // the reply to the runIDScript that has followed it, if there was one
@@ -41,17 +44,18 @@ type keyedCommand struct {
 
 // exchange answers INFO from the census, after it has made sure that this still holds: for the primaries that have
 // served the commands, and for all others if they have not been asked for a while.
-func (x *clusterExchange) exchange(ctx context.Context, sections []string, commands [][]string) ([]wire.Value, error) {
+func (x *clusterExchange) exchange(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
 	for i, section := range sections {
 		replies[i] = x.identity.section(section)
 	}
 	identifies := sections != nil && x.cluster != nil
 	awaitOthers := func() error { return nil }
-	if now := x.client.node.Clock(); identifies && now.Since(x.checked) >= watchedProbe {
-		x.checked, awaitOthers = now, x.checkAll(ctx)
+	if identifies && x.takeCheck() {
+		awaitOthers = x.checkAll(ctx)
 	}
-	votes, err := x.send(ctx, commands, replies[len(sections):], identifies)
+	byScript := identifies && !x.asksDirectly.Load()
+	votes, err := x.send(ctx, commands, replies[len(sections):], byScript)
 	if err == nil && identifies {
 		err = x.checkVotes(ctx, votes)
 	}
@@ -67,28 +71,41 @@ func (x *clusterExchange) exchange(ctx context.Context, sections []string, comma
 	return replies, awaitOthers()
 }
 
+// takeCheck reports whether it is time to ask all primaries, which is then up to the caller.
+func (x *clusterExchange) takeCheck() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	now := x.client.node.Clock()
+	if now.Since(x.checked) < watchedProbe {
+		return false
+	}
+	x.checked = now
+	return true
+}
+
 // send sends the commands as one pipeline, and stores their replies. It returns those whose replies may be votes.
+// With byScript, runIDScript follows each of these.
 func (x *clusterExchange) send(
-	ctx context.Context, commands [][]string, replies []wire.Value, identifies bool,
+	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
 	var pipeline [][]any
 	var into []*wire.Value
-	for i, words := range commands {
+	for i, args := range commands {
 		if x.identity.inClusterMode() {
-			wire.Colocate(words)
+			args = wire.Colocated(args)
 		}
-		keys := wire.KeysOf(words)
+		keys := wire.KeysOf(args)
 		if outage := x.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
-		pipeline, into = append(pipeline, argsOf(words)), append(into, &replies[i])
-		if len(keys) == 0 || calls(words, x.client.node.Release) {
+		pipeline, into = append(pipeline, args), append(into, &replies[i])
+		if len(keys) == 0 || calls(args, x.client.node.Release) {
 			continue
 		}
-		vote := &keyedCommand{words: words, key: keys[0], reply: &replies[i]}
+		vote := &keyedCommand{args: args, key: keys[0], reply: &replies[i]}
 		votes = append(votes, vote)
-		if identifies && !x.asksDirectly {
+		if byScript {
 			pipeline, into = append(pipeline, []any{"eval", runIDScript, 1, vote.key}), append(into, &vote.runID)
 		}
 	}
@@ -110,8 +127,8 @@ func (x *clusterExchange) outageOf(keys []string) error {
 }
 
 // calls reports whether a command with keys is a call of the script.
-func calls(words []string, s wire.Script) bool {
-	return words[0] != "set" && (words[1] == s.SHA || words[1] == s.Body)
+func calls(args []any, s wire.Script) bool {
+	return args[0] != "set" && (args[1] == s.SHA || args[1] == s.Body)
 }
 
 // checkVotes returns an error unless all votes come from primaries of the census.
@@ -119,9 +136,9 @@ func (x *clusterExchange) checkVotes(ctx context.Context, votes []*keyedCommand)
 	votes = slices.DeleteFunc(slices.Clone(votes), x.needsNoCheck)
 	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
 	if x.client.showsPrimaries() && slices.ContainsFunc(votes, refused) {
-		x.asksDirectly = true
+		x.asksDirectly.Store(true)
 	}
-	if x.asksDirectly {
+	if x.asksDirectly.Load() {
 		return x.checkDirectly(ctx, votes)
 	}
 	for _, v := range votes {
@@ -136,7 +153,7 @@ func (x *clusterExchange) checkVotes(ctx context.Context, votes []*keyedCommand)
 // server that still had the token has not lost it: that may be a new primary, to which the key has just moved.
 func (x *clusterExchange) needsNoCheck(v *keyedCommand) bool {
 	return v.reply.Kind == wire.Failure ||
-		calls(v.words, x.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+		calls(v.args, x.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
 }
 
 // checkDirectly is checkVotes at the price of a second round trip. The client's map of slots may be out of date, so

@@ -46,11 +46,11 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	}
 	c.identity.asked = c.asked.clock
 	x.identity = c.identity
-	b := newBridge(o, x.exchange)
+	c.bridgeOver(o, x.exchange)
 	if found == nil || found.isDegraded() {
-		o.group.Go(func() { o.awaitChange(b, found) })
+		o.group.Go(func() { o.awaitChange(c.bridge, found) })
 	}
-	c.socket, c.clustered = b, true
+	c.clustered = true
 	c.out.single.Store(true) // the keys of several locks may lie on different servers
 	return c, nil
 }
@@ -89,7 +89,7 @@ func (o *opaqueClient) awaitChange(b *bridge, was *cluster) {
 		}
 		var questions sync.WaitGroup
 		if found, err := o.census(b.ctx, &questions); err == nil && (was == nil || !found.isLike(was)) {
-			b.end(errClusterChanged)
+			b.conn.fail(errClusterChanged)
 		}
 		questions.Wait() // or they would pile up on a hung server
 	}

@@ -13,16 +13,17 @@ import (
 )
 
 // conn is a connection to the server. The worker writes batches, and a goroutine of the connection, the
-// reader, delivers the replies.
+// reader, delivers the replies. With a bridge, the goroutines of its pipelines take turns as the reader.
 type conn struct {
 	node       *Node
-	socket     net.Conn
+	socket     net.Conn // nil with a bridge
+	bridge     *bridge  // nil with a socket
 	login      login
 	identity   identity      // as told in the greeting
 	greetedIn  time.Duration // the round trip of the greeting
 	clustered  bool          // it is a bridge to the primaries of a census
 	likeClient bool          // it was found to lead where the client of the node does
-	exited     chan struct{} // closed by the reader as its last act
+	exited     chan struct{} // closed by the reader of a socket as its last act
 
 	known  atomic.Bool  // Met has accepted the latest identity
 	asking atomic.Int32 // open questions for the identity
@@ -38,6 +39,7 @@ type conn struct {
 	mu         sync.Mutex
 	batches    fifo[*batch] // written, and not fully answered
 	handedBack []request
+	arrival    moment // of the latest reply
 	connState
 }
 
@@ -45,7 +47,8 @@ type conn struct {
 type connState struct {
 	err         error  // why the connection has ended
 	open        int    // requests in the batches that are not fully answered
-	silentSince moment // the last arrival, or the first write after all had been answered
+	silentSince moment // the last arrival, or the first write after all had been answered; see also pop
+	overlapped  bool   // the oldest open batch was sent beside others
 	answered    bool   // something has arrived since the greeting
 	rewrites    bool   // there are requests that were handed back
 }
@@ -79,11 +82,15 @@ func (c *conn) prepare(calls []*Call, rewrites bool, now moment) {
 
 // flush writes the batch, unless it is empty.
 func (c *conn) flush(now moment) (sent bool) {
-	if len(c.out.bytes) == 0 {
+	if len(c.out.batch.requests) == 0 {
 		return false
 	}
 	b, bytes := c.out.take()
 	c.push(b, now)
+	if c.bridge != nil {
+		c.bridge.send(b)
+		return true
+	}
 	// A write blocks when a hung server takes no more bytes. Setting a deadline costs more than a
 	// small write, so one deadline serves for many.
 	if t := time.Now(); t.Sub(c.deadlineSet) > c.node.Timeout/2 {
@@ -101,7 +108,7 @@ func (c *conn) push(b *batch, now moment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if b.sent = now; c.open == 0 {
-		c.silentSince = now
+		c.silentSince, c.overlapped = now, b.overlaps
 		c.node.oldest.Store(int64(now.pulse))
 		c.node.Pulse.hold()
 	}
@@ -119,14 +126,23 @@ func (c *conn) first() *batch {
 	return c.batches.first()
 }
 
-// pop removes the oldest open batch, and reports it as answered, or as failed with err.
-func (c *conn) pop(err error) {
+// pop removes an open batch, and reports it as answered, or as failed with err. With a socket that is the oldest one.
+// With a bridge, replies on another connection of the client say nothing of the oldest, which stays silent.
+func (c *conn) pop(b *batch, err error) {
 	n := c.node
 	c.mu.Lock()
-	b := c.batches.pop()
-	elapsed := c.silentSince.latency(b.sent)
+	if c.batches.first() == b {
+		c.batches.pop()
+	} else {
+		c.batches.remove(func(open *batch) bool { return open == b })
+	}
+	elapsed := c.arrival.latency(b.sent)
 	if c.open -= len(b.requests); c.open > 0 {
-		n.oldest.Store(int64(c.batches.first().sent.pulse))
+		oldest := c.batches.first()
+		n.oldest.Store(int64(oldest.sent.pulse))
+		if c.bridge != nil {
+			c.silentSince, c.overlapped = oldest.sent, oldest.overlaps
+		}
 	} else {
 		n.oldest.Store(int64(never))
 		n.Pulse.letGo()
@@ -146,15 +162,19 @@ func (c *conn) pop(err error) {
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.socket.Read(p)
 	if n > 0 {
-		now := c.node.Pulse.moment()
-		c.mu.Lock()
-		c.silentSince, c.answered = now, true
-		c.mu.Unlock()
+		c.noteArrival()
 	}
 	return n, err
 }
 
-// read is the reader. It delivers replies until the connection ends.
+func (c *conn) noteArrival() {
+	now := c.node.Pulse.moment()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.arrival, c.silentSince, c.answered = now, now, true
+}
+
+// read is the reader of a socket. It delivers replies until the connection ends.
 func (c *conn) read() {
 	defer close(c.exited)
 	var b *batch
@@ -175,8 +195,8 @@ func (c *conn) read() {
 		c.login.redact(&v)
 		if last := c.hear(b, v); last {
 			c.out.recycle(b)
-			if b = nil; c.node.Opaque() || c.node.stopping.Load() {
-				c.node.rouse() // only in these cases does the worker wait for replies
+			if b = nil; c.node.stopping.Load() {
+				c.node.rouse() // only then does the worker wait for replies
 			}
 		}
 	}
@@ -197,13 +217,14 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 	b.answered += len(requests)
 	handedBack := v.Kind == wire.Failure && c.handBack(requests, v)
 	if last = b.answered == len(b.requests); last {
-		c.pop(nil) // before the answers, so that the time their owners take is not the server's silence
+		c.pop(b, nil) // before the answers, so that the time their owners take is not the server's silence
 	}
 	if handedBack {
 		return last
 	}
+	identified := c.bridge == nil || b.identifies || c.node.Trusted
 	for i := range requests {
-		call, a := requests[i].call, Answer{Reply: v, Known: c.known.Load()}
+		call, a := requests[i].call, Answer{Reply: v, Known: identified && c.known.Load()}
 		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() {
 			a = c.vet(call.Class, a)
 		}
@@ -238,8 +259,12 @@ func (c *conn) leave(why error) {
 	c.fail(why)
 }
 
-// drain gives the reader a last moment for data that has arrived, and waits until it has failed.
+// drain gives the reader a last moment for data that has arrived. The reader of a socket has failed after that.
 func (c *conn) drain() {
+	if c.bridge != nil {
+		time.Sleep(beatPeriod)
+		return
+	}
 	if c.socket.SetReadDeadline(time.Now().Add(beatPeriod)) != nil {
 		_ = c.socket.Close()
 	}
@@ -250,19 +275,32 @@ func (c *conn) drain() {
 func (c *conn) close(why error) {
 	c.fail(why)
 	c.hangUp()
-	<-c.exited
+	if c.bridge != nil {
+		c.bridge.awaitReader()
+	} else {
+		<-c.exited
+	}
 	for _, r := range c.handedBack {
 		r.call.Owner.Answer(r.call, Answer{Err: why})
 	}
 	for b := c.first(); b != nil; b = c.first() {
-		c.pop(why)
-		for _, r := range b.requests[b.answered:] {
-			r.call.Owner.Answer(r.call, Answer{Err: why})
-		}
+		c.abandon(b, why)
+	}
+}
+
+// abandon fails the calls of an open batch that have no answer yet.
+func (c *conn) abandon(b *batch, why error) {
+	c.pop(b, why)
+	for _, r := range b.requests[b.answered:] {
+		r.call.Owner.Answer(r.call, Answer{Err: why})
 	}
 }
 
 func (c *conn) hangUp() {
+	if c.bridge != nil {
+		c.bridge.cancel()
+		return
+	}
 	_ = c.socket.Close()
 	c.login.end()
 }

@@ -111,6 +111,9 @@ type payment struct {
 func newPayment(n *Node, d Debt) *Call {
 	p := &payment{node: n, debt: d}
 	p.Owner, p.Class = p, Release
+	if key, ok := d.Key.(string); ok {
+		p.Key = wire.KeyOf(key)
+	}
 	return &p.Call
 }
 

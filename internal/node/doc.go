@@ -3,13 +3,14 @@
 //
 // [Open] makes a node with a connection of its own. Writing and reading do not wait for each other,
 // so a call costs one round trip however many others are under way. [Over] makes a node over a
-// client that hides its connections, which carries one batch at a time; the primaries of a cluster count as
+// client that hides its connections, which gets each batch as a pipeline; the primaries of a cluster count as
 // one server then. [Beside] is Open for a client that shows its settings, and follows it to other servers.
 //
 // # Promises
 //
 //   - Calls reach the server in the order in which they left the queue, except that releases go
-//     first within a batch. Renewals and releases leave the queue before other calls.
+//     first within a batch. Renewals and releases leave the queue before other calls. With Over, calls
+//     with different Keys may overtake each other.
 //   - A command runs at most once. When a connection ends, its open calls fail, with [ErrBroken]
 //     unless the node has timed out or was stopped. They may still reach the server later.
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take
@@ -18,7 +19,7 @@
 //   - A dial fails unless the login has finished, and the server has said who it is or has refused that
 //     for good. A connection ends when it turns out to lead to another run of the server.
 //   - A reply is Known only after Hooks.Met has accepted the server behind its connection. With Over
-//     that is checked for every batch of lock calls.
+//     that is checked for each batch, and one that only Deletes is not Known.
 //   - A server that has said that it is a replica grants no acquire or renewal.
 //   - A node refuses acquires while an older call has had no answer for a node timeout.
 //   - A server is blamed only for its own silence: timeouts count by a [Pulse], which stands still
@@ -34,10 +35,11 @@
 //
 // A call (call.go) waits in the queue (queue.go) until the worker (worker.go) puts it into a batch
 // (batch.go) and writes that to the connection, whose reader delivers the answer (conn.go).
-// dialer.go and connect.go make connections, and bridge.go makes a client look like one. silence.go
-// and breaker.go decide when a connection or the node is given up.
+// dialer.go and connect.go make connections, and silence.go and breaker.go decide when a connection or
+// the node is given up.
 //
-// The rest can wait. opaque.go connects through a client. For a cluster, census.go finds the primaries (cluster.go,
-// route.go), clustergreeting.go makes a bridge to them, and clusterbridge.go checks their votes. follow.go and
-// replica.go leave a server that is no longer the right one.
+// The rest can wait. opaque.go connects through a client, bridge.go sends a batch through it, and overlap.go
+// several at a time. For a cluster, census.go finds the primaries (cluster.go, route.go), clustergreeting.go makes a
+// bridge to them, and clusterbridge.go checks their votes. follow.go and replica.go leave a server that is no longer
+// the right one.
 package node

@@ -15,7 +15,7 @@ import (
 // the end of its connections, and a middlebox forgets idle ones.
 const (
 	watchedProbe  = 250 * time.Millisecond // for a watched node that is not Known; also between its dials
-	watchedPeriod = 500 * time.Millisecond // for any other watched node
+	WatchedPeriod = 500 * time.Millisecond // for any other watched node
 	unknownPeriod = time.Second            // for any other node that is not Known
 	opaquePeriod  = 5 * time.Second        // for any other node over an opaque client
 	idlePeriod    = 10 * time.Second
@@ -59,6 +59,8 @@ func (id *identity) isReplica() bool { return isFromReplica(id.replication.Text)
 // inClusterMode looks for the field redis_mode, or server_mode in Valkey.
 func (id *identity) inClusterMode() bool { return strings.Contains(id.server.Text, "_mode:cluster") }
 
+func (id *identity) isSentinel() bool { return strings.Contains(id.server.Text, "_mode:sentinel") }
+
 func (id *identity) role() string { return wire.InfoField(id.replication.Text, "role") }
 
 // Watch says whether a restart of the server must be noticed at once. While it is on, the server is
@@ -73,12 +75,14 @@ func (n *Node) Watch(on bool) {
 func (c *conn) untilInfo(now moment) time.Duration {
 	period := idlePeriod
 	switch watched, known := c.node.watched.Load(), c.known.Load(); {
-	case c.asking.Load() > 0, c.node.stopping.Load():
+	case c.node.stopping.Load():
 		return never
+	case c.asking.Load() > 0: // look again, since a prompt answer does not rouse the worker
+		return watchedProbe
 	case watched && !known:
 		period = watchedProbe
 	case watched:
-		period = watchedPeriod
+		period = WatchedPeriod
 	case !known:
 		period = unknownPeriod
 	case c.node.Opaque():
@@ -91,8 +95,8 @@ func (c *conn) untilInfo(now moment) time.Duration {
 // that has turned commands away may have lost its scripts in a restart.
 func (c *conn) needsInfo(calls []*Call, rewrites bool, now moment) bool {
 	if c.node.Opaque() && !c.node.Trusted {
-		isLockCall := func(c *Call) bool { return c.Class != Question }
-		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, isLockCall) { // a full chunk may not be the last
+		dependsOnRun := func(c *Call) bool { return c.Class != Question && !c.Deletes }
+		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, dependsOnRun) { // a full chunk may not be the last
 			return true
 		}
 	}
@@ -102,7 +106,7 @@ func (c *conn) needsInfo(calls []*Call, rewrites bool, now moment) bool {
 
 // askInfo adds the question who the server is to the batch.
 func (c *conn) askInfo(now moment) {
-	c.asked = now
+	c.asked, c.out.batch.identifies = now, true
 	c.asking.Add(1)
 	id := &identity{asked: now.clock}
 	last, reply := infoServer, &id.server
@@ -124,7 +128,9 @@ func (c *conn) askInfo(now moment) {
 			c.meetAgain(*id)
 		}
 		c.asking.Add(-1)
-		c.node.rouse() // to plan the next question
+		if !c.known.Load() || c.node.Clock().Since(id.asked) >= watchedProbe {
+			c.node.rouse() // the next question may be due before it looks again
+		}
 	})
 }
 

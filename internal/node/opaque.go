@@ -45,7 +45,7 @@ func (o *opaqueClient) sendBy(ctx context.Context, client Client, commands ...[]
 	if o.busy.Add(-1) >= maxStuck-1 {
 		o.node.rouse() // it may be waiting for room to dial
 	}
-	return replies, wire.Redact(err)
+	return replies, blameHook(wire.Redact(err))
 }
 
 // ask is sendBy for one command. It returns an error reply as an error, which is not redacted.
@@ -105,7 +105,7 @@ func (o *opaqueClient) greetServer(ctx context.Context) (*conn, error) {
 	if err := c.greet(o.greeter(ctx)); err != nil {
 		return nil, err
 	}
-	c.socket = newBridge(o, o.exchangeWithServer)
+	c.bridgeOver(o, o.exchangeWithServer)
 	return c, nil
 }
 

@@ -65,6 +65,7 @@ type fifo[T any] struct {
 
 func (f *fifo[T]) len() int { return len(f.items) - f.head }
 func (f *fifo[T]) first() T { return f.items[f.head] }
+func (f *fifo[T]) all() []T { return f.items[f.head:] }
 
 func (f *fifo[T]) push(item T) {
 	if f.head > 32 && f.head > len(f.items)/2 {

@@ -55,6 +55,9 @@ func (w *worker) untilBeside(s connState, now moment) time.Duration {
 		extra = time.Duration(s.open) * pipelineCost
 	}
 	due := s.silentSince.pulse + w.patience() + extra
+	if s.overlapped {
+		due = max(due, s.silentSince.pulse+dialTrips*w.RoundTrip())
+	}
 	if !s.answered || w.dialer.began.pulse >= w.upSince { // the last dial has not helped
 		due = max(due, w.besideAt)
 	}

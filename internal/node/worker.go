@@ -73,8 +73,7 @@ func (w *worker) open() *conn {
 
 // begin puts a new connection to use.
 func (w *worker) begin(c *conn) {
-	_, bridged := c.socket.(*bridge)
-	w.opaque.Store(bridged)
+	w.opaque.Store(c.bridge != nil)
 	if c.likeClient {
 		w.follower.reached = ""
 	}
@@ -85,7 +84,9 @@ func (w *worker) begin(c *conn) {
 	c.meet(c.identity, true)
 	w.Pulse.touch(w.Clock())
 	w.introduce()
-	go c.read()
+	if c.bridge == nil {
+		go c.read()
+	}
 }
 
 // serve sends batches until the connection is of no more use, and closes it. If a second connection
@@ -119,8 +120,8 @@ func (w *worker) serve(c *conn) (next *conn) {
 		wait := w.untilFollowed(now)
 		switch {
 		case wait > 0:
-		case s.open > 0 && w.Opaque(): // the pipelines of a client could overtake each other
-			wait = never
+		case s.open > 0 && c.bridge != nil:
+			wait = w.overlap(c, now)
 		default:
 			wait = w.send(c, s, now)
 		}

@@ -31,8 +31,12 @@ func NewRunner(nodes *nodeset.Set) *Runner { return &Runner{nodes: nodes} }
 type Spec struct {
 	Mutex *sync.Mutex // of the owner; it guards the round
 	Owner node.Owner
-	Class node.Class
 	Start clock.Instant // read before the first send
+
+	// These are those of each node.Call.
+	Class   node.Class
+	Key     string
+	Deletes bool
 
 	// MustArrive means that the calls are never withdrawn, and that the shutdown of the set does not cancel
 	// the round.
@@ -75,7 +79,8 @@ func (rn *Runner) Begin(r *Round, spec Spec) {
 	clear(calls)
 	for i := range calls {
 		c := &calls[i]
-		c.Owner, c.Index, c.Class = spec.Owner, uint16(i), spec.Class
+		c.Owner, c.Index = spec.Owner, uint16(i)
+		c.Class, c.Key, c.Deletes = spec.Class, spec.Key, spec.Deletes
 	}
 	*r = Round{
 		runner: rn, mu: spec.Mutex, start: spec.Start, mustArrive: spec.MustArrive,

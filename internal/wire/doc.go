@@ -8,7 +8,7 @@
 //     the commands of a reader.
 //   - Replies: [ReadSet], [ReadAcquire], [ReadRenewal] and [ReadRelease] return the effect of a
 //     command.
-//   - Clusters: [Slot] places a key, and [Colocate] keeps its side keys beside it.
+//   - Clusters: [Slot] places a key, and [Colocated] keeps its side keys beside it.
 //   - Values: [NewToken] makes a token, and [SplitScripts] the scripts.
 //
 // # Promises

@@ -7,12 +7,18 @@ import (
 
 // InfoField returns the last value of a field in a reply to INFO, or "".
 func InfoField(info, name string) (value string) {
-	for line := range strings.Lines(info) {
-		if key, rest, _ := strings.Cut(strings.TrimSpace(line), ":"); key == name {
-			value = rest
+	for rest := info; ; {
+		start := strings.Index(rest, name)
+		if start < 0 {
+			return value
+		}
+		before := info[:len(info)-len(rest)+start]
+		rest = rest[start+len(name):]
+		if line, isField := strings.CutPrefix(rest, ":"); isField && (before == "" || strings.HasSuffix(before, "\n")) {
+			line, _, _ = strings.Cut(line, "\n")
+			value = strings.TrimSpace(line)
 		}
 	}
-	return value
 }
 
 // RunOf returns the RunName in a reply to INFO server.

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -46,44 +47,66 @@ var smallestKeys = sync.OnceValue(func() *[Slots]int32 {
 })
 
 // KeysOf returns the keys of a SET or of a call of a script, and nil for other commands.
-func KeysOf(command []string) []string {
+func KeysOf(command []any) (keys []string) {
+	var args []any
 	switch command[0] {
 	case "set":
-		return command[1:2]
+		args = command[1:2]
 	case "eval", "evalsha":
-		n, _ := strconv.Atoi(command[2])
-		return command[3:][:n]
+		args = command[3:][:command[2].(int)]
 	}
-	return nil
+	for _, key := range args {
+		keys = append(keys, key.(string))
+	}
+	return keys
 }
 
-// slotInfix follows the tag that Colocate puts before a name.
+// slotInfix follows the tag that Colocated puts before a name.
 const slotInfix = ":redlock-slot:"
 
 var slotPrefix = regexp.MustCompile(`\{\d+\}` + slotInfix)
 
-// Colocate renames the side keys in a command that a cluster would keep in another slot than their lock. That
-// happens to a key with a } but no tag, which cannot serve as a tag itself. The new name is
+// Colocated returns a command with other names for the side keys that a cluster would keep in another slot than
+// their lock. That happens to a key with a } but no tag, which cannot serve as a tag itself. The new name is
 // {number}:redlock-slot:name.
-func Colocate(command []string) {
+func Colocated(command []any) []any {
 	var homes []string
 	for _, name := range KeysOf(command) {
-		if key := KeyOf(name); strings.Contains(key, "}") && !tagged(key) {
+		if key := KeyOf(name); isAway(key) {
 			homes = append(homes, key)
 		}
 	}
 	if homes == nil {
-		return
+		return command
 	}
-	for i, word := range command {
+	command = slices.Clone(command)
+	for i, arg := range command {
+		word, _ := arg.(string)
 		for _, key := range homes {
-			if strings.Contains(word, "{"+key+"}:redlock-") {
-				command[i] = "{" + KeyIn(Slot(key)) + "}" + slotInfix + word
+			if name := ColocatedName(key, word); name != word {
+				command[i] = name
 				break
 			}
 		}
 	}
+	return command
 }
 
-// WithoutSlot undoes Colocate for the key in a wake-up.
-func WithoutSlot(message string) string { return slotPrefix.ReplaceAllLiteralString(message, "") }
+// ColocatedName is Colocated for one name, which may be that of a side key of key.
+func ColocatedName(key, name string) string {
+	if isAway(key) && strings.Contains(name, "{"+key+"}:redlock-") {
+		return "{" + KeyIn(Slot(key)) + "}" + slotInfix + name
+	}
+	return name
+}
+
+// isAway reports whether the side keys of a key lie in other slots than the key.
+func isAway(key string) bool { return strings.Contains(key, "}") && !tagged(key) }
+
+// WithoutSlot undoes Colocated for a name, or for the key in a wake-up.
+func WithoutSlot(text string) string {
+	if !strings.Contains(text, slotInfix) { // a listing brings millions of names here
+		return text
+	}
+	return slotPrefix.ReplaceAllLiteralString(text, "")
+}

@@ -20,21 +20,13 @@ func TestSlotIsThatOfACluster(t *testing.T) {
 	}
 }
 
-func wordsOf(t *rapid.T, args []any) []string {
-	words, _, ok, err := ParseCommand(AppendCommand(nil, args))
-	require.NoError(t, err)
-	require.True(t, ok)
-	Colocate(words)
-	return words
-}
-
 func TestColocateGivesEachSideKeyOneNameInTheSlotOfItsLock(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		key := rapid.StringMatching(`[a{}:]{1,6}`).Draw(t, "key")
 		permit := PermitName(key, rapid.IntRange(0, 2).Draw(t, "permit"))
 		at := Listing{Name: ListName(key), Width: 1}
-		acquire := wordsOf(t, AcquireArgs(Script{}, []any{permit}, "token", time.Second, "1", time.Hour, at))
-		keys, list := KeysOf(acquire), acquire[9]
+		acquire := Colocated(AcquireArgs(Script{}, []any{permit}, "token", time.Second, "1", time.Hour, at))
+		keys, list := KeysOf(acquire), acquire[9].(string)
 		for _, name := range append(slices.Clone(keys), list) {
 			require.Equal(t, Slot(key), Slot(name), name)
 		}
@@ -44,16 +36,16 @@ func TestColocateGivesEachSideKeyOneNameInTheSlotOfItsLock(t *testing.T) {
 			require.Equal(t, key, keys[0], "other clients know a lock by its name")
 		}
 
-		require.Equal(t, keys[:1], KeysOf(wordsOf(t, Set{Key: permit, Token: "token"}.Args())))
-		release := wordsOf(t, ReleaseArgs(nil, Script{}, []Release{{Key: permit, Token: "token", Listed: true}}))
+		require.Equal(t, keys[:1], KeysOf(Colocated(Set{Key: permit, Token: "token"}.Args())))
+		release := Colocated(ReleaseArgs(nil, Script{}, []Release{{Key: permit, Token: "token", Listed: true}}))
 		require.Equal(t, keys[:1], KeysOf(release))
 		require.Contains(t, release, list)
-		require.Subset(t, wordsOf(t, InspectArgs(Script{}, permit, "")), keys)
+		require.Subset(t, Colocated(InspectArgs(Script{}, permit, "")), keys)
 
-		reader := wordsOf(t, Share{Key: key, Token: "token"}.ReleaseArgs(true))
+		reader := Colocated(Share{Key: key, Token: "token"}.ReleaseArgs(true))
 		readers := KeysOf(reader)[1]
 		require.Equal(t, Slot(key), Slot(readers))
 		require.Contains(t, reader, list)
-		require.Contains(t, wordsOf(t, InspectArgs(Script{}, key, "")), readers)
+		require.Contains(t, Colocated(InspectArgs(Script{}, key, "")), readers)
 	})
 }

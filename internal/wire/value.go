@@ -2,7 +2,10 @@ package wire
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // Kind is the type of a Value.
@@ -33,6 +36,17 @@ func (e Error) Error() string { return string(e) }
 
 // RedisError marks the error as one of the server.
 func (Error) RedisError() {}
+
+// As lets the client library's functions, such as IsOOMError, read the error. They look for a type that the library
+// does not export, but redis.Nil has it.
+func (e Error) As(target any) bool {
+	pointer := reflect.ValueOf(target)
+	if pointer.Type().Elem() != reflect.TypeOf(redis.Nil) {
+		return false
+	}
+	pointer.Elem().SetString(string(e))
+	return true
+}
 
 // maxTold limits the text of an error, in bytes, because texts end up in logs.
 const maxTold = 500

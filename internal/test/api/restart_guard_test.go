@@ -380,7 +380,7 @@ func TestRestartsAreNoticedThroughClientsThatHideTheirConnections(t *testing.T) 
 		defer func() { _ = b.Close() }()
 		time.Sleep(10 * time.Millisecond)
 		require.NoError(t, w.Hold(b, "warm", time.Minute).Release(t.Context()))
-		require.Len(t, w.Nodes[0].Commands("INFO server"), 4, "one for a, one for b's first contact, two for its lock")
+		require.Len(t, w.Nodes[0].Commands("INFO server"), 3, "one for a, one for b's first contact, one for its acquire")
 		k := w.Hold(a, "orders", time.Minute)
 		for _, f := range w.Nodes[1:] {
 			f.Stop()
