@@ -32,32 +32,43 @@ type Locker struct {
 //
 //	redis://[user:password@]host[:port][/database]    rediss:// for TLS; valkey:// and valkeys:// are the same
 //	unix://[user:password@]/path/to/socket[?db=number]
+//	redis+sentinel://host:26379[/database]?master_name=NAME[&addr=host2:26379][&username=…&password=…]
+//	redis+cluster://[user:password@]host:7000[?addr=host2:7000]
 //
 // Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name=, with TLS
 // ?skip_verify=, and from go-redis 9.24 on ?auth_empty_password=. It ignores those for pools, timeouts,
-// retries and the protocol, and refuses any other.
+// retries, replicas and the protocol, and refuses any other.
+//
+// The last two forms name a Sentinel set and a Cluster, each as one node; with TLS they begin with rediss+.
+// Apart from the scheme they are those of redis.ParseFailoverURL and ParseClusterURL. So a user and password
+// before the host are the Sentinels' own, and the parameters have those of the primary. The Locker makes
+// a client for such a node, and uses it as described for New.
 //
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
 // is retried in the background and is not an error.
 //
 // Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
-// same address. Errors show no more of a URL than host, port and the name of a faulty parameter.
+// same address. Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
 // Close the Locker to free its connections and goroutines.
 func Open(urls []string, opts ...Option) (*Locker, error) {
 	cfg, err := newConfig(opts)
 	if err != nil {
 		return nil, err
 	}
-	clientOptions, err := address.Parse(urls, cfg.nodeTimeout)
+	nodes, err := address.Parse(urls, cfg.nodeTimeout)
 	if err != nil {
 		return nil, err
 	}
-	if err := address.WithTLS(clientOptions, cfg.tls); err != nil {
+	if err := address.WithTLS(nodes, cfg.tls); err != nil {
 		return nil, err
 	}
-	endpoints := make([]nodeset.Endpoint, len(clientOptions))
-	for i, o := range clientOptions {
-		endpoints[i] = nodeset.Endpoint{Name: o.Addr, Settings: o}
+	endpoints := make([]nodeset.Endpoint, len(nodes))
+	for i, n := range nodes {
+		if n.IsServer() {
+			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Settings: n.Options}
+		} else {
+			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Client: n.NewClient(), OwnsClient: true}
+		}
 	}
 	return newLocker(cfg, endpoints), nil
 }
@@ -76,11 +87,14 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // the address, use the client once before the first lock.
 //
 // Other clients hide their connections: those for Sentinel and Cluster, a Ring, and wrappers. The Locker
-// sends pipelines through them, one at a time for each node. The node may have restarted unnoticed, so
-// every batch of lock commands costs one more question to it, and in a Cluster every acquire and renewal
-// does. An acquire that takes more than 10 ms costs a second round trip. GuardOff saves both. The restart
+// sends pipelines through them, which take up to six connections of the pool at a time. A pipeline of one
+// call has the values of that call's ctx, for hooks. The node may have restarted unnoticed, so every batch of
+// acquires and renewals costs one more question to it, and in a Cluster each of them does. With several nodes,
+// an acquire that takes more than 10 ms costs a second round trip. GuardOff saves both. The restart
 // or failover of any primary of a Cluster counts as that of the whole node. The Locker asks the primaries
 // of a ClusterClient who they are through its clients for them (MasterForKey), which have other hooks.
+//
+// Give a failover client a ReadTimeout of 500 ms, or it waits so long for a hung Sentinel that locks are lost.
 //
 // A panic in a dialer, provider or hook is an error of its node. The exception is code that a Ring or
 // ClusterClient runs on goroutines of its own, where the Locker cannot recover.

@@ -72,6 +72,10 @@ type Suspicions struct {
 	RanAhead  time.Duration // its clock was found to run ahead
 	Silent    bool          // it told its run_id before, and does not any more
 	Unguarded string        // why it has never told its run_id to the guard; "" if it has
+
+	// SentinelWait is how long the application's failover client waits for a silent Sentinel. It is 0 for other
+	// clients, and negative for no limit.
+	SentinelWait time.Duration
 }
 
 // checkup asks one node.

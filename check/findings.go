@@ -38,6 +38,7 @@ var rules = []struct {
 
 	{code: "replica", each: (*survey).replica},
 	{code: "has-replicas", each: (*survey).hasReplicas},
+	{code: "sentinel-timeout", each: (*survey).sentinelTimeout},
 	{code: "cluster-mode", each: (*survey).clusterMode},
 	{code: "old-version", each: (*survey).oldVersion},
 	{code: "unisolated-scripts", each: (*survey).unisolatedScripts},

@@ -121,6 +121,11 @@ var findingCases = map[string][]findingCase{
 		{name: "by its refusal", spoil: onNode(0, func(f *facts) { f.Role, f.set = unknown, replied("READONLY You can't write") }), want: []string{"critical replica 0"}},
 		{name: "unknown", spoil: onNode(0, func(f *facts) { f.Role = unknown })},
 	},
+	"sentinel-timeout": {
+		{name: "long", spoil: onNode(0, func(f *facts) { f.seen.SentinelWait = 3 * time.Second }), want: []string{"warning sentinel-timeout 0"}},
+		{name: "none", spoil: onNode(0, func(f *facts) { f.seen.SentinelWait = -1 }), want: []string{"warning sentinel-timeout 0"}},
+		{name: "short", spoil: onNode(0, func(f *facts) { f.seen.SentinelWait = time.Second })},
+	},
 	"has-replicas": {
 		{name: "one", spoil: onNode(0, func(f *facts) { f.Replicas = 1 }), want: []string{"warning has-replicas 0"}},
 		{name: "unknown", spoil: onNode(0, func(f *facts) { f.Replicas = -1 })},

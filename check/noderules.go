@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // These rules are about the nodes: their number, their kind and their setup.
@@ -106,6 +107,14 @@ func (s *survey) hasReplicas(f *facts) remark {
 		"use nodes without replicas, or make sure that none is ever promoted", f.Replicas, plural)
 }
 
+func (s *survey) sentinelTimeout(f *facts) remark {
+	if wait := f.seen.SentinelWait; wait >= 0 && wait <= time.Second {
+		return remark{}
+	}
+	return warning("its client waits too long for a Sentinel that hangs, so holders can lose their locks in a failover; " +
+		"set ReadTimeout: 500 * time.Millisecond in its FailoverOptions, or give Open a redis+sentinel:// URL")
+}
+
 // isClusterMember reports whether the node is one server of a cluster, instead of the whole.
 func (f *facts) isClusterMember() bool {
 	return !f.wholeCluster && (f.cluster || answered(f.set, "MOVED", "CLUSTERDOWN", "CROSSSLOT"))
@@ -119,8 +128,8 @@ func (s *survey) clusterMode(f *facts) remark {
 	if !f.isClusterMember() {
 		return remark{}
 	}
-	return critical("is in cluster mode: it refuses the keys of other nodes' slots, " +
-		"and may fail over without anyone noticing; use independent nodes")
+	return critical("is in cluster mode: it refuses the keys of other nodes' slots, "+
+		"and may fail over without anyone noticing; use independent nodes, or write %s", wire.ClusterURL(f.Node))
 }
 
 // answered reports whether a node answered with one of these errors.

@@ -38,8 +38,13 @@ redlock run restores its lock. Nothing restores a lock of redlock acquire: to pr
 --restart-guard strict, which makes no such exception. For a single server that fails over,
 --restart-guard brief waits only 2s in any case.
 
-Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. The
-parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
+Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. A
+Sentinel set or a Cluster is one node, with rediss+ for TLS:
+
+    redis+sentinel://host:26379?master_name=NAME&addr=host2:26379
+    redis+cluster://host:7000?addr=host2:7000
+
+The parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
 Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
 
     nodes: [10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379]

@@ -1,11 +1,11 @@
 // Package address reads the addresses of nodes. It turns URLs into client options for locks, and
 // names nodes.
 //
-//	options, err := address.Parse(urls, nodeTimeout) // redis://, rediss://, unix://, valkey://, valkeys://
+//	nodes, err := address.Parse(urls, nodeTimeout) // redis://, rediss://, unix://, redis+sentinel://, …
 //	names, err := address.NamesOf(clients)
 //
-// Only Dialer connects. Errors show only the host and port of a URL, the path of a socket, the
-// name of a parameter, or the URLs that stand for a connection string.
+// Only Dialer and the clients of Node.NewClient connect. Errors show only the host and port of a URL, the path of a
+// socket, the name of a Sentinel set or of a parameter, or the URLs that stand for a connection string.
 package address
 
 import (
@@ -24,23 +24,24 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Parse returns client options for locks. It takes the parameters of redis.ParseURL, but only those for the login
-// and for TLS have an effect. In an invalid URL, any part may be a password. So errors about it show only its
-// position, and the name of a parameter that is at fault.
-func Parse(urls []string, nodeTimeout time.Duration) ([]*redis.Options, error) {
+// Parse returns nodes with client options for locks. It takes the parameters of redis.ParseURL, ParseFailoverURL and
+// ParseClusterURL, but only those for addresses, the login and TLS have an effect. In an invalid URL, any part may be
+// a password. So errors about it show only its position, and the name of a parameter that is at fault.
+func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	if len(urls) == 0 {
 		return nil, errors.New("redlock: urls: no nodes given; 1 or more are needed, best an odd number")
 	}
-	options := make([]*redis.Options, len(urls))
-	addrs := make([]string, len(urls))
+	nodes := make([]Node, len(urls))
+	places := make([][]string, len(urls))
 	for i, raw := range urls {
-		o, err := parse(raw)
+		n, err := parse(raw)
 		if err != nil {
 			return nil, refusal(urls, i, err)
 		}
-		options[i], addrs[i] = Tuned(o, nodeTimeout), o.Addr
+		Tuned(n.Options, nodeTimeout)
+		nodes[i], places[i] = n, n.places()
 	}
-	return options, checkDistinct("urls", addrs)
+	return nodes, checkDistinct("urls", places)
 }
 
 // refusal explains why urls[i] is invalid. A connection string comes whole, or split at its commas.
@@ -55,12 +56,12 @@ func refusal(urls []string, i int, cause error) error {
 }
 
 // WithTLS gives the settings of the option WithTLS to the nodes reached by TLS.
-func WithTLS(options []*redis.Options, settings *tls.Config) error {
+func WithTLS(nodes []Node, settings *tls.Config) error {
 	if settings == nil {
 		return nil
 	}
 	used := false
-	for _, o := range options {
+	for _, o := range nodes {
 		if o.TLSConfig == nil {
 			continue
 		}
@@ -116,7 +117,7 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 		return nil, errors.New("redlock: clients: no nodes given; 1 or more are needed, best an odd number")
 	}
 	names := make([]string, len(clients))
-	addrs := make([]string, len(clients))
+	addrs := make([][]string, len(clients))
 	for i, c := range clients {
 		if c == nil || reflect.ValueOf(c).Kind() == reflect.Pointer && reflect.ValueOf(c).IsNil() {
 			return nil, fmt.Errorf("redlock: clients[%d]: is nil", i)
@@ -137,28 +138,27 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 		switch {
 		case !ok:
 		case single.Options().Network == "unix":
-			addrs[i] = single.Options().Addr
+			addrs[i] = []string{single.Options().Addr}
 		case strings.Contains(single.Options().Addr, ":"): // not with sentinels: they tell the address later
-			names[i], addrs[i] = single.Options().Addr, single.Options().Addr
+			names[i], addrs[i] = single.Options().Addr, []string{single.Options().Addr}
 		}
 	}
 	return names, checkDistinct("clients", addrs)
 }
 
 // checkDistinct refuses the same host and port given twice, even with different database numbers,
-// because one server must not vote twice. An empty address is not known, and not compared.
-func checkDistinct(argument string, addrs []string) error {
+// because one server must not vote twice. addrs has those that are known of each node.
+func checkDistinct(argument string, addrs [][]string) error {
 	seen := make(map[string]int)
-	for i, addr := range addrs {
-		if addr == "" {
-			continue
+	for i := range addrs {
+		for _, addr := range addrs[i] {
+			addr = Canonical(addr)
+			if j, ok := seen[addr]; ok && j != i {
+				return fmt.Errorf("redlock: %s[%d] and %s[%d]: both are %s; each must be an independent node", argument,
+					j, argument, i, addr)
+			}
+			seen[addr] = i
 		}
-		addr = Canonical(addr)
-		if j, ok := seen[addr]; ok {
-			return fmt.Errorf("redlock: %s[%d] and %s[%d]: both are %s; each must be an independent node", argument,
-				j, argument, i, addr)
-		}
-		seen[addr] = i
 	}
 	return nil
 }

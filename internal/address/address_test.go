@@ -231,7 +231,7 @@ func TestClientsOfOpenAreTunedForLocks(t *testing.T) {
 	require.Equal(t, -1, o.PipelinePoolSize)
 
 	// The client library keeps what it was told.
-	c := redis.NewClient(o)
+	c := redis.NewClient(o.Options)
 	defer c.Close()
 	require.Equal(t, 1, c.Options().DialerRetries)
 	require.Zero(t, c.Options().MaxRetries)

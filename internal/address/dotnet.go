@@ -32,7 +32,8 @@ func RefuseConnectionString(list, passwordAdvice string) error {
 	_, sentinels := c.options["servicename"]
 	if sentinels {
 		c.hosts = nil
-		text += "with serviceName its hosts are Sentinels, which only a failover client in redlock.New can use; " +
+		text += "with serviceName its hosts are Sentinels, so write " +
+			"redis+sentinel://host:26379?master_name=NAME&addr=host2:26379; " +
 			"for independent servers "
 	}
 	text += "write " + strings.Join(c.urls(), ",") + " instead"

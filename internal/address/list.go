@@ -3,6 +3,7 @@ package address
 import (
 	"cmp"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -12,8 +13,37 @@ func HasScheme(node string) bool {
 	return strings.Contains(node, "://") || strings.HasPrefix(node, "unix:/")
 }
 
-// SetPassword puts a password into a URL, and the username unless the URL has one.
+// HasPassword reports whether a URL includes any password.
+func HasPassword(u *url.URL) bool {
+	_, hasOwn := u.User.Password()
+	return hasOwn || HasDataPassword(u)
+}
+
+// HasDataPassword reports whether a URL includes the password of the servers that store the locks. That of a Sentinel
+// set has it in a parameter, and the Sentinels' own before the host.
+func HasDataPassword(u *url.URL) bool {
+	if _, k := splitScheme(u.Scheme); k == sentinel {
+		return hasParameter(u.RawQuery, "password")
+	}
+	_, has := u.User.Password()
+	return has
+}
+
+func hasParameter(query, name string) bool {
+	return slices.ContainsFunc(parametersOf(query), func(p parameter) bool { return p.name == name })
+}
+
+// SetPassword puts the password of the servers that store the locks into a URL, and their username unless the URL has
+// one.
 func SetPassword(u *url.URL, username, password string) {
+	if _, k := splitScheme(u.Scheme); k == sentinel {
+		login := url.Values{"password": {password}}
+		if username != "" && !hasParameter(u.RawQuery, "username") {
+			login.Set("username", username)
+		}
+		u.RawQuery += "&" + login.Encode()
+		return
+	}
 	if u.User == nil && u.Host == "" { // after credentials, Parse would suspect an @ of ending the password
 		u.RawPath = strings.ReplaceAll(u.EscapedPath(), "@", "%40")
 	}
@@ -22,6 +52,7 @@ func SetPassword(u *url.URL, username, password string) {
 
 // Split cuts a list of nodes at each separator, except within the password of a URL. Elements may be empty. A
 // separator counts as part of a password if the URL before it is incomplete, and an @ follows before the next URL.
+// A password at the end of a URL lasts until the next URL.
 func Split(list string, isSeparator func(rune) bool) (nodes []string) {
 	for {
 		end := endOfFirst(list, isSeparator)
@@ -42,14 +73,34 @@ func endOfFirst(list string, isSeparator func(rune) bool) int {
 		return len(list)
 	}
 	end := nextSeparator(0)
-	if first := strings.TrimSpace(list[:end]); !HasScheme(first) || isComplete(first) {
+	first := strings.TrimSpace(list[:end])
+	beforeNextURL, _, urlFollows := strings.Cut(list[end:], "://")
+	if endsWithPassword(first) {
+		if !urlFollows {
+			return len(strings.TrimRightFunc(list, isSeparator))
+		}
+		return end + len(trimLastElement(beforeNextURL, isSeparator))
+	}
+	if !HasScheme(first) || isComplete(first) {
 		return end
 	}
-	beforeNextURL, _, _ := strings.Cut(list[end:], "://")
 	if at := strings.LastIndex(beforeNextURL, "@"); at >= 0 {
 		return nextSeparator(end + at)
 	}
 	return end
+}
+
+// endsWithPassword reports whether a URL is that of a Sentinel set, and its last parameter is the password.
+func endsWithPassword(raw string) bool {
+	scheme, _, _ := strings.Cut(raw, ":")
+	_, k := splitScheme(scheme)
+	return k == sentinel && strings.HasPrefix(raw[strings.LastIndexAny(raw, "?&")+1:], "password=")
+}
+
+// trimLastElement returns a list without its last element, and without the separators before that.
+func trimLastElement(list string, isSeparator func(rune) bool) string {
+	list = strings.TrimRightFunc(list, func(r rune) bool { return !isSeparator(r) })
+	return strings.TrimRightFunc(list, isSeparator)
 }
 
 // isComplete reports whether a URL is valid, and unlikely to be the start of a longer one.

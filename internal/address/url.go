@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-
-	"github.com/redis/go-redis/v9"
 )
 
 var errMalformed = errors.New("not of the form redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
@@ -22,28 +20,35 @@ var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": 
 	"unix": "unix"}
 
 // parse returns where and as whom a URL connects, and none of its other settings.
-func parse(raw string) (*redis.Options, error) {
+func parse(raw string) (Node, error) {
 	u, err := url.Parse(raw)
 	if err != nil {
-		return nil, errMalformed
+		scheme, _, _ := strings.Cut(raw, ":")
+		_, k := splitScheme(scheme)
+		return Node{}, k.malformed()
 	}
-	u.Scheme = schemes[u.Scheme]
+	var k kind
+	u.Scheme, k = splitScheme(u.Scheme)
 	parameters := parametersOf(u.RawQuery)
-	if !plainPlace(u) || endsPasswordLate(u, parameters) {
-		return nil, errMalformed
+	cutsPassword := k == sentinel && strings.Contains(raw, "#")
+	if !plainPlace(u) || endsPasswordLate(u, parameters) || cutsPassword {
+		return Node{}, k.malformed()
 	}
-	if u.RawQuery, err = effectiveQuery(parameters, u.Scheme); err != nil {
-		return nil, err
+	if u.RawQuery, err = k.effectiveQuery(parameters, u.Scheme); err != nil {
+		return Node{}, err
 	}
-	o, err := redis.ParseURL(u.String())
+	if k == sentinel && u.Port() == "" && u.Host != "" {
+		u.Host += ":26379"
+	}
+	n, err := k.read(u.String())
 	switch {
 	case err != nil:
-		return nil, errMalformed
-	case strings.ContainsFunc(o.ClientName, func(r rune) bool { return r < '!' || r > '~' }):
-		return nil, errors.New("client_name has a space or another character that servers refuse; take printable ASCII")
+		return Node{}, k.malformed()
+	case strings.ContainsFunc(n.ClientName, func(r rune) bool { return r < '!' || r > '~' }):
+		return Node{}, errors.New("client_name has a space or another character that servers refuse; take printable ASCII")
 	}
-	o.DB = max(o.DB, 0) // the client library selects no database for a negative number
-	return o, nil
+	n.DB = max(n.DB, 0) // the client library selects no database for a negative number
+	return n, checkSet(u, n)
 }
 
 // plainPlace reports whether the address in a URL is unambiguous. If a password has special characters, the parser
@@ -92,37 +97,42 @@ func parametersOf(query string) (parameters []parameter) {
 	return parameters
 }
 
-// effective lists the parameters that apply to the connections of locks. The others tune pools, timeouts, retries
-// and the protocol for an application's own client.
-var effective = []string{"db", "client_name", "skip_verify", "auth_empty_password"}
+// effective lists the parameters that apply to the connections of locks, if the kind of URL has them. The others tune
+// pools, timeouts, retries, the protocol and the use of replicas for an application's own client.
+var effective = []string{
+	"db", "client_name", "skip_verify", "auth_empty_password", "addr", "master_name", "username", "password",
+}
 
 // effectiveQuery checks all parameters and returns those that have an effect. It reports only the first fault,
 // because whatever follows ?password= may be the rest of that password.
-func effectiveQuery(parameters []parameter, scheme string) (string, error) {
+func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, error) {
 	var kept []string
+	afterPassword := false
 	for i, p := range parameters {
-		overruled := slices.ContainsFunc(parameters[i+1:], func(later parameter) bool { return later.name == p.name })
+		isRepeated := slices.ContainsFunc(parameters[i+1:], func(later parameter) bool { return later.name == p.name })
+		isKnown := k.takes(url.QueryEscape(p.name)+"=") || k != server && p.name == "addr"
 		switch {
-		case !clientTakes(url.QueryEscape(p.name) + "="):
-			return "", unknownParameter(p, i+1)
-		case overruled:
-		case !clientTakes(p.text):
+		case !isKnown:
+			return "", unknownParameter(p, i+1, afterPassword)
+		case isRepeated && p.name != "addr": // the last one counts
+		case !k.takes(p.text):
 			return "", fmt.Errorf("parameter %s has an invalid value; correct or remove it", p.name)
 		case p.name == "skip_verify" && scheme != "rediss":
-			return "", errors.New("parameter skip_verify needs TLS; use rediss://, or remove it")
+			return "", fmt.Errorf("parameter skip_verify needs TLS; use rediss%s://, or remove it", k)
 		case slices.Contains(effective, p.name):
 			kept = append(kept, p.text)
 		}
+		afterPassword = afterPassword || p.name == "password"
 	}
 	return strings.Join(kept, "&"), nil
 }
 
-// clientTakes reports whether the client library understands a query. Its own errors would quote values.
-func clientTakes(query string) bool {
+// takes reports whether the client library understands a query. Its own errors would quote values.
+func (k kind) takes(query string) bool {
 	if _, err := url.ParseQuery(query); err != nil { // the client library would drop it without a word
 		return false
 	}
-	_, err := redis.ParseURL("rediss://host?" + query)
+	_, err := k.read("rediss://host?" + query)
 	return err == nil
 }
 
@@ -131,10 +141,10 @@ func clientTakes(query string) bool {
 var nameAndValue = regexp.MustCompile(
 	`^([A-Z]{1,12}|[A-Z]?[a-z]{1,16})([_.-][a-zA-Z]{1,16}|[A-Z][a-z]{1,16}){0,4}=[^=]`)
 
-func unknownParameter(p parameter, number int) error {
+func unknownParameter(p parameter, number int, afterPassword bool) error {
 	const advice = "remove it (the parameters of go-redis are accepted, and db, client_name and skip_verify are used)"
 	switch {
-	case !nameAndValue.MatchString(p.text):
+	case afterPassword || !nameAndValue.MatchString(p.text):
 		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s",
 			number, advice)
 	case p.name == "username" || p.name == "password":

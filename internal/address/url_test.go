@@ -39,7 +39,7 @@ func TestURLsMeanTheSameAsToTheClientLibrary(t *testing.T) {
 		want, err := redis.ParseURL(raw)
 		require.NoError(t, err, raw)
 		if got, err := parse(raw); assert.NoError(t, err, raw) {
-			assert.Equal(t, want, got, raw)
+			assert.Equal(t, want, got.Options, raw)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestURLsThatDependOnTheVersionOfTheClientLibraryMeanTheSameAsToIt(t *testin
 		require.Equal(t, wantErr == nil, err == nil, "%s: %v", raw, err)
 		if err == nil {
 			want.DB = max(want.DB, 0)
-			assert.Equal(t, want, got, raw)
+			assert.Equal(t, want, got.Options, raw)
 		}
 	}
 }

@@ -78,11 +78,7 @@ func HasPassword(node string) bool {
 		node = "redis://" + node
 	}
 	u, err := url.Parse(node)
-	if err != nil {
-		return false
-	}
-	_, has := u.User.Password()
-	return has
+	return err == nil && address.HasPassword(u)
 }
 
 // url completes the name of a node to a URL. The library judges a text that is none; its errors do
@@ -96,7 +92,7 @@ func (s Settings) url(node string) string {
 		node = "redis://" + node
 	}
 	u, err := url.Parse(node)
-	if err != nil || s.Password == "" || HasPassword(node) {
+	if err != nil || s.Password == "" || address.HasDataPassword(u) {
 		return node
 	}
 	address.SetPassword(u, s.Username, s.Password)

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/address"
 )
@@ -69,8 +67,9 @@ var flagOf = map[string]string{
 	"WithTLS": "the settings for TLS",
 }
 
-// ClientOptions returns the options of a client for each node. An error is an [*Error].
-func (s Settings) ClientOptions() ([]*redis.Options, error) {
+// ClientOptions returns how to make a client for each node, for other commands than those of locks. An error is an
+// [*Error].
+func (s Settings) ClientOptions() ([]address.Node, error) {
 	options, err := address.Parse(s.Nodes, cmp.Or(s.NodeTimeout, DefaultNodeTimeout))
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}
@@ -85,20 +84,6 @@ func (s Settings) ClientOptions() ([]*redis.Options, error) {
 		}
 	}
 	return options, nil
-}
-
-// Clients makes a client for each node, for other commands than those of locks. The caller closes
-// them.
-func (s Settings) Clients() ([]*redis.Client, error) {
-	options, err := s.ClientOptions()
-	if err != nil {
-		return nil, err
-	}
-	clients := make([]*redis.Client, len(options))
-	for i, o := range options {
-		clients[i] = redis.NewClient(o)
-	}
-	return clients, nil
 }
 
 // DefaultNodeTimeout is the library's.

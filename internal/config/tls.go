@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/redlock-go/redlock/internal/textfile"
@@ -87,8 +88,10 @@ func (s Settings) hint(text string) string {
 func (s Settings) mayLackTLS(text string) bool {
 	silent := strings.Contains(text, "no answer within") || strings.Contains(text, "not connected within")
 	return silent && !strings.Contains(text, "speak TLS") &&
-		(s.wanted() || strings.Contains(strings.Join(s.Nodes, ","), "rediss://"))
+		(s.wanted() || slices.ContainsFunc(s.Nodes, asksForTLS))
 }
+
+func asksForTLS(url string) bool { return strings.HasPrefix(url, "rediss") }
 
 func (s Settings) tlsConfig() (*tls.Config, error) {
 	c := &tls.Config{ServerName: s.SNI, InsecureSkipVerify: s.Insecure, MinVersion: tls.VersionTLS12}

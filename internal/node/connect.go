@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -84,12 +86,30 @@ func (c *conn) greet(send sender) error {
 	if doubt := c.identity.doubt(); doubt != nil && (!n.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}
 	}
+	if c.identity.isSentinel() && n.settings != nil {
+		return n.sentinelError(send)
+	}
 	var load error
 	for _, reply := range replies[3:len(commands)] {
 		load = cmp.Or(load, reply.Err())
 	}
 	c.out.scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), n.tryEval(send, trial))
 	return err
+}
+
+// sentinelError tells the URL of the set that a Sentinel watches, with a placeholder for its name unless there is one.
+func (n *Node) sentinelError(send sender) error {
+	scheme, name := "redis", "NAME"
+	if n.settings.TLSConfig != nil {
+		scheme = "rediss"
+	}
+	replies, err := send([]any{"info", "sentinel"})
+	if err == nil && wire.InfoField(replies[0].Text, "sentinel_masters") == "1" {
+		first, _, _ := strings.Cut(wire.InfoField(replies[0].Text, "master0"), ",")
+		name = cmp.Or(url.QueryEscape(strings.TrimPrefix(first, "name=")), name)
+	}
+	return &wire.Unfit{Text: fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
+		"each further Sentinel, or give a failover client to New", scheme, n.settings.Addr, name)}
 }
 
 // greetingKey follows the prefix in the key that the scripts of a greeting declare. They do not touch it, but some

@@ -97,8 +97,11 @@ func (s *Set) Stop(limit time.Duration) error {
 	for _, n := range s.nodes {
 		n.Stop()
 	}
-	exited, stuck := s.awaitWorkers(limit)
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	exited, stuck := s.awaitWorkers(ctx)
 	s.Pulse.Rest()
+	s.closeOwnClients(ctx)
 	var errs []error
 	for _, c := range s.subscribers {
 		if err := c.Close(); !errors.Is(err, net.ErrClosed) { // a busy worker may have closed the connection first
@@ -115,11 +118,24 @@ func (s *Set) Stop(limit time.Duration) error {
 	return errors.Join(errs...)
 }
 
-// awaitWorkers reports whether all workers and listeners have exited in time. It names the nodes
-// with a call still busy in the client.
-func (s *Set) awaitWorkers(limit time.Duration) (exited bool, stuck []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
+// closeOwnClients waits only until ctx ends, because a client does not close while it is asking Sentinels.
+func (s *Set) closeOwnClients(ctx context.Context) {
+	for _, n := range s.nodes {
+		if n.ownClient == nil {
+			continue
+		}
+		closed := make(chan struct{})
+		go func() {
+			defer close(closed)
+			_ = n.ownClient.Close() // its errors are those of connections that have already ended
+		}()
+		awaitClosed(ctx, closed)
+	}
+}
+
+// awaitWorkers reports whether all workers and listeners have exited before ctx ends. It names the nodes
+// with a call still busy in a client of the application.
+func (s *Set) awaitWorkers(ctx context.Context) (exited bool, stuck []string) {
 	exited = true
 	for _, n := range s.nodes {
 		working := !awaitClosed(ctx, n.Exited())
@@ -127,7 +143,7 @@ func (s *Set) awaitWorkers(limit time.Duration) (exited bool, stuck []string) {
 		if working || listening {
 			exited = false
 		}
-		if listening || working && n.InClient() {
+		if isBusy := listening || working && n.InClient(); isBusy && n.ownClient == nil {
 			stuck = append(stuck, n.Name)
 		}
 	}

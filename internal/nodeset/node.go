@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -20,10 +21,12 @@ type Node struct {
 	Name     string
 	Listener *node.Listener // hears its wake-ups
 
-	hash     uint64 // of its address, for the order of gates
-	guard    *guard.Guard
-	lostTime atomic.Pointer[lostTime] // the latest; nil for none
-	hidden   atomic.Pointer[error]    // why it has told no run_id; it counts only until it tells one
+	hash         uint64 // of its address, for the order of gates
+	guard        *guard.Guard
+	ownClient    io.Closer                // nil unless the set must close the node's client
+	sentinelWait time.Duration            // see check.Suspicions
+	lostTime     atomic.Pointer[lostTime] // the latest; nil for none
+	hidden       atomic.Pointer[error]    // why it has told no run_id; it counts only until it tells one
 }
 
 type lostTime struct {
@@ -77,6 +80,10 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 	subscriber := e.Client
 	if e.Client != nil {
 		n.Node = node.Over(options, e.Client)
+		if e.OwnsClient {
+			n.ownClient = e.Client
+		}
+		n.sentinelWait = e.sentinelWait()
 	} else {
 		if e.Settings.Dialer == nil {
 			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)

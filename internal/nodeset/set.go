@@ -1,6 +1,7 @@
 package nodeset
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -55,6 +56,8 @@ type Endpoint struct {
 	Settings *redis.Options // tuned for locks
 	Follows  *redis.Client  // whose Settings these are; may be nil
 	Client   redis.UniversalClient
+
+	OwnsClient bool // Stop closes the Client
 }
 
 // failoverAddr is the address in the options of a client that asks Sentinels.
@@ -73,6 +76,15 @@ func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration
 		settings.Dialer = node.WithDeadlines(settings.Dialer)
 	}
 	return Endpoint{Name: name, Settings: settings, Follows: single}
+}
+
+// sentinelWait returns check.Suspicions.SentinelWait.
+func (e Endpoint) sentinelWait() time.Duration {
+	client, ok := e.Client.(*redis.Client)
+	if !ok || e.OwnsClient || client.Options().Addr != failoverAddr {
+		return 0
+	}
+	return cmp.Or(client.Options().ReadTimeout, -1) // the client library stores no limit as 0
 }
 
 // Set is the nodes of one Locker. Its exported fields do not change.

@@ -62,7 +62,6 @@ var advice = []struct{ prefix, text string }{
 	{"READONLY", "this node is a replica: give the address of its primary"},
 	{"MASTERDOWN", "this node is a replica: give the address of its primary"},
 	{"NOREPLICAS", "the node wants replicas, and locks need none: set its min-replicas-to-write to 0"},
-	{"MOVED", "this node belongs to a cluster: give independent nodes, or a ClusterClient to New"},
 	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag}, or use independent nodes"},
 	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: repair it, or give independent nodes"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},
@@ -141,6 +140,9 @@ func adviceFor(cause string) string {
 	if strings.HasPrefix(cause, "NOPERM") && strings.Contains(cause, "to run the 'cluster") {
 		return "the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights"
 	}
+	if strings.HasPrefix(cause, "MOVED") {
+		return "this node belongs to a cluster: write " + ClusterURL(movedTo(cause)) + ", or give a ClusterClient to New"
+	}
 	for _, a := range advice {
 		if strings.HasPrefix(cause, a.prefix) {
 			return a.text
@@ -148,6 +150,25 @@ func adviceFor(cause string) string {
 	}
 	return ""
 }
+
+// ClusterURL tells people the URL of the cluster that has a server with this address. It has a placeholder if that is
+// not a host and a port.
+func ClusterURL(addr string) string {
+	if !hostAndPort.MatchString(addr) {
+		addr = "host:port"
+	}
+	return "redis+cluster://" + addr + " (rediss+ for TLS)"
+}
+
+// movedTo returns the address in "MOVED slot address", or "".
+func movedTo(cause string) string {
+	if words := strings.Fields(cause); len(words) >= 3 {
+		return words[2]
+	}
+	return ""
+}
+
+var hostAndPort = regexp.MustCompile(`^[\w.-]+:\d+$`)
 
 // Unexpected returns the error for a reply this command cannot have. Such a reply may be the text
 // of an error, passed on by a script.

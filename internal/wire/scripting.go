@@ -46,7 +46,7 @@ func ScriptingOf(load, trial error, eval func() error) (Scripting, error) {
 			"allow EVAL and EVALSHA", err)
 	default:
 		return 0, unfit("knows no scripts, so no lock could be released there; "+
-			"if it is a Sentinel, give the address of an independent server, or a failover client to New", err)
+			"if it is a Sentinel, write redis+sentinel://host:port?master_name=NAME, or give a failover client to New", err)
 	}
 }
 

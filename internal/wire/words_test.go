@@ -193,7 +193,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"READONLY You can't write against a read only replica.":                         "primary",
 		"MASTERDOWN Link with MASTER is down":                                           "primary",
 		"NOREPLICAS Not enough good replicas to write.":                                 "min-replicas-to-write",
-		"MOVED 3999 127.0.0.1:6381":                                                     "independent nodes",
+		"MOVED 3999 127.0.0.1:6381":                                                     "redis+cluster://127.0.0.1:6381",
 		"The user executing the script can't run this command or subcommand":            "EVALSHA",
 		"The user executing the script can't access at least one of the keys":           "on this key",
 		"ACL failure in script: User x has no permissions to run the 'pexpire' command": "EVALSHA",
@@ -232,7 +232,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 23, "the table above has them all")
+	require.Len(t, advice, 22, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
+	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -91,7 +92,7 @@ func (p *Probes) Stop() []result.Node {
 	return figures
 }
 
-func probeOptions(c config.Settings) ([]*redis.Options, error) {
+func probeOptions(c config.Settings) ([]address.Node, error) {
 	all, err := c.ClientOptions()
 	limit := max(pingLimit, c.NodeTimeout)
 	for _, options := range all {
@@ -104,12 +105,11 @@ func probeOptions(c config.Settings) ([]*redis.Options, error) {
 }
 
 // run takes a new client after each failure: one whose dials failed waits a second before the next.
-func (p *probe) run(ctx context.Context, options *redis.Options, from time.Time) {
+func (p *probe) run(ctx context.Context, options address.Node, from time.Time) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		own := *options // a client changes them
-		client := redis.NewClient(&own)
+		client := options.NewClient()
 		// A cancelled ctx does not end a read of go-redis; a closed client does.
 		detach := context.AfterFunc(ctx, func() { _ = client.Close() })
 		for p.ping(ctx, client, from) {
@@ -133,7 +133,7 @@ func wait(ctx context.Context, tick *time.Ticker) {
 
 // ping reports whether the node answered. The end of the run may cut a ping short. This counts as a failure only
 // if the node was hanging by then, or had not answered any ping.
-func (p *probe) ping(ctx context.Context, client *redis.Client, from time.Time) bool {
+func (p *probe) ping(ctx context.Context, client redis.UniversalClient, from time.Time) bool {
 	start := clock.Precise()
 	err := client.Ping(ctx).Err()
 	end := clock.Precise()
@@ -165,7 +165,7 @@ func (p *probe) overTime(begun, took time.Duration, failed bool) {
 	}
 }
 
-func (p *probe) identify(ctx context.Context, client *redis.Client) {
+func (p *probe) identify(ctx context.Context, client redis.UniversalClient) {
 	p.version = unknown // asked once: where INFO is not allowed it will not be later
 	if info, err := client.Info(ctx, "server").Result(); err == nil {
 		p.version = VersionOf(info)

@@ -100,7 +100,7 @@ func (n *Spawned) Cut() error {
 	if err != nil {
 		return err
 	}
-	client := redis.NewClient(options[0])
+	client := redis.NewClient(options[0].Options)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), pingLimit)
 	defer cancel()

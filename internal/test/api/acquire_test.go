@@ -321,7 +321,7 @@ func TestTTLReachesTheNodesInWholeMillisecondsRoundedDown(t *testing.T) {
 func TestAReplyThatIsNoVoteIsAFailureWithAdvice(t *testing.T) {
 	for reply, advice := range map[string]string{
 		"READONLY You can't write against a read only replica.": "address of its primary",
-		"MOVED 3999 127.0.0.1:6381":                             "independent nodes",
+		"MOVED 3999 127.0.0.1:6381":                             "redis+cluster://127.0.0.1:6381",
 		"NOAUTH Authentication required.":                       "password",
 		"OOM command not allowed":                               "memory",
 		"ERR something new":                                     "something new",

@@ -64,10 +64,11 @@ func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 			l := open(t, addr)
 			_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-			require.ErrorContains(t, err, "if it is a Sentinel, give the address of an independent server")
+			advice := "is a Sentinel: write redis+sentinel://" + addr + "?master_name=main"
+			require.ErrorContains(t, err, advice)
 			report, err := l.Check(t.Context())
 			require.NoError(t, err)
-			require.Contains(t, report.Findings[0].Text, "if it is a Sentinel")
+			require.Contains(t, report.Findings[0].Text, advice)
 		})
 	}
 }

@@ -94,6 +94,12 @@ func (c *Cluster) Options() *redis.ClusterOptions {
 	return options
 }
 
+// URL returns the URL of the Cluster.
+func (c *Cluster) URL() string {
+	addrs := c.Options().Addrs
+	return "redis+cluster://" + addrs[0] + "?addr=" + strings.Join(addrs[1:], "&addr=")
+}
+
 // Servers returns the primaries and replicas that have not crashed.
 func (c *Cluster) Servers() (servers []*Server) {
 	for _, m := range c.members() {

@@ -3,6 +3,8 @@ package redistest
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,6 +56,20 @@ func (s *SentinelSet) Options() *redis.FailoverOptions {
 	return options
 }
 
+// URL returns the URL of the set.
+func (s *SentinelSet) URL() string {
+	addrs := s.Options().SentinelAddrs
+	return "redis+sentinel://" + addrs[0] + "?master_name=" + setName + "&addr=" + strings.Join(addrs[1:], "&addr=")
+}
+
+// Sentinels returns the sentinels that do not hang.
+func (s *SentinelSet) Sentinels() (servers []*Server) {
+	for _, sentinel := range s.sentinels {
+		servers = append(servers, sentinel.server)
+	}
+	return servers
+}
+
 // Primary returns the server that the sentinels name now.
 func (s *SentinelSet) Primary() *Server { return s.primary.server }
 
@@ -79,7 +95,24 @@ func (s *SentinelSet) Crash() {
 	must(s.tb, s.primary.server.Kill())
 }
 
-// Promote lets the sentinels notice the Crash, and returns when all name the new primary. It has no replica.
+// Hang is Crash for a machine that hangs, and also runs the sentinel to which a client listens. It skips the test if
+// servers cannot be paused.
+func (s *SentinelSet) Hang() {
+	s.tb.Helper()
+	s.attachReplica()
+	i := slices.IndexFunc(s.sentinels, func(sentinel *member) bool {
+		return strings.Contains(sentinel.client.ClientList(context.Background()).Val(), "flags=P")
+	})
+	if i < 0 {
+		s.tb.Fatal("redistest: no client listens to a sentinel")
+	}
+	s.crashed = time.Now()
+	s.sentinels[i].server.PauseForTest(s.tb)
+	s.primary.server.PauseForTest(s.tb)
+	s.sentinels = slices.Delete(s.sentinels, i, i+1)
+}
+
+// Promote lets the sentinels notice the Crash or Hang, and returns when all name the new primary. It has no replica.
 func (s *SentinelSet) Promote() {
 	s.tb.Helper()
 	// Sentinels pass over a replica that lost its primary more than ten of these periods before they noticed.

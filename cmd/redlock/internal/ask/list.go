@@ -3,6 +3,7 @@ package ask
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -25,13 +27,12 @@ const (
 // number of permits that includes all in use. With cut, some may be missing. More than half of the
 // nodes must answer.
 func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[string]int, cut bool, err error) {
-	clients, err := s.Clients()
+	nodes, err := s.ClientOptions()
 	if err != nil {
 		return nil, false, err
 	}
-	return search(ctx, clients, func(node int) (map[string]int, bool, error) {
-		n := scanner{prefix: s.Prefix, start: start, keys: make(map[string]int)}
-		cut, err := n.scan(ctx, clients[node])
+	return search(ctx, nodes, func(_ int, c redis.UniversalClient) (map[string]int, bool, error) {
+		keys, cut, err := scanPrimaries(ctx, c, s.Prefix, start)
 		err = wire.Redact(err)
 		if redis.HasErrorPrefix(err, "NOPERM") || redis.HasErrorPrefix(err, "ERR unknown command") {
 			// Locks do without SCAN, so the usual advice would be wrong.
@@ -39,14 +40,46 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 		} else if err != nil {
 			err = wire.Explain(err)
 		}
-		return n.keys, cut, err
+		return keys, cut, err
 	})
 }
 
-// search calls find for all nodes at the same time, merges the results, and closes the clients. More
+// scanPrimaries is listKeys for one node, which may be a Cluster.
+func scanPrimaries(
+	ctx context.Context, c redis.UniversalClient, prefix, start string,
+) (keys map[string]int, cut bool, err error) {
+	var mu sync.Mutex
+	keys = make(map[string]int)
+	scan := func(ctx context.Context, primary *redis.Client) error {
+		s := scanner{prefix: prefix, start: start, keys: make(map[string]int)}
+		partial, err := s.scan(ctx, primary)
+		mu.Lock()
+		defer mu.Unlock()
+		cut = cut || partial
+		maps.Copy(keys, s.keys) // all permits of a key lie on one primary
+		return err
+	}
+	if cluster, ok := c.(*redis.ClusterClient); ok {
+		err = cluster.ForEachMaster(ctx, scan)
+	} else {
+		err = scan(ctx, c.(*redis.Client))
+	}
+	return keys, cut, err
+}
+
+// storedName returns the name under which a node has a permit or the waiting list of a key.
+func storedName(n address.Node, key, name string) string {
+	if n.IsCluster() {
+		return wire.ColocatedName(key, name)
+	}
+	return name
+}
+
+// search calls find for all nodes at the same time, each with a client of its own, and merges the results. More
 // than half of the calls must succeed.
 func search[K comparable](
-	ctx context.Context, clients []*redis.Client, find func(node int) (keys map[K]int, cut bool, err error),
+	ctx context.Context, nodes []address.Node,
+	find func(node int, c redis.UniversalClient) (keys map[K]int, cut bool, err error),
 ) (keys map[K]int, cut bool, err error) {
 	var (
 		group  sync.WaitGroup
@@ -54,15 +87,16 @@ func search[K comparable](
 		failed []string
 	)
 	keys = make(map[K]int)
-	for node, c := range clients {
+	for node, n := range nodes {
 		group.Go(func() {
+			c := n.NewClient()
 			defer func() { _ = c.Close() }()
 			defer context.AfterFunc(ctx, func() { _ = c.Close() })() // ctx alone does not end a read
-			found, partial, err := find(node)
+			found, partial, err := find(node, c)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				failed = append(failed, fmt.Sprintf("%s: %v", c.Options().Addr, err))
+				failed = append(failed, fmt.Sprintf("%s: %v", n.Addr, err))
 				return
 			}
 			cut = cut || partial
@@ -75,7 +109,7 @@ func search[K comparable](
 	if err := ctx.Err(); err != nil {
 		return nil, false, err
 	}
-	if reached, quorum := len(clients)-len(failed), len(clients)/2+1; reached < quorum {
+	if reached, quorum := len(nodes)-len(failed), len(nodes)/2+1; reached < quorum {
 		slices.Sort(failed)
 		return nil, false, cli.Exit(cli.ExitNoQuorum, fmt.Errorf(
 			"too few nodes listed their keys: %d of %d needed (failed: %s)", reached, quorum, strings.Join(failed, ", ")))

@@ -63,19 +63,20 @@ func resume(
 // the nodes that were silent in state, and needs answers from a quorum.
 func countPermits(ctx context.Context, s cli.Settings, state *redlock.State) (int, error) {
 	s.NodeTimeout = max(s.NodeTimeout, minSearchTimeout)
-	clients, err := s.Clients()
+	nodes, err := s.ClientOptions()
 	if err != nil {
 		return 0, err
 	}
-	names := make([]string, cli.MaxHolders-1) // the nodes do not know n, so we ask for all but permit 0
-	for i := range names {
-		names[i] = wire.PermitName(s.Prefix+state.Key, i+1)
-	}
-	found, _, err := search(ctx, clients, func(node int) (map[string]int, bool, error) {
+	key := s.Prefix + state.Key
+	found, _, err := search(ctx, nodes, func(node int, c redis.UniversalClient) (map[string]int, bool, error) {
 		if n := state.Nodes[node]; isSilent(n) {
 			return nil, false, n.Err
 		}
-		last, err := lastStored(ctx, clients[node], names)
+		names := make([]string, cli.MaxHolders-1) // the nodes do not know n, so we ask for all but permit 0
+		for i := range names {
+			names[i] = storedName(nodes[node], key, wire.PermitName(key, i+1))
+		}
+		last, err := lastStored(ctx, c, names)
 		return map[string]int{state.Key: last + 2}, false, wire.Redact(err)
 	})
 	if err != nil {
@@ -86,7 +87,7 @@ func countPermits(ctx context.Context, s cli.Settings, state *redlock.State) (in
 
 // lastStored returns the index of the last name that has a value, or -1. Names that the node refuses
 // have none: this user could not have locked them either.
-func lastStored(ctx context.Context, c *redis.Client, names []string) (int, error) {
+func lastStored(ctx context.Context, c redis.UniversalClient, names []string) (int, error) {
 	values, err := c.MGet(ctx, names...).Result()
 	if err != nil && strings.Contains(strings.ToLower(err.Error()), "mget") { // locks need only GET
 		values, err = getEach(ctx, c, names)
@@ -103,7 +104,7 @@ func lastStored(ctx context.Context, c *redis.Client, names []string) (int, erro
 }
 
 // getEach is MGET for a user who may not call it.
-func getEach(ctx context.Context, c *redis.Client, names []string) ([]any, error) {
+func getEach(ctx context.Context, c redis.UniversalClient, names []string) ([]any, error) {
 	pipeline := c.Pipeline()
 	for _, name := range names {
 		pipeline.Get(ctx, name)

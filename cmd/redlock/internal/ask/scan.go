@@ -26,7 +26,7 @@ const (
 // smallKey is the average memory per key, in bytes, up to which values are read whole.
 const smallKey = 256
 
-// scanner is listKeys for one node.
+// scanner is listKeys for one server.
 type scanner struct {
 	prefix, start string
 	keys          map[string]int
@@ -49,6 +49,7 @@ func (s *scanner) scan(ctx context.Context, c *redis.Client) (cut bool, err erro
 	}
 	for examined := 0; err == nil; {
 		names = slices.DeleteFunc(names, func(name string) bool {
+			name = wire.WithoutSlot(name)
 			return !strings.HasPrefix(name, s.prefix+s.start) && !strings.HasPrefix(name, "{"+s.prefix+s.start)
 		})
 		next := make(chan *redis.ScanCmd, 1)
@@ -126,7 +127,7 @@ func (s *scanner) keepLocks(names []string, values valueFunc) error {
 		if !isOurs(value) {
 			continue
 		}
-		stored, permit := wire.SplitPermit(names[i])
+		stored, permit := wire.SplitPermit(wire.WithoutSlot(names[i]))
 		key, under := strings.CutPrefix(stored, s.prefix)
 		if under && permit < cli.MaxHolders && keyname.Check([]string{key}, s.prefix) == nil {
 			s.keys[key] = max(s.keys[key], permit+1)

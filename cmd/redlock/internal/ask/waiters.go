@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -34,15 +35,15 @@ func addWaiters(ctx context.Context, s cli.Settings, views []permits) {
 		return
 	}
 	s.NodeTimeout = max(s.NodeTimeout, minSearchTimeout)
-	clients, err := s.Clients()
+	nodes, err := s.ClientOptions()
 	if err != nil {
 		return
 	}
-	counts, _, err := search(ctx, clients, func(node int) (map[waiterKind]int, bool, error) {
+	counts, _, err := search(ctx, nodes, func(node int, c redis.UniversalClient) (map[waiterKind]int, bool, error) {
 		if n := views[0][0].state.Nodes[node]; isSilent(n) {
 			return nil, false, n.Err
 		}
-		counts, err := countWaiters(ctx, clients[node], s.Prefix, views)
+		counts, err := countWaiters(ctx, nodes[node], c, s.Prefix, views)
 		return counts, false, err
 	})
 	if err != nil { // locks work without the right to the lists, and so does status
@@ -55,12 +56,14 @@ func addWaiters(ctx context.Context, s cli.Settings, views []permits) {
 }
 
 // countWaiters reads the lists on one node.
-func countWaiters(ctx context.Context, c *redis.Client, prefix string, views []permits) (map[waiterKind]int, error) {
+func countWaiters(
+	ctx context.Context, n address.Node, c redis.UniversalClient, prefix string, views []permits,
+) (map[waiterKind]int, error) {
 	pipeline := c.Pipeline()
 	lists := make(map[string]*redis.StringSliceCmd)
 	for _, p := range views {
 		key := p[0].state.Key
-		lists[key] = pipeline.ZRange(ctx, wire.ListName(prefix+key), 0, maxWaiters-1)
+		lists[key] = pipeline.ZRange(ctx, storedName(n, prefix+key, wire.ListName(prefix+key)), 0, maxWaiters-1)
 	}
 	if _, err := pipeline.Exec(ctx); err != nil {
 		return nil, err
