@@ -13,7 +13,10 @@
 // Results, error types and stored keys are those of redsync v4.18, apart from this list.
 //
 //   - Waiting: Lock waits in a queue, and a release wakes it. It adds up all delays of its tries in advance,
-//     and waits that long.
+//     and waits that long. LockContext stays in the queue for half of the time up to its deadline, and then tries
+//     at its delays, so that a busy key does not go to callers whose time is nearly over.
+//   - Cost: each Lock and Extend sends an INFO too, and the first call loads 30 kB of scripts. With several
+//     pools, a Lock that takes over 10 ms takes a second round trip. docs/benchmark.md has the figures.
 //   - Cancelled Unlock: it frees the lock even if its ctx has ended.
 //   - Same value: Lock leaves a key alone that already has the value of your WithGenValueFunc. redsync deletes
 //     it after a failed try, so that its next try takes the lock from the holder.
@@ -29,10 +32,12 @@
 //     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that (redlock.GuardBrief).
 //     If the server may have loaded data, the first call after a rest (see Goroutines) also waits, until the
 //     server has run for one expiry. With several pools, the node has no vote for one expiry, unless all start
-//     together. From uses the guard of your Locker.
+//     together. From uses the guard of your Locker. For tests that start their own server, the environment
+//     variable REDSYNC_RESTART_GUARD=off turns all this off; after a restart, a held lock can then be granted again.
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
 //     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, a hook that renames keys must
-//     also rename those of EVALSHA, and a mock that expects redsync's commands fails.
+//     also rename those of EVALSHA, and a mock that expects redsync's commands fails. Calls at the same moment may
+//     share a pipeline, whose ctx then has the values of none of them.
 //   - Limits: the expiry is 10 ms to 366 days. A name must not be empty or end like a key of redlock's own,
 //     such as ":redlock-fence". A Ring of several servers and an address given twice are refused.
 //   - Goroutines: all Redsyncs over the same clients share a few, which end ten seconds after the last lock,

@@ -154,8 +154,20 @@ func outageError(ctx context.Context, err error) error {
 			errs = append(errs, &RedisError{Node: i, Err: ctx.Err()})
 		}
 	}
-	return errors.Join(append(errs, err)...)
+	if errs == nil {
+		return err
+	}
+	return &nodeErrors{errs, err}
 }
+
+// nodeErrors reads like the error of redsync, which has a line for each node, and also wraps that of redlock.
+type nodeErrors struct {
+	nodes []error
+	cause error
+}
+
+func (e *nodeErrors) Error() string   { return errors.Join(e.nodes...).Error() }
+func (e *nodeErrors) Unwrap() []error { return append(slices.Clip(e.nodes), e.cause) }
 
 func nodesWhere(q *redlock.QuorumError, is func(error) bool) (nodes []int) {
 	for i, n := range q.Nodes {

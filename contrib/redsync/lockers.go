@@ -1,6 +1,8 @@
 package redsync
 
 import (
+	"fmt"
+	"os"
 	"reflect"
 	"sync"
 	"time"
@@ -76,13 +78,21 @@ func (u *user) join() (*sharedLocker, error) {
 	return s, nil
 }
 
+// guardVariable lets tests that start their own server do without the wait for it, and needs no change of code.
+const guardVariable = "REDSYNC_RESTART_GUARD"
+
 func open(clients []goredis.UniversalClient) (*redlock.Locker, error) {
 	timeout := minNodeTimeout
 	for _, c := range clients {
 		timeout = max(timeout, timeoutsOf(c).read)
 	}
 	options := []redlock.Option{dropin.ThroughClients(timeout).(redlock.Option)}
-	if len(clients) == 1 {
+	switch guard := os.Getenv(guardVariable); {
+	case guard == "off":
+		options = append(options, redlock.WithRestartGuard(redlock.GuardOff))
+	case guard != "":
+		return nil, fmt.Errorf("redsync: %s is %q; set it to off, or remove it", guardVariable, guard)
+	case len(clients) == 1:
 		options = append(options, redlock.WithRestartGuard(redlock.GuardBrief))
 	}
 	return redlock.New(clients, options...)

@@ -126,10 +126,22 @@ func (m *Mutex) await(
 	if u := m.shared().redsync.user; u != nil { // the Locker may stay open for others
 		defer context.AfterFunc(u.life, cancel)()
 	}
-	lock, err := locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(patience))...)
+	begin, queueFor := time.Now(), patience
+	if deadline, ok := ctx.Deadline(); ok {
+		// On a busy key, the head of the queue has the least time left, and its work would be cut off.
+		queueFor = min(patience, max(time.Millisecond, time.Until(deadline)/2))
+	}
+	lock, err := locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(queueFor))...)
 	if q, ok := errors.AsType[*redlock.QuorumError](err); ok && q.Nodes == nil && errors.Is(err, redlock.ErrHeld) {
 		// It has only waited for a lock of this process, whose key may have been freed elsewhere.
 		lock, err = locker.TryAcquire(waiting, m.name, m.expiry, options...)
+	}
+	for try := 1; queueFor < patience && mayPass(err) && waiting.Err() == nil && time.Since(begin) < patience; try++ {
+		select {
+		case <-time.After(min(max(m.delayFunc(try), time.Millisecond), patience-time.Since(begin))):
+			lock, err = locker.TryAcquire(waiting, m.name, m.expiry, options...)
+		case <-waiting.Done():
+		}
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -138,6 +150,11 @@ func (m *Mutex) await(
 		return nil, errClosed
 	}
 	return lock, err
+}
+
+// mayPass reports whether another try may get the lock after this error.
+func mayPass(err error) bool {
+	return errors.Is(err, redlock.ErrNotAcquired) && !errors.Is(err, redlock.ErrClosed)
 }
 
 // patience returns the time of so many tries: between a millisecond, because 0 means for ever, and
