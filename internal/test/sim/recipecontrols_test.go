@@ -79,6 +79,6 @@ var recipeControls = []control{
 	{name: "Close releases under a running function", rule: OneLeader, episode: "leaders", mutations: []mutation{{
 		"internal/lease/table.go",
 		"l.beginClose()",
-		"go l.Release(t.nodes.Now())",
+		"go l.Release(l.nodes.Context(), t.nodes.Now())",
 	}}},
 }
