@@ -32,7 +32,7 @@ import (
 //go:embed scripts.lua
 var scriptsLua string
 
-var scripts = wire.SplitScripts(scriptsLua)
+var scripts = wire.MakeScripts(scriptsLua)
 
 // TryAcquire locks key for ttl if nobody holds it. It does not wait for a holder. Normally it
 // returns after one round trip, as soon as a quorum has voted. It waits for the nodes no longer

@@ -9,7 +9,7 @@
 //   - Replies: [ReadSet], [ReadAcquire], [ReadRenewal] and [ReadRelease] return the effect of a
 //     command.
 //   - Clusters: [Slot] places a key, and [Colocated] keeps its side keys beside it.
-//   - Values: [NewToken] makes a token, and [SplitScripts] the scripts.
+//   - Values: [NewToken] makes a token, and [MakeScripts] the scripts.
 //
 // # Promises
 //

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The section "turns" of scripts.lua describes waiting lists and promises, and has these times too.
+// lua/turns.lua describes waiting lists and promises, and has these times too.
 const (
 	// ListLife is how long a waiting list lives, so a crashed waiter stays in it no longer than this.
 	ListLife = 30 * time.Second

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -40,11 +39,9 @@ func FuzzWakeUpKeepsItsKey(f *testing.F) {
 }
 
 func TestTheScriptsHaveTheSameTimesForListsAndPromises(t *testing.T) {
-	source, err := os.ReadFile("../../scripts.lua")
-	require.NoError(t, err)
 	require.EqualValues(t, 30000, ListLife.Milliseconds())
 	require.EqualValues(t, 250, PromiseLife.Milliseconds())
-	require.Contains(t, string(source), "listLife, promiseLife = 30000, 250")
+	require.Contains(t, luaFile("turns"), "listLife, promiseLife = 30000, 250")
 }
 
 func TestASurveyHasOneHolderForEachKey(t *testing.T) {

@@ -1,19 +1,34 @@
 package wire
 
-import "strings"
+import (
+	"embed"
+	"strings"
+)
+
+// luaFiles has all Lua but the plain renew and release, which are in the library's scripts.lua.
+//
+// A script has its usual case first, and returns early from that. A line "-- include: name" stands for the file
+// lua/name.lua, which sees the locals declared before that line. Each file says which of them it expects.
+//
+// While a cluster moves a slot, a script with several KEYS runs only on a server that has them all. The slot's source
+// refuses every command for a key that it lacks, even one that the script has just deleted or emptied, so scripts read
+// first. At the slot's target, a side key that is not in KEYS may not have arrived yet.
+//
+//go:embed lua/*.lua
+var luaFiles embed.FS
 
 // Scripts are the scripts of a lock.
 type Scripts struct{ Acquire, Renew, Release, Share, Inspect, Survey Script }
 
-// SplitScripts makes the scripts from the text of scripts.lua. It panics if a section is missing.
-func SplitScripts(source string) Scripts {
+// MakeScripts makes the scripts from the text of scripts.lua, and from the files in lua. It panics if a part is missing.
+func MakeScripts(plain string) Scripts {
 	return Scripts{
-		Acquire: joinSections(source, "fences", "reply", "acquire", "turns", "moving", "listing", "acquire in turn"),
-		Renew:   joinSections(source, "fences", "renew"),
-		Release: joinSections(source, "release", "turns", "release and wake"),
-		Share:   joinSections(source, "reply", "share", "turns", "moving", "listing", "share in turn"),
-		Inspect: joinSections(source, "moving", "inspect"),
-		Survey:  joinSections(source, "survey"),
+		Renew:   ScriptOf(expand(section(plain, "renew"))),
+		Release: ScriptOf(expand(section(plain, "release"))),
+		Acquire: ScriptOf(expand(luaFile("acquire"))),
+		Share:   ScriptOf(expand(luaFile("share"))),
+		Inspect: ScriptOf(expand(luaFile("inspect"))),
+		Survey:  ScriptOf(expand(luaFile("survey"))),
 	}
 }
 
@@ -22,21 +37,33 @@ func (s Scripts) All() []Script {
 	return []Script{s.Renew, s.Release, s.Acquire, s.Share, s.Inspect, s.Survey}
 }
 
-// joinSections makes one script of the named sections. It drops the comment lines, so they are not sent
-// to the nodes.
-func joinSections(source string, names ...string) Script {
+// section returns the text from the line "-- script: name" to the next such line.
+func section(source, name string) string {
+	_, text, found := strings.Cut(source, "-- script: "+name+"\n")
+	if !found {
+		panic("redlock: scripts.lua has no script " + name)
+	}
+	text, _, _ = strings.Cut(text, "-- script: ")
+	return text
+}
+
+func luaFile(name string) string {
+	text, err := luaFiles.ReadFile("lua/" + name + ".lua")
+	if err != nil {
+		panic("redlock: " + err.Error())
+	}
+	return string(text)
+}
+
+// expand replaces the includes by their files. It drops empty lines and comment lines, so they are not sent to the nodes.
+func expand(source string) string {
 	var body strings.Builder
-	for _, name := range names {
-		_, section, found := strings.Cut(source, "-- script: "+name+"\n")
-		if !found {
-			panic("redlock: scripts.lua has no section " + name)
-		}
-		section, _, _ = strings.Cut(section, "-- script: ")
-		for line := range strings.Lines(section) {
-			if line != "\n" && !strings.HasPrefix(line, "--") {
-				body.WriteString(line)
-			}
+	for line := range strings.Lines(source) {
+		if name, found := strings.CutPrefix(line, "-- include: "); found {
+			body.WriteString(expand(luaFile(strings.TrimSpace(name))))
+		} else if line != "\n" && !strings.HasPrefix(line, "--") {
+			body.WriteString(line)
 		}
 	}
-	return ScriptOf(body.String())
+	return body.String()
 }

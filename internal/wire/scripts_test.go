@@ -1,30 +1,31 @@
 package wire
 
 import (
+	"io/fs"
 	"os"
-	"regexp"
+	"path"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestEverySectionIsLoaded(t *testing.T) {
-	file, err := os.ReadFile("../../scripts.lua")
+func TestEveryLuaFileIsPartOfAScript(t *testing.T) {
+	plain, err := os.ReadFile("../../scripts.lua")
 	require.NoError(t, err)
-	source := string(file)
-	var names []string
-	for _, m := range regexp.MustCompile(`(?m)^-- script: (.*)$`).FindAllStringSubmatch(source, -1) {
-		names = append(names, m[1])
-	}
-	require.NotEmpty(t, names)
 	var loaded strings.Builder
-	for _, s := range SplitScripts(source).All() {
+	for _, s := range MakeScripts(string(plain)).All() {
 		loaded.WriteString(s.Body)
 	}
-	for _, name := range names {
-		require.Contains(t, loaded.String(), joinSections(source, name).Body)
+	files, err := fs.Glob(luaFiles, "lua/*")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		require.Contains(t, loaded.String(), expand(luaFile(strings.TrimSuffix(path.Base(file), ".lua"))), file)
 	}
-	require.PanicsWithValue(t, "redlock: scripts.lua has no section nonsense", func() { joinSections(source, "nonsense") })
-	require.Panics(t, func() { joinSections(source, "rene") }, "the start of a name is not a name")
+}
+
+func TestAMissingPartOfAScriptPanics(t *testing.T) {
+	require.PanicsWithValue(t, "redlock: scripts.lua has no script rene", func() { section("-- script: renew\n", "rene") })
+	require.Panics(t, func() { expand("-- include: nonsense\n") })
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The section "share" of scripts.lua describes how a node stores readers, and has these values too. Both have the
+// lua/share.lua describes how a node stores readers, and has these values too. Both have the
 // shape of a token, so every version waits for them as for any other holder.
 const (
 	// Readers is stored under a key in place of a token for as long as readers hold it.

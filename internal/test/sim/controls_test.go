@@ -115,7 +115,7 @@ var basicControls = []control{
 		"l.ttl, wire.Resets)",
 	}}},
 	{name: "release wakes nobody", rule: WakingWorks, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "release.lua",
 		"return (due or result == missing) and wake(list, key, math.huge, result == otherToken)",
 		"return false",
 	}}},
@@ -135,17 +135,17 @@ var basicControls = []control{
 		"",
 	}}},
 	{name: "list without expiry", rule: WaitersLeave, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "turns.lua",
 		"if left == -1 then\n\t\ttry('PEXPIRE', list, listLife)",
 		"if left == -1 then",
 	}}},
 	{name: "list without order", rule: InOrder, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "listing.lua",
 		"polls and since .. '.5' or since, entry",
 		"0, entry",
 	}}},
 	{name: "who releases stays in the list", rule: WaitersLeave, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "release.lua",
 		"try('ZREM', ARGV[lists + i], ",
 		"try('ZSCORE', ARGV[lists + i], ",
 	}}},
@@ -170,36 +170,36 @@ var basicControls = []control{
 		"if x.fences.largest == 0 || a.Fence <= x.fences.largest { x.fences.add(a.Fence) }",
 	}}},
 	{name: "the proposal instead of a larger number", rule: FencesGrow, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "acquire.lua",
 		"fence = math.max(fence, readFence(KEYS[count + i]) + 1)",
 		"",
 	}}},
 	{name: "numbers are not stored", rule: FencesGrow, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "acquire.lua",
 		"if proposal then\n			writeFence(",
 		"if false then\n			writeFence(",
 	}, {
-		"scripts.lua",
+		luaDir + "renew.lua",
 		"for i = n + 1, #KEYS do\n	writeFence(",
 		"for i = n + 1, n do\n	writeFence(",
 	}}},
 	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 231, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "acquire.lua",
 		"if proposal then\n			writeFence(",
 		"if proposal and i == first then\n			writeFence(",
 	}}},
 	{name: "a fence life without the clock's lead", rule: FencesGrow, from: 235, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "fences.lua",
 		"lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)",
 		"lead = 0",
 	}}},
 	{name: "several keys are taken where some are free", rule: OneHolder, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "acquire.lua",
 		"for i = first, last do\n		local left",
 		"for i = first, first do\n		local left",
 	}}},
 	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 488, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "renew.lua",
 		"missing = missing or not value",
 		"missing = (missing or i == 1) and not value",
 	}}},
@@ -271,7 +271,7 @@ var basicControls = []control{
 		"return validity - time.Duration(random*float64(validity/100))",
 	}}},
 	{name: "a release ignores the token", rule: HeldIsKept, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "release.lua",
 		"if value == ARGV[i] then",
 		"if value then",
 	}}},

@@ -8,7 +8,7 @@ var crowdControls = []control{
 		"",
 	}}},
 	{name: "the gate serves the quickest", rule: NobodyStarves, episode: "crowd", mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "acquire-gate.lua",
 		"if claim == 'now' then",
 		"if true then",
 	}}},

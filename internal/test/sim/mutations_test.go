@@ -19,7 +19,10 @@ import (
 	luaparse "github.com/yuin/gopher-lua/parse"
 )
 
-const root = "../../.." // the library
+const (
+	root   = "../../.." // the library
+	luaDir = "internal/wire/lua/"
+)
 
 // mutation replaces a text in a file of the library, named by its path from the module's root. The
 // text is there exactly once.
@@ -40,9 +43,11 @@ type mutant struct {
 	control string
 }
 
+func (m mutation) isLua() bool { return path.Ext(m.file) == ".lua" }
+
 // inGo returns the mutation of a Go file that stands for one of the scripts.
 func (m mutation) inGo() mutation {
-	if m.file != "scripts.lua" {
+	if !m.isLua() {
 		return m
 	}
 	const first = "var body strings.Builder" // it stays, for a second mutation of the same control
@@ -142,10 +147,8 @@ func checkFit(t *testing.T, mutants []mutant) {
 	texts := make(map[string]string)
 	for _, m := range mutants {
 		after := m.apply(t, read(t, filepath.Join(root, m.file)))
-		for _, script := range strings.Split(after, "-- script: ")[1:] {
-			if _, err := luaparse.Parse(strings.NewReader("--"+script), m.file); err != nil {
-				t.Errorf("mutant %s: %v", m.control, err)
-			}
+		if m.isLua() {
+			checkLua(t, m, after)
 		}
 		file := m.inGo().file
 		if texts[file] == "" {
@@ -156,6 +159,25 @@ func checkFit(t *testing.T, mutants []mutant) {
 		}
 		if !strings.Contains(texts[file], fmt.Sprintf(" == %q {", m.control)) {
 			t.Errorf("mutant %s: %q in %s is outside of functions", m.control, m.old, m.file)
+		}
+	}
+}
+
+// checkLua fails unless the changed file parses, and no other Lua file has the text, because inGo would change that too.
+func checkLua(t *testing.T, m mutant, after string) {
+	t.Helper()
+	for script := range strings.SplitSeq(after, "-- script:") {
+		if _, err := luaparse.Parse(strings.NewReader("--"+script), m.file); err != nil {
+			t.Errorf("mutant %s: %v", m.control, err)
+		}
+	}
+	files, err := filepath.Glob(filepath.Join(root, luaDir, "*.lua"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range append(files, filepath.Join(root, "scripts.lua")) {
+		if file != filepath.Join(root, m.file) && strings.Contains(read(t, file), m.old) {
+			t.Errorf("mutant %s: %s has its text too", m.control, file)
 		}
 	}
 }

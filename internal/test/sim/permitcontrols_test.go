@@ -27,7 +27,7 @@ var permitControls = []control{
 		"DeleteFunc(s.shuffled()[1:]",
 	}}},
 	{name: "promise without expiry", rule: WaitersLeave, mutations: []mutation{{
-		"scripts.lua",
+		luaDir + "turns.lua",
 		"first[1], 'PX', promiseLife)",
 		"first[1])",
 	}}},
