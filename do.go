@@ -198,9 +198,12 @@ func (k *Lock) serveTerm(
 		interrupted = errors.Is(k.Err(), ErrLost) || context.Cause(term) == errTermOver
 		return err
 	})
+	if ctx.Err() != nil {
+		if interrupted || err == nil || isShutdown(ctx, err) {
+			return false, nil
+		}
+	}
 	switch {
-	case ctx.Err() != nil && (interrupted || err == nil || isShutdown(ctx, err)):
-		return false, nil
 	case errors.Is(lost, ErrClosed):
 		return false, lost
 	case interrupted:

@@ -8,6 +8,7 @@ import (
 	"github.com/redlock-go/redlock/internal/dropin"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
 )
 
 // This file serves contrib/redsync alone; package dropin has the contracts.
@@ -48,12 +49,17 @@ func (q *request) contactTTL() time.Duration {
 	return q.ttl
 }
 
-// beginWithValue follows a round that k has won, and returns a lock that has the caller's value instead of k's token.
-// Attempts never store that value, because their rollback could free the lock of a rival with the same one. For the
-// same reason a failure here leaves the value to expire.
-func (l *Locker) beginWithValue(
-	ctx context.Context, q *request, k *Lock, via lease.Route, start clock.Instant,
+// runRoundWithValue is runRound for a lock that has the caller's value instead of a fresh token. It wins the key with a
+// token, and then puts the value in its place. Attempts never store the value, because their rollback could free the
+// lock of a rival with the same one. For the same reason a failure in the second step leaves the value to expire.
+func (l *Locker) runRoundWithValue(
+	ctx context.Context, q *request, via lease.Route, start clock.Instant, by *nodeset.Deadline,
 ) (*Lock, *lease.Failure) {
+	k := l.newLock(ctx, q, via.Permits, start)
+	if _, failure := k.lease.Acquire(ctx, via, by); failure != nil {
+		k.lease.Undo(via)
+		return nil, failure
+	}
 	ctx = context.WithoutCancel(ctx)
 	named := l.newLock(ctx, q, via.Permits, start)
 	grants, failure := named.lease.Replace(ctx, &k.lease, *q.value)
@@ -61,9 +67,8 @@ func (l *Locker) beginWithValue(
 		failure = named.lease.Begin(ctx, grants, l.cfg.drift.Until(start, q.ttl))
 	}
 	if failure != nil {
-		failure.Op = lease.OpAcquire
 		k.lease.Undo(via)
-		return nil, failure
+		return nil, failure.AsPartOf(lease.OpAcquire, q.ttl)
 	}
 	return named, nil
 }

@@ -64,9 +64,8 @@ type NodeState struct {
 // Inspect asks all nodes who holds key. It changes nothing there. It is for diagnostics: only an
 // acquire can tell you whether you get the lock.
 //
-// It waits for every node that may still answer, until the node timeout (WithNodeTimeout) or the
-// end of ctx. A node known to be down delays nobody. Time does not count while this process is
-// stopped or starved. Close waits for the call.
+// It waits for every node that may still answer, up to its [time limits] or the end of ctx. A node
+// known to be down delays nobody. Close waits for the call.
 //
 // Held is true only if a quorum reported the same token. If answers are missing, Held may be false
 // although somebody holds the key. A node may hold another kind of value, for instance a list. Such
@@ -76,6 +75,8 @@ type NodeState struct {
 // for each node. You get the State with this error too: Held is false, and Nodes has the answers of
 // the others. With every other error the State is nil. That is ctx's error if ctx ended first, or
 // ErrClosed. Keys that no lock can have are refused, and nothing is sent.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (l *Locker) Inspect(ctx context.Context, key string) (*State, error) {
 	states, err := l.InspectPermits(ctx, key, 1)
 	if states == nil {
@@ -191,13 +192,13 @@ const checkTimeouts = 10
 // sends one message to a channel without listeners. For a moment it opens up to nine more connections
 // to each node, to try a subscription and to see whether they all reach the same server.
 //
-// It takes about sixteen round trips to the slowest node, and waits for first contacts under way. A
-// node that is down adds at most three node timeouts (WithNodeTimeout). The total never exceeds
-// ten. Time does not count while this process is stopped or starved. Close ends the call.
+// It takes many round trips; see the [time limits]. Close ends the call.
 //
 // A node that does not answer is a Finding, not an error. If a node may not tell a fact, the fact
 // is "unknown". So you get a Report even if no node answers. The Report is nil only with an error:
 // ctx's error if ctx ended first, or ErrClosed.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (l *Locker) Check(ctx context.Context) (*check.Report, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("redlock: check: %w", err)

@@ -189,13 +189,15 @@ func (l *Locker) nodeHooks() nodeset.Hooks {
 // so release locks first if their keys should become free immediately. Close still sends owed
 // releases, and the holds of MinHold, to the nodes that answer.
 //
-// The functions of Do, TryDo and Lead get three node timeouts to return. The lock of one that does is
-// released, and the key of one that does not stays for its TTL. If the ctx of such a call ended before
-// Close, as in a normal shutdown, its lock stays held meanwhile, for a second at most.
+// The functions of Do, TryDo and Lead get a moment to return; see the [time limits]. The lock of one
+// that does is released, and the key of one that does not stays for its TTL. If the ctx of such a call
+// ended before Close, as in a normal shutdown, its lock stays held meanwhile, for a second at most.
 //
-// Close waits for all that, at most four node timeouts. You may call it from a function of Trace;
-// the limit is the same. With clients given to New, a client may still be busy after that time.
-// Then the error names its node. Further calls do nothing.
+// Close waits for all that. You may call it from a function of Trace; the limit is the same. With
+// clients given to New, a client may still be busy after that time. Then the error names its node.
+// Further calls do nothing.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (l *Locker) Close() error {
 	if l.isZero() || !l.nodes.Shutdown() {
 		return nil

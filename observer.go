@@ -229,45 +229,6 @@ func (o *observer) ClockLostTime(missing time.Duration) {
 	}
 }
 
-const (
-	// reportPeriod is how often a caller with OnWait looks for an outage while it sleeps.
-	reportPeriod = time.Second
-
-	// outageReportPeriod is how often OnWait hears of an outage, whose causes may change while it lasts.
-	outageReportPeriod = 10 * time.Second
-)
-
-// nextReport returns a channel that tells a sleeping caller to report again, or nil without OnWait.
-func (w *waiter) nextReport() <-chan time.Time {
-	if w.request.onWait == nil {
-		return nil
-	}
-	return time.After(reportPeriod)
-}
-
-// report gives OnWait the reason for waiting, unless that is known already.
-func (w *waiter) report(failure *lease.Failure) {
-	if w.request.onWait == nil {
-		return
-	}
-	if failure.Denied {
-		failure = cmp.Or(w.locker.outage(&w.request), failure)
-	}
-	now, class := w.now(), ErrNoQuorum
-	if failure.Denied {
-		class = ErrHeld
-	}
-	if class == w.reported && (class == ErrHeld || now.Since(w.reportedAt) < outageReportPeriod) {
-		return
-	}
-	w.reported, w.reportedAt = class, now
-	reason := *failure
-	reason.Elapsed = now.Since(w.begin)
-	s := shield{name: "OnWait", log: w.locker.cfg.logger} // a panic would leave the local queue blocked
-	defer s.catch()
-	(*w.request.onWait)(w.locker.requestError(&w.request, &reason))
-}
-
 // shield stops the panics of one function. It logs only the first, because there may be thousands a
 // second.
 type shield struct {

@@ -84,8 +84,9 @@ func WithDrift(factor float64, constant time.Duration) Option {
 }
 
 // WithNodeTimeout sets how long a round waits for the nodes. The default is 200 ms, the least 1 ms.
-// A round waits at most a quarter of its TTL, or half during the first contact. Calls with a TTL of
-// d or less are refused.
+// The [time limits] of calls follow from it. Calls with a TTL of d or less are refused.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func WithNodeTimeout(d time.Duration) Option {
 	return func(c *config) { c.nodeTimeout, c.nodeTimeoutSet = d, true }
 }

@@ -183,9 +183,10 @@ func MinHold(d time.Duration) AcquireOption {
 // below its own n, so the largest n in use is the limit. A call without this option excludes only the
 // holder of permit 0.
 //
-// A free permit costs two round trips, because one node chooses it before the others vote. A refusal by
-// TryAcquire takes two or three, and a silent node may add a node timeout until it counts as down. Callers
-// that wait take turns as for a plain lock, and TryAcquire does not overtake them unless its n is 1.
+// One node chooses a free permit before the others vote, which costs a round trip; see the [time limits].
+// Callers that wait take turns as for a plain lock, and TryAcquire does not overtake them unless its n is 1.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = n } }
 
 func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireConfig, error) {

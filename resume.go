@@ -24,11 +24,10 @@ import (
 // callers with one token only one gets the lock, and the next Resume needs the new Lock.Token. With
 // WithFencing the new handle has the next fence. KeepToken leaves token and fence as they are.
 //
-// Like TryAcquire, Resume waits for the nodes and not for a holder: normally for two round trips,
-// and one more each for a fence and for a key with more than ttl left. It takes the same arguments
-// and options, except Wait, OnWait and Owner. If the lock has several keys, call Resume for each.
-// A permit needs the option Permits again, and one more round trip to find its number. The token of a
-// reader (see Shared) needs KeepToken.
+// Like TryAcquire, Resume waits for the nodes and not for a holder; see the [time limits]. It takes
+// the same arguments and options, except Wait, OnWait and Owner. If the lock has several keys, call
+// Resume for each. A permit needs the option Permits again, and the token of a reader (see Shared)
+// needs KeepToken.
 // A node that restarts during the call does not count, because it may have forgotten another holder.
 // A Locker that meets a node during the call cannot tell this from a start up to two seconds before.
 //
@@ -44,6 +43,8 @@ import (
 // key may live for ttl from now on. Without an error the lock was taken over, but it may have ended
 // already, for example by Close: its Err tells. If ctx or the nodes failed before the key had its
 // new TTL, it keeps a longer one until the next renewal or release.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (l *Locker) Resume(
 	ctx context.Context, key, token string, ttl time.Duration, opts ...AcquireOption,
 ) (*Lock, error) {
@@ -80,12 +81,15 @@ func (l *Locker) Resume(
 	begin := l.nodes.Now()
 	contact := l.nodes.AwaitContact(ctx, guard.Request{}, begin, q.ttl)
 	k, failure := l.takeOver(ctx, &q, token, begin)
-	if failure != nil && l.awaitVoters(ctx, guard.Request{}, contact, failure) {
-		k, failure = l.takeOver(ctx, &q, token, begin)
+	if failure != nil {
+		again, err := l.awaitVoters(ctx, guard.Request{}, contact, failure)
+		failure = failure.WithCause(err)
+		if again {
+			k, failure = l.takeOver(ctx, &q, token, begin)
+		}
 	}
 	if failure != nil {
-		failure.Elapsed = l.nodes.Now().Since(begin)
-		return nil, l.requestError(&q, failure)
+		return nil, l.requestError(&q, failure.After(l.nodes.Now().Since(begin)))
 	}
 	return k, nil
 }
@@ -161,8 +165,7 @@ func (l *Locker) findPermit(ctx context.Context, q *request, token string) (int,
 	}
 	for _, readings := range permits {
 		if failure := l.shortfall(readings); failure != nil {
-			failure.Op, failure.TTL = lease.OpResume, q.ttl
-			return 0, failure
+			return 0, failure.AsPartOf(lease.OpResume, q.ttl)
 		}
 	}
 	return 0, nil

@@ -3,95 +3,69 @@ package redlock
 import (
 	"context"
 	"slices"
-	"time"
 
-	"github.com/redlock-go/redlock/internal/chance"
-	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lease"
 	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/round"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A key has n permits, and a plain lock is the case n = 1. The key's gate chooses a free permit if it is the
-// caller's turn, and the round for that permit is that of any lock, so safety does not depend on the choice. The
-// gate may be wrong both ways: it may lack the token of a holder, or keep that of a dead one. Then a survey of all
-// nodes shows which permits are really free.
+// A key with n permits is n locks. The key's gate chooses a free permit if it is the caller's turn, and the round for
+// that permit is that of any lock, so safety does not depend on the choice. The gate may be wrong both ways: it may
+// lack the token of a holder, or keep a dead one (gate.go). Then a survey of all nodes shows which permits are free.
 
-const (
-	sampleSize     = 16 // permits that a gate is offered first, so that a free one costs the same for any n
-	searchTimeouts = 3  // node timeouts after which a search begins no further step
-)
+// sampleSize is how many permits a gate is offered first, so that a free one costs the same for any n.
+const sampleSize = 16
 
-// approach is how the caller of an attempt goes about it.
-type approach struct {
-	via      lease.Route // its Permits are nil, or the one to ask for first
-	offerAll bool        // offer the gate all permits at once
-
-	// persists tells whether to go on after the gate's refusal: with all permits, and then with a survey.
-	persists func(refusal *lease.Failure) bool
-
-	end clock.Instant // ends the search early; zero for no such limit
-}
-
-func always(*lease.Failure) bool { return true }
-
-// search is one attempt through a gate. It does not keep the request, or that of every call would be allocated.
+// search is one attempt for a key with several permits. It belongs to the goroutine of the call.
 type search struct {
-	locker  *Locker
-	chance  chance.Source
-	owner   string
-	permits int
-	asked   guard.Request
-	approach
-	keys       []string // as stored
-	candidates []int    // the permits that may be free, in the order of the offer; nil after a first sample
-	refused    []int    // by the other nodes, after the gate had chosen them
-	surveyed   bool
-	by         nodeset.Deadline
+	check gateCheck
+
+	// via is the route of the next round.
+	via route
+
+	// candidates are the permits that may be free, in the order of the offer. Unless they are nil, as after a first
+	// sample, the route offers the first ones or all.
+	candidates []int
+
+	surveyed bool
 }
 
-// search makes rounds until one is won, or no permit is left that the caller could get.
-func (l *Locker) search(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
-	now, limit := l.nodes.Now(), searchTimeouts*l.nodes.TimeoutFor(q.ttl)
-	if a.end != (clock.Instant{}) {
-		limit = min(limit, a.end.Left(now))
-	}
-	s := search{
-		locker: l, chance: l.nodes.Chance, owner: q.owner, permits: q.permits, asked: q.forGuard(), approach: a,
-		keys: l.leases.StoredKeys(q.keys), by: l.nodes.Deadline(now, limit),
-	}
-	if s.via.Gate == lease.NoGate {
-		s.via.Gate = l.nodes.ConnectedGate(s.keys[0], now)
+// searchPermit makes rounds until one is won, or no permit is left that the caller could get.
+func (l *Locker) searchPermit(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
+	s := search{check: l.newGateCheck(q, via.checkBy), via: via}
+	if via.Way == lease.Direct {
+		s.via.Way = lease.GateFirst
+		s.via.Gate = l.nodes.ConnectedGate(s.check.keys[0], l.nodes.Now())
 	}
 	switch {
-	case q.permits == 1:
-		s.via.Permits = nil
-	case s.via.AtOnce:
-	case q.permits > sampleSize && !s.offerAll:
-		s.via.Permits = withFirst(s.sample(), s.via.Permits)
+	case via.Way == lease.OnItsTurn:
+		// The gate has named the permit.
+	case q.permits > sampleSize && !via.offersAll:
+		s.via.Permits = withFirst(s.sample(), via.Permits)
 	default:
 		s.offer(s.all())
 	}
 	for {
-		k, failure := l.runRounds(ctx, q, s.via)
-		if failure == nil || failure.Cause != nil || !s.next(ctx, failure) {
+		k, failure := l.runRounds(ctx, q, s.via.Route)
+		if failure == nil || failure.Cause != nil {
 			return k, failure
+		}
+		if final := s.next(ctx, failure); final != nil {
+			return nil, final
 		}
 	}
 }
 
 // all returns all permits in random order, but the one that the route has first stays in front.
-func (s *search) all() []int { return withFirst(s.shuffled(), s.via.Permits) }
-
-func (s *search) shuffled() []int { return s.chance.Perm(s.owner, s.permits) }
+func (s *search) all() []int { return withFirst(s.check.shuffled(), s.via.Permits) }
 
 // sample draws sampleSize different permits by Floyd's algorithm, whose cost does not depend on their number.
 func (s *search) sample() []int {
+	c := &s.check
 	permits := make([]int, 0, sampleSize)
-	for largest := s.permits - sampleSize; largest < s.permits; largest++ {
-		permit := s.chance.IntN(s.owner, largest+1)
+	for largest := c.permits - sampleSize; largest < c.permits; largest++ {
+		permit := c.locker.nodes.Chance.IntN(c.owner, largest+1)
 		if slices.Contains(permits, permit) {
 			permit = largest
 		}
@@ -113,182 +87,149 @@ func withFirst(permits, first []int) []int {
 
 // offer lets the gate choose among these permits in the next round, or among a sample of them.
 func (s *search) offer(permits []int) {
-	s.candidates, s.via.Permits, s.via.AtOnce = permits, permits, false
-	if !s.offerAll {
+	s.candidates = permits
+	s.via.Permits = permits
+	if !s.via.offersAll {
 		s.via.Permits = permits[:min(len(permits), sampleSize)]
 	}
 }
 
-// next prepares the round after a failed one, and reports whether there should be one.
-func (s *search) next(ctx context.Context, f *lease.Failure) bool {
+// next prepares the round after a failed one and returns nil, or returns the failure that ends the search. So do
+// afterRefusal and afterSurvey.
+func (s *search) next(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	switch {
-	case s.isOver() || s.via.AtOnce && !s.surveyed: // a woken caller tries again as a waiter
-		return false
-	case f.RefusedAtGate() && !s.via.AtOnce:
-		return s.afterRefusal(ctx, f)
-	case s.permits == 1:
-		return false
+	case s.check.isOver():
+		return f
+	case s.via.Way == lease.OnItsTurn: // it tries again as a waiter
+		return f
 	case f.Gate == nil: // a later round of the lease has failed
-		return false
+		return f
+	case s.gateRefused(f):
+		return s.afterRefusal(ctx, f)
 	case s.gateFailed(f):
-		return s.passToVoter(f) || s.survey(ctx, f)
+		if s.passToVoter(f) {
+			return nil
+		}
+		return s.afterSurvey(ctx, f)
 	case f.Tally.Refused > 0:
 		_, permit := wire.SplitPermit(f.Key)
-		s.refused = append(s.refused, permit)
-		return s.survey(ctx, f)
+		s.check.refused = append(s.check.refused, permit)
+		return s.afterSurvey(ctx, f)
+	default:
+		return f
 	}
-	return false
 }
 
-// gateFailed reports whether the gate has neither chosen a permit nor refused.
+// gateRefused reports whether the gate was asked first, and has refused all that it was offered.
+func (s *search) gateRefused(f *lease.Failure) bool {
+	return s.via.Way.AsksGateFirst() && f.RefusedAtGate()
+}
+
+// gateFailed reports whether the gate was asked first, and has neither chosen a permit nor refused.
 func (s *search) gateFailed(f *lease.Failure) bool {
-	return !s.via.AtOnce && !f.RefusedAtGate() && f.Reasons[s.via.Gate] != nil
+	return s.via.Way.AsksGateFirst() && !f.RefusedAtGate() && f.Reasons[s.via.Gate] != nil
 }
 
-func (s *search) isOver() bool { return s.locker.nodes.Left(s.by) <= 0 }
-
-// afterRefusal follows the gate's refusal of all that it was offered. If others are in its list, a sample is
-// enough, because a free permit would have gone to them.
-func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) bool {
-	if s.candidates == nil && s.permits > 1 {
+// afterRefusal goes on with the permits that the gate was not offered, or else with a survey.
+func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
+	if s.candidates == nil {
 		s.candidates = s.all()
 	}
 	if len(s.via.Permits) < len(s.candidates) {
-		s.via.Permits = s.candidates
-		return f.Gate.Place.Alone || s.surveyed || s.persists(f)
+		// If others are in the list, the sample was enough, because a free permit would have gone to them.
+		if f.Gate.Place.Alone || s.surveyed || s.via.doubtsGate(f) {
+			s.via.Permits = s.candidates
+			return nil
+		}
+		return f
 	}
-	if s.locker.nodes.Len() == 1 || s.permits == 1 && f.Gate.Holder == wire.Promised {
-		return false
+	if s.check.locker.nodes.Len() == 1 || !s.via.doubtsGate(f) {
+		return f
 	}
-	return s.persists(f) && s.survey(ctx, f)
+	return s.afterSurvey(ctx, f)
 }
 
-// passToVoter gives the role of a gate without a vote to the next node that has one.
+// passToVoter gives the role of a gate without a vote to the next node that has one, and reports whether it did.
 func (s *search) passToVoter(f *lease.Failure) bool {
-	nodes, now := s.locker.nodes, s.locker.nodes.Now()
+	nodes := s.check.locker.nodes
 	if _, withheld := f.Reasons[s.via.Gate].(nodeset.WithheldError); !withheld {
 		return false
 	}
-	return s.changeGate(func(n *nodeset.Node) bool { return n.Answers(now) && nodes.CanVote(n.Index, s.asked) })
+	now := nodes.Now()
+	return s.changeGate(func(n *nodeset.Node) bool { return n.Answers(now) && nodes.CanVote(n.Index, s.check.asked) })
 }
 
 // changeGate makes the first other node that fits choose the permit, and reports whether there is one. The waiting
 // list stays where it is.
 func (s *search) changeGate(fits func(*nodeset.Node) bool) bool {
-	nodes := s.locker.nodes
+	nodes := s.check.locker.nodes
 	other := func(n *nodeset.Node) bool { return n.Index != s.via.Gate && fits(n) }
-	gate := nodes.GateAmong(s.keys[0], other)
+	gate := nodes.GateAmong(s.check.keys[0], other)
 	if !other(nodes.Node(gate)) {
 		return false
 	}
-	s.via = lease.Route{Gate: gate, Places: s.via.Places, Permits: s.via.Permits}
+	s.via.Route = lease.Route{Way: lease.GateFirst, Gate: gate, Places: s.via.Places, Permits: s.via.Permits}
 	return true
 }
 
-// survey asks all nodes which permits are free, and prepares a round for those. If there are none, it makes f say
-// what the nodes have told.
-func (s *search) survey(ctx context.Context, f *lease.Failure) bool {
-	gate := s.via.Gate
-	gateFailed := s.gateFailed(f)
+// afterSurvey asks all nodes which permits are free. It goes on through the gate with those that are open there, or
+// else past the gate with one that is stuck behind its token.
+func (s *search) afterSurvey(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
+	gateFailed, awaited := s.gateFailed(f), s.via.Gate
 	if gateFailed {
-		gate = lease.NoGate
+		awaited = lease.NoGate
 	}
-	v := s.findVacancies(ctx, gate, f)
+	v, err := s.check.survey(ctx, awaited)
 	if v == nil {
-		return false
+		return f.WithCause(err)
 	}
-	first := !s.surveyed
-	s.surveyed, s.via.Yielded = true, false
 	if gateFailed {
 		s.changeGate(v.HasVoted)
 	}
-	open, stuck := v.At(s.via.Gate)
-	if f.RefusedAtGate() && !s.via.AtOnce {
-		open = nil // it has promised them to other waiters
-		if len(stuck) > 0 && s.via.List != nil && !s.isOver() {
-			stuck = s.confirmStuck(ctx, v, f)
-		}
-		// Only an acquire shows that a node accepts them again, and a standby would never send it one.
-		if len(stuck) == 0 && first && f.Gate.Holder != wire.Promised && s.mayHaveRecovered(v) {
-			_, held := wire.SplitPermit(f.Key)
-			stuck = []int{held}
-		}
+	var open, stuck []int
+	if s.gateRefused(f) { // so those that look open are reserved for other waiters
+		stuck, err = s.stuckAfterRefusal(ctx, f, v)
+	} else {
+		open, stuck = v.At(s.via.Gate)
 	}
+	s.surveyed = true
+
 	switch {
 	case len(open) > 0:
+		s.via.Way = lease.GateFirst
 		s.offer(open)
 	case len(stuck) > 0:
-		s.via.AtOnce = true
-		if s.permits > 1 {
-			s.via.Permits = stuck[:1]
-		}
+		s.via.Way = lease.PastGate
+		s.via.Permits = stuck[:1]
+	case f.Tally.Granted == 0:
+		return surveyAsVotes(*f, v).WithCause(err)
 	default:
-		if s.permits > 1 && f.Tally.Granted == 0 {
-			explain(f, v)
-		}
-		return false
+		return f.WithCause(err)
 	}
-	return f.Cause == nil && !s.isOver()
+	if err != nil || s.check.isOver() {
+		return f.WithCause(err)
+	}
+	return nil
 }
 
-// mayHaveRecovered reports whether a node that has refused all acquires has answered the survey of a waiter.
-func (s *search) mayHaveRecovered(v *nodeset.Vacancies) bool {
-	return s.via.List != nil && slices.ContainsFunc(s.locker.nodes.All(), func(n *nodeset.Node) bool {
-		return v.HasVoted(n) && n.Stats().Refusing != nil
-	})
+// stuckAfterRefusal returns the permits for which the caller should pass a gate that has refused all.
+func (s *search) stuckAfterRefusal(ctx context.Context, f *lease.Failure, v *nodeset.Vacancies) ([]int, error) {
+	stuck, err := s.check.behindDeadTokens(ctx, s.via.Route, f, v)
+	if len(stuck) > 0 {
+		return stuck, nil
+	}
+	isWaitersFirstSurvey := s.via.List != nil && !s.surveyed
+	if isWaitersFirstSurvey && f.Gate.Holder != wire.Reserved && s.check.mayHaveRecovered(v) {
+		_, held := wire.SplitPermit(f.Key)
+		return []int{held}, err
+	}
+	return nil, err
 }
 
-// confirmStuck returns the permits that a second survey finds behind the same token at the gate. The others were in
-// the middle of a hand-over, and a waiter that passed the gate would overtake the one whose turn it is.
-func (s *search) confirmStuck(ctx context.Context, first *nodeset.Vacancies, f *lease.Failure) []int {
-	gate := s.via.Gate
-	if !s.outwaitHandOver(ctx, f) {
-		return nil
-	}
-	second := s.findVacancies(ctx, gate, f)
-	if second == nil {
-		return nil
-	}
-	_, stuck := second.At(gate)
-	return slices.DeleteFunc(stuck, func(permit int) bool {
-		return !slices.Equal(first.HoldersOf(gate, permit), second.HoldersOf(gate, permit))
-	})
-}
-
-// outwaitHandOver pauses for as long as a distant waiter may take from the gate to the other nodes. It returns false
-// if the caller should not go on: a token at the gate expires sooner, or the caller is woken or cancelled.
-func (s *search) outwaitHandOver(ctx context.Context, f *lease.Failure) bool {
-	nodes := s.locker.nodes
-	pause := min(s.locker.lingerFor(s.asked.TTL)/2, nodes.Left(s.by))
-	if f.Gate.Holder != wire.Promised && f.Gate.Timed && f.Gate.Left < pause {
-		return false
-	}
-	select {
-	case <-time.After(pause):
-		return true
-	case <-s.via.List.Signal():
-	case <-ctx.Done():
-	case <-nodes.Context().Done():
-	}
-	f.Cause = nodes.Err(ctx)
-	return false
-}
-
-// findVacancies surveys the permits that have not been refused, in random order. If ctx or Close ends the wait, it
-// returns nil and gives f the cause.
-func (s *search) findVacancies(ctx context.Context, gate int, f *lease.Failure) *nodeset.Vacancies {
-	permits := slices.DeleteFunc(s.shuffled(), func(permit int) bool { return slices.Contains(s.refused, permit) })
-	if len(permits) == 0 {
-		return nil
-	}
-	v, err := s.locker.nodes.FindVacancies(ctx, s.keys, permits, s.asked, gate)
-	f.Cause = err
-	return v
-}
-
-// explain replaces the votes in f by the answers to a survey that has found no permit.
-func explain(f *lease.Failure, v *nodeset.Vacancies) {
+// surveyAsVotes returns a failure like f, whose votes are the answers to a survey that has found no permit.
+func surveyAsVotes(f lease.Failure, v *nodeset.Vacancies) *lease.Failure {
 	f.Tally.Refused, f.Tally.Failed = 0, 0
+	f.Reasons = make([]error, len(f.Reasons))
 	for i := range f.Reasons {
 		switch err := v.Err(i); {
 		case err != nil:
@@ -302,4 +243,5 @@ func explain(f *lease.Failure, v *nodeset.Vacancies) {
 		}
 	}
 	f.Denied = f.Tally.Blocked()
+	return &f
 }

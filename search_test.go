@@ -7,11 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/chance"
+	"github.com/redlock-go/redlock/internal/nodeset"
 )
 
 func TestSampleHasDifferentPermitsBelowTheLimit(t *testing.T) {
 	for permits := sampleSize + 1; permits <= 1024; permits++ {
-		s := search{chance: chance.Runtime{}, permits: permits}
+		s := search{check: gateCheck{locker: &Locker{nodes: &nodeset.Set{Chance: chance.Runtime{}}}, permits: permits}}
 		sample := withFirst(s.sample(), []int{permits / 2})
 		require.Equal(t, permits/2, sample[0])
 		slices.Sort(sample)

@@ -21,10 +21,8 @@ import (
 // Readers and writers take turns like all callers of Acquire, and readers that are next in line get the key
 // together. Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer
 // that does not wait, or belongs to another library, has no turn, and gets the key only if it finds no reader. One
-// with several keys has a turn at only one of them at a time, so readers of the others can starve it.
-//
-// A reader that does not have to wait takes one round trip. It also needs the answer of the key's gate, the node
-// that knows of waiting writers, so a silent gate costs a node timeout until it counts as down.
+// with several keys has a turn at only one of them at a time, so readers of the others can starve it. A reader also needs
+// the answer of the node that knows of waiting writers; see the [time limits].
 //
 // A reader whose ctx descends from that of another reader of the key, as given by Do, TryDo or Lock.Context, does
 // not wait for writers while that reader holds the key. With any other ctx, a reader that acquires its key a second
@@ -32,6 +30,8 @@ import (
 //
 // A reader cannot become a writer: it would wait for itself. Its Fence is 0, even with WithFencing. MinHold, Permits,
 // several keys and Lead are refused with this option, and Resume takes the token of a reader only with KeepToken.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func Shared() AcquireOption { return func(c *acquireConfig) { c.shared = true } }
 
 // errWritersTurn is the class of a reader's acquire that the gate has refused for the sake of a writer.
@@ -66,30 +66,17 @@ func (q *request) checkResumable(token string) error {
 	return nil
 }
 
-// join is take for a reader. Readers do not compete with each other, so they ask all nodes at once, and the gate
-// has a veto. But even grants that are undone keep a writer from the nodes that it lacks. So a Locker that the gate
-// has lately refused asks the gate first, as do its readers that wait, and passes it only after a survey. If the
-// writer lacks the gate itself, the survey comes first.
-func (l *Locker) join(ctx context.Context, q *request, a approach) (*Lock, *lease.Failure) {
-	key, via := l.cfg.prefix+q.keys[0], a.via
-	via.Places = nil // they are for the next readers
-	writer := l.lines.Writer(key)
-	if via.Gate == lease.NoGate {
-		// Not ConnectedGate, or a process that has just started would often miss the veto.
-		via.Gate, via.AtOnce = l.nodes.Gate(key, l.nodes.Now()), writer == waiting.NoWriter
-	}
-	switch {
-	case q.outer != nil && q.outer.Err() == nil:
-		via.AtOnce, via.Nested = true, true
-	case writer == waiting.WriterPastGate && l.isHeldByWriter(ctx, key, q.ttl):
-		via.AtOnce, via.OnlyList = false, true
-	}
-	k, failure := l.runRounds(ctx, q, via)
-	if failure != nil && !via.AtOnce && !via.OnlyList && mayBeStuck(failure) && a.persists != nil && a.persists(failure) {
+// join is take for a reader.
+func (l *Locker) join(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
+	key := l.cfg.prefix + q.keys[0]
+	via.Route = l.readersRoute(ctx, q, key, via.Route)
+	k, failure := l.runRounds(ctx, q, via.Route)
+	if failure != nil && mayBeDeadWriter(via, failure) && via.doubtsGate(failure) {
 		held := l.isHeldByWriter(ctx, key, q.ttl)
-		failure.Cause = l.nodes.Err(ctx)
-		if !held && failure.Cause == nil {
-			k, failure = l.runRounds(ctx, q, lease.Route{Gate: via.Gate, AtOnce: true})
+		if err := l.nodes.Err(ctx); err != nil {
+			failure = failure.WithCause(err)
+		} else if !held {
+			k, failure = l.runRounds(ctx, q, lease.Route{Way: lease.WithVeto, Gate: via.Gate})
 		}
 	}
 	switch {
@@ -102,12 +89,41 @@ func (l *Locker) join(ctx context.Context, q *request, a approach) (*Lock, *leas
 	return k, failure
 }
 
+// readersRoute adapts a route to a reader. Readers do not compete with each other, so they ask all nodes at the same
+// time, and the gate has a veto. But even grants that are undone keep a writer from the nodes that it lacks. So a
+// Locker whose readers were lately refused asks the gate first, as do its readers that wait. If the writer lacks the
+// gate itself, a survey comes before that.
+func (l *Locker) readersRoute(ctx context.Context, q *request, key string, via lease.Route) lease.Route {
+	via.Places = nil // they are for the next readers
+	writer := l.lines.Writer(key)
+	if via.Way == lease.Direct {
+		// Not ConnectedGate, or a process that has just started would often miss the veto.
+		via.Gate = l.nodes.Gate(key, l.nodes.Now())
+		via.Way = lease.GateFirst
+		if writer == waiting.NoWriter {
+			via.Way = lease.WithVeto
+		}
+	}
+	switch {
+	case q.outer != nil && q.outer.Err() == nil:
+		via.Way = lease.Nested
+	case writer == waiting.WriterPastGate && l.isHeldByWriter(ctx, key, q.ttl):
+		via.Way = lease.GateFirst
+		via.KnownHeld = true
+	}
+	return via
+}
+
 // isHeldByWriter follows a refusal, and reports whether a writer is seen to hold the key on a quorum.
 func (l *Locker) isHeldByWriter(ctx context.Context, key string, ttl time.Duration) bool {
 	return l.nodes.Len() == 1 || l.nodes.AreHeld(ctx, []string{key}, wire.HolderOf(wire.Readers), l.nodes.TimeoutFor(ttl))
 }
 
-// mayBeStuck reports whether the gate has refused a reader because of a token, which may be that of a dead writer.
-func mayBeStuck(f *lease.Failure) bool {
+// mayBeDeadWriter reports whether a token at the gate has kept a reader from the other nodes, and its attempt may check
+// that (gate.go).
+func mayBeDeadWriter(via route, f *lease.Failure) bool {
+	if !via.Way.AsksGateFirst() || via.KnownHeld || via.doubtsGate == nil {
+		return false
+	}
 	return f.Cause == nil && f.RefusedAtGate() && !f.IsWritersTurn()
 }

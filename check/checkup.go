@@ -270,9 +270,9 @@ func (c *checkup) tryKey() error {
 func (c *checkup) tryBeside(key string) (hear func() error) {
 	fence, waiters := c.put("get", wire.FenceName(key)), c.put("zcard", wire.ListName(key))
 	waking := c.put(wire.WakingProbeArgs(key)...)
-	promise := wire.PromiseName(key, 0)
+	promise := wire.ReservationName(key, 0)
 	getPromise := c.put("get", promise)
-	setPromise := c.put("set", promise, "", "xx", "px", wire.PromiseLife.Milliseconds()) // XX: the key does not exist
+	setPromise := c.put("set", promise, "", "xx", "px", wire.ReservationLife.Milliseconds()) // XX: the key does not exist
 	return func() error {
 		f, w, probe, get, set := fence(), waiters(), waking(), getPromise(), setPromise()
 		if lost := cmp.Or(f.lost(), w.lost(), probe.lost(), get.lost(), set.lost()); lost != nil {

@@ -116,7 +116,7 @@ func (s *survey) noPromises(f *facts) string {
 	}
 	return fmt.Sprintf("the node's user may not %s %s, which reserves a released key for the next waiter: "+
 		"locks work, but waiting callers may be served out of order; allow keys like ~%s",
-		verb, wire.PromiseName("key", 0), wire.PromiseName(s.Prefix+"*", 0))
+		verb, wire.ReservationName("key", 0), wire.ReservationName(s.Prefix+"*", 0))
 }
 
 // noArrivalTimes describes a refusal of TIME, by which a gate sorts its waiting lists. It returns "" if there was none.
@@ -160,7 +160,7 @@ func (s *survey) noSharedLocks(f *facts) remark {
 	case f.turns != nil:
 		return info("shared locks work there, but readers may keep a waiting writer out (%s); "+
 			"allow ZRANGE and ZSCORE on %s, and PEXPIRE on %s",
-			replyText(f.turns), wire.ListName("key"), wire.PromiseName("key", 0))
+			replyText(f.turns), wire.ListName("key"), wire.ReservationName("key", 0))
 	}
 	return remark{}
 }

@@ -31,14 +31,24 @@ type Settings struct {
 // Request is what a caller asks for, and so what other clients may hold.
 type Request struct{ TTL, MinHold time.Duration }
 
-// Identity is what is known of a node and of its present run.
+// Identity is what is known of a node and of its present run. A server tells its uptime in whole seconds, so its start
+// is only known to lie between two instants. These are the instants of a restart of all nodes, in their usual order:
+//
+//	earliest   Started   ready   met      Exposed   RestoreBy   opens
+//	───┬──────────┬────────┬──────┬──────────┬──────────┬─────────┬────► time
+//	   └───────────────── Grace ─────────────┘          │         │
+//	              └───────────────── Grace ─────────────┘         │
+//	                       └───────────────── Grace ──────────────┘
+//
+// Each side takes the bound that is safe for it: we count the node's votes as late as possible, and expect other clients
+// to count them early. While a node loads its data, ready, Exposed and RestoreBy move with each answer.
 type Identity struct {
 	Runs   int32 // run_ids seen so far
 	Silent bool  // the latest reply to INFO had no run_id
 
-	Started   clock.Instant // at the latest
-	RestoreBy clock.Instant // after a common start, other clients may count its votes from then on
-	Exposed   clock.Instant // … and certainly not before then, however they date the start
+	Started   clock.Instant // the latest instant at which it can have started
+	RestoreBy clock.Instant // a restore that succeeds later has left a gap; it is Exposed if we did not see the start
+	Exposed   clock.Instant // no other client counts its votes before then, however it dates the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Together  bool          // it was started together with all other nodes
 
@@ -46,8 +56,8 @@ type Identity struct {
 	runID    string
 	opaque   bool // its client hides the end of connections
 	loading  bool
-	earliest clock.Instant // start
-	met      clock.Instant // under this run_id
+	earliest clock.Instant // the earliest instant at which it can have started
+	met      clock.Instant // when it first told this run_id
 	ready    clock.Instant // since when it takes commands, at the latest
 	opens    clock.Instant // if Together: when it votes, if it has been ready for the Grace
 }

@@ -13,80 +13,39 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// NoGate is the gate of a round without a waiting list.
-const NoGate = waiting.NoGate
-
-// Route is the way of an acquire: to all nodes at once, or through the gate of one of its keys. Then the other
-// nodes are asked only if the gate does not refuse, so only the waiter whose turn it is takes the key.
-type Route struct {
-	Gate    int              // or NoGate
-	AtOnce  bool             // ask the others without waiting for the gate, as on the caller's turn
-	Places  []*waiting.Place // in this process's lines; a lease that begins keeps them until it ends
-	Permits []int            // those that the gate chooses from, as given to Init; nil for a plain lock
-	Nested  bool             // the caller is a reader that runs inside another, so it has no turn to wait for
-
-	List    *waiting.Place // the caller enters this key's waiting list at the gate; nil for none
-	Polls   bool           // it cannot hear wake-ups there
-	Yielded bool           // it has waited out another waiter's promise of the first permit
-
-	OnlyList bool // the key is known to be held, so the gate stores no token, and its answer counts as a refusal
-}
-
-// claim returns the right of the caller to the first permit. A plain call that does not wait ignores turns at a
-// gate, as it does on its way to all nodes. A reader does so only if it was woken, or is nested.
-func (via *Route) claim(reader bool) wire.Claim {
-	switch {
-	case via.Nested:
-		return wire.Now
-	case reader && (via.List == nil || !via.AtOnce):
-		return wire.InTurn
-	case via.AtOnce && len(via.Permits) <= 1, via.List == nil && via.Permits == nil:
-		return wire.Now
-	case via.Yielded:
-		return wire.Yielded
-	}
-	return wire.InTurn
-}
-
-// Set sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys or a
+// Acquire sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys or a
 // fence; a gate always gets the script. It returns as soon as a quorum has granted, and fails when a quorum is out
 // of reach, at the deadline, or with ctx. If the gate is asked first, the other nodes get a timeout of their own,
 // and by moves to its end. A reader always goes through a gate, and fails if that finds it a writer's turn.
 //
-// Begin must follow a success, and Undo any failure.
-func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grants, *Failure) {
+// [Lease.Begin] must follow a success, and [Lease.Undo] any failure.
+func (l *Lease) Acquire(ctx context.Context, via Route, by *nodeset.Deadline) (Grants, *Failure) {
 	l.places = via.Places
 	a := l.newAcquisition(via)
 	a.caller = ctx
-	gateFirst := via.Gate != NoGate && !via.AtOnce
-	gateChooses := len(via.Permits) > 1
 	passed := true
-	if gateFirst || gateChooses {
+	if via.Way.AsksGateFirst() {
 		passed = a.askFirst(ctx, via.Gate, *by)
-	}
-	if gateChooses {
-		passed = a.takeChosenPermit(*by)
-	}
-	if gateFirst {
-		*by = l.nodes.Deadline(l.nodes.Now(), by.Timeout)
+		if via.gateChooses() {
+			passed = a.takeChosenPermit(*by)
+		}
+		if !via.keepsDeadline {
+			*by = l.nodes.Deadline(l.nodes.Now(), by.Timeout)
+		}
 	}
 	if passed {
 		a.askAll(ctx, *by)
 	}
 	l.mu.Lock()
 	a.round.Close(*by)
-	mayBeVetoed := a.gate != nil && a.gate.late != nil && a.round.Won() && a.round.Vote(via.Gate) == round.Pending
+	mayBeVetoed := via.Way == WithVeto && a.round.Won() && a.round.Vote(via.Gate) == round.Pending
 	l.mu.Unlock()
 	if mayBeVetoed {
 		a.awaitGate(ctx, *by)
 	}
 
-	if a.gate != nil && via.List != nil && a.gate.result.Outcome != wire.Unknown {
-		granted := waiting.NoPermit
-		if a.round.Vote(via.Gate) == round.Granted {
-			granted = l.Permit()
-		}
-		via.List.Entered(a.gate.result.Place, granted)
+	if via.List != nil {
+		a.updatePlace(via.List)
 	}
 	if l.reader && a.gate.result.Holder == wire.WritersTurn {
 		return Grants{}, a.veto()
@@ -94,7 +53,19 @@ func (l *Lease) Set(ctx context.Context, via Route, by *nodeset.Deadline) (Grant
 	if !a.round.Won() {
 		return Grants{}, a.failure()
 	}
-	return Grants{exchange: &a.exchange}, nil
+	return Grants{operation: &a.operation}, nil
+}
+
+// updatePlace tells the caller's place what the gate has answered, if anything. The round is closed.
+func (a *acquisition) updatePlace(place *waiting.Place) {
+	if a.gate == nil || a.gate.result.Outcome == wire.Unknown {
+		return
+	}
+	granted := waiting.NoPermit
+	if a.round.Vote(a.gate.node) == round.Granted {
+		granted = a.lease.Permit()
+	}
+	place.Entered(a.gate.result.Place, granted)
 }
 
 // Undo releases a failed acquire on every node that may have its token. It does not wait.
@@ -123,7 +94,7 @@ func (l *Lease) Undo(via Route) {
 
 // acquisition is the round that stores a fresh token.
 type acquisition struct {
-	exchange
+	operation
 	gate     *gateRequest // nil without a gate
 	takenKey int          // index of the key that was not free; guarded by lease.mu
 }
@@ -131,14 +102,26 @@ type acquisition struct {
 // gateRequest is what an acquire asks the gate instead of the command for the other nodes. The gate has one
 // vote like them, and also tells who holds the key and for how long.
 type gateRequest struct {
-	node     int
-	proposal string       // for the fence
-	listing  wire.Listing // the place in the waiting list, if the caller waits
-	withheld error        // the gate has no vote, and only keeps the list; set when the call is sent
-	onlyList bool         // see Route
-	result   wire.Result  // guarded by lease.mu until the round is closed
+	node      int
+	proposal  string       // for the fence
+	listing   wire.Listing // the place in the waiting list, if the caller waits
+	withheld  error        // the gate has no vote, and only keeps the list; set when the call is sent
+	knownHeld bool         // see Route
+	result    wire.Result  // guarded by lease.mu until the round is closed
 
 	late chan wire.Result // 1 place: takes an answer after the verdict; nil unless the gate has a veto
+}
+
+// correctGrant changes the answer of a gate that was told to take nothing, and has only found the key free.
+func (g *gateRequest) correctGrant(reply *answer) {
+	switch {
+	case g.withheld != nil:
+		reply.Outcome = wire.Missing
+		reply.vote, reply.err = round.Failed, g.withheld
+	case g.knownHeld:
+		reply.Outcome = wire.Missing
+		reply.vote, reply.err = round.Refused, ErrOtherToken
+	}
 }
 
 // newAcquisition makes the first round of a lease. It needs no mutex, since no other goroutine knows the lease.
@@ -147,19 +130,19 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	if a == nil {
 		a = new(acquisition)
 	}
-	*a = acquisition{exchange: exchange{round: a.round, pool: &l.table.acquisitions}} // the round keeps its memory
+	*a = acquisition{operation: operation{round: a.round, pool: &l.table.acquisitions}} // the round keeps its memory
 	a.begin(l, a, setCmd, l.start, l.ttl)
 
 	proposal := "" // the same for all nodes: the fence is final when a quorum stores one number
 	if l.fenced {
 		proposal = strconv.FormatInt(l.proposeFence(), 10)
 	}
-	if len(via.Permits) <= 1 {
+	if !via.gateChooses() {
 		a.chooseCommand(proposal)
 	}
-	if via.Gate != NoGate {
-		a.gate = &gateRequest{node: via.Gate, proposal: proposal, listing: l.listing(&via), onlyList: via.OnlyList}
-		if l.reader && via.AtOnce && a.gate.listing.Claim == wire.InTurn {
+	if via.Way != Direct {
+		a.gate = &gateRequest{node: via.Gate, proposal: proposal, listing: l.listing(&via), knownHeld: via.KnownHeld}
+		if via.Way == WithVeto {
 			a.gate.late = make(chan wire.Result, 1)
 		}
 	}
@@ -168,13 +151,13 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 
 // listing returns what to ask the gate.
 func (l *Lease) listing(via *Route) wire.Listing {
-	at := wire.Listing{Polls: via.Polls, Claim: via.claim(l.reader), Width: len(l.keys) / max(1, len(via.Permits))}
+	at := wire.Listing{Polls: via.Deaf, Claim: via.Way.claim(), Width: len(l.keys) / max(1, len(via.Permits))}
 	if via.List != nil {
 		at.Caller, at.Others = via.List.Enter(via.Gate)
 		at.Time = max(1, l.table.cfg.WallClock().UnixMicro())
 		at.Index = slices.IndexFunc(l.keys, func(key any) bool { return wire.KeyOf(key.(string)) == via.List.Key })
 	}
-	if via.Polls {
+	if via.Deaf {
 		at.Others = nil // they would not hear their turn
 	}
 	if l.nodes.Node(via.Gate).IsCluster() {
@@ -201,7 +184,7 @@ func (l *Lease) acquireArgs(ttl time.Duration, proposal string, listing wire.Lis
 }
 
 // askFirst sends only the call to the gate, and waits for it. It reports whether the others should be asked.
-func (x *exchange) askFirst(ctx context.Context, gate int, by nodeset.Deadline) bool {
+func (x *operation) askFirst(ctx context.Context, gate int, by nodeset.Deadline) bool {
 	x.round.Send(gate)
 	x.round.AwaitVote(ctx, by, gate)
 	x.lease.mu.Lock()
@@ -252,13 +235,17 @@ func (a *acquisition) grantDueIn() time.Duration {
 	l := a.lease
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if a.round.IsClosed() || a.gate != nil || a.round.Tally().Granted > 0 || !a.round.Tally().Blocked() {
+	if a.round.IsClosed() || a.gate != nil {
+		return 0
+	}
+	if tally := a.round.Tally(); tally.Granted > 0 || !tally.Blocked() {
 		return 0
 	}
 	passed := l.nodes.Now().Since(a.round.Start())
 	for i, n := range l.nodes.All() {
 		usual := n.RoundTrip()
-		if a.round.Vote(i) == round.Pending && usual > 0 && usual <= passed+passed/5 {
+		isAsQuick := usual > 0 && usual <= passed+passed/5
+		if isAsQuick && a.round.Vote(i) == round.Pending {
 			return passed
 		}
 	}
@@ -267,25 +254,34 @@ func (a *acquisition) grantDueIn() time.Duration {
 
 // failure describes an acquisition that is closed and not won.
 func (a *acquisition) failure() *Failure {
-	f := a.exchange.failure()
+	f := a.operation.failure()
 	f.Key = a.lease.storedKey(a.takenKey)
 	if a.gate != nil {
 		f.Gate = &a.gate.result
-		f.Denied = f.Denied || f.RefusedAtGate() || a.gate.onlyList && f.Tally.Refused > 0
+		confirmsSurvey := a.gate.knownHeld && f.Tally.Refused > 0
+		f.Denied = f.Denied || f.RefusedAtGate() || confirmsSurvey
 	}
 	return f
 }
 
 func (a *acquisition) isGate(i int) bool { return a.gate != nil && a.gate.node == i }
 
+// needsListOf reports whether node i must be asked even without a vote, because it keeps the waiting list.
+func (a *acquisition) needsListOf(i int) bool {
+	if !a.isGate(i) {
+		return false
+	}
+	return a.gate.listing.Caller.Entry != "" || a.lease.reader
+}
+
 // Take returns the command for a node, unless the restart guard withholds its vote: a token without a vote would
 // only be in the way of a holder that restores its own.
 func (a *acquisition) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	i, l := int(c.Index), a.lease
 	switch why := a.withheld(i); {
-	case a.isGate(i) && a.gate.onlyList:
+	case a.isGate(i) && a.gate.knownHeld:
 		cmd.Args = l.acquireArgs(0, "", a.gate.listing)
-	case why != nil && a.isGate(i) && (a.gate.listing.Caller.Entry != "" || l.reader): // it still keeps the waiting list
+	case why != nil && a.needsListOf(i):
 		a.gate.withheld = why
 		cmd.Args = l.acquireArgs(0, "", a.gate.listing)
 	case why != nil:
@@ -308,13 +304,8 @@ func (a *acquisition) Answer(c *node.Call, from node.Answer) {
 		cmd = acquireCmd
 	}
 	reply := a.read(i, cmd, &from)
-	if reply.vote == round.Granted && a.isGate(i) && a.gate.withheld != nil {
-		reply.Outcome = wire.Missing // it has taken nothing
-		reply.vote, reply.err = round.Failed, a.gate.withheld
-	}
-	if reply.vote == round.Granted && a.isGate(i) && a.gate.onlyList {
-		reply.Outcome = wire.Missing
-		reply.vote, reply.err = round.Refused, ErrOtherToken
+	if a.isGate(i) && reply.vote == round.Granted {
+		a.gate.correctGrant(&reply)
 	}
 	a.checkGrant(i, &reply, from.Known)
 

@@ -10,7 +10,7 @@ import (
 )
 
 // waits is the route of a caller that is in a waiting list, so that its undo wakes no waiter.
-var waits = Route{Gate: NoGate, List: new(waiting.Place)}
+var waits = Route{List: new(waiting.Place)}
 
 func TestUndoFollowsASetThatHasNoAnswer(t *testing.T) {
 	InWorld(t, 1, func(t *testing.T, w *World) {

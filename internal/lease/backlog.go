@@ -67,7 +67,8 @@ func (b *backlog) try(n int) (progress int) {
 	for i, u := range batch {
 		h := &tries[i]
 		u.lease.noteRestore(b.node.Index, b.run, h.stored)
-		if h.stored || h.taken && !u.taken {
+		newlyTaken := h.taken && !u.taken
+		if h.stored || newlyTaken {
 			progress++
 		}
 		if !h.stored {
@@ -85,5 +86,5 @@ func (l *Lease) noteRestore(i int, run int32, stored bool) {
 	if !stored {
 		l.on[i].missed = max(l.on[i].missed, run)
 	}
-	l.checkGaps(false)
+	l.checkGaps(mayWait)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Grants is a won round of Set or Swap.
+// Grants is a won round of [Lease.Acquire] or [Lease.Swap].
 type Grants struct {
-	exchange *exchange
+	operation *operation
 
 	// Outlast means that Swap has left a key with more than the TTL of the lease.
 	Outlast bool
@@ -23,7 +23,7 @@ type Grants struct {
 // different fences, Begin first confirms the token in another round, because undoing it would give the key away.
 // That takes up to a node timeout, and ends with ctx.
 func (l *Lease) Begin(ctx context.Context, grants Grants, until clock.Instant) *Failure {
-	first := grants.exchange
+	first := grants.operation
 	if l.chooseFence(ctx, first.fences) {
 		err := l.accept(first, until)
 		if err == nil {
@@ -48,7 +48,7 @@ func (l *Lease) confirm(ctx context.Context, cmd *command, until clock.Instant) 
 		e := l.newExtension(cmd, l.nodes.Now(), l.ttl, wire.Extends)
 		l.mu.Unlock()
 		e.round.Run(ctx, by)
-		if e.round.Won() && l.accept(&e.exchange, until) == nil {
+		if e.round.Won() && l.accept(&e.operation, until) == nil {
 			return nil
 		}
 		if e.shouldRepeat(by) {
@@ -63,7 +63,7 @@ func (l *Lease) confirm(ctx context.Context, cmd *command, until clock.Instant) 
 }
 
 // accept begins the lease after a won round. If it cannot, it overrules the round and returns the cause.
-func (l *Lease) accept(x *exchange, until clock.Instant) (err error) {
+func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.nodes.Now()

@@ -16,7 +16,7 @@ func TestVoteForAResumptionEndsWithItsConnection(t *testing.T) {
 		a.cmd = resumeCmd
 		w.Nodes[0].Cut()
 		time.Sleep(10 * time.Millisecond)
-		require.Equal(t, round.ErrStale, l.accept(&a.exchange, l.start.Add(time.Minute)))
+		require.Equal(t, round.ErrStale, l.accept(&a.operation, l.start.Add(time.Minute)))
 		require.Equal(t, round.ErrStale, a.round.Cause())
 	})
 }

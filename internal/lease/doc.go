@@ -5,7 +5,7 @@
 // The caller takes the steps of an acquire, and decides how long the lease is valid:
 //
 //	l.Init(ctx, table, terms, nil, start)          // a fresh token
-//	grants, failure := l.Set(ctx, via, &deadline)  // SET NX PX on all nodes
+//	grants, failure := l.Acquire(ctx, via, &by)    // SET NX PX on all nodes
 //	if failure == nil {
 //		failure = l.Begin(ctx, grants, until)
 //	}
@@ -24,9 +24,9 @@
 // # Reading order
 //
 // lease.go has the state, and presence.go the part of it that says which nodes may have the token. acquire.go,
-// renew.go and release.go are the three operations. Each runs rounds through an exchange (exchange.go), which
-// reads the replies (command.go) and updates the state. begin.go makes a lease held, and end.go ends it.
+// renew.go and release.go are the three operations. operation.go has what their rounds share: it reads the
+// replies (command.go) and updates the state. begin.go makes a lease held, and end.go ends it.
 //
-// The rest can wait: restarts (restore.go, backlog.go, heal.go), clocks (losttime.go, verify.go), waiters
-// (handover.go), and the options (timer.go, autorenew.go, fence.go, minhold.go, resume.go, reader.go).
+// The rest can wait: restarts (restore.go, gap.go, backlog.go, heal.go), clocks (losttime.go, verify.go), waiters
+// (route.go, handover.go), and the options (timer.go, autorenew.go, fence.go, minhold.go, resume.go, reader.go).
 package lease

@@ -37,8 +37,10 @@ const (
 	OpRelease Op = "release"
 )
 
-// Failure says why an operation found no quorum, and what its caller needs for the next try. It belongs to that
-// caller, who may change it.
+// Failure says why an operation found no quorum, and what its caller needs for the next try.
+//
+// It does not change once it is made, and whoever knows better makes a copy. The one exception is
+// [Failure.Complete], for the two facts that only the end of an attempt shows.
 type Failure struct {
 	Op        Op
 	TTL       time.Duration
@@ -52,7 +54,44 @@ type Failure struct {
 	Key       string        // the one that was not free, as stored
 	Gate      *wire.Result  // what the gate said; nil unless an acquire went through it
 	RoundTime time.Duration // how long the last round took
-	QuorumIn  time.Duration // for how long the restart guard leaves no quorum; set by the caller
+	QuorumIn  time.Duration // for how long the restart guard leaves no quorum
+}
+
+// Complete turns the failure of a round into that of a whole attempt, before the attempt returns it.
+func (f *Failure) Complete(elapsed, quorumIn time.Duration) {
+	f.Elapsed = elapsed
+	f.QuorumIn = quorumIn
+}
+
+// WithCause returns the failure with this cause, or as it is if the cause is nil.
+func (f *Failure) WithCause(cause error) *Failure {
+	if cause == nil {
+		return f
+	}
+	ended := *f
+	ended.Cause = cause
+	return &ended
+}
+
+// After returns the failure as that of a call that took so long.
+func (f *Failure) After(elapsed time.Duration) *Failure {
+	whole := *f
+	whole.Elapsed = elapsed
+	return &whole
+}
+
+// AsDenied returns the failure of a key that is known to be taken, although the votes do not show it.
+func (f *Failure) AsDenied() *Failure {
+	denied := *f
+	denied.Denied = true
+	return &denied
+}
+
+// AsPartOf returns the failure of a step as that of the operation to which the step belongs.
+func (f *Failure) AsPartOf(op Op, ttl time.Duration) *Failure {
+	whole := *f
+	whole.Op, whole.TTL = op, ttl
+	return &whole
 }
 
 // IsTie reports whether callers may have split the votes of an attempt that nothing else has ended.

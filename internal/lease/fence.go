@@ -19,8 +19,8 @@ func (t *fenceTally) add(fence int64) {
 	if fence > t.largest {
 		t.largest, t.stored = fence, 0
 	}
-	if fence > 0 && (t.smallest == 0 || fence < t.smallest) {
-		t.smallest = fence
+	if fence > 0 {
+		t.smallest = min(fence, cmp.Or(t.smallest, fence))
 	}
 	if fence == t.largest {
 		t.stored++

@@ -11,7 +11,7 @@ import (
 
 // healMissing gives the token back to the nodes that lacked it in this closed round, or say so later. They count
 // from the next renewal on. The caller holds lease.mu.
-func (x *exchange) healMissing() {
+func (x *operation) healMissing() {
 	x.heals = true
 	for i := range x.lease.on {
 		if reason := x.round.Reason(i); reason != nil && x.shouldHeal(reason) {
@@ -26,28 +26,36 @@ func (x *exchange) healMissing() {
 }
 
 // healLate takes an answer of node i that came after the verdict. The caller holds lease.mu.
-func (x *exchange) healLate(i int, reason error) {
+func (x *operation) healLate(i int, reason error) {
+	if reason == nil {
+		return
+	}
+	lacksWonToken := x.round.Won() && x.shouldHeal(reason)
 	switch {
-	case reason == nil:
-	case x.heals && (reason == errForgot || x.round.Won() && x.shouldHeal(reason)):
+	case !x.heals: // healMissing is still to come
+		if lacksWonToken {
+			x.lacking = append(x.lacking, i)
+		}
+	case lacksWonToken, reason == errForgot:
 		x.lease.heal(i)
-	case x.round.Won() && x.shouldHeal(reason): // healMissing is still to come
-		x.lacking = append(x.lacking, i)
 	}
 }
 
 // shouldHeal reports whether a node that failed for this reason should be healed. After a lost round that could
 // hide the loss of the lease, so it takes replies from a quorum, and no connection may have broken.
-func (x *exchange) shouldHeal(reason error) bool {
+func (x *operation) shouldHeal(reason error) bool {
 	if x.round.Won() {
 		return reason == ErrMissing || reason == ErrOtherToken || isTransient(reason)
 	}
+	if reason == errForgot {
+		return true
+	}
 	tally := x.round.Tally()
 	conclusive := x.round.Cause() == nil && !x.lostConnection() && tally.Granted+tally.Refused >= tally.Quorum
-	return reason == errForgot || reason == ErrMissing && conclusive
+	return reason == ErrMissing && conclusive
 }
 
-func (x *exchange) lostConnection() bool {
+func (x *operation) lostConnection() bool {
 	for i := range x.lease.on {
 		if errors.Is(x.round.Reason(i), node.ErrBroken) {
 			return true
@@ -65,7 +73,7 @@ type healing struct {
 	owed   bool            // it comes from the node's ledger, and returns there if it fails
 	group  *sync.WaitGroup // nil if nobody waits for it
 	stored bool            // the result: the node has what it should have
-	taken  bool            // … or it has another token
+	taken  bool            // the result: the node has another token
 
 	retryIn time.Duration // if it meets another token; 0 for no retry
 	stage   stage         // of the lease, when the command was sent
@@ -111,7 +119,8 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 		left = l.minHoldEnd().Left(now)
 		mode, effect, ttl = wire.Holds, keeps, l.holdTTL(now)
 	}
-	if left <= 0 || l.stage != held && l.stage != kept || l.nodes.Guard.SameServer(h.node) != nil {
+	hasEnded := l.stage != held && l.stage != kept
+	if left <= 0 || hasEnded || l.nodes.Guard.SameServer(h.node) != nil {
 		h.stored = true
 		h.end()
 		return cmd, false
@@ -153,9 +162,11 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 			l.oweHold(h.node, owed)
 		}
 	}
-	h.stored = (e.outcome == wire.Done || e.outcome == wire.Healed) && l.stage == h.stage
+	hasToken := e.outcome == wire.Done || e.outcome == wire.Healed
+	h.stored = hasToken && l.stage == h.stage
 	h.taken = e.outcome == wire.OtherToken
-	if h.taken && l.stage == held && h.retryIn > 0 && h.retryIn <= lastHealRetry {
+	mayRetry := h.retryIn > 0 && h.retryIn <= lastHealRetry
+	if h.taken && l.stage == held && mayRetry {
 		time.AfterFunc(h.retryIn, (&healing{lease: l, node: h.node, retryIn: 2 * h.retryIn}).submit)
 	}
 	l.mu.Unlock()

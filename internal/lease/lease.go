@@ -26,6 +26,8 @@ type Terms struct {
 }
 
 // Lease is one token for some keys, and what is known of it on the nodes. It must not be copied after Init.
+//
+// Its stage only moves forward, and its until never lies beyond the time for which a quorum keeps the token.
 type Lease struct {
 	table *Table
 	nodes *nodeset.Set
@@ -41,7 +43,7 @@ type Lease struct {
 	maxHold    time.Duration
 	fence      int64 // 0 without fencing
 	keepsToken bool  // other handles may have this token too
-	repeats    bool  // … and so may later leases: see value.go
+	repeats    bool  // later leases may have this token too: see value.go
 	reader     bool  // see reader.go
 	fenced     bool  // the table has fences, and this is not a reader
 
@@ -50,7 +52,7 @@ type Lease struct {
 	until    clock.Instant
 	longest  time.Duration // of the TTLs that the keys may have been given
 	on       []presence    // by node
-	latest   *exchange     // its latest round other than a release, while that has calls open
+	latest   *operation    // its latest round other than a release, while that has calls open
 	renewal  renewalState
 	timer    *time.Timer      // for until, the next renewal, or the end of MinHold
 	places   []*waiting.Place // at the heads of this process's lines, so that it does not compete with itself

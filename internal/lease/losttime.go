@@ -47,12 +47,13 @@ type clockDoubt struct {
 // noteLostTime checks whether node i had less of the TTL left than the drift allowance explains. It must come
 // before record, which replaces that TTL. It returns what the round has found so far, or nil. The caller holds
 // lease.mu.
-func (x *exchange) noteLostTime(i int, a *answer) *timeLoss {
+func (x *operation) noteLostTime(i int, a *answer) *timeLoss {
 	l, p := x.lease, &x.lease.on[i]
-	if !a.Timed || a.vote != round.Granted || p.ttl <= 0 || l.forgot(i) {
+	tellsTimeLeft := a.Timed && a.vote == round.Granted
+	if !tellsTimeLeft || p.ttl <= 0 || l.forgot(i) {
 		return x.loss
 	}
-	drift, set, ttl := l.table.cfg.Drift, l.start.Add(p.set), p.promise(p.ttl)
+	drift, set, ttl := l.table.cfg.Drift, l.start.Add(p.set), p.trustedTTL(p.ttl)
 	if beyond := lostTime(drift, l.nodes.Now().Since(set), ttl, a.Left); beyond > 0 {
 		x.loss = x.loss.with(i, set, beyond+drift.Allowance(ttl))
 	}

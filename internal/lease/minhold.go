@@ -98,7 +98,8 @@ func (l *Lease) spreadHold() (done bool) {
 	}
 	done = true
 	for i, p := range l.on {
-		if p.kept && !l.forgot(i) || l.nodes.Node(i).Err() != nil {
+		hasHold := p.kept && !l.forgot(i)
+		if hasHold || l.nodes.Node(i).Err() != nil {
 			continue
 		}
 		done = false
@@ -121,7 +122,8 @@ func (l *Lease) endHold() {
 	l.table.kept.Add(-1)
 	for i, p := range l.on {
 		confirmed := p.kept && !p.late && p.open == 0
-		if confirmed && l.lossAtRelease == nil || !p.mayHold() {
+		expiresByItself := confirmed && l.lossAtRelease == nil
+		if expiresByItself || !p.mayHold() {
 			continue
 		}
 		for _, key := range l.keys {

@@ -11,17 +11,17 @@ import (
 // presence is what is known of one token on one node. Its methods are pure. The zero value is a node
 // that was never sent the token.
 type presence struct {
-	token  certainty    // according to the latest answer
-	late   bool         // a command was cut off, and may still arrive
-	kept   bool         // it has confirmed the hold
-	owes   bool         // a release was entered in its ledger, and may overtake that of the round
-	gap    wire.Outcome // what was found after a restart, if too late to keep other clients out; else Unknown
-	open   int32        // commands that were sent and not answered yet, without releases
-	run    int32        // the run of the node that last had the token
-	missed int32        // the latest run of the node on which a restore has failed
+	token  certainty   // according to the latest answer
+	late   bool        // a command was cut off, and may still arrive
+	kept   bool        // it has confirmed the hold
+	owes   bool        // a release was entered in its ledger, and may overtake that of the round
+	found  restoration // what a command has found there after a restart; never overdue
+	open   int32       // commands that were sent and not answered yet, without releases
+	run    int32       // the run of the node that last had the token
+	missed int32       // the latest run of the node on which a restore has failed
 
-	set time.Duration // when the key's present TTL was sent, since the token's first command …
-	ttl time.Duration // … and that TTL; 0 if it is not known
+	set time.Duration // when the key's present TTL was sent, since the token's first command
+	ttl time.Duration // the key's present TTL; 0 if it is not known
 	cut time.Duration // the shortest TTL that a late command may still set; 0 for none
 }
 
@@ -94,7 +94,7 @@ func (p presence) after(e *event) presence {
 		p.late = true
 	}
 	if e.delivery == cutOff && e.effect == shortens {
-		p.cut = p.promise(e.ttl)
+		p.cut = p.trustedTTL(e.ttl)
 	}
 	return p
 }
@@ -102,8 +102,8 @@ func (p presence) after(e *event) presence {
 // mayHold reports whether the node has the token, or may have it now or later.
 func (p presence) mayHold() bool { return p.token != absent || p.open > 0 || p.late }
 
-// promise returns for how long the node can be believed when it confirms this TTL.
-func (p presence) promise(ttl time.Duration) time.Duration {
+// trustedTTL returns for how long the node can be believed when it confirms this TTL.
+func (p presence) trustedTTL(ttl time.Duration) time.Duration {
 	if p.cut > 0 {
 		return min(ttl, p.cut)
 	}

@@ -76,8 +76,10 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 	}
 	cause := &endError{lease: l, class: ErrReleased}
 	// After a loss others may hold the key, and the rest of MinHold would be in their way.
-	valid := l.stage == held || errors.Is(l.err, nodeset.ErrClosed) && !l.until.Over(now)
-	if valid && l.minHold > 0 && !l.minHoldEnd().Over(now) {
+	onlyClosed := errors.Is(l.err, nodeset.ErrClosed) && !l.until.Over(now)
+	valid := l.stage == held || onlyClosed
+	withinMinHold := l.minHold > 0 && !l.minHoldEnd().Over(now)
+	if valid && withinMinHold {
 		l.end(kept, cause)
 		l.beginHold()
 		return l.newDeletion(keepCmd, NoGate, now), h
@@ -120,7 +122,7 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 
 // deletion is a round that deletes the token, or replaces it by a hold for the rest of MinHold.
 type deletion struct {
-	exchange
+	operation
 	gate     int       // it also wakes the next waiter; or NoGate
 	leaves   string    // the entry that it takes off the waiting list; "" for none
 	endsTurn bool      // the lease was held, so the next waiter is woken even if the gate has another token
@@ -134,7 +136,7 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 	if d == nil {
 		d = new(deletion)
 	}
-	*d = deletion{exchange: exchange{round: d.round, pool: &l.table.deletions}, gate: gate} // the round keeps its memory
+	*d = deletion{operation: operation{round: d.round, pool: &l.table.deletions}, gate: gate} // the round keeps its memory
 	d.begin(l, d, cmd, now, 0)
 	switch {
 	case cmd == keepCmd:
@@ -144,7 +146,8 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 		d.args = wire.ReleaseAllArgs(l.table.cfg.Scripts.Release, l.keys, l.token)
 	}
 	for i, p := range l.on {
-		if !p.mayHold() && i != gate && !l.forgot(i) {
+		needsRelease := p.mayHold() || i == gate || l.forgot(i)
+		if !needsRelease {
 			vote, reason := cmd.vote(wire.Missing)
 			d.round.Skip(i, vote, reason)
 		}
@@ -200,7 +203,7 @@ func (d *deletion) isHarmless(i int, reply *answer) bool {
 	l := d.lease
 	if reply.Outcome == wire.Missing && l.forgot(i) {
 		l.noteGap(i, wire.Missing)
-		if !l.hasGap(i, true) {
+		if !l.hasGapOn(i, mustDecide) {
 			return true
 		}
 	}
@@ -208,6 +211,7 @@ func (d *deletion) isHarmless(i int, reply *answer) bool {
 		return false
 	}
 	now, p := l.nodes.Now(), &l.on[i]
-	holdExpired := d.cmd == keepCmd && (p.kept || p.late) && l.holdMayBeOver(now)
+	mayHaveHadHold := p.kept || p.late
+	holdExpired := d.cmd == keepCmd && mayHaveHadHold && l.holdMayBeOver(now)
 	return l.until.Over(now) || p.owes || holdExpired
 }

@@ -106,9 +106,7 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 		delay := waiting.Backoff(cfg.BackoffBase, cfg.BackoffMax, state.failures, l.nodes.Chance.Float64(""))
 		state.next = now.Add(min(delay, max(time.Millisecond, l.until.Left(now)/4))) // there must be time for more
 		state.failures++
-		f := e.failure()
-		f.Elapsed = elapsed
-		state.err = l.userError(f)
+		state.err = l.userError(e.failure().After(elapsed))
 	}
 	if state.done != nil {
 		close(state.done)
@@ -152,7 +150,11 @@ func (l *Lease) applyRenewal(e *extension) {
 	defer l.mu.Unlock()
 	r, now := &e.round, l.nodes.Now()
 	l.checkTime(now) // a verdict after until is too late
-	l.checkGaps(r.Won())
+	if r.Won() {
+		l.checkGaps(mustDecide)
+	} else {
+		l.checkGaps(mayWait)
+	}
 	switch {
 	case l.nodes.IsClosed(): // Close may not have come to this lease yet
 		l.beginClose()
@@ -167,14 +169,14 @@ func (l *Lease) applyRenewal(e *extension) {
 	case r.Won() && !e.stands(now):
 		r.Overrule(round.ErrStale)
 	case r.Won():
-		l.extendValidity(r.Start(), e.promisedTTL())
+		l.extendValidity(r.Start(), e.quorumTTL())
 	}
 	e.healMissing()
 }
 
-// extendValidity moves until after a quorum has promised ttl from start on. The caller holds l.mu.
+// extendValidity moves until after a quorum has confirmed ttl from start on. The caller holds l.mu.
 func (l *Lease) extendValidity(start clock.Instant, ttl time.Duration) {
-	l.until = clock.Later(l.until, l.table.cfg.Drift.Until(start, ttl)) // an earlier quorum keeps its promise too
+	l.until = clock.Later(l.until, l.table.cfg.Drift.Until(start, ttl)) // the TTL of an earlier quorum still counts
 	if l.maxHold > 0 {
 		l.until = clock.Earlier(l.until, l.maxHoldEnd())
 		l.renewal.final = wholeMillis(l.maxHoldEnd().Left(start)) <= ttl
@@ -184,7 +186,7 @@ func (l *Lease) extendValidity(start clock.Instant, ttl time.Duration) {
 
 // extension is a round of the renew script: a renewal, the confirmation of an acquire, or the swap of Resume.
 type extension struct {
-	exchange
+	operation
 	outlasts bool // a key had more than the TTL left; guarded by lease.mu
 }
 
@@ -196,17 +198,17 @@ func (l *Lease) newExtension(cmd *command, start clock.Instant, ttl time.Duratio
 	return e
 }
 
-// promisedTTL returns how long a quorum keeps the key after a won round: the quorum-th longest promise of the
+// quorumTTL returns how long a quorum keeps the key after a won round: the quorum-th longest trusted TTL of the
 // nodes that granted it. The caller holds lease.mu.
-func (e *extension) promisedTTL() time.Duration {
-	promises := make([]time.Duration, 0, 9) // on the stack
+func (e *extension) quorumTTL() time.Duration {
+	trusted := make([]time.Duration, 0, 9) // on the stack
 	for i, p := range e.lease.on {
 		if e.round.Vote(i) == round.Granted {
-			promises = append(promises, p.promise(e.ttl))
+			trusted = append(trusted, p.trustedTTL(e.ttl))
 		}
 	}
-	slices.Sort(promises)
-	return promises[len(promises)-e.lease.nodes.Quorum]
+	slices.Sort(trusted)
+	return trusted[len(trusted)-e.lease.nodes.Quorum]
 }
 
 // Take returns the command for a node that has a vote.

@@ -38,7 +38,7 @@ func TestAQuorumPromisesWhatItsShortestMemberKeepsWhateverTheOthersDo(t *testing
 				e.round.Skip(i, round.Granted, nil)
 				l.on[i].cut = cut
 			}
-			require.Equal(t, c.want, e.promisedTTL(), "%v", c.cuts)
+			require.Equal(t, c.want, e.quorumTTL(), "%v", c.cuts)
 		})
 	}
 }

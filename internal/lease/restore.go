@@ -4,20 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/nodeset"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // While the table has leases, each node is asked for its run_id twice a second. A new one starts a restore, which
-// heals every lease on that node (heal.go). Meanwhile other clients must not get the keys there:
-//
-//   - If the node has restarted alone, the guard withholds its vote on acquires for a whole TTL, so the restore
-//     cannot be too late.
-//   - If all nodes have restarted together, they vote after guard.Grace. A node that is restored later has a gap,
-//     in which it may have granted the key to another client. A lease with gaps on a quorum is lost.
-//     GuardBrief treats every restart and failover in this way.
+// heals every lease on that node (heal.go). gap.go decides whether that came in time.
 
 const (
 	restorePauseMin = 5 * time.Millisecond
@@ -68,10 +59,13 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 		if locks.isEmpty() && holds.isEmpty() {
 			return
 		}
-		if n.IsDown() || !locks.trySome() && !holds.trySome() {
-			t.sleep(pause)
-			pause = min(2*pause, restorePauseMax)
+		if !n.IsDown() {
+			if locks.trySome() || holds.trySome() {
+				continue
+			}
 		}
+		t.sleep(pause)
+		pause = min(2*pause, restorePauseMax)
 	}
 }
 
@@ -112,69 +106,7 @@ func (t *Table) endUnrestored(n *nodeset.Node, run int32, leases []*Lease) {
 	}
 	for _, l := range leases {
 		l.mu.Lock()
-		l.checkGaps(false)
+		l.checkGaps(mayWait)
 		l.mu.Unlock()
-	}
-}
-
-// exposedAt returns the earliest time at which another client counts node i's vote after a common restart.
-func (t *Table) exposedAt(i int) clock.Instant {
-	return t.nodes.Guard.Identity(i).Exposed.Add(-2 * t.cfg.Drift.Allowance(guard.Grace))
-}
-
-// isExposed reports whether node i still lacks the token after a failed restore, and the time for that is over.
-// The caller holds l.mu.
-func (l *Lease) isExposed(i int) bool {
-	return l.on[i].missed == l.nodes.Guard.Identity(i).Runs && l.forgot(i) && l.table.exposedAt(i).Over(l.nodes.Now())
-}
-
-// noteGap records what a command found on a node that had forgotten the token, if it came too late to keep other
-// clients out. The caller holds l.mu.
-func (l *Lease) noteGap(i int, found wire.Outcome) {
-	id := l.nodes.Guard.Identity(i)
-	late := found != wire.Done && id.RestoreBy.Over(l.nodes.Now())
-	// A new Locker cannot see a failover and does not wait for the restore, so the token may be a holder's.
-	overtaken := found == wire.OtherToken && id.Replaced && l.nodes.Guard.Brief
-	l.on[i].gap = wire.Unknown
-	if late || overtaken {
-		l.on[i].gap = found
-	}
-}
-
-// hasGap reports whether node i may have given the key to another client before it was restored. A node that
-// restarted alone has not, because it had no vote. If that is not known yet, the result is assumeWorst. The
-// caller holds l.mu.
-func (l *Lease) hasGap(i int, assumeWorst bool) bool {
-	switch l.on[i].gap {
-	case wire.Unknown:
-		if !l.isExposed(i) {
-			return false
-		}
-		assumeWorst = true // other clients do not wait until we know
-	case wire.OtherToken:
-		return true
-	}
-	id := l.nodes.Guard.Identity(i)
-	return id.Together || id.Replaced || l.nodes.Guard.Brief || assumeWorst && !l.nodes.Guard.StartedAlone(i)
-}
-
-// checkGaps ends the lease if a quorum may have granted its key meanwhile. A renewal cannot wait until all nodes
-// are identified, so a won one must assume the worst, and settles the matter. The caller holds l.mu.
-func (l *Lease) checkGaps(assumeWorst bool) {
-	gaps, sound := 0, 0
-	for i, p := range l.on {
-		if l.hasGap(i, assumeWorst) {
-			gaps++
-		} else if p.token == present && !l.forgot(i) {
-			sound++
-		}
-	}
-	switch {
-	case gaps >= l.nodes.Quorum:
-		l.lose("the nodes restarted, and its key was not restored in time")
-	case assumeWorst && sound >= l.nodes.Quorum:
-		for i := range l.on {
-			l.on[i].gap = wire.Unknown
-		}
 	}
 }

@@ -43,7 +43,7 @@ func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 	if !e.round.Won() {
 		return Grants{}, e.failure()
 	}
-	return Grants{exchange: &e.exchange, Outlast: e.outlasts}, nil
+	return Grants{operation: &e.operation, Outlast: e.outlasts}, nil
 }
 
 // keepToken makes the lease another handle for a token that any node may have.

@@ -55,7 +55,8 @@ type Observer interface {
 }
 
 // Table keeps the leases of one Locker from Begin to their end, so that it can restore, verify and close them.
-// It is safe for concurrent use.
+// It is safe for concurrent use. Each such lease is either in leases or in copies, and while there is one, the
+// nodes are watched for restarts.
 type Table struct {
 	cfg      Config
 	nodes    *nodeset.Set

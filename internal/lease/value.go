@@ -12,7 +12,7 @@ import (
 // release that is late could free that lock. It is therefore neither repeated nor owed, and is not sent after its
 // timeout.
 
-// Replace is Set for a lease with the caller's value: it puts that in place of the token of won, whose Set has
+// Replace is Acquire for a lease with the caller's value: it puts that in place of the token of won, whose Acquire has
 // succeeded, and takes over its places. It repeats its round for a node timeout while connections break.
 //
 // Begin must follow a success. After a failure the nodes may keep the value for the TTL.
@@ -30,7 +30,7 @@ func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, 
 		e.caller = ctx
 		e.round.Run(ctx, by)
 		if e.round.Won() {
-			return Grants{exchange: &e.exchange}, nil
+			return Grants{operation: &e.operation}, nil
 		}
 		if !e.shouldRepeat(by) {
 			return Grants{}, e.failure()

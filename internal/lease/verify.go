@@ -71,7 +71,7 @@ func (t *Table) verify(leases []*Lease, lost time.Duration) {
 	}
 }
 
-// verify moves until back to what a quorum promises for one of the keys. It returns false if too few nodes answered.
+// verify moves until back to how long a quorum keeps one of the keys. It returns false if too few nodes answered.
 func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 	l.mu.Lock()
 	start, believed, ended := l.nodes.Now(), l.until, l.stage != held
@@ -87,7 +87,8 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, renewed := l.nodes.Now(), l.until != believed // a renewal knows better
+	now := l.nodes.Now()
+	renewed := l.until != believed // a renewal knows better
 	if l.stage == held && !renewed && !believed.Over(until) {
 		l.until = until
 		l.renewal.next, l.renewal.final = now, false
@@ -104,19 +105,20 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, lost time.Duration) time.Duration {
 	drift := l.table.cfg.Drift
 	enough := drift.TTLFor(valid) - drift.Constant() - l.nodes.Now().Since(start)
-	promises := make([]time.Duration, len(readings))
+	trusted := make([]time.Duration, len(readings))
 	for i, r := range readings {
+		lastsLongEnough := r.Left < 0 || r.Left >= enough // a key without an expiry has a negative TTL
 		switch {
-		case r.Token == l.Token() && (r.Left < 0 || r.Left >= enough):
-			promises[i] = valid
+		case r.Token == l.Token() && lastsLongEnough:
+			trusted[i] = valid
 		case r.Err != nil || l.mayBeRestored(i, start):
-			promises[i] = valid - lost
+			trusted[i] = valid - lost
 		case r.Token == l.Token():
-			promises[i] = r.Left - drift.Allowance(r.Left)
+			trusted[i] = r.Left - drift.Allowance(r.Left)
 		}
 	}
-	slices.Sort(promises)
-	return promises[len(promises)-l.nodes.Quorum]
+	slices.Sort(trusted)
+	return trusted[len(trusted)-l.nodes.Quorum]
 }
 
 // mayBeRestored reports whether a question to node i, sent at start, may have come before a restore.

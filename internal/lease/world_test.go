@@ -67,7 +67,7 @@ func newLease(table *Table, key string, ttl time.Duration) *Lease {
 // sentAcquire makes the first round of a lease, whose calls have left. The test gives the answers.
 func sentAcquire(t *testing.T, table *Table) (*Lease, *acquisition) {
 	l := newLease(table, "stock", time.Minute)
-	a := l.newAcquisition(Route{Gate: NoGate})
+	a := l.newAcquisition(Route{})
 	for i := range l.on {
 		require.True(t, a.depart(i))
 	}
@@ -95,20 +95,20 @@ func deafLease(like *Table) *Lease {
 }
 
 // deafRound makes a round of a deafLease with a TTL of a second, and queues its calls. The test gives the answers.
-func deafRound(like *Table, cmd *command) *exchange {
+func deafRound(like *Table, cmd *command) *operation {
 	l := deafLease(like)
 	l.until = l.start.Add(time.Hour) // a refusal after that would not count against a release
-	var x *exchange
+	var x *operation
 	switch cmd {
 	case setCmd:
 		a := new(acquisition)
-		x, a.kind = &a.exchange, a
+		x, a.kind = &a.operation, a
 	case releaseCmd:
 		d := &deletion{gate: NoGate}
-		x, d.kind = &d.exchange, d
+		x, d.kind = &d.operation, d
 	default:
 		e := new(extension)
-		x, e.kind = &e.exchange, e
+		x, e.kind = &e.operation, e
 	}
 	x.begin(l, x.kind, cmd, l.start, time.Second)
 	x.round.SendAll()
@@ -116,7 +116,7 @@ func deafRound(like *Table, cmd *command) *exchange {
 }
 
 // answer gives the round the answer of node i, and closes it at its verdict as its caller would.
-func (x *exchange) answer(i int, a node.Answer) {
+func (x *operation) answer(i int, a node.Answer) {
 	x.kind.Answer(callTo(i), a)
 	if x.round.Tally().Decided() {
 		x.round.Close(nodeset.Deadline{})

@@ -36,7 +36,7 @@ func (s *Set) AwaitContact(ctx context.Context, r guard.Request, begin clock.Ins
 func (s *Set) awaitConnected(ctx context.Context, r guard.Request, enough int, by Deadline) []int {
 	for s.connecting.Load() > 0 {
 		contacted := *s.contacted.Load()
-		voters, down, connecting := s.census(r)
+		voters, down, connecting := s.countVoters(r)
 		settled := len(connecting) == 0 || voters >= enough || down > len(s.nodes)-s.Quorum
 		left := s.Left(by)
 		if settled || left <= 0 || ctx.Err() != nil {
@@ -58,7 +58,7 @@ func (s *Set) endFirstContact() {
 	close(*s.contacted.Swap(new(make(chan struct{}))))
 }
 
-func (s *Set) census(r guard.Request) (voters, down int, connecting []int) {
+func (s *Set) countVoters(r guard.Request) (voters, down int, connecting []int) {
 	for i, n := range s.nodes {
 		switch {
 		case !n.Introduced():
@@ -87,7 +87,8 @@ func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reaso
 	for i, reason := range reasons {
 		_, young := reason.(WithheldError)
 		_, silent := reason.(TimeoutError)
-		if young || silent && slices.Contains(c.connecting, i) && s.Left(c.deadline) > 0 {
+		mayStillConnect := silent && slices.Contains(c.connecting, i) && s.Left(c.deadline) > 0
+		if young || mayStillConnect {
 			late = append(late, i)
 		}
 	}

@@ -42,7 +42,9 @@ func (s *Set) GateAmong(key string, fits func(*Node) bool) int {
 		var best *Node
 		var bestScore uint64
 		for _, n := range s.nodes {
-			if score := mix(h ^ n.hash); score < below && (best == nil || score > bestScore) {
+			score := mix(h ^ n.hash)
+			isBetter := best == nil || score > bestScore
+			if score < below && isBetter {
 				best, bestScore = n, score
 			}
 		}

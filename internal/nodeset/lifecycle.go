@@ -143,7 +143,9 @@ func (s *Set) awaitWorkers(ctx context.Context) (exited bool, stuck []string) {
 		if working || listening {
 			exited = false
 		}
-		if isBusy := listening || working && n.InClient(); isBusy && n.ownClient == nil {
+		inClient := working && n.InClient()
+		isBusy := listening || inClient
+		if isBusy && n.ownClient == nil {
 			stuck = append(stuck, n.Name)
 		}
 	}

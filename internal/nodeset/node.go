@@ -131,7 +131,8 @@ func (s *Set) hooksOf(n *Node) node.Hooks {
 // A node that has never told a run_id, and never will, votes without the guard.
 func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool) {
 	known := n.Identity().Runs > 0
-	if err != nil && (known || !wire.IsLasting(err)) {
+	hidesForGood := !known && wire.IsLasting(err)
+	if err != nil && !hidesForGood {
 		return false
 	}
 	info := guard.ParseInfo(reply)
@@ -151,7 +152,8 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	for _, i := range duplicates {
 		s.cfg.Hooks.Duplicate(s.nodes[i], s.Guard.SameServer(i))
 	}
-	return !info.Loading && (info.RunID != "" || !known)
+	stoppedTelling := known && info.RunID == ""
+	return !info.Loading && !stoppedTelling
 }
 
 // noteHidden records why the guard cannot notice the restarts of a node, and reports it unless it was so before.

@@ -35,7 +35,8 @@ func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r
 		for i := range s.nodes {
 			v.withheld[i] = s.withheld(i, r)
 		}
-		return v.count(permits, s.Quorum) && (gate < 0 || !v.IsPending(gate))
+		awaitsGate := gate >= 0 && v.IsPending(gate)
+		return v.count(permits, s.Quorum) && !awaitsGate
 	})
 	if err != nil {
 		return nil, err
@@ -78,9 +79,12 @@ func (v *Vacancies) count(permits []int, quorum int) (decided bool) {
 		}
 		mayBeFree = mayBeFree || lacking+pending >= quorum
 	}
+	if len(v.free) > 0 {
+		return true
+	}
 	spare := len(v.Holders) - quorum
 	mayTurnOutHeld := len(voters) <= spare && len(voters)+pending > spare
-	return len(v.free) > 0 || !mayBeFree && !mayTurnOutHeld
+	return !mayBeFree && !mayTurnOutHeld
 }
 
 // Err returns why node i has failed or has no vote, or nil.

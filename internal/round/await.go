@@ -66,7 +66,11 @@ type goal struct {
 }
 
 func (r *Round) reached(g goal) bool {
-	return r.closed || g.ready(r) && (g.node == NoNode || r.calls[g.node].vote != Pending)
+	if r.closed {
+		return true
+	}
+	awaitsVote := g.node != NoNode && r.calls[g.node].vote == Pending
+	return !awaitsVote && g.ready(r)
 }
 
 // waiter is a caller inside await. Waking it too early does no harm, so waiters are reused with their timers

@@ -34,7 +34,8 @@ func (r *Round) IsWorthRepeating() bool {
 func (r *Round) Stands(trustOpaque bool) bool {
 	count := 0
 	for i, n := range r.runner.nodes.All() {
-		if r.calls[i].vote == Granted && !r.IsStale(i) && (trustOpaque || !n.Opaque()) {
+		trusted := trustOpaque || !n.Opaque()
+		if r.calls[i].vote == Granted && !r.IsStale(i) && trusted {
 			count++
 		}
 	}

@@ -41,9 +41,12 @@ func (t Tally) Blocked() bool { return t.Refused > t.spare() }
 // Decided reports whether the round is won, or lost for a reason that the pending votes cannot change. So the
 // order of the answers does not determine whether a lost round is Blocked.
 func (t Tally) Decided() bool {
+	if t.Won() {
+		return true
+	}
 	mayWin := t.Granted+t.pending() >= t.Quorum
 	mayBlock := !t.Blocked() && t.Refused+t.pending() > t.spare()
-	return t.Won() || !mayWin && !mayBlock
+	return !mayWin && !mayBlock
 }
 
 // Tied reports whether grants and refusals make up a quorum together, as they do when rivals split the votes.
@@ -52,7 +55,8 @@ func (t Tally) Tied() bool { return t.Granted > 0 && t.Refused > 0 && t.Granted+
 // MayTie reports whether the pending votes of a lost round can still make it Tied.
 func (t Tally) MayTie() bool {
 	voted := t.Granted + t.Refused
-	mayBeSplit := t.Refused > 0 && (t.Granted > 0 || t.Nodes == 2)
+	mayGetGrant := t.Granted > 0 || t.Nodes == 2 // of two nodes, the first refusal decides before any grant
+	mayBeSplit := t.Refused > 0 && mayGetGrant
 	return mayBeSplit && voted < t.Quorum && voted+t.pending() >= t.Quorum
 }
 

@@ -18,7 +18,7 @@ type Config struct {
 	Backoff time.Duration // the longest one; a key also counts as crowded for so long after others waited for it
 	Channel string        // on which this process is woken
 
-	// Leave takes an entry off the waiting list at a gate, and passes on what it was promised of the key, which
+	// Leave takes an entry off the waiting list at a gate, and passes on its reservation of the key, which
 	// names a permit. The calls come in the order in which the process enters and leaves the lists.
 	Leave func(key, entry string, gate int)
 
@@ -69,35 +69,49 @@ type line struct {
 	nextPoll clock.Instant // at the latest
 	reenter  clock.Instant // when the list expires, or has lost the places that follow the poller
 
-	holder string        // the token that the poller met at the gate last …
-	seen   clock.Instant // … when it met it there first; zero after a lock of this process …
-	looked clock.Instant // … and when it last looked past the gate because of it
+	holder string        // the token that the poller met at the gate last
+	seen   clock.Instant // when it first met that token; zero after a lock of this process
+	looked clock.Instant // when it last checked the gate because of that token
 
 	verifier    *time.Timer // runs while callers are queued
 	verifyDelay time.Duration
 	verified    clock.Instant
 }
 
-// Place is a place at the head of a line.
+// placeState says who has a place, and what they do. The states of its caller are drawn in the library's waiter.go.
+type placeState uint8
+
+const (
+	vacant    placeState = iota
+	active               // its caller makes attempts, and sleeps between them by a timer of its own
+	following            // its caller sleeps until it gets a Notice, and leaves polling to the line's poller
+	held                 // the lock that its caller has got keeps it, until the release or loss
+)
+
+// Place is a place at the head of a line. It outlasts its callers, and so does its entry in the waiting list: the next
+// caller of the line inherits that. A place that stays vacant has no Notice, and has left the list.
 type Place struct {
 	*line
 	Entry string // its name in the waiting list at the gate
 
-	// Guarded by Lines.mu.
-	signal  chan struct{} // see Signal; nil until then
-	taken   bool
-	token   string        // of the lock that has it; "" while a caller has it
-	granted clock.Instant // when that lock began
-	follows bool          // its caller sleeps until it gets a Notice, and leaves polling to the poller
-	notice  Notice
+	// All that follows is guarded by Lines.mu.
+	state  placeState
+	notice Notice
+	signal chan struct{} // see Signal; nil until then
 
+	// These describe the lock of a place that is held.
+	token   string
+	granted clock.Instant
+
+	// These describe its entry. Without a gate it is in no list, so it is not listed and has no since.
 	gate   int   // it may be in the waiting list of this node; or NoGate
-	listed bool  // the gate's latest answer says that it is
+	listed bool  // the gate's latest answer says that it is in the list
 	since  int64 // when it entered that list, as told by the node; 0: not known
-	permit int   // the latest one that it was promised or has taken there
+	permit int   // the latest one that was reserved for it there, or that it has taken
 
-	entering clock.Instant // when the attempt under way began …
-	expected bool          // … which should find it in the list
+	// These show whether a wake-up got lost.
+	entering clock.Instant // when the attempt under way began
+	expected bool          // the attempt under way should find it in the list
 	missed   clock.Instant // when it last found that it had been taken off without hearing of it
 }
 
@@ -185,6 +199,7 @@ func (s *Lines) Hold(places []*Place, token string, permit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range places {
+		p.state = held
 		p.token, p.granted = token, s.cfg.Now()
 		p.resign()
 		if p.notice.Turn && p.notice.Permit != NoPermit && p.notice.Permit != permit {
@@ -234,7 +249,7 @@ func (c *Caller) sitsIn(ln *line) bool { return len(c.Places) == 1 && c.Places[0
 
 func (ln *line) used() (n int) {
 	for _, p := range ln.places {
-		if p.taken {
+		if p.state != vacant {
 			n++
 		}
 	}
@@ -251,7 +266,7 @@ func (s *Lines) sit(c *Caller) {
 			continue
 		}
 		places[i] = ln.vacancy()
-		places[i].taken = true
+		places[i].state = active
 		if c.List == nil || c.queued == ln {
 			c.List = places[i]
 		}
@@ -271,7 +286,7 @@ func (s *Lines) lineOf(id lineID) *line {
 
 // vacancy returns a free place of a line that is not full.
 func (ln *line) vacancy() *Place {
-	if i := slices.IndexFunc(ln.places, func(p *Place) bool { return !p.taken }); i >= 0 {
+	if i := slices.IndexFunc(ln.places, func(p *Place) bool { return p.state == vacant }); i >= 0 {
 		return ln.places[i]
 	}
 	s := ln.lines
@@ -300,7 +315,7 @@ func (ln *line) find(c *Caller) (i int, found bool) {
 // free gives up places. It frees all of them before another caller gets one. mu is held.
 func (s *Lines) free(places []*Place) {
 	for _, p := range places {
-		p.taken, p.token, p.follows = false, "", false
+		p.state, p.token = vacant, ""
 		p.resign()
 		if p.reads { // or readers that never stop arriving would inherit a turn before a writer's
 			p.notice = Notice{}
@@ -317,7 +332,7 @@ func (s *Lines) free(places []*Place) {
 // takes the place, it leaves the waiting list. mu is held.
 func (s *Lines) serve(p *Place) {
 	ln := p.line
-	for !p.taken && len(ln.queue) > 0 {
+	for p.state == vacant && len(ln.queue) > 0 {
 		c := ln.queue[0]
 		ln.queue[0] = nil
 		ln.queue = ln.queue[1:]
@@ -329,7 +344,7 @@ func (s *Lines) serve(p *Place) {
 		c.Turn <- struct{}{}
 	}
 	ln.stopVerifying()
-	if !p.taken {
+	if p.state == vacant {
 		p.notice = Notice{}
 		p.leaveList()
 		s.drop(ln)

@@ -45,7 +45,7 @@ func (c *crew) check(t require.TestingT) {
 		}
 		require.Contains(t, []int{0, 1, len(w.Keys)}, len(w.Places))
 		for _, ln := range w.Places {
-			require.True(t, ln.taken)
+			require.NotEqual(t, vacant, ln.state)
 			require.Nil(t, owner[ln], "two callers at the head of %s", ln.Key)
 			owner[ln] = w
 		}

@@ -46,7 +46,7 @@ func (p *Place) Enter(gate int) (caller wire.Waiter, others []wire.Waiter) {
 	if p.reenter.Over(now) {
 		p.reenter = now.Add(wire.ListLife)
 		for _, f := range p.places {
-			if f.follows && f.gate == gate && !f.notice.Turn {
+			if f.state == following && f.gate == gate && !f.notice.Turn {
 				others = append(others, wire.Waiter{Entry: f.Entry, Since: f.since})
 				f.listed = true
 			}
@@ -88,7 +88,7 @@ func (p *Place) mayHaveExpired(now clock.Instant) bool {
 func (p *Place) gatherFollowers() bool {
 	var strays []*Place
 	for _, f := range p.places {
-		if f.follows && f.gate != p.gate {
+		if f.state == following && f.gate != p.gate {
 			strays = append(strays, f)
 		}
 	}

@@ -14,14 +14,14 @@ const NoPermit = -1
 type Notice struct {
 	Due    clock.Instant
 	Permit int           // that is worth asking for first, or NoPermit
-	Turn   bool          // the gate has promised the permit to this place …
-	Yields clock.Instant // … or to another waiter until then; zero for neither
+	Turn   bool          // the gate has reserved the permit for this place
+	Yields clock.Instant // the end of another waiter's reservation of the permit; zero for none
 }
 
 // IsZero reports whether there is no Notice.
 func (n Notice) IsZero() bool { return n == Notice{} }
 
-// HasYielded reports whether the caller has waited out another waiter's promise.
+// HasYielded reports whether the caller has waited out another waiter's reservation.
 func (n Notice) HasYielded(now clock.Instant) bool {
 	return n.Yields != clock.Instant{} && n.Yields.Over(now)
 }
@@ -40,19 +40,30 @@ func (s *Lines) Wake(gate int, message string) {
 		p = ln.places[0]
 	}
 	switch now := s.cfg.Now(); {
-	case p != nil && p.token != "" && p.permit == permit: // the gate lacks the token of our own lock
-	case p == nil || !p.taken || p.token != "" || !w.Second && p.notice.Turn && p.notice.Permit != permit:
+	case p != nil && p.state == held && p.permit == permit:
+		// The gate lacks the token of our own lock.
+	case p == nil || !p.canUse(w, permit):
 		if permit != NoPermit {
 			s.cfg.Leave(w.Key, w.Entry, gate)
 		}
 	case w.Second:
 		// It does not yield: it is first in the list by then, unless the waiter before it is awake and back there.
-		p.post(Notice{Due: now.Add(wire.PromiseLife + expiryGrain), Permit: permit})
+		p.post(Notice{Due: now.Add(wire.ReservationLife + expiryGrain), Permit: permit})
 	default:
 		p.permit = max(0, permit)
 		p.listed, p.expected, p.missed = false, false, clock.Instant{}
 		p.post(Notice{Due: now, Permit: permit, Turn: true})
 	}
+}
+
+// canUse reports whether a caller waits at the place, and has use for a wake-up. It has none for a second turn, for
+// another permit. Lines.mu is held.
+func (p *Place) canUse(w wire.WakeUp, permit int) bool {
+	if p.state == vacant || p.state == held {
+		return false
+	}
+	hasOtherTurn := p.notice.Turn && p.notice.Permit != permit
+	return w.Second || !hasOtherTurn
 }
 
 // WakeAll tells the callers that poll a node to try again, because wake-ups and entries may have been lost there.
@@ -62,18 +73,18 @@ func (s *Lines) WakeAll(gate int) {
 	now := s.cfg.Now()
 	for _, ln := range s.byKey {
 		for _, p := range ln.places {
-			if p.gate != gate || p.token != "" {
+			if p.gate != gate || p.state == held {
 				continue
 			}
 			ln.reenter = now
-			if !p.follows {
+			if p.state != following {
 				p.post(Notice{Due: now, Permit: NoPermit})
 			}
 		}
 	}
 }
 
-// Yield tells the caller to try again when another waiter's promise of a permit ends, after left.
+// Yield tells the caller to try again when another waiter's reservation of a permit ends, after left.
 func (p *Place) Yield(permit int, left time.Duration) {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
@@ -86,7 +97,8 @@ func (p *Place) yield(permit int, until clock.Instant) {
 
 // post gives the place a Notice. Of two it keeps a turn, or else the one that is due first. Lines.mu is held.
 func (p *Place) post(n Notice) {
-	if p.notice.IsZero() || n.Turn || !p.notice.Turn && n.Due.Over(p.notice.Due) {
+	isSooner := !p.notice.Turn && n.Due.Over(p.notice.Due)
+	if p.notice.IsZero() || n.Turn || isSooner {
 		p.notice = n
 	}
 	select {
@@ -120,7 +132,10 @@ func (p *Place) TakeNotice() Notice {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
 	n := p.notice
-	p.notice, p.follows = Notice{}, false
+	p.notice = Notice{}
+	if p.state == following {
+		p.state = active
+	}
 	select {
 	case <-p.signal:
 	default:

@@ -119,8 +119,8 @@ const (
 	// round trip may seem to take no time. Delays growing from 0 would stay 0.
 	clockGrain = time.Millisecond
 
-	// deafPoll leaves a round trip of 100 ms within a promise.
-	deafPoll = wire.PromiseLife - 100*time.Millisecond
+	// deafPoll leaves a round trip of 100 ms within a reservation.
+	deafPoll = wire.ReservationLife - 100*time.Millisecond
 
 	// standbyFactor is how much longer than the longest back-off a caller may sleep that hears wake-ups.
 	standbyFactor = 8

@@ -47,7 +47,7 @@ func (p *Place) Follow(pollIn time.Duration) bool {
 	if p.poller == nil || p.poller == p {
 		return false
 	}
-	p.follows = true
+	p.state = following
 	now := p.lines.cfg.Now()
 	if !p.listed { // the poller must enter it
 		p.reenter = now
@@ -68,7 +68,10 @@ func (p *Place) resign() {
 	}
 	var next *Place
 	for _, f := range p.places {
-		if f.follows && (next == nil || byArrival(f, next) < 0) {
+		if f.state != following {
+			continue
+		}
+		if next == nil || byArrival(f, next) < 0 {
 			next = f
 		}
 	}
@@ -77,6 +80,6 @@ func (p *Place) resign() {
 		p.nextPoll = clock.Instant{}
 		return
 	}
-	next.follows = false
+	next.state = active
 	next.post(Notice{Due: clock.Later(p.nextPoll, p.lines.cfg.Now()), Permit: NoPermit})
 }

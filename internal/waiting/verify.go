@@ -49,7 +49,7 @@ func (ln *line) takeUnverified() (tokens []string) {
 	}
 	now := ln.lines.cfg.Now()
 	for _, p := range ln.places {
-		if p.token != "" && now.Since(p.granted) >= verifyDelayMin {
+		if p.state == held && now.Since(p.granted) >= verifyDelayMin {
 			tokens = append(tokens, p.token)
 		}
 	}

@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// lua/turns.lua describes waiting lists and promises, and has these times too.
+// lua/turns.lua describes waiting lists and reservations, and has these times too.
 const (
 	// ListLife is how long a waiting list lives, so a crashed waiter stays in it no longer than this.
 	ListLife = 30 * time.Second
 
-	// PromiseLife is how long a gate keeps a free key for the waiter whose turn it is.
-	PromiseLife = 250 * time.Millisecond
+	// ReservationLife is how long a gate keeps a free key for the waiter whose turn it is.
+	ReservationLife = 250 * time.Millisecond
 )
 
-// Promised is the Holder of a free key that the gate keeps for another waiter. It has the shape of a token.
-const Promised = "redlock/promised-to-the-waiter"
+// Reserved is the Holder of a free key that the gate keeps for another waiter. It has the shape of a token.
+const Reserved = "redlock/promised-to-the-waiter"
 
-// PromiseName returns the key under which a gate promises permit i of a key to a waiter.
-func PromiseName(key string, i int) string {
+// ReservationName returns the key under which a gate reserves permit i of a key for a waiter.
+func ReservationName(key string, i int) string {
 	return beside(key, PermitInfix+strconv.Itoa(i)+ListSuffix)
 }
 
@@ -50,8 +50,8 @@ type Waiter struct {
 type Claim string
 
 const (
-	InTurn  Claim = ""        // none while the key is promised to another waiter, or an earlier one is listed
-	Yielded Claim = "yielded" // it has waited out a promise, so it goes before the list
+	InTurn  Claim = ""        // none while the key is reserved for another waiter, or an earlier one is listed
+	Yielded Claim = "yielded" // it has waited out a reservation, so it goes before the list
 	Now     Claim = "now"     // it ignores turns, because it asks the other nodes at the same time or does not wait
 )
 
@@ -71,7 +71,7 @@ type Listing struct {
 type WakeUp struct {
 	Entry  string
 	Key    string // the name of the permit that is free; "" if an older version has not told it
-	Second bool   // the key is promised to the waiter before this one
+	Second bool   // the key is reserved for the waiter before this one
 }
 
 // ReadWakeUp reads a message that has arrived on channel.

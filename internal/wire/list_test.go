@@ -40,7 +40,7 @@ func FuzzWakeUpKeepsItsKey(f *testing.F) {
 
 func TestTheScriptsHaveTheSameTimesForListsAndPromises(t *testing.T) {
 	require.EqualValues(t, 30000, ListLife.Milliseconds())
-	require.EqualValues(t, 250, PromiseLife.Milliseconds())
+	require.EqualValues(t, 250, ReservationLife.Milliseconds())
 	require.Contains(t, luaFile("turns"), "listLife, promiseLife = 30000, 250")
 }
 

@@ -16,5 +16,5 @@ func TestNamesAndNumbersOfPermits(t *testing.T) {
 			require.Equal(t, []any{key, i, ListName(key)}, []any{back, permit, ListName(name)})
 		}
 	}
-	require.NotEmpty(t, OwnerOf(Promised), "waiters would poll as behind another library")
+	require.NotEmpty(t, OwnerOf(Reserved), "waiters would poll as behind another library")
 }

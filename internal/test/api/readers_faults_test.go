@@ -83,7 +83,7 @@ func TestReaderPastADeadTokenWakesNobodyBehindAWriterThatIsOnItsWay(t *testing.T
 		late := startReaders(w, 1, l)
 		require.NoError(t, first.Release(t.Context()))
 		time.Sleep(25 * time.Millisecond) // the gate has seen the attempt of the first reader, but not its success
-		gate.Store(wire.PromiseName("orders", 0), "redlock/writer", time.Minute)
+		gate.Store(wire.ReservationName("orders", 0), "redlock/writer", time.Minute)
 		early[0].Granted(t)
 		time.Sleep(100 * time.Millisecond)
 		require.Zero(t, countOver(late))

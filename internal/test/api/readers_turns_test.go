@@ -386,7 +386,7 @@ func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
 		freezes     bool
 		least, most time.Duration
 	}{
-		"gives up":     {1, false, 0, wire.PromiseLife + 10*time.Millisecond},
+		"gives up":     {1, false, 0, wire.ReservationLife + 10*time.Millisecond},
 		"freezes":      {1, true, probeLife, firstFrozen},
 		"three freeze": {3, true, 3 * probeLife, firstFrozen + 2*probeLife},
 	} {

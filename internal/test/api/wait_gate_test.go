@@ -193,7 +193,7 @@ func attemptVia(ctx context.Context, l *redlock.Locker, via lease.Route) *lease.
 	by := layers.Nodes.Deadline(start, layers.Nodes.Timeout())
 	var k lease.Lease
 	k.Init(ctx, layers.Leases, lease.Terms{Keys: []string{"orders"}, Owner: "me", TTL: time.Minute}, nil, start)
-	grants, failure := k.Set(ctx, via, &by)
+	grants, failure := k.Acquire(ctx, via, &by)
 	if failure == nil {
 		failure = k.Begin(ctx, grants, start.Add(59*time.Second))
 	}
@@ -206,21 +206,22 @@ func attemptVia(ctx context.Context, l *redlock.Locker, via lease.Route) *lease.
 func TestAttemptAsksTheOtherNodesUnlessTheGateRefuses(t *testing.T) {
 	taken := func(f *world.Node) { f.Store("orders", "other", time.Minute) }
 	for name, c := range map[string]struct {
-		gate          func(*world.Node)
-		atOnce, asked bool
+		gate  func(*world.Node)
+		way   lease.Way
+		asked bool
 	}{
-		"granted":  {func(*world.Node) {}, false, true},
-		"withheld": {(*world.Node).RestartEmpty, false, true},
-		"silent":   {(*world.Node).Hang, false, true},
-		"down":     {(*world.Node).Stop, false, true},
-		"refused":  {taken, false, false},
-		"woken":    {taken, true, true},
+		"granted":  {func(*world.Node) {}, lease.Tiebreak, true},
+		"withheld": {(*world.Node).RestartEmpty, lease.Tiebreak, true},
+		"silent":   {(*world.Node).Hang, lease.Tiebreak, true},
+		"down":     {(*world.Node).Stop, lease.Tiebreak, true},
+		"refused":  {taken, lease.Tiebreak, false},
+		"woken":    {taken, lease.OnItsTurn, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := w.Open()
 				c.gate(w.Nodes[1])
-				failure := attemptVia(t.Context(), l, lease.Route{Gate: 1, AtOnce: c.atOnce})
+				failure := attemptVia(t.Context(), l, lease.Route{Way: c.way, Gate: 1})
 				require.Equal(t, c.asked, failure == nil)
 				require.Equal(t, c.asked, len(w.Nodes[0].Commands("orders")) > 0)
 			})
@@ -234,7 +235,7 @@ func TestWokenAttemptIsLostOnlyAfterTheGatesAnswer(t *testing.T) {
 		l := w.Open()
 		w.Hold(l, "orders", time.Minute)
 		w.Nodes[1].Delay(20 * time.Millisecond)
-		failure := attemptVia(t.Context(), l, lease.Route{Gate: 1, AtOnce: true})
+		failure := attemptVia(t.Context(), l, lease.Route{Way: lease.OnItsTurn, Gate: 1})
 		require.Greater(t, failure.Gate.Left, 59*time.Second)
 	})
 }

@@ -124,7 +124,7 @@ func TestWaitersTakeTurnsAfterMinHold(t *testing.T) {
 // Without stored promises the order is not strict: a waiter that has waited out one turn may take the key while a
 // distant waiter has a later one. So the shares are equal only in the long run.
 func TestWaitersTakeTurnsWithoutTheRightToPromisesOrTheTime(t *testing.T) {
-	for forbidden, total := range map[string]int{wire.PromiseName("orders", 0): 400, "TIME": 100} {
+	for forbidden, total := range map[string]int{wire.ReservationName("orders", 0): 400, "TIME": 100} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			w.Each(func(f *world.Node) {
 				f.Fail(func(command string) string {
@@ -190,7 +190,7 @@ func TestWaitersTakeTurnsAfterExpiries(t *testing.T) {
 }
 
 func TestFrozenWaitersDelayTheNextOneLittle(t *testing.T) {
-	for frozen, bound := range map[int]time.Duration{1: wire.PromiseLife, 10: longestPoll + wire.PromiseLife} {
+	for frozen, bound := range map[int]time.Duration{1: wire.ReservationLife, 10: longestPoll + wire.ReservationLife} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			k := w.Hold(w.Open(), "orders", time.Hour)
 			for range frozen {

@@ -98,12 +98,12 @@ var basicControls = []control{
 	}}},
 	{name: "a node that stops telling its run_id counts", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/nodeset/node.go",
-		"if err != nil && (known || !wire.IsLasting(err)) {",
-		"if err != nil && !wire.IsLasting(err) {",
+		"!known && wire.IsLasting(err)",
+		"wire.IsLasting(err)",
 	}, {
 		"internal/nodeset/node.go",
-		"(info.RunID != \"\" || !known)",
-		"true",
+		"known && info.RunID == \"\"\n",
+		"false\n",
 	}, {
 		"internal/guard/guard.go",
 		"	if n.Silent {",
@@ -165,7 +165,7 @@ var basicControls = []control{
 		"return true",
 	}}},
 	{name: "some number instead of the largest", rule: FencesGrow, mutations: []mutation{{
-		"internal/lease/exchange.go",
+		"internal/lease/operation.go",
 		"x.fences.add(a.Fence)",
 		"if x.fences.largest == 0 || a.Fence <= x.fences.largest { x.fences.add(a.Fence) }",
 	}}},
@@ -218,7 +218,7 @@ var basicControls = []control{
 		"return failed(cutOff, from.Err)",
 		"return answer{delivery: cutOff, vote: round.Granted}",
 	}, {
-		"internal/lease/exchange.go",
+		"internal/lease/operation.go",
 		"a.vote != round.Granted || x.cmd.class",
 		"a.Outcome != wire.Done || x.cmd.class",
 	}, {
@@ -241,7 +241,7 @@ var basicControls = []control{
 		"return false",
 	}}},
 	{name: "ties are not settled", rule: TieIsSettled, from: 67, mutations: []mutation{{
-		"redlock.go",
+		"attempt.go",
 		"failure != nil && failure.IsTie()",
 		"failure != nil && len(q.keys) == 0",
 	}}},

@@ -31,7 +31,7 @@ var episodeControls = []control{
 		"; why != nil {",
 		"; why != nil && e.cmd == resumeCmd {",
 	}, {
-		"internal/lease/exchange.go",
+		"internal/lease/operation.go",
 		"case x.round.IsStale(i):",
 		"default:",
 	}}},
@@ -55,7 +55,7 @@ var episodeControls = []control{
 		"",
 	}}},
 	{name: "a late restore keeps the lock", rule: LossIsTold, episode: "absent holder", mutations: []mutation{{
-		"internal/lease/restore.go",
+		"internal/lease/gap.go",
 		"gaps >= l.nodes.Quorum",
 		"gaps > len(l.on)",
 	}}},
@@ -65,9 +65,9 @@ var episodeControls = []control{
 		"",
 	}}},
 	{name: "a failed restore keeps the lock", rule: OneHolder, episode: "stale snapshots", mutations: []mutation{{
-		"internal/lease/restore.go",
-		"if !l.isExposed(i) {",
-		"if true {",
+		"internal/lease/gap.go",
+		"return overdue",
+		"return inTime",
 	}}},
 	{name: "GuardBrief ignores loading", rule: OneHolder, episode: "brief restarts", mutations: []mutation{{
 		"internal/guard/guard.go",
@@ -80,21 +80,21 @@ var episodeControls = []control{
 		"return Grace - now.Ago(n.ready)",
 	}}},
 	{name: "GuardBrief excuses a late restore", rule: LossIsTold, episode: "brief absence", mutations: []mutation{{
-		"internal/lease/restore.go",
-		"id.Replaced || l.nodes.Guard.Brief || ",
-		"id.Replaced || ",
+		"internal/lease/gap.go",
+		"id.Replaced, g.Brief:",
+		"id.Replaced:",
 	}}},
 	{name: "calls do not wait for a new deployment", rule: FreeIsGranted, episode: "new deployment", mutations: []mutation{{
-		"redlock.go",
-		"failure != nil && l.awaitVoters(",
-		"false && l.awaitVoters(",
+		"attempt.go",
+		"return l.nodes.AwaitVoters(ctx, r, c, f.Reasons)",
+		"return false, nil",
 	}}},
 	{name: "lost time costs votes", rule: FreeIsGranted, episode: "corrected clocks", mutations: []mutation{{
 		"internal/lease/losttime.go",
 		"complete && len(loss.nodes) < max(2, t.nodes.Quorum)",
 		"complete",
 	}, {
-		"internal/lease/exchange.go",
+		"internal/lease/operation.go",
 		"	case x.cmd == resumeCmd &&",
 		"	case x.cmd.op == OpAcquire && l.nodes.Node(i).LostTime() > 0:\n		why = errUnidentified\n	case x.cmd == resumeCmd &&",
 	}}},

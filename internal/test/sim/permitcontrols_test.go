@@ -14,19 +14,19 @@ var permitControls = []control{
 	}}},
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
 		"search.go",
-		"withFirst(s.shuffled()",
-		"withFirst(s.chance.Perm(s.owner, s.permits+1)",
+		"withFirst(s.check.shuffled()",
+		"withFirst(s.check.locker.nodes.Chance.Perm(s.check.owner, s.check.permits+1)",
 	}}},
 	{name: "the gate overlooks a permit", rule: FreeIsGranted, mutations: []mutation{{
 		"search.go",
-		"withFirst(s.shuffled()",
-		"withFirst(s.shuffled()[1:]",
+		"withFirst(s.check.shuffled()",
+		"withFirst(s.check.shuffled()[1:]",
 	}, {
-		"search.go", // or the survey would find it
-		"DeleteFunc(s.shuffled()",
-		"DeleteFunc(s.shuffled()[1:]",
+		"gate.go", // or the survey would find it
+		"DeleteFunc(c.shuffled()",
+		"DeleteFunc(c.shuffled()[1:]",
 	}}},
-	{name: "promise without expiry", rule: WaitersLeave, mutations: []mutation{{
+	{name: "reservation without expiry", rule: WaitersLeave, mutations: []mutation{{
 		luaDir + "turns.lua",
 		"first[1], 'PX', promiseLife)",
 		"first[1])",

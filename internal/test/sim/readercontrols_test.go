@@ -58,11 +58,11 @@ var readerControls = []control{
 	}}},
 	{name: "a reader believes a dead token", rule: ReadersGetIn, episode: "rush", from: 19, mutations: []mutation{{
 		"shared.go",
-		"!held && failure.Cause == nil",
-		"held && failure.Cause == nil",
+		"else if !held {",
+		"else if held {",
 	}}},
 	{name: "a reader past its gate wakes no others", rule: ReadersGoTogether, episode: "rush", mutations: []mutation{{
-		"wait.go",
+		"waiter.go",
 		"w.caller.List.Admit()",
 		"",
 	}}},
@@ -83,7 +83,7 @@ var readerControls = []control{
 	}}},
 	{name: "a nested reader waits for its turn", rule: NestedGetsIn, episode: "nested reader", mutations: []mutation{{
 		"shared.go",
-		"via.AtOnce, via.Nested = true, true",
+		"via.Way = lease.Nested",
 		"",
 	}}},
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// exchange is one round of a lease, with what all its kinds have in common. Each kind is the node.Owner of its
+// operation is one round of a lease, with what all its kinds have in common. Each kind is the node.Owner of its
 // calls, so the nodes call its Take and then its Answer on their goroutines, even after the round was closed.
-type exchange struct {
+type operation struct {
 	lease *Lease
 	round round.Round
 	kind  kind       // what this is a part of
@@ -42,7 +42,7 @@ type kind interface {
 
 // begin starts the round. Calls of the former one that are still queued are withdrawn, because they must not
 // overtake the new ones. The caller holds l.mu.
-func (x *exchange) begin(l *Lease, k kind, cmd *command, start clock.Instant, ttl time.Duration) {
+func (x *operation) begin(l *Lease, k kind, cmd *command, start clock.Instant, ttl time.Duration) {
 	x.lease, x.kind = l, k
 	x.cmd, x.ttl = cmd, ttl
 	isRelease := cmd.op == OpRelease
@@ -68,7 +68,7 @@ func (l *Lease) onlyKey() string {
 }
 
 // Context returns the ctx of the application's call that has begun the round, or nil.
-func (x *exchange) Context() context.Context { return x.caller }
+func (x *operation) Context() context.Context { return x.caller }
 
 // withdraw stops the calls of the latest round that have not been sent. The caller holds l.mu.
 func (l *Lease) withdraw() {
@@ -80,7 +80,7 @@ func (l *Lease) withdraw() {
 
 // depart notes that call i, which may store the token, is about to be sent. It returns false if the round was
 // withdrawn. Both happen under the mutex, so a release either sees the call or stops it.
-func (x *exchange) depart(i int) bool {
+func (x *operation) depart(i int) bool {
 	l := x.lease
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -92,7 +92,7 @@ func (x *exchange) depart(i int) bool {
 }
 
 // withheld returns why node i has no vote in this round, or nil if it has one.
-func (x *exchange) withheld(i int) (why error) {
+func (x *operation) withheld(i int) (why error) {
 	l, g := x.lease, x.lease.nodes.Guard
 	request := guard.Request{TTL: x.ttl, MinHold: l.minHold}
 	switch {
@@ -111,7 +111,7 @@ func (x *exchange) withheld(i int) (why error) {
 }
 
 // read interprets what node i has answered to cmd.
-func (x *exchange) read(i int, cmd *command, from *node.Answer) answer {
+func (x *operation) read(i int, cmd *command, from *node.Answer) answer {
 	if from.Known {
 		x.lease.nodes.Guard.Heard(i, x.round.Start())
 	}
@@ -119,7 +119,7 @@ func (x *exchange) read(i int, cmd *command, from *node.Answer) answer {
 }
 
 // checkGrant turns a grant for an acquire into a failure if node i may have restarted too recently.
-func (x *exchange) checkGrant(i int, a *answer, identified bool) {
+func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	if a.vote != round.Granted || x.cmd.class != node.Acquire {
 		return
 	}
@@ -137,7 +137,7 @@ func (x *exchange) checkGrant(i int, a *answer, identified bool) {
 // record takes the outcome of call i: always for the lease, and for the round while that is open. It reports
 // whether the vote was counted. If the node is owed a release, that serves the waiting list as list says. The
 // caller holds lease.mu.
-func (x *exchange) record(i int, a *answer, list listDuty) (counted bool) {
+func (x *operation) record(i int, a *answer, list listDuty) (counted bool) {
 	l := x.lease
 	owed := l.learn(i, &event{
 		effect: x.cmd.effect, delivery: a.delivery, outcome: a.Outcome, open: x.round.HasDeparted(i),
@@ -167,7 +167,7 @@ const (
 )
 
 // stands reports whether a quorum of the grants of a won round still counts. The caller holds lease.mu.
-func (x *exchange) stands(now clock.Instant) bool {
+func (x *operation) stands(now clock.Instant) bool {
 	nodes, voteTime := x.lease.nodes, restartTime
 	if nodes.Len() == 1 {
 		voteTime = loneVoteTime
@@ -177,12 +177,12 @@ func (x *exchange) stands(now clock.Instant) bool {
 }
 
 // shouldRepeat reports whether a closed round is worth repeating, and time is left for that.
-func (x *exchange) shouldRepeat(by nodeset.Deadline) bool {
+func (x *operation) shouldRepeat(by nodeset.Deadline) bool {
 	return x.round.IsWorthRepeating() && x.lease.nodes.Left(by) > 0
 }
 
 // failure describes a round that is closed and not won.
-func (x *exchange) failure() *Failure {
+func (x *operation) failure() *Failure {
 	l, r := x.lease, &x.round
 	elapsed := l.nodes.Now().Since(r.Start())
 	f := &Failure{
@@ -200,7 +200,7 @@ func (x *exchange) failure() *Failure {
 func (l *Lease) userError(f *Failure) error { return l.table.cfg.Error(l.Keys(), f) }
 
 // retire ends the caller's use of a closed round. It goes to the pool once all its calls have ended.
-func (x *exchange) retire() {
+func (x *operation) retire() {
 	l := x.lease
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -210,7 +210,7 @@ func (x *exchange) retire() {
 
 // recycle puts a round into its pool if nothing refers to it any more. From then on another lease may use it,
 // so the caller, who holds lease.mu, must not touch x again.
-func (x *exchange) recycle() {
+func (x *operation) recycle() {
 	if x.retired && x.pool != nil && x.round.IsComplete() {
 		x.caller = nil
 		x.pool.Put(x.kind)

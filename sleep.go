@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -11,20 +12,49 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// This file has what a waiter does between two attempts: it chooses where to wait, listens there, and sleeps.
+// This file has the states in which a waiter does not ask the nodes (see waiter.go), and what it reports from there.
 
-// rest waits until the next attempt should begin. Meanwhile it keeps only its place in the line of
+// queue waits for the places in the lines. It returns false if the wait limit, ctx or Close has ended the waiting.
+func (w *waiter) queue(last *lease.Failure) (seated bool) {
+	w.state = queued
+	w.report(last)
+	w.listenAt(lease.NoGate)
+	w.announce(0, lease.NoGate)
+	timer := time.NewTimer(w.pace.Rest(w.now()))
+	defer timer.Stop()
+	for {
+		select {
+		case <-w.caller.Turn:
+			return true
+		case <-w.nextReport():
+			w.report(last)
+			continue
+		case <-timer.C:
+			if w.postpone() {
+				timer.Reset(w.pace.Rest(w.now()))
+				w.announce(0, lease.NoGate)
+				continue
+			}
+		case <-w.ctx.Done():
+		case <-w.locker.nodes.Context().Done():
+		}
+		return false
+	}
+}
+
+// sleepOrFollow waits until the next attempt should begin. Meanwhile it keeps only its place in the line of
 // the blocked key. It reports whether there should be another attempt.
-func (w *waiter) rest(failure *lease.Failure) bool {
+func (w *waiter) sleepOrFollow(failure *lease.Failure) bool {
 	moved := w.moveTo(failure)
 	w.postpone()
 	if w.mayFollow(failure) {
 		return w.follow(failure)
 	}
+	w.state = sleeping
 	now, place := w.now(), w.caller.List
 	loss := w.lossOf(failure, moved, now)
 	delay := w.pace.Delay(loss, now, w.jitter)
-	if loss.Refused && failure.Gate.Holder == wire.Promised {
+	if loss.Refused && failure.Gate.Holder == wire.Reserved {
 		_, permit := wire.SplitPermit(failure.Key)
 		place.Yield(permit, loss.Left)
 	}
@@ -35,16 +65,28 @@ func (w *waiter) rest(failure *lease.Failure) bool {
 		w.report(failure)
 	}
 	woken := delay > 0 && w.sleep(delay, failure)
-	return w.ended() == nil && (woken || !over)
+	if w.ended() != nil {
+		return false
+	}
+	return woken || !over
+}
+
+// postpone lets the wait limit count from when nodes that were started together get their votes. It
+// reports whether that has moved the limit.
+func (w *waiter) postpone() bool {
+	return w.pace.CountFrom(w.locker.nodes.Guard.Opens(w.request.forGuard(), w.now()))
 }
 
 // jitter returns a random number in [0, 1), which keeps waiters from asking in step.
 func (w *waiter) jitter() float64 { return w.locker.nodes.Chance.Float64(w.request.owner) }
 
-// mayFollow reports whether the caller can leave further attempts to the poller of its line. One that has lost its
-// turn to the other nodes must first enter the list again.
+// mayFollow reports whether the caller can leave further attempts to the poller of its line.
 func (w *waiter) mayFollow(f *lease.Failure) bool {
-	return !w.polls && w.gate != lease.NoGate && f.Denied && (f.RefusedAtGate() || !w.woken)
+	if w.polls || w.gate == lease.NoGate || !f.Denied {
+		return false
+	}
+	lostTurnElsewhere := w.way == lease.OnItsTurn && !f.RefusedAtGate() // so it must first enter the list again
+	return !lostTurnElsewhere
 }
 
 // follow sleeps until the caller is woken, or becomes the poller. It reports whether there should be another attempt.
@@ -56,7 +98,7 @@ func (w *waiter) follow(f *lease.Failure) bool {
 	if !w.caller.List.Follow(pollIn) {
 		return !w.pace.IsOver(w.now())
 	}
-	w.asked = false
+	w.state = following
 	w.announce(0, w.gate)
 	w.report(f)
 	rest := w.pace.Rest(w.now())
@@ -143,4 +185,52 @@ func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 			return false
 		}
 	}
+}
+
+// announce tells Trace of the start of the waiting, or of its next stretch of length d.
+func (w *waiter) announce(d time.Duration, gate int) {
+	info := WaitInfo{Key: w.request.keys[0], Attempts: w.attempts, Delay: d}
+	if gate != lease.NoGate {
+		info.Gate = w.locker.nodes.Node(gate).Name
+	}
+	w.locker.observer.waitsFor(w.ctx, info, !w.announced)
+	w.announced = true
+}
+
+const (
+	// reportPeriod is how often a caller with OnWait looks for an outage while it sleeps.
+	reportPeriod = time.Second
+
+	// outageReportPeriod is how often OnWait hears of an outage, whose causes may change while it lasts.
+	outageReportPeriod = 10 * time.Second
+)
+
+// nextReport returns a channel that tells a sleeping caller to report again, or nil without OnWait.
+func (w *waiter) nextReport() <-chan time.Time {
+	if w.request.onWait == nil {
+		return nil
+	}
+	return time.After(reportPeriod)
+}
+
+// report gives OnWait the reason for waiting, unless that is known already.
+func (w *waiter) report(failure *lease.Failure) {
+	if w.request.onWait == nil {
+		return
+	}
+	if failure.Denied {
+		failure = cmp.Or(w.locker.outage(&w.request), failure)
+	}
+	now, class := w.now(), ErrNoQuorum
+	if failure.Denied {
+		class = ErrHeld
+	}
+	isOutageDue := class == ErrNoQuorum && now.Since(w.reportedAt) >= outageReportPeriod
+	if class == w.reported && !isOutageDue {
+		return
+	}
+	w.reported, w.reportedAt = class, now
+	s := shield{name: "OnWait", log: w.locker.cfg.logger} // a panic would leave the local queue blocked
+	defer s.catch()
+	(*w.request.onWait)(w.locker.requestError(&w.request, failure.After(now.Since(w.begin))))
 }

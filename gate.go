@@ -1,0 +1,153 @@
+package redlock
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A caller that asks the gate first believes its refusal. But the gate is only one node, and may keep a dead token: one
+// whose client has ended, or has released it on the other nodes. The key is then free on a quorum, and the remedy is
+// always to pass the gate. Callers differ in how much proof they need first, because they risk different things:
+//
+//   - A waiter would take the turn of another. The token may be that of the waiter before it, on its way from the gate
+//     to the other nodes, so two surveys must find it there, half a node timeout apart.
+//   - A caller that wants a permit, and does not wait, has no time for that pause. One survey is enough.
+//   - A reader takes no turn away, because the gate keeps its veto. One survey that finds no writer is enough (shared.go).
+//   - Callers in a tie have just seen that the key has no holder, and no survey tells a dead token from a rival's.
+//     Passing only risks another tie, so they do it at every fourth try (tie.go).
+
+// takeInTurn is take for a waiter, whose key has no permits.
+func (l *Locker) takeInTurn(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
+	check := l.newGateCheck(q, via.checkBy)
+	via.Permits = nil // a notice names permit 0, which is the key itself
+	k, failure := l.runRounds(ctx, q, via.Route)
+	if failure == nil || !check.mayBeDeadToken(via.Way, failure) || !via.doubtsGate(failure) {
+		return k, failure
+	}
+	passes, err := check.shouldPass(ctx, via.Route, failure)
+	if !passes {
+		return nil, failure.WithCause(err)
+	}
+	via.Way = lease.PastGate
+	return l.runRounds(ctx, q, via.Route)
+}
+
+// gateCheckTimeouts is after how many node timeouts an attempt begins no further step to check its gate.
+const gateCheckTimeouts = 3
+
+// gateCheck asks all nodes whether a gate is right, during one attempt. It copies what it needs of the request, or that
+// of every call would be allocated.
+type gateCheck struct {
+	locker  *Locker
+	keys    []string // as stored
+	owner   string
+	permits int
+	asked   guard.Request
+	by      nodeset.Deadline
+
+	// refused has the permits that the other nodes refused after the gate had chosen them. Surveys leave them out.
+	refused []int
+}
+
+func (l *Locker) newGateCheck(q *request, end clock.Instant) gateCheck {
+	now, limit := l.nodes.Now(), gateCheckTimeouts*l.nodes.TimeoutFor(q.ttl)
+	if end != (clock.Instant{}) {
+		limit = min(limit, end.Left(now))
+	}
+	return gateCheck{
+		locker: l, keys: l.leases.StoredKeys(q.keys), owner: q.owner, permits: q.permits, asked: q.forGuard(),
+		by: l.nodes.Deadline(now, limit),
+	}
+}
+
+func (c *gateCheck) isOver() bool { return c.locker.nodes.Left(c.by) <= 0 }
+
+// mayBeDeadToken reports whether a token at the gate has kept a round from the other nodes, and there is time to ask them.
+func (c *gateCheck) mayBeDeadToken(way lease.Way, f *lease.Failure) bool {
+	if f.Cause != nil || c.isOver() || c.locker.nodes.Len() == 1 {
+		return false
+	}
+	return way.AsksGateFirst() && f.RefusedAtGate() && f.Gate.Holder != wire.Reserved
+}
+
+// shouldPass reports whether a waiter should ask all nodes in spite of the gate's refusal. The error, here and in the
+// other methods, is that of ctx or ErrClosed.
+func (c *gateCheck) shouldPass(ctx context.Context, via lease.Route, refusal *lease.Failure) (bool, error) {
+	first, err := c.survey(ctx, via.Gate)
+	if err != nil {
+		return false, err
+	}
+	stuck, err := c.behindDeadTokens(ctx, via, refusal, first)
+	if err != nil || c.isOver() {
+		return false, err
+	}
+	return len(stuck) > 0 || c.mayHaveRecovered(first), nil
+}
+
+// survey asks all nodes which permits are free, in random order. It returns nil if all have been refused.
+func (c *gateCheck) survey(ctx context.Context, gate int) (*nodeset.Vacancies, error) {
+	permits := slices.DeleteFunc(c.shuffled(), func(permit int) bool { return slices.Contains(c.refused, permit) })
+	if len(permits) == 0 {
+		return nil, nil
+	}
+	return c.locker.nodes.FindVacancies(ctx, c.keys, permits, c.asked, gate)
+}
+
+func (c *gateCheck) shuffled() []int { return c.locker.nodes.Chance.Perm(c.owner, c.permits) }
+
+// behindDeadTokens returns the permits that the first survey has found free on a quorum, but not at the gate. For a
+// waiter, a second survey must find them behind the same token.
+func (c *gateCheck) behindDeadTokens(
+	ctx context.Context, via lease.Route, refusal *lease.Failure, first *nodeset.Vacancies,
+) ([]int, error) {
+	_, stuck := first.At(via.Gate)
+	if len(stuck) == 0 || via.List == nil || c.isOver() {
+		return stuck, nil
+	}
+	if waited, err := c.outwaitHandOver(ctx, via, refusal); !waited {
+		return nil, err
+	}
+	second, err := c.survey(ctx, via.Gate)
+	if second == nil {
+		return nil, err
+	}
+	_, stuck = second.At(via.Gate)
+	return slices.DeleteFunc(stuck, func(permit int) bool {
+		return !slices.Equal(first.HoldersOf(via.Gate, permit), second.HoldersOf(via.Gate, permit))
+	}), nil
+}
+
+// outwaitHandOver pauses for as long as a distant waiter may take from the gate to the other nodes. It returns false
+// if the caller should not go on: the token at the gate expires sooner, or the caller is woken or cancelled.
+func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusal *lease.Failure) (bool, error) {
+	nodes, gate := c.locker.nodes, refusal.Gate
+	pause := min(c.locker.lingerFor(c.asked.TTL)/2, nodes.Left(c.by))
+	expiresSooner := gate.Timed && gate.Left < pause
+	if expiresSooner && gate.Holder != wire.Reserved {
+		return false, nil
+	}
+	select {
+	case <-time.After(pause):
+		return true, nil
+	case <-via.List.Signal():
+	case <-ctx.Done():
+	case <-nodes.Context().Done():
+	}
+	return false, nodes.Err(ctx)
+}
+
+// mayHaveRecovered reports whether a node that has refused all acquires has answered a survey. That is another reason
+// for a waiter to pass the gate: only an acquire shows that the node accepts them again, and a standby would never
+// send it one.
+func (c *gateCheck) mayHaveRecovered(v *nodeset.Vacancies) bool {
+	return slices.ContainsFunc(c.locker.nodes.All(), func(n *nodeset.Node) bool {
+		return v.HasVoted(n) && n.Stats().Refusing != nil
+	})
+}
