@@ -23,7 +23,7 @@ import (
 type bridge struct {
 	conn     *conn
 	client   *opaqueClient
-	exchange exchange
+	pipeline pipelineFunc
 	ctx      context.Context // ends with the connection
 	cancel   context.CancelFunc
 	reader   chan struct{} // 1 place; the goroutine that has filled it is the reader of the connection
@@ -37,13 +37,13 @@ type pipe struct {
 	batch *batch
 }
 
-// exchange returns the replies to the questions for these sections of INFO, followed by those to the commands. It
-// asks the questions last, and is safe for concurrent use.
-type exchange func(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error)
+// pipelineFunc sends one pipeline, and returns the replies to the questions for these sections of INFO, followed by
+// those to the commands. It asks the questions last, and is safe for concurrent use.
+type pipelineFunc func(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error)
 
 // bridgeOver makes c send through a client.
-func (c *conn) bridgeOver(o *opaqueClient, x exchange) {
-	c.bridge = &bridge{conn: c, client: o, exchange: x, reader: make(chan struct{}, 1), carriers: make(chan pipe)}
+func (c *conn) bridgeOver(o *opaqueClient, send pipelineFunc) {
+	c.bridge = &bridge{conn: c, client: o, pipeline: send, reader: make(chan struct{}, 1), carriers: make(chan pipe)}
 	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
 	c.out.keepsArgs = true
 }
@@ -79,7 +79,7 @@ func (br *bridge) runCarrier(p pipe) {
 func (br *bridge) carry(ctx context.Context, b *batch) {
 	c := br.conn
 	sections, commands := splitInfo(b.commands)
-	replies, err := br.exchange(ctx, sections, commands)
+	replies, err := br.pipeline(ctx, sections, commands)
 	select {
 	case br.reader <- struct{}{}:
 		defer func() { <-br.reader }()
@@ -115,8 +115,8 @@ func splitInfo(commands [][]any) (sections []string, rest [][]any) {
 	return sections, commands
 }
 
-// exchangeWithServer is the exchange with one server.
-func (o *opaqueClient) exchangeWithServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
+// pipelineToServer is the [pipelineFunc] for a single server.
+func (o *opaqueClient) pipelineToServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	all := slices.Clip(commands)
 	for _, section := range sections {
 		all = append(all, []any{"info", section})

@@ -21,12 +21,12 @@ return line('run_id') .. line('process_id') .. line('role')`
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
-// clusterExchange is the exchange with a cluster.
-type clusterExchange struct {
+// clusterBridge sends the pipelines of a bridge to a cluster.
+type clusterBridge struct {
 	client   *opaqueClient
-	cluster  *cluster // nil if the primaries refuse a census
+	topology *topology // nil if the primaries refuse to be discovered
 	identity identity
-	seeksKey bool // the census has failed only because the user may not use its keys
+	seeksKey bool // the discovery has failed only because the user may not use its keys
 
 	asksDirectly atomic.Bool // the primaries refuse runIDScript
 
@@ -42,25 +42,26 @@ type keyedCommand struct {
 	runID wire.Value  // the reply to the runIDScript that has followed it, if there was one
 }
 
-// exchange answers INFO from the census, after it has made sure that this still holds: for the primaries that have
-// served the commands, and for all others if they have not been asked for a while.
-func (x *clusterExchange) exchange(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
+// pipeline is the [pipelineFunc] for a cluster. It answers INFO from the topology, after it has made sure that this
+// still holds: for the primaries that have served the commands, and for all others if they have not been asked for a
+// while.
+func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
 	for i, section := range sections {
-		replies[i] = x.identity.section(section)
+		replies[i] = cb.identity.section(section)
 	}
-	identifies := sections != nil && x.cluster != nil
+	identifies := sections != nil && cb.topology != nil
 	awaitOthers := func() error { return nil }
-	if identifies && x.takeCheck() {
-		awaitOthers = x.checkAll(ctx)
+	if identifies && cb.takeCheck() {
+		awaitOthers = cb.checkAll(ctx)
 	}
-	byScript := identifies && !x.asksDirectly.Load()
-	votes, err := x.send(ctx, commands, replies[len(sections):], byScript)
+	byScript := identifies && !cb.asksDirectly.Load()
+	votes, err := cb.send(ctx, commands, replies[len(sections):], byScript)
 	if err == nil && identifies {
-		err = x.checkVotes(ctx, votes)
+		err = cb.checkVotes(ctx, votes)
 	}
-	if err == nil && x.seeksKey {
-		err = x.findKey(votes)
+	if err == nil && cb.seeksKey {
+		err = cb.findKey(votes)
 	}
 	if err != nil {
 		return nil, err
@@ -72,35 +73,35 @@ func (x *clusterExchange) exchange(ctx context.Context, sections []string, comma
 }
 
 // takeCheck reports whether it is time to ask all primaries, which is then up to the caller.
-func (x *clusterExchange) takeCheck() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	now := x.client.node.Clock()
-	if now.Since(x.checked) < watchedProbe {
+func (cb *clusterBridge) takeCheck() bool {
+	cb.mu.Lock()
+	defer cb.mu.Unlock()
+	now := cb.client.node.Clock()
+	if now.Since(cb.checked) < watchedProbe {
 		return false
 	}
-	x.checked = now
+	cb.checked = now
 	return true
 }
 
 // send sends the commands as one pipeline, and stores their replies. It returns those whose replies may be votes.
 // With byScript, runIDScript follows each of these.
-func (x *clusterExchange) send(
+func (cb *clusterBridge) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
 	var pipeline [][]any
 	var into []*wire.Value
 	for i, args := range commands {
-		if x.identity.inClusterMode() {
+		if cb.identity.inClusterMode() {
 			args = wire.Colocated(args)
 		}
 		keys := wire.KeysOf(args)
-		if outage := x.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
+		if outage := cb.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
 		pipeline, into = append(pipeline, args), append(into, &replies[i])
-		if len(keys) == 0 || calls(args, x.client.node.Release) {
+		if len(keys) == 0 || calls(args, cb.client.node.Release) {
 			continue
 		}
 		vote := &keyedCommand{args: args, key: keys[0], reply: &replies[i]}
@@ -112,18 +113,18 @@ func (x *clusterExchange) send(
 	if pipeline == nil {
 		return nil, nil
 	}
-	answers, err := x.client.send(ctx, pipeline...)
+	answers, err := cb.client.send(ctx, pipeline...)
 	for i, answer := range answers {
 		*into[i] = answer
 	}
 	return votes, err
 }
 
-func (x *clusterExchange) outageOf(keys []string) error {
-	if x.cluster == nil || len(keys) == 0 {
+func (cb *clusterBridge) outageOf(keys []string) error {
+	if cb.topology == nil || len(keys) == 0 {
 		return nil
 	}
-	return x.cluster.outageOf(keys[0])
+	return cb.topology.outageOf(keys[0])
 }
 
 // calls reports whether a command with keys is a call of the script.
@@ -131,18 +132,18 @@ func calls(args []any, s wire.Script) bool {
 	return args[0] != "set" && (args[1] == s.SHA || args[1] == s.Body)
 }
 
-// checkVotes returns an error unless all votes come from primaries of the census.
-func (x *clusterExchange) checkVotes(ctx context.Context, votes []*keyedCommand) error {
-	votes = slices.DeleteFunc(slices.Clone(votes), x.needsNoCheck)
+// checkVotes returns an error unless all votes come from primaries of the topology.
+func (cb *clusterBridge) checkVotes(ctx context.Context, votes []*keyedCommand) error {
+	votes = slices.DeleteFunc(slices.Clone(votes), cb.needsNoCheck)
 	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
-	if x.client.showsPrimaries() && slices.ContainsFunc(votes, refused) {
-		x.asksDirectly.Store(true)
+	if cb.client.showsPrimaries() && slices.ContainsFunc(votes, refused) {
+		cb.asksDirectly.Store(true)
 	}
-	if x.asksDirectly.Load() {
-		return x.checkDirectly(ctx, votes)
+	if cb.asksDirectly.Load() {
+		return cb.checkDirectly(ctx, votes)
 	}
 	for _, v := range votes {
-		if v.runID.Kind != wire.Text || !x.cluster.has(v.runID.Text) {
+		if v.runID.Kind != wire.Text || !cb.topology.has(v.runID.Text) {
 			return errClusterChanged
 		}
 	}
@@ -151,18 +152,18 @@ func (x *clusterExchange) checkVotes(ctx context.Context, votes []*keyedCommand)
 
 // needsNoCheck reports whether a reply means the same whichever server has given it. An error is not a vote, and a
 // server that still had the token has not lost it: that may be a new primary, to which the key has just moved.
-func (x *clusterExchange) needsNoCheck(v *keyedCommand) bool {
+func (cb *clusterBridge) needsNoCheck(v *keyedCommand) bool {
 	return v.reply.Kind == wire.Failure ||
-		calls(v.args, x.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+		calls(v.args, cb.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
 }
 
 // checkDirectly is checkVotes at the price of a second round trip. The client's map of slots may be out of date, so
 // each primary must also show that it serves the keys, which it does by not redirecting them.
-func (x *clusterExchange) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
+func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 	var primaries []*redis.Client
 	questions := make(map[*redis.Client][][]any)
 	for _, v := range votes {
-		primary, err := x.client.primaryOf(ctx, v.key)
+		primary, err := cb.client.primaryOf(ctx, v.key)
 		if err != nil {
 			return err
 		}
@@ -171,26 +172,26 @@ func (x *clusterExchange) checkDirectly(ctx context.Context, votes []*keyedComma
 		}
 		questions[primary] = append(questions[primary], []any{"exists", v.key})
 	}
-	return allAgree(&x.client.group, len(primaries), func(i int) (bool, error) {
-		replies, err := x.client.sendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
+	return allAgree(&cb.client.group, len(primaries), func(i int) (bool, error) {
+		replies, err := cb.client.sendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
 		if err != nil {
 			return false, err
 		}
 		failed := slices.ContainsFunc(replies, func(v wire.Value) bool { return v.Kind == wire.Failure })
-		return !failed && x.cluster.has(replies[len(replies)-1].Text), nil
+		return !failed && cb.topology.has(replies[len(replies)-1].Text), nil
 	})()
 }
 
-// checkAll asks the primaries that were up who they are. await returns an error unless all are as in the census.
-func (x *clusterExchange) checkAll(ctx context.Context) (await func() error) {
-	up := x.cluster.up()
-	return allAgree(&x.client.group, len(up), func(i int) (bool, error) {
-		info, err := x.client.infoOf(ctx, up[i].route)
+// checkAll asks the primaries that were up who they are. await returns an error unless all are as in the topology.
+func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
+	up := cb.topology.up()
+	return allAgree(&cb.client.group, len(up), func(i int) (bool, error) {
+		info, err := cb.client.infoOf(ctx, up[i].route)
 		return err == nil && up[i].isStill(info.Text), err
 	})
 }
 
-// allAgree asks n primaries at once whether the census still holds. await returns an error as soon as one does not
+// allAgree asks n primaries at once whether the topology still holds. await returns an error as soon as one does not
 // confirm that.
 func allAgree(group *sync.WaitGroup, n int, holds func(i int) (bool, error)) (await func() error) {
 	results := askEach(group, n, func(i int) (wire.Value, error) {
@@ -210,11 +211,11 @@ func allAgree(group *sync.WaitGroup, n int, holds func(i int) (bool, error)) (aw
 	}
 }
 
-// findKey ends the bridge if a command has shown which keys the user may use, so that the next census can use them.
-func (x *clusterExchange) findKey(votes []*keyedCommand) error {
+// findKey ends the bridge if a command has shown which keys the user may use, so that the next discovery can use them.
+func (cb *clusterBridge) findKey(votes []*keyedCommand) error {
 	for _, v := range votes {
 		if v.reply.Kind != wire.Failure {
-			x.client.noteAllowed(v.key)
+			cb.client.noteAllowed(v.key)
 			return errFoundRoute
 		}
 	}

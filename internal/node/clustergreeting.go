@@ -8,23 +8,23 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A bridge to a cluster belongs to one census, as a connection belongs to one run of a server. Any sign of another
+// A bridge to a cluster belongs to one topology, as a connection belongs to one run of a server. Any sign of another
 // primary ends it, and the next greeting tells what has changed.
 
 // errNoLoad stands for the reply to SCRIPT LOAD, which would reach only one server of a cluster.
 const errNoLoad = wire.Error("ERR SCRIPT LOAD is not supported")
 
-// errNoRoute is the reply to INFO of a cluster whose census needs a key that the user may use.
+// errNoRoute is the reply to INFO of a cluster whose discovery needs a key that the user may use.
 const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the key of the first lock")
 
-// greetCluster returns a connection to the primaries that a census finds. If they refuse that for good, the cluster
+// greetCluster returns a connection to the primaries that it discovers. If they refuse that for good, the cluster
 // poses as a server that refuses INFO.
 func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	n, c := o.node, newConn(o.node, nil)
 	c.asked = n.Pulse.moment()
-	found, censusErr := o.census(ctx, &o.group)
-	if censusErr != nil && !isRefusedCensus(censusErr) {
-		return nil, censusErr
+	found, discoveryErr := o.discoverTopology(ctx, &o.group)
+	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
+		return nil, discoveryErr
 	}
 	key := n.Prefix + greetingKey
 	if found != nil {
@@ -35,18 +35,18 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 		return nil, err
 	}
 
-	x := &clusterExchange{client: o, cluster: found, checked: c.asked.clock}
+	cb := &clusterBridge{client: o, topology: found, checked: c.asked.clock}
 	switch {
 	case found != nil:
 		c.identity = found.identity(serving)
-	case wire.DeniesKey(censusErr) && o.allowedKey.Load() == nil:
-		c.identity, x.seeksKey = refusing(errNoRoute), true
+	case wire.DeniesKey(discoveryErr) && o.allowedKey.Load() == nil:
+		c.identity, cb.seeksKey = refusing(errNoRoute), true
 	default:
-		c.identity = refusing(wire.Error(censusErr.Error()))
+		c.identity = refusing(wire.Error(discoveryErr.Error()))
 	}
 	c.identity.asked = c.asked.clock
-	x.identity = c.identity
-	c.bridgeOver(o, x.exchange)
+	cb.identity = c.identity
+	c.bridgeOver(o, cb.pipeline)
 	if found == nil || found.isDegraded() {
 		o.group.Go(func() { o.awaitChange(c.bridge, found) })
 	}
@@ -74,9 +74,9 @@ func (o *opaqueClient) tryScripts(ctx context.Context, c *conn, key string) (ser
 	return failure == nil || wire.UnknownScript(replies[0]) || wire.IsLasting(failure), err
 }
 
-// awaitChange ends a bridge when a census finds more than was: a primary that was down is back or replaced, or the
-// primaries no longer refuse (was is nil).
-func (o *opaqueClient) awaitChange(b *bridge, was *cluster) {
+// awaitChange ends a bridge when a discovery finds another topology than was: a primary that was down is back or
+// replaced, or the primaries no longer refuse to be discovered (was is nil).
+func (o *opaqueClient) awaitChange(b *bridge, was *topology) {
 	period := watchedProbe
 	if was == nil {
 		period = idlePeriod
@@ -88,7 +88,7 @@ func (o *opaqueClient) awaitChange(b *bridge, was *cluster) {
 			return
 		}
 		var questions sync.WaitGroup
-		if found, err := o.census(b.ctx, &questions); err == nil && (was == nil || !found.isLike(was)) {
+		if found, err := o.discoverTopology(b.ctx, &questions); err == nil && (was == nil || !found.isLike(was)) {
 			b.conn.fail(errClusterChanged)
 		}
 		questions.Wait() // or they would pile up on a hung server

@@ -21,7 +21,7 @@ type conn struct {
 	login      login
 	identity   identity      // as told in the greeting
 	greetedIn  time.Duration // the round trip of the greeting
-	clustered  bool          // it is a bridge to the primaries of a census
+	clustered  bool          // it is a bridge to the primaries of a topology
 	likeClient bool          // it was found to lead where the client of the node does
 	exited     chan struct{} // closed by the reader of a socket as its last act
 

@@ -50,8 +50,8 @@ func (d *dialer) start(now moment) {
 	d.open++
 	d.busy, d.began = true, now
 	var reached string
-	if n.follower != nil {
-		reached = n.follower.reached
+	if n.tracker != nil {
+		reached = n.tracker.reached
 	}
 	go func() {
 		switch {

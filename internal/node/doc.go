@@ -4,7 +4,7 @@
 // [Open] makes a node with a connection of its own. Writing and reading do not wait for each other,
 // so a call costs one round trip however many others are under way. [Over] makes a node over a
 // client that hides its connections, which gets each batch as a pipeline; the primaries of a cluster count as
-// one server then. [Beside] is Open for a client that shows its settings, and follows it to other servers.
+// one server then. [Beside] is Open for a client that shows its settings, and tracks it to other servers.
 //
 // # Promises
 //
@@ -38,8 +38,8 @@
 // dialer.go and connect.go make connections, and silence.go and breaker.go decide when a connection or
 // the node is given up.
 //
-// The rest can wait. opaque.go connects through a client, bridge.go sends a batch through it, and overlap.go
-// several at a time. For a cluster, census.go finds the primaries (cluster.go, route.go), clustergreeting.go makes a
-// bridge to them, and clusterbridge.go checks their votes. follow.go and replica.go leave a server that is no longer
-// the right one.
+// The rest can wait. opaque.go connects through a client, bridge.go sends a batch through it as a pipeline, and
+// overlap.go keeps several pipelines open at a time. For a cluster, topology.go discovers the primaries, route.go
+// reaches each of them, cluster.go lets them pose as one server, clustergreeting.go makes a bridge to them, and
+// clusterbridge.go checks their votes. track.go and replica.go leave a server that is no longer the right one.
 package node

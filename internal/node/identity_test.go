@@ -98,7 +98,7 @@ func (witness) Take(*Call) (wire.Command, bool) { return wire.Command{Args: []an
 func (w witness) Answer(_ *Call, a Answer)      { w(a) }
 
 func TestOpaqueClientIsAskedAfterALockCallAndMetBeforeItsAnswer(t *testing.T) {
-	for _, mode := range []string{"standalone", "cluster"} { // a plain client reaches one server, even without a census
+	for _, mode := range []string{"standalone", "cluster"} { // a plain client reaches one server, even without a topology
 		inBubble(t, true, func(t *testing.T, b *bench) {
 			var seen []string
 			b.set(func(args []string) []byte {

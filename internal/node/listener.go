@@ -138,7 +138,7 @@ func (s *Listener) subscribe(
 ) (heard bool, err error) {
 	defer rescue("the client", &err)
 	client := s.Client
-	if f := s.Node.follower; f != nil && s.Node.Opaque() {
+	if f := s.Node.tracker; f != nil && s.Node.Opaque() {
 		client = f.client
 	}
 	sub := client.Subscribe(ctx, channel)

@@ -59,7 +59,7 @@ type Node struct {
 	Options
 	settings *redis.Options // with Open and Beside
 	client   *opaqueClient  // with Over and Beside
-	follower *follower      // with Beside
+	tracker  *tracker       // with Beside
 
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act
@@ -112,7 +112,7 @@ func Over(o Options, client Client) *Node {
 func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 	n := Open(o, settings)
 	n.client = &opaqueClient{Client: client, node: n}
-	n.follower = &follower{client: client}
+	n.tracker = &tracker{client: client}
 	return n
 }
 

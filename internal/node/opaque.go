@@ -17,14 +17,14 @@ const maxStuck = 8
 // settings allow, so each pipeline has a goroutine.
 type opaqueClient struct {
 	Client
-	node    *Node
-	group   sync.WaitGroup
-	busy    atomic.Int32            // pipelines that have not come back
-	ended   atomic.Uint32           // node.Ended at the latest connect
-	cluster atomic.Pointer[cluster] // by the latest census; nil if there was none
+	node     *Node
+	group    sync.WaitGroup
+	busy     atomic.Int32             // pipelines that have not come back
+	ended    atomic.Uint32            // node.Ended at the latest connect
+	topology atomic.Pointer[topology] // the latest that was discovered; nil if there was none
 
-	censuses   atomic.Uint32          // so far
-	allowedKey atomic.Pointer[string] // one that the user may use, if that is not so for those with the node's Prefix
+	discoveries atomic.Uint32          // so far
+	allowedKey  atomic.Pointer[string] // one that the user may use, if that is not so for those with the node's Prefix
 }
 
 func (o *opaqueClient) full() bool {
@@ -72,7 +72,7 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 	ended := o.node.Ended()
 	stale := o.ended.Swap(ended) != ended
 	for tries := 1; ; tries++ {
-		if stale && o.busy.Load() < maxStuck && o.cluster.Load() == nil { // a census does without its dead servers
+		if stale && o.busy.Load() < maxStuck && o.topology.Load() == nil { // a discovery does without its dead servers
 			o.useUpIdle(ctx)
 		}
 		c, err := o.greet(ctx)
@@ -84,7 +84,7 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 
 // greet meets a cluster or a single server. A wrapper does not show which, so its first server tells.
 func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
-	if o.showsPrimaries() || o.cluster.Load() != nil {
+	if o.showsPrimaries() || o.topology.Load() != nil {
 		return o.greetCluster(ctx)
 	}
 	single, err := o.greetServer(ctx)
@@ -93,7 +93,7 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 	}
 	c, err := o.greetCluster(ctx)
 	if _, isOneServer := o.Client.(*redis.Client); isOneServer && err == nil && c.identity.server.Kind == wire.Failure {
-		c.hangUp() // this client needs no census to reach the server that it has asked
+		c.hangUp() // this client needs no topology to reach the server that it has asked
 		return single, nil
 	}
 	single.hangUp()
@@ -105,7 +105,7 @@ func (o *opaqueClient) greetServer(ctx context.Context) (*conn, error) {
 	if err := c.greet(o.greeter(ctx)); err != nil {
 		return nil, err
 	}
-	c.bridgeOver(o, o.exchangeWithServer)
+	c.bridgeOver(o, o.pipelineToServer)
 	return c, nil
 }
 

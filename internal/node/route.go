@@ -55,16 +55,16 @@ func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis
 	return client, nil
 }
 
-// route gives each primary its route. Each census has other ones, because a key whose slot is moving leads to two
+// route gives each primary its route. Each discovery uses new ones, because a key whose slot is moving leads to two
 // primaries.
-func (o *opaqueClient) route(c *cluster) {
+func (o *opaqueClient) route(t *topology) {
 	stem := o.node.Prefix + greetingKey
 	if allowed := o.allowedKey.Load(); allowed != nil {
 		stem = *allowed
 	}
-	stem += "-" + strconv.FormatUint(uint64(o.censuses.Add(1)), 10) + "-"
-	for i := range c.primaries {
-		c.primaries[i].route = keyOn(&c.primaries[i], stem)
+	stem += "-" + strconv.FormatUint(uint64(o.discoveries.Add(1)), 10) + "-"
+	for i := range t.primaries {
+		t.primaries[i].route = keyOn(&t.primaries[i], stem)
 	}
 }
 

@@ -61,7 +61,7 @@ func (w *worker) open() *conn {
 			w.dialFailed(d.err, now)
 			continue
 		}
-		w.follow(now)
+		w.track(now)
 		patience := w.checkConnectBy(now)
 		if w.untilDial(now) <= 0 {
 			w.lastDial = false
@@ -75,7 +75,7 @@ func (w *worker) open() *conn {
 func (w *worker) begin(c *conn) {
 	w.opaque.Store(c.bridge != nil)
 	if c.likeClient {
-		w.follower.reached = ""
+		w.tracker.reached = ""
 	}
 	w.clustered.Store(c.clustered)
 	c.askedRole = c.asked.clock
@@ -94,7 +94,7 @@ func (w *worker) begin(c *conn) {
 func (w *worker) serve(c *conn) (next *conn) {
 	for {
 		now := w.look()
-		w.follow(now)
+		w.track(now)
 		if w.hasMoved() {
 			c.fail(errClientMoved)
 		}
@@ -117,7 +117,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 			c.close(w.Closed)
 			return nil
 		}
-		wait := w.untilFollowed(now)
+		wait := w.untilTracked(now)
 		switch {
 		case wait > 0:
 		case s.open > 0 && c.bridge != nil:
@@ -177,8 +177,8 @@ func (w *worker) end() {
 	w.mu.Unlock()
 	w.introduce()
 	w.dialer.stop()
-	if w.follower != nil && w.follower.open {
-		w.follower.cancel()
+	if w.tracker != nil && w.tracker.open {
+		w.tracker.cancel()
 	}
 	if w.client != nil {
 		w.client.group.Wait()

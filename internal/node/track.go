@@ -19,8 +19,8 @@ import (
 
 var errClientMoved = errors.New("the client has gone to another server")
 
-// follower keeps track of the application's client. It belongs to the worker.
-type follower struct {
+// tracker keeps track of the application's client. It belongs to the worker.
+type tracker struct {
 	client *redis.Client
 	answer atomic.Pointer[clientsAnswer] // to the open question
 
@@ -60,56 +60,56 @@ func countsOf(client *redis.Client) poolCounts {
 	return counts
 }
 
-// follow asks the client whom it reaches if that is due, and takes its answer.
-func (w *worker) follow(now moment) {
-	f := w.follower
-	if f == nil || w.Opaque() {
+// track asks the client whom it reaches if that is due, and takes its answer.
+func (w *worker) track(now moment) {
+	t := w.tracker
+	if t == nil || w.Opaque() {
 		return
 	}
-	if answer := f.answer.Swap(nil); answer != nil {
-		f.cancel()
-		f.open, f.seen, f.reached = false, countsOf(f.client), cmp.Or(answer.runID, f.reached)
-		f.doubts = answer.err != nil && !wire.IsLasting(answer.err)
-		f.nextAt = now.pulse + min(10*(now.pulse-f.asked.pulse), time.Second) // some pools dial all the time
+	if answer := t.answer.Swap(nil); answer != nil {
+		t.cancel()
+		t.open, t.seen, t.reached = false, countsOf(t.client), cmp.Or(answer.runID, t.reached)
+		t.doubts = answer.err != nil && !wire.IsLasting(answer.err)
+		t.nextAt = now.pulse + min(10*(now.pulse-t.asked.pulse), time.Second) // some pools dial all the time
 	}
-	if f.open || now.pulse < f.nextAt || w.stopped() {
+	if t.open || now.pulse < t.nextAt || w.stopped() {
 		return
 	}
-	if !w.hasAcquires() && now.clock.Since(f.lookedAt) < watchedProbe {
+	if !w.hasAcquires() && now.clock.Since(t.lookedAt) < watchedProbe {
 		return
 	}
-	f.lookedAt = now.clock
-	counts := countsOf(f.client)
-	f.holds = counts.changes != f.seen.changes
-	mayHaveMoved := f.doubts || counts.uses != f.seen.uses
-	if f.holds || mayHaveMoved && now.clock.Since(f.asked.clock) >= opaquePeriod {
-		f.open, f.asked = true, now
+	t.lookedAt = now.clock
+	counts := countsOf(t.client)
+	t.holds = counts.changes != t.seen.changes
+	mayHaveMoved := t.doubts || counts.uses != t.seen.uses
+	if t.holds || mayHaveMoved && now.clock.Since(t.asked.clock) >= opaquePeriod {
+		t.open, t.asked = true, now
 		ctx, cancel := context.WithTimeout(context.Background(), contactTimeouts*w.Timeout)
-		f.cancel = cancel
-		w.client.group.Go(func() { w.askClient(ctx, f) })
+		t.cancel = cancel
+		w.client.group.Go(func() { w.askClient(ctx, t) })
 	}
 }
 
 // hasMoved reports whether the client has reached another server than the node's own connection.
 func (w *worker) hasMoved() bool {
-	f := w.follower
-	if f == nil || w.Opaque() {
+	t := w.tracker
+	if t == nil || w.Opaque() {
 		return false
 	}
-	if f.reached == w.latestRunID() {
-		f.reached = ""
+	if t.reached == w.latestRunID() {
+		t.reached = ""
 	}
-	return f.reached != ""
+	return t.reached != ""
 }
 
-// untilFollowed returns how long the next batch should wait, because the client has a new connection, which may lead
+// untilTracked returns how long the next batch should wait, because the client has a new connection, which may lead
 // elsewhere. A client that is slow to answer delays it only for a moment.
-func (w *worker) untilFollowed(now moment) time.Duration {
-	f := w.follower
-	if f == nil || !f.open || !f.holds || !w.hasAcquires() {
+func (w *worker) untilTracked(now moment) time.Duration {
+	t := w.tracker
+	if t == nil || !t.open || !t.holds || !w.hasAcquires() {
 		return 0
 	}
-	return max(f.asked.pulse, w.upSince) + min(w.patience(), watchedProbe) - now.pulse
+	return max(t.asked.pulse, w.upSince) + min(w.patience(), watchedProbe) - now.pulse
 }
 
 func (n *Node) hasAcquires() bool {
@@ -118,13 +118,13 @@ func (n *Node) hasAcquires() bool {
 	return n.queue.others.len() > 0
 }
 
-func (n *Node) askClient(ctx context.Context, f *follower) {
+func (n *Node) askClient(ctx context.Context, t *tracker) {
 	n.client.busy.Add(1)
 	defer n.client.busy.Add(-1)
 	info := &command{redis.NewCmd(ctx, infoServer...)}
-	err := safely("the client", func() error { return f.client.Process(ctx, info) })
+	err := safely("the client", func() error { return t.client.Process(ctx, info) })
 	reply, _ := wire.Of(info.Val())
-	f.answer.Store(&clientsAnswer{wire.RunOf(reply.Text), err})
+	t.answer.Store(&clientsAnswer{wire.RunOf(reply.Text), err})
 	n.rouse()
 }
 

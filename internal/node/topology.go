@@ -1,0 +1,244 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// topology is the primaries behind a client that spreads keys over several servers, as one discovery has found them.
+//
+// Only [opaqueClient.discoverTopology] writes to a topology. The one that it returns has at least one primary that is
+// up, and never changes again, so goroutines share it without a lock.
+type topology struct{ primaries []primary }
+
+// primary is one server of a topology. It is up if it has said who it is, and otherwise down.
+type primary struct {
+	name  string              // unique within the topology
+	slots []redis.ClusterSlot // never empty
+	route string              // a key that lies there
+	run   string              // made by [wire.PrimaryRun]; if it is down, taken from the former topology
+	info  string              // its reply to INFO, if it is up
+	err   error               // why it is down; nil if it is up
+}
+
+// newTopology groups the slots by their primaries. Until it answers, each keeps its run from former (may be nil)
+// or that of its predecessor. So a failover counts only once holders can restore their keys on the successor.
+func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
+	t := new(topology)
+	for _, s := range slots {
+		if len(s.Nodes) == 0 || s.Start < 0 || s.Start > s.End || s.End >= wire.Slots {
+			continue
+		}
+		name := s.Nodes[0].Addr
+		if t.find(name) == nil {
+			t.primaries = append(t.primaries, primary{name: name, run: wire.PrimaryRun(name, "")})
+		}
+		p := t.find(name)
+		p.slots = append(p.slots, s)
+	}
+	if former == nil {
+		return t
+	}
+	for i := range t.primaries {
+		p := &t.primaries[i]
+		widest := slices.MaxFunc(p.slots, func(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) })
+		middle := (widest.Start + widest.End) / 2 // slots usually move away from the ends
+		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
+			p.run = was.run
+		}
+	}
+	return t
+}
+
+func (t *topology) find(name string) *primary {
+	for i := range t.primaries {
+		if t.primaries[i].name == name {
+			return &t.primaries[i]
+		}
+	}
+	return nil
+}
+
+func (t *topology) ownerOf(slot int) *primary {
+	for i := range t.primaries {
+		if t.primaries[i].serves(slot) {
+			return &t.primaries[i]
+		}
+	}
+	return nil
+}
+
+// refusedTopology is the error of a discovery that will fail for as long as the servers and the user's rights stay as
+// they are. Every other error of a discovery may pass.
+type refusedTopology struct{ error }
+
+func (e refusedTopology) Unwrap() error { return e.error }
+
+func isRefusedTopology(err error) bool {
+	_, refused := errors.AsType[refusedTopology](err)
+	return refused
+}
+
+// discoverTopology finds the present primaries, and asks each who it is: directly if the client shows its servers, and
+// otherwise by a script that a key leads there (route.go). It succeeds even if some of them are down. The goroutines
+// of group may still be waiting for those when it returns.
+func (o *opaqueClient) discoverTopology(ctx context.Context, group *sync.WaitGroup) (*topology, error) {
+	slots, err := o.listSlots(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	t := newTopology(slots, o.topology.Load())
+	if len(t.primaries) == 0 {
+		return nil, errors.New("the cluster serves no slots")
+	}
+	o.route(t)
+	o.describeAll(ctx, group, t)
+	err = t.check()
+	if !isRefusedTopology(err) && (err != nil || t.isDegraded()) {
+		o.reload(ctx, group, t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	o.topology.Store(t)
+	return t, nil
+}
+
+// slotQuestions is how often a discovery asks for the slots. The client sends each question to another server, and one
+// may be dead.
+const slotQuestions = 3
+
+// listSlots returns which primary serves which slots. It uses no script, because this command in a script crashes
+// Valkey 8.0.0.
+func (o *opaqueClient) listSlots(ctx context.Context, group *sync.WaitGroup) (slots []redis.ClusterSlot, err error) {
+	defer rescue("the client", &err)
+	if client, ok := o.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
+		slots, err = client.Options().ClusterSlots(ctx)
+		return slots, wire.Redact(err)
+	}
+	results := askEach(group, slotQuestions, func(int) (wire.Value, error) {
+		return o.ask(ctx, o.Client, []any{"cluster", "slots"})
+	})
+	var failures []error
+	for range slotQuestions {
+		r := <-results
+		switch {
+		case r.err != nil:
+		case r.reply.Kind == wire.List:
+			return readSlots(r.reply), nil
+		default:
+			r.err = wire.Error("ERR unsupported command: the reply is not a list")
+		}
+		failures = append(failures, refusalOf(r.err, "CLUSTER SLOTS"))
+	}
+	return nil, worstOf(failures)
+}
+
+// refusalOf returns the error of a question about a cluster, as a refusedTopology if it will last.
+func refusalOf(err error, command string) error {
+	if wire.IsLasting(err) {
+		return refusedTopology{fmt.Errorf("%s%s: %w", wire.ClusterRefuses, command, wire.Error(wire.RedactReply(err.Error())))}
+	}
+	return wire.Redact(err)
+}
+
+// worstOf returns the error that stands for those of several servers. It is a refusedTopology only if all of them are.
+func worstOf(failures []error) error {
+	mayPass := slices.IndexFunc(failures, func(err error) bool { return !isRefusedTopology(err) })
+	return failures[max(0, mayPass)]
+}
+
+// readSlots reads the reply to CLUSTER SLOTS, without the replicas. It leaves out what it does not understand.
+func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
+	for _, entry := range v.List {
+		if len(entry.List) < 3 || len(entry.List[2].List) < 2 {
+			continue
+		}
+		first, last, server := entry.List[0].Int, entry.List[1].Int, entry.List[2].List
+		if first < 0 || first > last || last >= wire.Slots {
+			continue
+		}
+		name := server[0].Text + ":" + strconv.FormatInt(server[1].Int, 10)
+		if len(server) > 2 { // its ID: a server may not know its own address
+			name = server[2].Text
+		}
+		slots = append(slots, redis.ClusterSlot{Start: int(first), End: int(last), Nodes: []redis.ClusterNode{{Addr: name}}})
+	}
+	return slots
+}
+
+// describeAll asks each primary who it is. After the first answer, the others have only a moment.
+func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t *topology) {
+	patience := min(o.node.Timeout/2, WatchedPeriod)
+	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
+		patience *= 4 // the client must connect first
+	}
+	routes := make([]string, len(t.primaries))
+	for i := range t.primaries {
+		routes[i] = t.primaries[i].route
+		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
+	}
+	results := askEach(group, len(routes), func(i int) (wire.Value, error) { return o.infoOf(ctx, routes[i]) })
+	limit := new(Timer) // by the pulse, or a process that stood still would take a primary for down
+	for pending := len(routes); pending > 0; {
+		select {
+		case r := <-results:
+			pending--
+			p := &t.primaries[r.index]
+			p.err = r.err
+			if p.err == nil {
+				p.err = p.describe(r.reply.Text)
+			}
+			if p.err == nil && limit.C == nil {
+				limit = o.node.Pulse.Timer(patience)
+			}
+		case <-limit.C:
+			if limit.Over() {
+				return
+			}
+		}
+	}
+}
+
+// reload makes the client read its map of slots again. By itself it may do so only once a minute or after a
+// redirection, which a dead primary does not send. A client behind a wrapper is sent to wrong primaries to get one.
+func (o *opaqueClient) reload(ctx context.Context, group *sync.WaitGroup, t *topology) {
+	if client, ok := o.Client.(clusterClient); ok {
+		_ = safely("the client", func() error { client.ReloadState(ctx); return nil })
+		return
+	}
+	ctx = context.WithoutCancel(ctx) // the end of a dial must not cancel them
+	for i, p := range t.primaries {
+		if next := t.primaries[(i+1)%len(t.primaries)]; p.err == nil {
+			group.Go(func() { _, _ = o.send(ctx, []any{"eval", "return 0", 1, next.route, misrouted(p.route)}) })
+		}
+	}
+}
+
+// result is the outcome of one of several questions.
+type result struct {
+	index int
+	reply wire.Value
+	err   error
+}
+
+// askEach asks n questions at once, so that a dead server delays no other's reply.
+func askEach(group *sync.WaitGroup, n int, ask func(i int) (wire.Value, error)) <-chan result {
+	results := make(chan result, n)
+	for i := range n {
+		group.Go(func() {
+			reply, err := ask(i)
+			results <- result{i, reply, err}
+		})
+	}
+	return results
+}
