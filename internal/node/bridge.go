@@ -19,20 +19,25 @@ import (
 //   - Pipelines take different connections, and may overtake each other. So those that are open together have no
 //     key in common (overlap.go).
 
-// bridge takes the place of a connection's socket.
+// bridge takes the place of a connection's socket. The worker hands each batch to a carrier: a goroutine that sends
+// the batch, delivers its replies, and then waits for another. Carriers belong to the client's group, and end with ctx.
 type bridge struct {
 	conn     *conn
 	client   *opaqueClient
 	pipeline pipelineFunc
-	ctx      context.Context // ends with the connection
+	ctx      context.Context // cancelled when the connection is closed
 	cancel   context.CancelFunc
-	reader   chan struct{} // 1 place; the goroutine that has filled it is the reader of the connection
-	awaited  atomic.Bool   // the worker must be roused at the end of a batch
-	carriers chan pipe     // idle goroutines wait here
+
+	// reader is a lock with room for one. The carrier that holds it is the reader of the connection. The worker takes
+	// it when it closes the connection, and never gives it back.
+	reader chan struct{}
+
+	awaited  atomic.Bool // the worker must be woken at the end of a batch
+	carriers chan cargo  // unbuffered, so a send succeeds only if a carrier is idle
 }
 
-// pipe is a batch on its way to a carrier.
-type pipe struct {
+// cargo is a batch on its way to a carrier.
+type cargo struct {
 	ctx   context.Context
 	batch *batch
 }
@@ -43,7 +48,7 @@ type pipelineFunc func(ctx context.Context, sections []string, commands [][]any)
 
 // bridgeOver makes c send through a client.
 func (c *conn) bridgeOver(o *opaqueClient, send pipelineFunc) {
-	c.bridge = &bridge{conn: c, client: o, pipeline: send, reader: make(chan struct{}, 1), carriers: make(chan pipe)}
+	c.bridge = &bridge{conn: c, client: o, pipeline: send, reader: make(chan struct{}, 1), carriers: make(chan cargo)}
 	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
 	c.out.keepsArgs = true
 }
@@ -51,23 +56,24 @@ func (c *conn) bridgeOver(o *opaqueClient, send pipelineFunc) {
 // send begins the pipeline for an open batch.
 func (br *bridge) send(b *batch) {
 	ctx := br.ctx
-	if len(b.requests) == b.own+1 {
+	hasOneCall := len(b.requests) == b.own+1
+	if hasOneCall {
 		ctx = withValuesOf(ctx, b.requests[slices.IndexFunc(b.requests, isCall)].call)
 	}
 	select {
-	case br.carriers <- pipe{ctx, b}:
+	case br.carriers <- cargo{ctx, b}:
 	default:
-		br.client.group.Go(func() { br.runCarrier(pipe{ctx, b}) })
+		br.client.group.Go(func() { br.runCarrier(cargo{ctx, b}) })
 	}
 }
 
 // runCarrier carries batches until the connection ends. A new goroutine for each would spend a tenth of a lock's CPU
 // time on growing its stack.
-func (br *bridge) runCarrier(p pipe) {
+func (br *bridge) runCarrier(next cargo) {
 	for {
-		br.carry(p.ctx, p.batch)
+		br.carry(next.ctx, next.batch)
 		select {
-		case p = <-br.carriers:
+		case next = <-br.carriers:
 		case <-br.ctx.Done():
 			return
 		}
@@ -104,16 +110,19 @@ func (br *bridge) carry(ctx context.Context, b *batch) {
 	}
 }
 
-// awaitReader follows the end of the connection. It returns when no reply is being delivered, or will be.
+// awaitReader is called after the connection has ended. It returns when no reply is being delivered, or will be.
 func (br *bridge) awaitReader() { br.reader <- struct{}{} }
 
 // splitInfo takes the questions for sections of INFO off the front of a batch's commands.
 func splitInfo(commands [][]any) (sections []string, rest [][]any) {
-	for len(commands) > 0 && len(commands[0]) == 2 && commands[0][0] == "info" {
-		sections, commands = append(sections, commands[0][1].(string)), commands[1:]
+	for len(commands) > 0 && asksForSection(commands[0]) {
+		sections = append(sections, commands[0][1].(string))
+		commands = commands[1:]
 	}
 	return sections, commands
 }
+
+func asksForSection(command []any) bool { return len(command) == 2 && command[0] == "info" }
 
 // pipelineToServer is the [pipelineFunc] for a single server.
 func (o *opaqueClient) pipelineToServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
@@ -136,6 +145,7 @@ func withValuesOf(ctx context.Context, c *Call) context.Context {
 	return ctx
 }
 
+// borrowedValues is a context that looks for each value in lender first.
 type borrowedValues struct {
 	context.Context
 	lender context.Context

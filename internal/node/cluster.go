@@ -31,7 +31,8 @@ func (p *primary) describe(info string) error {
 	case wire.RunOf(info) == "":
 		return errNoRunID
 	}
-	p.info, p.run = info, wire.PrimaryRun(p.name, wire.RunOf(info))
+	p.info = info
+	p.run = wire.PrimaryRun(p.name, wire.RunOf(info))
 	return nil
 }
 
@@ -89,7 +90,7 @@ func runOf(primaries []primary) string {
 	return wire.ClusterRun(runs)
 }
 
-// isLike reports whether two topologies have found the same runs up and down.
+// isLike reports whether two topologies have the same runs up and down.
 func (t *topology) isLike(other *topology) bool {
 	return runOf(t.up()) == runOf(other.up()) && runOf(t.primaries) == runOf(other.primaries)
 }

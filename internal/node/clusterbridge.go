@@ -13,33 +13,35 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// runIDScript follows a command with the same key, so that it takes the same way through all redirections. A former
-// primary does not redirect it if the client reads from replicas, so it also tells the role.
+// runIDScript is sent after a command, with the same key, so that it takes the same way through all redirections. A
+// former primary does not redirect it if the client reads from replicas, so it also tells the role.
 const runIDScript = `local info = redis.call('INFO', 'server') .. redis.call('INFO', 'replication')
 local function line(name) return (string.match(info, name .. ':%S+') or '') .. '\n' end
 return line('run_id') .. line('process_id') .. line('role')`
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
-// clusterBridge sends the pipelines of a bridge to a cluster.
+// clusterBridge sends the pipelines of a [bridge] to a cluster. Several may be under way at a time.
 type clusterBridge struct {
+	// These are set by the greeting, and do not change afterwards.
 	client   *opaqueClient
 	topology *topology // nil if the primaries refuse to be discovered
-	identity identity
-	seeksKey bool // the discovery has failed only because the user may not use its keys
+	identity identity  // what the cluster answers to INFO
+	seeksKey bool      // the discovery has failed only because the user may not use its keys
 
-	asksDirectly atomic.Bool // the primaries refuse runIDScript
+	// asksDirectly is set for good once a primary has refused runIDScript, if the client shows its primaries.
+	asksDirectly atomic.Bool
 
-	mu      sync.Mutex
+	mu      sync.Mutex    // guards checked
 	checked clock.Instant // when all primaries were last asked who they are
 }
 
 // keyedCommand is a command with keys that was sent to a cluster.
 type keyedCommand struct {
 	args  []any
-	key   string      // the first
-	reply *wire.Value // to the command
-	runID wire.Value  // the reply to the runIDScript that has followed it, if there was one
+	key   string      // the first of its keys
+	reply *wire.Value // where its reply is stored
+	runID wire.Value  // the reply to the runIDScript that was sent after it, if there was one
 }
 
 // pipeline is the [pipelineFunc] for a cluster. It answers INFO from the topology, after it has made sure that this
@@ -85,12 +87,12 @@ func (cb *clusterBridge) takeCheck() bool {
 }
 
 // send sends the commands as one pipeline, and stores their replies. It returns those whose replies may be votes.
-// With byScript, runIDScript follows each of these.
+// With byScript, [runIDScript] is sent after each of these.
 func (cb *clusterBridge) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
 	var pipeline [][]any
-	var into []*wire.Value
+	var into []*wire.Value // where the reply to each command of the pipeline goes
 	for i, args := range commands {
 		if cb.identity.inClusterMode() {
 			args = wire.Colocated(args)
@@ -100,14 +102,16 @@ func (cb *clusterBridge) send(
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
-		pipeline, into = append(pipeline, args), append(into, &replies[i])
-		if len(keys) == 0 || calls(args, cb.client.node.Release) {
+		pipeline = append(pipeline, args)
+		into = append(into, &replies[i])
+		if len(keys) == 0 || callsScript(args, cb.client.node.Release) {
 			continue
 		}
 		vote := &keyedCommand{args: args, key: keys[0], reply: &replies[i]}
 		votes = append(votes, vote)
 		if byScript {
-			pipeline, into = append(pipeline, []any{"eval", runIDScript, 1, vote.key}), append(into, &vote.runID)
+			pipeline = append(pipeline, []any{"eval", runIDScript, 1, vote.key})
+			into = append(into, &vote.runID)
 		}
 	}
 	if pipeline == nil {
@@ -127,9 +131,12 @@ func (cb *clusterBridge) outageOf(keys []string) error {
 	return cb.topology.outageOf(keys[0])
 }
 
-// calls reports whether a command with keys is a call of the script.
-func calls(args []any, s wire.Script) bool {
-	return args[0] != "set" && (args[1] == s.SHA || args[1] == s.Body)
+// callsScript reports whether a command with keys is a call of s.
+func callsScript(args []any, s wire.Script) bool {
+	if args[0] == "set" {
+		return false
+	}
+	return args[1] == s.SHA || args[1] == s.Body
 }
 
 // checkVotes returns an error unless all votes come from primaries of the topology.
@@ -153,12 +160,14 @@ func (cb *clusterBridge) checkVotes(ctx context.Context, votes []*keyedCommand) 
 // needsNoCheck reports whether a reply means the same whichever server has given it. An error is not a vote, and a
 // server that still had the token has not lost it: that may be a new primary, to which the key has just moved.
 func (cb *clusterBridge) needsNoCheck(v *keyedCommand) bool {
-	return v.reply.Kind == wire.Failure ||
-		calls(v.args, cb.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+	if v.reply.Kind == wire.Failure {
+		return true
+	}
+	return callsScript(v.args, cb.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
 }
 
-// checkDirectly is checkVotes at the price of a second round trip. The client's map of slots may be out of date, so
-// each primary must also show that it serves the keys, which it does by not redirecting them.
+// checkDirectly is [clusterBridge.checkVotes] at the price of a second round trip. The client's map of slots may be out
+// of date, so each primary must also show that it serves the keys, which it does by not redirecting them.
 func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 	var primaries []*redis.Client
 	questions := make(map[*redis.Client][][]any)
@@ -193,9 +202,9 @@ func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
 
 // allAgree asks n primaries at once whether the topology still holds. await returns an error as soon as one does not
 // confirm that.
-func allAgree(group *sync.WaitGroup, n int, holds func(i int) (bool, error)) (await func() error) {
+func allAgree(group *sync.WaitGroup, n int, confirms func(i int) (bool, error)) (await func() error) {
 	results := askEach(group, n, func(i int) (wire.Value, error) {
-		ok, err := holds(i)
+		ok, err := confirms(i)
 		if err == nil && !ok {
 			err = errClusterChanged
 		}

@@ -20,7 +20,8 @@ const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the 
 // greetCluster returns a connection to the primaries that it discovers. If they refuse that for good, the cluster
 // poses as a server that refuses INFO.
 func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
-	n, c := o.node, newConn(o.node, nil)
+	n := o.node
+	c := newConn(n, nil)
 	c.asked = n.Pulse.moment()
 	found, discoveryErr := o.discoverTopology(ctx, &o.group)
 	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
@@ -40,7 +41,8 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	case found != nil:
 		c.identity = found.identity(serving)
 	case wire.DeniesKey(discoveryErr) && o.allowedKey.Load() == nil:
-		c.identity, cb.seeksKey = refusing(errNoRoute), true
+		c.identity = refusing(errNoRoute)
+		cb.seeksKey = true
 	default:
 		c.identity = refusing(wire.Error(discoveryErr.Error()))
 	}
@@ -62,8 +64,10 @@ func refusing(why wire.Error) identity {
 
 // tryScripts finds out how c can call scripts, and whether the primary of a key takes commands now.
 func (o *opaqueClient) tryScripts(ctx context.Context, c *conn, key string) (serving bool, err error) {
-	n, send := o.node, o.greeter(ctx)
-	trial, sent := n.Release.Trial(key), n.Pulse.moment()
+	n := o.node
+	send := o.greeter(ctx)
+	trial := n.Release.Trial(key)
+	sent := n.Pulse.moment()
 	replies, err := send(trial)
 	if err != nil {
 		return false, err
@@ -71,7 +75,8 @@ func (o *opaqueClient) tryScripts(ctx context.Context, c *conn, key string) (ser
 	c.greetedIn = n.Pulse.moment().latency(sent)
 	failure := replies[0].Err()
 	c.out.scripting, err = wire.ScriptingOf(errNoLoad, failure, n.tryEval(send, trial))
-	return failure == nil || wire.UnknownScript(replies[0]) || wire.IsLasting(failure), err
+	refusesOnlyScript := wire.UnknownScript(replies[0]) || wire.IsLasting(failure)
+	return failure == nil || refusesOnlyScript, err
 }
 
 // awaitChange ends a bridge when a discovery finds another topology than was: a primary that was down is back or
@@ -88,8 +93,10 @@ func (o *opaqueClient) awaitChange(b *bridge, was *topology) {
 			return
 		}
 		var questions sync.WaitGroup
-		if found, err := o.discoverTopology(b.ctx, &questions); err == nil && (was == nil || !found.isLike(was)) {
-			b.conn.fail(errClusterChanged)
+		if found, err := o.discoverTopology(b.ctx, &questions); err == nil {
+			if was == nil || !found.isLike(was) {
+				b.conn.fail(errClusterChanged)
+			}
 		}
 		questions.Wait() // or they would pile up on a hung server
 	}

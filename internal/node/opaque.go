@@ -14,22 +14,28 @@ import (
 const maxStuck = 8
 
 // opaqueClient is a client that hides its connections. It may sit on a pipeline for as long as its own
-// settings allow, so each pipeline has a goroutine.
+// settings allow, so each pipeline has a goroutine. The worker, the dials and those goroutines share it, so every field
+// that changes is atomic.
 type opaqueClient struct {
 	Client
-	node     *Node
-	group    sync.WaitGroup
-	busy     atomic.Int32             // pipelines that have not come back
-	ended    atomic.Uint32            // node.Ended at the latest connect
-	topology atomic.Pointer[topology] // the latest that was discovered; nil if there was none
+	node  *Node
+	group sync.WaitGroup // the goroutines that use the client; the worker waits for them before it exits
+	busy  atomic.Int32   // how many pipelines have not come back
+	ended atomic.Uint32  // the result of [Node.Ended] at the latest connect
 
-	discoveries atomic.Uint32          // so far
-	allowedKey  atomic.Pointer[string] // one that the user may use, if that is not so for those with the node's Prefix
+	// These are for a cluster.
+	topology    atomic.Pointer[topology] // the latest that was discovered; nil if there was none
+	discoveries atomic.Uint32            // counts the discoveries, so that each has routes of its own
+	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; nil while the Prefix will do
 }
 
+// full reports whether so many pipelines are stuck in the client that the node must not dial.
 func (o *opaqueClient) full() bool {
 	busy := int(o.busy.Load())
-	return busy >= maxDials || busy >= maxStuck && !o.node.watched.Load()
+	if busy >= maxDials {
+		return true
+	}
+	return busy >= maxStuck && !o.node.watched.Load()
 }
 
 func (o *opaqueClient) send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
@@ -48,7 +54,7 @@ func (o *opaqueClient) sendBy(ctx context.Context, client Client, commands ...[]
 	return replies, blameHook(wire.Redact(err))
 }
 
-// ask is sendBy for one command. It returns an error reply as an error, which is not redacted.
+// ask is [opaqueClient.sendBy] for one command. It returns an error reply as an error, which is not redacted.
 func (o *opaqueClient) ask(ctx context.Context, client Client, command []any) (wire.Value, error) {
 	replies, err := o.sendBy(ctx, client, command)
 	if err != nil {
@@ -70,16 +76,26 @@ func (o *opaqueClient) greeter(ctx context.Context) sender {
 // client has died, all its idle ones may be dead, which is not the fault of the server.
 func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 	ended := o.node.Ended()
-	stale := o.ended.Swap(ended) != ended
+	idleMayBeDead := o.ended.Swap(ended) != ended
 	for tries := 1; ; tries++ {
-		if stale && o.busy.Load() < maxStuck && o.topology.Load() == nil { // a discovery does without its dead servers
+		if idleMayBeDead && o.shouldUseUpIdle() {
 			o.useUpIdle(ctx)
 		}
 		c, err := o.greet(ctx)
-		if err == nil || !stale || !wasClosed(err) || tries == maxStuck {
+		if err == nil {
+			return c, nil
+		}
+		metDeadIdle := idleMayBeDead && wasClosed(err)
+		if !metDeadIdle || tries == maxStuck {
 			return c, err
 		}
 	}
+}
+
+// shouldUseUpIdle reports whether the client has room for more pipelines, and is not known to lead to a cluster. A
+// discovery does without the dead servers of that.
+func (o *opaqueClient) shouldUseUpIdle() bool {
+	return o.busy.Load() < maxStuck && o.topology.Load() == nil
 }
 
 // greet meets a cluster or a single server. A wrapper does not show which, so its first server tells.
@@ -92,7 +108,9 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 		return single, err
 	}
 	c, err := o.greetCluster(ctx)
-	if _, isOneServer := o.Client.(*redis.Client); isOneServer && err == nil && c.identity.server.Kind == wire.Failure {
+	_, isOneServer := o.Client.(*redis.Client)
+	discoveryRefused := err == nil && c.identity.server.Kind == wire.Failure
+	if isOneServer && discoveryRefused {
 		c.hangUp() // this client needs no topology to reach the server that it has asked
 		return single, nil
 	}

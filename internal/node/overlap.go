@@ -26,7 +26,8 @@ func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
 		return 0
 	}
 	trip := w.RoundTrip()
-	if trip < nearTrip || (dialTrips+1)*trip > w.Timeout {
+	dialWouldTimeOut := (dialTrips+1)*trip > w.Timeout
+	if trip < nearTrip || dialWouldTimeOut {
 		return never
 	}
 	busy, latest := c.openKeys()
@@ -36,7 +37,8 @@ func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
 	if wait := latest.pulse + trip/maxOverlap - now.pulse; wait > 0 { // evenly spread, they keep every wait short
 		return wait
 	}
-	if w.collectBeside(busy, now); len(w.calls) == 0 {
+	w.collectBeside(busy, now)
+	if len(w.calls) == 0 {
 		return never
 	}
 	c.prepare(w.calls, false, now)
@@ -69,7 +71,7 @@ func (c *conn) openKeys() (busy keySet, latest moment) {
 }
 
 // collectBeside fills w.calls with the queued calls for other keys than the busy ones. It takes none while a debt or a
-// call for AnyKey is waiting, or that would never find the bridge idle.
+// call for [AnyKey] is waiting, or that would never find the bridge idle.
 func (w *worker) collectBeside(busy keySet, now moment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -12,12 +12,15 @@ var readOnly = wire.Value{Kind: wire.Failure, Text: "READONLY The server is a re
 
 // noteRole takes the role that the server has told.
 func (c *conn) noteRole(id *identity, greeting bool) {
-	n, isReplica := c.node, id.isReplica()
 	if !greeting && id.role() == "" {
 		return
 	}
-	switch wasReplica := n.replica.Swap(isReplica); {
-	case isReplica && !wasReplica && !greeting:
+	n := c.node
+	isReplica := id.isReplica()
+	wasReplica := n.replica.Swap(isReplica)
+	demoted := isReplica && !wasReplica
+	switch {
+	case demoted && !greeting:
 		c.leaveReplica(readOnly.Err())
 		n.replica.Store(false) // the next greeting decides
 	case isReplica:
@@ -32,14 +35,17 @@ func (c *conn) noteRole(id *identity, greeting bool) {
 
 // vet returns the answer to a call, given that the server may be a replica, or the connection may have been left.
 func (c *conn) vet(class Class, a Answer) Answer {
+	failed := a.Reply.Kind == wire.Failure
+	released := class == Release && !failed
+	mayGrant := class != Release && !failed
 	switch {
 	case class == Question:
-	case c.left != nil && (a.Reply.Kind == wire.Failure || class != Release):
+	case c.left != nil && !released:
 		return Answer{Err: broken(c.left)}
 	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
 		c.leaveReplica(a.Reply.Err())
 		return Answer{Err: broken(a.Reply.Err()), Unsent: true}
-	case c.node.replica.Load() && class != Release && a.Reply.Kind != wire.Failure:
+	case c.node.replica.Load() && mayGrant:
 		a.Reply = readOnly
 	}
 	return a

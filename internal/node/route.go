@@ -46,10 +46,12 @@ func (o *opaqueClient) showsPrimaries() bool {
 	return shows
 }
 
-// primaryOf returns the client for the primary of a key, by the client's own map of slots. It needs showsPrimaries.
+// primaryOf returns the client for the primary of a key, by the client's own map of slots. The caller has
+// checked [opaqueClient.showsPrimaries].
 func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis.Client, err error) {
 	defer rescue("the client", &err)
-	if client, err = o.Client.(clusterClient).MasterForKey(ctx, key); err != nil {
+	client, err = o.Client.(clusterClient).MasterForKey(ctx, key)
+	if err != nil {
 		return nil, &wire.Unreached{Err: wire.Redact(err)}
 	}
 	return client, nil
@@ -75,7 +77,8 @@ func keyOn(p *primary, stem string) string {
 	}
 	stem, _, _ = strings.Cut(stem, "}") // a {tag} would decide the slot
 	for n := 0; ; n++ {
-		if key := stem + strconv.Itoa(n); p.serves(wire.Slot(key)) {
+		key := stem + strconv.Itoa(n)
+		if p.serves(wire.Slot(key)) {
 			return key
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 )
 
-// sampleTimeouts is how long Sample waits, in node timeouts.
+// sampleTimeouts is how long [Listener.Sample] waits, in node timeouts.
 const sampleTimeouts = 3
 
 // Sample finds out what new clients would meet. It opens n connections and one subscription, and
@@ -24,14 +24,18 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe
 	if s.Node.Opaque() {
 		n = 0
 	}
-	told, subscribed := make(chan string, n), make(chan error, 1)
+	told := make(chan string, n)
+	subscribed := make(chan error, 1) // nil once the result has been taken
 	for range n {
 		go s.Node.visit(ctx, told)
 	}
 	go func() { subscribed <- s.trySubscription(ctx) }()
 	limit := s.Node.Pulse.Timer(sampleTimeouts * s.Node.Timeout)
 	defer limit.Stop()
-	for ctx.Err() == nil && (len(infos) < n || subscribed != nil) {
+	for ctx.Err() == nil {
+		if len(infos) == n && subscribed == nil {
+			break
+		}
 		select {
 		case info := <-told:
 			infos = append(infos, info)
@@ -67,7 +71,9 @@ func (s *Listener) trySubscription(ctx context.Context) error {
 		_, err := sub.ReceiveTimeout(ctx, ListenPeriod)
 		return err == nil, err
 	})
-	if wait, ok := errors.AsType[net.Error](err); ok && wait.Timeout() || ctx.Err() != nil {
+	netErr, fromNetwork := errors.AsType[net.Error](err)
+	timedOut := fromNetwork && netErr.Timeout()
+	if timedOut || ctx.Err() != nil {
 		return nil
 	}
 	return err

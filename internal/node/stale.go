@@ -6,7 +6,7 @@ import "github.com/redlock-go/redlock/internal/clock"
 // call after that would be quicker than any dial, so it waits for one instead of failing with the old fault.
 
 // staleAfter is a gap between two turns of a worker that shows a freeze. While its node is down, it takes a turn at
-// least every probeMax.
+// least every [probeMax].
 const staleAfter = 2 * probeMax
 
 // faultIsStale reports whether this process has stood still since the node was last known to be down. The caller holds
@@ -25,7 +25,9 @@ func (w *worker) reviewFault(now moment) {
 		w.faultAt = now.clock
 		w.mu.Unlock()
 	default:
-		w.rechecking, w.dialAt, w.connectBy = true, now.pulse, now.pulse+w.Timeout
+		w.rechecking = true
+		w.dialAt = now.pulse
+		w.connectBy = now.pulse + w.Timeout
 		if !w.dialer.full() {
 			w.dial(now) // beside any earlier dial, whose failure then does not count
 		}

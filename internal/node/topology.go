@@ -35,7 +35,7 @@ type primary struct {
 func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 	t := new(topology)
 	for _, s := range slots {
-		if len(s.Nodes) == 0 || s.Start < 0 || s.Start > s.End || s.End >= wire.Slots {
+		if len(s.Nodes) == 0 || !isSlotRange(int64(s.Start), int64(s.End)) {
 			continue
 		}
 		name := s.Nodes[0].Addr
@@ -50,7 +50,7 @@ func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 	}
 	for i := range t.primaries {
 		p := &t.primaries[i]
-		widest := slices.MaxFunc(p.slots, func(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) })
+		widest := slices.MaxFunc(p.slots, byWidth)
 		middle := (widest.Start + widest.End) / 2 // slots usually move away from the ends
 		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
 			p.run = was.run
@@ -58,6 +58,10 @@ func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 	}
 	return t
 }
+
+func byWidth(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) }
+
+func isSlotRange(first, last int64) bool { return 0 <= first && first <= last && last < wire.Slots }
 
 func (t *topology) find(name string) *primary {
 	for i := range t.primaries {
@@ -103,7 +107,8 @@ func (o *opaqueClient) discoverTopology(ctx context.Context, group *sync.WaitGro
 	o.route(t)
 	o.describeAll(ctx, group, t)
 	err = t.check()
-	if !isRefusedTopology(err) && (err != nil || t.isDegraded()) {
+	mapMayBeStale := err != nil || t.isDegraded()
+	if mapMayBeStale && !isRefusedTopology(err) {
 		o.reload(ctx, group, t)
 	}
 	if err != nil {
@@ -143,15 +148,16 @@ func (o *opaqueClient) listSlots(ctx context.Context, group *sync.WaitGroup) (sl
 	return nil, worstOf(failures)
 }
 
-// refusalOf returns the error of a question about a cluster, as a refusedTopology if it will last.
+// refusalOf returns the error of a question about a cluster, as a [refusedTopology] if it will last.
 func refusalOf(err error, command string) error {
 	if wire.IsLasting(err) {
-		return refusedTopology{fmt.Errorf("%s%s: %w", wire.ClusterRefuses, command, wire.Error(wire.RedactReply(err.Error())))}
+		reply := wire.Error(wire.RedactReply(err.Error()))
+		return refusedTopology{fmt.Errorf("%s%s: %w", wire.ClusterRefuses, command, reply)}
 	}
 	return wire.Redact(err)
 }
 
-// worstOf returns the error that stands for those of several servers. It is a refusedTopology only if all of them are.
+// worstOf picks one of the errors of several servers. It is a [refusedTopology] only if all of them are.
 func worstOf(failures []error) error {
 	mayPass := slices.IndexFunc(failures, func(err error) bool { return !isRefusedTopology(err) })
 	return failures[max(0, mayPass)]
@@ -164,7 +170,7 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 			continue
 		}
 		first, last, server := entry.List[0].Int, entry.List[1].Int, entry.List[2].List
-		if first < 0 || first > last || last >= wire.Slots {
+		if !isSlotRange(first, last) {
 			continue
 		}
 		name := server[0].Text + ":" + strconv.FormatInt(server[1].Int, 10)
@@ -218,7 +224,8 @@ func (o *opaqueClient) reload(ctx context.Context, group *sync.WaitGroup, t *top
 	}
 	ctx = context.WithoutCancel(ctx) // the end of a dial must not cancel them
 	for i, p := range t.primaries {
-		if next := t.primaries[(i+1)%len(t.primaries)]; p.err == nil {
+		if p.err == nil {
+			next := t.primaries[(i+1)%len(t.primaries)]
 			group.Go(func() { _, _ = o.send(ctx, []any{"eval", "return 0", 1, next.route, misrouted(p.route)}) })
 		}
 	}

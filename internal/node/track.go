@@ -19,20 +19,27 @@ import (
 
 var errClientMoved = errors.New("the client has gone to another server")
 
-// tracker keeps track of the application's client. It belongs to the worker.
+// tracker finds out which server the application's client reaches. At most one question to the client is open at a
+// time. It has a goroutine of its own, [Node.askClient], which passes the answer to the worker.
 type tracker struct {
-	client *redis.Client
-	answer atomic.Pointer[clientsAnswer] // to the open question
+	client *redis.Client                 // never changes
+	answer atomic.Pointer[clientsAnswer] // the answer to the open question, until the worker takes it
 
-	reached  string // the latest answer, until a connection of the node's own has met that server
-	open     bool
-	asked    moment             // the latest question
-	cancel   context.CancelFunc // … and its end
-	nextAt   time.Duration      // by the pulse: the earliest time for another one
-	doubts   bool               // the latest question has failed, for a reason that may pass
-	holds    bool               // acquires wait for the open question
-	seen     poolCounts         // when the latest question was answered
-	lookedAt clock.Instant      // at the counts
+	// The other fields belong to the worker.
+
+	// reached is the run that the client has last reached. It is "" again once a connection of the node's own has met
+	// that run, or was found to lead where the client does.
+	reached string
+
+	open           bool               // a question was asked, and its answer has not been taken
+	asked          moment             // when the latest question was asked
+	cancel         context.CancelFunc // cancels the latest question; not nil while that is open
+	delaysAcquires bool               // acquires wait for the open question, because the client's pool has changed
+	shouldRetry    bool               // the latest question has failed, for a reason that may pass
+	nextAt         time.Duration      // the earliest time for another question, by the pulse
+
+	seen     poolCounts    // the client's counts when the latest answer was taken
+	lookedAt clock.Instant // when its counts were last compared with seen
 }
 
 // clientsAnswer is whom a client has reached.
@@ -42,13 +49,17 @@ type clientsAnswer struct {
 }
 
 // poolCounts tells what a client has done with its connections so far.
-type poolCounts struct{ changes, uses uint32 }
+type poolCounts struct {
+	changes uint32 // how often it has needed a new connection, or has dropped a stale one
+	uses    uint32 // how often it has reused one
+}
 
 // countsOf returns zero until the client has finished its first command. A second greeting beside the first would make
 // go-redis wait on a mutex, which stops the clock of a test under synctest.
 func countsOf(client *redis.Client) poolCounts {
 	s := client.PoolStats()
-	counts, idle := poolCounts{changes: s.Misses + s.StaleConns, uses: s.Hits}, s.IdleConns
+	counts := poolCounts{changes: s.Misses + s.StaleConns, uses: s.Hits}
+	idle := s.IdleConns
 	if p := s.PipelineStats; p != nil {
 		counts.changes += p.Misses + p.StaleConns
 		counts.uses += p.Hits
@@ -66,13 +77,11 @@ func (w *worker) track(now moment) {
 	if t == nil || w.Opaque() {
 		return
 	}
-	if answer := t.answer.Swap(nil); answer != nil {
-		t.cancel()
-		t.open, t.seen, t.reached = false, countsOf(t.client), cmp.Or(answer.runID, t.reached)
-		t.doubts = answer.err != nil && !wire.IsLasting(answer.err)
-		t.nextAt = now.pulse + min(10*(now.pulse-t.asked.pulse), time.Second) // some pools dial all the time
+	t.takeAnswer(now)
+	if t.open || now.pulse < t.nextAt {
+		return
 	}
-	if t.open || now.pulse < t.nextAt || w.stopped() {
+	if w.stopped() {
 		return
 	}
 	if !w.hasAcquires() && now.clock.Since(t.lookedAt) < watchedProbe {
@@ -80,14 +89,32 @@ func (w *worker) track(now moment) {
 	}
 	t.lookedAt = now.clock
 	counts := countsOf(t.client)
-	t.holds = counts.changes != t.seen.changes
-	mayHaveMoved := t.doubts || counts.uses != t.seen.uses
-	if t.holds || mayHaveMoved && now.clock.Since(t.asked.clock) >= opaquePeriod {
-		t.open, t.asked = true, now
-		ctx, cancel := context.WithTimeout(context.Background(), contactTimeouts*w.Timeout)
-		t.cancel = cancel
-		w.client.group.Go(func() { w.askClient(ctx, t) })
+	poolChanged := counts.changes != t.seen.changes
+	t.delaysAcquires = poolChanged
+	mayHaveMoved := t.shouldRetry || counts.uses != t.seen.uses
+	periodicCheckIsDue := mayHaveMoved && now.clock.Since(t.asked.clock) >= opaquePeriod
+	if !poolChanged && !periodicCheckIsDue {
+		return
 	}
+	t.open = true
+	t.asked = now
+	ctx, cancel := context.WithTimeout(context.Background(), contactTimeouts*w.Timeout)
+	t.cancel = cancel
+	w.client.group.Go(func() { w.askClient(ctx, t) })
+}
+
+// takeAnswer closes the open question if its answer has arrived.
+func (t *tracker) takeAnswer(now moment) {
+	answer := t.answer.Swap(nil)
+	if answer == nil {
+		return
+	}
+	t.cancel()
+	t.open = false
+	t.seen = countsOf(t.client)
+	t.reached = cmp.Or(answer.runID, t.reached)
+	t.shouldRetry = answer.err != nil && !wire.IsLasting(answer.err)
+	t.nextAt = now.pulse + min(10*(now.pulse-t.asked.pulse), time.Second) // some pools dial all the time
 }
 
 // hasMoved reports whether the client has reached another server than the node's own connection.
@@ -106,7 +133,10 @@ func (w *worker) hasMoved() bool {
 // elsewhere. A client that is slow to answer delays it only for a moment.
 func (w *worker) untilTracked(now moment) time.Duration {
 	t := w.tracker
-	if t == nil || !t.open || !t.holds || !w.hasAcquires() {
+	if t == nil || !t.open {
+		return 0
+	}
+	if !t.delaysAcquires || !w.hasAcquires() {
 		return 0
 	}
 	return max(t.asked.pulse, w.upSince) + min(w.patience(), watchedProbe) - now.pulse
@@ -118,6 +148,7 @@ func (n *Node) hasAcquires() bool {
 	return n.queue.others.len() > 0
 }
 
+// askClient asks the open question of t, stores the answer there, and wakes the worker.
 func (n *Node) askClient(ctx context.Context, t *tracker) {
 	n.client.busy.Add(1)
 	defer n.client.busy.Add(-1)
