@@ -71,9 +71,11 @@ func readConnectionString(list string) connectionString {
 
 // urls returns a URL without a password for each host, or a pattern if no host is known.
 func (c connectionString) urls() (urls []string) {
-	before, defaultPort, after := "redis://", "6379", ""
+	before, after := "redis://", "" // around the host
+	defaultPort := "6379"
 	if strings.EqualFold(c.options["ssl"], "true") {
-		before, defaultPort = "rediss://", "6380"
+		before = "rediss://"
+		defaultPort = "6380"
 	}
 	if user := c.options["user"]; plainUser.MatchString(user) {
 		before += user + "@"

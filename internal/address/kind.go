@@ -75,9 +75,18 @@ func checkSet(u *url.URL, n Node) error {
 		return errors.New("a Sentinel set needs the name under which the Sentinels know its primary; add ?master_name=NAME")
 	}
 	for _, addr := range u.Query()["addr"] {
-		if place, err := url.Parse("redis://" + addr); err != nil || place.Host != addr || !plainPlace(place) {
+		if !isPlainAddr(addr) {
 			return errors.New("parameter addr has an invalid value; give host:port, and repeat it for each server")
 		}
 	}
 	return nil
+}
+
+// isPlainAddr reports whether addr is an unambiguous host with an optional port, and nothing else.
+func isPlainAddr(addr string) bool {
+	u, err := url.Parse("redis://" + addr)
+	if err != nil {
+		return false
+	}
+	return u.Host == addr && plainPlace(u)
 }

@@ -65,6 +65,7 @@ func Split(list string, isSeparator func(rune) bool) (nodes []string) {
 	}
 }
 
+// endOfFirst returns the length of the first element of a list, by the rules of [Split].
 func endOfFirst(list string, isSeparator func(rune) bool) int {
 	nextSeparator := func(from int) int {
 		if i := strings.IndexFunc(list[from:], isSeparator); i >= 0 {
@@ -105,6 +106,8 @@ func trimLastElement(list string, isSeparator func(rune) bool) string {
 
 // isComplete reports whether a URL is valid, and unlikely to be the start of a longer one.
 func isComplete(raw string) bool {
-	_, err := parse(raw)
-	return err == nil && !strings.Contains(raw, "#") && !strings.HasSuffix(raw, "@")
+	if _, err := parse(raw); err != nil {
+		return false
+	}
+	return !strings.Contains(raw, "#") && !strings.HasSuffix(raw, "@")
 }

@@ -10,10 +10,11 @@ import (
 
 // Node is what a URL names: one server, a Sentinel set or a Cluster.
 type Node struct {
-	// Options are those for the one server. For a set, Addr is only a name, and NewClient takes the timeouts and
-	// TLSConfig from here.
+	// Options are those for the one server. For a set, Addr is only a name, and [Node.NewClient] takes the timeouts
+	// and TLSConfig from here.
 	*redis.Options
 
+	// At most one of these is set.
 	sentinel *redis.FailoverOptions // nil unless it is a Sentinel set
 	cluster  *redis.ClusterOptions  // nil unless it is a Cluster
 }
@@ -59,20 +60,35 @@ const maxSentinelTimeout = 500 * time.Millisecond
 // newFailoverClient returns a client that soon gives up on a Sentinel. The client library asks the one that it knows
 // twice, and then waits for all of them, before it dials the primary.
 func (n Node) newFailoverClient() *redis.Client {
-	o, timeout := *n.sentinel, min(n.WriteTimeout, maxSentinelTimeout)
-	o.TLSConfig, o.Dialer = n.TLSConfig, n.dialerWithin(3*n.WriteTimeout)
-	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = n.DialTimeout, timeout, timeout
-	o.MaxRetries, o.DialerRetries, o.ContextTimeoutEnabled = n.MaxRetries, n.DialerRetries, n.ContextTimeoutEnabled
-	o.Protocol, o.DisableIdentity, o.PipelinePoolSize = n.Protocol, n.DisableIdentity, n.PipelinePoolSize
+	sentinelTimeout := min(n.WriteTimeout, maxSentinelTimeout)
+	o := *n.sentinel
+	o.TLSConfig = n.TLSConfig
+	o.Dialer = n.dialerWithin(3 * n.WriteTimeout)
+	o.DialTimeout = n.DialTimeout
+	o.ReadTimeout = sentinelTimeout
+	o.WriteTimeout = sentinelTimeout
+	o.MaxRetries = n.MaxRetries
+	o.DialerRetries = n.DialerRetries
+	o.ContextTimeoutEnabled = n.ContextTimeoutEnabled
+	o.Protocol = n.Protocol
+	o.DisableIdentity = n.DisableIdentity
+	o.PipelinePoolSize = n.PipelinePoolSize
 	return redis.NewFailoverClient(&o).WithTimeout(n.ReadTimeout) // this one applies only to the primary
 }
 
 func (n Node) newClusterClient() *redis.ClusterClient {
 	o := *n.cluster
-	o.TLSConfig, o.Dialer = n.TLSConfig, Dialer(n.TLSConfig)
-	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = n.DialTimeout, n.ReadTimeout, n.WriteTimeout
-	o.MaxRetries, o.DialerRetries, o.ContextTimeoutEnabled = n.MaxRetries, n.DialerRetries, n.ContextTimeoutEnabled
-	o.Protocol, o.DisableIdentity, o.PipelinePoolSize = n.Protocol, n.DisableIdentity, n.PipelinePoolSize
+	o.TLSConfig = n.TLSConfig
+	o.Dialer = Dialer(n.TLSConfig)
+	o.DialTimeout = n.DialTimeout
+	o.ReadTimeout = n.ReadTimeout
+	o.WriteTimeout = n.WriteTimeout
+	o.MaxRetries = n.MaxRetries
+	o.DialerRetries = n.DialerRetries
+	o.ContextTimeoutEnabled = n.ContextTimeoutEnabled
+	o.Protocol = n.Protocol
+	o.DisableIdentity = n.DisableIdentity
+	o.PipelinePoolSize = n.PipelinePoolSize
 	o.MaintNotificationsConfig = n.MaintNotificationsConfig
 	return redis.NewClusterClient(&o)
 }

@@ -31,13 +31,16 @@ func parse(raw string) (Node, error) {
 	u.Scheme, k = splitScheme(u.Scheme)
 	parameters := parametersOf(u.RawQuery)
 	cutsPassword := k == sentinel && strings.Contains(raw, "#")
-	if !plainPlace(u) || endsPasswordLate(u, parameters) || cutsPassword {
+	mayMisreadPassword := cutsPassword || endsPasswordLate(u, parameters)
+	if !plainPlace(u) || mayMisreadPassword {
 		return Node{}, k.malformed()
 	}
-	if u.RawQuery, err = k.effectiveQuery(parameters, u.Scheme); err != nil {
+	u.RawQuery, err = k.effectiveQuery(parameters, u.Scheme)
+	if err != nil {
 		return Node{}, err
 	}
-	if k == sentinel && u.Port() == "" && u.Host != "" {
+	lacksPort := u.Host != "" && u.Port() == ""
+	if k == sentinel && lacksPort {
 		u.Host += ":26379"
 	}
 	n, err := k.read(u.String())
@@ -58,16 +61,23 @@ func plainPlace(u *url.URL) bool {
 		return false
 	}
 	host, port := u.Hostname(), u.Port()
-	if n, err := strconv.ParseUint(port, 10, 16); port != "" && (err != nil || n == 0) {
+	if port != "" && !isPort(port) {
 		return false
 	}
 	if strings.HasPrefix(u.Host, "[") {
 		_, err := netip.ParseAddr(host)
 		return err == nil
 	}
-	return !strings.ContainsFunc(host, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '.' && r != '_'
-	})
+	return !strings.ContainsFunc(host, func(r rune) bool { return !fitsHostName(r) })
+}
+
+func isPort(text string) bool {
+	n, err := strconv.ParseUint(text, 10, 16)
+	return err == nil && n != 0
+}
+
+func fitsHostName(r rune) bool {
+	return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-._", r)
 }
 
 // endsPasswordLate reports whether an @ follows the host. Then a password may have a /, ? or # that is not encoded,
@@ -110,7 +120,8 @@ func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, err
 	afterPassword := false
 	for i, p := range parameters {
 		isRepeated := slices.ContainsFunc(parameters[i+1:], func(later parameter) bool { return later.name == p.name })
-		isKnown := k.takes(url.QueryEscape(p.name)+"=") || k != server && p.name == "addr"
+		isAddrOfSet := k != server && p.name == "addr"
+		isKnown := k.takes(url.QueryEscape(p.name)+"=") || isAddrOfSet
 		switch {
 		case !isKnown:
 			return "", unknownParameter(p, i+1, afterPassword)

@@ -69,8 +69,9 @@ func UsualPlaces(getenv func(string) string) (paths []string) {
 	if dir, err := os.UserConfigDir(); err == nil {
 		paths = append(paths, filepath.Join(dir, "redlock", "config.yaml"))
 	}
-	if dir := cmp.Or(getenv("ProgramData"), `C:\ProgramData`); runtime.GOOS == "windows" {
-		return append(paths, filepath.Join(dir, "redlock", "config.yaml"))
+	programData := cmp.Or(getenv("ProgramData"), `C:\ProgramData`)
+	if runtime.GOOS == "windows" {
+		return append(paths, filepath.Join(programData, "redlock", "config.yaml"))
 	}
 	return append(paths, "/etc/redlock/config.yaml")
 }
@@ -80,7 +81,10 @@ func (from Sources) configOf(path string, text []byte) (Settings, error) {
 	if err != nil {
 		return Settings{}, fmt.Errorf("config file %s: %w", path, err)
 	}
-	s.file, s.source, s.prefixSource, s.passwordSource = path, path, path, path
+	s.file = path
+	s.source = path
+	s.prefixSource = path
+	s.passwordSource = path
 	if holdsPassword(s) && isReadByAll(path) {
 		from.Warn("every user of this machine can read the password in " + path + "; run chmod o-r on it")
 	}
@@ -89,7 +93,11 @@ func (from Sources) configOf(path string, text []byte) (Settings, error) {
 
 func isReadByAll(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && runtime.GOOS != "windows" && info.Mode().IsRegular() && info.Mode()&0o004 != 0
+	if err != nil || runtime.GOOS == "windows" {
+		return false
+	}
+	const othersMayRead = 0o004
+	return info.Mode().IsRegular() && info.Mode()&othersMayRead != 0
 }
 
 func holdsPassword(s Settings) bool {

@@ -58,18 +58,27 @@ func misspelt(node string) string {
 		return "has a semicolon; separate the nodes by commas"
 	case strings.Count(node, "[") != strings.Count(node, "]"):
 		return "has a single bracket; give the list without brackets"
-	}
-	if strings.Contains(node, "=") {
+	case strings.Contains(node, "="):
 		return "is not host:port; REDLOCK_PASSWORD is for the password"
 	}
 	u, err := url.Parse("redis://" + node)
-	if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/0123456789") != "" {
+	if err != nil || !isPlainHost(u) {
 		return "is not host:port"
 	}
-	if port, err := strconv.Atoi(u.Port()); u.Port() != "" && (err != nil || port < 1 || port > 65535) {
+	if u.Port() != "" && !isPort(u.Port()) {
 		return "has no port from 1 to 65535"
 	}
 	return ""
+}
+
+// isPlainHost reports whether a URL has a host, and no other path than the number of a database.
+func isPlainHost(u *url.URL) bool {
+	return u.Hostname() != "" && strings.Trim(u.Path, "/0123456789") == ""
+}
+
+func isPort(text string) bool {
+	port, err := strconv.Atoi(text)
+	return err == nil && 1 <= port && port <= 65535
 }
 
 // HasPassword reports whether the name of a node includes a password.
@@ -81,18 +90,21 @@ func HasPassword(node string) bool {
 	return err == nil && address.HasPassword(u)
 }
 
-// url completes the name of a node to a URL. The library judges a text that is none; its errors do
-// not show it.
+// url completes the name of a node to a URL. A name that cannot be parsed is left to the library,
+// whose errors do not show it.
 func (s Settings) url(node string) string {
 	switch {
 	case address.HasScheme(node):
-	case s.wanted():
+	case s.wantsTLS():
 		node = "rediss://" + node
 	default:
 		node = "redis://" + node
 	}
 	u, err := url.Parse(node)
-	if err != nil || s.Password == "" || address.HasDataPassword(u) {
+	if err != nil {
+		return node
+	}
+	if s.Password == "" || address.HasDataPassword(u) {
 		return node
 	}
 	address.SetPassword(u, s.Username, s.Password)

@@ -29,7 +29,7 @@ func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
 	if s.MaxTTL != 0 {
 		opts = append(opts, redlock.WithMaxTTL(s.MaxTTL))
 	}
-	if s.wanted() {
+	if s.wantsTLS() {
 		settings, err := s.tlsConfig()
 		if err != nil {
 			return nil, &Error{err}
@@ -52,7 +52,8 @@ func (s Settings) inWords(err error) string {
 	about := s.Where("nodes")
 	for option, flag := range flagOf {
 		if rest, found := strings.CutPrefix(text, option+": "); found {
-			about, text = flag, rest
+			about = flag
+			text = rest
 			if setting, ok := strings.CutPrefix(flag, "--"); ok {
 				about = s.Where(setting)
 			}
@@ -74,7 +75,7 @@ func (s Settings) ClientOptions() ([]address.Node, error) {
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}
 	}
-	if s.wanted() {
+	if s.wantsTLS() {
 		settings, err := s.tlsConfig()
 		if err != nil {
 			return nil, &Error{err}

@@ -15,14 +15,20 @@ import (
 // Without keys it shows the prefix itself. It returns "" if there is no prefix, the nodes do not
 // come from a file, and the keys have no invisible parts.
 func (s Settings) Origin(keys ...string) string {
-	if s.Prefix == "" && s.source != s.file && !slices.ContainsFunc(keys, textfile.HasInvisible) || s.source == "" {
+	if s.source == "" {
+		return ""
+	}
+	nodesFromFile := s.source == s.file
+	maySurprise := s.Prefix != "" || nodesFromFile || slices.ContainsFunc(keys, textfile.HasInvisible)
+	if !maySurprise {
 		return ""
 	}
 	full := make([]string, len(keys))
 	for i, key := range keys {
 		full[i] = strconv.Quote(s.Prefix + key)
 	}
-	text, prefix := "", "prefix"
+	var text string
+	prefix := "prefix"
 	switch len(keys) {
 	case 0:
 		prefix += " " + strconv.Quote(s.Prefix)

@@ -99,7 +99,8 @@ func (p *configParser) mapping(m *yaml.Node) error {
 	}
 	seen := map[string]int{}
 	for pair := range slices.Chunk(m.Content, 2) {
-		key, value, name := pair[0], pair[1], settingNamed(pair[0].Value)
+		key, value := pair[0], pair[1]
+		name := settingNamed(key.Value)
 		switch {
 		case key.Tag == "!!merge":
 			continue
@@ -108,7 +109,8 @@ func (p *configParser) mapping(m *yaml.Node) error {
 		case seen[name] != 0:
 			return mistake(key.Line, name, fmt.Sprintf("already set on line %d; remove one of the two", seen[name]))
 		}
-		seen[name], p.settings.lines[name] = key.Line, key.Line
+		seen[name] = key.Line
+		p.settings.lines[name] = key.Line
 		if err := p.set(name, value); err != nil {
 			return err
 		}
@@ -142,7 +144,8 @@ func elements(n *yaml.Node) []*yaml.Node {
 func (p *configParser) set(name string, value *yaml.Node) error {
 	values := []*yaml.Node{value}
 	if name == "nodes" {
-		values, p.settings.Nodes = elements(value), nil
+		values = elements(value)
+		p.settings.Nodes = nil // the list replaces one from merged defaults
 	}
 	for _, n := range values {
 		if n.Alias != nil {
@@ -186,30 +189,68 @@ var (
 func (p *configParser) misread(name string, n *yaml.Node) string {
 	source := p.source(n)
 	first, _ := utf8.DecodeRuneInString(source)
-	freeText := name == "password" || name == "username" || name == "prefix"
+	if n.Kind != yaml.ScalarNode {
+		return misreadCollection(name, n)
+	}
+	unquoted := n.Style == 0
+	paddedWithNoBreakSpace := isFreeText(name) && strings.Trim(n.Value, "\u00A0") != n.Value
+	mayBePath := !isFreeText(name) && name != "nodes"
+	hasEscapes := first == '"' && strings.ContainsFunc(n.Value, unicode.IsControl)
 	switch {
-	case n.Kind != yaml.ScalarNode && name == "nodes":
-		return "write each node as host:port, without a space after the colon, and IPv6 addresses in quotes"
-	case n.Kind != yaml.ScalarNode && n.Style&yaml.FlowStyle != 0 && freeText:
-		return "YAML reads brackets and braces as a collection; " + quoteIt
-	case n.Kind != yaml.ScalarNode:
-		return "takes a single value, not a list or nested settings"
-	case first == '!' && !standardTag.MatchString(source),
-		n.Value == "" && strings.ContainsRune("&|>", first) && n.Style&^blockStyles == 0,
-		n.Value == "" && freeText && hashedValue.MatchString(source):
+	case startsAsSyntax(name, n, source):
 		return readAs(first)
-	case n.Style == 0 && !strings.Contains(source, n.Value) && n.Line < len(p.lines) && settingOn(p.lines[n.Line]) != "":
+	case unquoted && p.swallowsNextSetting(n):
 		return "the next line is indented, so YAML reads it as part of this value"
-	case n.Style == 0 && curlyQuotes.MatchString(n.Value):
+	case unquoted && curlyQuotes.MatchString(n.Value):
 		return "typographic quotes would become part of the value; use straight quotes"
-	case n.Style == 0 && freeText && strings.Trim(n.Value, "\u00A0") != n.Value:
+	case unquoted && paddedWithNoBreakSpace:
 		return noBreakSpace
-	case first == '"' && !freeText && name != "nodes" && strings.ContainsFunc(n.Value, unicode.IsControl):
+	case mayBePath && hasEscapes:
 		return backslashes
 	case p.codePage && strings.Contains(n.Value, "\uFFFD"):
 		return "has characters in an unknown encoding; save the file as UTF-8"
 	}
 	return ""
+}
+
+// isFreeText reports whether the value of a setting may have any characters.
+func isFreeText(name string) bool {
+	return name == "password" || name == "username" || name == "prefix"
+}
+
+// misreadCollection is [configParser.misread] for a list or mapping in the place of a single value.
+func misreadCollection(name string, n *yaml.Node) string {
+	switch {
+	case name == "nodes":
+		return "write each node as host:port, without a space after the colon, and IPv6 addresses in quotes"
+	case n.Style&yaml.FlowStyle != 0 && isFreeText(name):
+		return "YAML reads brackets and braces as a collection; " + quoteIt
+	}
+	return "takes a single value, not a list or nested settings"
+}
+
+// startsAsSyntax reports whether YAML has taken the start of a value for a tag, an anchor, a block or a comment.
+// source is the value as it was written.
+func startsAsSyntax(name string, n *yaml.Node, source string) bool {
+	first, _ := utf8.DecodeRuneInString(source)
+	if first == '!' && !standardTag.MatchString(source) {
+		return true
+	}
+	if n.Value != "" { // the others leave nothing of the value
+		return false
+	}
+	isAnchorOrBlock := strings.ContainsRune("&|>", first) && n.Style&^blockStyles == 0
+	isComment := isFreeText(name) && hashedValue.MatchString(source)
+	return isAnchorOrBlock || isComment
+}
+
+// swallowsNextSetting reports whether a value goes on in the next line, although that begins like a setting.
+func (p *configParser) swallowsNextSetting(n *yaml.Node) bool {
+	endsOnItsLine := strings.Contains(p.source(n), n.Value)
+	if endsOnItsLine || n.Line >= len(p.lines) {
+		return false
+	}
+	return settingOn(p.line(n.Line+1)) != ""
 }
 
 // store converts text to the type of field. Empty text selects the default.

@@ -20,9 +20,12 @@ func (from Sources) password(s *Settings) error {
 		s.Username = name
 		delete(s.lines, "username")
 	}
-	switch text, file := from.Getenv("REDLOCK_PASSWORD"), from.Getenv("REDLOCK_PASSWORD_FILE"); {
+	text := from.Getenv("REDLOCK_PASSWORD")
+	file := from.Getenv("REDLOCK_PASSWORD_FILE")
+	switch {
 	case text != "":
-		s.Password, s.passwordSource = text, "REDLOCK_PASSWORD"
+		s.Password = text
+		s.passwordSource = "REDLOCK_PASSWORD"
 		delete(s.lines, "password")
 	case file != "":
 		delete(s.lines, "password")
@@ -30,7 +33,8 @@ func (from Sources) password(s *Settings) error {
 		if err != nil {
 			return fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err)
 		}
-		s.Password, s.passwordSource = string(outerLines.ReplaceAll(textfile.UTF8(content), nil)), file
+		s.Password = string(outerLines.ReplaceAll(textfile.UTF8(content), nil))
+		s.passwordSource = file
 		if s.Password == "" {
 			return fmt.Errorf("REDLOCK_PASSWORD_FILE: %s is empty", file)
 		}

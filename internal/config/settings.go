@@ -22,11 +22,13 @@ type Settings struct {
 	Guard       string
 	TLS
 
+	// These say where the settings come from, for messages. A source is the path of a file, or the name of a variable
+	// or flag.
 	file           string         // the config file, if one was read
-	source         string         // where the nodes were set: file, a variable or a flag
-	prefixSource   string         // the same for the prefix
-	passwordSource string         // and for the password
-	lines          map[string]int // the line of each setting that comes from file
+	source         string         // where the nodes were set
+	prefixSource   string         // where the prefix was set
+	passwordSource string         // where the password was set
+	lines          map[string]int // the line of each setting that comes from file; an override removes its entry
 }
 
 // Error is a fault of the settings, and not of the nodes.
@@ -68,11 +70,14 @@ func (from Sources) load() (Settings, error) {
 	}
 	list := strings.Join(s.Nodes, ",")
 	if text := from.Getenv("REDLOCK_NODES"); text != "" && from.NodesFlag == "" {
-		if own := elementsOf(list); from.KeepFileNodes && len(own) > 0 && !slices.Equal(own, elementsOf(text)) {
+		inFile := elementsOf(list)
+		replacesOthers := len(inFile) > 0 && !slices.Equal(inFile, elementsOf(text))
+		if from.KeepFileNodes && replacesOthers {
 			return s, fmt.Errorf("%s: REDLOCK_NODES names other nodes; unset it to use those of the file",
 				s.Where("nodes"))
 		}
-		list, s.source = text, "REDLOCK_NODES"
+		list = text
+		s.source = "REDLOCK_NODES"
 		delete(s.lines, "nodes")
 	}
 	if err := from.password(&s); err != nil {
@@ -81,10 +86,14 @@ func (from Sources) load() (Settings, error) {
 	from.override(&s)
 	from.warnOfVariables(s)
 	if from.NodesFlag != "" {
-		s.Nodes, s.source = slices.Clone(from.Flags.Nodes), from.NodesFlag
+		s.Nodes = slices.Clone(from.Flags.Nodes)
+		s.source = from.NodesFlag
 		delete(s.lines, "nodes")
-	} else if s.Nodes, err = Split(list); err != nil {
-		return s, fmt.Errorf("%s: %w", s.Where("nodes"), err)
+	} else {
+		s.Nodes, err = Split(list)
+		if err != nil {
+			return s, fmt.Errorf("%s: %w", s.Where("nodes"), err)
+		}
 	}
 	if len(s.Nodes) == 0 {
 		return s, errors.New(from.noNodes(s.file, skipped))
@@ -115,8 +124,9 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 // override replaces settings of the config file by flags.
 func (from Sources) override(s *Settings) {
 	given := from.Flags
-	if from.Given["prefix"] { // to nothing, too
-		s.Prefix, s.prefixSource = given.Prefix, "--prefix"
+	if from.Given["prefix"] { // even an empty one
+		s.Prefix = given.Prefix
+		s.prefixSource = "--prefix"
 	}
 	s.NodeTimeout = cmp.Or(given.NodeTimeout, s.NodeTimeout)
 	s.MaxTTL = cmp.Or(given.MaxTTL, s.MaxTTL)

@@ -10,19 +10,21 @@ import (
 func DidYouMean(typed string, names []string) string {
 	const partial = 3 // a part of a name ranks behind a typo
 	typed = folded(typed)
-	best, like := partial, []string(nil)
+	best := partial
+	var like []string // the names at the distance best
 	for _, name := range names {
 		known := folded(name)
 		d := distance(known, typed)
-		if d > max(len(known), len(typed))/3 || d > partial {
-			if len(typed) < 2 || !strings.HasPrefix(known, typed) && !strings.HasPrefix(typed, known) &&
-				!strings.HasSuffix(name, "-"+typed) {
+		isTypo := d <= min(partial, max(len(known), len(typed))/3)
+		if !isTypo {
+			if !sharesPart(typed, name) {
 				continue
 			}
 			d = partial
 		}
 		if d < best {
-			best, like = d, nil
+			best = d
+			like = nil
 		}
 		if d == best {
 			like = append(like, name)
@@ -32,6 +34,15 @@ func DidYouMean(typed string, names []string) string {
 		return ""
 	}
 	return "; did you mean " + strings.Join(like, " or ") + "?"
+}
+
+// sharesPart reports whether typed, which is folded, is the start of a name, begins with it, or is its last word.
+func sharesPart(typed, name string) bool {
+	if len(typed) < 2 {
+		return false
+	}
+	known := folded(name)
+	return strings.HasPrefix(known, typed) || strings.HasPrefix(typed, known) || strings.HasSuffix(name, "-"+typed)
 }
 
 var withoutSeparators = strings.NewReplacer("-", "", "_", "", " ", "")
@@ -58,7 +69,7 @@ func distance(a, b string) int {
 				d[i][j] = i + j
 			case a[i-1] == b[j-1]:
 				d[i][j] = d[i-1][j-1]
-			case i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]:
+			case endSwapped(a[:i], b[:j]):
 				d[i][j] = 1 + min(d[i-2][j-2], d[i-1][j], d[i][j-1])
 			default:
 				d[i][j] = 1 + min(d[i-1][j-1], d[i-1][j], d[i][j-1])
@@ -66,4 +77,13 @@ func distance(a, b string) int {
 		}
 	}
 	return d[len(a)][len(b)]
+}
+
+// endSwapped reports whether a and b end with the same two letters in opposite order.
+func endSwapped(a, b string) bool {
+	i, j := len(a), len(b)
+	if i < 2 || j < 2 {
+		return false
+	}
+	return a[i-1] == b[j-2] && a[i-2] == b[j-1]
 }

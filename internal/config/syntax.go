@@ -32,7 +32,8 @@ func readAs(first rune) string {
 
 // documents returns the root of each YAML document that is not empty.
 func documents(text string) (roots []*yaml.Node, err error) {
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
 		case errors.Is(err, io.EOF):
@@ -64,14 +65,22 @@ func syntaxError(lines []string, err error) error {
 		return err != nil && strings.HasSuffix(err.Error(), problem)
 	})
 	// Text without a colon is a valid start of a file, so the reader fails only on a later line.
-	if above, _ := documents(strings.Join(lines[:at], "")); len(above) > 0 && above[0].Kind != yaml.MappingNode {
-		at, problem = min(at, above[0].Line-1), "expected ':'"
+	above, _ := documents(strings.Join(lines[:at], ""))
+	if len(above) > 0 && above[0].Kind != yaml.MappingNode {
+		at = min(at, above[0].Line-1)
+		problem = "expected ':'"
 	}
 	owner := at
-	for owner > 0 && settingOn(lines[owner]) == "" && strings.IndexAny(lines[owner], " \t\n#-") == 0 {
+	for owner > 0 && continuesSetting(lines[owner]) {
 		owner--
 	}
 	return mistake(at+1, settingOn(lines[owner]), syntaxReason(lines[at], problem))
+}
+
+// continuesSetting reports whether a line belongs to the setting above it: it names none itself, and is indented,
+// empty, a comment or an element of a list.
+func continuesSetting(line string) bool {
+	return settingOn(line) == "" && strings.IndexAny(line, " \t\n#-") == 0
 }
 
 func syntaxReason(line, problem string) string {

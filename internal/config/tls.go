@@ -30,12 +30,16 @@ type TLS struct {
 
 func (t *TLS) replaceTLS(given TLS) {
 	*t = TLS{
-		On: t.On || given.On, Insecure: t.Insecure || given.Insecure, SNI: cmp.Or(given.SNI, t.SNI),
-		CACert: cmp.Or(given.CACert, t.CACert), Cert: cmp.Or(given.Cert, t.Cert), Key: cmp.Or(given.Key, t.Key),
+		On:       t.On || given.On,
+		CACert:   cmp.Or(given.CACert, t.CACert),
+		Cert:     cmp.Or(given.Cert, t.Cert),
+		Key:      cmp.Or(given.Key, t.Key),
+		SNI:      cmp.Or(given.SNI, t.SNI),
+		Insecure: t.Insecure || given.Insecure,
 	}
 }
 
-func (t TLS) wanted() bool { return t != (TLS{}) }
+func (t TLS) wantsTLS() bool { return t != (TLS{}) }
 
 // CheckPassword is what the tools say in place of [wire.CheckPassword].
 const CheckPassword = "check REDLOCK_USERNAME and REDLOCK_PASSWORD, or the URLs"
@@ -62,7 +66,7 @@ func (s Settings) Explain(err error) error {
 	return err
 }
 
-// ExplainText is Explain for a finding of a check.
+// ExplainText is [Settings.Explain] for a finding of a check.
 func (s Settings) ExplainText(text string) string {
 	if hint := s.hint(text); hint != "" {
 		return text + "; " + hint
@@ -87,8 +91,11 @@ func (s Settings) hint(text string) string {
 
 func (s Settings) mayLackTLS(text string) bool {
 	silent := strings.Contains(text, "no answer within") || strings.Contains(text, "not connected within")
-	return silent && !strings.Contains(text, "speak TLS") &&
-		(s.wanted() || slices.ContainsFunc(s.Nodes, asksForTLS))
+	hasHint := strings.Contains(text, "speak TLS")
+	if !silent || hasHint {
+		return false
+	}
+	return s.wantsTLS() || slices.ContainsFunc(s.Nodes, asksForTLS)
 }
 
 func asksForTLS(url string) bool { return strings.HasPrefix(url, "rediss") }

@@ -35,6 +35,7 @@ func UTF8(data []byte) []byte {
 	return bytes.TrimLeft(data, mark)
 }
 
+// encoding is UTF-16 or UTF-32 in one byte order.
 type encoding struct {
 	size  int // bytes per code unit
 	order binary.ByteOrder
@@ -54,7 +55,8 @@ func (e encoding) unit(data []byte, i int) rune {
 func (e encoding) decode(data []byte) (text []byte, ok bool) {
 	first, second := e.unit(data, 0), e.unit(data, 1)
 	ascii := min(first, second) > 0 && max(first, second) < utf8.RuneSelf
-	if len(data)%e.size != 0 || string(first) != mark && !ascii {
+	recognized := string(first) == mark || ascii
+	if !recognized || len(data)%e.size != 0 {
 		return nil, false
 	}
 	for i := 0; i < len(data)/e.size; i++ {
