@@ -240,7 +240,7 @@ func (c *checkup) tryKey() error {
 	if err := hearBeside(); err != nil {
 		return err
 	}
-	if err := reader.hear(); err != nil {
+	if err := reader.await(); err != nil {
 		return err
 	}
 	if millis, ok := p.Reply.(int64); ok && c.facts.set == nil {

@@ -14,8 +14,8 @@ const readerSuffix = ":shared"
 type readerTrial struct {
 	checkup *checkup
 	share   wire.Share
-	asked   []func() Answer // empty if readers are not tried
-	gone    bool            // the node has run each command once
+	asked   []func() Answer // each waits for the answer to one command; empty if readers are not tried
+	gone    bool            // no release is owed: nothing was sent, or the node has run each command once
 }
 
 // tryReader sends the commands of a reader of key, and tries the rights by which it learns of waiting writers.
@@ -38,22 +38,24 @@ func (c *checkup) tryReader(key string) *readerTrial {
 	return r
 }
 
-// hear waits for the answers, and returns an error if the node stops answering.
-func (r *readerTrial) hear() error {
+// await waits for the answers, and returns an error if the node stops answering.
+func (r *readerTrial) await() error {
 	if len(r.asked) == 0 {
 		return nil
 	}
-	answers, repeated := make([]Answer, len(r.asked)), false
-	for i, hear := range r.asked {
-		answers[i] = hear()
+	answers := make([]Answer, len(r.asked))
+	repeated := false
+	for i, awaitAnswer := range r.asked {
+		answers[i] = awaitAnswer()
 		if err := answers[i].lost(); err != nil {
 			return err
 		}
 		repeated = repeated || answers[i].Repeated
 	}
 	acquire, renewal, release := answers[0], answers[1], answers[2]
+	zrange, zscore, pexpire := answers[3], answers[4], answers[5]
 	f := &r.checkup.facts
-	f.turns = cmp.Or(answers[3].Err, answers[4].Err, answers[5].Err)
+	f.turns = cmp.Or(zrange.Err, zscore.Err, pexpire.Err)
 	if repeated { // the commands may have run in any order, so only an error means anything
 		f.reader = cmp.Or(acquire.Err, renewal.Err, release.Err)
 		return nil

@@ -24,7 +24,7 @@ type Source interface {
 	Yield(node int)
 }
 
-// Runtime is the Source of every Locker outside of tests: Go's own generator and scheduler.
+// Runtime is the [Source] of every Locker outside of tests: Go's own generator and scheduler.
 type Runtime struct{}
 
 func (Runtime) Float64(string) float64     { return rand.Float64() }

@@ -16,6 +16,7 @@ var (
 	queryCounter = kernel32.NewProc("QueryPerformanceCounter").Addr()
 	frequency    = query(kernel32.NewProc("QueryPerformanceFrequency").Addr()) // counts per second
 
+	// Both clocks are read at the start, and later readings count from there.
 	firstCount, firstTime = query(queryCounter), time.Now()
 )
 
@@ -31,7 +32,8 @@ func lagAt(now time.Time) lag {
 	}
 	counts := query(queryCounter) - firstCount
 	seconds, rest := time.Duration(counts/frequency), time.Duration(counts%frequency)
-	return lag(seconds*time.Second + rest*time.Second/time.Duration(frequency) - now.Sub(firstTime))
+	byCounter := seconds*time.Second + rest*time.Second/time.Duration(frequency) // in two parts, or it would overflow
+	return lag(byCounter - now.Sub(firstTime))
 }
 
 func (l lag) duration() time.Duration { return time.Duration(l) }

@@ -39,10 +39,10 @@ func IsToken(value string) bool { return wire.OwnerOf(value) != "" }
 // IsTaken reports whether the Err of a redlock.NodeError means that the key has another value.
 func IsTaken(err error) bool { return errors.Is(err, lease.ErrOtherToken) }
 
-// IsMissing reports whether it means that the key does not exist.
+// IsMissing reports whether the Err of a redlock.NodeError means that the key does not exist.
 func IsMissing(err error) bool { return errors.Is(err, lease.ErrMissing) }
 
-// IsOpen reports whether it means that the call ended without that node.
+// IsOpen reports whether the Err of a redlock.NodeError means that the call ended without that node.
 func IsOpen(err error) bool {
 	return errors.Is(err, round.ErrNotHeard) || errors.Is(err, round.ErrNotAsked)
 }

@@ -14,14 +14,16 @@ func InfoField(info, name string) (value string) {
 		}
 		before := info[:len(info)-len(rest)+start]
 		rest = rest[start+len(name):]
-		if line, isField := strings.CutPrefix(rest, ":"); isField && (before == "" || strings.HasSuffix(before, "\n")) {
+		startsLine := before == "" || strings.HasSuffix(before, "\n")
+		line, hasColon := strings.CutPrefix(rest, ":")
+		if startsLine && hasColon {
 			line, _, _ = strings.Cut(line, "\n")
 			value = strings.TrimSpace(line)
 		}
 	}
 }
 
-// RunOf returns the RunName in a reply to INFO server.
+// RunOf returns the [RunName] in a reply to INFO server.
 func RunOf(info string) string {
 	return RunName(InfoField(info, "run_id"), InfoField(info, "process_id"))
 }
@@ -35,7 +37,7 @@ func RunName(runID, processID string) string {
 	return runID + "/" + processID
 }
 
-// PrimaryRun names the run of a cluster's primary. run is a RunName, or "" if the primary has not told it yet.
+// PrimaryRun names the run of a cluster's primary. run is a [RunName], or "" if the primary has not told it yet.
 func PrimaryRun(name, run string) string { return name + "=" + run }
 
 // ClusterRun names a run of a whole cluster, which lasts for as long as these of its primaries do.
@@ -43,10 +45,16 @@ func ClusterRun(primaries []string) string {
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(primaries))), ",")
 }
 
-// Completes reports whether two different ClusterRuns are the same but for primaries that had not told their runs
+// Completes reports whether two results of [ClusterRun] differ, but only in primaries that had not told their runs
 // before.
 func Completes(before, now string) bool {
-	return before != now && slices.EqualFunc(strings.Split(before, ","), strings.Split(now, ","), func(was, is string) bool {
-		return was == is || strings.HasSuffix(was, "=") && strings.HasPrefix(is, was)
+	if before == now {
+		return false
+	}
+	return slices.EqualFunc(strings.Split(before, ","), strings.Split(now, ","), func(was, is string) bool {
+		if strings.HasSuffix(was, "=") { // only its name was known
+			return strings.HasPrefix(is, was)
+		}
+		return was == is
 	})
 }

@@ -16,7 +16,7 @@ func PermitName(key string, i int) string {
 	return besideOnly(key, PermitInfix+strconv.Itoa(i))
 }
 
-// SplitPermit is the reverse of PermitName.
+// SplitPermit is the reverse of [PermitName].
 func SplitPermit(name string) (key string, i int) {
 	key, number, found := CutPermit(name)
 	if !found || len(key) < 3 {
@@ -26,16 +26,18 @@ func SplitPermit(name string) (key string, i int) {
 		key = key[1:]
 	}
 	key = key[:len(key)-1]
-	if i, _ = strconv.Atoi(number); PermitName(key, i) != name {
+	i, _ = strconv.Atoi(number)
+	if PermitName(key, i) != name {
 		return name, 0
 	}
 	return key, i
 }
 
-// CutPermit cuts PermitInfix and a number off the end of a name.
+// CutPermit cuts [PermitInfix] and a number off the end of a name.
 func CutPermit(name string) (before, number string, found bool) {
+	isDigit := func(b byte) bool { return '0' <= b && b <= '9' }
 	end := len(name)
-	for end > 0 && '0' <= name[end-1] && name[end-1] <= '9' {
+	for end > 0 && isDigit(name[end-1]) {
 		end--
 	}
 	before, found = strings.CutSuffix(name[:end], PermitInfix)

@@ -50,8 +50,10 @@ var (
 // RedactReply returns the text of a server's error to any command, without what it tells of the login.
 func RedactReply(text string) string {
 	text = namedUser.ReplaceAllString(text, "this user has no permissions")
-	text = strings.Replace(text, "username-password pair", "user name or password", 1)       // a search for leaks may take it for one
-	if aboutLogin.MatchString(text) && !strings.Contains(text, "no permissions to access") { // a key may have any name
+	// A search for leaked passwords may take this wording for one.
+	text = strings.Replace(text, "username-password pair", "user name or password", 1)
+	quotesKey := strings.Contains(text, "no permissions to access") // a key may have any name
+	if aboutLogin.MatchString(text) && !quotesKey {
 		return cutAfter(knownWording, text)
 	}
 	return text

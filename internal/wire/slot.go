@@ -37,9 +37,11 @@ func KeyIn(slot int) string { return strconv.Itoa(int(smallestKeys()[slot])) }
 var smallestKeys = sync.OnceValue(func() *[Slots]int32 {
 	var keys [Slots]int32
 	var found [Slots]bool
-	for n, missing := 0, Slots; missing > 0; n++ {
+	missing := Slots
+	for n := 0; missing > 0; n++ {
 		if slot := Slot(strconv.Itoa(n)); !found[slot] {
-			keys[slot], found[slot] = int32(n), true
+			keys[slot] = int32(n)
+			found[slot] = true
 			missing--
 		}
 	}
@@ -53,7 +55,8 @@ func KeysOf(command []any) (keys []string) {
 	case "set":
 		args = command[1:2]
 	case "eval", "evalsha":
-		args = command[3:][:command[2].(int)]
+		numKeys := command[2].(int)
+		args = command[3:][:numKeys]
 	}
 	for _, key := range args {
 		keys = append(keys, key.(string))
@@ -61,7 +64,7 @@ func KeysOf(command []any) (keys []string) {
 	return keys
 }
 
-// slotInfix follows the tag that Colocated puts before a name.
+// slotInfix follows the tag that [Colocated] puts before a name.
 const slotInfix = ":redlock-slot:"
 
 var slotPrefix = regexp.MustCompile(`\{\d+\}` + slotInfix)
@@ -92,7 +95,7 @@ func Colocated(command []any) []any {
 	return command
 }
 
-// ColocatedName is Colocated for one name, which may be that of a side key of key.
+// ColocatedName is [Colocated] for one name, which may be that of a side key of key.
 func ColocatedName(key, name string) string {
 	if isAway(key) && strings.Contains(name, "{"+key+"}:redlock-") {
 		return "{" + KeyIn(Slot(key)) + "}" + slotInfix + name
@@ -103,7 +106,7 @@ func ColocatedName(key, name string) string {
 // isAway reports whether the side keys of a key lie in other slots than the key.
 func isAway(key string) bool { return strings.Contains(key, "}") && !tagged(key) }
 
-// WithoutSlot undoes Colocated for a name, or for the key in a wake-up.
+// WithoutSlot undoes [Colocated] for a name, or for the key in a wake-up.
 func WithoutSlot(text string) string {
 	if !strings.Contains(text, slotInfix) { // a listing brings millions of names here
 		return text

@@ -24,14 +24,23 @@ func NewToken(owner string) string {
 func OwnerOf(token string) string {
 	token = strings.TrimSuffix(token, readerMark)
 	i := strings.LastIndexByte(token, '/')
-	if i < 0 || len(token)-i-1 != randomLength || strings.ContainsFunc(token[i+1:], notBase64URL) {
+	if i < 0 || !isRandomPart(token[i+1:]) {
 		return ""
 	}
 	return token[:i]
 }
 
+// isRandomPart reports whether text has the shape of what [NewToken] puts after the owner.
+func isRandomPart(text string) bool {
+	return len(text) == randomLength && !strings.ContainsFunc(text, notBase64URL)
+}
+
 func notBase64URL(r rune) bool {
-	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '_'
+	switch {
+	case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '-', r == '_':
+		return false
+	}
+	return true
 }
 
 // NotInOwner reports whether the owner part of a token must not have this character.
@@ -60,7 +69,7 @@ func Released(owner, token string) string {
 	return owner + releasedMark + base64.RawURLEncoding.EncodeToString(sum[:])[:releasedDigest]
 }
 
-// IsReleased reports whether a token was made by Released.
+// IsReleased reports whether a token was made by [Released].
 func IsReleased(token string) bool {
 	return strings.HasSuffix(token[:max(0, len(token)-releasedDigest)], releasedMark)
 }
