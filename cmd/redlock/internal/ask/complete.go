@@ -27,7 +27,8 @@ func completeKeys(a *cli.App) cobra.CompletionFunc {
 			defer cancel()
 			views, _, err := listLocks(ctx, s, l, start)
 			for _, p := range views {
-				if key := p[0].state.Key; plainKey.MatchString(key) && !slices.Contains(given, key) {
+				key := p[0].state.Key
+				if plainKey.MatchString(key) && !slices.Contains(given, key) {
 					keys = append(keys, key)
 				}
 			}
@@ -37,7 +38,7 @@ func completeKeys(a *cli.App) cobra.CompletionFunc {
 	}
 }
 
-// completeKey is completeKeys for a command that takes one key.
+// completeKey is [completeKeys] for a command that takes one key.
 func completeKey(a *cli.App) cobra.CompletionFunc {
 	return func(c *cobra.Command, given []string, start string) ([]string, cobra.ShellCompDirective) {
 		if len(given) > 0 {

@@ -18,7 +18,7 @@ import (
 // minSearchTimeout is generous, because only nodes that have just answered are searched.
 const minSearchTimeout = 5 * time.Second
 
-// findPermits is inspectPermits for a key whose number of permits is unknown.
+// findPermits is [inspectPermits] for a key whose number of permits is unknown.
 func findPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key string) (permits, error) {
 	found, err := inspectPermits(ctx, l, key, 1)
 	if err != nil || errors.Is(found.err(), redlock.ErrNoQuorum) {
@@ -77,7 +77,8 @@ func countPermits(ctx context.Context, s cli.Settings, state *redlock.State) (in
 			names[i] = storedName(nodes[node], key, wire.PermitName(key, i+1))
 		}
 		last, err := lastStored(ctx, c, names)
-		return map[string]int{state.Key: last + 2}, false, wire.Redact(err)
+		lastPermit := last + 1 // names begins with permit 1
+		return map[string]int{state.Key: lastPermit + 1}, false, wire.Redact(err)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("the holders of %q are unknown: %w", state.Key, err)

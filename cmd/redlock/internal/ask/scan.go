@@ -26,11 +26,12 @@ const (
 // smallKey is the average memory per key, in bytes, up to which values are read whole.
 const smallKey = 256
 
-// scanner is listKeys for one server.
+// scanner is [listKeys] for one server. It belongs to one goroutine.
 type scanner struct {
-	prefix, start string
-	keys          map[string]int
-	reading       reading
+	prefix  string         // the prefix of all keys on the nodes
+	start   string         // what the wanted keys begin with, after the prefix
+	keys    map[string]int // the keys found so far, each with its highest permit in use plus 1
+	reading reading        // only moves forward, so a refused reading is not tried again
 }
 
 // scan fills s.keys. It fetches the next page of names while it reads the values of this one.
@@ -60,7 +61,11 @@ func (s *scanner) scan(ctx context.Context, c *redis.Client) (cut bool, err erro
 		}
 		err = s.read(ctx, c, names)
 		page := <-next
-		if examined += len(names); err != nil || cursor == 0 || examined >= maxExamined || len(s.keys) >= maxFound {
+		if err != nil || cursor == 0 {
+			break
+		}
+		examined += len(names)
+		if examined >= maxExamined || len(s.keys) >= maxFound {
 			break
 		}
 		names, cursor, err = page.Result()
@@ -73,10 +78,13 @@ func (s *scanner) read(ctx context.Context, c *redis.Client, names []string) (er
 	for ; ; s.reading++ {
 		pipeline := c.Pipeline()
 		values := s.askValues(ctx, pipeline, names)
-		if _, err = pipeline.Exec(ctx); err == nil || wire.IsReply(err) || errors.Is(err, redis.Nil) {
+		_, err = pipeline.Exec(ctx)
+		answered := err == nil || wire.IsReply(err) || errors.Is(err, redis.Nil)
+		if answered {
 			err = s.keepLocks(names, values)
 		}
-		if err == nil || !wire.IsReply(err) || s.reading == byGet {
+		refused := err != nil && wire.IsReply(err)
+		if !refused || s.reading == byGet {
 			return err
 		}
 	}
@@ -128,8 +136,11 @@ func (s *scanner) keepLocks(names []string, values valueFunc) error {
 			continue
 		}
 		stored, permit := wire.SplitPermit(wire.WithoutSlot(names[i]))
-		key, under := strings.CutPrefix(stored, s.prefix)
-		if under && permit < cli.MaxHolders && keyname.Check([]string{key}, s.prefix) == nil {
+		key, hasPrefix := strings.CutPrefix(stored, s.prefix)
+		if !hasPrefix || permit >= cli.MaxHolders {
+			continue
+		}
+		if keyname.Check([]string{key}, s.prefix) == nil {
 			s.keys[key] = max(s.keys[key], permit+1)
 		}
 	}
@@ -140,8 +151,8 @@ func (s *scanner) keepLocks(names []string, values valueFunc) error {
 // user's keys.
 func isOtherData(err error) bool {
 	text := err.Error()
-	return errors.Is(err, redis.Nil) || strings.HasPrefix(text, "WRONGTYPE") ||
-		strings.HasPrefix(text, "NOPERM") && strings.Contains(text, "to access")
+	deniesKey := strings.HasPrefix(text, "NOPERM") && strings.Contains(text, "to access")
+	return errors.Is(err, redis.Nil) || strings.HasPrefix(text, "WRONGTYPE") || deniesKey
 }
 
 // escaped makes a text stand for itself in a pattern.

@@ -77,7 +77,7 @@ func countWaiters(
 	return counts, nil
 }
 
-// isReaderEntry recognizes the result of wire.ReaderEntry.
+// isReaderEntry recognizes the result of [wire.ReaderEntry].
 func isReaderEntry(entry string) bool {
 	_, rest, _ := strings.Cut(entry, " ")
 	return strings.HasPrefix(rest, "1 ")

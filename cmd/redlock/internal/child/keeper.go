@@ -10,16 +10,17 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
-// goOn dates its line, because a keeper that is still starting reads it late.
+// goOn tells the keeper that the command may run for d more. The line includes the time, because a keeper that is
+// still starting reads it late.
 func (k *keeper) goOn(d time.Duration) { k.tell("on %d %d", d.Milliseconds(), systemMillis()) }
 
-// kept is the command, as the keeper knows it.
+// kept is the command, as the keeper knows it. It belongs to the loop of [keep].
 type kept struct {
 	target target
-	end    clock.Instant // when to kill it; zero: not known yet
+	end    clock.Instant // when to kill it; zero before the first "on" line, and after the kill
 }
 
-// keep follows the lines of in, and kills the command when its time is over or the input ends. It
+// keep obeys the lines of in, and kills the command when its time is over or the input ends. It
 // returns at the end of the input, or after the line "done".
 func keep(in io.Reader) {
 	lines := make(chan string)
@@ -50,8 +51,8 @@ func keep(in io.Reader) {
 	}
 }
 
-// nextLook is when the command's time may be over. Timers stand still while a machine is suspended,
-// so it is soon.
+// nextLook returns how long to wait before checking whether the command's time is over. That is never long, because
+// timers stand still while a machine is suspended.
 func (k *kept) nextLook() time.Duration {
 	const soon = 100 * time.Millisecond
 	if !k.hasDeadline() {

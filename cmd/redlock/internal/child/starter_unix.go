@@ -30,13 +30,14 @@ func init() {
 	syscall.CloseOnExec(fd)
 	socket := os.NewFile(uintptr(fd), starterName)
 	if _, err := socket.Read(make([]byte, 1)); err == nil {
-		errno, _ := errors.AsType[syscall.Errno](syscall.Exec(os.Args[2], os.Args[3:], os.Environ()))
+		failure := syscall.Exec(os.Args[2], os.Args[3:], os.Environ()) // it returns only if it fails
+		errno, _ := errors.AsType[syscall.Errno](failure)
 		_, _ = socket.Write([]byte{byte(errno)})
 	}
 	os.Exit(ExitCannotExecute)
 }
 
-// startAnnounced is startOwn, except that the command does not run until announce has returned.
+// startAnnounced is [startOwn], except that the command does not run until announce has returned.
 // self is the path of this program.
 func startAnnounced(cmd *exec.Cmd, self string, announce func(pid int)) error {
 	if cmd.Err != nil {

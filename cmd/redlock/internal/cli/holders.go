@@ -8,7 +8,7 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-// MaxHolders is the library's limit for Permits.
+// MaxHolders is the library's limit for [redlock.Permits].
 const MaxHolders = 1024
 
 // Holders is the value of --holders, or 0 without the flag.
@@ -22,8 +22,9 @@ func (h *Holders) Register(c *cobra.Command) {
 
 // Check refuses a number out of range.
 func (h Holders) Check(c *cobra.Command, keys []string) error {
+	inRange := 1 <= h && h <= MaxHolders
 	switch {
-	case c.Flags().Changed("holders") && (h < 1 || h > MaxHolders):
+	case c.Flags().Changed("holders") && !inRange:
 		return UsageError(c, fmt.Sprintf("--holders %d is outside 1 … %d", h, MaxHolders))
 	case int(h)*len(keys) > MaxHolders:
 		return UsageError(c, fmt.Sprintf("--holders %d times %d keys is above %d", h, len(keys), MaxHolders))

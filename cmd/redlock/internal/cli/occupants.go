@@ -28,7 +28,7 @@ type Occupants struct {
 	running, finished []*redlock.State
 }
 
-// OccupantsOf sorts the result of InspectPermits.
+// OccupantsOf sorts the result of [redlock.Locker.InspectPermits].
 func OccupantsOf(permits []*redlock.State) (o Occupants) {
 	for _, s := range permits {
 		switch {
@@ -56,10 +56,10 @@ func (o Occupants) String() string {
 	return strings.Join(parts, ", and otherwise ")
 }
 
-// ID changes when a job begins or ends. Unlike String, it does not depend on the clock.
+// ID changes when a job begins or ends. Unlike [Occupants.String], it does not depend on the clock.
 func (o Occupants) ID() string { return owners(o.running) + "/" + owners(o.finished) }
 
-// withTTL is String, and for a single holder how long it will hold the key without a renewal.
+// withTTL is [Occupants.String], and for a single holder how long it will hold the key without a renewal.
 func (o Occupants) withTTL() string {
 	switch {
 	case len(o.running) != 1 || len(o.finished) > 0:

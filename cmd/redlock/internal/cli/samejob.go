@@ -7,7 +7,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// IsSameJob reports whether NameHolder has found that the refused job runs or has run elsewhere. That
+// IsSameJob reports whether [NameHolder] has found that the refused job runs or has run elsewhere. That
 // is so if each permit is held, on all keys, by one exclusive lock of this library. It is false in
 // doubt, and for a reader, which is never refused because of its like.
 func IsSameJob(err error) bool {
@@ -15,19 +15,20 @@ func IsSameJob(err error) bool {
 	return same
 }
 
-// sameJobError marks a refusal for IsSameJob.
+// sameJobError marks a refusal for [IsSameJob].
 type sameJobError struct{ error }
 
 func (e sameJobError) Unwrap() error { return e.error }
 
-// isOneJob is IsSameJob for the result of inspectKeys.
+// isOneJob is [IsSameJob] for the result of [inspectKeys].
 func isOneJob(found [][]*redlock.State) bool {
 	for _, permits := range found {
 		if permits == nil {
 			return false
 		}
 		for i, permit := range permits {
-			if run := runOn(permit); run == "" || run != runOn(found[0][i]) {
+			run := runOn(permit)
+			if run == "" || run != runOn(found[0][i]) {
 				return false
 			}
 		}
@@ -40,10 +41,12 @@ func isOneJob(found [][]*redlock.State) bool {
 func runOn(s *redlock.State) string {
 	nodes := make(map[string]int)
 	for _, n := range s.Nodes {
-		run, owner := n.Token, wire.OwnerOf(n.Token)
-		if owner == "" || run == wire.Readers || n.TTL < 0 {
+		owner := wire.OwnerOf(n.Token)
+		isExclusiveLock := owner != "" && n.Token != wire.Readers && n.TTL >= 0
+		if !isExclusiveLock {
 			continue
 		}
+		run := n.Token
 		if !wire.IsReleased(run) {
 			run = wire.Released(owner, run)
 		}

@@ -41,14 +41,18 @@ func (s Shared) Options() []redlock.AcquireOption {
 	return []redlock.AcquireOption{redlock.Shared()}
 }
 
-// WritersTurn is why a reader is refused on a key that IsOpenToReaders.
+// WritersTurn is why a reader is refused on a key that [IsOpenToReaders].
 const WritersTurn = "it is a writer's turn"
 
 // IsOpenToReaders reports whether a majority of the nodes has either readers or nothing under the key.
 func IsOpenToReaders(s *redlock.State) bool {
 	open := 0
 	for _, n := range s.Nodes {
-		if n.Err == nil && (n.Token == wire.Readers || n.Token == "" && n.TTL == 0) {
+		if n.Err != nil {
+			continue
+		}
+		isFree := n.Token == "" && n.TTL == 0
+		if isFree || n.Token == wire.Readers {
 			open++
 		}
 	}
@@ -66,7 +70,7 @@ func CountReaders(readers []redlock.Reader) string {
 	return fmt.Sprintf("%d readers", len(readers))
 }
 
-// NameReaders is CountReaders with the first of their owners: "2 readers (web1:4711, web2:4712)".
+// NameReaders is [CountReaders] with the first of their owners: "2 readers (web1:4711, web2:4712)".
 func NameReaders(readers []redlock.Reader) string {
 	if len(readers) == 0 {
 		return CountReaders(readers)

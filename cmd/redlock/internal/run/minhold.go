@@ -15,20 +15,21 @@ import (
 // an earlier --min-hold, because a schedule with that period starts the next job just then. It also
 // tries again for a moment if it is refused but finds no holder, or else the job might run nowhere.
 func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
-	begun, options := time.Now(), r.options()
-	var refused time.Time // for the first time
+	begun := time.Now()
+	options := r.options()
+	var firstRefusal time.Time
 	for {
 		lock, err := cli.TryAcquire(ctx, r.locker, r.keys, r.ttl, options...)
 		if !errors.Is(err, redlock.ErrHeld) || r.minHold == 0 {
 			return lock, err
 		}
-		refused = cmp.Or(refused, time.Now())
+		firstRefusal = cmp.Or(firstRefusal, time.Now())
 		rest := r.restOfHold(ctx)
 		switch {
 		case !r.scheduled && rest <= r.moment()-time.Since(begun):
 			// The new hold counts from our start, or the delays would add up from run to run.
 			r.keptUntil = begun.Add(r.minHold)
-		case rest > 0 || time.Since(refused) > r.moment():
+		case rest > 0 || time.Since(firstRefusal) > r.moment():
 			return nil, err
 		}
 		select {
@@ -42,7 +43,7 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 	}
 }
 
-// moment is how long try goes on. It is a small part of the hold, so a start earlier in a hold counts
+// moment is how long [run.try] goes on. It is a small part of the hold, so a start earlier in a hold counts
 // as the same job on a machine that is late, and not as the next job.
 func (r *run) moment() time.Duration { return min(time.Second, r.minHold/5) }
 
@@ -52,7 +53,7 @@ const tiePause = 10 * time.Millisecond
 const unknownRest = time.Duration(1<<63 - 1)
 
 // restOfHold returns the time until one permit is free on all keys. That is 0 if it has no
-// holder now, and unknownRest if running commands hold them all, or if the nodes do not tell.
+// holder now, and [unknownRest] if running commands hold them all, or if the nodes do not tell.
 func (r *run) restOfHold(ctx context.Context) time.Duration {
 	rests := make([]time.Duration, r.holders.Permits())
 	for _, key := range r.keys {

@@ -23,17 +23,20 @@ func (r *run) release(lock *redlock.Lock, status int, await func(step func() err
 		}
 		return lock.Release(context.Background())
 	})
-	if frees || time.Until(r.keptUntil) <= 0 || errors.Is(err, redlock.ErrLost) {
+	leavesHold := !frees && time.Until(r.keptUntil) > 0
+	if !leavesHold || errors.Is(err, redlock.ErrLost) {
 		if err == nil {
 			r.note("%s: released after %v", r.named(r.keys...), cli.Rounded(time.Since(r.granted)))
 		}
 		return err
 	}
-	if err != nil && (r.scheduled || errors.Is(err, errNotConfirmed)) {
-		return err
-	}
-	if err != nil && await(func() error { return r.awaitHold(lock) }) != nil {
-		return fmt.Errorf("%w; --min-hold is not confirmed, so another machine may repeat the job", err)
+	if err != nil {
+		if r.scheduled || errors.Is(err, errNotConfirmed) {
+			return err
+		}
+		if await(func() error { return r.awaitHold(lock) }) != nil {
+			return fmt.Errorf("%w; --min-hold is not confirmed, so another machine may repeat the job", err)
+		}
 	}
 	if !r.scheduled {
 		r.linger = cmp.Or(r.nodes.NodeTimeout, cli.DefaultNodeTimeout)
@@ -49,7 +52,8 @@ func provesLoss(released error, left time.Duration) bool {
 		return false
 	}
 	round, ok := errors.AsType[*redlock.QuorumError](released)
-	return ok && round.Op == "release" || left > 0
+	foundByRelease := ok && round.Op == "release"
+	return foundByRelease || left > 0
 }
 
 const (

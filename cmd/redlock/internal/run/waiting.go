@@ -22,7 +22,7 @@ const quietWait = 250 * time.Millisecond
 // obstacle is what keeps a waiting run from its lock.
 type obstacle struct {
 	key   string
-	state string // for people; "": unknown
+	state string // a description for people; "" if it is unknown
 	id    string // stands for state in comparisons, if state includes a time
 	cause error  // nil if the key is merely held
 }
@@ -87,7 +87,8 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 		if o := cli.OccupantsOf(states); o.String() != "" {
 			found = obstacle{key: key, state: o.String(), id: o.ID()}
 		}
-		if !slices.ContainsFunc(states, func(s *redlock.State) bool { return !s.Held }) {
+		hasFreePermit := slices.ContainsFunc(states, func(s *redlock.State) bool { return !s.Held })
+		if !hasFreePermit {
 			return found
 		}
 	}
@@ -113,7 +114,9 @@ func (r *run) lastFailure(class error) error {
 func (r *run) columns() int {
 	file, isFile := r.app.Err.(*os.File)
 	switch {
-	case !r.app.Asks || isFile && child.InBackground():
+	case !r.app.Asks:
+		return 0
+	case isFile && child.InBackground():
 		return 0
 	case isFile:
 		if columns, _, _ := term.GetSize(int(file.Fd())); columns > 0 {
