@@ -56,13 +56,15 @@ func (b *bench) printDoRatios(r *report, callers int) {
 		if !lib.runs || r.row(nameRedlock) == nil {
 			continue
 		}
-		t.add(slices.Concat([]string{lib.name}, mapped([]string{columnClient, columnServers}, func(side string) string {
+		row := []string{lib.name}
+		for _, side := range []string{columnClient, columnServers} {
 			ratios := slices.Clone(r.get(lib.name, side))
 			for round, plain := range r.get(nameRedlock, side) {
 				ratios[round] = ratio(ratios[round], plain)
 			}
-			return result.SpreadOf(ratios).Text(func(x float64) string { return fmt.Sprintf("%.2f", x) })
-		}))...)
+			row = append(row, result.SpreadOf(ratios).Text(func(x float64) string { return fmt.Sprintf("%.2f", x) }))
+		}
+		t.add(row...)
 	}
 	if len(t.rows) > 1 {
 		b.out.printf("\n%s, relative to TryAcquire and Release in the same round: median (min–max)\n\n",

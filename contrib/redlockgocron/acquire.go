@@ -10,7 +10,9 @@ import (
 )
 
 const (
-	retryLimit = 10 * time.Second // and a quarter of minHold, so that a retry still meets the hold of its tick
+	// retryLimit bounds the retries. They also end after a quarter of minHold, so that a retry still meets the hold of
+	// its tick.
+	retryLimit = 10 * time.Second
 	retryPause = 250 * time.Millisecond
 
 	// settleTime is how long after an outage a holder proves nothing. A node may execute an attempt that has
@@ -18,7 +20,7 @@ const (
 	settleTime = time.Second
 )
 
-// acquire gets the lock of a tick. It returns ErrHeld only after it has seen a writer hold the key.
+// acquire gets the lock of a tick. It returns [redlock.ErrHeld] only after it has seen a writer hold the key.
 func (l *Locker) acquire(ctx context.Context, key string) (*redlock.Lock, error) {
 	begun := time.Now()
 	retries, cancel := context.WithDeadline(ctx, begun.Add(min(retryLimit, l.minHold/4)))
@@ -66,7 +68,8 @@ func (l *Locker) options(sinceFirst time.Duration) []redlock.AcquireOption {
 	return options
 }
 
-// doubt follows a refusal. It returns nil if a run of the job holds the key, and otherwise why that is not certain.
+// doubt is called after a refusal. It returns nil if a run of the job holds the key, and otherwise why that is not
+// certain.
 func (l *Locker) doubt(ctx context.Context, key string, settled time.Time) error {
 	recovering := time.Now().Before(settled)
 	state, err := l.locker.Inspect(ctx, key)

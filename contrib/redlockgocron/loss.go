@@ -30,15 +30,18 @@ func findLoss(ctx context.Context, lock *redlock.Lock, ttl time.Duration) error 
 	}
 	until := lock.Until()
 	err := lock.Renew(context.WithoutCancel(ctx), ttl)
-	// An expiry or a Close during the renewal came after the work.
-	if errors.Is(err, redlock.ErrLost) && !errors.Is(err, redlock.ErrClosed) && time.Now().Before(until) {
-		return err
+	if !errors.Is(err, redlock.ErrLost) {
+		return nil
 	}
-	return nil
+	// An expiry or a Close during the renewal came after the work.
+	if errors.Is(err, redlock.ErrClosed) || !time.Now().Before(until) {
+		return nil
+	}
+	return err
 }
 
-// lossError matches no class of redlock but ErrLost, because the others would say that the job did not
-// run. It has no Unwrap, which errors.Is would follow to them.
+// lossError matches no class of redlock but [redlock.ErrLost], because the others would say that the job did not
+// run. It has no Unwrap, which [errors.Is] would follow to them.
 type lossError struct{ error }
 
 func (e *lossError) As(target any) bool { return errors.As(e.error, target) }

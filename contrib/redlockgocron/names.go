@@ -15,8 +15,11 @@ const unnamed = "/redlockgocron.(*task).run-fm"
 // names knows which jobs have asked for each key. gocron does not identify a job to a Locker, but each job has a
 // ctx of its own, which ends when the job is removed or updated, or the scheduler stops.
 type names struct {
-	mu   sync.Mutex
-	jobs map[string]map[jobID]context.Context // by name
+	mu sync.Mutex // guards jobs
+
+	// jobs has the ctx of each job, by name. No inner map is empty. A job is removed only shortly after its ctx is
+	// cancelled, so some may have ended.
+	jobs map[string]map[jobID]context.Context
 }
 
 // jobID is the Done channel of a job's ctx, which stays the same if a wrapper of the Locker adds values.

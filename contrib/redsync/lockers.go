@@ -24,20 +24,25 @@ const (
 	shortRest   = 100 * time.Millisecond
 )
 
+// lockers has the Lockers that are open. Whoever removes one from the map closes it, after unlocking the mutex.
 var lockers = struct {
 	sync.Mutex
-	byClients map[any]*sharedLocker
+	byClients map[any]*sharedLocker // by the result of keyOf
 }{byClients: make(map[any]*sharedLocker)}
 
-// sharedLocker is the Locker of some clients. Its other fields are guarded by lockers.
+// sharedLocker is the Locker of some clients. Locker and key never change, and the mutex of [lockers] guards the other
+// fields. Once it is closed it stays so, and the next call over these clients opens another.
 type sharedLocker struct {
 	*redlock.Locker
-	key     any
-	users   int // Redsyncs that have used it, and were not closed
-	calls   int
+	key     any         // its key in lockers
+	users   int         // how many Redsyncs have used it, and were not closed
+	calls   int         // how many calls are between join and leave
 	expires time.Time   // all keys have expired by then, so owed releases no longer matter
-	timer   *time.Timer // nil before the end of the first call
+	timer   *time.Timer // runs closeIfIdle; nil before the end of the first call
 }
+
+// isOpen reports whether s is still the Locker of its clients. The caller holds the mutex of [lockers].
+func (s *sharedLocker) isOpen() bool { return lockers.byClients[s.key] == s }
 
 // keyOf returns a map key for a list of clients, or nil if one of them cannot be compared.
 func keyOf(clients []goredis.UniversalClient) (key any) {
@@ -54,7 +59,7 @@ func keyOf(clients []goredis.UniversalClient) (key any) {
 	return key
 }
 
-// join returns the Locker for a call, which must end with leave.
+// join returns the Locker for a call, which must end with [sharedLocker.leave].
 func (u *user) join() (*sharedLocker, error) {
 	lockers.Lock()
 	defer lockers.Unlock()
@@ -111,7 +116,7 @@ func (s *sharedLocker) leave(expiry time.Duration) {
 		d = shortRest
 	}
 	switch {
-	case lockers.byClients[s.key] != s:
+	case !s.isOpen():
 	case s.timer == nil:
 		s.timer = time.AfterFunc(d, s.closeIfIdle)
 	default:
@@ -119,9 +124,10 @@ func (s *sharedLocker) leave(expiry time.Duration) {
 	}
 }
 
+// closeIfIdle closes s, unless it has calls or work. Then it looks again after another rest.
 func (s *sharedLocker) closeIfIdle() {
 	lockers.Lock()
-	isOpen := lockers.byClients[s.key] == s
+	isOpen := s.isOpen()
 	idle := isOpen && s.calls == 0 && !s.hasWork()
 	if idle {
 		delete(lockers.byClients, s.key)
@@ -145,11 +151,12 @@ func (s *sharedLocker) hasWork() bool {
 	return stats.Holding > 0
 }
 
-// quit follows the end of u's life, and closes its Locker if no other Redsync has used that.
+// quit is called after u.life is cancelled. It closes the Locker of u if no other Redsync has used that.
 func (u *user) quit() error {
 	lockers.Lock()
-	s, last := u.shared, false
-	if s != nil && lockers.byClients[s.key] == s {
+	s := u.shared
+	last := false
+	if s != nil && s.isOpen() {
 		s.users--
 		last = s.users == 0
 	}

@@ -14,8 +14,11 @@ const (
 
 // timeouts are the settings of a client that decide how long redsync waits for its node.
 type timeouts struct {
-	read     time.Duration
-	heedsCtx bool // otherwise it waits for a reply beyond the deadline of WithTimeoutFactor
+	read time.Duration
+
+	// heedsCtx is ContextTimeoutEnabled. Without it, the client waits for a reply beyond the deadline of
+	// [WithTimeoutFactor].
+	heedsCtx bool
 }
 
 // timeoutsOf returns the defaults for a wrapper that hides its settings.

@@ -19,7 +19,8 @@ func (s *Settings) takeConfig(file string, list *string) (err error) {
 	}
 	if list != nil {
 		from.NodesFlag = "-nodes"
-		if from.Flags.Nodes, err = parseNodes(*list); err != nil {
+		from.Flags.Nodes, err = parseNodes(*list)
+		if err != nil {
 			return err
 		}
 		if slices.ContainsFunc(from.Flags.Nodes, config.HasPassword) {

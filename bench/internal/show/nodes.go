@@ -26,7 +26,8 @@ func sortNodes(r *result.Result) (fast, slow, unusable []result.Node) {
 	}
 	slices.SortStableFunc(fast, func(a, b result.Node) int { return cmp.Compare(a.Ping.P50, b.Ping.P50) })
 	for i := len(fast) - 1; i > 0; i-- {
-		if next := fast[i-1].Ping.P50; fast[i].Ping.P50 >= max(slowRatio*next, next+slowMicros) {
+		next := fast[i-1].Ping.P50
+		if fast[i].Ping.P50 >= max(slowRatio*next, next+slowMicros) {
 			return fast[:i], fast[i:], unusable
 		}
 	}
@@ -65,7 +66,8 @@ func adviseSlow(r *result.Result) []advice {
 	if len(slow) > 1 {
 		subject, answer, them = "slow nodes", "%s answer in %s or more", "them"
 	}
-	p50, spare := slow[0].Ping.P50, len(fast)-r.Quorum
+	p50 := slow[0].Ping.P50
+	spare := len(fast) - r.Quorum // negative if a quorum needs slow nodes
 	text := fmt.Sprintf(answer+", %.0f × the next", nodeNames(slow), units.Latency(p50), p50/fast[len(fast)-1].Ping.P50)
 	switch {
 	case spare > 0:
