@@ -308,7 +308,7 @@ inline swap(c) {
 	printf("node %d has the former token, and grants the key to %c\n", n + 1, NAME(c))
 }
 
-/* The node executes the command of client c, as scripts.lua has it, and the client counts the answer. */
+/* The node executes the command of client c, as the Lua scripts have it, and the client counts the answer. */
 inline serve(c) {
 	node[n].vote[c] = NO_VOTE;
 	if

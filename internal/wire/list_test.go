@@ -38,10 +38,10 @@ func FuzzWakeUpKeepsItsKey(f *testing.F) {
 	})
 }
 
-func TestTheScriptsHaveTheSameTimesForListsAndPromises(t *testing.T) {
+func TestTheScriptsHaveTheSameTimesForListsAndReservations(t *testing.T) {
 	require.EqualValues(t, 30000, ListLife.Milliseconds())
 	require.EqualValues(t, 250, ReservationLife.Milliseconds())
-	require.Contains(t, luaFile("turns"), "listLife, promiseLife = 30000, 250")
+	require.Contains(t, luaFile("turns"), "listLife, reservationLife = 30000, 250")
 }
 
 func TestASurveyHasOneHolderForEachKey(t *testing.T) {

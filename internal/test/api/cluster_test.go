@@ -46,7 +46,7 @@ func openSharded(w *world.World, opts ...redlock.Option) *redlock.Locker {
 	return l
 }
 
-// As after a redirection, no connection breaks, and the latest census is only a moment old.
+// As after a redirection, no connection breaks, and the latest discovery of the topology is only a moment old.
 func TestTheFirstGrantOfAnotherPrimaryDoesNotCount(t *testing.T) {
 	for i, key := range []string{wire.KeyIn(0), wire.KeyIn(wire.Slots - 1)} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {

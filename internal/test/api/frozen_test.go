@@ -151,9 +151,9 @@ func TestInspectAsksAgainIfItsConnectionBrokeDuringAFreeze(t *testing.T) {
 	})
 }
 
-// The process stands still from 25 ms on, for longer than a census waits. Its timers are due when it runs again, before
+// The process stands still from 25 ms on, for longer than a discovery of the topology waits. Its timers are due when it runs again, before
 // it has read the reply of the second primary.
-func TestFreezeDuringACensusBlamesNoPrimary(t *testing.T) {
+func TestFreezeDuringADiscoveryBlamesNoPrimary(t *testing.T) {
 	const stall = 600 * time.Millisecond
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		var machine world.Machine

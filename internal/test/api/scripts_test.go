@@ -113,9 +113,9 @@ func TestEveryScriptIsCutOutOfItsSectionAloneWithoutComments(t *testing.T) {
 		script            wire.Script
 		first, has, lacks string
 	}{
-		{world.RenewScript, "local first", "PEXPIRE", "'DEL'"},
-		{world.ReleaseScript, "local otherToken", "'DEL'", "FENCEFULL"},
-		{world.AcquireScript, "local first", "ZADD", "'DEL'"},
+		{world.RenewScript, "local token, ttl", "PEXPIRE", "'DEL'"},
+		{world.ReleaseScript, "if #ARGV == 0", "'DEL'", "FENCEFULL"},
+		{world.AcquireScript, "local token = ", "ZADD", "'DEL'"},
 	} {
 		require.Contains(t, c.script.Body, c.has)
 		require.NotContains(t, c.script.Body, c.lacks)

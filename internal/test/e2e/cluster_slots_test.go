@@ -193,7 +193,7 @@ func TestClusterKeepsALockWhileItsSlotMovesToANewPrimary(t *testing.T) {
 		held = append(held, take(t, deployment{clusterClients(cluster)[kind]}.open(t), unused(tag)))
 	}
 	cluster.MoveSlotToNewPrimary(tag, func(step string) {
-		if strings.HasPrefix(step, "moved") { // the new primary has no slot yet, so no census finds it
+		if strings.HasPrefix(step, "moved") { // the new primary has no slot yet, so no discovery of the topology finds it
 			for _, k := range held {
 				require.NoError(t, k.Renew(t.Context(), ampleTTL), step)
 			}

@@ -116,7 +116,7 @@ var basicControls = []control{
 	}}},
 	{name: "release wakes nobody", rule: WakingWorks, mutations: []mutation{{
 		luaDir + "release.lua",
-		"return (due or result == missing) and wake(list, key, math.huge, result == otherToken)",
+		"return isFree and wake(list, key, math.huge, result == otherToken)",
 		"return false",
 	}}},
 	{name: "wake-ups are not heard", rule: WakingWorks, mutations: []mutation{{
@@ -136,8 +136,8 @@ var basicControls = []control{
 	}}},
 	{name: "list without expiry", rule: WaitersLeave, mutations: []mutation{{
 		luaDir + "turns.lua",
-		"if left == -1 then\n\t\ttry('PEXPIRE', list, listLife)",
-		"if left == -1 then",
+		"if isNew then\n\t\ttry('PEXPIRE', list, listLife)",
+		"if isNew then",
 	}}},
 	{name: "list without order", rule: InOrder, mutations: []mutation{{
 		luaDir + "listing.lua",
@@ -180,8 +180,8 @@ var basicControls = []control{
 		"if false then\n			writeFence(",
 	}, {
 		luaDir + "renew.lua",
-		"for i = n + 1, #KEYS do\n	writeFence(",
-		"for i = n + 1, n do\n	writeFence(",
+		"for i = count + 1, #KEYS do\n	writeFence(",
+		"for i = count + 1, count do\n	writeFence(",
 	}}},
 	{name: "only the first of several keys is fenced", rule: FencesGrow, from: 231, mutations: []mutation{{
 		luaDir + "acquire.lua",

@@ -42,7 +42,7 @@ var readerControls = []control{
 	{name: "no veto while the gate has a writer's token", rule: NobodyStarves, episode: "rota",
 		mutations: []mutation{{
 			luaDir + "share-gate.lua",
-			"if (open or entry == '') and",
+			"if asksForTurn and",
 			"if open and",
 		}}},
 	{name: "a writer is woken while readers are on their way", rule: NobodyStarves, episode: "rota",
@@ -53,7 +53,7 @@ var readerControls = []control{
 		}}},
 	{name: "readers are woken one by one", rule: KeyIsTaken, episode: "rota", mutations: []mutation{{
 		luaDir + "share-gate.lua",
-		"publish(first[1], key, '')",
+		"publish(head[1], key, '')",
 		"",
 	}}},
 	{name: "a reader believes a dead token", rule: ReadersGetIn, episode: "rush", from: 19, mutations: []mutation{{

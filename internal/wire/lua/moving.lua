@@ -1,5 +1,5 @@
--- Helper of acquire, share and inspect.
---
+-- For acquire, share and inspect. It expects nothing.
+
 -- isMoving reports whether a cluster is moving the slot, and this server lacks KEYS[1] or the side key.
 -- Only the refusal of a command with both keys tells that. Its wording depends on the server's version.
 local function isMoving(sideKey)

@@ -1,31 +1,42 @@
--- KEYS are a key and the set of its readers, which sorts their tokens by expiry, in ms by the node's
--- clock. While the set has a reader, the key holds a marker, so other clients see an ordinary lock.
+-- The script share does everything for the readers of a key.
 --
--- ARGV[3] is 'acquire', 'release' or a mode of renew other than 'hold'. The reply is that of the script
--- with this name, for one key. At a gate, the arguments from ARGV[5] on are those of acquire, and ARGV[3]
--- may also be 'admit'.
--- include: reply
-local marker = 'readers/redlock-shared-holders'
+-- KEYS are the key and the set of its readers, which sorts their tokens by expiry, in ms by the node's clock. While the
+-- set has a reader, the key holds a marker, so other clients see an ordinary lock.
 local key, readers = KEYS[1], KEYS[2]
-local token, ttl, action, list = ARGV[1], ARGV[2], ARGV[3], ARGV[5]
+local token = ARGV[1]
+local ttl = ARGV[2] -- in ms; '0' takes nothing
+local action = ARGV[3] -- 'acquire', 'release', a mode of renew other than 'hold', or at a gate 'admit'
+local list = ARGV[5] -- the waiting list; nil except at a gate, where listing.lua reads more
+
+-- The reply is that of the script with the name of the action, for one key.
+local refused, granted = 0, 1 -- acquire
+local otherToken, renewed, healed, notThere = 0, 1, 2, 3 -- renew
+local deleted, missing, wokeWaiter = 1, 2, 4 -- release, beside otherToken
+
+local marker = 'readers/redlock-shared-holders'
 local try = redis.pcall
-local effects = not redis.replicate_commands or redis.replicate_commands() -- Redis 3.2 to 4 write nothing after TIME without it
+-- include: reply
+local writesAfterTime = not redis.replicate_commands or redis.replicate_commands() -- Redis 3.2 to 4 need this call
 local holder = redis.call('GET', key)
-local open = not holder or holder == marker
+local open = not holder or holder == marker -- no writer has the key
 local time = try('TIME')
 if time.err and action == 'release' and holder ~= marker then -- after an error, the client would repeat it for a TTL
-	return open and 2 or 0
+	return open and missing or otherToken
 elseif time.err then
 	return {err = 'NOTIME the node refuses TIME: ' .. time.err} -- the server's text may not name the command
 end
+
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
+
 local function whole(number)
 	return string.format('%.0f', number)
 end
+
 -- The set counts only under the marker. Without that, a writer may have had the key meanwhile.
 if open then
 	redis.call('ZREMRANGEBYSCORE', readers, '-inf', holder and whole(now) or '+inf')
 end
+
 -- lastOfOthers returns when the last reader other than the caller expires, or nil if there is none.
 local function lastOfOthers()
 	local tail = redis.call('ZRANGE', readers, '-2', '-1', 'WITHSCORES')
@@ -36,6 +47,7 @@ local function lastOfOthers()
 	end
 	return nil
 end
+
 -- mark makes the marker and the set expire at last, or deletes the marker if that is nil.
 local function mark(last)
 	if not last then
@@ -44,35 +56,42 @@ local function mark(last)
 	redis.call('PEXPIRE', readers, whole(last - now))
 	redis.call('SET', key, marker, 'PX', whole(last - now))
 end
+
 local function store(expiry)
 	local last = math.max(expiry, lastOfOthers() or 0)
 	redis.call('ZADD', readers, whole(expiry), token)
 	mark(last)
 end
+
 local function renew()
 	if not open then
-		return {0}
+		return {otherToken}
 	end
 	local expiry = tonumber(redis.call('ZSCORE', readers, token) or '')
 	if not expiry and action ~= 'heal' then
-		return {3}
+		return {notThere}
 	end
-	store(math.max(now + ttl, action ~= 'reset' and expiry or 0))
-	return expiry and {1, expiry - now, 0} or {2}
+	local keptExpiry = action ~= 'reset' and expiry or 0
+	store(math.max(now + ttl, keptExpiry))
+	return expiry and {renewed, expiry - now, 0} or {healed}
 end
+
 local function release()
 	if not open then
-		return 0
+		return otherToken
 	end
 	local last = lastOfOthers() -- first, because a moving slot refuses to read the set once it is empty
 	local found = redis.call('ZREM', readers, token) == 1
 	mark(last)
-	return found and 1 or 2
+	return found and deleted or missing
 end
+
 local function refusal()
-	return {0, 1, redis.call('PTTL', key), string.sub(holder, 1, 1024)}
+	return {refused, 1, redis.call('PTTL', key), string.sub(holder, 1, 1024)}
 end
-if action ~= 'acquire' and action ~= 'release' and action ~= 'admit' then
+
+local isRenewal = action ~= 'acquire' and action ~= 'release' and action ~= 'admit'
+if isRenewal then
 	return renew()
 elseif not list and action == 'release' then
 	return release()
@@ -80,6 +99,6 @@ elseif not list and not open then
 	return reply(refusal())
 elseif not list then
 	store(now + ttl)
-	return reply({1, 0, 0})
+	return reply({granted, 0, 0})
 end
 -- include: share-gate

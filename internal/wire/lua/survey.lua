@@ -1,5 +1,5 @@
--- KEYS are any number of keys. Changes nothing. Returns for each '' if it is free, and otherwise '=' and
--- the end of its token.
+-- The script survey tells who holds any number of KEYS, and changes nothing. Returns for each '' if it is free, and
+-- otherwise '=' and the end of its token.
 local values = redis.pcall('MGET', unpack(KEYS))
 local holders = {}
 for i = 1, #KEYS do
@@ -7,6 +7,11 @@ for i = 1, #KEYS do
 	if values.err then
 		value = redis.pcall('GET', KEYS[i])
 	end
-	holders[i] = value and '=' .. (type(value) == 'string' and string.sub(value, -32) or '') or ''
+	if type(value) == 'string' then
+		holders[i] = '=' .. string.sub(value, -32)
+	else
+		holders[i] = value and '=' or '' -- an error also shows that the key is not free
+	end
 end
+
 return holders

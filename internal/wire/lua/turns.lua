@@ -1,31 +1,40 @@
--- Helpers of release, acquire and share.
+-- Waiting lists and turns, for release, acquire and share at a gate. It expects try, which is redis.pcall.
 --
--- A waiting list is a sorted set of entries, by the time of their arrival in µs. Half a µs more marks a
--- waiter that polls because it cannot hear wake-ups. An entry is the channel of the waiter's process,
--- or "channel n id+" if the waiter takes any of n > 1 permits, or "channel 1 id+" for a reader. A free key
--- is promised to the first waiter for a moment, so that a nearer one cannot overtake it.
+-- A waiting list is a sorted set of entries, by the time of their arrival in µs. Half a µs more marks a waiter that
+-- polls because it cannot hear wake-ups. An entry is the channel of the waiter's process, or "channel n id+" if the
+-- waiter takes any of n > 1 permits, or "channel 1 id+" for a reader.
 --
--- Lists and promises are not in KEYS, and errors about them are ignored, because locks must work without
--- the right to them.
-local listLife, promiseLife = 30000, 250 -- in ms
+-- When a key becomes free, wake takes the first waiter off the list, tells it so, and reserves the key for it for a
+-- moment. Meanwhile the gate refuses the other waiters, so that a nearer one cannot overtake it.
+--
+-- Lists and reservations are not in KEYS, and errors about them are ignored, because locks must work without the right
+-- to them.
+local listLife, reservationLife = 30000, 250 -- in ms
+
 local function permitsOf(entry)
 	return tonumber(string.match(entry, '^%S+ (%d+) ') or 1)
 end
+
 local function permitOf(key)
 	return string.match(key, ':redlock%-permit%-(%d+)$') or '0'
 end
-local function promiseOf(list, key)
+
+-- reservationOf returns the name of a key's reservation, which holds the entry of the woken waiter.
+local function reservationOf(list, key)
 	return string.sub(list, 1, -#'waiters' - 1) .. 'permit-' .. permitOf(key) .. ':redlock-waiters'
 end
+
 -- limitLife gives a new list its expiry, and returns the PTTL that it had. The life is never extended,
 -- so the entries of crashed waiters end with it. The others enter again, with their old time.
 local function limitLife(list)
 	local left = try('PTTL', list)
-	if left == -1 then
+	local isNew = left == -1
+	if isNew then
 		try('PEXPIRE', list, listLife)
 	end
-	return type(left) == 'number' and left or -2
+	return type(left) == 'number' and left or -2 -- as for a list that does not exist
 end
+
 -- publish tells a waiter about a key. Entries without a + come from versions that expect only the entry.
 local function publish(entry, key, suffix)
 	local channel, message = string.match(entry, '^%S*'), entry
@@ -36,6 +45,7 @@ local function publish(entry, key, suffix)
 	end
 	return try('PUBLISH', channel, message .. suffix)
 end
+
 -- notifyFirst pops entries until it has notified a waiter that can use the key, and returns that one.
 -- It drops those that no longer listen, adds the others to stay, and stops at the time before.
 local function notifyFirst(list, key, before, suffix, stay)
@@ -51,7 +61,9 @@ local function notifyFirst(list, key, before, suffix, stay)
 			stay[#stay + 1] = waiter
 		else
 			local listeners = publish(entry, key, suffix)
-			if arrival % 1 > 0 or type(listeners) == 'number' and listeners > 0 then
+			local polls = arrival % 1 > 0
+			local listens = type(listeners) == 'number' and listeners > 0
+			if polls or listens then
 				return waiter
 			elseif listeners ~= 0 then -- this user may not PUBLISH, but another one may
 				stay[#stay + 1] = waiter
@@ -59,9 +71,10 @@ local function notifyFirst(list, key, before, suffix, stay)
 		end
 	end
 end
--- wake promises a key to the first waiter that arrived before a time, and reports whether there was
--- one. The second is told to try when the promise ends, in case the first is frozen. Without the right
--- to store the promise, the first waiter stays in the list, where it keeps later ones out too.
+
+-- wake reserves a key for the first waiter that arrived before a time, and reports whether there was
+-- one. The second is told to try when the reservation ends, in case the first is frozen. Without the right
+-- to store the reservation, the first waiter stays in the list, where it keeps later ones out too.
 -- So does a waiter for permits if this one is still taken, as within MinHold: it would miss another that
 -- is free meanwhile.
 local function wake(list, key, before, taken)
@@ -71,7 +84,7 @@ local function wake(list, key, before, taken)
 		local second = notifyFirst(list, key, before, ':redlock-waiters', stay)
 		stay[#stay + 1] = second
 		local waitsOn = taken and permitsOf(first[1]) > 1
-		if waitsOn or try('SET', promiseOf(list, key), first[1], 'PX', promiseLife).err then
+		if waitsOn or try('SET', reservationOf(list, key), first[1], 'PX', reservationLife).err then
 			stay[#stay + 1] = first
 		end
 	end
