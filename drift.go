@@ -22,7 +22,7 @@ const (
 type drift struct {
 	factor   float64       // of the TTL, for the difference in rate
 	constant time.Duration // for the resolution of expiry on the nodes
-	step     time.Duration // by which this system's clock may read late
+	step     time.Duration // by which this system's clock may read late: one tick on Windows, and 0 elsewhere
 }
 
 // Until returns the last instant at which the holder may act. start was read before the TTL was sent to any

@@ -16,12 +16,14 @@ import (
 //	3        1        1       won
 //	0        3        2       ErrHeld: refusals alone rule out a quorum
 //	1        1        3       ErrNoQuorum: failures decide
+//	2        3        0       a tie
 //
-// The exception is a tie: there are grants and refusals, and together they make a quorum. Rivals may have split
-// the votes for a free key, so the call finds out before it returns (tie.go).
+// The exception is a tie: a lost round whose grants and refusals would make a quorum together, as in the last row.
+// Rivals may have split the votes for a free key, so the callers try again until one has it (tie.go).
 func majority(nodes int) int { return nodes/2 + 1 }
 
-// classOf returns the class of the error for an operation that has found no quorum.
+// classOf returns the class of the error for an operation that has found no quorum. f.Denied says that this
+// was for the sake of another client, and not because nodes have failed.
 func classOf(f *lease.Failure) error {
 	noNodeAsked := f.Reasons == nil
 	switch {
@@ -34,7 +36,7 @@ func classOf(f *lease.Failure) error {
 	case !f.Denied:
 		return ErrNoQuorum
 	case f.IsWritersTurn():
-		return errWritersTurn
+		return errWritersTurn // the caller is a reader (see Shared), and a writer came first
 	case f.Op == lease.OpAcquire:
 		return ErrHeld
 	}

@@ -23,11 +23,11 @@ import (
 //
 // Renew and Release run a script on all nodes (scripts.lua). It extends or deletes the key only if that still
 // holds the token, so a client that has lost its lock cannot touch the next holder's. A renewal needs a majority
-// too, and gives a validity in the same way. A holder also heals nodes that lack its key by storing it again,
-// but that never counts as a vote.
+// too, and gives a validity in the same way. A holder also heals nodes that lack its key by storing it again.
+// Such a node votes from the next renewal on, so healing cannot win back a lock that a majority has lost.
 //
 // The packages below do each step, and deal with replies that are late or lost, and with restarts. To check them,
-// read round.Tally (the count), and in package lease accept (too late?) and applyRenewal (the new validity).
+// read round.Tally (the count), and in package lease Begin (too late?) and applyRenewal (the new validity).
 
 //go:embed scripts.lua
 var scriptsLua string
@@ -58,7 +58,7 @@ func (l *Locker) TryAcquire(ctx context.Context, key string, ttl time.Duration, 
 func (l *Locker) runRound(
 	ctx context.Context, q *request, via lease.Route, start clock.Instant, by *nodeset.Deadline,
 ) (*Lock, *lease.Failure) {
-	// 1. A fresh token, so that neither late commands nor the rollback can touch another round's key.
+	// 1. newLock draws a fresh token, so that neither late commands nor the rollback can touch another round's key.
 	k := l.newLock(ctx, q, via.Permits, start)
 
 	// 2. SET key token NX PX ttl on all nodes, until a majority has stored it or cannot any more.

@@ -2,11 +2,10 @@
 --
 -- Renew and release compare the token in one step with the change, because the key may have expired and gone to
 -- another client meanwhile. An include stands for the file of that name in internal/wire/lua. Those files handle
--- what is left: refusals, several keys, fences, and waiting clients.
+-- what is left: refusals, a shorter TTL, several keys, fencing tokens, and waiting clients.
 
 -- script: renew
--- Resets the TTL if the key holds the token, and would not last longer anyway. Returns {renewed, the ms that the key
--- had left, its fence}.
+-- Extends the key to the TTL if it holds the token. Returns renewed, the ms that it had left, and no fencing token.
 local token, ttl = ARGV[1], ARGV[2] -- ttl is in ms
 local renewed, noFence = 1, 0
 if #KEYS == 1 and redis.call('GET', KEYS[1]) == token then
@@ -26,7 +25,7 @@ local allOurs = true
 for i = 1, #KEYS do
 	allOurs = allOurs and values[i] == ARGV[i]
 end
-local nobodyWaits = listsAreEmpty()
+local nobodyWaits = listsAreEmpty() -- from release-args; a waiting client would have to be woken
 if allOurs and nobodyWaits then
 	redis.call('DEL', unpack(KEYS))
 	return {ok = 'OK'}

@@ -24,7 +24,7 @@ func (w *waiter) queue(last *lease.Failure) (seated bool) {
 	defer timer.Stop()
 	for {
 		select {
-		case <-w.caller.Turn:
+		case <-w.caller.Seated:
 			return true
 		case <-w.nextReport():
 			w.report(last)

@@ -10,31 +10,36 @@ import (
 	"github.com/redlock-go/redlock/internal/waiting"
 )
 
-// A caller of Acquire waits in two queues. In its Locker's line (internal/waiting) it waits for a place, which is the
-// right to ask the nodes; a key has one for each permit. With a place, it waits among all processes in the waiting list
-// on one node, the gate of the key:
+// A caller of Acquire waits in two stages. In its Locker's line (internal/waiting) it waits for a place, which is the
+// right to ask the nodes. A key has one place, or n with Permits(n). With a place, it waits among all processes in the
+// waiting list on one node, the gate of the key, which all Lockers find by hashing the key:
 //
-//  1. Its first attempt is direct, unless others are known to wait. Later ones ask the gate first (gate.go), and the
-//     gate's refusal enters it in the list.
+//  1. Its first attempt goes directly to all nodes, unless others are known to wait. If the key is held, it next asks
+//     the gate alone, whose refusal enters it in the list. Now and then it checks a refusal with the other nodes (gate.go).
 //  2. The holder's release makes the gate reserve the key for the first waiter in the list, and publish a wake-up
 //     (internal/wire/lua/turns.lua). That arrives as a waiting.Notice at the waiter's place, and ends its sleep.
-//  3. It is now the waiter's turn, so it asks all nodes at the same time. The gate refuses the others meanwhile.
+//  3. It is now the waiter's turn, so it asks all nodes at the same time. The gate refuses the other waiters meanwhile,
+//     and only a newcomer's direct attempt can overtake it.
+//  4. The reservation ends after 250 ms, in case the waiter is frozen. The second in the list is told to ask then. A
+//     waiter that has met a reservation yields: it sleeps until that ends, and may then go before the list.
 //
 // Wake-ups can get lost, and a key that expires sends none, so a waiter also polls the gate. With permits or readers a
-// line has several waiters in the list. Only one of them polls, and the others follow it.
+// line has several waiters in the list. One of them polls, and the others follow it, unless they want several keys.
 //
-//	           gets a place                refused
-//	queued ──────────────────► asking ────────────────► sleeping    until a notice, or its next poll
-//	   ▲                        │ │ ▲ ◄────────────────     │
-//	   │                        │ │ │                       │
-//	   │                granted │ │ └─────────────── following      until a notice
-//	   │                        ▼ └────────────────►        │
-//	   │                     a Lock   refused, and          │
-//	   │                              another polls         │
-//	   └────────────────────────────────────────────────────┘
-//	     with several keys: another caller has taken a place that it gave up for its sleep
+//	┌────────┐  gets a place   ┌────────┐  granted
+//	│ queued │ ──────────────► │ asking │ ─────────► a Lock
+//	└────────┘                 └────────┘
+//	     ▲                      │ ▲  │ ▲
+//	     │            ┌─────────┘ │  │ └──────────────────┐
+//	     │      fails │   ┌───────┘  └──┐ refused, and    │ a notice: its turn,
+//	     │            │   │ a notice,   │ another caller  │ or it must poll now
+//	     │            ▼   │ or its poll ▼ polls           │
+//	     │         ┌──────────┐      ┌───────────┐        │
+//	     └──────── │ sleeping │      │ following │ ───────┘
+//	               └──────────┘      └───────────┘
+//	     wakes, and another caller has its place for one of several keys
 //
-// The call can end in any state, with its time to wait, ctx or Close.
+// A sleep may take no time. The call can end in any state, with its time to wait, ctx or Close.
 type waiterState uint8
 
 const (
@@ -45,7 +50,7 @@ const (
 )
 
 // waiter is one call of Acquire, and belongs to its goroutine. It has a place in the lines of all its keys while it is
-// asking, only caller.List while it is sleeping or following, and none while it is queued.
+// asking, none while it is queued, and otherwise only caller.List, the place with which it is in the waiting list.
 type waiter struct {
 	locker  *Locker
 	ctx     context.Context
@@ -57,11 +62,11 @@ type waiter struct {
 	gate    int // where it listens for wake-ups, or NoGate
 
 	// These describe its attempts.
-	attempts int
-	way      lease.Way     // of the latest one
-	polls    bool          // the latest one was for its whole line
-	askedAll bool          // one of them was direct, or has considered checking the gate
-	tiedAt   clock.Instant // when one of them last split the votes; zero for never
+	attempts   int
+	way        lease.Way     // of the latest one
+	polls      bool          // the latest one was for its whole line
+	trustsGate bool          // none of them was direct, or has doubted the gate as a poller
+	tiedAt     clock.Instant // when one of them last split the votes; zero for never
 
 	// These are for Trace and OnWait (sleep.go).
 	announced  bool
@@ -79,7 +84,7 @@ func (l *Locker) newWaiter(ctx context.Context, q *request) *waiter {
 	}
 	w := spareWaiters.Get().(*waiter)
 	*w = waiter{
-		locker: l, ctx: ctx, request: *q, begin: begin, gate: lease.NoGate,
+		locker: l, ctx: ctx, request: *q, begin: begin, gate: lease.NoGate, trustsGate: true,
 		caller: waiting.NewCaller(l.leases.StoredKeys(q.keys), q.permits),
 		pace:   waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
 	}
@@ -89,7 +94,7 @@ func (l *Locker) newWaiter(ctx context.Context, q *request) *waiter {
 	return w
 }
 
-// acquire waits for the lock, leaves both queues, and settles a tie that the last attempt has left.
+// acquire waits for the lock, leaves the line and the list, and settles a tie that the last attempt has left.
 func (w *waiter) acquire() (*Lock, *lease.Failure) {
 	k, failure := w.makeAttempts()
 	if failure == nil && w.isReaderUnknownToGate(k) {
@@ -171,10 +176,10 @@ func (w *waiter) ask() (*Lock, *lease.Failure) {
 	}
 	w.state = asking
 	via := route{Route: lease.Route{Way: lease.Direct, Places: w.caller.Places}}
-	if w.attempts > 0 || w.findsQueue(now) {
+	if w.attempts > 0 || w.findsWaiters(now) {
 		via = w.throughGate(now)
 	} else {
-		w.askedAll = true
+		w.trustsGate = false
 	}
 	if via.List != nil || w.request.permits > 1 {
 		via.doubtsGate = w.doubtsGate
@@ -185,8 +190,8 @@ func (w *waiter) ask() (*Lock, *lease.Failure) {
 	return w.locker.attempt(w.ctx, &w.request, via)
 }
 
-// findsQueue reports whether others wait for one of the keys at its gate. If so, it chooses the line of that key.
-func (w *waiter) findsQueue(now clock.Instant) bool {
+// findsWaiters reports whether others wait for one of the keys at its gate. If so, it chooses the line of that key.
+func (w *waiter) findsWaiters(now clock.Instant) bool {
 	i := slices.IndexFunc(w.caller.Places, func(p *waiting.Place) bool { return p.IsQueue(now) })
 	if i >= 0 {
 		w.caller.List = w.caller.Places[i]
@@ -223,8 +228,8 @@ func (w *waiter) doubtsGate(refusal *lease.Failure) bool {
 	}
 	place.Sighted(refusal.Gate.Holder, now)
 	firstForPermit := w.request.permits > 1 && w.attempts <= 2 // that for a plain lock has asked all nodes
-	firstForReaders := w.request.shared && !w.askedAll         // those that follow it may wait for less than it does
-	w.askedAll = true
+	firstForReaders := w.request.shared && w.trustsGate        // those that follow it may wait for less than it does
+	w.trustsGate = false
 	return place.ShouldLook(now) || w.pace.IsLast(now) || firstForPermit || firstForReaders
 }
 

@@ -34,20 +34,22 @@ type Request struct{ TTL, MinHold time.Duration }
 // Identity is what is known of a node and of its present run. A server tells its uptime in whole seconds, so its start
 // is only known to lie between two instants. These are the instants of a restart of all nodes, in their usual order:
 //
-//	earliest   Started   ready   met      Exposed   RestoreBy   opens
+//	earliest   Started   ready   met      Exposed   RestoreBy   we count its votes
 //	───┬──────────┬────────┬──────┬──────────┬──────────┬─────────┬────► time
 //	   └───────────────── Grace ─────────────┘          │         │
 //	              └───────────────── Grace ─────────────┘         │
-//	                       └───────────────── Grace ──────────────┘
+//	                       └───────────────── Grace ──────────────┘ (or at opens, if that is later)
 //
-// Each side takes the bound that is safe for it: we count the node's votes as late as possible, and expect other clients
-// to count them early. While a node loads its data, ready, Exposed and RestoreBy move with each answer.
+// Other clients begin to count its votes between Exposed and RestoreBy. A lock whose restore has failed is given up at
+// the first, because the key can become theirs at any moment. A restore that finds the key free counts until the second:
+// no rival holds it then, and judging by Exposed would end locks that were restored well within the Grace.
+// While a node loads its data, ready, Exposed and RestoreBy move with each answer.
 type Identity struct {
 	Runs   int32 // run_ids seen so far
 	Silent bool  // the latest reply to INFO had no run_id
 
 	Started   clock.Instant // the latest instant at which it can have started
-	RestoreBy clock.Instant // a restore that succeeds later has left a gap; it is Exposed if we did not see the start
+	RestoreBy clock.Instant // after a common start, a later restore is too late; it is Exposed if we met the node late
 	Exposed   clock.Instant // no other client counts its votes before then, however it dates the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Together  bool          // it was started together with all other nodes
@@ -59,7 +61,7 @@ type Identity struct {
 	earliest clock.Instant // the earliest instant at which it can have started
 	met      clock.Instant // when it first told this run_id
 	ready    clock.Instant // since when it takes commands, at the latest
-	opens    clock.Instant // if Together: when it votes, if it has been ready for the Grace
+	opens    clock.Instant // if Together: the Grace after the last node's start, or later while one is missing
 }
 
 // Is reports whether a reply to INFO comes from the run that is known.

@@ -6,20 +6,23 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// This file decides when a restart ends a lock. A node that has restarted lacks the token until the restore
-// (restore.go), and other clients must not get the key there meanwhile:
+// A node that has restarted lacks the token until the restore (restore.go), which goes to every such node, even if it
+// never had the token. Other clients must not get the key there meanwhile:
 //
-//   - If the node has restarted alone, the guard withholds its vote for a whole TTL, so the restore cannot be too late.
-//   - If all nodes have restarted together, they vote after [guard.Grace]. GuardBrief treats every restart and failover
-//     in this way. A node that is restored later has a gap, in which it may have granted the key to another client.
+//   - If the node has restarted alone, they ignore its vote for their own TTL or WithMaxTTL. All clients of a key must
+//     agree on that, so the restore cannot be too late.
+//   - If all nodes have restarted together, they count their votes after [guard.Grace]. Under GuardBrief that goes for
+//     every restart. A node that is restored later has a gap, in which it may have granted the key to another client.
+//   - If another server has replaced the node, as in a failover, a new Locker cannot see that and does not wait at all.
 //
-// A lease with gaps on a quorum is lost. [guard.Identity] has the instants of a restart on a timeline.
+// A lease with gaps on a quorum is lost. That cannot undo a second grant, but it tells the holder. (The only other way
+// in which a restart ends a lock is endTakenOver.) [guard.Identity] has the instants of a restart on a timeline.
 
 // restoration is how the token has come back to a node after its latest start.
 type restoration uint8
 
 const (
-	inTime    restoration = iota // before other clients could vote, or that is still possible, or it never was gone
+	inTime    restoration = iota // before RestoreBy, or that is still possible, or it never was gone
 	late                         // the key was free, but only after RestoreBy
 	overdue                      // a try has failed, the token is still missing, and Exposed has passed
 	overtaken                    // another token was there, and may be that of a new holder
@@ -29,7 +32,7 @@ const (
 type restart uint8
 
 const (
-	votesEarly restart = iota // after the Grace
+	votesEarly restart = iota // after the Grace or sooner, at least for clients with other settings or knowledge
 	votesLate                 // after a whole TTL, because it has started alone
 	unclear                   // other nodes have not told yet whether they have restarted too
 )
@@ -66,7 +69,7 @@ func (l *Lease) restorationOn(i int) restoration {
 	if found := l.on[i].found; found != inTime {
 		return found
 	}
-	tryFailed := l.on[i].missed == l.nodes.Guard.Identity(i).Runs
+	tryFailed := l.on[i].missed == l.nodes.Guard.Identity(i).Runs // on the node's present run
 	if tryFailed && l.forgot(i) && l.table.exposedAt(i).Over(l.nodes.Now()) {
 		return overdue
 	}
@@ -85,19 +88,20 @@ func (l *Lease) restartOf(i int) restart {
 	}
 }
 
-// exposedAt returns the earliest time at which another client counts node i's vote after a common restart.
+// exposedAt returns the earliest time at which another client counts node i's vote after a common restart. Its clock
+// and ours may each be off by the allowance.
 func (t *Table) exposedAt(i int) clock.Instant {
 	return t.nodes.Guard.Identity(i).Exposed.Add(-2 * t.cfg.Drift.Allowance(guard.Grace))
 }
 
-// noteGap records what a command has found on a node that had forgotten the token.
+// noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the token.
+// Another token is a failed try as well, so one that counts as in time here still makes the restore overdue.
 func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(l.nodes.Now())
-	// A new Locker cannot see a failover, so with GuardBrief it does not wait for the restore.
-	votedAtOnce := id.Replaced && l.nodes.Guard.Brief
+	votedAtOnce := id.Replaced && l.nodes.Guard.Brief // a single node that fails over
 	switch p := &l.on[i]; {
-	case outcome == wire.Done: // the node has loaded the token from its disk
+	case outcome == wire.Done: // the token was there already, because the node has loaded it from its disk
 		p.found = inTime
 	case outcome == wire.OtherToken && votedAtOnce:
 		p.found = overtaken
@@ -111,8 +115,8 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 }
 
 // checkGaps ends the lease if a quorum may have granted its key meanwhile. It follows each try to restore, the time
-// when a failed one becomes overdue, and each renewal. If a quorum is sound even in the worst case, that settles the
-// matter, and the gaps on the other nodes are forgotten.
+// when a failed one becomes overdue, and each renewal. A won renewal must decide. If it finds a quorum sound even in the
+// worst case, that settles the matter, and the gaps on the other nodes are forgotten.
 func (l *Lease) checkGaps(caller urgency) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {

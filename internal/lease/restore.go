@@ -23,7 +23,7 @@ func (t *Table) watchNodes(on bool) {
 }
 
 // Restore puts the keys of all leases back on a node that has begun a new run: held ones in the order in which
-// they end, and then holds. It works in the background until each lease is restored or over, the node starts again,
+// they end, and then the holds that MinHold has left. It works in the background until each lease is restored or over, the node starts again,
 // or the nodes are shut down. A restore is not a renewal: it moves no until, and is not a vote.
 func (t *Table) Restore(n *nodeset.Node, run int32) {
 	t.spawn(func() { t.restore(n, run) })
@@ -88,7 +88,7 @@ func (t *Table) startedBefore(n *nodeset.Node) (held, kept []*Lease) {
 func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
 	t.sleep(time.Second) // by then each node has been asked twice whether it has restarted
 	if !n.Identity().Together {
-		t.verify(leases, 0)
+		t.verify(leases, 0) // our clock has lost no time
 	}
 }
 

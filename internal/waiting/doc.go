@@ -6,7 +6,7 @@
 // The other callers of the process cost the nodes nothing.
 //
 //	if !lines.Seat(caller) {
-//		<-caller.Turn // with places in all lines
+//		<-caller.Seated // with places in all lines
 //	}
 //	notice := caller.List.TakeNotice()
 //	…                                           // one attempt; if it is won, lines.Hold

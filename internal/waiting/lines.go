@@ -120,7 +120,7 @@ type Caller struct {
 	Keys   []string      // as stored, in order
 	Places []*Place      // none, one or all, in the order of Keys
 	List   *Place        // the one that it waits with
-	Turn   chan struct{} // 1 place: it has been given all places; nil until Seat has failed
+	Seated chan struct{} // 1 place: it has been given all places; nil until Seat has failed
 
 	permits int
 	reads   bool
@@ -137,8 +137,8 @@ func NewCaller(keys []string, permits int) Caller {
 }
 
 // Seat gives a caller a place at the head of each of its lines, and reports whether it could. If a
-// line is full, the caller gives up any place it has, and joins the queue of that line. It gets
-// its Turn when it has all places.
+// line is full, the caller gives up any place it has, and joins the queue of that line. Seated
+// tells it when it has all places.
 //
 // A queued caller has no place in another line. So callers do not deadlock, and keep nobody from a
 // free key. Callers do not chase each other from line to line for ever either. A place belongs only
@@ -159,8 +159,8 @@ func (s *Lines) Seat(c *Caller) bool {
 		s.sit(c)
 		return true
 	}
-	if c.Turn == nil {
-		c.Turn = make(chan struct{}, 1)
+	if c.Seated == nil {
+		c.Seated = make(chan struct{}, 1)
 	}
 	had := c.Places
 	c.Places = nil
@@ -341,7 +341,7 @@ func (s *Lines) serve(p *Place) {
 			continue
 		}
 		s.sit(c)
-		c.Turn <- struct{}{}
+		c.Seated <- struct{}{}
 	}
 	ln.stopVerifying()
 	if p.state == vacant {

@@ -39,7 +39,7 @@ func (c *crew) check(t require.TestingT) {
 			continue
 		}
 		select {
-		case <-w.Turn:
+		case <-w.Seated:
 			require.Len(t, w.Places, len(w.Keys), "seated halfway")
 		default:
 		}

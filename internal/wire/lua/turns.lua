@@ -72,16 +72,18 @@ local function notifyFirst(list, key, before, suffix, stay)
 	end
 end
 
--- wake reserves a key for the first waiter that arrived before a time, and reports whether there was
--- one. The second is told to try when the reservation ends, in case the first is frozen. Without the right
--- to store the reservation, the first waiter stays in the list, where it keeps later ones out too.
--- So does a waiter for permits if this one is still taken, as within MinHold: it would miss another that
--- is free meanwhile.
+-- wake reserves a key for the first waiter, and reports whether there was one. Only those count that arrived before
+-- the time before, so a caller that finds the key free wakes no waiter behind itself. The second waiter is told to try
+-- when the reservation ends, in case the first is frozen.
+--
+-- The first waiter leaves the list, with two exceptions. Without the right to store the reservation it stays, where
+-- it keeps later ones out too. And taken says that the key is not free yet, as within MinHold: a waiter that would
+-- take any of several permits then stays, or it would miss another that becomes free sooner.
 local function wake(list, key, before, taken)
 	local stay = {}
 	local first = notifyFirst(list, key, before, '', stay)
 	if first then
-		local second = notifyFirst(list, key, before, ':redlock-waiters', stay)
+		local second = notifyFirst(list, key, before, ':redlock-waiters', stay) -- the suffix says "you are second"
 		stay[#stay + 1] = second
 		local waitsOn = taken and permitsOf(first[1]) > 1
 		if waitsOn or try('SET', reservationOf(list, key), first[1], 'PX', reservationLife).err then
