@@ -18,8 +18,8 @@ import (
 //	1        1        3       ErrNoQuorum: failures decide
 //	2        3        0       a tie
 //
-// The exception is a tie: a lost round whose grants and refusals would make a quorum together, as in the last row.
-// Rivals may have split the votes for a free key, so the callers try again until one has it (tie.go).
+// The exception is a tie: a lost round with both grants and refusals, which together would make a quorum, as in the
+// last row. Rivals may have split the votes for a free key, so the callers try again (tie.go).
 func majority(nodes int) int { return nodes/2 + 1 }
 
 // classOf returns the class of the error for an operation that has found no quorum. f.Denied says that this

@@ -11,8 +11,8 @@ import (
 )
 
 // A caller of Acquire waits in two stages. In its Locker's line (internal/waiting) it waits for a place, which is the
-// right to ask the nodes. A key has one place, or n with Permits(n). With a place, it waits among all processes in the
-// waiting list on one node, the gate of the key, which all Lockers find by hashing the key:
+// right to ask the nodes. A key has one place, n with Permits(n), and 1,024 for its readers. With a place, it waits
+// among all processes in the waiting list on one node, the gate of the key, which all Lockers find by hashing:
 //
 //  1. Its first attempt goes directly to all nodes, unless others are known to wait. If the key is held, it next asks
 //     the gate alone, whose refusal enters it in the list. Now and then it checks a refusal with the other nodes (gate.go).

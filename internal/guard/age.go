@@ -40,17 +40,17 @@ type Request struct{ TTL, MinHold time.Duration }
 //	              └───────────────── Grace ─────────────┘         │
 //	                       └───────────────── Grace ──────────────┘ (or at opens, if that is later)
 //
-// Other clients begin to count its votes between Exposed and RestoreBy. A lock whose restore has failed is given up at
-// the first, because the key can become theirs at any moment. A restore that finds the key free counts until the second:
-// no rival holds it then, and judging by Exposed would end locks that were restored well within the Grace.
-// While a node loads its data, ready, Exposed and RestoreBy move with each answer.
+// The quickest client may begin to count its votes anywhere between Exposed and RestoreBy. A lock whose restore has failed
+// is given up at the first, because the key can become theirs at any moment. A restore that finds the key free counts
+// until the second: no rival holds it then, and judging by Exposed would end locks that were restored well within the
+// Grace. While a node loads its data, ready, Exposed and RestoreBy move with each answer.
 type Identity struct {
 	Runs   int32 // run_ids seen so far
 	Silent bool  // the latest reply to INFO had no run_id
 
 	Started   clock.Instant // the latest instant at which it can have started
 	RestoreBy clock.Instant // after a common start, a later restore is too late; it is Exposed if we met the node late
-	Exposed   clock.Instant // no other client counts its votes before then, however it dates the start
+	Exposed   clock.Instant // no client finds that the Grace is over before then, however it dates the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Together  bool          // it was started together with all other nodes
 

@@ -10,13 +10,15 @@ import (
 // never had the token. Other clients must not get the key there meanwhile:
 //
 //   - If the node has restarted alone, they ignore its vote for their own TTL or WithMaxTTL. All clients of a key must
-//     agree on that, so the restore cannot be too late.
+//     agree on that, so the restore cannot be too late, unless it finds that one of them has the key all the same.
 //   - If all nodes have restarted together, they count their votes after [guard.Grace]. Under GuardBrief that goes for
 //     every restart. A node that is restored later has a gap, in which it may have granted the key to another client.
-//   - If another server has replaced the node, as in a failover, a new Locker cannot see that and does not wait at all.
+//   - If another server has replaced the node, as in a failover, it counts like a common restart. A new Locker cannot
+//     see that and does not wait at all, so under GuardBrief, which is for a single node, any other token is a holder's.
 //
-// A lease with gaps on a quorum is lost. That cannot undo a second grant, but it tells the holder. (The only other way
-// in which a restart ends a lock is endTakenOver.) [guard.Identity] has the instants of a restart on a timeline.
+// A lease with gaps on a quorum is lost. That cannot undo a second grant, but it tells the holder. A renewal that comes
+// before the restore starts it, and does not take the missing key for a loss, unless the guard is off and restarts go
+// unnoticed. [guard.Identity] has the instants of a restart on a timeline.
 
 // restoration is how the token has come back to a node after its latest start.
 type restoration uint8
@@ -99,7 +101,7 @@ func (t *Table) exposedAt(i int) clock.Instant {
 func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(l.nodes.Now())
-	votedAtOnce := id.Replaced && l.nodes.Guard.Brief // a single node that fails over
+	votedAtOnce := id.Replaced && l.nodes.Guard.Brief
 	switch p := &l.on[i]; {
 	case outcome == wire.Done: // the token was there already, because the node has loaded it from its disk
 		p.found = inTime
