@@ -81,7 +81,7 @@ func (c *gateCheck) mayBeDeadToken(way lease.Way, f *lease.Failure) bool {
 // other methods, is that of ctx or ErrClosed.
 func (c *gateCheck) shouldPass(ctx context.Context, via lease.Route, refusal *lease.Failure) (bool, error) {
 	first, err := c.survey(ctx, via.Gate)
-	if err != nil {
+	if first == nil {
 		return false, err
 	}
 	stuck, err := c.behindDeadTokens(ctx, via, refusal, first)
