@@ -30,6 +30,7 @@ type Locker struct {
 
 // Open makes a Locker and its own clients, tuned for locks. Each URL names one node:
 //
+//	host:port                                         without a password or TLS
 //	redis://[user:password@]host[:port][/database]    rediss:// for TLS; valkey:// and valkeys:// are the same
 //	unix://[user:password@]/path/to/socket[?db=number]
 //	redis+sentinel://host:26379[/database]?master_name=NAME[&addr=host2:26379][&username=…&password=…]

@@ -24,7 +24,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Parse returns nodes with client options for locks. It takes the parameters of redis.ParseURL, ParseFailoverURL and
+// Parse returns nodes with client options for locks. It reads host:port as redis://host:port. It takes the parameters of redis.ParseURL, ParseFailoverURL and
 // ParseClusterURL, but only those for addresses, the login and TLS have an effect. In an invalid URL, any part may be
 // a password. So errors about it show only its position, and the name of a parameter that is at fault.
 func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
@@ -34,6 +34,9 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	nodes := make([]Node, len(urls))
 	places := make([][]string, len(urls))
 	for i, raw := range urls {
+		if isHostAndPort(raw) {
+			raw = "redis://" + raw
+		}
 		n, err := parse(raw)
 		if err != nil {
 			return nil, refusal(urls, i, err)

@@ -31,8 +31,8 @@ func requireNames(t *testing.T, err error, parts ...string) {
 func TestAURLThatCannotBeUsedIsNamedByItsPosition(t *testing.T) {
 	const form = "redis://[user:password@]host[:port][/database]"
 	for _, bad := range []string{
-		"", " ", "127.0.0.1:6379", "localhost", "http://h:6379", "unix:run", "unix://", "unix://u:p@/ss@/redis.sock",
-		"http://h", "redis:6379", "redis:h:6379", "//h:6379", "redis://h:port", "redis://h:6379/zero",
+		"", " ", "localhost", "http://h:6379", "unix:run", "unix://", "unix://u:p@/ss@/redis.sock",
+		"http://h", "redis:h:6379", "//h:6379", "redis://h:port", "redis://h:6379/zero",
 		"redis://h:6379/0/1", "redis://u:1#p@h", "redis://u:1?p=a@h", "redis://h:6379 ", " redis://h:6379",
 		"redis://h:6379\n", "redis://[::1", "redis://u:%zz@h",
 	} {

@@ -62,7 +62,7 @@ func TestInvalidURLsOfSetsAreRefusedWithoutShowingAPassword(t *testing.T) {
 		"redis+cluster://a:7000?password=secret":   "write redis://user:password@host",
 		"redis+cluster://a:7000/3":                 "only database 0",
 		"redis+cluster://a:7000?master_name=main":  "parameter master_name is unknown",
-		"unix+cluster:///secret":                   "not of the form redis://",
+		"unix+cluster:///secret":                   "not of the form host:port, redis://",
 	} {
 		_, err := Parse([]string{raw}, time.Second)
 		require.ErrorContains(t, err, want, raw)

@@ -3,6 +3,7 @@ package address
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"regexp"
@@ -12,7 +13,7 @@ import (
 	"unicode"
 )
 
-var errMalformed = errors.New("not of the form redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
+var errMalformed = errors.New("not of the form host:port, redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
 	"or unix:///path (special characters in user and password must be percent-encoded)")
 
 // schemes maps the schemes of URLs to the client library's names for them.
@@ -162,4 +163,11 @@ func unknownParameter(p parameter, number int, afterPassword bool) error {
 		return fmt.Errorf("parameter %s is unknown; write redis://user:password@host instead", p.name)
 	}
 	return fmt.Errorf("parameter %s is unknown; %s", p.name, advice)
+}
+
+// isHostAndPort reports whether raw is an address as go-redis takes it. A bare name is not, because it may be a part of
+// a password that was cut at a comma.
+func isHostAndPort(raw string) bool {
+	host, port, err := net.SplitHostPort(raw)
+	return err == nil && host != "" && isPort(port) && isPlainAddr(raw)
 }

@@ -97,3 +97,18 @@ func TestListsAreSplitBetweenNodesAndNotWithinPasswords(t *testing.T) {
 		assert.Equal(t, want, fmt.Sprintf("[%s]", strings.Join(nodes, "|")))
 	}
 }
+
+func TestHostAndPortNeedNoScheme(t *testing.T) {
+	for _, addr := range []string{"127.0.0.1:6379", "[::1]:6380", "redis:6379", "redis-0.locks.svc:1"} {
+		nodes, err := Parse([]string{addr}, time.Second)
+		require.NoError(t, err)
+		require.Equal(t, addr, nodes[0].Addr)
+	}
+	for _, other := range []string{"secret", "user:secret", ":6379", "secret@host:6379", "host:6379/2", "host:0", "host:65536"} {
+		_, err := Parse([]string{other}, time.Second)
+		require.ErrorContains(t, err, "not of the form host:port, redis://", other)
+		require.NotContains(t, err.Error(), "secret")
+	}
+	_, err := Parse([]string{"127.0.0.1:6379", "redis://127.0.0.1"}, time.Second)
+	require.ErrorContains(t, err, "both are 127.0.0.1:6379")
+}

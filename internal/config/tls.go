@@ -98,7 +98,9 @@ func (s Settings) mayLackTLS(text string) bool {
 	return s.wantsTLS() || slices.ContainsFunc(s.Nodes, asksForTLS)
 }
 
-func asksForTLS(url string) bool { return strings.HasPrefix(url, "rediss") }
+func asksForTLS(url string) bool {
+	return strings.HasPrefix(url, "rediss") || strings.HasPrefix(url, "valkeys")
+}
 
 func (s Settings) tlsConfig() (*tls.Config, error) {
 	c := &tls.Config{ServerName: s.SNI, InsecureSkipVerify: s.Insecure, MinVersion: tls.VersionTLS12}

@@ -27,7 +27,7 @@ type Nodes struct {
 // Start returns the nodes of the flag -nodes, or else starts three in memory, which end with the process.
 // It exits on an error.
 func Start() *Nodes {
-	given := flag.String("nodes", "", "comma-separated `URLs` of your own nodes, like redis://:password@host:6379")
+	given := flag.String("nodes", "", "comma-separated `URLs` of your own nodes, like host:6379 or redis://:password@host:6379")
 	flag.Parse()
 	log.SetOutput(os.Stdout)
 	log.SetFlags(log.Ltime)
@@ -36,11 +36,7 @@ func Start() *Nodes {
 	nodes := &Nodes{}
 	if *given != "" {
 		for url := range strings.SplitSeq(*given, ",") {
-			url = strings.TrimSpace(url)
-			if !strings.Contains(url, "://") {
-				url = "redis://" + url
-			}
-			nodes.urls = append(nodes.urls, url)
+			nodes.urls = append(nodes.urls, strings.TrimSpace(url))
 		}
 		return nodes
 	}
