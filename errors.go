@@ -1,17 +1,20 @@
 package redlock
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/lease"
 	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Classes of errors, for errors.Is. If the error came from a round over the nodes, errors.As finds
@@ -101,6 +104,7 @@ type QuorumError struct {
 	TTL                      time.Duration // asked for; 0 for inspect, and for release without MinHold
 	Nodes                    []NodeError   // one per configured node, in their order; nil if no node was asked
 
+	owner string        // of the lock that was in the way; "" if it is not known
 	lasts time.Duration // how long the restart guard leaves no quorum
 	class error         // ErrHeld, ErrNoQuorum, ErrLost …
 	cause error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
@@ -122,6 +126,9 @@ func (l *Locker) quorumError(keys []string, f *lease.Failure) error {
 		Granted: f.Tally.Granted, Refused: f.Tally.Refused, Failed: f.Tally.Failed,
 		Elapsed: f.Elapsed, TTL: f.TTL, lasts: f.QuorumIn, class: classOf(f), cause: f.Cause,
 	}
+	if f.RefusedAtGate() {
+		e.owner = ownerAtGate(f.Gate.Holder)
+	}
 	if f.Reasons != nil {
 		e.Nodes = make([]NodeError, len(f.Reasons))
 	}
@@ -131,63 +138,93 @@ func (l *Locker) quorumError(keys []string, f *lease.Failure) error {
 	return e
 }
 
+// ownerAtGate names the holder that a gate has told. It never shows the token, which is the right to release the lock.
+func ownerAtGate(token string) string {
+	if token == wire.Reserved {
+		return "a caller that has waited longer"
+	}
+	owner := wire.OwnerOf(token)
+	if strings.ContainsFunc(owner, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return ""
+	}
+	return keyname.Shorten(owner)
+}
+
 // requestError is quorumError for the keys of a request, which belong to the caller.
 func (l *Locker) requestError(q *request, f *lease.Failure) error {
 	return l.quorumError(slices.Clone(q.keys), f)
 }
 
-// Error names the operation, the keys, the reason and every node that refused or failed.
+// Error names the operation and the keys, says what happened, and then who holds the key or why nodes have failed.
 func (e *QuorumError) Error() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "redlock: %s %s: ", e.Op, keyname.List(e.Keys))
+	parts := []string{"redlock", e.Op + " " + keyname.List(e.Keys)}
 	if e.cause != nil {
-		fmt.Fprintf(&b, "%v: ", e.cause)
+		parts = append(parts, e.cause.Error())
 	}
-	if e.class == ErrNoQuorum && e.lasts > 0 {
-		fmt.Fprintf(&b, "%v for %v: ", e.class, clock.Rounded(e.lasts))
-	} else if e.class != nil && e.class != ErrNotAcquired && e.Granted < e.Quorum { // else the cause has said it
-		fmt.Fprintf(&b, "%v: ", e.class)
+	if verdict := e.verdict(); verdict != "" {
+		parts = append(parts, verdict)
 	}
 	if e.Nodes == nil {
-		b.WriteString("no node was asked")
-		return b.String()
+		return strings.Join(append(parts, "no node was asked"), ": ")
 	}
-	fmt.Fprintf(&b, "%d of %d needed", e.Granted, e.Quorum)
-	if reasons := e.reasons(); reasons != "" {
-		fmt.Fprintf(&b, " (%s)", reasons)
+	text, faults := strings.Join(parts, ": "), wire.TellFaults(e.faults())
+	switch {
+	case faults == "":
+		return text
+	case errors.Is(e.class, ErrHeld): // the faults are not the reason
+		return text + "; " + faults
+	default:
+		return text + ": " + faults
 	}
-	return b.String()
 }
 
-// reasons groups the nodes by their answers: "refused: a, b; failed: c: i/o timeout". Open answers
-// are part of the reason only if something ended the call before the votes decided.
-func (e *QuorumError) reasons() string {
-	var refused, lost, failed, open []string
+// verdict returns the class in words, or "" if the cause says it all.
+func (e *QuorumError) verdict() string {
+	switch e.class {
+	case nil, ErrNotAcquired:
+		return ""
+	case ErrHeld:
+		return fmt.Sprintf("%v by %s", ErrHeld, cmp.Or(e.owner, "another caller"))
+	case ErrNoQuorum:
+		return e.noQuorum()
+	default:
+		return e.class.Error()
+	}
+}
+
+func (e *QuorumError) noQuorum() string {
+	text := ErrNoQuorum.Error()
+	switch {
+	case e.lasts > 0:
+		text += fmt.Sprintf(" for %v", clock.Rounded(e.lasts))
+	case e.Granted >= e.Quorum: // the cause has overruled the votes
+		return ""
+	}
+	if len(e.Nodes) > 1 {
+		text += fmt.Sprintf(" (needs %d of %d nodes)", e.Quorum, len(e.Nodes))
+	}
+	return text
+}
+
+// faults returns the answers that the verdict does not imply. Open ones matter only if something ended the call
+// before the votes decided.
+func (e *QuorumError) faults() (faults []wire.Fault) {
+	undecided := e.class == ErrNoQuorum || e.class == nil
 	for _, n := range e.Nodes {
 		switch n.Err {
 		case nil, round.ErrNotAsked:
 		case round.ErrNotHeard:
-			if (e.class == ErrNoQuorum || e.class == nil) && e.cause != nil {
-				open = append(open, n.Node)
+			if undecided && e.cause != nil {
+				faults = append(faults, wire.Fault{Node: n.Node, Cause: "no answer yet"})
 			}
-		case lease.ErrOtherToken:
-			refused = append(refused, n.Node)
-		case lease.ErrMissing:
-			lost = append(lost, n.Error())
 		default:
-			failed = append(failed, n.Error())
+			isImplied := n.Err == lease.ErrOtherToken && errors.Is(e.class, ErrHeld)
+			if !isImplied {
+				faults = append(faults, wire.Fault{Node: n.Node, Cause: n.Err.Error()})
+			}
 		}
 	}
-	var groups []string
-	for _, g := range []struct {
-		label string
-		nodes []string
-	}{{"refused", refused}, {"not holding", lost}, {"failed", failed}, {"no answer yet", open}} {
-		if len(g.nodes) > 0 {
-			groups = append(groups, g.label+": "+strings.Join(g.nodes, ", "))
-		}
-	}
-	return strings.Join(groups, "; ")
+	return faults
 }
 
 // Unwrap returns the class and the cause. It leaves out the nodes' errors, because a node's timeout

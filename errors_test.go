@@ -40,43 +40,46 @@ func TestTheTextOfAQuorumErrorNamesOperationReasonVotesAndNodes(t *testing.T) {
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 2, Refused: 2, Failed: 1,
 			Nodes: []NodeError{{"a:1", lease.ErrOtherToken}, {"b:1", lease.ErrOtherToken}, {"c:1", ioTimeout}},
 			class: ErrHeld,
-		}, `redlock: acquire "orders": the key is held: 0 of 2 needed (refused: a:1, b:1; failed: c:1: i/o timeout)`},
+		}, `redlock: acquire "orders": the key is held by another caller; c:1: i/o timeout`},
 		{"no quorum", &QuorumError{
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 3, Granted: 2, Refused: 1, Failed: 2,
 			Nodes: []NodeError{{"a:1", nil}, {"b:1", lease.ErrOtherToken}, {"c:1", ioTimeout}, {"d:1", errors.New("connection refused")}, {"e:1", nil}},
 			class: ErrNoQuorum,
-		}, `redlock: acquire "orders": no quorum: 2 of 3 needed (refused: b:1; failed: c:1: i/o timeout, d:1: connection refused)`},
+		}, `redlock: acquire "orders": no quorum (needs 3 of 5 nodes): b:1: holds another token; c:1: i/o timeout; d:1: connection refused`},
 		{"cancelled", &QuorumError{
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 2, Granted: 1,
 			Nodes: []NodeError{{"a:1", nil}, {"b:1", round.ErrNotHeard}, {"c:1", round.ErrNotHeard}},
 			class: ErrNoQuorum, cause: context.Canceled,
-		}, `redlock: acquire "orders": context canceled: no quorum: 1 of 2 needed (no answer yet: b:1, c:1)`},
+		}, `redlock: acquire "orders": context canceled: no quorum (needs 2 of 3 nodes): b:1, c:1: no answer yet`},
 		{"not asked", &QuorumError{
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 2, class: ErrNotAcquired, cause: ErrClosed,
 		}, `redlock: acquire "orders": locker closed: no node was asked`},
 		{"too late", &QuorumError{
 			Op: "acquire", Keys: []string{"orders"}, Quorum: 1, Granted: 1, Nodes: []NodeError{{"a:1", nil}},
 			class: ErrNoQuorum, cause: errors.New("answered after 312ms of a 300ms ttl"),
-		}, `redlock: acquire "orders": answered after 312ms of a 300ms ttl: 1 of 1 needed`},
+		}, `redlock: acquire "orders": answered after 312ms of a 300ms ttl`},
 		{"renewal of healed nodes", &QuorumError{
 			Op: "renew", Keys: []string{"orders"}, Quorum: 2, Refused: 3,
 			Nodes: []NodeError{{"a:1", lease.ErrMissing}, {"b:1", lease.ErrMissing}, {"c:1", lease.ErrOtherToken}},
 			class: ErrLost,
-		}, `redlock: renew "orders": lock lost: 0 of 2 needed (refused: c:1; not holding: a:1: did not have the key, b:1: did not have the key)`},
+		}, `redlock: renew "orders": lock lost: a:1, b:1: did not have the key; c:1: holds another token`},
 		{"release found nothing", &QuorumError{
 			Op: "release", Keys: []string{"orders"}, Quorum: 2, Granted: 1, Refused: 2,
 			Nodes: []NodeError{{"a:1", nil}, {"b:1", lease.ErrMissing}, {"c:1", lease.ErrOtherToken}},
 			class: ErrLost,
-		}, `redlock: release "orders": lock lost: 1 of 2 needed (refused: c:1; not holding: b:1: did not have the key)`},
+		}, `redlock: release "orders": lock lost: b:1: did not have the key; c:1: holds another token`},
 		{"release not confirmed", &QuorumError{
 			Op: "release", Keys: []string{"orders"}, Quorum: 2, Failed: 2,
 			Nodes: []NodeError{{"a:1", ioTimeout}, {"node 1", io.EOF}, {"c:1", round.ErrNotHeard}},
 			class: ErrNoQuorum,
-		}, `redlock: release "orders": no quorum: 0 of 2 needed (failed: a:1: i/o timeout, node 1: EOF)`},
+		}, `redlock: release "orders": no quorum (needs 2 of 3 nodes): a:1: i/o timeout; node 1: EOF`},
 		{"several keys with odd characters", &QuorumError{
 			Op: "acquire", Keys: []string{"a b", "c\n"}, Quorum: 1, class: ErrHeld, Refused: 1,
 			Nodes: []NodeError{{"a:1", lease.ErrOtherToken}},
-		}, `redlock: acquire "a b", "c\n": the key is held: 0 of 1 needed (refused: a:1)`},
+		}, `redlock: acquire "a b", "c\n": the key is held by another caller`},
+		{"the only node is down", &QuorumError{
+			Op: "acquire", Keys: []string{"orders"}, Quorum: 1, Failed: 1, class: ErrNoQuorum, Nodes: []NodeError{{"a:1", io.EOF}},
+		}, `redlock: acquire "orders": no quorum: a:1: EOF`},
 		{"zero value", &QuorumError{}, `redlock:  : no node was asked`},
 	} {
 		t.Run(c.name, func(t *testing.T) { require.EqualError(t, c.err, c.want) })

@@ -254,7 +254,7 @@ func TestFewerKeysThanCallersShowRefusals(t *testing.T) {
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Regexp(t, `acquire +held +[1-9]`, stdout)
 	require.Contains(t, stdout, "acquire, held, for example:")
-	require.Contains(t, stdout, "refused: "+servers[0].Addr())
+	require.Contains(t, stdout, "the key is held by")
 	require.Empty(t, servers[0].Keys())
 }
 

@@ -252,7 +252,7 @@ func TestNodesThatFailAreNamedWithTheirError(t *testing.T) {
 		nodes[:2].Fail("OOM command not allowed when used memory > 'maxmemory'.")
 		_, err := locker.TryAcquire(t.Context(), "others", ttl)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, "10.0.0.1:6379: OOM")
+		require.ErrorContains(t, err, "10.0.0.1:6379, 10.0.0.2:6379: OOM")
 		nodes[:2].Fail("")
 		require.NoError(t, lock.Renew(t.Context(), ttl))
 	})

@@ -90,7 +90,7 @@ func TestStatusWithoutKeysListsTheLocksUnderThePrefix(t *testing.T) {
 	servers[1].Close()
 	got = i.run(t, "status")
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
-	assert.Regexp(t, `too few nodes listed their keys: 1 of 2 needed \(failed: 127\.0\.0\.1:\d+: \S.*, 127\.0\.0\.1:\d+: `, got.err)
+	assert.Regexp(t, `too few nodes listed their keys: 127\.0\.0\.1:\d+.* 127\.0\.0\.1:\d+: \S`, got.err)
 }
 
 func TestAKeyWithAValueThatIsNoLockIsNotCalledHeld(t *testing.T) {

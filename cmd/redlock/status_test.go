@@ -57,7 +57,7 @@ func TestStatusSaysUnknownWhereTooFewNodesAnswer(t *testing.T) {
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
 	assert.Regexp(t, `job +unknown`, got.out)
 	assert.Contains(t, got.out, servers[2].Addr()+": holds "+token)
-	assert.Regexp(t, `^redlock: inspect "job": no quorum: 1 of 2 needed .*\(redlock check says what is wrong with the nodes\)\n$`, got.err)
+	assert.Regexp(t, `^redlock: inspect "job": no quorum \(needs 2 of 3 nodes\): .*\(redlock check says what is wrong with the nodes\)\n$`, got.err)
 
 	got = i.run(t, "status", "--json", "job")
 	assert.Equal(t, cli.ExitNoQuorum, got.status)

@@ -43,7 +43,7 @@ func TestAFreeKeyOfAServerWithTwoNamesIsNotCalledHeld(t *testing.T) {
 					for range 3 {
 						_, err := l.TryAcquireAll(t.Context(), keys, time.Second)
 						require.ErrorIs(t, err, redlock.ErrNoQuorum)
-						require.Regexp(t, `no quorum: 1 of 2 needed \(failed: name\d:6379: the same server as name\d:6379, so one of them votes: `, err.Error())
+						require.Regexp(t, `no quorum \(needs 2 of \d nodes\): name\d:6379: the same server as name\d:6379, so one of them votes: `, err.Error())
 						time.Sleep(time.Second)
 						w.RequireNoKey("orders")
 					}

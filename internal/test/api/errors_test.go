@@ -18,6 +18,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestANodeErrorIsItsCause(t *testing.T) {
@@ -67,7 +68,7 @@ func TestAGrantThatComesTooLateTellsHowLongItTook(t *testing.T) {
 		time.Sleep(time.Second)
 		time.AfterFunc(time.Microsecond, func() { machine.SetSlept(312 * time.Millisecond) })
 		_, err := l.TryAcquire(t.Context(), "orders", 300*time.Millisecond)
-		require.EqualError(t, err, `redlock: acquire "orders": answered after 312ms of a 300ms ttl: 1 of 1 needed`)
+		require.EqualError(t, err, `redlock: acquire "orders": answered after 312ms of a 300ms ttl`)
 	})
 }
 
@@ -117,6 +118,21 @@ func TestALossNamesTheCauseOfTheLastFailedRenewals(t *testing.T) {
 			q, ok := errors.AsType[*redlock.QuorumError](err)
 			require.True(t, ok)
 			require.Equal(t, "renew", q.Op)
+		}
+	})
+}
+
+func TestAWaiterIsToldWhoHoldsTheKeyButNotItsToken(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Hold(w.Open(redlock.WithOwner("web1:4711")), "orders", time.Minute)
+		for _, f := range w.Nodes {
+			f.Store("foreign", "secret", time.Minute)
+			f.Store("forged", wire.NewToken("two\nlines"), time.Minute)
+		}
+		l := w.Open()
+		for key, holder := range map[string]string{"orders": "web1:4711", "foreign": "another caller", "forged": "another caller"} {
+			_, err := l.Acquire(t.Context(), key, time.Minute)
+			require.EqualError(t, err, fmt.Sprintf("redlock: acquire %q: the key is held by %s", key, holder))
 		}
 	})
 }

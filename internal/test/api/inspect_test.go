@@ -336,8 +336,8 @@ func TestInspectWithoutAQuorumShowsWhatIsKnownBesideTheError(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		_, err := l.Inspect(t.Context(), "orders")
-		require.EqualError(t, err, `redlock: inspect "orders": no quorum: 1 of 2 needed (failed: `+
-			`10.0.0.2:6379: dial tcp: connection refused, 10.0.0.3:6379: dial tcp: connection refused)`)
+		require.EqualError(t, err, `redlock: inspect "orders": no quorum (needs 2 of 3 nodes): `+
+			`10.0.0.2:6379, 10.0.0.3:6379: dial tcp: connection refused`)
 	})
 }
 

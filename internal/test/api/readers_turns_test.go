@@ -54,8 +54,7 @@ func TestReaderIsToldThatItIsAWritersTurn(t *testing.T) {
 		far, first := openWithFarGate(w, l), w.Hold(l, "orders", time.Minute, shared)
 		writer := w.StartWaiting(w.Open(), "orders")
 		time.Sleep(time.Second)
-		const want = `redlock: acquire "orders": it is a writer's turn: 0 of 3 needed (refused: %s)`
-		require.Equal(t, fmt.Sprintf(want, w.GateOf(l, "orders").Addr), requireRefused(t, far, shared))
+		require.Equal(t, `redlock: acquire "orders": it is a writer's turn`, requireRefused(t, far, shared))
 
 		var reason error
 		later := w.StartWaiting(l, "orders", shared, redlock.OnWait(func(err error) { reason = err }))

@@ -95,7 +95,7 @@ func TestNodeWithoutAVoteGetsNoSet(t *testing.T) {
 		notice(w, l)
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.Regexp(t, `10\.0\.0\.1:6379: restarted .*s ago, vote withheld for .*s`, err.Error())
+		require.Regexp(t, `10\.0\.0\.1:6379, 10\.0\.0\.2:6379: restarted .*s ago, vote withheld for .*s`, err.Error())
 		require.Empty(t, w.Nodes[0].Commands("SET orders"))
 		time.Sleep(10 * time.Millisecond)
 		w.RequireNoKey("orders")

@@ -86,7 +86,7 @@ func TestRollingRestartCostsNoLockAndTellsWhenFreeKeysAreGranted(t *testing.T) {
 				var text string
 				_, scanned := fmt.Sscanf(err.Error(), `redlock: acquire "free": no quorum for %s`, &text)
 				require.NoError(t, scanned, err)
-				wait, err := time.ParseDuration(text[:len(text)-1])
+				wait, err := time.ParseDuration(strings.TrimSuffix(text, ":"))
 				require.NoError(t, err)
 				time.Sleep(wait - 100*time.Millisecond)
 				_, err = l.TryAcquire(t.Context(), "free", time.Minute)

@@ -260,7 +260,7 @@ func TestWithoutAQuorumOfVotesThereIsNoTie(t *testing.T) {
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, "1 of 3 needed (refused: 10.0.0.2:6379; failed: 10.0.0.3:6379: OOM")
+		require.ErrorContains(t, err, "10.0.0.2:6379: holds another token; 10.0.0.3:6379, 10.0.0.4:6379, 10.0.0.5:6379: OOM")
 		require.Less(t, time.Since(begin), 3*time.Millisecond, "one round trip")
 	})
 }

@@ -84,7 +84,7 @@ func search[K comparable](
 	var (
 		group  sync.WaitGroup
 		mu     sync.Mutex
-		failed []string
+		failed []wire.Fault
 	)
 	keys = make(map[K]int)
 	for node, n := range nodes {
@@ -96,7 +96,7 @@ func search[K comparable](
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				failed = append(failed, fmt.Sprintf("%s: %v", n.Addr, err))
+				failed = append(failed, wire.Fault{Node: n.Addr, Cause: err.Error()})
 				return
 			}
 			cut = cut || partial
@@ -110,9 +110,9 @@ func search[K comparable](
 		return nil, false, err
 	}
 	if reached, quorum := len(nodes)-len(failed), len(nodes)/2+1; reached < quorum {
-		slices.Sort(failed)
+		slices.SortFunc(failed, func(a, b wire.Fault) int { return strings.Compare(a.Node, b.Node) })
 		return nil, false, cli.Exit(cli.ExitNoQuorum, fmt.Errorf(
-			"too few nodes listed their keys: %d of %d needed (failed: %s)", reached, quorum, strings.Join(failed, ", ")))
+			"too few nodes listed their keys: %s", wire.TellFaults(failed)))
 	}
 	return keys, cut, nil
 }

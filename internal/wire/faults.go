@@ -1,0 +1,62 @@
+package wire
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Fault is why a node has not done what it was asked.
+type Fault struct{ Node, Cause string }
+
+// socketPlace matches what package net puts before the cause of an error: "dial tcp 10.0.0.1:6379: connect: ". Its
+// group is the address of the server.
+var socketPlace = regexp.MustCompile(`\b(?:dial|read|write) (?:tcp|unix) (?:\S+->)?(\S+): (?:connect: |read: |write: )?`)
+
+// TellFaults lists faults for people, and gives equal causes once: "a, b: connection refused; c: timed out".
+func TellFaults(faults []Fault) string {
+	type group struct {
+		nodes []string
+		cause string // without the address
+		first Fault
+	}
+	var groups []group
+	for _, f := range faults {
+		cause := socketPlace.ReplaceAllString(f.Cause, "")
+		if i := slices.IndexFunc(groups, func(g group) bool { return isSameCause(g.cause, cause) }); i >= 0 {
+			groups[i].nodes = append(groups[i].nodes, f.Node)
+		} else {
+			groups = append(groups, group{nodes: []string{f.Node}, cause: cause, first: f})
+		}
+	}
+	parts := make([]string, len(groups))
+	for i, g := range groups {
+		if len(g.nodes) == 1 && g.first.namesOtherAddress() {
+			g.cause = g.first.Cause
+		}
+		parts[i] = strings.Join(g.nodes, ", ") + ": " + g.cause
+	}
+	return strings.Join(parts, "; ")
+}
+
+var duration = regexp.MustCompile(`\b(?:[\d.]+(?:h|ms|m|s))+\b`)
+
+// isSameCause reports whether two texts differ at most in times that are less than a second apart. Nodes that have
+// started together tell their ages a few milliseconds apart, and no more exactly than that.
+func isSameCause(a, b string) bool {
+	if duration.ReplaceAllString(a, "0s") != duration.ReplaceAllString(b, "0s") {
+		return false
+	}
+	return slices.EqualFunc(duration.FindAllString(a, -1), duration.FindAllString(b, -1), func(a, b string) bool {
+		first, _ := time.ParseDuration(a)
+		second, _ := time.ParseDuration(b)
+		return (first - second).Abs() < time.Second
+	})
+}
+
+// namesOtherAddress reports whether the cause tells where the node's name has led, as with DNS or a Sentinel set.
+func (f Fault) namesOtherAddress() bool {
+	place := socketPlace.FindStringSubmatch(f.Cause)
+	return place != nil && place[1] != f.Node
+}
