@@ -144,7 +144,15 @@ func TestWrongArgumentsAreOneLineWithWhereToRead(t *testing.T) {
 		{"run --wait -1s a -- true", "redlock: --wait takes a time like 30s, or forever (see redlock run --help)\n"},
 		{"acquire --ttl 5s --wait -1s a", "redlock: --wait takes a time like 30s, or forever (see redlock acquire --help)\n"},
 		{"run --exit-held 256 a -- true", "redlock: --exit-held 256 is outside 0 … 255 (see redlock run --help)\n"},
-		{"status -nodes=redis://:secret@10.0.0.1 a", "redlock: unknown flag -n; longer ones begin with two dashes (see redlock status --help)\n"},
+		{"status -nodes=redis://:secret@10.0.0.1 a", "redlock: -nodes needs two dashes: write --nodes (see redlock status --help)\n"},
+		{"run -shared a -- true", "redlock: -shared needs two dashes: write --shared (see redlock run --help)\n"},
+		{"run -wait 5s a -- true", "redlock: -wait needs two dashes: write --wait (see redlock run --help)\n"},
+		{"run --tll 5s a -- ./job -wait", "redlock: unknown flag --tll; did you mean --tls or --ttl? (see redlock run --help)\n"},
+		{"-n a true", "redlock: unknown flag -n; it belongs to redlock run (see redlock --help)\n"},
+		{"/var/lock/a true", "redlock: no such command; to run one under a lock, write redlock run KEY -- command (see redlock --help)\n"},
+		{"acquire --timeout 5 --ttl 5s a", "redlock: unknown flag --timeout; did you mean --wait? (see redlock acquire --help)\n"},
+		{"run --min-hold 1d a -- true", "redlock: --min-hold takes a time like 30s or 5m; the largest unit is h, so write 24h (see redlock run --help)\n"},
+		{"run --wait 2w a -- true", "redlock: --wait takes a time like 30s, or forever; the largest unit is h, so write 336h (see redlock run --help)\n"},
 		{"status -psecret a", "redlock: unknown flag -p; longer ones begin with two dashes (see redlock status --help)\n"},
 		{"status --password=secret a", "redlock: unknown flag --password (see redlock status --help)\n"},
 		{"run --min-hld 5s a -- true", "redlock: unknown flag --min-hld; did you mean --min-hold? (see redlock run --help)\n"},
@@ -167,7 +175,7 @@ func TestWrongArgumentsAreOneLineWithWhereToRead(t *testing.T) {
 		{"acquire a --ttl 5s -- true", "redlock: acquire takes no command after --; redlock run does (see redlock acquire --help)\n"},
 		{"acquire --ttl 5s", "redlock: a key is missing: redlock acquire KEY… --ttl TIME [flags] (see redlock acquire --help)\n"},
 		{"renew a --ttl 5s", "redlock: --token is missing (see redlock renew --help)\n"},
-		{"-v run a -- true", "redlock: unknown flag -v; longer ones begin with two dashes (see redlock --help)\n"},
+		{"-v run a -- true", "redlock: unknown flag -v; it belongs to redlock run (see redlock --help)\n"},
 	} {
 		if runtime.GOOS == "windows" {
 			test.args = strings.Replace(test.args, "-- true", "-- cmd", 1)

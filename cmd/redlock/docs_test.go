@@ -26,6 +26,9 @@ func TestEveryFlagThatTheDocsShowExists(t *testing.T) {
 	for _, c := range root.Commands() {
 		texts["--help"] += c.Long + "\n" + c.Example + "\n"
 	}
+	for _, topic := range topics {
+		texts["help "+topic.name] = topic.text
+	}
 	for _, page := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)

@@ -18,8 +18,12 @@ import (
 func execute(a *cli.App, args []string) int {
 	root := command(a)
 	root.SetArgs(args)
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return flagError(c, args, err) })
 	err := root.Execute()
 	if text := cli.ErrorLine(err); text != "" {
+		if hint := a.PatternHint(); hint != "" && cli.StatusOf(err) == cli.ExitNo {
+			text += "; " + hint
+		}
 		if origin := a.Origin(); origin != "" && cli.StatusOf(err) != cli.ExitUsage {
 			text += "; " + origin
 		}
@@ -29,40 +33,8 @@ func execute(a *cli.App, args []string) int {
 }
 
 const (
-	long = `redlock holds locks on several independent Redis nodes (Redis, Valkey, Memurai). A lock is held if
-a majority of the nodes stores it, so a minority of them may fail.
-
-A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
---max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
-redlock run restores its lock. Nothing restores a lock of redlock acquire: to protect it, use
---restart-guard strict, which makes no such exception. For a single server that fails over,
---restart-guard brief waits only 2s in any case.
-
-Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. A
-Sentinel set or a Cluster is one node, with rediss+ for TLS:
-
-    redis+sentinel://host:26379?master_name=NAME&addr=host2:26379
-    redis+cluster://host:7000?addr=host2:7000
-
-The parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
-Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
-
-    nodes: [10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379]
-    # All others are optional:
-    username: locks
-    password: '…'               # then only you should be able to read the file: chmod 600
-    cacert: /etc/redlock/ca.pem # TLS; also cert, key, sni, insecure and tls, like the flags
-    prefix: "app1:"             # like --prefix; also node-timeout, max-ttl and restart-guard
-
-The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
-/etc/redlock/config.yaml, in that order (on Windows %AppData%\redlock\config.yaml, then
-%ProgramData%\redlock\config.yaml). A flag comes before the environment, and that before the file.
-Files may be in UTF-8 or UTF-16, with any line endings. Values are used literally: variables like
-${APP} are not expanded, and cause a warning.
-
-The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
-REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command
-lines. The user's name comes from REDLOCK_USERNAME, from the URLs or from the config file.`
+	long = `Give one Redis, Valkey or Memurai server as a node, or several independent ones. A lock is held if
+a majority of the nodes stores it, so a minority may fail.`
 
 	examples = `  sh:          export REDLOCK_NODES=10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379
                redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh
@@ -73,8 +45,8 @@ lines. The user's name comes from REDLOCK_USERNAME, from the URLs or from the co
 func command(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "redlock [command]",
-		Short:         "Locks on several Redis nodes, for the command line",
-		Long:          long,
+		Short:         "Run commands under a lock that works across machines, kept on one or more Redis servers",
+		Long:          long + "\n\n" + listTopics(),
 		Example:       examples,
 		Version:       version(),
 		SilenceErrors: true,
@@ -83,8 +55,8 @@ func command(a *cli.App) *cobra.Command {
 		RunE:          unknownCommand,
 	}
 	root.PersistentPreRun = func(c *cobra.Command, _ []string) { a.Command = c }
-	root.SetFlagErrorFunc(flagError)
-	root.SetUsageFunc(func(c *cobra.Command) error { return cli.WriteUsage(c.OutOrStdout(), c) })
+	root.SetUsageFunc(func(c *cobra.Command) error { return cli.WriteHelp(c.OutOrStdout(), c) })
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) { _ = c.Usage() })
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
@@ -100,18 +72,9 @@ func command(a *cli.App) *cobra.Command {
 	}
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
-		help.Args = knownTopic
+		addTopics(help)
 	}
 	return root
-}
-
-// knownTopic refuses help on a misspelled command, for which cobra would print the general help.
-func knownTopic(help *cobra.Command, args []string) error {
-	topic, rest, err := help.Root().Find(args)
-	if err == nil && topic.HasSubCommands() && len(rest) > 0 {
-		return unknownCommand(topic, rest)
-	}
-	return nil
 }
 
 // completeWords keeps shells from offering file names for keys.
@@ -143,7 +106,11 @@ func unknownCommand(c *cobra.Command, args []string) error {
 		}
 	}
 	typed := cmp.Or(synonyms[args[0]], args[0])
-	return cli.UsageError(c, "no such command"+config.DidYouMean(typed, names))
+	advice := config.DidYouMean(typed, names)
+	if advice == "" && len(args) > 1 && !c.HasParent() { // as if redlock were flock
+		advice = "; to run one under a lock, write redlock run KEY -- command"
+	}
+	return cli.UsageError(c, "no such command"+advice)
 }
 
 // synonyms maps the words of other tools to our commands, for suggestions only.
@@ -152,11 +119,11 @@ var synonyms = map[string]string{
 }
 
 // flagError blames a misspelled command first, since that is why its flags are unknown.
-func flagError(c *cobra.Command, err error) error {
+func flagError(c *cobra.Command, line []string, err error) error {
 	if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 {
 		return unknownCommand(c, args)
 	}
-	return cli.FlagError(c, err)
+	return cli.FlagError(c, line, err)
 }
 
 func versionCommand() *cobra.Command {

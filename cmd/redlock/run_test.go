@@ -328,7 +328,7 @@ func TestRunTellsAReleaseThatTooFewNodesConfirmed(t *testing.T) {
 	servers[1].Close()
 	require.NoError(t, stdin.Close())
 	assert.NoError(t, c.Wait(), "the command had ended before")
-	assert.Regexp(t, `^redlock: release "job": no quorum: .*\(redlock check says what is wrong with the nodes\)\n$`, errText.String())
+	assert.Regexp(t, `^redlock: release "job": no quorum \(needs 2 of 3 nodes\): .*\(redlock check says what is wrong with the nodes\)\n$`, errText.String())
 }
 
 func TestRunEndsTheCommandWhenMaxHoldIsOver(t *testing.T) {
@@ -372,10 +372,11 @@ func TestRealServersOfTwoRunsThatDoNotWaitOneIsRefused(t *testing.T) {
 	assert.Zero(t, got.status, got.err)
 }
 
-func TestRunAcceptsShortFlagsOfFlock(t *testing.T) {
+func TestRunAcceptsTheFlagsOfFlock(t *testing.T) {
 	servers, i := embedded(t, 3)
 	put(t, "job", token, time.Hour, servers...)
 	for flags, want := range map[string]int{
+		"--timeout .05 --conflict-exit-code 8": 8, "--nb --conflict-exit-code=7": 7, "--nonblocking --timeout 5": cli.ExitUsage,
 		"-xn -E 9": 9, "-w .05 -E 9": 9, "-n -w 5": cli.ExitUsage, "-x --holders 2": cli.ExitUsage,
 	} {
 		args := append(strings.Fields("run "+flags), "job", "--", roletest.Program(), "0")

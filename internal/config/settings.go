@@ -118,7 +118,7 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 	case len(skipped) > 0:
 		return text + "make it readable for this user, or set REDLOCK_NODES"
 	}
-	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or see redlock --help"
+	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or see redlock help config"
 }
 
 // override replaces settings of the config file by flags.

@@ -40,9 +40,9 @@ func AcquireCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "acquire KEY… --ttl TIME",
 		Short: "Take a lock and exit, for scripts that run cannot wrap",
-		Long: `Take a lock and exit. The lock ends after --ttl, unless "redlock renew" comes in time. Then
-somebody else can get it, whatever your script is doing. Use "redlock run" where you can: it
-renews the lock, and stops the command if the lock is lost.
+		Long: `The lock ends after --ttl, unless "redlock renew" comes in time. Then another client can get it,
+whatever your script is doing. Use "redlock run" where you can: it renews the lock, and stops the
+command if the lock is lost.
 
 It prints REDLOCK_KEY, REDLOCK_TOKEN, REDLOCK_UNTIL and, with --fence, REDLOCK_FENCE, as variables
 for a shell. With --json it prints one document. Several keys are locked together or not at all;
@@ -90,8 +90,8 @@ func RenewCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "renew KEY --token T --ttl TIME",
 		Short: "Renew a lock that acquire took",
-		Long: `Renew a lock that "redlock acquire" took. It then lasts for --ttl from now. It prints what acquire
-prints, except the fence and the permit, which stay the same.
+		Long: `The lock then lasts for --ttl from now. It prints what acquire prints, except the fence and the
+permit, which stay the same.
 
 Exit status: 0 if it was renewed; 1 if this token does not hold the key any more; 69 if too few
 nodes answered. In that case the lock lasts at least until the time that was printed last.`,

@@ -33,10 +33,8 @@ func ReleaseCommand(a *cli.App) *cobra.Command {
 	r := &release{app: a}
 	c := &cobra.Command{
 		Use:   "release KEY {--token T | --force}",
-		Short: "Release a lock on behalf of a dead holder",
-		Long: `Release a lock on behalf of a holder that cannot do it, for instance because it has crashed.
-
-With --token, the lock is released if this token holds it. With --force, the key is released
+		Short: "Release a lock that acquire took, or that of a holder that has crashed",
+		Long: `With --token, the lock is released if this token holds it. With --force, the key is released
 whoever holds it, also on nodes that disagree. The holder may still be at work: it notices the
 loss only at its next renewal, and until then somebody else may work too. --force asks for
 confirmation; where nobody can answer, add --yes.

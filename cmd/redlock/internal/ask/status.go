@@ -39,9 +39,8 @@ func StatusCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status [KEY…]",
 		Short: "Show who holds keys, and for how long",
-		Long: `Show who holds keys, and for how long. Without a KEY it lists the locks under --prefix; locks of
-other programs are not listed. The list ends after 1,000 locks or five million keys, and says so.
-The command changes nothing.
+		Long: `Without a KEY it lists the locks under --prefix; locks of other programs are not listed. The list
+ends after 1,000 locks or five million keys, and says so. The command changes nothing.
 
 A key is held if a majority of the nodes has the same token. TTL is how long they will keep it
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that
@@ -109,7 +108,19 @@ func (s *status) execute(ctx context.Context, l *redlock.Locker, keys []string) 
 	if err := s.print(views); err != nil {
 		return err
 	}
+	s.warnOfPatterns(views)
 	return uncertain
+}
+
+// warnOfPatterns keeps the answer for a key like n* from being read as "no such lock is held".
+func (s *status) warnOfPatterns(views []permits) {
+	for _, p := range views {
+		state := p.summary().state
+		if hint := cli.PatternHint(state.Key); hint != "" && !state.Held {
+			_, _ = fmt.Fprintln(s.app.Err, "redlock:", hint)
+			return
+		}
+	}
 }
 
 // printOrigin uses standard error, so that scripts read only the table.

@@ -18,7 +18,7 @@ func TTLCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ttl KEY",
 		Short: "Print how long a key will be held",
-		Long: `Print for how many seconds the key stays held without a renewal, rounded up. Like redis-cli TTL,
+		Long: `It prints how many seconds the key stays held without a renewal, rounded up. Like redis-cli TTL,
 it prints -1 for a lock that does not expire and -2 for a key that is not held. If the key has
 several holders (--holders) or readers (--shared), it prints the longest of their times. The key of
 a job that has ended counts as held until its --min-hold ends.

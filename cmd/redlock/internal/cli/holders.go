@@ -16,8 +16,7 @@ type Holders int
 
 // Register adds the flag to a command.
 func (h *Holders) Register(c *cobra.Command) {
-	c.Flags().IntVar((*int)(h), "holders", 0, "let up to `n` clients hold the key at a time, each with its own "+
-		"number from 0 to n-1 in REDLOCK_PERMIT; n is at most 1,024")
+	c.Flags().IntVar((*int)(h), "holders", 0, "admit `n` holders at a time, at most 1,024; each gets a REDLOCK_PERMIT")
 }
 
 // Check refuses a number out of range.

@@ -65,6 +65,17 @@ func invisibleIn(key string) string {
 	return fmt.Sprintf("the key %q %s", key, what)
 }
 
+// PatternHint returns a hint if one of the keys looks like a pattern, and otherwise "".
+func PatternHint(keys ...string) string {
+	if !slices.ContainsFunc(keys, func(key string) bool { return strings.Contains(key, "*") }) {
+		return ""
+	}
+	return "a * in a key is not a pattern; redlock status without a KEY lists all locks"
+}
+
+// PatternHint is [PatternHint] for the keys of the command that has run.
+func (a *App) PatternHint() string { return PatternHint(a.keys()...) }
+
 // Origin is [config.Settings.Origin], made fit for a terminal.
 func Origin(s Settings, keys ...string) string { return PrintableLine(s.Origin(keys...)) }
 

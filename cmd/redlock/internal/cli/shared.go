@@ -16,7 +16,7 @@ type Shared bool
 // Register adds the flag to a command.
 func (s *Shared) Register(c *cobra.Command) {
 	c.Flags().BoolVarP((*bool)(s), "shared", "s", false,
-		"hold the key as a reader: together with any number of others, but never with an exclusive holder")
+		"hold the key as a reader, beside any number of other readers")
 }
 
 // Check refuses what a reader cannot have in any command.

@@ -12,10 +12,10 @@ import (
 // width is the width of help texts.
 const width = 100
 
-// WriteUsage prints the second part of --help: the command line, examples, commands and flags.
-func WriteUsage(w io.Writer, c *cobra.Command) error {
+// WriteHelp prints --help: one sentence, the command line, examples, commands and flags, and then the details in Long.
+func WriteHelp(w io.Writer, c *cobra.Command) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Usage:\n  %s\n", c.UseLine())
+	fmt.Fprintf(&b, "%s.\n\nUsage:\n  %s\n", c.Short, c.UseLine())
 	if c.Example != "" {
 		fmt.Fprintf(&b, "\nExamples:\n%s\n", c.Example)
 	}
@@ -32,6 +32,9 @@ func WriteUsage(w io.Writer, c *cobra.Command) error {
 	}
 	if c.HasAvailableInheritedFlags() {
 		fmt.Fprintf(&b, "\nFlags for the nodes (see %s --help):\n%s\n", c.Root().Name(), names(c.InheritedFlags()))
+	}
+	if c.Long != "" {
+		b.WriteString("\n" + strings.TrimSpace(c.Long) + "\n")
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -67,28 +67,25 @@ func Command(a *cli.App) *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
-	flags.VarP(&r.wait, "wait", "w", "how long to wait for the lock: a `time`, or forever (default: not at all)")
-	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for the lock (the default; as in flock)")
-	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "keep out readers and other exclusive holders, "+
-		"but of --holders jobs only number 0 (the default; as in flock)")
+	flags.VarP(&r.wait, "wait", "w", "how long to wait for the lock: a `time`, or forever; also --timeout")
+	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for the lock (the default)")
+	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "keep out readers and other exclusive holders (the default)")
 	r.shared.Register(c)
 	r.holders.Register(c)
-	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key at least this `time` from the start, even if the "+
-		"command ends sooner")
-	flags.DurationVar(&r.maxHold, "max-hold", 0, "end the lock after this `time`; the command is "+
-		"asked to stop before, as --grace says (default: no limit)")
+	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key this long from the start, even if the command ends sooner")
+	flags.DurationVar(&r.maxHold, "max-hold", 0, "stop the command and end the lock within this `time` (default: no limit)")
 	flags.DurationVar(&r.grace, "grace", 0, "`time` from asking the command to stop until killing it, at most ttl/3 "+
 		"(default ttl/4)")
-	flags.BoolVar(&r.fence, "fence", false, "set REDLOCK_FENCE to a fencing token: a number that grows with each lock "+
-		"on the key")
+	flags.BoolVar(&r.fence, "fence", false, "set REDLOCK_FENCE to a number that grows with each lock on the key")
 	flags.StringVar(&r.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
 	flags.BoolVar(&r.passNodes, "pass-nodes", false,
 		"leave REDLOCK_NODES and the password in the command's environment")
 	flags.BoolVarP(&r.verbose, "verbose", "v", false,
 		"say what is waited for, who holds it, and what becomes of the lock")
-	flags.IntVarP(&r.exitHeld, "exit-held", "E", cli.ExitHeld, "exit `status` when somebody else has the lock")
-	flags.IntVar(&r.exitNoQuorum, "exit-no-quorum", cli.ExitNoQuorum, "exit `status` when too few nodes answered")
-	flags.IntVar(&r.exitLost, "exit-lost", cli.ExitLost, "exit `status` when the lock was lost while the command ran")
+	flags.IntVarP(&r.exitHeld, "exit-held", "E", cli.ExitHeld, "exit `status` if the lock is held; also --conflict-exit-code")
+	flags.IntVar(&r.exitNoQuorum, "exit-no-quorum", cli.ExitNoQuorum, "exit `status` if too few nodes can vote")
+	flags.IntVar(&r.exitLost, "exit-lost", cli.ExitLost, "exit `status` if the lock was lost while the command ran")
+	flags.SetNormalizeFunc(cli.AcceptFlocksNames)
 	return c
 }
 

@@ -130,7 +130,7 @@ func (r *run) notRun(err error) error {
 		return cli.Exit(status, err)
 	case errors.Is(err, redlock.ErrHeld) && !cli.IsSameJob(err):
 		// Not wrapped, because the usual advice to wait would run the job on every machine.
-		r.tell("the command was not run, and may not have run elsewhere: %s (see \"Scheduled jobs\" in redlock help run)",
+		r.tell("the command was not run, and may not have run elsewhere: %s (see redlock help jobs)",
 			strings.TrimPrefix(err.Error(), "redlock: "))
 	case !cli.IsSameJob(err) || r.verbose || r.app.Asks:
 		r.tell("the command was not run: %w", err)

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// topic is a page of redlock help that belongs to no command. scripts/manpages makes a man page of each.
+type topic struct{ name, short, text string }
+
+var topics = []topic{
+	{"config", "Nodes, passwords and the config file", configTopic},
+	{"jobs", "Scheduled jobs, several holders and readers", jobsTopic},
+	{"signals", "How run starts and stops its command", signalsTopic},
+	{"restarts", "Why a node has no vote after its start", restartsTopic},
+}
+
+func listTopics() string {
+	var b strings.Builder
+	b.WriteString("More help:\n")
+	for _, t := range topics {
+		fmt.Fprintf(&b, "  redlock help %-10s%s\n", t.name, t.short)
+	}
+	return b.String()
+}
+
+func findTopic(args []string) (t topic, found bool) {
+	i := slices.IndexFunc(topics, func(t topic) bool { return len(args) > 0 && t.name == args[0] })
+	if i < 0 {
+		return topic{}, false
+	}
+	return topics[i], true
+}
+
+// addTopics makes cobra's command help show the topics too. It also makes it refuse a misspelled command, for which
+// cobra would print the general help.
+func addTopics(help *cobra.Command) {
+	helpOnCommand := help.Run
+	help.Run = nil
+	help.RunE = func(c *cobra.Command, args []string) error {
+		if t, found := findTopic(args); found {
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%s.\n\n%s\n", t.short, t.text)
+			return err
+		}
+		about, rest, err := c.Root().Find(args)
+		if err == nil && about.HasSubCommands() && len(rest) > 0 {
+			return unknownCommand(about, rest[:1])
+		}
+		helpOnCommand(c, args)
+		return nil
+	}
+}
+
+const configTopic = `Nodes are host:port, or URLs like redis://user@host:port/database, with rediss:// for TLS. A
+Sentinel set or a Cluster is one node, with rediss+ for TLS:
+
+    redis+sentinel://host:26379?master_name=NAME&addr=host2:26379
+    redis+cluster://host:7000?addr=host2:7000
+
+The parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
+Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
+
+    nodes: [10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379]
+    # All others are optional:
+    username: locks
+    password: '…'               # then only you should be able to read the file: chmod 600
+    cacert: /etc/redlock/ca.pem # TLS; also cert, key, sni, insecure and tls, like the flags
+    prefix: "app1:"             # like --prefix; also node-timeout, max-ttl and restart-guard
+
+The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
+/etc/redlock/config.yaml, in that order (on Windows %AppData%\redlock\config.yaml, then
+%ProgramData%\redlock\config.yaml). A flag comes before the environment, and that before the file.
+Files may be in UTF-8 or UTF-16, with any line endings. Values are used literally: variables like
+${APP} are not expanded, and cause a warning.
+
+The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
+REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command
+lines. The user's name comes from REDLOCK_USERNAME, from the URLs or from the config file.`
+
+const restartsTopic = `A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
+--max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
+redlock run restores its lock. Nothing restores a lock of redlock acquire: to protect it, use
+--restart-guard strict, which makes no such exception. For a single server that fails over,
+--restart-guard brief waits only 2s in any case.
+
+If a majority of the nodes restarts empty, it forgets which scheduled jobs have finished. With
+--restart-guard strict such a job runs once even then, because a node has no vote until it has run
+for --min-hold.`
+
+const jobsTopic = `Machines start a scheduled job at slightly different times, and a short one may be over when the
+last machine starts it. So give it these three flags:
+
+    redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh
+
+--min-hold keeps the key for 5m from the start, so the job runs once. Make it longer than the
+difference between the machines' starts, and shorter than the interval between runs. A start in the
+last second of a hold (the last fifth, below 5s) waits for its end.
+
+--max-hold stops a job that hangs, which would otherwise block all later runs. Set it well above a
+normal run, and below the interval. Keep --ttl short: it does not limit the job, but says how long
+a crashed machine blocks the others.
+
+--exit-held 0 makes it a success to skip the job. A skip is silent if another machine runs the job
+or has run it, and is otherwise reported on stderr. Without --min-hold, --wait or --shared, this
+flag also keeps the key of a job that has succeeded for 1s from its start.
+
+To wait for the readers of db and still run once, give the job a key of its own:
+
+    redlock run --exit-held 0 --min-hold 5m --max-hold 2h --pass-nodes cleanup -- \
+        redlock run --wait 1h db -- ./cleanup
+
+With --holders 3, up to three commands run at a time. Each finds its own number, 0, 1 or 2, in
+REDLOCK_PERMIT. Use the same --holders everywhere, because the largest is the limit, and a command
+without it keeps out only number 0.
+
+With --shared, the command is a reader. Any number of readers run at a time, but none beside a
+writer, which is a command without --shared. Once a writer waits (--wait), new readers wait behind
+it or are refused. But a writer of several keys waits for one at a time, so readers of the others
+can keep it out indefinitely. A reader has one key, and cannot have --holders, --fence or
+--min-hold.`
+
+const signalsTopic = `The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
+REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
+and the password, unless you give --pass-nodes.
+
+redlock renews the lock while the command runs, and releases it afterwards. If the nodes do not
+renew it, the command gets SIGTERM (on Windows Ctrl-Break) --grace before the lock ends, and is
+killed before another client can get the lock. If the key is deleted, the command is stopped in the
+same way, but another one may start meanwhile; --grace 0s kills it immediately. Both exit with 74,
+as does a loss that only the release finds. A release that too few nodes confirm is reported, but
+does not change the exit status.
+
+Signals to redlock are passed on. After SIGTERM, SIGINT and SIGQUIT the lock is released when the
+command and all that it started have ended; --grace after the command, the rest is killed.
+While it waits for the lock without a terminal, redlock ignores SIGHUP, SIGUSR1 and SIGUSR2.
+
+If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
+started. If the keeper is killed, redlock does the same. If both are killed at once, processes
+can run on without the lock. When the command ends by itself, its background processes run
+on without the lock. On Windows they end with it, and the command survives a killed keeper.
+Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`
