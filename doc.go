@@ -3,7 +3,7 @@
 //
 // # Model
 //
-// Make one Locker for a set of nodes, with Open or New. An acquire sends SET key token NX PX ttl to
+// Make one Locker for a set of nodes, with Open or New; one node is enough to begin with. An acquire sends SET key token NX PX ttl to
 // all nodes at once. It succeeds when a quorum has stored the token and enough of the TTL is left.
 // A quorum is more than half of the configured nodes.
 //
@@ -19,19 +19,19 @@
 // Do acquires a lock, renews it while a function runs, and releases it. Each outcome has one class
 // of error, so these cases may stand in any order:
 //
-//	func handle(ctx context.Context, locker *redlock.Locker, order string) (status int, text string) {
-//		err := locker.Do(ctx, "order:"+order, 20*time.Second,
+//	func handle(ctx context.Context, locker *redlock.Locker, account, order string) (int, string) {
+//		err := locker.Do(ctx, "account:"+account, 20*time.Second,
 //			func(ctx context.Context, _ *redlock.Lock) error {
 //				if paid, err := isPaid(ctx, order); paid || err != nil {
 //					return err // a lock does not remember finished work
 //				}
 //				return charge(ctx, order) // marks it paid; ctx ends if the lock is lost
-//			})
+//			}, redlock.Wait(500*time.Millisecond)) // leaves the rest of ctx's time to the work
 //		switch {
 //		case err == nil:
 //			return 200, "charged"
 //		case errors.Is(err, redlock.ErrHeld): // charge did not run
-//			return 409, "another request has this order"
+//			return 409, "the account is busy: try again"
 //		case errors.Is(err, redlock.ErrNoQuorum): // charge did not run
 //			return 503, "not charged: try again"
 //		case errors.Is(err, redlock.ErrLost): // charge may have run, at least in part

@@ -715,7 +715,8 @@ func ExampleLocker_AcquireAll() {
 	defer cancel()
 	balance := map[string]int{"anna": 10, "bert": 10}
 	transfer := func(from, to string, amount int) error {
-		lock, err := locker.AcquireAll(ctx, []string{"account:" + from, "account:" + to}, 10*time.Second)
+		lock, err := locker.AcquireAll(ctx, []string{"account:" + from, "account:" + to}, 10*time.Second,
+			redlock.Wait(2*time.Second)) // leaves the transfer most of ctx's time
 		if err != nil {
 			return err
 		}

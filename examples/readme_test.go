@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
 // readmeServers starts the README's three servers, and returns their addresses.
@@ -36,49 +35,7 @@ func readmeListings(t *testing.T, language string, addrs ...string) (listings []
 	for _, found := range regexp.MustCompile("(?s)```"+language+"(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		listings = append(listings, strings.NewReplacer(pairs...).Replace(found[1]))
 	}
-	require.Len(t, listings, 2)
 	return listings
-}
-
-const aroundTheListings = `package main
-
-import ("context"; "errors"; "fmt"; "os"; "sync"; "sync/atomic"; "time"; "github.com/redlock-go/redlock")
-
-var orderPaid atomic.Bool
-
-func isPaid(context.Context, string) (bool, error) { return orderPaid.Load(), nil }
-
-func charge(_ context.Context, order string) error {
-	fmt.Println("charging", order)
-	time.Sleep(300 * time.Millisecond) // the other request arrives meanwhile
-	orderPaid.Store(true)
-	return nil
-}
-
-func main() {
-	locker, err := open()
-	if err != nil {
-		panic(err)
-	}
-	defer locker.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // so both requests get the lock
-	defer cancel()
-	var requests sync.WaitGroup
-	for range 2 {
-		requests.Go(func() { fmt.Println(handle(ctx, locker, "4711")) })
-	}
-	requests.Wait()
-}
-`
-
-func TestTheLibraryExampleOfTheReadmeChargesOnceForTwoRequests(t *testing.T) {
-	t.Parallel()
-	needGo(t)
-	// The addresses are arguments, so that the source stays the same and the program comes from the cache.
-	listings := readmeListings(t, "go", `"+os.Args[1]+"`, `"+os.Args[2]+"`, `"+os.Args[3]+"`)
-	overlay := tempfile.Overlay(t, "main.go", aroundTheListings+strings.Join(listings, ""))
-	output := run(t, "go", append([]string{"run", overlay, "main.go"}, readmeServers(t)...)...)
-	require.Equal(t, "charging 4711\n200 charged\n200 charged\n", output)
 }
 
 func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
@@ -91,7 +48,7 @@ func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, job), []byte("#!/bin/sh\necho ran $0\n"), 0o700))
 	}
 	require.NoError(t, os.Rename(build(t, "../cmd/redlock"), filepath.Join(dir, "redlock")))
-	_, lines, found := strings.Cut(readmeListings(t, "sh", readmeServers(t)...)[1], "@latest\n")
+	_, lines, found := strings.Cut(readmeListings(t, "sh", readmeServers(t)...)[2], "@latest\n")
 	require.True(t, found, "the first line installs the command")
 
 	const enter = `cd "$1" || exit; PATH=$1:$PATH` + "\n"

@@ -20,19 +20,19 @@ import (
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
-func handle(ctx context.Context, locker *redlock.Locker, order string) (status int, text string) {
-	err := locker.Do(ctx, "order:"+order, 20*time.Second,
+func handle(ctx context.Context, locker *redlock.Locker, account, order string) (int, string) {
+	err := locker.Do(ctx, "account:"+account, 20*time.Second,
 		func(ctx context.Context, _ *redlock.Lock) error {
 			if paid, err := isPaid(ctx, order); paid || err != nil {
 				return err // a lock does not remember finished work
 			}
 			return charge(ctx, order) // marks it paid; ctx ends if the lock is lost
-		})
+		}, redlock.Wait(500*time.Millisecond)) // leaves the rest of ctx's time to the work
 	switch {
 	case err == nil:
 		return 200, "charged"
 	case errors.Is(err, redlock.ErrHeld): // charge did not run
-		return 409, "another request has this order"
+		return 409, "the account is busy: try again"
 	case errors.Is(err, redlock.ErrNoQuorum): // charge did not run
 		return 503, "not charged: try again"
 	case errors.Is(err, redlock.ErrLost): // charge may have run, at least in part
@@ -89,7 +89,7 @@ func charge(ctx context.Context, _ string) error {
 // submit is a client that retries after every failure.
 func (p *purchase) submit(ctx context.Context, locker *redlock.Locker, order string) {
 	for range 10 {
-		status, text := handle(context.WithValue(ctx, purchaseKey{}, p), locker, order)
+		status, text := handle(context.WithValue(ctx, purchaseKey{}, p), locker, "of "+order, order)
 		p.statuses = append(p.statuses, status)
 		if status == 200 {
 			return
@@ -111,7 +111,7 @@ func TestSimultaneousRequestsChargeAnOrderOnce(t *testing.T) {
 		var requests sync.WaitGroup
 		for i := range statuses {
 			locker := nodes.Locker()
-			requests.Go(func() { statuses[i], _ = handle(ctx, locker, "4711") })
+			requests.Go(func() { statuses[i], _ = handle(ctx, locker, "anna", "4711") })
 		}
 		requests.Wait()
 		require.Equal(t, [2]int{200, 200}, statuses)
@@ -123,7 +123,7 @@ func TestTheHandlerChargesNothingIfItCannotReadTheOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := purchase{readErr: errors.New("the database is down")}
 		ctx := context.WithValue(t.Context(), purchaseKey{}, &p)
-		_, text := handle(ctx, redlocktest.Nodes(t, 3).Locker(), "4711")
+		_, text := handle(ctx, redlocktest.Nodes(t, 3).Locker(), "anna", "4711")
 		require.Equal(t, "failed", text)
 		require.Zero(t, p.charges)
 	})
@@ -170,14 +170,14 @@ func TestNoOrderIsChargedTwiceWithoutAWarning(t *testing.T) {
 func TestTheHandlerChargesNothingWithoutTheLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)
-		_, err := nodes.Locker().TryAcquire(t.Context(), "order:1", time.Minute)
+		_, err := nodes.Locker().TryAcquire(t.Context(), "account:anna", time.Minute)
 		require.NoError(t, err)
 		var p purchase
 		ctx, cancel := context.WithCancel(context.WithValue(t.Context(), purchaseKey{}, &p))
-		status, _ := handle(ctx, nodes.Locker(), "1")
+		status, _ := handle(ctx, nodes.Locker(), "anna", "1")
 		cancel()
 		require.Equal(t, 409, status)
-		_, text := handle(ctx, nodes.Locker(), "2")
+		_, text := handle(ctx, nodes.Locker(), "anna", "2")
 		require.Equal(t, "failed", text)
 		require.Zero(t, p.charges)
 	})

@@ -20,8 +20,9 @@ import (
 // docsStubs are what the examples of the docs take for given.
 const docsStubs = `package docs
 
-import ("context"; "github.com/redlock-go/redlock")
+import ("context"; "github.com/redis/go-redis/v9"; "github.com/redlock-go/redlock")
 
+var client *redis.Client
 var job, migrate, compact func(context.Context, *redlock.Lock) error
 
 func isPaid(context.Context, string) (bool, error) { return false, nil }

@@ -1,7 +1,7 @@
 // Leader elects one of three instances. It stays the leader when a node stops, and a standby takes over
 // when it shuts down.
 //
-//	go run ./examples/leader [-nodes URL,URL,URL] [-batch 1s]
+//	go run ./examples/leader [-nodes URL,URL,URL] [-batch 1s] [-forever]
 package main
 
 import (
@@ -41,6 +41,7 @@ func dispatch(ctx context.Context, locker *redlock.Locker, logger *log.Logger, s
 
 func main() {
 	batch := flag.Duration("batch", time.Second, "how long the leader takes for one batch")
+	forever := flag.Bool("forever", false, "lead until Ctrl-C, so that you can stop and start nodes meanwhile")
 	nodes := demo.Start()
 	stopNode := sync.OnceFunc(nodes.StopOne)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -54,10 +55,11 @@ func main() {
 			time.Sleep(*batch)
 			batches++
 			in.Log.Print("dispatched batch ", batches)
-			switch batches {
-			case 2:
+			switch {
+			case *forever:
+			case batches == 2:
 				stopNode()
-			case 4:
+			case batches == 4:
 				shutDown(errors.New("shutting down"))
 			}
 		})

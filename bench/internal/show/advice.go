@@ -132,7 +132,7 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 // adviseFailures counts how many nodes may fail before locks cannot be taken.
 func adviseFailures(r *result.Result) advice {
 	n := len(r.Nodes)
-	a := advice{Subject: "failures", Text: fmt.Sprintf("%s, quorum %d: ", units.Counted(n, "node"), r.Quorum)}
+	a := advice{Subject: "fault tolerance", Text: fmt.Sprintf("%s, quorum %d: ", units.Counted(n, "node"), r.Quorum)}
 	if spare := n - r.Quorum; spare > 0 {
 		a.Text += "locking works with up to " + units.Counted(spare, "failed node")
 	} else {

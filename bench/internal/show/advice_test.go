@@ -107,13 +107,13 @@ func TestAdviceCountsTheFailuresThatAreSurvived(t *testing.T) {
 		4: "4 nodes, quorum 3: locking works with up to 1 failed node, as with 3",
 		5: "5 nodes, quorum 3: locking works with up to 2 failed nodes",
 	} {
-		require.Equal(t, want, advised(quorumOf(100, names[:n]...), "failures"))
+		require.Equal(t, want, advised(quorumOf(100, names[:n]...), "fault tolerance"))
 	}
 	r := quorumOf(100, names...)
 	r.Nodes[0].Ping.Count = 0
-	require.Contains(t, advised(r, "failures"), "a:1 could not serve locks, so only 1 more may fail")
+	require.Contains(t, advised(r, "fault tolerance"), "a:1 could not serve locks, so only 1 more may fail")
 	r.Nodes[1].Ping.Count, r.Nodes[2].Ping.Count = 0, 0
-	require.Contains(t, advised(r, "failures"), "a:1, b:1, c:1 could not serve locks, so no quorum is left")
+	require.Contains(t, advised(r, "fault tolerance"), "a:1, b:1, c:1 could not serve locks, so no quorum is left")
 }
 
 func TestNodesThatFailTogetherAreNamed(t *testing.T) {
@@ -154,9 +154,9 @@ func TestTheTableShowsAdvice(t *testing.T) {
 
 func TestNodesAreJudgedByTheNodeTimeoutOfTheRun(t *testing.T) {
 	r := quorumOf(9*300_000, "a:1") // its median is 300 ms
-	require.Contains(t, advised(r, "failures"), "WARNING")
+	require.Contains(t, advised(r, "fault tolerance"), "WARNING")
 	r.Inputs.NodeTimeoutMs = 60_000
-	require.NotContains(t, advised(r, "failures")+advised(r, "node timeout"), "WARNING")
+	require.NotContains(t, advised(r, "fault tolerance")+advised(r, "node timeout"), "WARNING")
 
 	r = quorumOf(9000, "a:1")
 	r.Inputs.NodeTimeoutMs = 20

@@ -87,7 +87,7 @@ func TestReportTellsTheFiguresInSentences(t *testing.T) {
 		`acquire, held, for example: redlock: acquire "k": the key is held`, "c:1 left pings unanswered, the last with: dial tcp",
 		"F1 c:1 was stopped for 500 ms (stop:2@3s+500ms)", "F2 b:1 lost its connections", "F3 a:1 was down for 1 s",
 		"F4 stop:9@5s+1s on x:1 could not be done: operation not permitted (not in the chart)",
-		"A caller starts its next cycle when the last one is over.", "failures: 5 nodes, quorum 3", "ttl 10 s", "warm up 300 ms", "go go1.26",
+		"A caller starts its next cycle when the last one is over.", "fault tolerance: 5 nodes, quorum 3", "ttl 10 s", "warm up 300 ms", "go go1.26",
 	} {
 		require.Contains(t, text, part)
 	}

@@ -1,0 +1,116 @@
+package examples_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/tempfile"
+)
+
+// shop is a running copy of the README's program.
+type shop struct {
+	addr    string
+	process *exec.Cmd
+	log     bytes.Buffer
+}
+
+func startShop(t *testing.T, program string, servers int) *shop {
+	t.Helper()
+	s := &shop{addr: "127.0.0.1:" + redistest.PortForTest(t)}
+	args := []string{s.addr}
+	for _, server := range redistest.ForTest(t, servers) {
+		args = append(args, server.Addr())
+	}
+	s.process = exec.Command(program, args...)
+	s.process.Stderr = &s.log
+	require.NoError(t, s.process.Start())
+	t.Cleanup(func() { s.stop() })
+	require.Eventually(t, func() bool {
+		conn, err := net.Dial("tcp", s.addr)
+		return err == nil && conn.Close() == nil
+	}, time.Minute, 10*time.Millisecond)
+	return s
+}
+
+// stop ends the program, and returns its log.
+func (s *shop) stop() string {
+	_ = s.process.Process.Kill()
+	_ = s.process.Wait()
+	return s.log.String()
+}
+
+// pay sends a request for each order of an account, at this interval, and counts the answers by their text.
+func (s *shop) pay(account string, orders []string, interval time.Duration) map[string]int {
+	var mu sync.Mutex
+	var requests sync.WaitGroup
+	answers := make(map[string]int)
+	for _, order := range orders {
+		requests.Go(func() {
+			answer := s.post("/pay/" + account + "/" + order)
+			mu.Lock()
+			defer mu.Unlock()
+			answers[answer]++
+		})
+		time.Sleep(interval)
+	}
+	requests.Wait()
+	return answers
+}
+
+func (s *shop) post(path string) string {
+	response, err := http.Post("http://"+s.addr+path, "", nil)
+	if err != nil {
+		return err.Error()
+	}
+	defer func() { _ = response.Body.Close() }()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		return err.Error()
+	}
+	return strings.TrimSpace(string(text))
+}
+
+func TestTheProgramOfTheReadmeChargesOnceAndFinishesItsWorkOnABusyKey(t *testing.T) {
+	t.Parallel()
+	needGo(t)
+	program := filepath.Join(t.TempDir(), "shop.exe")
+	overlay := tempfile.Overlay(t, "main.go", readmeListings(t, "go")[0])
+	run(t, "go", "build", "-buildvcs=false", "-ldflags=-s -w", overlay, "-o", program, "main.go")
+
+	// A charge takes 100 ms. Without Wait, the queue would reach the requests' deadline of 2 s after 4 s.
+	const interval, requests = 50 * time.Millisecond, 140
+	var orders []string
+	for i := range requests {
+		orders = append(orders, fmt.Sprint("busy", i))
+	}
+	for _, servers := range []int{1, 3} {
+		t.Run(fmt.Sprint(servers, " servers"), func(t *testing.T) {
+			t.Parallel()
+			s := startShop(t, program, servers)
+			busy := s.pay("bert", orders, interval)
+			doubleClick := s.pay("anna", []string{"4711", "4711"}, 0)
+			log := s.stop()
+
+			require.Equal(t, 1, strings.Count(log, "charging 4711"), doubleClick)
+			require.Positive(t, doubleClick["charged"], doubleClick)
+
+			begun, finished := strings.Count(log, "charging busy"), busy["charged"]
+			t.Logf("on the busy key, %d charges began and %d finished: %v", begun, finished, busy)
+			require.Positive(t, finished, busy)
+			require.Positive(t, busy["the account is busy: try again"], busy)
+			require.LessOrEqual(t, begun-finished, finished/20, "cut off: %v", busy)
+		})
+	}
+}
