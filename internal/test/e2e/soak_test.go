@@ -116,15 +116,22 @@ func TestSoak(t *testing.T) {
 	if os.Getenv("SOAK_FOR") != "" { // the machine is its own then
 		require.Less(t, gap, 10*time.Second)
 	}
-	requireAllFree(t, openURLs(t, urls, soakOptions...))
+	requireAllFree(t, nodes)
 	requireNothingLeft(t, nodes, slices.Concat(lockers, jobLockers))
 }
 
-// requireAllFree takes every key, because what was abandoned must become free again.
-func requireAllFree(t *testing.T, l *redlock.Locker) {
+// requireAllFree takes every key, because what was abandoned must become free again. It goes past the proxies: they
+// run in this process, where the other tests can hold them up for longer than the usual node timeout.
+func requireAllFree(t *testing.T, nodes []*node) {
 	t.Helper()
+	const ttl = soakMost * time.Millisecond
+	var urls []string
+	for _, n := range nodes {
+		urls = append(urls, n.URL())
+	}
+	l := openURLs(t, urls, redlock.WithMaxTTL(ttl), redlock.WithNodeTimeout(ttl/4))
 	for _, key := range slices.Concat(soakKeys, jobKeys, []string{readersKey, permitsKey}) {
-		k, err := l.Acquire(t.Context(), key, time.Second, redlock.Wait(soon))
+		k, err := l.Acquire(t.Context(), key, ttl, redlock.Wait(soon))
 		require.NoError(t, err)
 		require.NoError(t, k.Release(t.Context()))
 	}
