@@ -165,6 +165,18 @@ func TestRealServersAVoteEndsWithTheNodeThatGaveIt(t *testing.T) {
 	require.NoError(t, k.Renew(t.Context(), longTTL))
 }
 
+// withheldVotes returns how many nodes had no vote on a failed acquire because of the restart guard.
+func withheldVotes(err error) (count int) {
+	if failure, ok := errors.AsType[*redlock.QuorumError](err); ok {
+		for _, n := range failure.Nodes {
+			if strings.Contains(n.Error(), "vote withheld") {
+				count++
+			}
+		}
+	}
+	return count
+}
+
 // Two of three nodes restart empty while a lock is held. A locker that was open all the time must not count
 // their votes, whatever the kind of its clients.
 func TestRealServersThatRestartAreNoticedThroughEveryKindOfClient(t *testing.T) {
@@ -195,7 +207,7 @@ func TestRealServersThatRestartAreNoticedThroughEveryKindOfClient(t *testing.T) 
 			for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
 				_, err := other.TryAcquire(t.Context(), "orders", ttl)
 				require.ErrorIs(t, err, redlock.ErrNotAcquired)
-				if strings.Count(err.Error(), "vote withheld") == 2 {
+				if withheldVotes(err) == 2 {
 					break
 				}
 				require.Less(t, time.Since(begin), soon, err)
