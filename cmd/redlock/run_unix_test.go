@@ -36,6 +36,9 @@ func TestRunOfAFileThatCannotBeExecutedSaysSo(t *testing.T) {
 	got := runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "job", "--", file)
 	assert.Equal(t, child.ExitCannotExecute, got.status)
 	assert.Contains(t, got.err, "permission denied")
+
+	got = runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "job", "--", "./missing")
+	assert.Equal(t, outcome{child.ExitNotFound, "", `redlock: exec: "./missing": no such file or directory` + "\n"}, got)
 }
 
 // heedSignals keeps new processes from inheriting that signals are ignored, as they are under nohup

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"strings"
 	"sync"
@@ -24,6 +25,9 @@ func (r *run) tell(format string, args ...any) {
 // flock -c take a line of shell.
 func (r *run) withHint(err error) error {
 	name := r.command[0]
+	if lookup, ok := errors.AsType[*fs.PathError](err); ok && lookup.Op == "stat" { // it repeats the name
+		return &exec.Error{Name: name, Err: lookup.Err}
+	}
 	switch {
 	case !errors.Is(err, exec.ErrNotFound):
 	case name == "":
