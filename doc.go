@@ -3,9 +3,9 @@
 //
 // # Model
 //
-// Make one Locker for a set of nodes, with Open or New; one node is enough to begin with. An acquire sends SET key token NX PX ttl to
-// all nodes at once. It succeeds when a quorum has stored the token and enough of the TTL is left.
-// A quorum is more than half of the configured nodes.
+// Make one Locker for a set of nodes, with Open or New; one node is enough to begin with. An acquire
+// sends SET key token NX PX ttl to all nodes at once. It succeeds when a quorum has stored the token and
+// enough of the TTL is left. A quorum is more than half of the configured nodes.
 //
 // The grant is a Lock: a handle that is held until the lock is lost or released. Done, Err and
 // Context tell you when that happens.

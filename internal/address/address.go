@@ -24,9 +24,10 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Parse returns nodes with client options for locks. It reads host:port as redis://host:port. It takes the parameters of redis.ParseURL, ParseFailoverURL and
-// ParseClusterURL, but only those for addresses, the login and TLS have an effect. In an invalid URL, any part may be
-// a password. So errors about it show only its position, and the name of a parameter that is at fault.
+// Parse returns nodes with client options for locks. It reads host:port as redis://host:port. It takes the parameters
+// of redis.ParseURL, ParseFailoverURL and ParseClusterURL, but only those for addresses, the login and TLS have an
+// effect. In an invalid URL, any part may be a password. So errors about it show only its position, and the name of a
+// parameter that is at fault.
 func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	if len(urls) == 0 {
 		return nil, errors.New("redlock: urls: no nodes given; 1 or more are needed, best an odd number")
