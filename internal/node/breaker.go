@@ -71,6 +71,7 @@ func (w *worker) rejectQueued(why error) {
 // about the node, so the next one is made at once. If connections keep breaking, the delays grow, and
 // the node is down when a delay is too long for the calls that wait.
 func (w *worker) connectionLost(why error, now moment) {
+	w.dialer.noteLoss()
 	if now.pulse-w.upSince >= steadyPeriod || w.failures == 0 {
 		w.failures, w.lastDial = 0, true // after Stop, the releases that were cut off need that dial
 	}

@@ -18,17 +18,19 @@ type dialer struct {
 	ctx     context.Context // of the dials since the last success
 	cancel  context.CancelFunc
 
-	open  int    // dials whose result has not been taken
-	busy  bool   // the latest dial is under way
-	began moment // of the latest dial
+	open   int    // dials whose result has not been taken
+	busy   bool   // the latest dial is under way, and began after the latest loss
+	began  moment // of the latest dial
+	losses int    // see noteLoss
 }
 
 // dialed is the result of a dial.
 type dialed struct {
-	conn  *conn
-	err   error
-	ctx   context.Context
-	began moment
+	conn   *conn
+	err    error
+	ctx    context.Context
+	began  moment
+	losses int // of the dialer, when the dial began
 }
 
 func newDialer(n *Node) dialer {
@@ -43,7 +45,7 @@ func (d *dialer) full() bool {
 
 // start begins a dial. It wakes the worker when there is a result.
 func (d *dialer) start(now moment) {
-	n, r, limit := d.node, dialed{ctx: d.ctx, began: now}, address.ConnectLimit
+	n, r, limit := d.node, dialed{ctx: d.ctx, began: now, losses: d.losses}, address.ConnectLimit
 	if d.open == 0 {
 		limit = max(limit, 2*contactTimeouts*n.Timeout)
 	}
@@ -67,6 +69,13 @@ func (d *dialer) start(now moment) {
 	}()
 }
 
+// noteLoss follows the end of a connection. What has ended it may have hit the open dials too, so the next dial does
+// not wait for them, and only their success counts.
+func (d *dialer) noteLoss() {
+	d.losses++
+	d.busy = false
+}
+
 // result returns the next result that still matters, if there is one.
 func (d *dialer) result() (r dialed, ok bool) {
 	for !ok && len(d.results) > 0 {
@@ -82,14 +91,19 @@ func (d *dialer) result() (r dialed, ok bool) {
 	return r, ok
 }
 
-// take waits for a result. It discards that of a cancelled dial, which may have met a former server.
+// take waits for a result. It discards that of a cancelled dial, which may have met a former server, and the failure
+// of a dial from before the latest loss.
 func (d *dialer) take() (r dialed, wanted bool) {
 	r = <-d.results
 	d.open--
-	if wanted = r.ctx.Err() == nil; !wanted && r.err == nil {
+	cancelled := r.ctx.Err() != nil
+	if r.err != nil {
+		return r, !cancelled && r.losses == d.losses
+	}
+	if cancelled {
 		r.conn.hangUp()
 	}
-	return r, wanted
+	return r, !cancelled
 }
 
 // stop cancels all dials, and waits for them.

@@ -117,6 +117,32 @@ func TestASilentConnectionIsReplacedWhereTheServerStillGreets(t *testing.T) {
 	})
 }
 
+// A middlebox that loses its state ends all connections, also one that is just being made beside a silent one.
+func TestADialThatDiesWithTheConnectionBesideItDoesNotTakeTheNodeDown(t *testing.T) {
+	for name, die := range map[string]func(b *bench, conn net.Conn){
+		"reset":     func(_ *bench, conn net.Conn) { _ = conn.Close() },
+		"forgotten": func(b *bench, conn net.Conn) { b.deaf = append(b.deaf, conn) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, false, func(t *testing.T, b *bench) {
+				b.note(func() { b.deaf, b.delay = slices.Clone(b.conns), 10*time.Millisecond })
+				b.submit(Renew, "renew", "k")
+				time.Sleep(nodeTimeout/4 + 5*time.Millisecond)
+				require.Equal(t, 2, b.dialled(), "the second is in its greeting")
+
+				b.note(func() { _ = b.conns[0].Close() })
+				time.Sleep(time.Millisecond)
+				b.note(func() { die(b, b.conns[1]) })
+				o := b.submit(Release, "release", "k")
+				time.Sleep(2 * nodeTimeout)
+				require.Empty(t, b.faults())
+				require.Len(t, o.all(), 1)
+				require.NoError(t, o.all()[0].Err)
+			})
+		})
+	}
+}
+
 // The pulse may stand still during a round trip, if the machine is busy. The next silent connection is still
 // replaced before the node timeout.
 func TestARoundTripThatSeemedToTakeNoTimeCounts(t *testing.T) {
