@@ -169,6 +169,24 @@ func TestAnUnlockThatIsQueuedBeyondItsTimeoutIsNotSent(t *testing.T) {
 	})
 }
 
+// On a bare majority, the lock would be lost with the next node.
+func TestALockWithItsOwnValueReachesANodeThatLagsBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		m := over(t, nodes.Clients()...).NewMutex("job", withOwnValue("order-17"))
+		require.NoError(t, cycle(m))
+		nodes[2].Delay(50 * time.Millisecond)
+		require.NoError(t, cycle(m))
+		require.NoError(t, m.TryLock(), "while the last Unlock is under way to that node")
+		time.Sleep(time.Second)
+		require.Equal(t, "order-17", nodes[2].Value("job"))
+
+		nodes[0].Stop()
+		_, err := m.Extend()
+		require.NoError(t, err)
+	})
+}
+
 // clientOf returns a client with the default timeouts of go-redis.
 func clientOf(t *testing.T, node *redlocktest.Node, heedsContexts bool) *goredislib.Client {
 	client := goredislib.NewClient(&goredislib.Options{

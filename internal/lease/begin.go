@@ -87,7 +87,7 @@ func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	if len(l.places) > 0 {
 		l.table.cfg.Lines.Hold(l.places, l.Token(), l.Permit())
 	}
-	if x.cmd != resumeCmd {
+	if x.cmd != resumeCmd || l.isReplacement() {
 		x.healMissing()
 	}
 	return nil

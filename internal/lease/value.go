@@ -38,6 +38,10 @@ func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, 
 	}
 }
 
+// isReplacement reports whether the lease comes from Replace. It then heals the nodes that lack its value, as after any
+// acquire: a node that lags behind has never got the withdrawn SET.
+func (l *Lease) isReplacement() bool { return l.former != nil && l.keepsToken }
+
 // Adopt makes the lease a handle for a token that any node may have, without asking them. Only Release may follow.
 func (l *Lease) Adopt(token string) {
 	l.mu.Lock()
