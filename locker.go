@@ -37,13 +37,14 @@ type Locker struct {
 //	redis+cluster://[user:password@]host:7000[?addr=host2:7000]
 //
 // Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name=, with TLS
-// ?skip_verify=, and from go-redis 9.24 on ?auth_empty_password=. It ignores those for pools, timeouts,
-// retries, replicas and the protocol, and refuses any other.
+// ?skip_verify=, and from go-redis 9.24 on those for empty passwords and ?tls_verify_node_host=. It
+// ignores those for pools, timeouts, retries, replicas and the protocol, and refuses any other.
 //
 // The last two forms name a Sentinel set and a Cluster, each as one node; with TLS they begin with rediss+.
 // Apart from the scheme they are those of redis.ParseFailoverURL and ParseClusterURL. So a user and password
-// before the host are the Sentinels' own, and the parameters have those of the primary. The Locker makes
-// a client for such a node, and uses it as described for New.
+// before the host are the Sentinels' own, and the parameters have those of the primary. The Locker asks
+// the Sentinels for the primary, and is as fast there as with one server. For a Cluster it makes a client,
+// and uses it as described for New.
 //
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
 // is retried in the background and is not an error.
@@ -65,10 +66,14 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 	}
 	endpoints := make([]nodeset.Endpoint, len(nodes))
 	for i, n := range nodes {
-		if n.IsServer() {
-			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Settings: n.Options}
-		} else {
+		if cfg.secrets != nil {
+			n.Secrets = cfg.secrets[i]
+		}
+		if n.IsCluster() {
 			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Client: n.NewClient(), OwnsClient: true}
+		} else {
+			settings, sentinels := n.Settings()
+			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Settings: settings, Sentinels: sentinels}
 		}
 	}
 	return newLocker(cfg, endpoints), nil
@@ -166,13 +171,14 @@ func (l *Locker) nodeHooks() nodeset.Hooks {
 			o.nodeDown(n, err)
 			l.lines.WakeAll(n.Index)
 		},
-		Up:        o.nodeUp,
-		Refusing:  o.nodeRefusing,
-		Duplicate: o.nodeDuplicate,
-		Unguarded: o.nodeUnguarded,
-		Wake:      func(n *nodeset.Node, message string) { l.lines.Wake(n.Index, message) },
-		Missed:    func(n *nodeset.Node) { l.lines.WakeAll(n.Index) },
-		Polling:   o.nodePolling,
+		Up:         o.nodeUp,
+		Refusing:   o.nodeRefusing,
+		Duplicate:  o.nodeDuplicate,
+		Unguarded:  o.nodeUnguarded,
+		NoSentinel: o.nodeWithoutSentinel,
+		Wake:       func(n *nodeset.Node, message string) { l.lines.Wake(n.Index, message) },
+		Missed:     func(n *nodeset.Node) { l.lines.WakeAll(n.Index) },
+		Polling:    o.nodePolling,
 	}
 	if paid := o.trace.DebtPaid; paid != nil {
 		hooks.Paid = func(n *nodeset.Node, key string) { paid(n.Name, key) }

@@ -203,6 +203,18 @@ func (o *observer) nodeUnguarded(n *nodeset.Node, why error) {
 	}
 }
 
+// nodeWithoutSentinel reports that no Sentinel of a node names its primary. If err is nil, one does again.
+func (o *observer) nodeWithoutSentinel(n *nodeset.Node, err error) {
+	switch {
+	case o.log == nil:
+	case err == nil:
+		o.log.Info("redlock: a Sentinel names the primary again", "node", n.Name)
+	default:
+		o.log.Warn("redlock: the node's Sentinels have failed, so a failover would go unnoticed",
+			"node", n.Name, "error", err)
+	}
+}
+
 func (o *observer) nodePolling(n *nodeset.Node, cause error) {
 	if o.log != nil {
 		o.log.Warn("redlock: waiting callers cannot be woken, so they poll", "node", n.Name, "error", cause)

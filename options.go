@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/keyname"
@@ -35,6 +36,7 @@ type config struct {
 	maxTTL         time.Duration // 0 without WithMaxTTL
 	maxTTLSet      bool
 	tls            *tls.Config
+	secrets        []address.Secrets // for each URL, or nil; only the tools set them
 	trace          Trace
 	logger         *slog.Logger
 	throughClients bool   // for the redsync adapter
@@ -145,7 +147,8 @@ const (
 	// deployment or after a power cut, vote two seconds after they take commands. Calls wait for
 	// that, and holders restore their keys meanwhile. A holder that is paused or cut off for longer,
 	// or whose Locker is closed, is not protected then. A single node always falls under this
-	// exception. Through clients that hide their connections it applies only at the first contact.
+	// exception. For a Sentinel set, and through clients that hide their connections, it applies only at
+	// the first contact.
 	GuardAuto GuardMode = iota
 
 	// GuardStrict makes no exception for nodes that were started together. Its guard window also
@@ -193,8 +196,9 @@ func WithRestartGuard(mode GuardMode) Option { return func(c *config) { c.guard 
 func WithMaxTTL(d time.Duration) Option { return func(c *config) { c.maxTTL, c.maxTTLSet = d, true } }
 
 // WithTLS sets client certificates, roots and the other TLS settings, for Open with rediss:// or
-// valkeys:// URLs. An empty ServerName stands for the host of each URL. The settings are copied.
-// New refuses this option, because its clients have their own settings.
+// valkeys:// URLs. An empty ServerName stands for the host of each URL. A server of a Sentinel set or a
+// Cluster may then have a certificate for that host, or for the one under which it is dialed. The settings
+// are copied. New refuses this option, because its clients have their own settings.
 func WithTLS(settings *tls.Config) Option {
 	return func(c *config) {
 		if settings == nil {
@@ -202,6 +206,10 @@ func WithTLS(settings *tls.Config) Option {
 		}
 		c.tls = settings
 	}
+}
+
+func init() {
+	address.WithSecrets = func(secrets []address.Secrets) any { return Option(func(c *config) { c.secrets = secrets }) }
 }
 
 // WithTrace sets functions to call when things happen. The Trace is copied.

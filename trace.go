@@ -174,6 +174,10 @@ type NodeStats struct {
 	Polling   string        // why the latest callers that waited at this node could not be woken; "" if they could
 	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone
 	Unguarded string        // why its restarts go unnoticed, although it votes; "" if it tells its run_id
+
+	// NoSentinel says why no Sentinel of a redis+sentinel:// URL names the primary, and is "" otherwise. An open
+	// connection then goes on, so the node may be Up, but a failover would go unnoticed.
+	NoSentinel string
 }
 
 // Cause names the reason for Err in one word, as a label for metrics: auth, permission, replica, full,
@@ -239,6 +243,9 @@ func statsOf(n *nodeset.Node) NodeStats {
 	}
 	if why := n.Unguarded(); why != nil {
 		stats.Unguarded = why.Error()
+	}
+	if why := n.NoSentinel(); why != nil {
+		stats.NoSentinel = why.Error()
 	}
 	return stats
 }

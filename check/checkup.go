@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -56,6 +58,12 @@ type connector interface {
 // clustered is a Node that may consist of several servers.
 type clustered interface{ IsCluster() bool }
 
+// sentinelSet is a Node that may have Sentinels.
+type sentinelSet interface {
+	// TrySentinels asks each Sentinel of the node's URL on a new connection. It returns nil for other nodes.
+	TrySentinels(ctx context.Context) []sentinel.Trial
+}
+
 // Answer is the outcome of a command.
 type Answer struct {
 	Reply       any   // in go-redis types
@@ -94,10 +102,20 @@ var ErrSlow = errors.New("answers too slowly: not all questions were answered wi
 func examine(ctx context.Context, n Node, s *Settings) facts {
 	c := &checkup{Node: n, ctx: ctx, settings: s, facts: factsOf(nil, nil)}
 	c.facts.Node = n.Name()
+	var trials []sentinel.Trial
+	var trying sync.WaitGroup
+	if set, ok := n.(sentinelSet); ok {
+		trying.Go(func() { trials = set.TrySentinels(ctx) })
+	}
 	for _, step := range []func() error{c.meet, c.describe, c.readClocks, c.tryKey, c.connect} {
 		if c.Err = step(); c.Err != nil {
 			break
 		}
+	}
+	trying.Wait()
+	c.sentinels = trials
+	if c.lacksSentinel() {
+		c.subscribe = nil // it has failed like every new connection
 	}
 	c.seen = n.Suspicions()
 	if n, ok := n.(clustered); ok {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -31,6 +32,7 @@ type facts struct {
 	pausesFsync      bool // while it saves in the background
 	servers          int  // how many run_ids were seen behind the address
 	seen             Suspicions
+	sentinels        []sentinel.Trial // one for each Sentinel in its URL
 
 	publish, waking        error // the error that the node answered; nil if there was none
 	info, subscribe        error // the same for INFO and SUBSCRIBE
@@ -149,8 +151,12 @@ func readConfig(config map[string]string, reply any) {
 }
 
 // clean makes a text from a node fit for one line.
-func clean(text string) string {
-	const most = 200
+func clean(text string) string { return oneLine(text, 200) }
+
+// cleanError is clean for an error that may name several servers, each with its remedy.
+func cleanError(err error) string { return oneLine(err.Error(), 1000) }
+
+func oneLine(text string, most int) string {
 	if len(text) > most {
 		text = text[:most] + "…"
 	}

@@ -38,6 +38,10 @@ var rules = []struct {
 
 	{code: "replica", each: (*survey).replica},
 	{code: "has-replicas", each: (*survey).hasReplicas},
+	{code: "is-sentinel", each: (*survey).givenSentinel},
+	{code: "sentinel-failed", each: (*survey).sentinelFailed},
+	{code: "sentinels-disagree", each: (*survey).sentinelsDisagree},
+	{code: "sentinel-no-events", each: (*survey).sentinelNoEvents},
 	{code: "sentinel-timeout", each: (*survey).sentinelTimeout},
 	{code: "cluster-mode", each: (*survey).clusterMode},
 	{code: "old-version", each: (*survey).oldVersion},

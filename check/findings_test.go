@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -54,6 +55,10 @@ func (replyError) RedisError()     {}
 
 func onNode(i int, spoil func(f *facts)) func(*survey) {
 	return func(s *survey) { spoil(&s.nodes[i]) }
+}
+
+func withSentinels(trials ...sentinel.Trial) func(*survey) {
+	return onNode(0, func(f *facts) { f.sentinels = trials })
 }
 
 func onAll(spoil func(i int, f *facts)) func(*survey) {
@@ -120,6 +125,23 @@ var findingCases = map[string][]findingCase{
 		{name: "by INFO", spoil: onNode(0, func(f *facts) { f.Role = "slave" }), want: []string{"critical replica 0"}},
 		{name: "by its refusal", spoil: onNode(0, func(f *facts) { f.Role, f.set = unknown, replied("READONLY You can't write") }), want: []string{"critical replica 0"}},
 		{name: "unknown", spoil: onNode(0, func(f *facts) { f.Role = unknown })},
+	},
+	"is-sentinel": {
+		{name: "as host:port", spoil: onNode(0, func(f *facts) { f.Err = &wire.Unfit{Text: "is a Sentinel: write redis+sentinel://a:1?master_name=NAME", IsSentinel: true} }), want: []string{"critical is-sentinel 0"}},
+		{name: "as a set", spoil: withSentinels(sentinel.Trial{Primary: "a:1"})},
+	},
+	"sentinel-failed": {
+		{name: "one of two", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Err: errors.New("refused")}), want: []string{"warning sentinel-failed 0"}},
+		{name: "all", spoil: withSentinels(sentinel.Trial{Err: errors.New("refused")}), want: []string{"critical sentinel-failed 0"}},
+		{name: "none", spoil: withSentinels(sentinel.Trial{Primary: "a:1"})},
+	},
+	"sentinels-disagree": {
+		{name: "two primaries", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Primary: "b:1"}), want: []string{"warning sentinels-disagree 0"}},
+		{name: "one primary", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Primary: "a:1"})},
+	},
+	"sentinel-no-events": {
+		{name: "refused", spoil: withSentinels(sentinel.Trial{Primary: "a:1", Deaf: true}), want: []string{"info sentinel-no-events 0"}},
+		{name: "allowed", spoil: withSentinels(sentinel.Trial{Primary: "a:1"})},
 	},
 	"sentinel-timeout": {
 		{name: "long", spoil: onNode(0, func(f *facts) { f.seen.SentinelWait = 3 * time.Second }), want: []string{"warning sentinel-timeout 0"}},

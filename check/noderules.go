@@ -22,9 +22,9 @@ func (s *survey) unreachable(f *facts) remark {
 		return remark{}
 	case s.count(func(f *facts) bool { return f.Err == nil }) >= s.Quorum:
 		return warning("%v; the others are a quorum, but can survive fewer failures until it is back",
-			clean(f.Err.Error()))
+			cleanError(f.Err))
 	}
-	return critical("%v; there is no quorum: no locks can be acquired until more nodes are back", clean(f.Err.Error()))
+	return critical("%v; there is no quorum: no locks can be acquired until more nodes are back", cleanError(f.Err))
 }
 
 func (s *survey) duplicateServer(f *facts) remark {
@@ -103,16 +103,8 @@ func (s *survey) hasReplicas(f *facts) remark {
 	if f.Replicas == 1 {
 		plural = ""
 	}
-	return warning("has %d replica%s: after a failover keys are lost without anyone noticing; "+
-		"use nodes without replicas, or make sure that none is ever promoted", f.Replicas, plural)
-}
-
-func (s *survey) sentinelTimeout(f *facts) remark {
-	if wait := f.seen.SentinelWait; wait >= 0 && wait <= time.Second {
-		return remark{}
-	}
-	return warning("its client waits too long for a Sentinel that hangs, so holders can lose their locks in a failover; " +
-		"set ReadTimeout: 500 * time.Millisecond in its FailoverOptions, or give Open a redis+sentinel:// URL")
+	return warning("has %d replica%s: a failover can lose the latest keys, and clients that start afterwards "+
+		"do not wait for their holders; use nodes without replicas, or this one as one of three", f.Replicas, plural)
 }
 
 // isClusterMember reports whether the node is one server of a cluster, instead of the whole.

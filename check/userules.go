@@ -53,7 +53,7 @@ func (f *facts) unfit() error {
 }
 
 func (s *survey) noScriptPermission(f *facts) remark {
-	if f.sameAnswer() != "" {
+	if f.sameAnswer() != "" || f.isSentinel() {
 		return remark{}
 	}
 	if why := f.unfit(); why != nil {

@@ -78,7 +78,15 @@ ${APP} are not expanded, and cause a warning.
 
 The password comes from REDLOCK_PASSWORD, from the file that REDLOCK_PASSWORD_FILE names, from
 REDLOCK_NODES or from the config file. --nodes takes none: every user of a machine can read command
-lines. The user's name comes from REDLOCK_USERNAME, from the URLs or from the config file.`
+lines. The user's name comes from REDLOCK_USERNAME, from the URLs or from the config file.
+
+In a Sentinel set, that login is for the primary. The Sentinels have their own: the variables
+REDLOCK_SENTINEL_USERNAME, REDLOCK_SENTINEL_PASSWORD and REDLOCK_SENTINEL_PASSWORD_FILE, or the
+settings sentinel-username and sentinel-password.
+
+Password files, the two password settings, and the files of cacert, cert and key are read again for
+each new connection, so they can change while redlock runs. Everything else is read once, including
+the nodes and any password in their URLs.`
 
 const restartsTopic = `A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
 --max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
@@ -124,7 +132,7 @@ can keep it out indefinitely. A reader has one key, and cannot have --holders, -
 
 const signalsTopic = `The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
-and the password, unless you give --pass-nodes.
+and the passwords, unless you give --pass-nodes.
 
 redlock renews the lock while the command runs, and releases it afterwards. If the nodes do not
 renew it, the command gets SIGTERM (on Windows Ctrl-Break) --grace before the lock ends, and is

@@ -4,13 +4,13 @@
 //	nodes, err := address.Parse(urls, nodeTimeout) // redis://, rediss://, unix://, redis+sentinel://, …
 //	names, err := address.NamesOf(clients)
 //
-// Only Dialer and the clients of Node.NewClient connect. Errors show only the host and port of a URL, the path of a
-// socket, the name of a Sentinel set or of a parameter, or the URLs that stand for a connection string.
+// Only Dialer and the results of Node.Settings and Node.NewClient connect. Errors show only the hosts and ports of a
+// URL, the path of a socket, the name of a Sentinel set or of a parameter, or the URLs that stand for a connection
+// string.
 package address
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -59,28 +59,6 @@ func refusal(urls []string, i int, cause error) error {
 	return fmt.Errorf("redlock: urls[%d]: %w", i, cause)
 }
 
-// WithTLS gives the settings of the option WithTLS to the nodes reached by TLS.
-func WithTLS(nodes []Node, settings *tls.Config) error {
-	if settings == nil {
-		return nil
-	}
-	used := false
-	for _, o := range nodes {
-		if o.TLSConfig == nil {
-			continue
-		}
-		t := settings.Clone()
-		t.ServerName = cmp.Or(t.ServerName, o.TLSConfig.ServerName)
-		t.MinVersion = max(t.MinVersion, o.TLSConfig.MinVersion)
-		t.InsecureSkipVerify = t.InsecureSkipVerify || o.TLSConfig.InsecureSkipVerify
-		o.TLSConfig, used = t, true
-	}
-	if !used {
-		return errors.New("redlock: WithTLS: none of the URLs is rediss:// or valkeys://")
-	}
-	return nil
-}
-
 // Tuned makes the options of a client fit for locks. The client tries each command and each dial
 // only once. Older servers understand its greeting.
 func Tuned(o *redis.Options, nodeTimeout time.Duration) *redis.Options {
@@ -107,11 +85,16 @@ func SettingsOf(client *redis.Client) *redis.Options {
 		CredentialsProviderContext:   o.CredentialsProviderContext,
 		StreamingCredentialsProvider: o.StreamingCredentialsProvider,
 	}
-	const newer = "AuthEmptyPassword" // than the go-redis of go.mod; without it, the login would be skipped
-	if given := reflect.ValueOf(o).Elem().FieldByName(newer); given.IsValid() {
-		reflect.ValueOf(settings).Elem().FieldByName(newer).Set(given)
-	}
+	copyEmptyLogin(settings, o, "AuthEmptyPassword")
 	return settings
+}
+
+// copyEmptyLogin sets AuthEmptyPassword from a field that the go-redis of go.mod lacks. Without it, the login would be
+// skipped.
+func copyEmptyLogin[T redis.Options | redis.FailoverOptions](to *redis.Options, from *T, field string) {
+	if given := reflect.ValueOf(from).Elem().FieldByName(field); given.IsValid() {
+		reflect.ValueOf(to).Elem().FieldByName("AuthEmptyPassword").Set(given)
+	}
 }
 
 // NamesOf names the nodes of clients. The name is the address, or the position if a client has no

@@ -300,6 +300,8 @@ var (
 		"redis://h:6379?db=%s", "redis://h:6379?skip_verify=%s", "redis://h:6379#%s", "redis://u:%s@h:6379/-1",
 		"redis://u:%s@h:6379?password=%[1]s",
 		"redis://u:%s@", "redis://u:%s:h:6379", "redis://u:%s@h:port", "redis://[%s]:6379", "%s://h:6379",
+		"redis+sentinel://u:%s@a,b?master_name=m", "redis+cluster://:%s@a:7000,b:7001", "sentinel://:%s@a,b",
+		"redis+sentinel://h?master_name=m?password=%s", "redis+sentinel://h?master_name=m&password=%s",
 	}
 )
 

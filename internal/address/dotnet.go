@@ -25,7 +25,7 @@ var (
 // passwordAdvice in its place.
 func RefuseConnectionString(list, passwordAdvice string) error {
 	c := readConnectionString(list)
-	if len(c.options) == 0 {
+	if len(c.options) == 0 || isSentinelURL(list) {
 		return nil
 	}
 	text := "this is a StackExchange.Redis connection string; "

@@ -1,8 +1,11 @@
 package address
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -12,16 +15,20 @@ import (
 type kind string
 
 const (
-	server   kind = ""
-	sentinel kind = "+sentinel"
-	cluster  kind = "+cluster"
+	server      kind = ""
+	sentinelSet kind = "+sentinel"
+	cluster     kind = "+cluster"
 )
 
-// splitScheme returns the client library's name for a scheme, or "" if it is unknown, and the kind.
+// splitScheme returns the client library's name for a scheme, or "" if it is unknown, and the kind. Other libraries
+// have schemes like redis-sentinel and rediscluster, which tell the kind too.
 func splitScheme(scheme string) (string, kind) {
-	for _, k := range []kind{sentinel, cluster} {
+	for _, k := range []kind{sentinelSet, cluster} {
 		if plain, found := strings.CutSuffix(scheme, string(k)); found && plain != "unix" {
 			return schemes[plain], k
+		}
+		if strings.Contains(scheme, string(k[1:])) && !strings.HasPrefix(scheme, "unix") {
+			return "", k
 		}
 	}
 	return schemes[scheme], server
@@ -30,33 +37,55 @@ func splitScheme(scheme string) (string, kind) {
 // read lets the client library read a URL of this kind with a plain scheme. Its errors may quote any part.
 func (k kind) read(raw string) (Node, error) {
 	switch k {
-	case sentinel:
+	case sentinelSet:
 		o, err := redis.ParseFailoverURL(raw)
 		if err != nil {
 			return Node{}, err
 		}
-		o.DB = max(o.DB, 0)
-		shown := &redis.Options{
-			Addr: sentinelName(o.MasterName, o.SentinelAddrs[0]), ClientName: o.ClientName, TLSConfig: o.TLSConfig,
+		primary := &redis.Options{
+			Network: "tcp", Addr: sentinelName(o.MasterName, o.SentinelAddrs[0]), TLSConfig: o.TLSConfig,
+			Username: o.Username, Password: o.Password, DB: o.DB, ClientName: o.ClientName,
 		}
-		return Node{Options: shown, sentinel: o}, nil
+		copyEmptyLogin(primary, o, "AuthEmptyPassword")
+		return Node{Options: primary, sentinel: o}, nil
 	case cluster:
-		o, err := redis.ParseClusterURL(raw)
-		if err != nil {
-			return Node{}, err
-		}
-		shown := &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}
-		return Node{Options: shown, cluster: o}, nil
+		return readCluster(raw)
 	}
 	o, err := redis.ParseURL(raw)
 	return Node{Options: o}, err
+}
+
+// readCluster is [kind.read] for a Cluster. It reads skip_verify as for one server, because ParseClusterURL knows that
+// parameter only from go-redis 9.24 on.
+func readCluster(raw string) (Node, error) {
+	place, query, _ := strings.Cut(raw, "?")
+	var skipVerify, others []string
+	for _, p := range parametersOf(query) {
+		if p.name == "skip_verify" {
+			skipVerify = append(skipVerify, p.text)
+		} else {
+			others = append(others, p.text)
+		}
+	}
+	asServer, err := redis.ParseURL("rediss://host?" + strings.Join(skipVerify, "&"))
+	if err != nil {
+		return Node{}, err
+	}
+	o, err := redis.ParseClusterURL(place + "?" + strings.Join(others, "&"))
+	if err != nil {
+		return Node{}, err
+	}
+	if o.TLSConfig != nil {
+		o.TLSConfig.InsecureSkipVerify = asServer.TLSConfig.InsecureSkipVerify
+	}
+	return Node{Options: &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}, cluster: o}, nil
 }
 
 // malformed returns the error for a URL of this kind that cannot be read.
 func (k kind) malformed() error {
 	const encode = " (special characters in user and password must be percent-encoded)"
 	switch k {
-	case sentinel:
+	case sentinelSet:
 		return errors.New("not of the form redis+sentinel://host[:port][/database]?master_name=NAME" +
 			"[&addr=host:port][&password=…], or rediss+sentinel:// for TLS" + encode)
 	case cluster:
@@ -64,6 +93,41 @@ func (k kind) malformed() error {
 			"or rediss+cluster:// for TLS" + encode)
 	}
 	return errMalformed
+}
+
+// severalHosts returns the error for the URL of a set whose hosts are separated by commas, as other libraries have it,
+// and otherwise nil. It shows the hosts only if none of them can be a piece of a password.
+func (k kind) severalHosts(raw string) error {
+	scheme, rest, _ := strings.Cut(raw, "://")
+	end := strings.IndexAny(rest+"/", "/?#")
+	login, list := "", rest[:end]
+	if at := strings.LastIndex(list, "@"); at >= 0 {
+		login, list = "user:password@", list[at+1:]
+	}
+	if k == server || !strings.Contains(list, ",") || strings.Contains(rest[end:], "@") {
+		return nil
+	}
+	hosts := strings.Split(list, ",")
+	mayBeSecret := func(host string) bool {
+		return !plainHost.MatchString(host) || strings.Contains(host, ":") && !usualPort.MatchString(host)
+	}
+	if slices.ContainsFunc(hosts, mayBeSecret) {
+		hosts = []string{"host:port", "host2:port"}
+	}
+	var query []string
+	port := ":6379"
+	if k == sentinelSet {
+		query, port = []string{"master_name=NAME"}, ":26379"
+	}
+	for _, host := range hosts[1:] {
+		if !strings.Contains(host, ":") {
+			host += port
+		}
+		query = append(query, "addr="+host)
+	}
+	plain, _ := splitScheme(scheme)
+	return fmt.Errorf("a URL has only one host before its parameters; write %s%s://%s%s?%s",
+		cmp.Or(plain, "redis"), k, login, hosts[0], strings.Join(query, "&"))
 }
 
 // checkSet refuses what the client library would accept in the URL of a set, and then drop or show.

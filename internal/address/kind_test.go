@@ -2,6 +2,7 @@ package address
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net/url"
 	"testing"
 	"time"
@@ -40,33 +41,60 @@ func TestTheClientsOfSetsGetTheSettingsOfWithTLS(t *testing.T) {
 	nodes, err := Parse([]string{"rediss+sentinel://127.0.0.1:1?master_name=main", "rediss+cluster://127.0.0.1:2"}, time.Second)
 	require.NoError(t, err)
 	require.NoError(t, WithTLS(nodes, &tls.Config{ServerName: "locks"}))
-	failover, cluster := nodes[0].newFailoverClient(), nodes[1].newClusterClient()
-	require.Equal(t, "locks", failover.Options().TLSConfig.ServerName)
-	require.Equal(t, "locks", cluster.Options().TLSConfig.ServerName)
-	require.NoError(t, failover.Close())
-	require.NoError(t, cluster.Close())
+	for _, n := range nodes {
+		settings := n.tlsFor("other:6379")
+		require.Equal(t, "locks", settings.ServerName)
+		require.False(t, settings.InsecureSkipVerify)
+	}
 }
 
 func TestInvalidURLsOfSetsAreRefusedWithoutShowingAPassword(t *testing.T) {
 	const set = "redis+sentinel://a:26379?master_name=main"
 	for raw, want := range map[string]string{
-		"redis+sentinel://a:26379?password=secret": "add ?master_name=NAME",
-		set + "&password=top&secret=x":             "parameter number 3 is unknown",
-		set + "&password=top#secret":               "not of the form redis+sentinel://",
-		set + "&password=top@secret":               "not of the form redis+sentinel://",
-		set + "&password=%secret":                  "parameter password has an invalid value",
-		set + "&addr=secret":                       "parameter addr has an invalid value",
-		set + "&addr=top/secret:1":                 "parameter addr has an invalid value",
-		set + "&skip_verify=true":                  "skip_verify",
-		"redis+cluster://u:top/secret@a:7000":      "not of the form redis+cluster://",
-		"redis+cluster://a:7000?password=secret":   "write redis://user:password@host",
-		"redis+cluster://a:7000/3":                 "only database 0",
-		"redis+cluster://a:7000?master_name=main":  "parameter master_name is unknown",
-		"unix+cluster:///secret":                   "not of the form host:port, redis://",
+		"redis+sentinel://a:26379?password=secret":      "add ?master_name=NAME",
+		set + "&password=top&secret=x":                  "parameter number 3 is unknown",
+		set + "&password=top#secret":                    "not of the form redis+sentinel://",
+		set + "&password=top@secret":                    "not of the form redis+sentinel://",
+		set + "&password=%secret":                       "parameter password has an invalid value",
+		set + "&addr=secret":                            "parameter addr has an invalid value",
+		set + "&addr=top/secret:1":                      "parameter addr has an invalid value",
+		set + "&skip_verify=true":                       "skip_verify",
+		"redis+cluster://u:top/secret@a:7000":           "not of the form redis+cluster://",
+		"redis+cluster://a:7000?password=secret":        "write redis+cluster://user:password@host",
+		"redis+cluster://a:7000/3":                      "only database 0",
+		"redis+cluster://a:7000?master_name=main":       "parameter master_name is unknown",
+		set + "?password=secret":                        "the value of master_name includes another parameter",
+		set + "?passwrod=secret":                        "the value of master_name includes another parameter",
+		set + ",password=secret":                        "the value of master_name includes another parameter",
+		set + "%26password%3Dsecret":                    "the value of master_name includes another parameter",
+		set + "&username=u?password=secret":             "the value of username includes another parameter",
+		"redis://a?client_name=shop?password=secret":    "the value of client_name includes another parameter",
+		"unix:///run/redis.sock&password=secret":        "the path seems to include a password",
+		set + "&sentinel_password=secret":               "redis+sentinel://user:password@host for the Sentinels",
+		"redis+sentinel://a?masterName=main":            "these are used: master_name, addr,",
+		"redis+cluster://a:7000?db=1":                   "these are used: addr, client_name, skip_verify",
+		"redis+sentinel://a,b:26380,c?master_name=main": "write redis+sentinel://a?master_name=NAME&addr=b:26380&addr=c:26379",
+		"rediss+cluster://u:secret@a:7000,b:7001":       "write rediss+cluster://user:password@a:7000?addr=b:7001",
+		"redis+cluster://u:secret,secret":               "write redis+cluster://host:port?addr=host2:port",
+		"redis+cluster://u:a@secret,secret/b@host":      "not of the form redis+cluster://",
+		"redis-sentinel://:secret@a:26379#main":         "not of the form redis+sentinel://",
+		"sentinel://a,b":                                "write redis+sentinel://a?master_name=NAME&addr=b:26379",
+		"rediscluster://a:7000":                         "not of the form redis+cluster://",
+		"unix+cluster:///secret":                        "not of the form host:port, redis://",
 	} {
 		_, err := Parse([]string{raw}, time.Second)
 		require.ErrorContains(t, err, want, raw)
 		require.NotContains(t, err.Error(), "secret", raw)
+	}
+}
+
+func TestSkipVerifyWorksForEveryKindOfNode(t *testing.T) {
+	for _, raw := range []string{"rediss://a?", "rediss+sentinel://a?master_name=main&", "rediss+cluster://a?addr=b:1&"} {
+		for _, skips := range []bool{true, false} {
+			n, err := parse(fmt.Sprint(raw, "skip_verify=", skips))
+			require.NoError(t, err)
+			require.Equal(t, skips, n.TLSConfig.InsecureSkipVerify, raw)
+		}
 	}
 }
 
@@ -108,6 +136,10 @@ func TestAPasswordAtTheEndOfAURLLastsUntilTheNextURL(t *testing.T) {
 		set + ",redis://b:1,c:1":    {set, "redis://b:1", "c:1"},
 		set + "&db=1,b:1":           {set + "&db=1", "b:1"},
 		set + ",":                   {set, ""},
+
+		"redis+sentinel://:p,q@a?master_name=main,b:1": {"redis+sentinel://:p,q@a?master_name=main", "b:1"},
+		"redis+sentinel://a,b?master_name=main,c:1":    {"redis+sentinel://a,b?master_name=main", "c:1"},
+		"redis+sentinel://a,b/main,redis://c?db=1":     {"redis+sentinel://a,b/main", "redis://c?db=1"},
 	} {
 		require.Equal(t, want, Split(list, func(r rune) bool { return r == ',' }))
 	}

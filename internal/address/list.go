@@ -22,7 +22,7 @@ func HasPassword(u *url.URL) bool {
 // HasDataPassword reports whether a URL includes the password of the servers that store the locks. That of a Sentinel
 // set has it in a parameter, and the Sentinels' own before the host.
 func HasDataPassword(u *url.URL) bool {
-	if _, k := splitScheme(u.Scheme); k == sentinel {
+	if IsSentinelSet(u) {
 		return hasParameter(u.RawQuery, "password")
 	}
 	_, has := u.User.Password()
@@ -36,7 +36,7 @@ func hasParameter(query, name string) bool {
 // SetPassword puts the password of the servers that store the locks into a URL, and their username unless the URL has
 // one.
 func SetPassword(u *url.URL, username, password string) {
-	if _, k := splitScheme(u.Scheme); k == sentinel {
+	if IsSentinelSet(u) {
 		login := url.Values{"password": {password}}
 		if username != "" && !hasParameter(u.RawQuery, "username") {
 			login.Set("username", username)
@@ -50,9 +50,28 @@ func SetPassword(u *url.URL, username, password string) {
 	u.User = url.UserPassword(cmp.Or(u.User.Username(), username), password)
 }
 
+// HasSentinelPassword reports whether a URL is that of a Sentinel set, and includes the password of the Sentinels.
+func HasSentinelPassword(u *url.URL) bool {
+	_, has := u.User.Password()
+	return has && IsSentinelSet(u)
+}
+
+// IsSentinelSet reports whether a URL is that of a Sentinel set.
+func IsSentinelSet(u *url.URL) bool {
+	_, k := splitScheme(u.Scheme)
+	return k == sentinelSet
+}
+
+// SetSentinelPassword puts the password of the Sentinels into the URL of their set, and their username unless the URL
+// has one.
+func SetSentinelPassword(u *url.URL, username, password string) {
+	u.User = url.UserPassword(cmp.Or(u.User.Username(), username), password)
+}
+
 // Split cuts a list of nodes at each separator, except within the password of a URL. Elements may be empty. A
 // separator counts as part of a password if the URL before it is incomplete, and an @ follows before the next URL.
-// A password at the end of a URL lasts until the next URL.
+// A password at the end of a URL lasts until the next URL. The URL of a Sentinel set lasts at least until its
+// parameters, so that a list of hosts in it is refused as one.
 func Split(list string, isSeparator func(rune) bool) (nodes []string) {
 	for {
 		end := endOfFirst(list, isSeparator)
@@ -74,9 +93,16 @@ func endOfFirst(list string, isSeparator func(rune) bool) int {
 		return len(list)
 	}
 	end := nextSeparator(0)
+	if isSentinelURL(strings.TrimSpace(list[:end])) {
+		scheme, rest, _ := strings.Cut(list, "://")
+		rest, _, _ = strings.Cut(rest, "://")
+		if query := strings.Index(rest, "?"); query >= 0 {
+			end = nextSeparator(len(scheme+"://") + query)
+		}
+	}
 	first := strings.TrimSpace(list[:end])
 	beforeNextURL, _, urlFollows := strings.Cut(list[end:], "://")
-	if endsWithPassword(first) {
+	if isOpenEnded(first) {
 		if !urlFollows {
 			return len(strings.TrimRightFunc(list, isSeparator))
 		}
@@ -91,11 +117,16 @@ func endOfFirst(list string, isSeparator func(rune) bool) int {
 	return end
 }
 
-// endsWithPassword reports whether a URL is that of a Sentinel set, and its last parameter is the password.
-func endsWithPassword(raw string) bool {
-	scheme, _, _ := strings.Cut(raw, ":")
+func isSentinelURL(raw string) bool {
+	scheme, _, isURL := strings.Cut(raw, "://")
 	_, k := splitScheme(scheme)
-	return k == sentinel && strings.HasPrefix(raw[strings.LastIndexAny(raw, "?&")+1:], "password=")
+	return isURL && k == sentinelSet
+}
+
+// isOpenEnded reports whether a URL is that of a Sentinel set, and has no parameters or ends with the password.
+func isOpenEnded(raw string) bool {
+	endsWithPassword := strings.HasPrefix(raw[strings.LastIndexAny(raw, "?&")+1:], "password=")
+	return isSentinelURL(raw) && (endsWithPassword || !strings.Contains(raw, "?"))
 }
 
 // trimLastElement returns a list without its last element, and without the separators before that.

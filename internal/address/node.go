@@ -3,16 +3,20 @@ package address
 import (
 	"context"
 	"net"
-	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/sentinel"
 )
 
 // Node is what a URL names: one server, a Sentinel set or a Cluster.
 type Node struct {
-	// Options are those for the one server. For a set, Addr is only a name, and [Node.NewClient] takes the timeouts
-	// and TLSConfig from here.
+	// Options are those for the one server, or for the primary of a Sentinel set. A Cluster takes only the timeouts and
+	// TLSConfig from here. For either kind of set, Addr is only a name.
 	*redis.Options
+	Secrets Secrets
+
+	hasServerName bool // WithTLS has given the name in the certificates
 
 	// At most one of these is set.
 	sentinel *redis.FailoverOptions // nil unless it is a Sentinel set
@@ -42,64 +46,60 @@ func (n Node) places() []string {
 
 func sentinelName(master, addr string) string { return master + " via " + addr }
 
-// NewClient returns a client for the node. The caller closes it.
+// Settings returns the options for connections to a server or to the primary of a Sentinel set, with a Dialer. For a
+// Sentinel set it also returns what that Dialer uses, which the caller closes.
+func (n Node) Settings() (settings *redis.Options, sentinels *sentinel.Set) {
+	settings = new(*n.Options)
+	settings.Dialer = n.dial
+	if n.sentinel != nil {
+		sentinels = n.newSentinelSet()
+		settings.Dialer = sentinels.Dial
+	}
+	followPassword(settings, n.Secrets.Password)
+	return settings, sentinels
+}
+
+func (n Node) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return Dialer(n.tlsFor(addr))(ctx, network, addr)
+}
+
+func (n Node) newSentinelSet() *sentinel.Set {
+	set, nodeTimeout := n.sentinel, n.WriteTimeout
+	settings := func(addr string) *redis.Options {
+		o := &redis.Options{
+			Addr: addr, Dialer: n.dial, TLSConfig: n.TLSConfig, ClientName: n.ClientName,
+			Username: set.SentinelUsername, Password: set.SentinelPassword,
+		}
+		copyEmptyLogin(o, set, "SentinelAuthEmptyPassword")
+		followPassword(o, n.Secrets.SentinelPassword)
+		return Tuned(o, nodeTimeout)
+	}
+	return sentinel.New(sentinel.Config{
+		Master: set.MasterName, Addrs: set.SentinelAddrs, Timeout: nodeTimeout, Settings: settings, Dial: n.dial,
+	})
+}
+
+// NewClient returns a client for the node. The caller closes it. The client of a Sentinel set asks for the primary only
+// when it connects, so it is not fit for locks.
 func (n Node) NewClient() redis.UniversalClient {
-	switch {
-	case n.sentinel != nil:
-		return n.newFailoverClient()
-	case n.cluster != nil:
+	if n.cluster != nil {
 		return n.newClusterClient()
 	}
 	own := *n.Options // a client changes them
+	own.Dialer = n.dial
+	if n.sentinel != nil {
+		own.Dialer = n.dialPresentPrimary
+	}
+	followPassword(&own, n.Secrets.Password)
 	return redis.NewClient(&own)
 }
 
-// maxSentinelTimeout bounds the wait for a Sentinel even if the node timeout is long.
-const maxSentinelTimeout = 500 * time.Millisecond
-
-// newFailoverClient returns a client that soon gives up on a Sentinel. The client library asks the one that it knows
-// twice, and then waits for all of them, before it dials the primary.
-func (n Node) newFailoverClient() *redis.Client {
-	sentinelTimeout := min(n.WriteTimeout, maxSentinelTimeout)
-	o := *n.sentinel
-	o.TLSConfig = n.TLSConfig
-	o.Dialer = n.dialerWithin(3 * n.WriteTimeout)
-	o.DialTimeout = n.DialTimeout
-	o.ReadTimeout = sentinelTimeout
-	o.WriteTimeout = sentinelTimeout
-	o.MaxRetries = n.MaxRetries
-	o.DialerRetries = n.DialerRetries
-	o.ContextTimeoutEnabled = n.ContextTimeoutEnabled
-	o.Protocol = n.Protocol
-	o.DisableIdentity = n.DisableIdentity
-	o.PipelinePoolSize = n.PipelinePoolSize
-	return redis.NewFailoverClient(&o).WithTimeout(n.ReadTimeout) // this one applies only to the primary
-}
-
-func (n Node) newClusterClient() *redis.ClusterClient {
-	o := *n.cluster
-	o.TLSConfig = n.TLSConfig
-	o.Dialer = Dialer(n.TLSConfig)
-	o.DialTimeout = n.DialTimeout
-	o.ReadTimeout = n.ReadTimeout
-	o.WriteTimeout = n.WriteTimeout
-	o.MaxRetries = n.MaxRetries
-	o.DialerRetries = n.DialerRetries
-	o.ContextTimeoutEnabled = n.ContextTimeoutEnabled
-	o.Protocol = n.Protocol
-	o.DisableIdentity = n.DisableIdentity
-	o.PipelinePoolSize = n.PipelinePoolSize
-	o.MaintNotificationsConfig = n.MaintNotificationsConfig
-	return redis.NewClusterClient(&o)
-}
-
-// dialerWithin returns a dialer with a limit of its own. A dead Sentinel would otherwise use up the DialTimeout, which
-// covers the whole search for the primary, and the client would never try another.
-func (n Node) dialerWithin(limit time.Duration) dialFunc {
-	dial := Dialer(n.TLSConfig)
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		return dial(ctx, network, addr)
+func (n Node) dialPresentPrimary(ctx context.Context, network, _ string) (net.Conn, error) {
+	sentinels := n.newSentinelSet()
+	defer func() { _ = sentinels.Close() }()
+	addr, err := sentinels.Primary(ctx)
+	if err != nil {
+		return nil, err
 	}
+	return n.dial(ctx, network, addr)
 }

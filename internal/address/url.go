@@ -1,6 +1,7 @@
 package address
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -14,7 +15,8 @@ import (
 )
 
 var errMalformed = errors.New("not of the form host:port, redis://[user:password@]host[:port][/database], rediss:// for TLS, " +
-	"or unix:///path (special characters in user and password must be percent-encoded)")
+	"unix:///path, redis+sentinel://host:port?master_name=NAME or redis+cluster://host:port " +
+	"(special characters in user and password must be percent-encoded)")
 
 // schemes maps the schemes of URLs to the client library's names for them.
 var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": "redis", "valkeys": "rediss",
@@ -22,26 +24,28 @@ var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": 
 
 // parse returns where and as whom a URL connects, and none of its other settings.
 func parse(raw string) (Node, error) {
+	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
+	plainScheme, k := splitScheme(scheme)
 	u, err := url.Parse(raw)
-	if err != nil {
-		scheme, _, _ := strings.Cut(raw, ":")
-		_, k := splitScheme(scheme)
-		return Node{}, k.malformed()
+	if err != nil || u.Scheme == "" {
+		return Node{}, cmp.Or(k.severalHosts(raw), k.malformed())
 	}
-	var k kind
-	u.Scheme, k = splitScheme(u.Scheme)
+	u.Scheme = plainScheme
 	parameters := parametersOf(u.RawQuery)
-	cutsPassword := k == sentinel && strings.Contains(raw, "#")
+	cutsPassword := k == sentinelSet && strings.Contains(raw, "#")
 	mayMisreadPassword := cutsPassword || endsPasswordLate(u, parameters)
 	if !plainPlace(u) || mayMisreadPassword {
-		return Node{}, k.malformed()
+		return Node{}, cmp.Or(k.severalHosts(raw), k.malformed())
+	}
+	if strayPassword.MatchString(u.Path) {
+		return Node{}, errors.New("the path seems to include a password; write " + k.login())
 	}
 	u.RawQuery, err = k.effectiveQuery(parameters, u.Scheme)
 	if err != nil {
 		return Node{}, err
 	}
 	lacksPort := u.Host != "" && u.Port() == ""
-	if k == sentinel && lacksPort {
+	if k == sentinelSet && lacksPort {
 		u.Host += ":26379"
 	}
 	n, err := k.read(u.String())
@@ -111,7 +115,25 @@ func parametersOf(query string) (parameters []parameter) {
 // effective lists the parameters that apply to the connections of locks, if the kind of URL has them. The others tune
 // pools, timeouts, retries, the protocol and the use of replicas for an application's own client.
 var effective = []string{
-	"db", "client_name", "skip_verify", "auth_empty_password", "addr", "master_name", "username", "password",
+	"master_name", "addr", "username", "password", "db", "client_name", "skip_verify",
+	"auth_empty_password", "sentinel_auth_empty_password", "tls_verify_node_host",
+}
+
+// strayPassword matches a password that has become a part of something else, which errors or the server would show.
+var strayPassword = regexp.MustCompile(`(?i)(pass|password|passwd|pwd)=`)
+
+// swallowsParameter reports whether the value of p includes another parameter, after a wrong separator.
+func (p parameter) swallowsParameter() bool {
+	_, value, _ := strings.Cut(p.text, "=")
+	value, _ = url.QueryUnescape(value)
+	_, afterQuestionMark, _ := strings.Cut(value, "?")
+	switch p.name {
+	case "master_name":
+		return strayPassword.MatchString(value) || strings.Contains(afterQuestionMark, "=")
+	case "client_name", "username":
+		return strayPassword.MatchString(value)
+	}
+	return false
 }
 
 // effectiveQuery checks all parameters and returns those that have an effect. It reports only the first fault,
@@ -121,14 +143,15 @@ func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, err
 	afterPassword := false
 	for i, p := range parameters {
 		isRepeated := slices.ContainsFunc(parameters[i+1:], func(later parameter) bool { return later.name == p.name })
-		isAddrOfSet := k != server && p.name == "addr"
-		isKnown := k.takes(url.QueryEscape(p.name)+"=") || isAddrOfSet
 		switch {
-		case !isKnown:
-			return "", unknownParameter(p, i+1, afterPassword)
+		case !k.knows(p.name):
+			return "", k.unknownParameter(p, i+1, afterPassword)
 		case isRepeated && p.name != "addr": // the last one counts
 		case !k.takes(p.text):
 			return "", fmt.Errorf("parameter %s has an invalid value; correct or remove it", p.name)
+		case p.swallowsParameter():
+			return "", fmt.Errorf("the value of %s includes another parameter; "+
+				"put ? only before the first parameter, and & before the others", p.name)
 		case p.name == "skip_verify" && scheme != "rediss":
 			return "", fmt.Errorf("parameter skip_verify needs TLS; use rediss%s://, or remove it", k)
 		case slices.Contains(effective, p.name):
@@ -137,6 +160,11 @@ func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, err
 		afterPassword = afterPassword || p.name == "password"
 	}
 	return strings.Join(kept, "&"), nil
+}
+
+// knows reports whether this kind of URL has a parameter.
+func (k kind) knows(name string) bool {
+	return k.takes(url.QueryEscape(name)+"=") || k != server && name == "addr"
 }
 
 // takes reports whether the client library understands a query. Its own errors would quote values.
@@ -153,16 +181,28 @@ func (k kind) takes(query string) bool {
 var nameAndValue = regexp.MustCompile(
 	`^([A-Z]{1,12}|[A-Z]?[a-z]{1,16})([_.-][a-zA-Z]{1,16}|[A-Z][a-z]{1,16}){0,4}=[^=]`)
 
-func unknownParameter(p parameter, number int, afterPassword bool) error {
-	const advice = "remove it (the parameters of go-redis are accepted, and db, client_name and skip_verify are used)"
+// loginParameter matches the names that other libraries have for a user or a password.
+var loginParameter = regexp.MustCompile(`(?i)^(sentinel[_.-]?)?(username|password)$`)
+
+func (k kind) unknownParameter(p parameter, number int, afterPassword bool) error {
+	used := slices.DeleteFunc(slices.Clone(effective), func(name string) bool { return !k.knows(name) })
+	advice := "remove it (the parameters of go-redis are accepted, and these are used: " + strings.Join(used, ", ") + ")"
 	switch {
 	case afterPassword || !nameAndValue.MatchString(p.text):
 		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s",
 			number, advice)
-	case p.name == "username" || p.name == "password":
-		return fmt.Errorf("parameter %s is unknown; write redis://user:password@host instead", p.name)
+	case loginParameter.MatchString(p.name):
+		return fmt.Errorf("parameter %s is unknown; write %s", p.name, k.login())
 	}
 	return fmt.Errorf("parameter %s is unknown; %s", p.name, advice)
+}
+
+// login tells people where this kind of URL has the user and the password.
+func (k kind) login() string {
+	if k == sentinelSet {
+		return "redis+sentinel://user:password@host for the Sentinels, and &username=…&password=… for the primary"
+	}
+	return "redis" + string(k) + "://user:password@host"
 }
 
 // isHostAndPort reports whether raw is an address as go-redis takes it. A bare name is not, because it may be a part of

@@ -84,7 +84,6 @@ func (from Sources) configOf(path string, text []byte) (Settings, error) {
 	s.file = path
 	s.source = path
 	s.prefixSource = path
-	s.passwordSource = path
 	if holdsPassword(s) && isReadByAll(path) {
 		from.Warn("every user of this machine can read the password in " + path + "; run chmod o-r on it")
 	}
@@ -101,7 +100,8 @@ func isReadByAll(path string) bool {
 }
 
 func holdsPassword(s Settings) bool {
-	return s.Password != "" || slices.ContainsFunc(elementsOf(strings.Join(s.Nodes, ",")), HasPassword)
+	return s.Password != "" || s.SentinelPassword != "" ||
+		slices.ContainsFunc(elementsOf(strings.Join(s.Nodes, ",")), HasPassword)
 }
 
 // Where names the place in which a setting was given: a line of the config file, or else its flag.

@@ -58,6 +58,9 @@ func misspelt(node string) string {
 		return "has a semicolon; separate the nodes by commas"
 	case strings.Count(node, "[") != strings.Count(node, "]"):
 		return "has a single bracket; give the list without brackets"
+	case strings.Contains(node, "?"):
+		return "has parameters but no scheme; a URL has one host, and takes those of further Sentinels or servers " +
+			"of a Cluster as ?addr=host:port&addr=host:port"
 	case strings.Contains(node, "="):
 		return "is not host:port; REDLOCK_PASSWORD is for the password"
 	}
@@ -90,9 +93,17 @@ func HasPassword(node string) bool {
 	return err == nil && address.HasPassword(u)
 }
 
-// url completes the name of a node to a URL. A name that cannot be parsed is left to the library,
-// whose errors do not show it.
-func (s Settings) url(node string) string {
+// PasswordVariable returns the variable for a password that the name of a node includes.
+func PasswordVariable(node string) string {
+	if u, err := url.Parse(node); err == nil && address.HasSentinelPassword(u) {
+		return "REDLOCK_SENTINEL_PASSWORD"
+	}
+	return "REDLOCK_PASSWORD"
+}
+
+// url completes the name of a node to a URL, and tells which of its passwords can change. A name that cannot be parsed
+// is left to the library, whose errors do not show it.
+func (s Settings) url(node string) (full string, secrets address.Secrets) {
 	switch {
 	case address.HasScheme(node):
 	case s.wantsTLS():
@@ -102,11 +113,15 @@ func (s Settings) url(node string) string {
 	}
 	u, err := url.Parse(node)
 	if err != nil {
-		return node
+		return node, secrets
 	}
-	if s.Password == "" || address.HasDataPassword(u) {
-		return node
+	if s.Password != "" && !address.HasDataPassword(u) {
+		address.SetPassword(u, s.Username, s.Password)
+		node, secrets.Password = u.String(), s.passwordFrom.latest
 	}
-	address.SetPassword(u, s.Username, s.Password)
-	return u.String()
+	if s.SentinelPassword != "" && address.IsSentinelSet(u) && !address.HasSentinelPassword(u) {
+		address.SetSentinelPassword(u, s.SentinelUsername, s.SentinelPassword)
+		node, secrets.SentinelPassword = u.String(), s.sentinelPasswordFrom.latest
+	}
+	return node, secrets
 }

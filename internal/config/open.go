@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"strings"
@@ -29,18 +30,37 @@ func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
 	if s.MaxTTL != 0 {
 		opts = append(opts, redlock.WithMaxTTL(s.MaxTTL))
 	}
-	if s.wantsTLS() {
-		settings, err := s.tlsConfig()
-		if err != nil {
-			return nil, &Error{err}
-		}
+	settings, secrets, err := s.security()
+	if err != nil {
+		return nil, &Error{err}
+	}
+	if settings != nil {
 		opts = append(opts, redlock.WithTLS(settings))
 	}
-	l, err := redlock.Open(s.Nodes, opts...)
+	l, err := redlock.Open(s.Nodes, append(opts, address.WithSecrets(secrets).(redlock.Option))...)
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}
 	}
 	return l, nil
+}
+
+// security returns the settings for TLS, or nil for none, and the secrets of each node.
+func (s Settings) security() (settings *tls.Config, secrets []address.Secrets, err error) {
+	for _, url := range s.Nodes {
+		secrets = append(secrets, s.secrets[url])
+	}
+	if !s.wantsTLS() {
+		return nil, secrets, nil
+	}
+	settings, err = s.tlsConfig(s.readPEM)
+	if err != nil {
+		return nil, nil, err
+	}
+	certificates := s.latestCertificates(settings)
+	for i := range secrets {
+		secrets[i].Certificates = certificates
+	}
+	return settings, secrets, nil
 }
 
 // inWords says an error of the library in the words of the command.
@@ -75,14 +95,15 @@ func (s Settings) ClientOptions() ([]address.Node, error) {
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}
 	}
-	if s.wantsTLS() {
-		settings, err := s.tlsConfig()
-		if err != nil {
-			return nil, &Error{err}
-		}
-		if err := address.WithTLS(options, settings); err != nil {
-			return nil, &Error{errors.New(s.inWords(err))}
-		}
+	settings, secrets, err := s.security()
+	if err != nil {
+		return nil, &Error{err}
+	}
+	if err := address.WithTLS(options, settings); err != nil {
+		return nil, &Error{errors.New(s.inWords(err))}
+	}
+	for i := range options {
+		options[i].Secrets = secrets[i]
 	}
 	return options, nil
 }

@@ -20,6 +20,7 @@ import (
 func (s *Settings) fields() map[string]any {
 	return map[string]any{
 		"nodes": &s.Nodes, "username": &s.Username, "password": &s.Password, "prefix": &s.Prefix,
+		"sentinel-username": &s.SentinelUsername, "sentinel-password": &s.SentinelPassword,
 		"node-timeout": &s.NodeTimeout, "max-ttl": &s.MaxTTL, "restart-guard": &s.Guard,
 		"tls": &s.On, "cacert": &s.CACert, "cert": &s.Cert, "key": &s.Key, "sni": &s.SNI, "insecure": &s.Insecure,
 	}
@@ -215,7 +216,7 @@ func (p *configParser) misread(name string, n *yaml.Node) string {
 
 // isFreeText reports whether the value of a setting may have any characters.
 func isFreeText(name string) bool {
-	return name == "password" || name == "username" || name == "prefix"
+	return strings.HasSuffix(name, "password") || strings.HasSuffix(name, "username") || name == "prefix"
 }
 
 // misreadCollection is [configParser.misread] for a list or mapping in the place of a single value.

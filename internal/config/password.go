@@ -8,45 +8,126 @@ import (
 	"unicode/utf8"
 
 	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// outerLines matches the last line ending, and blank lines before and after the text.
-var outerLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
+// Variables are the environment variables with the nodes and their logins.
+var Variables = []string{
+	"REDLOCK_NODES", "REDLOCK_USERNAME", "REDLOCK_PASSWORD", "REDLOCK_PASSWORD_FILE",
+	"REDLOCK_SENTINEL_USERNAME", "REDLOCK_SENTINEL_PASSWORD", "REDLOCK_SENTINEL_PASSWORD_FILE",
+}
 
-// password takes the password from the environment, or from a file named there, which is how
-// containers provide secrets.
-func (from Sources) password(s *Settings) error {
-	if name := from.Getenv("REDLOCK_USERNAME"); name != "" {
-		s.Username = name
-		delete(s.lines, "username")
+// checkSentinelPassword is what the tools say in place of [wire.CheckSentinelPassword].
+const checkSentinelPassword = "check the Sentinels' user and password in REDLOCK_SENTINEL_USERNAME and " +
+	"REDLOCK_SENTINEL_PASSWORD, or in the URL"
+
+// SentinelAdvice has pairs for a [strings.Replacer]: the library's advice about the Sentinels' login, and the tools'.
+var SentinelAdvice = []string{
+	wire.GiveSentinelPassword, "put the Sentinels' password in REDLOCK_SENTINEL_PASSWORD, or REDLOCK_SENTINEL_PASSWORD_FILE",
+	wire.CheckSentinelPassword, checkSentinelPassword,
+	wire.DropSentinelPassword, "remove it from REDLOCK_SENTINEL_PASSWORD or the URL, and put the primary's in REDLOCK_PASSWORD",
+}
+
+// passwordOrigin is where a password comes from.
+type passwordOrigin struct {
+	source string        // for messages: the path of a file, or the name of a variable
+	latest func() string // reads that file again; nil if the password cannot change
+}
+
+// login points to the settings of the servers' login, or of the Sentinels'.
+type login struct {
+	prefix             string // of the names of its settings
+	username, password *string
+	origin             *passwordOrigin
+}
+
+func (s *Settings) logins() []login {
+	return []login{
+		{"", &s.Username, &s.Password, &s.passwordFrom},
+		{"sentinel-", &s.SentinelUsername, &s.SentinelPassword, &s.sentinelPasswordFrom},
 	}
-	text := from.Getenv("REDLOCK_PASSWORD")
-	file := from.Getenv("REDLOCK_PASSWORD_FILE")
-	switch {
+}
+
+// variableOf returns the environment variable that overrides a setting.
+func variableOf(setting string) string {
+	return "REDLOCK_" + strings.ToUpper(strings.ReplaceAll(setting, "-", "_"))
+}
+
+// takeLogin lets the environment override a login of the config file. It may also name a file with the password, which
+// is how containers provide secrets.
+func (from Sources) takeLogin(s *Settings, l login) (err error) {
+	if name := from.Getenv(variableOf(l.prefix + "username")); name != "" {
+		*l.username = name
+		delete(s.lines, l.prefix+"username")
+	}
+	setting := l.prefix + "password"
+	variable := variableOf(setting)
+	file, configFile := from.Getenv(variable+"_FILE"), s.file
+	var read func() (string, error)
+	switch text := from.Getenv(variable); {
 	case text != "":
-		s.Password = text
-		s.passwordSource = "REDLOCK_PASSWORD"
-		delete(s.lines, "password")
+		delete(s.lines, setting)
+		*l.password, l.origin.source = text, variable
+		return nil
 	case file != "":
-		delete(s.lines, "password")
-		content, err := os.ReadFile(file)
-		if err != nil {
-			return fmt.Errorf("REDLOCK_PASSWORD_FILE: %w", err)
+		delete(s.lines, setting)
+		read = func() (string, error) { return readPassword(variable+"_FILE", file) }
+		if *l.password, err = read(); err != nil {
+			return err
 		}
-		s.Password = string(outerLines.ReplaceAll(textfile.UTF8(content), nil))
-		s.passwordSource = file
-		if s.Password == "" {
-			return fmt.Errorf("REDLOCK_PASSWORD_FILE: %s is empty", file)
-		}
+	case *l.password != "":
+		file = configFile
+		read = func() (string, error) { return readSetting(configFile, setting) }
+	default:
+		return nil
+	}
+	l.origin.source = file
+	if canReadAgain(file) {
+		l.origin.latest = readAgain(*l.password, read, from.WarnLater)
 	}
 	return nil
 }
 
-// passwordHint says what is suspicious about a password that the nodes have refused, or returns "".
-// Any of these can be part of a real password, so they are neither removed nor refused beforehand.
-func (s Settings) passwordHint() string {
+// outerLines matches the last line ending, and blank lines before and after the text.
+var outerLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
+
+func readPassword(variable, file string) (string, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", variable, err)
+	}
+	password := string(outerLines.ReplaceAll(textfile.UTF8(content), nil))
+	if password == "" {
+		return "", fmt.Errorf("%s: %s is empty", variable, file)
+	}
+	return password, nil
+}
+
+// readSetting returns one password from a config file.
+func readSetting(file, setting string) (string, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("config file: %w", err)
+	}
+	s, err := parseConfig(content, nil)
+	if err != nil {
+		return "", fmt.Errorf("config file %s: %w", file, err)
+	}
+	password := *s.fields()[setting].(*string)
+	if password == "" {
+		return "", fmt.Errorf("config file %s: %s is missing", file, setting)
+	}
+	return password, nil
+}
+
+// hint says what is suspicious about a password that was refused, or returns "". Any of these can be part of a real
+// password, so they are neither removed nor refused beforehand.
+func (o passwordOrigin) hint(password string) string {
+	if o.latest != nil {
+		password = o.latest()
+	}
 	var what string
-	switch p := s.Password; {
+	switch p := password; {
 	case !utf8.ValidString(p):
 		what = "is not valid UTF-8"
 	case strings.ContainsAny(p, "\r\n"):
@@ -58,5 +139,5 @@ func (s Settings) passwordHint() string {
 	default:
 		return ""
 	}
-	return "the password in " + s.passwordSource + " " + what
+	return "the password in " + o.source + " " + what
 }

@@ -8,14 +8,20 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/address"
 )
 
 // Settings name the nodes and say how to speak to them. A flag comes before the environment, and
 // that before the config file.
 type Settings struct {
-	Nodes       []string
-	Username    string
-	Password    string
+	Nodes    []string
+	Username string
+	Password string
+
+	SentinelUsername string
+	SentinelPassword string
+
 	Prefix      string
 	NodeTimeout time.Duration
 	MaxTTL      time.Duration
@@ -24,11 +30,14 @@ type Settings struct {
 
 	// These say where the settings come from, for messages. A source is the path of a file, or the name of a variable
 	// or flag.
-	file           string         // the config file, if one was read
-	source         string         // where the nodes were set
-	prefixSource   string         // where the prefix was set
-	passwordSource string         // where the password was set
-	lines          map[string]int // the line of each setting that comes from file; an override removes its entry
+	file         string         // the config file, if one was read
+	source       string         // where the nodes were set
+	prefixSource string         // where the prefix was set
+	lines        map[string]int // the line of each setting that comes from file; an override removes its entry
+
+	passwordFrom, sentinelPasswordFrom passwordOrigin
+	secrets                            map[string]address.Secrets // the passwords that can change, by the URL of their node
+	warnLater                          func(text string)
 }
 
 // Error is a fault of the settings, and not of the nodes.
@@ -50,7 +59,8 @@ type Sources struct {
 
 	Getenv     func(string) string
 	Warn       func(text string)
-	FlagAdvice FlagAdvice // for unknown settings in the file; may be nil
+	WarnLater  func(text string) // is called from any goroutine, after Load has returned; may be nil
+	FlagAdvice FlagAdvice        // for unknown settings in the file; may be nil
 }
 
 // Load returns settings with at least one node, each as a URL with its password. An error is an [*Error] and says
@@ -80,8 +90,10 @@ func (from Sources) load() (Settings, error) {
 		s.source = "REDLOCK_NODES"
 		delete(s.lines, "nodes")
 	}
-	if err := from.password(&s); err != nil {
-		return s, err
+	for _, l := range s.logins() {
+		if err := from.takeLogin(&s, l); err != nil {
+			return s, err
+		}
 	}
 	from.override(&s)
 	from.warnOfVariables(s)
@@ -99,8 +111,10 @@ func (from Sources) load() (Settings, error) {
 		return s, errors.New(from.noNodes(s.file, skipped))
 	}
 	from.warnOfSkipped(skipped)
+	s.secrets, s.warnLater = make(map[string]address.Secrets), from.WarnLater
 	for i, node := range s.Nodes {
-		s.Nodes[i] = s.url(node)
+		url, secrets := s.url(node)
+		s.Nodes[i], s.secrets[url] = url, secrets
 	}
 	return s, nil
 }

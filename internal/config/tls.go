@@ -76,7 +76,10 @@ func (s Settings) ExplainText(text string) string {
 
 func (s Settings) hint(text string) string {
 	if strings.Contains(text, wire.CheckPassword) || strings.Contains(text, CheckPassword) {
-		return s.passwordHint()
+		return s.passwordFrom.hint(s.Password)
+	}
+	if strings.Contains(text, wire.CheckSentinelPassword) || strings.Contains(text, checkSentinelPassword) {
+		return s.sentinelPasswordFrom.hint(s.SentinelPassword)
 	}
 	for _, h := range tlsHints {
 		if strings.Contains(text, h.part) {
@@ -92,7 +95,8 @@ func (s Settings) hint(text string) string {
 func (s Settings) mayLackTLS(text string) bool {
 	silent := strings.Contains(text, "no answer within") || strings.Contains(text, "not connected within")
 	hasHint := strings.Contains(text, "speak TLS")
-	if !silent || hasHint {
+	wasReached := strings.Contains(text, "primary") // a Sentinel or the Cluster has named it
+	if !silent || hasHint || wasReached {
 		return false
 	}
 	return s.wantsTLS() || slices.ContainsFunc(s.Nodes, asksForTLS)
@@ -102,10 +106,10 @@ func asksForTLS(url string) bool {
 	return strings.HasPrefix(url, "rediss") || strings.HasPrefix(url, "valkeys")
 }
 
-func (s Settings) tlsConfig() (*tls.Config, error) {
+func (s Settings) tlsConfig(read func(setting, path string) ([]byte, error)) (*tls.Config, error) {
 	c := &tls.Config{ServerName: s.SNI, InsecureSkipVerify: s.Insecure, MinVersion: tls.VersionTLS12}
 	if s.CACert != "" {
-		text, err := s.readPEM("cacert", s.CACert)
+		text, err := read("cacert", s.CACert)
 		if err != nil {
 			return nil, err
 		}
@@ -118,8 +122,8 @@ func (s Settings) tlsConfig() (*tls.Config, error) {
 		return nil, errors.New("--cert and --key belong together; one is missing")
 	}
 	if s.Cert != "" {
-		cert, certErr := s.readPEM("cert", s.Cert)
-		key, keyErr := s.readPEM("key", s.Key)
+		cert, certErr := read("cert", s.Cert)
+		key, keyErr := read("key", s.Key)
 		if err := cmp.Or(certErr, keyErr); err != nil {
 			return nil, err
 		}

@@ -35,6 +35,8 @@ var otherMeanings = []struct {
 }{
 	{regexp.MustCompile(`^(redlock)?pass(word|wd)?(file|path)$`),
 		"put the name of that file in the environment variable REDLOCK_PASSWORD_FILE"},
+	{regexp.MustCompile(`^(redlock)?sentinelpass(word|wd)?(file|path)$`),
+		"put the name of that file in the environment variable REDLOCK_SENTINEL_PASSWORD_FILE"},
 	{regexp.MustCompile(`^(redlock)?config$`), "only --config or REDLOCK_CONFIG can name a config file"},
 	{regexp.MustCompile(`^redlock(key|token|fence|permit)$`), "redlock run sets that variable for its command"},
 	{regexp.MustCompile(`^(keys|keyname|lockkey)$`), "the key of a lock is an argument on the command line"},

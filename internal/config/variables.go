@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 const notExpanded = "redlock does not expand variables or templates in this file"
@@ -24,7 +25,7 @@ func hasVariable(setting string, field any) bool {
 	case *[]string:
 		return slices.ContainsFunc(*field, loneVariable.MatchString)
 	case *string:
-		if setting == "password" {
+		if strings.HasSuffix(setting, "password") {
 			return wholeVariable.MatchString(*field)
 		}
 		return anyVariable.MatchString(*field)
@@ -46,13 +47,8 @@ func (from Sources) warnOfVariables(s Settings) {
 
 // overrideOf names the variable or flag that takes the place of a setting.
 func overrideOf(setting string) string {
-	switch setting {
-	case "nodes":
-		return "REDLOCK_NODES"
-	case "username":
-		return "REDLOCK_USERNAME"
-	case "password":
-		return "REDLOCK_PASSWORD"
+	if variable := variableOf(setting); slices.Contains(Variables, variable) {
+		return variable
 	}
 	return "--" + setting
 }

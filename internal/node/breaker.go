@@ -22,6 +22,9 @@ func (w *worker) down() bool { return w.fault != nil }
 // goDown opens the breaker: all calls fail until there is a new connection.
 func (w *worker) goDown(why error, now moment) {
 	why = wire.Explain(why)
+	if w.Explain != nil {
+		why = w.Explain(why)
+	}
 	wasUp := !w.down()
 	if wasUp && now.pulse-w.upSince >= steadyPeriod {
 		w.failures = 0

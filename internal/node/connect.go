@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -103,13 +102,14 @@ func (n *Node) sentinelError(send sender) error {
 	if n.settings.TLSConfig != nil {
 		scheme = "rediss"
 	}
-	replies, err := send([]any{"info", "sentinel"})
-	if err == nil && wire.InfoField(replies[0].Text, "sentinel_masters") == "1" {
-		first, _, _ := strings.Cut(wire.InfoField(replies[0].Text, "master0"), ",")
-		name = cmp.Or(url.QueryEscape(strings.TrimPrefix(first, "name=")), name)
+	if replies, err := send([]any{"info", "sentinel"}); err == nil {
+		if names := wire.MasterNames(replies[0].Text); len(names) == 1 {
+			name = url.QueryEscape(names[0])
+		}
 	}
-	return &wire.Unfit{Text: fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
-		"each further Sentinel, or give a failover client to New", scheme, n.settings.Addr, name)}
+	text := fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
+		"each further Sentinel, or give a failover client to New", scheme, n.settings.Addr, name)
+	return &wire.Unfit{Text: text, IsSentinel: true}
 }
 
 // greetingKey follows the prefix in the key that the scripts of a greeting declare. They do not touch it, but some

@@ -31,6 +31,9 @@ type Options struct {
 	Closed  error         // the answer to calls after Stop
 	Trusted bool          // a restart of the server does not matter
 	Hooks   Hooks
+
+	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
+	Explain func(err error) error
 }
 
 // Hooks report events, on the goroutine of the event and without a lock held. Sent, Paid and

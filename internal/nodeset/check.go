@@ -7,6 +7,7 @@ import (
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -105,6 +106,18 @@ func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) ch
 
 func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscribe error) {
 	return t.node.Listener.Sample(ctx, n)
+}
+
+// sentinelTimeouts is how long a check waits for a Sentinel, in node timeouts. That is the time for a first contact.
+const sentinelTimeouts = 5
+
+func (t checkTarget) TrySentinels(ctx context.Context) []sentinel.Trial {
+	if t.node.sentinels == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, sentinelTimeouts*t.node.Timeout)
+	defer cancel()
+	return t.node.sentinels.Try(ctx)
 }
 
 func (t checkTarget) Owe(key, token string, ttl time.Duration) {

@@ -118,7 +118,7 @@ func (s *Set) Stop(limit time.Duration) error {
 	return errors.Join(errs...)
 }
 
-// closeOwnClients waits only until ctx ends, because a client does not close while it is asking Sentinels.
+// closeOwnClients waits only until ctx ends, because closing may wait for a dial or for a log handler.
 func (s *Set) closeOwnClients(ctx context.Context) {
 	for _, n := range s.nodes {
 		if n.ownClient == nil {

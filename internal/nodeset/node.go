@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -23,7 +24,8 @@ type Node struct {
 
 	hash         uint64 // of its address, for the order of gates
 	guard        *guard.Guard
-	ownClient    io.Closer                // nil unless the set must close the node's client
+	ownClient    io.Closer                // the node's client or Sentinels, if the set must close them
+	sentinels    *sentinel.Set            // nil unless the node is a Sentinel set from a URL
 	sentinelWait time.Duration            // see check.Suspicions
 	lostTime     atomic.Pointer[lostTime] // the latest; nil for none
 	hidden       atomic.Pointer[error]    // why it has told no run_id; it counts only until it tells one
@@ -54,6 +56,14 @@ func (n *Node) Unguarded() error {
 	return nil
 }
 
+// NoSentinel returns why no Sentinel of the node names its primary, or nil if one does or it has none.
+func (n *Node) NoSentinel() error {
+	if n.sentinels == nil {
+		return nil
+	}
+	return n.sentinels.Err()
+}
+
 // Epoch changes whenever the node may have forgotten its votes: with each connection that ends, and with
 // each new run_id.
 func (n *Node) Epoch() uint32 { return n.Ended() + uint32(n.Identity().Runs) }
@@ -76,6 +86,11 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance, Hooks: s.hooksOf(n),
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
 		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off,
+	}
+	if e.Sentinels != nil {
+		n.sentinels, n.ownClient = e.Sentinels, e.Sentinels
+		options.Explain = e.Sentinels.Explain
+		e.Sentinels.OnOutage(func(err error) { s.cfg.Hooks.NoSentinel(n, err) })
 	}
 	subscriber := e.Client
 	if e.Client != nil {

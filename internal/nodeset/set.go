@@ -15,6 +15,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -35,15 +36,16 @@ type Config struct {
 // Hooks report what happens to the nodes, on the goroutine of the event and without a mutex held. Only
 // Paid and Sent may be nil.
 type Hooks struct {
-	Started   func(n *Node, run int32)          // it has a new run_id, or has told its first; run counts them
-	Restarted func(n *Node)                     // follows Started, unless the run_id was the first
-	Down      func(n *Node, err error)          // calls to it fail from now on
-	Up        func(n *Node, down time.Duration) // it takes calls again
-	Refusing  func(n *Node, err error)          // it answers every command with err; nil: no longer
-	Duplicate func(n *Node, err error)          // it is a second name of another node's server; nil: no longer
-	Unguarded func(n *Node, why error)          // it hides its run_id, and votes all the same; once
-	Paid      func(n *Node, key string)         // an owed release has reached it
-	Sent      func(n *Node, calls int, elapsed time.Duration, err error)
+	Started    func(n *Node, run int32)          // it has a new run_id, or has told its first; run counts them
+	Restarted  func(n *Node)                     // follows Started, unless the run_id was the first
+	Down       func(n *Node, err error)          // calls to it fail from now on
+	Up         func(n *Node, down time.Duration) // it takes calls again
+	Refusing   func(n *Node, err error)          // it answers every command with err; nil: no longer
+	Duplicate  func(n *Node, err error)          // it is a second name of another node's server; nil: no longer
+	Unguarded  func(n *Node, why error)          // it hides its run_id, and votes all the same; once
+	NoSentinel func(n *Node, err error)          // none of its Sentinels names the primary; nil: one does again
+	Paid       func(n *Node, key string)         // an owed release has reached it
+	Sent       func(n *Node, calls int, elapsed time.Duration, err error)
 
 	Wake    func(n *Node, message string) // a wake-up has arrived on Config.Channel
 	Missed  func(n *Node)                 // wake-ups from this node may have been lost
@@ -57,7 +59,8 @@ type Endpoint struct {
 	Follows  *redis.Client  // whose Settings these are; may be nil
 	Client   redis.UniversalClient
 
-	OwnsClient bool // Stop closes the Client
+	OwnsClient bool          // Stop closes the Client
+	Sentinels  *sentinel.Set // which the Dialer of the Settings uses; may be nil. Stop closes it
 }
 
 // failoverAddr is the address in the options of a client that asks Sentinels.
@@ -81,7 +84,7 @@ func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration
 // sentinelWait returns check.Suspicions.SentinelWait.
 func (e Endpoint) sentinelWait() time.Duration {
 	client, ok := e.Client.(*redis.Client)
-	if !ok || e.OwnsClient || client.Options().Addr != failoverAddr {
+	if !ok || client.Options().Addr != failoverAddr {
 		return 0
 	}
 	return cmp.Or(client.Options().ReadTimeout, -1) // the client library stores no limit as 0
@@ -130,7 +133,7 @@ func newGuard(cfg Config, endpoints []Endpoint) *guard.Guard {
 	var opaque []int
 	for i, e := range endpoints {
 		names[i] = e.Name
-		if e.Client != nil {
+		if e.Client != nil || e.Sentinels != nil { // a new primary that has just started is not part of a common start
 			opaque = append(opaque, i)
 		}
 	}

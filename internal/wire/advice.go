@@ -23,8 +23,9 @@ func (u *Unreached) Unwrap() error { return u.Err }
 
 // Unfit is the reason not to use a server, whatever else it answers. It wraps the server's error.
 type Unfit struct {
-	Text string
-	Err  error
+	Text       string
+	Err        error
+	IsSentinel bool // the server has said that it is one
 }
 
 func (u *Unfit) Error() string { return u.Text }
@@ -50,11 +51,14 @@ const rights = "the node's user needs SET, GET, DEL, EXISTS, PTTL, PEXPIRE, EVAL
 
 const lacking = "the node lacks a command that locks need, or has renamed it"
 
-// GivePassword and CheckPassword are advice for users of the library. The tools put their own
-// settings in its place.
+// These are advice for users of the library. The tools put their own settings in its place.
 const (
 	GivePassword  = "put it into the node's URL"
 	CheckPassword = "check user and password in the node's URL"
+
+	GiveSentinelPassword  = "put the Sentinels' password before the host, as in redis+sentinel://:password@host"
+	CheckSentinelPassword = "check the Sentinels' user and password, which stand before the host"
+	DropSentinelPassword  = "remove the one before the host, and give the primary's as &password="
 )
 
 // advice says what to do about an error. The start of the error's text decides.
@@ -130,7 +134,7 @@ func causeIn(text string) string {
 // Advised adds advice to err. The text of the server's error decides which.
 func Advised(err error, text string) error {
 	advice := adviceFor(causeIn(text))
-	if advice == "" || strings.HasSuffix(err.Error(), "("+advice+")") {
+	if advice == "" || strings.Contains(err.Error(), "("+advice+")") {
 		return err
 	}
 	return fmt.Errorf("%w (%s)", err, advice)
@@ -157,7 +161,7 @@ func ClusterURL(addr string) string {
 	if !hostAndPort.MatchString(addr) {
 		addr = "host:port"
 	}
-	return "redis+cluster://" + addr + " (rediss+ for TLS)"
+	return "redis+cluster://" + addr + " (rediss+ for TLS) as one node, with ?addr=host:port for further servers"
 }
 
 // movedTo returns the address in "MOVED slot address", or "".

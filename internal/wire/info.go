@@ -2,6 +2,7 @@ package wire
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -20,6 +21,18 @@ func InfoField(info, name string) (value string) {
 			line, _, _ = strings.Cut(line, "\n")
 			value = strings.TrimSpace(line)
 		}
+	}
+}
+
+// MasterNames returns the names of the primaries in a Sentinel's reply to INFO sentinel.
+func MasterNames(info string) (names []string) {
+	for {
+		first, _, _ := strings.Cut(InfoField(info, "master"+strconv.Itoa(len(names))), ",")
+		name, found := strings.CutPrefix(first, "name=")
+		if !found {
+			return names
+		}
+		names = append(names, name)
 	}
 }
 

@@ -94,9 +94,10 @@ type Recorder struct {
 }
 
 // inOurWords keeps passwords off the command line, where other users of the machine can read them.
-var inOurWords = strings.NewReplacer(
+var inOurWords = strings.NewReplacer(append([]string{
 	wire.GivePassword, "set REDLOCK_PASSWORD",
-	wire.CheckPassword, config.CheckPassword)
+	wire.CheckPassword, config.CheckPassword,
+}, config.SentinelAdvice...)...)
 
 // failures are those of one operation and class.
 type failures struct {

@@ -23,9 +23,9 @@ func (s *Settings) takeConfig(file string, list *string) (err error) {
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(from.Flags.Nodes, config.HasPassword) {
+		if i := slices.IndexFunc(from.Flags.Nodes, config.HasPassword); i >= 0 {
 			from.Warn("every user of this machine can read the password on this command line; " +
-				"set REDLOCK_PASSWORD instead")
+				"set " + config.PasswordVariable(from.Flags.Nodes[i]) + " instead")
 		}
 	}
 	s.Config, err = config.Load(from)

@@ -69,6 +69,8 @@ func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 			report, err := l.Check(t.Context())
 			require.NoError(t, err)
 			require.Contains(t, report.Findings[0].Text, advice)
+			require.Equal(t, "is-sentinel", report.Findings[0].Code)
+			require.NotContains(t, findingsOf(t, l), "no-script-permission")
 		})
 	}
 }

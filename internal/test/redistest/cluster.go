@@ -38,6 +38,7 @@ var clusterMode = slices.Concat(quickReplication, []string{
 // which they fail after an error.
 type Cluster struct {
 	tb     testing.TB
+	site   *Site // nil unless it runs on one
 	shards [Primaries]shard
 	owners [slotCount]int // the number of the primary of each slot
 }
@@ -48,20 +49,26 @@ type shard struct{ primary, replica *member }
 // ClusterForTest starts three primaries like ForTest, and returns when all take writes.
 func ClusterForTest(tb testing.TB) *Cluster {
 	tb.Helper()
-	return startCluster(tb, Primaries)
+	return startCluster(tb, nil, Primaries)
 }
 
 // ReplicatedClusterForTest is ClusterForTest with a replica for each primary.
 func ReplicatedClusterForTest(tb testing.TB) *Cluster {
 	tb.Helper()
-	return startCluster(tb, 2*Primaries)
+	return startCluster(tb, nil, 2*Primaries)
 }
 
-func startCluster(tb testing.TB, n int) *Cluster {
+// Cluster is ReplicatedClusterForTest on the machines of the Site. Its servers announce bare addresses.
+func (s *Site) Cluster() *Cluster {
+	s.tb.Helper()
+	return startCluster(s.tb, s, 2*Primaries)
+}
+
+func startCluster(tb testing.TB, site *Site, n int) *Cluster {
 	tb.Helper()
 	ctx := context.Background()
-	members := membersOf(tb, ForTest(tb, n, clusterMode...))
-	c := &Cluster{tb: tb}
+	members := site.start(tb, n, kind{}, clusterMode)
+	c := &Cluster{tb: tb, site: site}
 	for i, primary := range members[:Primaries] {
 		first, end := i*slotCount/Primaries, (i+1)*slotCount/Primaries
 		must(tb, primary.client.ClusterAddSlotsRange(ctx, first, end-1).Err())
@@ -73,7 +80,7 @@ func startCluster(tb testing.TB, n int) *Cluster {
 	}
 	for i, m := range members {
 		for _, other := range members[:i] {
-			must(tb, m.do("cluster", "meet", other.host, other.port))
+			must(tb, m.do("cluster", "meet", other.ip, other.port))
 		}
 	}
 	for i, replica := range members[Primaries:] {
@@ -87,17 +94,13 @@ func startCluster(tb testing.TB, n int) *Cluster {
 
 // Options returns new options for a client of the Cluster.
 func (c *Cluster) Options() *redis.ClusterOptions {
-	options := new(redis.ClusterOptions)
-	for _, s := range c.Servers() {
-		options.Addrs = append(options.Addrs, s.Addr())
-	}
-	return options
+	return &redis.ClusterOptions{Addrs: addrsOf(c.members())}
 }
 
 // URL returns the URL of the Cluster.
 func (c *Cluster) URL() string {
 	addrs := c.Options().Addrs
-	return "redis+cluster://" + addrs[0] + "?addr=" + strings.Join(addrs[1:], "&addr=")
+	return c.site.scheme("cluster") + addrs[0] + "?addr=" + strings.Join(addrs[1:], "&addr=")
 }
 
 // Servers returns the primaries and replicas that have not crashed.
@@ -145,7 +148,7 @@ func (c *Cluster) FailOver(i int) {
 	// bring the Cluster down.
 	for _, m := range c.members() {
 		if m != s.replica {
-			must(c.tb, s.replica.do("cluster", "meet", m.host, m.port))
+			must(c.tb, s.replica.do("cluster", "meet", m.ip, m.port))
 		}
 	}
 	await(c.tb, "a planned failover to be known", c.agreement)
@@ -161,7 +164,16 @@ func (c *Cluster) Crash(i int) {
 	s.primary = nil
 }
 
-// Promote lets the servers notice the Crash of primary i, and returns when all agree that its replica has taken over.
+// Hang is Crash for a primary that hangs. It skips the test if servers cannot be paused.
+func (c *Cluster) Hang(i int) {
+	c.tb.Helper()
+	s := &c.shards[i]
+	awaitReplication(c.tb, s.primary, s.replica)
+	s.primary.server.PauseForTest(c.tb)
+	s.primary = nil
+}
+
+// Promote lets the servers notice the Crash or Hang of primary i, and returns when all agree that its replica has taken over.
 func (c *Cluster) Promote(i int) {
 	c.tb.Helper()
 	heir := c.shards[i].replica
@@ -199,7 +211,7 @@ func (c *Cluster) MoveSlotToNewPrimary(key string, after func(step string)) {
 	slot, target := c.slotOf(key), membersOf(c.tb, ForTest(c.tb, 1, clusterMode...))[0]
 	must(c.tb, target.do("config", "set", "cluster-node-timeout", patientNodeTimeout.Milliseconds()))
 	for _, m := range c.members() {
-		must(c.tb, target.do("cluster", "meet", m.host, m.port))
+		must(c.tb, target.do("cluster", "meet", m.ip, m.port))
 	}
 	for _, m := range append(c.members(), target) {
 		await(c.tb, "a new primary to join", func() error {
@@ -301,7 +313,9 @@ func (c *Cluster) checkView(m *member) error {
 	if !strings.Contains(info.Val(), "cluster_state:ok") || !strings.Contains(info.Val(), "cluster_slots_pfail:0") {
 		return fmt.Errorf("it is not up: %q", info.Val())
 	}
-	isAt := func(node redis.ClusterNode, m *member) bool { return node.Addr == m.server.Addr() }
+	isAt := func(node redis.ClusterNode, m *member) bool { // a client without TLS is told the ports without TLS
+		return node.Addr == strings.Replace(m.server.Addr(), "127.0.0.1", m.ip, 1)
+	}
 	for _, span := range slots.Val() {
 		owners := c.owners[span.Start : span.End+1]
 		servers := c.shards[owners[0]].members()

@@ -20,21 +20,33 @@ var quickReplication = []string{"--repl-diskless-sync-delay", "0", "--repl-ping-
 
 // member is a server of a Sentinel set or a Cluster, with a client to control it.
 type member struct {
-	server     *Server
-	client     *redis.Client
-	host, port string
+	server         *Server
+	client         *redis.Client
+	host, ip, port string // where its peers and the clients of a URL reach it
 }
 
 func membersOf(tb testing.TB, servers []*Server) (members []*member) {
 	tb.Helper()
 	for _, s := range servers {
-		host, port, err := net.SplitHostPort(s.Addr())
-		must(tb, err)
-		client := redis.NewClient(&redis.Options{Addr: s.Addr(), Protocol: 2, ReadTimeout: readyLimit})
-		tb.Cleanup(func() { _ = client.Close() })
-		members = append(members, &member{server: s, client: client, host: host, port: port})
+		members = append(members, newMember(tb, s, ""))
 	}
 	return members
+}
+
+func newMember(tb testing.TB, s *Server, password string) *member {
+	tb.Helper()
+	host, port, err := net.SplitHostPort(s.Addr())
+	must(tb, err)
+	client := redis.NewClient(&redis.Options{Addr: s.Addr(), Password: password, Protocol: 2, ReadTimeout: readyLimit})
+	tb.Cleanup(func() { _ = client.Close() })
+	return &member{server: s, client: client, host: host, ip: host, port: port}
+}
+
+func addrsOf(members []*member) (addrs []string) {
+	for _, m := range members {
+		addrs = append(addrs, net.JoinHostPort(m.host, m.port))
+	}
+	return addrs
 }
 
 // do sends a command. Its error names the server.

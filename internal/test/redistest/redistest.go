@@ -1,9 +1,10 @@
 // Package redistest runs real redis-server processes, for tests and for the benchmark tool.
 //
-// The servers listen only on 127.0.0.1, and keep nothing on disk unless their arguments say so. You
+// The servers listen only on loopback, and keep nothing on disk unless their arguments say so. You
 // can pause, kill and restart them, with or without their data. StartSkewable gives them clocks
 // that run wrong. NewProxy puts a bad network in front of a server. String tells what was done to a
-// server or a proxy. SentinelSetForTest and ClusterForTest start servers that act as one node.
+// server or a proxy. SentinelSetForTest and ClusterForTest start servers that act as one node, and
+// SiteForTest secures them.
 //
 // You stop the servers you start. On Linux they also die with your process, even if it is killed or
 // ends by os.Exit. A test binary does that at its time limit.

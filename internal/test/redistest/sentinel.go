@@ -25,6 +25,7 @@ const (
 // the goroutine of the test, which they fail after an error.
 type SentinelSet struct {
 	tb               testing.TB
+	site             *Site // nil unless it runs on one
 	primary, replica *member
 	sentinels        []*member // the first leads every failover, so no election is split
 	crashed          time.Time
@@ -33,15 +34,25 @@ type SentinelSet struct {
 // SentinelSetForTest starts a set like ForTest, and returns when every sentinel knows all its members.
 func SentinelSetForTest(tb testing.TB) *SentinelSet {
 	tb.Helper()
-	pair := membersOf(tb, ForTest(tb, 2, quickReplication...))
-	s := &SentinelSet{tb: tb, primary: pair[0], replica: pair[1]}
+	return startSentinelSet(tb, nil)
+}
+
+// SentinelSet is SentinelSetForTest on the machines of the Site.
+func (s *Site) SentinelSet() *SentinelSet {
+	s.tb.Helper()
+	return startSentinelSet(s.tb, s)
+}
+
+func startSentinelSet(tb testing.TB, site *Site) *SentinelSet {
+	tb.Helper()
+	pair := site.start(tb, 2, kind{}, quickReplication)
+	s := &SentinelSet{tb: tb, site: site, primary: pair[0], replica: pair[1]}
 	s.attachReplica() // first, because a sentinel looks for new replicas only every ten seconds
 
 	config := fmt.Sprintf("sentinel monitor %s %s %s 1\n", setName, s.primary.host, s.primary.port) +
 		fmt.Sprintf("sentinel down-after-milliseconds %s %d\n", setName, patientDownAfter.Milliseconds()) +
 		fmt.Sprintf("sentinel failover-timeout %s 10000\n", setName)
-	sentinels, err := start(sentinelCount, kind{fresh: true, sentinel: config}, []string{"--sentinel"})
-	s.sentinels = membersOf(tb, forTest(tb, sentinels, err))
+	s.sentinels = site.start(tb, sentinelCount, kind{fresh: true, sentinel: config}, []string{"--sentinel"})
 	s.awaitSentinels("num-slaves", "1")
 	s.awaitSentinels("num-other-sentinels", fmt.Sprint(sentinelCount-1))
 	return s
@@ -49,17 +60,13 @@ func SentinelSetForTest(tb testing.TB) *SentinelSet {
 
 // Options returns new options for a client of the set.
 func (s *SentinelSet) Options() *redis.FailoverOptions {
-	options := &redis.FailoverOptions{MasterName: setName}
-	for _, sentinel := range s.sentinels {
-		options.SentinelAddrs = append(options.SentinelAddrs, sentinel.server.Addr())
-	}
-	return options
+	return &redis.FailoverOptions{MasterName: setName, SentinelAddrs: addrsOf(s.sentinels)}
 }
 
 // URL returns the URL of the set.
 func (s *SentinelSet) URL() string {
 	addrs := s.Options().SentinelAddrs
-	return "redis+sentinel://" + addrs[0] + "?master_name=" + setName + "&addr=" + strings.Join(addrs[1:], "&addr=")
+	return s.site.scheme("sentinel") + addrs[0] + "?master_name=" + setName + "&addr=" + strings.Join(addrs[1:], "&addr=")
 }
 
 // Sentinels returns the sentinels that do not hang.
@@ -119,6 +126,13 @@ func (s *SentinelSet) Promote() {
 	s.setDownAfter(max(impatientDownAfter, time.Since(s.crashed)))
 	s.awaitSwitch()
 	s.setDownAfter(patientDownAfter)
+}
+
+// Rejoin starts the server that has crashed, as the replica.
+func (s *SentinelSet) Rejoin() {
+	s.tb.Helper()
+	must(s.tb, s.replica.server.Restart())
+	s.attachReplica()
 }
 
 // Dissolve makes the sentinels forget the set. They go on answering.

@@ -1,13 +1,13 @@
 package redistest
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,21 +15,32 @@ import (
 	"time"
 )
 
-// Certificate is the PEM files of a self-signed certificate, which serves as authority, server and client at once.
+// Certificate is the PEM files of a certificate and its key.
 type Certificate struct{ Cert, Key string }
 
-// CertificateForTest makes a certificate for a host name or an IP address.
+// CertificateForTest makes a self-signed certificate for a host name or an IP address, which serves as authority,
+// server and client at once.
 func CertificateForTest(tb testing.TB, host string) Certificate {
 	tb.Helper()
-	check := func(err error) {
-		if err != nil {
-			tb.Fatal(err)
-		}
-	}
+	dir := tb.TempDir()
+	c := Certificate{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
+	writeCertificate(tb, c, host, nil)
+	return c
+}
+
+// signer is a certificate that can issue others.
+type signer struct {
+	cert *x509.Certificate
+	key  *ecdsa.PrivateKey
+}
+
+// writeCertificate writes a certificate for a host. Without an issuer it is an authority, and signs itself.
+func writeCertificate(tb testing.TB, files Certificate, host string, issuer *signer) *signer {
+	tb.Helper()
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "locks"},
+		Subject:   pkix.Name{CommonName: host},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true,
+		IsCA: issuer == nil, BasicConstraintsValid: true,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	if ip := net.ParseIP(host); ip != nil {
@@ -38,16 +49,16 @@ func CertificateForTest(tb testing.TB, host string) Certificate {
 		template.DNSNames = []string{host}
 	}
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(err)
-	signed, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	check(err)
+	must(tb, err)
+	own := &signer{template, private}
+	issuer = cmp.Or(issuer, own)
+	signed, err := x509.CreateCertificate(rand.Reader, template, issuer.cert, private.Public(), issuer.key)
+	must(tb, err)
 	encoded, err := x509.MarshalECPrivateKey(private)
-	check(err)
-	dir := tb.TempDir()
-	c := Certificate{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
-	check(os.WriteFile(c.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), 0o600))
-	check(os.WriteFile(c.Key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: encoded}), 0o600))
-	return c
+	must(tb, err)
+	must(tb, os.WriteFile(files.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), 0o600))
+	must(tb, os.WriteFile(files.Key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: encoded}), 0o600))
+	return own
 }
 
 // TLSForTest is ForTest for one server that also speaks TLS, at addr. There it requires a client certificate, unless

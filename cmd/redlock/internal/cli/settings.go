@@ -50,13 +50,15 @@ func registerTLS(flags *pflag.FlagSet, t *config.TLS) {
 
 // Settings returns the settings for this run. An error says where they come from.
 func (a *App) Settings() (Settings, error) {
+	warn := func(text string) { _, _ = fmt.Fprintln(a.Err, "redlock: warning:", text) }
 	from := config.Sources{
 		File:       cmp.Or(a.Nodes.config, a.Getenv("REDLOCK_CONFIG")),
 		Places:     config.UsualPlaces(a.Getenv),
 		Flags:      a.Nodes.given,
 		Given:      map[string]bool{},
 		Getenv:     a.Getenv,
-		Warn:       func(text string) { _, _ = fmt.Fprintln(a.Err, "redlock: warning:", text) },
+		Warn:       warn,
+		WarnLater:  warn,
 		FlagAdvice: a.placeOfFlag,
 	}
 	a.Nodes.set.VisitAll(func(f *pflag.Flag) { from.Given[f.Name] = f.Changed })
@@ -79,7 +81,7 @@ func nodesOfFlag(list string) ([]string, error) {
 	nodes, err := config.Split(list)
 	if i := slices.IndexFunc(nodes, config.HasPassword); i >= 0 {
 		return nil, fmt.Errorf("number %d: every user of this machine can read a password on the command line; "+
-			"set REDLOCK_PASSWORD, or use a config file", i+1)
+			"set %s, or use a config file", i+1, config.PasswordVariable(nodes[i]))
 	}
 	return nodes, err
 }

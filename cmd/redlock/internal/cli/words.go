@@ -10,7 +10,7 @@ import (
 )
 
 // inOurWords replaces the library's words by those of the command: flags stand for options.
-var inOurWords = strings.NewReplacer(
+var inOurWords = strings.NewReplacer(append([]string{
 	"WithNodeTimeout", "--node-timeout", "WithMaxTTL", "--max-ttl", "WithKeyPrefix", "--prefix",
 	"WithRestartGuard", "--restart-guard",
 	"GuardAuto", "--restart-guard auto", "GuardStrict", "--restart-guard strict", "GuardOff", "--restart-guard off",
@@ -19,7 +19,7 @@ var inOurWords = strings.NewReplacer(
 	"8784h", "366 days",
 	wire.GivePassword, "set REDLOCK_PASSWORD, or REDLOCK_PASSWORD_FILE",
 	wire.CheckPassword, config.CheckPassword,
-)
+}, config.SentinelAdvice...)...)
 
 // roundTime finds durations as Go prints them, with parts that are zero: 2m0s, 8784h0m0s.
 var roundTime = regexp.MustCompile(`(\d[hm])(0m)?0s\b`)

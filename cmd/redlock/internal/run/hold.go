@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 // hold runs the command, and releases the lock after its end. It does not release it after a panic:
@@ -80,13 +82,13 @@ const (
 func (r *run) environment(lock *redlock.Lock) (env []string) {
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
-		switch strings.ToUpper(name) {
+		name = strings.ToUpper(name)
+		if slices.Contains(config.Variables, name) && !r.passNodes {
+			continue
+		}
+		switch name {
 		case keyVariable, tokenVariable, fenceVariable, permitVariable: // of an outer lock
 			continue
-		case "REDLOCK_NODES", "REDLOCK_USERNAME", "REDLOCK_PASSWORD", "REDLOCK_PASSWORD_FILE":
-			if !r.passNodes {
-				continue
-			}
 		case "WATCHDOG_PID": // systemd's watchdog waits for us; the command answers in our place
 			if value == strconv.Itoa(os.Getpid()) {
 				continue

@@ -1,0 +1,89 @@
+package check
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/sentinel"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// These rules are about the Sentinels of a node.
+
+// isSentinel reports whether a Sentinel was given in place of a server.
+func (f *facts) isSentinel() bool {
+	unfit, ok := errors.AsType[*wire.Unfit](f.Err)
+	return ok && unfit.IsSentinel
+}
+
+func (s *survey) givenSentinel(f *facts) remark {
+	if !f.isSentinel() {
+		return remark{}
+	}
+	return critical("%s", cleanError(f.Err))
+}
+
+// lacksSentinel reports whether the node has Sentinels, and all have failed.
+func (f *facts) lacksSentinel() bool {
+	return len(f.sentinels) > 0 && !slices.ContainsFunc(f.sentinels, func(t sentinel.Trial) bool { return t.Err == nil })
+}
+
+func (s *survey) sentinelFailed(f *facts) remark {
+	var faults []wire.Fault
+	for _, t := range f.sentinels {
+		if t.Err != nil {
+			faults = append(faults, wire.Fault{Node: t.Addr, Cause: cleanError(t.Err)})
+		}
+	}
+	switch {
+	case len(faults) == 0:
+		return remark{}
+	case !f.lacksSentinel():
+		return warning("Sentinel %s; the others name the primary, but a failover may be noticed later or not at all",
+			wire.TellFaults(faults))
+	case f.Err != nil: // the finding unreachable tells of them
+		return remark{}
+	}
+	return critical("Sentinel %s; new clients cannot find the primary, and a failover may go unnoticed",
+		wire.TellFaults(faults))
+}
+
+func (s *survey) sentinelsDisagree(f *facts) remark {
+	var answers []string
+	primaries := make(map[string]bool)
+	for _, t := range f.sentinels {
+		if t.Err == nil {
+			answers = append(answers, t.Addr+" names "+clean(t.Primary))
+			primaries[t.Primary] = true
+		}
+	}
+	if len(primaries) < 2 {
+		return remark{}
+	}
+	return warning("its Sentinels name different primaries, and each can grant the same lock: %s; "+
+		"unless a failover is under way, check that they can reach each other", strings.Join(answers, ", "))
+}
+
+func (s *survey) sentinelNoEvents(f *facts) remark {
+	var deaf []string
+	for _, t := range f.sentinels {
+		if t.Deaf {
+			deaf = append(deaf, t.Addr)
+		}
+	}
+	if len(deaf) == 0 {
+		return remark{}
+	}
+	return info("Sentinel %s does not announce failovers to this user, so they are noticed up to 0.7 s later; "+
+		"allow +subscribe and &+switch-master", strings.Join(deaf, ", "))
+}
+
+func (s *survey) sentinelTimeout(f *facts) remark {
+	if wait := f.seen.SentinelWait; wait >= 0 && wait <= time.Second {
+		return remark{}
+	}
+	return warning("its client waits too long for a Sentinel that hangs, so holders can lose their locks in a failover; " +
+		"set ReadTimeout: 500 * time.Millisecond in its FailoverOptions, or give Open a redis+sentinel:// URL")
+}

@@ -1,0 +1,85 @@
+package sentinel
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// Primary returns the address that the Sentinels name now. It waits for one answer until ctx ends or all Sentinels
+// have failed, and then briefly for the others.
+func (s *Set) Primary(ctx context.Context) (addr string, err error) {
+	t, err := s.find(ctx)
+	if err != nil {
+		return "", err
+	}
+	return t.addr, nil
+}
+
+// Dial connects to the [Set.Primary], whatever address it is given. The connection fails as soon as the Sentinels name
+// another primary, and then drops the replies that have not been read.
+func (s *Set) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
+	t, err := s.find(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(t.ctx, cancel)()
+	conn, err := s.cfg.Dial(ctx, network, t.addr)
+	if err != nil {
+		return nil, t.reasonOr(err)
+	}
+	untie := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
+	return &primaryConn{Conn: conn, set: s, term: t, untie: untie}, nil
+}
+
+// reasonOr returns why the term has ended, or err if it has not.
+func (t *term) reasonOr(err error) error {
+	if t.ctx.Err() != nil {
+		return context.Cause(t.ctx)
+	}
+	return err
+}
+
+// primaryConn is a connection that lasts for one term.
+type primaryConn struct {
+	net.Conn
+	set   *Set
+	term  *term
+	untie func() bool // from the end of the term
+
+	// doubt is set by a write that was made while the Sentinels' answers were too old, and taken by the next read.
+	doubt atomic.Pointer[doubt]
+}
+
+// doubt is a wait for the Sentinels.
+type doubt struct{ asked, until clock.Instant }
+
+func (c *primaryConn) Write(p []byte) (int, error) {
+	if asked, wait := c.set.refresh(); wait > 0 {
+		c.doubt.Store(&doubt{asked, clock.Now().Add(wait)})
+	}
+	n, err := c.Conn.Write(p)
+	return n, c.term.reasonOr(err)
+}
+
+func (c *primaryConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if d := c.doubt.Swap(nil); d != nil && n > 0 {
+		c.set.awaitHealthy(c.term.ctx, d.asked, d.until.Left(clock.Now()))
+	}
+	if reason := c.term.reasonOr(nil); reason != nil {
+		return 0, reason
+	}
+	return n, err
+}
+
+func (c *primaryConn) Close() error {
+	if !c.untie() { // the end of the term closes it, and the second to do so would get an error
+		return nil
+	}
+	return c.Conn.Close()
+}

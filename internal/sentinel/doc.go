@@ -1,0 +1,28 @@
+// Package sentinel connects to the primary of a Sentinel set, and ends the connection when the Sentinels name another
+// primary. It knows nothing of locks: the node meets the new server like any other that replaces its own.
+//
+// # When the Sentinels are asked
+//
+// A write to the primary makes the [Set] ask every Sentinel, unless it has done so within [askPeriod]. So the traffic
+// follows that of the connection. If the former answers are older than [trustPeriod], the primary's reply is held back
+// until the new answers are in, or for a quarter of the node timeout. A subscription to +switch-master only makes the
+// Set ask sooner, so nothing depends on it.
+//
+// # Whom the Set believes
+//
+// The only command that it needs, SENTINEL get-master-addr-by-name, does not tell how recent an answer is.
+//
+//   - Sentinels lag. The one that leads a failover knows of it seconds before the others. So if a Sentinel changes
+//     its answer from the present primary to another server, the Set follows at once, and ignores other opinions
+//     for [maxLag].
+//   - Sentinels disagree. Otherwise the Set follows the majority of those that answer. The first answer on a connection
+//     is not a change, because that Sentinel may have restarted with an old configuration. Without a majority the Set
+//     keeps its primary, and if it has none yet, it refuses to connect.
+//   - A failover is taken back. That is another change, or a majority against the Sentinel that was followed.
+//   - They name a replica. The Set connects to it. The node then grants nothing, and keeps dialing.
+//   - None in the URL answers. The Set turns to the other Sentinels that those have told it of, until one is back.
+//   - None answers at all. Open connections go on, new ones are refused, and [Set.Err] tells why.
+//
+// set.go decides whom to believe, member.go asks one Sentinel, conn.go has the connections to the primary, and
+// errors.go says what is wrong.
+package sentinel

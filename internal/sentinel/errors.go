@@ -1,0 +1,132 @@
+package sentinel
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// setError is an error that the Sentinels have caused, and not the primary. It wraps nothing, because other layers
+// would take the reply of a Sentinel for one of the primary, and add the wrong advice.
+type setError struct{ text string }
+
+func (e *setError) Error() string { return e.text }
+
+var errNoAnswer = errors.New("no answer in time")
+
+// Err returns why no Sentinel names the primary, or nil if one does or may still do so.
+func (s *Set) Err() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !allFailed(s.members) {
+		return nil
+	}
+	return s.outage()
+}
+
+// outage lists the faults of the Sentinels in the URL. The caller holds s.mu.
+func (s *Set) outage() error {
+	var faults []wire.Fault
+	for _, m := range s.given {
+		faults = append(faults, wire.Fault{Node: m.addr, Cause: cmp.Or(m.err, m.explain(context.DeadlineExceeded)).Error()})
+	}
+	return &setError{"no Sentinel names the primary: " + wire.TellFaults(faults)}
+}
+
+// disagreement lists the answers of the Sentinels. The caller holds s.mu.
+func (s *Set) disagreement() error {
+	var answers []string
+	for _, m := range s.members {
+		if m.named != "" {
+			answers = append(answers, m.addr+" names "+m.named)
+		}
+	}
+	return &setError{"the Sentinels disagree about the primary: " + strings.Join(answers, ", ") +
+		" (unless a failover is under way, check that they can reach each other)"}
+}
+
+// Explain says whether the primary or the Sentinels are to blame for the failure of a connection.
+func (s *Set) Explain(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, explained := errors.AsType[*setError](err); explained {
+		return err
+	}
+	if s.primary == nil {
+		return s.outage()
+	}
+	err = fmt.Errorf("primary %s: %w", s.primary.addr, err)
+	if text := err.Error(); strings.Contains(text, wire.GivePassword) || strings.Contains(text, wire.CheckPassword) {
+		err = fmt.Errorf("%w; in a Sentinel URL, the primary's login is &username= and &password=, with %%2B for a +", err)
+	}
+	if allFailed(s.members) {
+		err = fmt.Errorf("%w; also, %v", err, s.outage())
+	}
+	return err
+}
+
+func unknownMaster(name string, known []string) error {
+	text := fmt.Sprintf("knows no primary named %q: correct master_name", name)
+	if len(known) > 0 {
+		text += fmt.Sprintf(" (it knows %.100s)", strings.Join(known, ", "))
+	}
+	return errors.New(text)
+}
+
+// explain returns the error of a Sentinel with its remedy, and without anything that may quote a password.
+func (m *member) explain(err error) error {
+	if wire.IsReply(err) {
+		return m.explainReply(err)
+	}
+	speaksTLS := m.settings.TLSConfig != nil
+	netErr, _ := errors.AsType[net.Error](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	timedOut := netErr != nil && netErr.Timeout()
+	connected := op == nil || op.Op != "dial"
+	if timedOut {
+		err = errNoAnswer
+	}
+	switch err = m.redact(err); {
+	case m.reached.Load() || !connected:
+		return err
+	case speaksTLS && (timedOut || notTLS):
+		return fmt.Errorf("%w (if it does not speak TLS, use redis+sentinel://)", err)
+	case !speaksTLS && !timedOut:
+		return fmt.Errorf("%w (if it speaks TLS, use rediss+sentinel://)", err)
+	}
+	return err
+}
+
+func (m *member) explainReply(err error) error {
+	text := strings.ToLower(strings.NewReplacer("`", "'", `"`, "'").Replace(err.Error()))
+	has := func(part string) bool { return strings.Contains(text, part) }
+	switch {
+	case has("unknown command 'sentinel'"):
+		return errors.New("is not a Sentinel: give the port of the Sentinels, which is usually 26379")
+	case has("unknown command 'auth'"), has("no password is set"), has("without any password configured"):
+		return errors.New("takes no password: " + wire.DropSentinelPassword)
+	case has("wrongpass"), has("invalid password"):
+		return errors.New("has refused the login (WRONGPASS): " + wire.CheckSentinelPassword)
+	case has("noauth"):
+		return errors.New("wants a login (NOAUTH): " + wire.GiveSentinelPassword)
+	case has("noperm"):
+		return fmt.Errorf("%v (the Sentinels' user needs +sentinel|get-master-addr-by-name, "+
+			"and +client|setname for a client_name)", m.redact(err))
+	}
+	return errors.New(wire.Explain(m.redact(err)).Error())
+}
+
+// redact omits nothing if the Sentinel has not been sent a password.
+func (m *member) redact(err error) error {
+	if m.settings.Password == "" {
+		return err
+	}
+	return wire.Redact(err)
+}

@@ -1,0 +1,265 @@
+package sentinel
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+const (
+	askPeriod   = 400 * time.Millisecond // less than the 500 ms between the writes of a Locker that holds a lock
+	trustPeriod = 700 * time.Millisecond // the replies to a later write wait for new answers
+	maxPatience = 500 * time.Millisecond // of that wait, however long the node timeout is
+	maxLag      = 5 * time.Second        // Sentinels tell each other their view every two seconds
+	maxMembers  = 16                     // no more Sentinels are taken from the replies of others
+)
+
+// Config describes a Sentinel set.
+type Config struct {
+	Master  string        // the name under which the Sentinels know the primary
+	Addrs   []string      // the Sentinels in the URL
+	Timeout time.Duration // the node timeout
+
+	// Settings returns new client options for one Sentinel, with a Dialer and the login.
+	Settings func(addr string) *redis.Options
+
+	// Dial connects to the primary.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// Set follows the primary of a Sentinel set. Its methods are safe for concurrent use.
+type Set struct {
+	cfg    Config
+	given  []*member       // the Sentinels in the URL
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	group  sync.WaitGroup // the goroutines of the members
+
+	reportMu sync.Mutex // keeps the calls of report in order, and guards reported
+	report   func(err error)
+	reported bool // the latest call of report had an error
+
+	mu        sync.Mutex
+	members   []*member     // the given ones, followed by those that stand in for them
+	primary   *term         // nil until the Sentinels have named one
+	lagsUntil clock.Instant // a question from before then says nothing against the primary
+	asked     clock.Instant // when all members were last told to ask
+	waitUntil clock.Instant // replies wait for the answers to those questions until then
+	recorded  chan struct{} // closed and replaced after each answer or failure
+}
+
+// term is the time during which one server is the primary.
+type term struct {
+	addr string
+	ctx  context.Context // ends with the term; its cause is the error for the connections
+	end  context.CancelCauseFunc
+}
+
+// New makes a Set. It connects only when it is used, and must be closed.
+func New(cfg Config) *Set {
+	s := &Set{cfg: cfg, report: func(error) {}, recorded: make(chan struct{})}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.asked = clock.Now().Add(-trustPeriod)
+	s.lagsUntil, s.waitUntil = s.asked, s.asked
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, addr := range cfg.Addrs {
+		s.add(addr)
+	}
+	s.given = slices.Clone(s.members)
+	return s
+}
+
+// OnOutage sets a function that gets the result of [Set.Err] when the last Sentinel has failed, and nil when one
+// answers again. It must be called before the Set is used.
+func (s *Set) OnOutage(report func(err error)) { s.report = report }
+
+// Close ends the connections to the Sentinels, and waits for their goroutines. It always returns nil.
+func (s *Set) Close() error {
+	s.cancel()
+	s.group.Wait()
+	return nil
+}
+
+// add starts a member, unless there is one with this address. The caller holds s.mu.
+func (s *Set) add(addr string) (added *member) {
+	if slices.ContainsFunc(s.members, func(m *member) bool { return m.addr == addr }) {
+		return nil
+	}
+	m := &member{set: s, addr: addr, settings: s.cfg.Settings(addr), wake: make(chan struct{}, 1)}
+	m.ctx, m.stop = context.WithCancel(s.ctx)
+	m.asked = s.asked.Add(-askPeriod)
+	s.members = append(s.members, m)
+	s.group.Go(m.run)
+	return m
+}
+
+// patience returns how long a reply or a dial waits for a Sentinel that has answered the question before.
+func (s *Set) patience() time.Duration { return min(s.cfg.Timeout/4, maxPatience) }
+
+// refresh tells all members to ask if that is due. It returns when they were last told so, and how much longer
+// replies must wait for their answers.
+func (s *Set) refresh() (asked clock.Instant, wait time.Duration) {
+	now := clock.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if age := now.Since(s.asked); age >= askPeriod {
+		if age >= trustPeriod {
+			s.waitUntil = now.Add(s.patience())
+		}
+		s.asked = now
+		for _, m := range s.members {
+			m.askSoon()
+		}
+	}
+	return s.asked, s.waitUntil.Left(now)
+}
+
+// await waits until isOver returns true, which it calls with s.mu held, or until ctx or the Set ends.
+func (s *Set) await(ctx context.Context, isOver func() bool) {
+	for {
+		s.mu.Lock()
+		over, recorded := isOver(), s.recorded
+		s.mu.Unlock()
+		if over {
+			return
+		}
+		select {
+		case <-recorded:
+		case <-ctx.Done():
+			return
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// awaitHealthy waits, for limit at most, until no Sentinel that was well owes the answer to a question from asked.
+func (s *Set) awaitHealthy(ctx context.Context, asked clock.Instant, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	s.await(ctx, func() bool {
+		return !slices.ContainsFunc(s.members, func(m *member) bool { return m.err == nil && m.owes(asked) })
+	})
+}
+
+// find returns the term of the primary that the Sentinels name now.
+func (s *Set) find(ctx context.Context) (*term, error) {
+	asked, _ := s.refresh()
+	hasNamed := func(m *member) bool { return m.named != "" && !m.owes(asked) }
+	owes := func(m *member) bool { return m.owes(asked) }
+	s.await(ctx, func() bool { return slices.ContainsFunc(s.members, hasNamed) || !slices.ContainsFunc(s.members, owes) })
+	s.awaitHealthy(ctx, asked, s.patience())
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.ContainsFunc(s.members, hasNamed) {
+		return nil, s.outage()
+	}
+	s.follow(s.majority())
+	if s.primary == nil {
+		return nil, s.disagreement()
+	}
+	return s.primary, nil
+}
+
+// record takes the outcome of a question. former is the answer before it on the same connection, or "".
+func (s *Set) record(m *member, former string, a answer) {
+	s.mu.Lock()
+	if m.ctx.Err() != nil {
+		s.mu.Unlock()
+		return
+	}
+	wasOut := allFailed(s.members)
+	m.answer = a
+	s.updateStandIns()
+	changed := former != "" && a.named != "" && a.named != former
+	switch {
+	case changed && (s.primary == nil || former == s.primary.addr):
+		s.follow(a.named)
+		s.lagsUntil = clock.Now().Add(maxLag)
+	case s.primary != nil: // the first primary is chosen by find, which waits for more than one answer
+		s.follow(s.majority())
+	}
+	isOut := allFailed(s.members)
+	close(s.recorded)
+	s.recorded = make(chan struct{})
+	s.mu.Unlock()
+	if isOut != wasOut {
+		s.reportOutage()
+	}
+}
+
+func (s *Set) reportOutage() {
+	s.reportMu.Lock()
+	defer s.reportMu.Unlock()
+	if err := s.Err(); (err != nil) != s.reported {
+		s.reported = err != nil
+		s.report(err)
+	}
+}
+
+// majority returns the server that most of the answering Sentinels name, or "". The caller holds s.mu.
+func (s *Set) majority() string {
+	votes, answering := make(map[string]int), 0
+	for _, m := range s.members {
+		if m.named == "" {
+			continue
+		}
+		answering++
+		if s.lagsUntil.Over(m.asked) {
+			votes[m.named]++
+		}
+	}
+	for addr, n := range votes {
+		if 2*n > answering {
+			return addr
+		}
+	}
+	return ""
+}
+
+// follow makes addr the primary, unless it is "". The caller holds s.mu.
+func (s *Set) follow(addr string) {
+	if addr == "" || s.primary != nil && s.primary.addr == addr {
+		return
+	}
+	if s.primary != nil {
+		s.primary.end(&setError{fmt.Sprintf("the Sentinels have replaced the primary %s by %s", s.primary.addr, addr)})
+	}
+	s.primary = &term{addr: addr}
+	s.primary.ctx, s.primary.end = context.WithCancelCause(context.Background())
+}
+
+// updateStandIns asks other Sentinels for as long as all in the URL fail. Asking them always would count a Sentinel
+// twice if the URL spells its address differently. The caller holds s.mu.
+func (s *Set) updateStandIns() {
+	if !allFailed(s.given) {
+		for _, m := range s.members[len(s.given):] {
+			m.stop()
+		}
+		s.members = s.members[:len(s.given)]
+		return
+	}
+	for _, m := range s.members {
+		for _, addr := range m.peers {
+			if len(s.members) >= maxMembers {
+				return
+			}
+			if added := s.add(addr); added != nil {
+				added.askSoon()
+			}
+		}
+	}
+}
+
+func allFailed(members []*member) bool {
+	return !slices.ContainsFunc(members, func(m *member) bool { return m.err == nil })
+}
