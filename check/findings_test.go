@@ -127,7 +127,9 @@ var findingCases = map[string][]findingCase{
 		{name: "unknown", spoil: onNode(0, func(f *facts) { f.Role = unknown })},
 	},
 	"is-sentinel": {
-		{name: "as host:port", spoil: onNode(0, func(f *facts) { f.Err = &wire.Unfit{Text: "is a Sentinel: write redis+sentinel://a:1?master_name=NAME", IsSentinel: true} }), want: []string{"critical is-sentinel 0"}},
+		{name: "as host:port", spoil: onNode(0, func(f *facts) {
+			f.Err = &wire.Unfit{Text: "is a Sentinel: write redis+sentinel://a:1?master_name=NAME", IsSentinel: true}
+		}), want: []string{"critical is-sentinel 0"}},
 		{name: "as a set", spoil: withSentinels(sentinel.Trial{Primary: "a:1"})},
 	},
 	"sentinel-failed": {

@@ -22,9 +22,9 @@ func (s *survey) unreachable(f *facts) remark {
 		return remark{}
 	case s.count(func(f *facts) bool { return f.Err == nil }) >= s.Quorum:
 		return warning("%v; the others are a quorum, but can survive fewer failures until it is back",
-			cleanError(f.Err))
+			f.whyUnreachable())
 	}
-	return critical("%v; there is no quorum: no locks can be acquired until more nodes are back", cleanError(f.Err))
+	return critical("%v; there is no quorum: no locks can be acquired until more nodes are back", f.whyUnreachable())
 }
 
 func (s *survey) duplicateServer(f *facts) remark {

@@ -25,6 +25,17 @@ func (s *survey) givenSentinel(f *facts) remark {
 	return critical("%s", cleanError(f.Err))
 }
 
+// whyUnreachable returns the text of f.Err. It adds the primary that the Sentinels name, unless the text tells whether
+// they or the primary have failed.
+func (f *facts) whyUnreachable() string {
+	text := cleanError(f.Err)
+	named := slices.IndexFunc(f.sentinels, func(t sentinel.Trial) bool { return t.Err == nil })
+	if named < 0 || strings.Contains(text, "primary") {
+		return text
+	}
+	return "primary " + clean(f.sentinels[named].Primary) + ": " + text
+}
+
 // lacksSentinel reports whether the node has Sentinels, and all have failed.
 func (f *facts) lacksSentinel() bool {
 	return len(f.sentinels) > 0 && !slices.ContainsFunc(f.sentinels, func(t sentinel.Trial) bool { return t.Err == nil })
@@ -43,7 +54,7 @@ func (s *survey) sentinelFailed(f *facts) remark {
 	case !f.lacksSentinel():
 		return warning("Sentinel %s; the others name the primary, but a failover may be noticed later or not at all",
 			wire.TellFaults(faults))
-	case f.Err != nil: // the finding unreachable tells of them
+	case f.Err != nil && strings.Contains(f.Err.Error(), "no Sentinel"): // the finding unreachable tells of them
 		return remark{}
 	}
 	return critical("Sentinel %s; new clients cannot find the primary, and a failover may go unnoticed",
@@ -76,7 +87,7 @@ func (s *survey) sentinelNoEvents(f *facts) remark {
 	if len(deaf) == 0 {
 		return remark{}
 	}
-	return info("Sentinel %s does not announce failovers to this user, so they are noticed up to 0.7 s later; "+
+	return info("the Sentinels' user may not subscribe at %s, so a failover is noticed up to 0.7s later; "+
 		"allow +subscribe and &+switch-master", strings.Join(deaf, ", "))
 }
 

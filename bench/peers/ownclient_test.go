@@ -53,6 +53,35 @@ func BenchmarkOwnClient(b *testing.B) {
 	}
 }
 
+// BenchmarkSentinelURL compares a Locker on a Sentinel URL with redsync on a failover client.
+func BenchmarkSentinelURL(b *testing.B) {
+	logging.Disable()
+	set := redistest.SentinelSetForTest(b)
+	client := redis.NewFailoverClient(set.Options())
+	defer func() { _ = client.Close() }()
+	locker, err := redlock.Open([]string{set.URL()})
+	if err != nil {
+		b.Fatal(err)
+	}
+	ours := redlockSession{locker: locker, nodes: 1}
+	defer func() { _ = ours.close() }()
+	if err := ours.ready(b.Context()); err != nil {
+		b.Fatal(err)
+	}
+	sessions := []session{redsyncOver(client), ours}
+	var t table
+	t.add("÷ redsync", "Sentinel URL")
+	for b.Loop() {
+		t.add(takeTurns(b, sessions, 1, nil).row("one caller: cycles/s", cyclesOf)...)
+		t.add(takeTurns(b, sessions, 64, nil).row("64 callers: cycles/s", cyclesOf)...)
+	}
+	t.render(output{Writer: os.Stdout})
+}
+
+func redsyncOver(client redis.UniversalClient) session {
+	return &redsyncSession{rs: redsync.New(goredis.NewPool(client)), options: []redsync.Option{redsync.WithExpiry(ttl)}}
+}
+
 func cyclesOf(m samples) float64     { return float64(m.cycles) }
 func clientCPUOf(m samples) float64  { return m.cpu.per(len(m.release)).client }
 func timeToLockOf(m samples) float64 { return quantile(m.acquire, 0.5) }
@@ -112,18 +141,18 @@ func (t topology) at(b *testing.B, trip time.Duration) func() redis.UniversalCli
 	}
 }
 
-// comparison has the samples of each round: those of redsync, the drop-in and New.
-type comparison [][3]samples
+// comparison has the samples of each round for each library, of which redsync is the first.
+type comparison [][]samples
 
-// compare lets the libraries take turns. Each keeps its client, so that only the first turn has to fill the pool.
+// compare lets redsync, the drop-in and New take turns. Each keeps its client, so that only the first turn has to fill the pool.
 func compare(b *testing.B, newClient func() redis.UniversalClient, callers int, pause func() time.Duration) comparison {
 	clients := [3]redis.UniversalClient{newClient(), newClient(), newClient()}
 	locker, err := redlock.New(clients[2:])
 	if err != nil {
 		b.Fatal(err)
 	}
-	sessions := [3]session{
-		&redsyncSession{rs: redsync.New(goredis.NewPool(clients[0])), options: []redsync.Option{redsync.WithExpiry(ttl)}},
+	sessions := []session{
+		redsyncOver(clients[0]),
 		dropInSession{dropin.New(dropinpool.NewPool(clients[1]))},
 		redlockSession{locker: locker, nodes: 1},
 	}
@@ -135,14 +164,19 @@ func compare(b *testing.B, newClient func() redis.UniversalClient, callers int, 
 	if err := sessions[2].(redlockSession).ready(b.Context()); err != nil {
 		b.Fatal(err)
 	}
+	return takeTurns(b, sessions, callers, pause)
+}
+
+// takeTurns leaves out a first round, which warms the sessions up.
+func takeTurns(b *testing.B, sessions []session, callers int, pause func() time.Duration) comparison {
 	rounds := make(comparison, 1+ownClientRounds)
 	for round := range rounds {
-		for i, s := range sessions {
+		for _, s := range sessions {
 			m := measureTurn(b, s, callers, pause)
 			if round > 0 && m.failure != nil {
 				b.Fatal(m.failure)
 			}
-			rounds[round][i] = m
+			rounds[round] = append(rounds[round], m)
 		}
 	}
 	return rounds[1:]
@@ -165,8 +199,8 @@ func measureTurn(b *testing.B, s session, callers int, pause func() time.Duratio
 // row returns the spread of a figure's ratio to that of redsync.
 func (c comparison) row(name string, figure func(samples) float64) []string {
 	row := []string{name}
-	for library := 1; library < 3; library++ {
-		ratios := mapped(c, func(round [3]samples) float64 { return ratio(figure(round[library]), figure(round[0])) })
+	for library := 1; library < len(c[0]); library++ {
+		ratios := mapped(c, func(round []samples) float64 { return ratio(figure(round[library]), figure(round[0])) })
 		row = append(row, result.SpreadOf(ratios).Text(func(r float64) string { return fmt.Sprintf("%.2f", r) }))
 	}
 	return row

@@ -23,7 +23,7 @@ type Guard struct {
 }
 
 // New makes the guard of nodes with these names. opaque lists the nodes whose clients hide the end
-// of their connections.
+// of their connections, and the Sentinel sets.
 func New(s Settings, names []string, now clock.Instant, opaque ...int) *Guard {
 	g := &Guard{Settings: s, names: names, opened: now, heard: make([]atomic.Int64, len(names))}
 	nodes := make([]Identity, len(names))

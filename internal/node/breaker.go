@@ -3,6 +3,8 @@ package node
 import (
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -114,10 +116,16 @@ func (w *worker) checkConnectBy(now moment) (left time.Duration) {
 
 // advised adds advice to an error of a node that was never reached.
 func (w *worker) advised(err error) error {
-	if w.Ended() > 0 || w.Opaque() {
+	switch {
+	case w.Ended() > 0:
 		return err
+	case !w.Opaque():
+		return mismatch(err, w.settings.TLSConfig != nil, "")
 	}
-	return mismatch(err, w.settings.TLSConfig != nil)
+	if cluster, ok := w.client.Client.(*redis.ClusterClient); ok && cluster.Options().ClusterSlots == nil {
+		return mismatch(late(err, 2*w.Timeout), cluster.Options().TLSConfig != nil, "+cluster")
+	}
+	return err
 }
 
 // untilDial returns the time until a node without a connection should dial.

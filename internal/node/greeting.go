@@ -88,8 +88,8 @@ func tellsMore(hello wire.Error, err error) bool {
 const tlsAlert = 0x15 // begins the answer of a TLS server to plain text
 
 // mismatch adds advice if the first connection fails without an explanation: perhaps only one side
-// speaks TLS.
-func mismatch(err error, speaksTLS bool) error {
+// speaks TLS. kind ends the scheme of the node's URL.
+func mismatch(err error, speaksTLS bool, kind string) error {
 	late, timed := errors.AsType[interface {
 		error
 		Timeout() bool
@@ -97,10 +97,10 @@ func mismatch(err error, speaksTLS bool) error {
 	_, alien := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case speaksTLS && (timed && late.Timeout() || alien):
-		return fmt.Errorf("%w (if the node does not speak TLS, use redis://)", err)
+		return fmt.Errorf("%w (if the node does not speak TLS, use redis%s://)", err, kind)
 	case !speaksTLS && wasClosed(err):
-		return fmt.Errorf("%w (if the node speaks TLS, use rediss://; "+
-			"if it is a proxy such as twemproxy, use the servers behind it)", err)
+		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://; "+
+			"if it is a proxy such as twemproxy, use the servers behind it)", err, kind)
 	}
 	return err
 }

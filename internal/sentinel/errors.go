@@ -62,8 +62,11 @@ func (s *Set) Explain(err error) error {
 		return s.outage()
 	}
 	err = fmt.Errorf("primary %s: %w", s.primary.addr, err)
-	if text := err.Error(); strings.Contains(text, wire.GivePassword) || strings.Contains(text, wire.CheckPassword) {
+	switch text := err.Error(); {
+	case strings.Contains(text, wire.GivePassword), strings.Contains(text, wire.CheckPassword):
 		err = fmt.Errorf("%w; in a Sentinel URL, the primary's login is &username= and &password=, with %%2B for a +", err)
+	case strings.Contains(text, "speak TLS"), strings.Contains(text, "speaks TLS"):
+		err = fmt.Errorf("%w; the Sentinels and the primary must agree on TLS, so compare their tls-replication", err)
 	}
 	if allFailed(s.members) {
 		err = fmt.Errorf("%w; also, %v", err, s.outage())

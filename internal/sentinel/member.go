@@ -86,8 +86,8 @@ func (m *member) serve(asked clock.Instant) error {
 		return err
 	}
 	m.set.record(m, "", answer{asked: asked, named: named})
-	m.set.group.Go(func() { m.listen(ctx) })
 	m.askForPeers(ctx, client)
+	m.set.group.Go(func() { m.listen(ctx) })
 	for m.awaitWake() {
 		former := named
 		asked = clock.Now()

@@ -76,6 +76,8 @@ var advice = []struct{ prefix, text string }{
 	{"NOPERM", rights},
 	{"The user executing the script can't", rights},
 	{"ACL failure in script", rights},
+	{"This instance has cluster support disabled", "this node is not a Cluster: write redis://host:port"},
+	{"unknown command 'cluster'", "this node is not a Cluster: if it is a Sentinel, write redis+sentinel://"},
 	{"unknown command", lacking},
 	{"Unknown Redis command", lacking}, // in a script
 	{"NOTIME", "shared locks need TIME in scripts; other locks work without it"},

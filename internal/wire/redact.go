@@ -24,6 +24,8 @@ var (
 		`Client sent AUTH, but no password is set`,
 		`AUTH <password> called without any password configured for the default user` +
 			`(\. Are you sure your configuration is correct\?)?`,
+		`This instance has cluster support disabled`,
+		"unknown command .cluster., with args beginning with: .(slots|shards).,? ?",
 		`(unknown|unsupported) command( ` + knownCommand + `)?`,
 		`wrong number of arguments for ` + knownCommand + ` command`,
 		`Protocol error(: unauthenticated (multi)?bulk length)?`,

@@ -207,6 +207,8 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"NOPERM this user has no permissions":                            "EVALSHA",
 		"unknown command 'SET', with args beginning with: 'k'":           "renamed",
 		"Unknown Redis command called from script":                       "renamed",
+		"This instance has cluster support disabled":                     "write redis://",
+		"unknown command 'cluster', with args beginning with: 'slots'":   "redis+sentinel://",
 		"NOTIME the node refuses TIME: ERR Unknown Redis command":        "other locks work",
 		"WRONGTYPE Operation against a key":                              "something else than a lock",
 		"FENCEFULL the next number of key 1 of 1 (sorted) would be 2^53": "redlock-fence",
@@ -232,7 +234,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 22, "the table above has them all")
+	require.Len(t, advice, 24, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"runtime"
@@ -9,7 +10,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
 	"go.uber.org/goleak"
 
 	"github.com/redlock-go/redlock/internal/test/long"
@@ -22,10 +22,19 @@ func TestMain(m *testing.M) {
 		_ = parallel.Value.Set(map[bool]string{false: long.Size("24", "16"), true: "12"}[raceDetector])
 	}
 	go watchTheMachine()
-	redis.SetLogger(&logging.VoidLogger{}) // tests fail dials on purpose
+	redis.SetLogger(&clientLog) // tests fail dials on purpose
 	// Clients given to New keep the client library's own way of dialling dead nodes, which
 	// ends up to a second after their Close.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redlock-go/redlock/internal/test/e2e.watchTheMachine"), goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
+}
+
+// clientLog has what go-redis would have written to standard error.
+var clientLog clientLogger
+
+type clientLogger struct{ syncBuffer }
+
+func (l *clientLogger) Printf(_ context.Context, format string, args ...any) {
+	_, _ = fmt.Fprintf(l, format+"\n", args...)
 }
 
 // naps tell for how long this process has waited for a processor.

@@ -1,0 +1,149 @@
+package e2e
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// withLogin puts the Sentinels' login into the URL of a set.
+func withLogin(url, login string) string { return strings.Replace(url, "://", "://"+login+"@", 1) }
+
+func TestSentinelURLLeavesTheFormerPrimaryWithOnlyTheRightToAsk(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	needs(t, set.Primary(), 6, 2, "users on Sentinels")
+	plainly(t, set.Sentinels(), "acl", "setuser", "asker", "on", ">hidden", "+sentinel|get-master-addr-by-name")
+	url := []string{withLogin(set.URL(), "asker:hidden")}
+	idle, holder := openURLs(t, url), openURLs(t, url)
+	require.NoError(t, take(t, idle, "warm").Release(t.Context()))
+	require.Contains(t, findingsOf(t, idle), "sentinel-no-events")
+	held, former := take(t, holder, "held"), plainClient(t, set.Primary())
+	require.NoError(t, former.Del(t.Context(), "held").Err()) // like a write that has not reached the replica
+
+	set.FailOver()
+	time.Sleep(700 * time.Millisecond) // for so long, an answer of the Sentinels is trusted
+	_, err := idle.TryAcquire(t.Context(), "free", ampleTTL)
+	require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	(&witness{strict: idle, upset: upset{failover: true}}).awaitWithheld(t, "held")
+	primary := plainClient(t, set.Primary())
+	eventually(t, func() bool { return primary.Get(t.Context(), "held").Val() == held.Token() }, "the key is restored")
+}
+
+// A single server would vote after two seconds.
+func TestSentinelURLWaitsATTLForAPrimaryThatHasRestarted(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	l := openURLs(t, []string{set.URL()})
+	require.NoError(t, take(t, l, "warm").Release(t.Context()))
+	restartEmpty(t, set.Primary())
+	(&witness{strict: l}).awaitWithheld(t, "key")
+}
+
+func TestSentinelURLGoesOnWithoutSentinelsAndSaysSoOnlyToItsLogger(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	printedBefore := len(clientLog.String())
+	var log syncBuffer
+	l := openURLs(t, []string{set.URL()}, redlock.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	held := take(t, l, "held")
+	require.Empty(t, l.Stats().Nodes[0].NoSentinel)
+
+	for _, s := range set.Sentinels() {
+		require.NoError(t, s.Kill())
+	}
+	eventually(t, func() bool { return strings.Contains(log.String(), "a failover would go unnoticed") })
+	stats := l.Stats().Nodes[0]
+	assert.True(t, stats.Up)
+	assert.Contains(t, stats.NoSentinel, set.Sentinels()[2].Addr())
+	require.NoError(t, held.Renew(t.Context(), ampleTTL))
+	take(t, l, "another")
+	codes := findingsOf(t, l)
+	assert.Contains(t, codes, "sentinel-failed")
+	assert.NotContains(t, codes, "no-publish-permission")
+
+	require.NoError(t, set.Sentinels()[1].Restart())
+	eventually(t, func() bool { return strings.Contains(log.String(), "names the primary again") })
+	assert.Empty(t, l.Stats().Nodes[0].NoSentinel)
+	require.NoError(t, set.Primary().Kill())
+	eventually(t, func() bool { return !l.Stats().Nodes[0].Up })
+	for _, s := range append(set.Sentinels(), set.Primary()) {
+		assert.NotContains(t, clientLog.String()[printedBefore:], s.Addr())
+	}
+}
+
+func TestSentinelURLWithOneSentinelOutlivesIt(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	given := set.Sentinels()[2]
+	l := openURLs(t, []string{"redis+sentinel://" + given.Addr() + "?master_name=locks"})
+	take(t, l, "held")
+	admin := plainClient(t, given)
+	eventually(t, func() bool { return strings.Contains(admin.ClientList(t.Context()).Val(), "flags=P") },
+		"the Locker subscribes, which it does after asking for the other Sentinels")
+	require.NoError(t, given.Kill())
+	require.NoError(t, plainClient(t, set.Primary()).Do(t.Context(), "client", "kill", "type", "normal").Err())
+	awaitGrant(t, l, "free", ampleTTL)
+}
+
+func TestUsualMistakesWithSentinelAndClusterURLsAreNamedWithTheirRemedy(t *testing.T) {
+	t.Parallel()
+	set, secured := redistest.SentinelSetForTest(t), redistest.ForTest(t, 1, "--requirepass", "hid+den")[0]
+	needs(t, set.Primary(), 7, 0, "the wording of these errors")
+	open, closed := set.Sentinels()[0], set.Sentinels()[1]
+	hung := redistest.ProxyForTest(t, open.Addr())
+	hung.Hang()
+	for name, addr := range map[string]string{"secured": secured.Addr(), "silent": hung.Addr()} {
+		host, port, _ := strings.Cut(addr, ":")
+		plainly(t, []*redistest.Server{open}, "sentinel", "monitor", name, host, port, 2)
+	}
+	plainly(t, []*redistest.Server{closed}, "acl", "setuser", "idler", "on", ">hidden")
+	plainly(t, []*redistest.Server{closed}, "acl", "setuser", "default", "resetpass", ">hidden")
+	url := func(addr, master string) string {
+		return fmt.Sprint("redis+sentinel://", addr, "?master_name=", master)
+	}
+
+	for url, want := range map[string]string{
+		url(open.Addr(), "lock"):                        open.Addr() + `: knows no primary named "lock": correct master_name \(it knows .*locks`,
+		url(closed.Addr(), "locks&password=hidden"):     closed.Addr() + ": wants a login.*before the host",
+		url(":hiddem@"+closed.Addr(), "locks"):          closed.Addr() + ": has refused the login.*the Sentinels' user and password",
+		url("idler:hidden@"+closed.Addr(), "locks"):     `NOPERM.*needs \+sentinel\|get-master-addr-by-name`,
+		url(":hidden@"+open.Addr(), "secured"):          "primary " + secured.Addr() + ": .*NOAUTH.*&password=",
+		url(open.Addr(), "secured&password=hid+den"):    "primary " + secured.Addr() + ": .*WRONGPASS.*%2B",
+		url(open.Addr(), "silent"):                      "primary " + hung.Addr() + ": no",
+		url(hung.Addr(), "locks"):                       hung.Addr() + ": no answer in time",
+		url(set.Primary().Addr(), "locks"):              "is not a Sentinel: .*26379",
+		"rediss" + url(open.Addr(), "locks")[5:]:        `does not speak TLS, use redis\+sentinel://`,
+		"redis+cluster://" + set.Primary().Addr():       "is not a Cluster: write redis://",
+		"redis+cluster://:hidden@" + open.Addr() + "/0": `is not a Cluster: if it is a Sentinel, write redis\+sentinel://`,
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			l := openURLs(t, []string{url}, redlock.WithNodeTimeout(time.Second))
+			_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			// A new Locker, because a check does not wait for the end of a first contact.
+			report, checkErr := openURLs(t, []string{url}, redlock.WithNodeTimeout(time.Second)).Check(t.Context())
+			require.NoError(t, checkErr)
+			for _, text := range []string{err.Error(), fmt.Sprint(report.Findings)} {
+				assert.Regexp(t, want, text)
+				assert.NotRegexp(t, "hid.?de|omitted", text)
+			}
+		})
+	}
+}
+
+func TestClusterURLWithTLSSuspectsASilentServerOfLackingIt(t *testing.T) {
+	t.Parallel()
+	l := openURLs(t, []string{"rediss+cluster://" + redistest.ForTest(t, 1)[0].Addr()}, usual)
+	eventually(t, func() bool { return !l.Stats().Nodes[0].Up })
+	require.ErrorContains(t, l.Stats().Nodes[0].Err, "does not speak TLS, use redis+cluster://")
+}
