@@ -87,7 +87,9 @@ func TestCertificateForEitherNameIsVerifiedLikeAnyOther(t *testing.T) {
 		_, err := shakeHands(t, "rediss+cluster://service", settings, "machine:1", pair)
 		return err
 	}
-	require.ErrorAs(t, try(stranger, func(*tls.Config) {}), new(x509.UnknownAuthorityError))
+	require.ErrorAs(t, try(stranger, func(c *tls.Config) {
+		c.VerifyPeerCertificate = func([][]byte, [][]*x509.Certificate) error { return nil }
+	}), new(x509.UnknownAuthorityError))
 	require.NoError(t, try(stranger, func(c *tls.Config) { c.InsecureSkipVerify = true }))
 	require.ErrorContains(t, try(trusting, func(c *tls.Config) {
 		c.Time = func() time.Time { return time.Now().Add(24 * time.Hour) }

@@ -55,11 +55,12 @@ func TestFormerPrimaryGetsNoReplyThroughAfterAnIdleTime(t *testing.T) {
 func TestOldAnswersOfLaggingSentinelsDoNotUndoAFailover(t *testing.T) {
 	inWorld(t, 3, allNameA, func(w *world) {
 		w.connect("a")
-		w.change(naming("b"), 0, 1, 2)
-		w.announce(0)
+		w.change(naming("b"), 0)
+		time.Sleep(time.Second)
+		conn := w.connect("b")
+		w.change(naming("b"), 1, 2)
 		time.Sleep(time.Minute)
-		conn := w.connect("b") // s0 answers first, while the latest answers of the others are a
-		require.Equal(w.t, time.Minute, use(conn, time.Minute))
+		require.Equal(w.t, time.Minute, use(conn, time.Minute), "s0 answers first, while the others last said a")
 	})
 }
 
