@@ -14,8 +14,9 @@ import (
 // This file serves contrib/redsync alone; package dropin has the contracts.
 
 func init() {
+	memory := new(guard.Memory)
 	dropin.ThroughClients = func(timeout time.Duration) any {
-		return Option(func(c *config) { c.throughClients, c.nodeTimeout = true, timeout })
+		return Option(func(c *config) { c.throughClients, c.nodeTimeout, c.memory = true, timeout, memory })
 	}
 	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }

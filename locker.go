@@ -147,7 +147,7 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, Patient: cfg.throughClients && len(endpoints) == 1,
 		Guard: guard.Settings{
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
-			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients,
+			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients, Memory: cfg.memory,
 		},
 		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Chance: cfg.chance, Hooks: l.nodeHooks(),
 	}, endpoints)

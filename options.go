@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -39,8 +40,9 @@ type config struct {
 	secrets        []address.Secrets // for each URL, or nil; only the tools set them
 	trace          Trace
 	logger         *slog.Logger
-	throughClients bool   // for the redsync adapter
-	nilArgument    string // the option that was given a nil pointer
+	throughClients bool          // for the redsync adapter
+	memory         *guard.Memory // … which opens a Locker after each rest
+	nilArgument    string        // the option that was given a nil pointer
 
 	// Only tests replace these.
 	now       func() clock.Instant

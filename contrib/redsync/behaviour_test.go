@@ -239,6 +239,27 @@ func TestARestartOfTheOnlyNodePausesLocksForTwoSecondsAndKeepsTheHeldOnes(t *tes
 	})
 }
 
+// The server does not tell whether it has loaded data, and each rest ends the Locker that has met it.
+func TestAProcessWaitsOnlyOnceForEachRunOfTheServer(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+		client := node.Client()
+		rs := over(t, client)
+		for range 2 {
+			node.Restart()
+			for range client.PoolStats().IdleConns { // go-redis finds dead connections beforehand only over TCP
+				_ = client.Ping(t.Context())
+			}
+			for _, waits := range []bool{true, false, false} {
+				time.Sleep(time.Minute)
+				begin := time.Now()
+				require.NoError(t, cycle(rs.NewMutex("job", redsync.WithExpiry(30*time.Minute))))
+				require.Equal(t, waits, time.Since(begin) > time.Second)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
 func TestWithSeveralPoolsARestartedNodeWaitsUnlessAllStartTogether(t *testing.T) {
 	inBubble(t, func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync) {
 		m := rs.NewMutex("job", redsync.WithExpiry(time.Hour))

@@ -24,6 +24,7 @@ type Settings struct {
 	Off, Strict bool
 	Brief       bool                                  // the window is the Grace at most
 	OpaqueToo   bool                                  // a common restart is an exception even behind clients that hide their connections
+	Memory      *Memory                               // shared with other guards; may be nil
 	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Request
 	Allowance   func(ttl time.Duration) time.Duration // for drift
 }

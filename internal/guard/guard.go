@@ -59,6 +59,11 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 		was = &Identity{opaque: was.opaque}
 	}
 	nodes[node] = was.told(s, g.lastHeard(node), sent, now)
+	if n := &nodes[node]; g.Memory != nil && s.RunID != "" && !n.loading {
+		if ready := g.Memory.earliest(s.RunID, n.ready); n.Runs == 1 { // a run that returns is a failover
+			n.ready = ready
+		}
+	}
 	if started = nodes[node].Runs > was.Runs; started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)
 		paired = pair(nodes, node)

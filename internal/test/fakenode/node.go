@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +19,9 @@ import (
 
 // age is the uptime of a new node: longer than the TTLs of tests.
 const age = 30 * 24 * time.Hour
+
+// starts counts those of all nodes, because the redsync adapter remembers each run_id for the life of the process.
+var starts atomic.Int64
 
 // ErrRefused is the error of a dial to a stopped node.
 var ErrRefused = errors.New("connection refused")
@@ -38,7 +42,6 @@ type Node struct {
 	conns   map[net.Conn]bool
 	dials   int
 
-	starts  int
 	runID   string // "": INFO is an unknown command
 	started time.Time
 
@@ -97,8 +100,7 @@ func (n *Node) begin(m *miniredis.Miniredis) {
 	defer n.mu.Unlock()
 	n.server = m
 	n.refuses = nil
-	n.starts++
-	n.runID = fmt.Sprintf("%s-run-%d", n.Addr, n.starts)
+	n.runID = fmt.Sprintf("%s-run-%d", n.Addr, starts.Add(1))
 	n.started = time.Now()
 }
 
