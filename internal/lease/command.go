@@ -34,20 +34,28 @@ func readRenewal(v wire.Value, _ int) wire.Result { return wire.ReadRenewal(v) }
 // answer is the outcome of a command on one node.
 type answer struct {
 	wire.Result
-	delivery delivery
-	vote     round.Vote
-	err      error // nil only for a grant
+	delivery    delivery
+	intercepted bool // see event
+	vote        round.Vote
+	err         error // nil only for a grant
 }
 
 // answerTo reads what came back for a command about so many keys.
 func (c *command) answerTo(from *node.Answer, keys int) answer {
 	switch {
-	case from.Unsent:
-		return failed(unsent, from.Err)
 	case from.Err != nil:
-		return failed(cutOff, from.Err)
+		a := failed(cutOff, from.Err)
+		if from.Unsent {
+			a.delivery = unsent
+		}
+		a.intercepted = from.Intercepted
+		return a
 	case from.Reply.Kind == wire.Failure:
-		return failed(answered, wire.Explain(from.Reply.Err()))
+		a := failed(answered, wire.Explain(from.Reply.Err()))
+		if (c.effect == takes || c.effect == deletes) && wire.WasDeniedUnrun(from.Reply.Err()) {
+			a.delivery, a.intercepted = unsent, true // else a rollback is owed, and denied until the TTL is over
+		}
+		return a
 	}
 	result := c.read(from.Reply, keys)
 	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // no round heals

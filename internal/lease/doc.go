@@ -27,6 +27,7 @@
 // renew.go and release.go are the three operations. operation.go has what their rounds share: it reads the
 // replies (command.go) and updates the state. begin.go makes a lease held, and end.go ends it.
 //
-// The rest can wait: restarts (restore.go, gap.go, backlog.go, heal.go), clocks (losttime.go, verify.go), waiters
-// (route.go, handover.go), and the options (timer.go, autorenew.go, fence.go, minhold.go, resume.go, reader.go).
+// The rest can wait: restarts (restore.go, gap.go, backlog.go, heal.go, runcheck.go), clocks (losttime.go, verify.go),
+// waiters (route.go, handover.go), and the options (timer.go, autorenew.go, fence.go, minhold.go, resume.go,
+// reader.go).
 package lease

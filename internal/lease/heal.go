@@ -92,10 +92,13 @@ func (l *Lease) heal(i int) { (&healing{lease: l, node: i, retryIn: firstHealRet
 
 func (h *healing) submit() {
 	nodes := h.lease.nodes
-	if nodes.Node(h.node).Submit(&node.Call{Owner: h, Class: node.Renew}, nodes.Now()) != nil {
+	if nodes.Node(h.node).Submit(&node.Call{Owner: h, Class: node.Renew, Key: h.Key()}, nodes.Now()) != nil {
 		h.end()
 	}
 }
+
+// Key returns that of the node.Call.
+func (h *healing) Key() string { return h.lease.onlyKey() }
 
 // IsStored follows Answer, and reports whether the node has what it should have.
 func (h *healing) IsStored() bool { return h.stored }
@@ -137,6 +140,7 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 // Answer takes the node's answer. If SET NX finds the key, the script must tell whose it is.
 func (h *healing) Answer(_ *node.Call, from node.Answer) {
 	l, e := h.lease, h.event
+	e.intercepted = from.Intercepted
 	switch {
 	case from.Unsent:
 		e.delivery = unsent
@@ -155,7 +159,7 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken it
 	}
 	switch owed := l.learn(h.node, &e); owed {
-	case releaseNow, releaseAgain:
+	case releaseNow, releaseLater, releaseAgain:
 		l.owe(h.node, owed, listDuty{})
 	case holdNow, holdAgain:
 		if h.owed && !l.nodes.Node(h.node).Stopping() { // a restore repeats itself

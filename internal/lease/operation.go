@@ -141,7 +141,7 @@ func (x *operation) record(i int, a *answer, list listDuty) (counted bool) {
 	l := x.lease
 	owed := l.learn(i, &event{
 		effect: x.cmd.effect, delivery: a.delivery, outcome: a.Outcome, open: x.round.HasDeparted(i),
-		set: x.round.Start().Since(l.start), ttl: x.ttl,
+		set: x.round.Start().Since(l.start), ttl: x.ttl, intercepted: a.intercepted,
 	})
 	l.owe(i, owed, list)
 

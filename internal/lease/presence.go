@@ -56,13 +56,14 @@ const (
 
 // event is the end of one command on one node.
 type event struct {
-	effect   effect
-	delivery delivery
-	outcome  wire.Outcome // Unknown without a reply, and for an error
-	open     bool         // it is one of the open commands
-	several  bool         // it was about several keys, so a refusal may be about just one of them
-	run      int32
-	set, ttl time.Duration
+	effect      effect
+	delivery    delivery
+	outcome     wire.Outcome // Unknown without a reply, and for an error
+	open        bool         // it is one of the open commands
+	intercepted bool         // a hook of the client or the node's ACL has stopped it
+	several     bool         // it was about several keys, so a refusal may be about just one of them
+	run         int32
+	set, ttl    time.Duration
 }
 
 // after returns what is known after an event.
@@ -116,6 +117,7 @@ type debt uint8
 const (
 	noDebt       debt = iota
 	releaseNow        // as soon as the node answers
+	releaseLater      // after a while, because the command before it was intercepted
 	releaseAgain      // once more after a while, in case a late command has undone the release
 	holdNow           // the hold, as soon as the node answers
 	holdAgain         // the hold after a while, because the node has refused it
@@ -126,11 +128,15 @@ const (
 func (p presence) owed(e *event, freed bool) debt {
 	switch {
 	case e.effect == keeps && !p.kept && !freed:
-		if e.delivery == answered && e.outcome != wire.Missing {
+		if e.intercepted || e.delivery == answered && e.outcome != wire.Missing {
 			return holdAgain
 		}
 		return holdNow
+	case e.intercepted && !p.mayHold(): // as for the rollback of an acquire that was intercepted too
 	case e.effect == deletes && e.outcome == wire.Unknown, e.delivery == cutOff && freed:
+		if e.intercepted {
+			return releaseLater
+		}
 		return releaseNow
 	case e.effect == deletes && p.late:
 		return releaseAgain
@@ -168,15 +174,15 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 	for _, key := range l.keys {
 		d := node.Debt{
 			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late,
-			Listed: list.wakes, Channel: list.leaves,
+			Listed: list.wakes, Channel: list.leaves, Intercepted: owed == releaseLater,
 		}
 		if l.reader {
 			d.Args = l.share().ReleaseArgs(list.wakes)
 		}
-		if owed == releaseNow {
-			l.nodes.Node(i).Owe(d)
-		} else {
+		if owed == releaseAgain {
 			l.nodes.Node(i).OweAgain(d)
+		} else {
+			l.nodes.Node(i).Owe(d)
 		}
 	}
 }

@@ -174,12 +174,20 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	return cmd, true
 }
 
-// Answer counts the vote of a node. If the release may have missed it, the node is owed another.
+// Answer takes the answer of a node.
 func (d *deletion) Answer(c *node.Call, from node.Answer) {
-	i, l := int(c.Index), d.lease
-	isGate, h := i == d.gate, d.handover
+	i := int(c.Index)
 	reply := d.read(i, d.cmd, &from)
+	if d.needsRunCheck(i, &reply, from.Known) {
+		(&runCheck{deletion: d, node: i, reply: reply}).ask()
+		return
+	}
+	d.count(i, reply)
+}
 
+// count counts the vote of node i. If the release may have missed it, the node is owed another.
+func (d *deletion) count(i int, reply answer) {
+	l, isGate, h := d.lease, i == d.gate, d.handover
 	l.mu.Lock()
 	if d.isHarmless(i, &reply) {
 		reply.vote, reply.err = round.Granted, nil

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/redlock-go/redlock/internal/wire"
@@ -23,8 +24,6 @@ type request struct {
 	own    bool  // the node itself has made it
 }
 
-func isCall(r request) bool { return !r.own }
-
 // batch is the requests of one write, in the order of their replies.
 type batch struct {
 	requests []request
@@ -38,7 +37,22 @@ type batch struct {
 	commands [][]any
 	args     int      // in all commands
 	keys     []string // of the calls
+	callers  []caller // of the calls that have a ctx
+	lane     *lane    // nil unless it has the calls of a suspect
 	overlaps bool     // it was sent beside others, so the client may have had to connect for it
+}
+
+// split returns copies of the requests of calls, and of the node's own.
+func (b *batch) split() (calls, own []request) {
+	for _, r := range b.requests {
+		r.shared = 0
+		if r.own {
+			own = append(own, r)
+		} else {
+			calls = append(calls, r)
+		}
+	}
+	return calls, own
 }
 
 // The order of commands within a chunk. Releases may safely overtake other calls: a command for a
@@ -69,7 +83,8 @@ type encoder struct {
 	batch *batch
 	bytes []byte
 
-	keepsArgs bool // the commands go into the batch as they are, and not into bytes
+	keepsArgs bool                      // the commands go into the batch as they are, and not into bytes
+	divert    func([]request) []request // takes out those that do not belong in this batch; may be nil
 
 	scripting wire.Scripting
 	evaled    map[string]bool // the scripts that were sent by EVAL, by SHA-1
@@ -103,7 +118,7 @@ func (e *encoder) recycle(b *batch) {
 	clear(b.requests)
 	clear(b.commands)
 	clear(b.keys)
-	*b = batch{requests: b.requests[:0], commands: b.commands[:0], keys: b.keys[:0]}
+	*b = batch{requests: b.requests[:0], commands: b.commands[:0], keys: b.keys[:0]} // a hook may still use the callers
 	select {
 	case e.spare <- b:
 	default:
@@ -150,10 +165,11 @@ func (e *encoder) add(lists ...[]request) {
 	for _, requests := range lists {
 		b.requests = append(b.requests, requests...)
 	}
+	if e.divert != nil {
+		b.requests = b.requests[:next+len(e.divert(b.requests[next:]))]
+	}
 	if e.keepsArgs {
-		for _, r := range b.requests[next:] {
-			b.keys = append(b.keys, r.call.Key)
-		}
+		b.noteCalls(b.requests[next:])
 	}
 	for next < len(b.requests) {
 		r := &b.requests[next]
@@ -168,6 +184,28 @@ func (e *encoder) add(lists ...[]request) {
 			r.shared = int32(e.joinReleases(b.requests[next:]) - 1)
 		}
 		next += 1 + int(r.shared)
+	}
+}
+
+// noteCalls records what a bridge needs to know of new requests, while their owners are sure to wait for the answers.
+func (b *batch) noteCalls(requests []request) {
+	b.callers = slices.Grow(b.callers, len(requests))
+	for i := range requests {
+		r := &requests[i]
+		b.keys = append(b.keys, r.call.Key)
+		owner, ok := r.call.Owner.(Caller)
+		if !ok || owner.Context() == nil {
+			continue
+		}
+		c := caller{ctx: owner.Context()}
+		switch {
+		case r.call.Class != Acquire:
+		case r.cmd.Args == nil:
+			c.key = r.cmd.Set.Key.(string)
+		default:
+			c.key = r.cmd.Args[wire.FirstKeyIndex(r.cmd.Args)].(string)
+		}
+		b.callers = append(b.callers, c)
 	}
 }
 

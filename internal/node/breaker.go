@@ -169,6 +169,20 @@ func probeDelay(failures int, random float64) time.Duration {
 // maxErrors is the number of errors in a row after which a node counts as refusing everything.
 const maxErrors = 3
 
+// countAnswer is countRefusal for the reply to a call. An error about its key says nothing of the server if that has
+// lately accepted another key.
+func (c *conn) countAnswer(call *Call, err error) {
+	now := c.arrival.clock
+	isAnotherKey := call.Key != c.accepted || call.Key == AnyKey
+	switch {
+	case err == nil:
+		c.accepted, c.acceptedAt = call.Key, now
+	case wire.IsAboutKey(err) && isAnotherKey && now.Since(c.acceptedAt) < idlePeriod:
+		return
+	}
+	c.node.countRefusal(err)
+}
+
 // countRefusal notes whether the server answers every acquire and renewal with an error. err is that
 // of the latest reply to one of them, or nil.
 func (n *Node) countRefusal(err error) {

@@ -15,9 +15,12 @@ import (
 //   - A pipeline with an acquire, a renewal or a hold ends with INFO. A run never returns, so if that is still the
 //     known one, it has served all commands before. The answer is heard before theirs.
 //   - A deleted token is gone on any run, so a release needs no INFO, and its reply is not Known. If it finds no
-//     token, the lock counts as lost, which is the safe side.
+//     token, its owner asks who the server is before the lock counts as lost.
 //   - Pipelines take different connections, and may overtake each other. So those that are open together have no
 //     key in common (overlap.go).
+//
+// The client's hooks see each pipeline. lane.go keeps what they do to one call from the others, and renaming.go
+// notices if they name keys by the ctx.
 
 // bridge takes the place of a connection's socket. The worker hands each batch to a carrier: a goroutine that sends
 // the batch, delivers its replies, and then waits for another. Carriers belong to the client's group, and end with ctx.
@@ -33,13 +36,17 @@ type bridge struct {
 	reader chan struct{}
 
 	awaited  atomic.Bool // the worker must be woken at the end of a batch
-	carriers chan cargo  // unbuffered, so a send succeeds only if a carrier is idle
+	doubted  atomic.Bool // a hook has stopped a pipeline, and the server has not been asked who it is since
+	carriers chan *batch // unbuffered, so a send succeeds only if a carrier is idle
+
+	lanes     map[keyID]*lane // guarded by conn.mu
+	laneCount atomic.Int32    // its length
 }
 
-// cargo is a batch on its way to a carrier.
-type cargo struct {
-	ctx   context.Context
-	batch *batch
+// outcome is the result of a pipeline.
+type outcome struct {
+	replies []wire.Value
+	err     error
 }
 
 // pipelineFunc sends one pipeline, and returns the replies to the questions for these sections of INFO, followed by
@@ -48,59 +55,79 @@ type pipelineFunc func(ctx context.Context, sections []string, commands [][]any)
 
 // bridgeOver makes c send through a client.
 func (c *conn) bridgeOver(o *opaqueClient, send pipelineFunc) {
-	c.bridge = &bridge{conn: c, client: o, pipeline: send, reader: make(chan struct{}, 1), carriers: make(chan cargo)}
+	c.bridge = &bridge{
+		conn: c, client: o, pipeline: send,
+		reader: make(chan struct{}, 1), carriers: make(chan *batch), lanes: make(map[keyID]*lane),
+	}
 	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
-	c.out.keepsArgs = true
+	c.out.keepsArgs, c.out.divert = true, c.bridge.divert
 }
 
 // send begins the pipeline for an open batch.
 func (br *bridge) send(b *batch) {
-	ctx := br.ctx
-	hasOneCall := len(b.requests) == b.own+1
-	if hasOneCall {
-		ctx = withValuesOf(ctx, b.requests[slices.IndexFunc(b.requests, isCall)].call)
-	}
 	select {
-	case br.carriers <- cargo{ctx, b}:
+	case br.carriers <- b:
 	default:
-		br.client.group.Go(func() { br.runCarrier(cargo{ctx, b}) })
+		br.client.group.Go(func() { br.runCarrier(b) })
 	}
 }
 
 // runCarrier carries batches until the connection ends. A new goroutine for each would spend a tenth of a lock's CPU
 // time on growing its stack.
-func (br *bridge) runCarrier(next cargo) {
+func (br *bridge) runCarrier(b *batch) {
 	for {
-		br.carry(next.ctx, next.batch)
+		br.deliver(b, br.exchange(br.ctx, b))
 		select {
-		case next = <-br.carriers:
+		case b = <-br.carriers:
 		case <-br.ctx.Done():
 			return
 		}
 	}
 }
 
-// carry sends a batch and delivers its replies, or ends the connection. The worker may close that meanwhile and
-// answer the calls, so only the reader may touch them.
-func (br *bridge) carry(ctx context.Context, b *batch) {
-	c := br.conn
+// exchange sends a batch as a pipeline. The worker may close the connection meanwhile and answer the calls, so only
+// the reader may touch them.
+func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
+	if len(b.requests) == b.own+1 && len(b.callers) == 1 {
+		b.callers[0].isLender = true
+	}
+	p := &pipelineCtx{Context: ctx, client: br.client, callers: b.callers}
 	sections, commands := splitInfo(b.commands)
-	replies, err := br.pipeline(ctx, sections, commands)
+	replies, err := br.pipeline(p, sections, commands)
+	if err == nil {
+		return outcome{replies, mayHaveRun(br.checkNames(p))}
+	}
+	if br.conn.node.Pulse.Now()-b.sent.pulse > promptRefusal {
+		err = mayHaveRun(err)
+	}
+	return outcome{err: err}
+}
+
+// deliver gives the calls of a batch their answers, or ends the connection.
+func (br *bridge) deliver(b *batch, result outcome) {
+	c := br.conn
 	select {
 	case br.reader <- struct{}{}:
 		defer func() { <-br.reader }()
 	case <-br.ctx.Done():
 		return
 	}
-	if err != nil {
-		c.fail(err)
-		if _, refused := errors.AsType[hookError](err); refused { // so it is not ErrBroken: asking again would not help
-			c.abandon(b, err)
+	refusal, byHook := errors.AsType[hookError](result.err)
+	switch {
+	case br.ctx.Err() != nil && result.err != nil: // the worker is about to answer the calls
+		return
+	case byHook && len(b.requests) > b.own:
+		br.intercepted(b, refusal)
+		return
+	case result.err != nil:
+		c.fail(result.err)
+		if b.lane != nil {
+			<-br.ctx.Done() // its lane must not go on
 		}
 		return
 	}
-	c.noteArrival()
-	for _, v := range replies {
+	c.noteArrival(b.lane == nil)
+	for _, v := range result.replies {
 		c.login.redact(&v)
 		c.hear(b, v)
 	}
@@ -135,25 +162,4 @@ func (o *opaqueClient) pipelineToServer(ctx context.Context, sections []string, 
 		return replies, err
 	}
 	return slices.Concat(replies[len(commands):], replies[:len(commands)]), nil
-}
-
-// withValuesOf gives ctx the values of a call's caller, in which the client's hooks find its trace.
-func withValuesOf(ctx context.Context, c *Call) context.Context {
-	if owner, ok := c.Owner.(Caller); ok && owner.Context() != nil {
-		return borrowedValues{ctx, context.WithoutCancel(owner.Context())}
-	}
-	return ctx
-}
-
-// borrowedValues is a context that looks for each value in lender first.
-type borrowedValues struct {
-	context.Context
-	lender context.Context
-}
-
-func (c borrowedValues) Value(key any) any {
-	if value := c.lender.Value(key); value != nil {
-		return value
-	}
-	return c.Context.Value(key)
 }

@@ -33,6 +33,9 @@ type Call struct {
 	Deletes bool // it only deletes a token, so it does not matter whether the server has restarted
 }
 
+// dependsOnRun reports whether the reply counts only if it is known which run of the server has given it.
+func (c *Call) dependsOnRun() bool { return c.Class != Question && !c.Deletes }
+
 // Drop withdraws a call: it is not written after any call that is submitted later. Drop never blocks.
 func (c *Call) Drop() { c.dropped.Store(true) }
 
@@ -59,6 +62,10 @@ type Answer struct {
 	Err    error      // why there is no reply; nil if there is one, even an error of the server
 	Unsent bool       // the command has not run, and never will
 	Known  bool       // Met has accepted the server's reply to INFO, or the node is Trusted
+
+	// Intercepted means that Err is about this call and not about the node: a hook of the client has refused it or held
+	// it up, and is likely to do so again.
+	Intercepted bool
 }
 
 // ErrBroken is in the error of a call whose connection ended while the node stayed up. It says nothing

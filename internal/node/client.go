@@ -24,6 +24,11 @@ type command struct{ *redis.Cmd }
 // NX would find the key of the first, and look like a refusal by another holder.
 func (*command) NoRetry() bool { return true }
 
+func (c command) isTouched() bool {
+	_, isUnanswered := c.Val().(unanswered)
+	return !isUnanswered || c.Err() != nil
+}
+
 // misrouted is a key as the last argument of a script. It asks a cluster client to send the call to the primary of
 // that key, whatever keys the script declares.
 type misrouted string
@@ -48,8 +53,9 @@ func newCmd(ctx context.Context, args []any) *redis.Cmd {
 }
 
 // pipeline sends commands through a client. It returns the replies up to the first that is missing, and
-// why that one is.
-func pipeline(ctx context.Context, client Client, commands [][]any) (replies []wire.Value, err error) {
+// why that one is. unsent means that a hook has returned that error without touching any command, whereas the client
+// library gives each a reply or an error, unless the server has refused its login.
+func pipeline(ctx context.Context, client Client, commands [][]any) (replies []wire.Value, unsent bool, err error) {
 	defer rescue("the client", &err)
 	pipe, cmds := client.Pipeline(), make([]command, len(commands))
 	for i, args := range commands {
@@ -57,15 +63,17 @@ func pipeline(ctx context.Context, client Client, commands [][]any) (replies []w
 		_ = pipe.Process(ctx, &cmds[i]) // only queues
 	}
 	_, execErr := pipe.Exec(ctx)
+	noteNames(ctx, commands, cmds)
+	unsent = execErr != nil && !wire.IsReply(execErr) && !slices.ContainsFunc(cmds, command.isTouched)
 	replies = make([]wire.Value, 0, len(cmds))
 	for _, cmd := range cmds {
 		reply, err := replyOf(cmd.Cmd, execErr)
 		if err != nil {
-			return replies, err
+			return replies, unsent, err
 		}
 		replies = append(replies, reply)
 	}
-	return replies, nil
+	return replies, false, nil
 }
 
 // replyOf returns the server's reply to a command, which may be an error, or why there is none. execErr is the
@@ -91,18 +99,32 @@ func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
 }
 
 // hookError is the error of a pipeline that comes from the application's own code, such as a circuit breaker.
-type hookError struct{ error }
+type hookError struct {
+	error
+	unsent bool // no command of the pipeline has been sent
+}
 
 func (e hookError) Unwrap() error { return e.error }
 
+// mayHaveRun returns err without any claim that nothing was sent.
+func mayHaveRun(err error) error {
+	if refusal, ok := errors.AsType[hookError](err); ok {
+		return hookError{error: refusal.error}
+	}
+	return err
+}
+
 // blameHook returns a hookError unless err comes from the network, a server or the client library.
-func blameHook(err error) error {
+func blameHook(err error, unsent bool) error {
+	if _, panicked := errors.AsType[panicError](err); panicked || unsent {
+		return hookError{err, unsent}
+	}
 	_, fromNetwork := errors.AsType[net.Error](err) // as is the end of a time limit
 	_, fromServer := errors.AsType[redis.Error](err)
 	if err == nil || fromNetwork || fromServer || wasClosed(err) || strings.Contains(err.Error(), "redis: ") {
 		return err
 	}
-	return hookError{err}
+	return hookError{error: err}
 }
 
 // safeClient returns a client with the settings of o. It gets its connections from dial and its

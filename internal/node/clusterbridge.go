@@ -60,7 +60,7 @@ func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, comman
 	byScript := identifies && !cb.asksDirectly.Load()
 	votes, err := cb.send(ctx, commands, replies[len(sections):], byScript)
 	if err == nil && identifies {
-		err = cb.checkVotes(ctx, votes)
+		err = mayHaveRun(cb.checkVotes(ctx, votes))
 	}
 	if err == nil && cb.seeksKey {
 		err = cb.findKey(votes)
@@ -71,7 +71,7 @@ func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, comman
 	for i := len(sections); i < len(replies); i++ { // after a redirection, a refused login looks like a reply
 		replies[i] = wire.RedactUnknown(replies[i])
 	}
-	return replies, awaitOthers()
+	return replies, mayHaveRun(awaitOthers())
 }
 
 // takeCheck reports whether it is time to ask all primaries, which is then up to the caller.

@@ -28,7 +28,10 @@ type conn struct {
 	known  atomic.Bool  // Met has accepted the latest identity
 	asking atomic.Int32 // open questions for the identity
 
-	left error // why the replies that still arrive do not count; belongs to the reader
+	// These belong to the reader.
+	left       error  // why the replies that still arrive do not count
+	accepted   string // the Key of the latest acquire or renewal that had no error
+	acceptedAt clock.Instant
 
 	// These belong to the worker.
 	out         encoder
@@ -51,6 +54,7 @@ type connState struct {
 	overlapped  bool   // the oldest open batch was sent beside others
 	answered    bool   // something has arrived since the greeting
 	rewrites    bool   // there are requests that were handed back
+	lanes       bool   // there are calls in lanes
 }
 
 func newConn(n *Node, socket net.Conn) *conn {
@@ -64,6 +68,7 @@ func (c *conn) state() connState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rewrites = len(c.handedBack) > 0
+	c.lanes = c.bridge != nil && len(c.bridge.lanes) > 0
 	return c.connState
 }
 
@@ -126,17 +131,36 @@ func (c *conn) first() *batch {
 	return c.batches.first()
 }
 
-// pop removes an open batch, and reports it as answered, or as failed with err. With a socket that is the oldest one.
-// With a bridge, replies on another connection of the client say nothing of the oldest, which stays silent.
+// pop removes an open batch, and reports it as answered, or as failed with err.
 func (c *conn) pop(b *batch, err error) {
 	n := c.node
 	c.mu.Lock()
+	if b.lane != nil {
+		b.lane.open = nil
+	} else {
+		c.remove(b)
+	}
+	elapsed := c.arrival.latency(b.sent)
+	c.mu.Unlock()
+	if err != nil {
+		elapsed = n.Pulse.moment().latency(b.sent)
+	} else if b.lane == nil {
+		n.measured(elapsed)
+	}
+	if calls := len(b.requests) - b.own; calls > 0 && n.Hooks.Sent != nil {
+		n.Hooks.Sent(calls, elapsed, err)
+	}
+}
+
+// remove takes a batch out of the open ones. With a socket that is the oldest one. With a bridge, replies on another
+// connection of the client say nothing of the oldest, which stays silent. The caller holds c.mu.
+func (c *conn) remove(b *batch) {
+	n := c.node
 	if c.batches.first() == b {
 		c.batches.pop()
 	} else {
 		c.batches.remove(func(open *batch) bool { return open == b })
 	}
-	elapsed := c.arrival.latency(b.sent)
 	if c.open -= len(b.requests); c.open > 0 {
 		oldest := c.batches.first()
 		n.oldest.Store(int64(oldest.sent.pulse))
@@ -147,31 +171,26 @@ func (c *conn) pop(b *batch, err error) {
 		n.oldest.Store(int64(never))
 		n.Pulse.letGo()
 	}
-	c.mu.Unlock()
-	if err == nil {
-		n.measured(elapsed)
-	} else {
-		elapsed = n.Pulse.moment().latency(b.sent)
-	}
-	if calls := len(b.requests) - b.own; calls > 0 && n.Hooks.Sent != nil {
-		n.Hooks.Sent(calls, elapsed, err)
-	}
 }
 
 // Read reads from the socket, and notes when data arrived.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.socket.Read(p)
 	if n > 0 {
-		c.noteArrival()
+		c.noteArrival(true)
 	}
 	return n, err
 }
 
-func (c *conn) noteArrival() {
+// noteArrival notes that replies have arrived. Those in a lane say nothing of the open batches.
+func (c *conn) noteArrival(endsSilence bool) {
 	now := c.node.Pulse.moment()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.arrival, c.silentSince, c.answered = now, now, true
+	c.arrival, c.answered = now, true
+	if endsSilence {
+		c.silentSince = now
+	}
 }
 
 // read is the reader of a socket. It delivers replies until the connection ends.
@@ -225,13 +244,13 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 	identified := c.bridge == nil || b.identifies || c.node.Trusted
 	for i := range requests {
 		call, a := requests[i].call, Answer{Reply: v, Known: identified && c.known.Load()}
-		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() {
+		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() || c.node.misnamed.Load() {
 			a = c.vet(call.Class, a)
 		}
 		switch {
 		case a.Err != nil:
 		case call.Class == Acquire || call.Class == Renew:
-			c.node.countRefusal(a.Reply.Err())
+			c.countAnswer(call, a.Reply.Err())
 		case !requests[i].cmd.Own():
 			if part, ok := wire.ReplyToRelease(v, i, len(requests)); ok {
 				a.Reply = part
@@ -277,6 +296,7 @@ func (c *conn) close(why error) {
 	c.hangUp()
 	if c.bridge != nil {
 		c.bridge.awaitReader()
+		c.bridge.closeLanes(why)
 	} else {
 		<-c.exited
 	}

@@ -48,7 +48,7 @@ func (c *conn) logIn(ctx context.Context) error {
 	held := client.EphemeralConn()
 	defer func() { _ = held.Close() }()
 	return c.greet(func(commands ...[]any) ([]wire.Value, error) {
-		replies, err := pipeline(ctx, held, commands)
+		replies, _, err := pipeline(ctx, held, commands)
 		c.login.redactAll(replies)
 		secret := c.login.hasPassword() || settings.OnConnect != nil // which may log in too
 		if err != nil && len(replies) == 0 {

@@ -10,13 +10,14 @@ import (
 // Debt is a release still owed to the node. Either the release itself did not arrive, or it is not
 // known whether a command has set the token.
 type Debt struct {
-	Key, Token any           // strings
-	Expires    clock.Instant // the key has expired by then …
-	Late       bool          // … unless a delayed command may still set it: only payment helps
-	Listed     bool          // at the gate: the first payment should wake a waiter …
-	Channel    string        // … and take this one off the list
-	Args       []any         // if set, this command is sent instead of the release
-	Hold       Hold          // if set, this is sent instead, once; it decides whether it is still owed then
+	Key, Token  any           // strings
+	Expires     clock.Instant // the key has expired by then …
+	Late        bool          // … unless a delayed command may still set it: only payment helps
+	Intercepted bool          // a hook or an ACL has stopped its command: it waits, and ends at Expires even if Late
+	Listed      bool          // at the gate: the first payment should wake a waiter …
+	Channel     string        // … and take this one off the list
+	Args        []any         // if set, this command is sent instead of the release
+	Hold        Hold          // if set, this is sent instead, once; it decides whether it is still owed then
 
 	due      clock.Instant // when to repeat it
 	always   bool          // see WakeNext
@@ -25,11 +26,14 @@ type Debt struct {
 }
 
 // mayMatter reports whether the key may still have the token.
-func (d *Debt) mayMatter(now clock.Instant) bool { return d.Late || !d.Expires.Over(now) }
+func (d *Debt) mayMatter(now clock.Instant) bool {
+	return d.Late && !d.Intercepted || !d.Expires.Over(now)
+}
 
 // Hold makes the command that stores a hold.
 type Hold interface {
 	Owner
+	Key() string    // for its Call
 	IsStored() bool // follows Answer
 }
 
@@ -46,7 +50,11 @@ func (n *Node) ledgerOf(d *Debt) *ledger {
 func (n *Node) Owe(d Debt) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ledgerOf(&d).owe(d)
+	if d.Intercepted {
+		n.ledgerOf(&d).postpone(d, n.Clock().Add(repeatTimeouts*n.Timeout))
+	} else {
+		n.ledgerOf(&d).owe(d)
+	}
 	n.rouse()
 }
 
@@ -96,7 +104,7 @@ func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
 		calls = append(calls, newPayment(n, d))
 	}
 	for _, d := range n.holds.takeBatch(limit-len(calls), now, stopping) {
-		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew})
+		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew, Key: d.Hold.Key()})
 	}
 	return calls
 }
@@ -128,7 +136,8 @@ func (p *payment) Take(*Call) (wire.Command, bool) {
 
 func (p *payment) Answer(_ *Call, a Answer) {
 	if !p.debt.courtesy {
-		p.node.settle(p.debt, a.Err == nil, a.Reply.Err() != nil)
+		p.debt.Intercepted = a.Intercepted
+		p.node.settle(p.debt, a.Err == nil || a.Intercepted, a.Reply.Err() != nil || a.Intercepted)
 	}
 }
 
@@ -174,7 +183,7 @@ func (p holdPayment) Take(c *Call) (wire.Command, bool) {
 
 func (p holdPayment) Answer(c *Call, a Answer) {
 	p.hold.Answer(c, a)
-	p.end(a.Err == nil)
+	p.end(a.Err == nil || a.Intercepted)
 }
 
 func (p holdPayment) end(answered bool) {

@@ -27,7 +27,9 @@
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
 //     command can set it again. It is sent once more two node timeouts later. A server that refuses
 //     debts gets only a few at a time, however many there are.
-//   - A panic in a dialer, connection, provider or client is an error of the node.
+//   - A panic in a dialer, connection or provider is an error of the node.
+//   - If a hook of the client refuses a call, panics on it or holds it up, only calls for that key fail for good. The
+//     others in its pipeline are sent again, or fail with [ErrBroken] if they may have run.
 //   - Errors are redacted where they enter, so that none quotes credentials: see [wire.Redact].
 //   - Submit, Owe, Watch and Stop never wait for the server.
 //
@@ -39,7 +41,7 @@
 // the node is given up.
 //
 // The rest can wait. opaque.go connects through a client, bridge.go sends a batch through it as a pipeline, and
-// overlap.go keeps several pipelines open at a time. For a cluster, topology.go discovers the primaries, route.go
+// overlap.go keeps several pipelines open at a time. lane.go, suspects.go and renaming.go are about its hooks. For a cluster, topology.go discovers the primaries, route.go
 // reaches each of them, cluster.go lets them pose as one server, clustergreeting.go makes a bridge to them, and
 // clusterbridge.go checks their votes. track.go and replica.go leave a server that is no longer the right one.
 package node

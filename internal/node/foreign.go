@@ -12,9 +12,13 @@ import (
 // on our goroutines, where the application cannot recover.
 func rescue(culprit string, err *error) {
 	if value := recover(); value != nil {
-		*err = fmt.Errorf("%s panicked: %v", culprit, value)
+		*err = panicError(fmt.Sprintf("%s panicked: %v", culprit, value))
 	}
 }
+
+type panicError string
+
+func (e panicError) Error() string { return string(e) }
 
 // safely calls code of the application.
 func safely(culprit string, f func() error) (err error) {

@@ -95,8 +95,7 @@ func (c *conn) untilInfo(now moment) time.Duration {
 // that has turned commands away may have lost its scripts in a restart.
 func (c *conn) needsInfo(calls []*Call, rewrites bool, now moment) bool {
 	if c.node.Opaque() && !c.node.Trusted {
-		dependsOnRun := func(c *Call) bool { return c.Class != Question && !c.Deletes }
-		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, dependsOnRun) { // a full chunk may not be the last
+		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, (*Call).dependsOnRun) { // a full chunk may not be the last
 			return true
 		}
 	}

@@ -119,7 +119,7 @@ func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {
 	for len(l.repeats) > 0 && len(taken) < limit && (all || l.repeats[0].due.Over(now)) {
 		d := l.repeats[0]
 		l.repeats[0], l.repeats = Debt{}, l.repeats[1:]
-		if d.again || d.mayMatter(now) {
+		if d.again && !d.Intercepted || d.mayMatter(now) {
 			taken = append(taken, d)
 		}
 	}

@@ -78,6 +78,7 @@ type Node struct {
 	opaque    atomic.Bool            // the latest connection is a bridge
 	clustered atomic.Bool            // … to a cluster
 	replica   atomic.Bool            // the server has told that it is one
+	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire is safe
 
 	// These belong to the reader of the connection.
 	refusals    int  // errors in a row in answer to acquires and renewals
@@ -137,6 +138,8 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 		return n.Closed
 	case n.fault != nil && !n.faultIsStale(now):
 		return n.fault
+	case c.Class == Acquire && n.misnamed.Load():
+		return errRenames
 	case c.Class == Acquire:
 		if age := n.age(c.at); age >= n.Timeout {
 			return fmt.Errorf("no answer for %v", age.Round(time.Millisecond))
@@ -219,6 +222,9 @@ func (n *Node) Stats() Stats {
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
 	if why := n.refusing.Load(); why != nil {
 		s.Refusing = *why
+	}
+	if n.misnamed.Load() {
+		s.Refusing = errRenames
 	}
 	if n.fault != nil {
 		s.DownFor = n.Clock().Since(n.downAt)

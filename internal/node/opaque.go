@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -15,7 +16,7 @@ const maxStuck = 8
 
 // opaqueClient is a client that hides its connections. It may sit on a pipeline for as long as its own
 // settings allow, so each pipeline has a goroutine. The worker, the dials and those goroutines share it, so every field
-// that changes is atomic.
+// that changes is safe for concurrent use.
 type opaqueClient struct {
 	Client
 	node  *Node
@@ -23,15 +24,19 @@ type opaqueClient struct {
 	busy  atomic.Int32   // how many pipelines have not come back
 	ended atomic.Uint32  // the result of [Node.Ended] at the latest connect
 
+	suspects suspects // see lane.go
+	vetted   vetted   // see renaming.go
+
 	// These are for a cluster.
 	topology    atomic.Pointer[topology] // the latest that was discovered; nil if there was none
 	discoveries atomic.Uint32            // counts the discoveries, so that each has routes of its own
 	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; nil while the Prefix will do
 }
 
-// full reports whether so many pipelines are stuck in the client that the node must not dial.
+// full reports whether so many pipelines are stuck in the client that the node must not dial. Those of suspects have a
+// limit of their own.
 func (o *opaqueClient) full() bool {
-	busy := int(o.busy.Load())
+	busy := int(o.busy.Load() - o.suspects.open.Load())
 	if busy >= maxDials {
 		return true
 	}
@@ -47,11 +52,11 @@ func (o *opaqueClient) sendBy(ctx context.Context, client Client, commands ...[]
 	ctx, cancel := context.WithTimeout(ctx, 2*o.node.Timeout)
 	defer cancel()
 	o.busy.Add(1)
-	replies, err := pipeline(ctx, client, commands)
+	replies, unsent, err := pipeline(ctx, client, commands)
 	if o.busy.Add(-1) >= maxStuck-1 {
 		o.node.rouse() // it may be waiting for room to dial
 	}
-	return replies, blameHook(wire.Redact(err))
+	return replies, blameHook(wire.Redact(err), unsent)
 }
 
 // ask is [opaqueClient.sendBy] for one command. It returns an error reply as an error, which is not redacted.
@@ -63,10 +68,19 @@ func (o *opaqueClient) ask(ctx context.Context, client Client, command []any) (w
 	return replies[0], replies[0].Err()
 }
 
-// greeter returns the sender of a greeting.
+// keyDenied stands for the reply to a greeting's trial whose key a hook has refused, as an ACL may.
+var keyDenied = wire.Value{Kind: wire.Failure, Text: "NOPERM no permissions to access this key"}
+
+// greeter returns the sender of a greeting, in which only the last command may have a key.
 func (o *opaqueClient) greeter(ctx context.Context) sender {
 	return func(commands ...[]any) ([]wire.Value, error) {
 		replies, err := o.send(ctx, commands...)
+		last := len(commands) - 1
+		if _, byHook := errors.AsType[hookError](err); byHook && wire.FirstKeyIndex(commands[last]) > 0 {
+			if replies, err = o.send(ctx, commands[:last]...); err == nil {
+				replies = append(replies, keyDenied)
+			}
+		}
 		new(login).redactAll(replies)
 		return replies, err
 	}

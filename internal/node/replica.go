@@ -42,6 +42,10 @@ func (c *conn) vet(class Class, a Answer) Answer {
 	case class == Question:
 	case c.left != nil && !released:
 		return Answer{Err: broken(c.left)}
+	case c.left != nil:
+		a.Known = false
+	case class == Acquire && c.node.misnamed.Load():
+		return Answer{Err: errRenames}
 	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
 		c.leaveReplica(a.Reply.Err())
 		return Answer{Err: broken(a.Reply.Err()), Unsent: true}

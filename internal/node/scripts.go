@@ -12,7 +12,7 @@ import (
 // The last try is always EVAL: a proxy may have loaded the script on another server.
 const maxMisses = 2
 
-var errDropped = errors.New("withdrawn before the server had its script")
+var errDropped = errors.New("withdrawn before it could be sent")
 
 func (e *encoder) mayEval(misses uint8) bool {
 	return e.scripting != wire.Loaded || misses == maxMisses
@@ -49,11 +49,15 @@ func (c *conn) handBack(requests []request, failure wire.Value) bool {
 	default:
 		return false
 	}
+	c.returnToWorker(requests)
+	return true
+}
+
+func (c *conn) returnToWorker(requests []request) {
 	c.mu.Lock()
 	c.handedBack = append(c.handedBack, requests...)
 	c.mu.Unlock()
 	c.node.rouse()
-	return true
 }
 
 // rewrite adds the requests that were handed back to the batch, in their order, after the scripts.

@@ -102,6 +102,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 		switch next = w.replacement(s); {
 		case next != nil:
 			c.drain() // its replies may have arrived, although the reader has not run yet
+			c.suspectOldest()
 			c.close(broken(errSilent))
 			return next
 		case s.err != nil:
@@ -110,10 +111,11 @@ func (w *worker) serve(c *conn) (next *conn) {
 			return nil
 		case w.untilTimeout(s, now) <= 0:
 			why := fmt.Errorf("no answer within %v", w.Timeout)
+			c.suspectOldest()
 			c.close(why)
 			w.goDown(why, now)
 			return nil
-		case w.stopped() && (now.pulse >= w.exitBy || s.open == 0 && !s.rewrites && !w.hasWork()):
+		case w.stopped() && (now.pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
 			c.close(w.Closed)
 			return nil
 		}
@@ -131,6 +133,11 @@ func (w *worker) serve(c *conn) (next *conn) {
 
 // send writes what is due as one batch, and returns the time until more is due.
 func (w *worker) send(c *conn, s connState, now moment) (wait time.Duration) {
+	if c.bridge != nil && c.bridge.doubted.Swap(false) { // alone, so that no call can keep a restart from being noticed
+		c.askInfo(now)
+		c.flush(now)
+		return 0
+	}
 	wait = w.collect(now)
 	c.prepare(w.calls, s.rewrites, now)
 	for {
@@ -141,7 +148,7 @@ func (w *worker) send(c *conn, s connState, now moment) (wait time.Duration) {
 		}
 		wait = w.collect(now)
 	}
-	if sent := c.flush(now); !sent && s.open == 0 && w.stopped() {
+	if sent := c.flush(now); !sent && s.open == 0 && w.stopped() && !c.state().lanes {
 		return 0 // the last calls were not wanted, so no reply will wake the worker
 	}
 	return min(wait, c.untilInfo(now))

@@ -14,6 +14,9 @@ var (
 	passingCause = regexp.MustCompile(
 		`^(BUSY|CLUSTERDOWN|LOADING|MASTERDOWN|MISCONF|NOAUTH|OOM|TRYAGAIN|WRONGPASS|max number of clients)\b`)
 
+	// keyCause matches the errors that depend on the key of a command.
+	keyCause = regexp.MustCompile(`^(WRONGTYPE|CROSSSLOT|FENCEFULL)\b|permissions to access|can't access`)
+
 	// lastingCause matches the wording with which servers, scripts and proxies refuse a command for what it is.
 	lastingCause = regexp.MustCompile(`(?i)` + strings.Join([]string{
 		`^NOPERM\b`, `ACL failure in script`, `the user executing the script can't`,
@@ -39,3 +42,11 @@ func replyMatches(err error, cause *regexp.Regexp) bool {
 func DeniesKey(err error) bool {
 	return answers(err, "noperm") && strings.Contains(err.Error(), "permissions to access")
 }
+
+// WasDeniedUnrun reports whether the server has refused a command for its key before any part of it ran.
+func WasDeniedUnrun(err error) bool {
+	return DeniesKey(err) && !strings.Contains(err.Error(), "script")
+}
+
+// IsAboutKey reports whether err is a reply that the same command with another key need not get.
+func IsAboutKey(err error) bool { return replyMatches(err, keyCause) }

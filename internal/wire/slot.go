@@ -64,6 +64,19 @@ func KeysOf(command []any) (keys []string) {
 	return keys
 }
 
+// FirstKeyIndex returns where a SET or a call of a script has its first key, and 0 if it has none or is another command.
+func FirstKeyIndex(command []any) int {
+	switch command[0] {
+	case "set":
+		return 1
+	case "eval", "evalsha":
+		if command[2] != 0 {
+			return 3
+		}
+	}
+	return 0
+}
+
 // slotInfix follows the tag that [Colocated] puts before a name.
 const slotInfix = ":redlock-slot:"
 
