@@ -55,6 +55,9 @@ const (
 	TrafficIsBounded Rule = "TrafficIsBounded" // a node that refuses writes gets only probes from an idle locker
 	NodeCatchesUp    Rule = "NodeCatchesUp"    // … and all locks, holds and releases soon after it has recovered
 	LocksGoFirst     Rule = "LocksGoFirst"     // … held locks before the holds from before its restart
+
+	OthersAreSpared Rule = "OthersAreSpared" // while a hook refuses some keys, calls for other keys succeed and their locks stay
+	DebtsEnd        Rule = "DebtsEnd"        // … and the refused keys are not sent any more once they have expired
 )
 
 // Violation is a rule that was broken.

@@ -61,6 +61,7 @@ func (l *locker) client(i int) redis.UniversalClient {
 	}
 	c := redis.NewClient(o)
 	if l.plan.hidden {
+		c.AddHook(&l.hook)
 		return wrapper{c}
 	}
 	return c

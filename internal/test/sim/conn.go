@@ -185,6 +185,21 @@ func (c *conn) SetWriteDeadline(time.Time) error { return nil } // a write never
 func (c *conn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
 func (c *conn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
 
+// SyscallConn fails if the end of the connection has arrived. go-redis looks at an idle connection in this way, and
+// then dials again without a word, so that a restart passes unseen.
+func (c *conn) SyscallConn() (syscall.RawConn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return idleSocket{}, c.failure
+}
+
+// idleSocket is a socket on which nothing has arrived.
+type idleSocket struct{}
+
+func (idleSocket) Control(func(uintptr)) error    { return nil }
+func (idleSocket) Read(func(uintptr) bool) error  { return nil }
+func (idleSocket) Write(func(uintptr) bool) error { return nil }
+
 // failedConn hides a failed dial from the client's pool, as redlock.Open does. The pool would dial
 // again and again. If nobody waits for it any more, the pool keeps it. Then SyscallConn lets it find
 // out that the connection is dead.

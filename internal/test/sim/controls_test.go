@@ -24,6 +24,7 @@ type control struct {
 
 var controls = slices.Concat(
 	basicControls, episodeControls, permitControls, recipeControls, crowdControls, readerControls, arrearsControls,
+	hookControls,
 )
 
 var basicControls = []control{
@@ -215,8 +216,8 @@ var basicControls = []control{
 	}}},
 	{name: "a command that was cut off is a grant", rule: OneHolder, mutations: []mutation{{
 		"internal/lease/command.go",
-		"return failed(cutOff, from.Err)",
-		"return answer{delivery: cutOff, vote: round.Granted}",
+		"a := failed(cutOff, from.Err)",
+		"a := answer{delivery: cutOff, vote: round.Granted}",
 	}, {
 		"internal/lease/operation.go",
 		"a.vote != round.Granted || x.cmd.class",

@@ -45,13 +45,14 @@
 //	brief restarts    under GuardBrief, nodes restart under a live holder and take time to load data
 //	brief absence     … while the holder is cut off
 //
-// About one seed in six also plays an encore, which is a further episode in a world of its own:
+// About one seed in five also plays an encore, which is a further episode in a world of its own:
 //
 //	rush              readers of several lockers wait for a writer while a node is at fault, mostly the gate
 //	siege             a writer has missed a minority of the nodes, and readers ask for its key all the time
 //	throng            a writer waits among more readers of one locker than its line has places
 //	nested reader     the function of a reader reads too, while a writer waits
 //	arrears           a node refuses the holds, releases and restores of a locker, and then recovers
+//	refused keys      a hook of wrapped clients refuses some keys, in the pipelines of other calls (hook.go)
 //
 // In rush and arrears a node may also be full, load its data or have dead tokens under the keys (refusal.go).
 //

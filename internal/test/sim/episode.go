@@ -64,6 +64,7 @@ var encores = []plot{
 	{"throng", 5, (*plan).throng, (*episode).throng},
 	{"nested reader", 40, (*plan).mingle, (*episode).nestedReader},
 	{"arrears", 20, (*plan).owe, (*episode).arrears},
+	{"refused keys", 60, (*plan).wrapClients, (*episode).refusedKeys},
 }
 
 // drawPlots draws the plot of a seed and its encores, unless part names one of them.

@@ -135,6 +135,7 @@ type locker struct {
 	*world
 	id      int
 	machine machine
+	hook    keyHook // of its clients, if they are wrapped
 
 	mu         sync.Mutex
 	generation int
