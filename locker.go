@@ -100,10 +100,14 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // or failover of any primary of a Cluster counts as that of the whole node. The Locker asks the primaries
 // of a ClusterClient who they are through its clients for them (MasterForKey), which have other hooks.
 //
+// If a hook refuses a key or panics on it, only the calls for that key fail. For a while, each key that was in the same
+// pipeline may take a connection of its own. If a hook names keys by a value in the ctx, its node fails all acquires.
+// docs/safety.md has the limits of both.
+//
 // Give a failover client a ReadTimeout of 500 ms, or it waits so long for a hung Sentinel that locks are lost.
 //
-// A panic in a dialer, provider or hook is an error of its node. The exception is code that a Ring or
-// ClusterClient runs on goroutines of its own, where the Locker cannot recover.
+// A panic in a dialer or provider is an error of its node. The Locker cannot recover in code that a Ring or
+// ClusterClient runs on goroutines of its own, which includes some hooks.
 //
 // New fails if there are no clients, if an option is invalid, or if two clients are the same or
 // have the same address. A nil client and a Ring of several servers are refused too. Close the

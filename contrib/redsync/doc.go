@@ -30,14 +30,17 @@
 //     a second after it is back. It then gets the Unlock that it has missed, unless the value is your own.
 //   - Restarts: holders restore their keys on a node that has restarted or failed over, which processes with
 //     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that (redlock.GuardBrief).
-//     If the server may have loaded data, the first call after a rest (see Goroutines) also waits, until the
-//     server has run for one expiry. With several pools, the node has no vote for one expiry, unless all start
-//     together. From uses the guard of your Locker. For tests that start their own server, the environment
-//     variable REDSYNC_RESTART_GUARD=off turns all this off; after a restart, a held lock can then be granted again.
+//     If the server may have loaded data and has run for less than one expiry, the first call of a process also
+//     waits. With several pools, the node has no vote for one expiry, unless all start together. From uses the
+//     guard of your Locker. For tests that start their own server, the environment variable
+//     REDSYNC_RESTART_GUARD=off turns all this off; after a restart, a held lock can then be granted again.
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
 //     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, a hook that renames keys must
 //     also rename those of EVALSHA, and a mock that expects redsync's commands fails. Calls at the same moment may
-//     share a pipeline, whose ctx then has the values of none of them.
+//     share a pipeline, whose ctx then has the values of none of them. So if a hook names keys by a value in the
+//     ctx, every Lock fails: put that value into the name. If a hook refuses a key, other keys are not affected,
+//     except that with your own value, an Unlock in the same pipeline may fail if the hook panics or blocks.
+//     docs/safety.md has the limits of hooks.
 //   - Limits: the expiry is 10 ms to 366 days. A name must not be empty or end like a key of redlock's own,
 //     such as ":redlock-fence". A Ring of several servers and an address given twice are refused.
 //   - Goroutines: all Redsyncs over the same clients share a few, which end ten seconds after the last lock,
