@@ -99,7 +99,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 
 // awaitRelease waits until a quorum has confirmed a release, and repeats it while connections break.
 func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
-	d.round.Run(context.Background(), by)
+	d.awaitWithChecks(by)
 	for d.shouldRepeat(by) && !l.repeats {
 		l.mu.Lock()
 		if l.holdMayBeOver(l.nodes.Now()) { // a node without the key no longer counts against the lease
@@ -127,6 +127,8 @@ type deletion struct {
 	leaves   string    // the entry that it takes off the waiting list; "" for none
 	endsTurn bool      // the lease was held, so the next waiter is woken even if the gate has another token
 	handover *handover // waits for the answer of the gate; may be nil
+
+	checks []*runCheck // guarded by lease.mu
 }
 
 // newDeletion makes a round that goes to the gate, and to the nodes that may have the token. The caller
@@ -178,8 +180,8 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 func (d *deletion) Answer(c *node.Call, from node.Answer) {
 	i := int(c.Index)
 	reply := d.read(i, d.cmd, &from)
-	if d.needsRunCheck(i, &reply, from.Known) {
-		(&runCheck{deletion: d, node: i, reply: reply}).ask()
+	if check := d.newRunCheck(i, &reply, from.Known); check != nil {
+		check.ask()
 		return
 	}
 	d.count(i, reply)

@@ -423,3 +423,20 @@ func TestJobThatEndsJustAfterAnUnseenRestartIsNotLost(t *testing.T) {
 		})
 	}
 }
+
+func TestReleaseThatMissesItsTokenIsALossIfTheServerDoesNotTellWhoItIs(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var released atomic.Bool
+		l := openRedialing(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if released.Load() && hasCommand(commands, "info") {
+				<-ctx.Done()
+			}
+			return send(ctx, commands)
+		})
+		k := w.Hold(l, "job", time.Second) // so the release has less time than the node
+		w.Nodes[0].Server().Del("job")
+		released.Store(true)
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+		released.Store(false)
+	})
+}
