@@ -128,7 +128,8 @@ func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
 		suspects.leave(l.id)
 		done <- result
 	})
-	patience := n.patience()
+	dials := time.Duration(suspects.open.Load()) * dialTrips * n.RoundTrip() // each lane may need a new connection
+	patience := min(n.patience()+dials, n.Timeout*3/4)
 	if result, ok := br.await(done, patience); ok {
 		return result
 	}
