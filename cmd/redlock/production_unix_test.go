@@ -121,8 +121,13 @@ func (s *service) promoteStandby() {
 	require.Equal(s.t, "working\n", line)
 	s.standby = s.startInstance()
 	waits := regexp.MustCompile(`"writers": ?1`)
-	for begin := time.Now(); !waits.MatchString(s.requireStatus(0, "status", "--json", s.key)); {
-		require.Less(s.t, time.Since(begin), time.Minute, "the standby does not wait")
+	for begin := time.Now(); ; {
+		state, _ := s.command("status", "--json", s.key).CombinedOutput() // it can fail while a server of a Cluster hangs
+		s.requireNoPassword(string(state))
+		if waits.Match(state) {
+			return
+		}
+		require.Less(s.t, time.Since(begin), time.Minute, "the standby does not wait: %s", state)
 	}
 }
 

@@ -2,6 +2,7 @@ package address
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -14,7 +15,7 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 	o.NewClient = func(ofServer *redis.Options) *redis.Client {
 		followPassword(ofServer, n.Secrets.Password)
 		client := redis.NewClient(ofServer)
-		client.AddHook(slotsLimit(2 * n.WriteTimeout))
+		client.AddHook(&slotsLimit{limit: 2 * n.WriteTimeout, hasOthers: len(o.Addrs) > 1})
 		return client
 	}
 	o.DialTimeout = n.DialTimeout
@@ -31,22 +32,33 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 }
 
 // slotsLimit is a hook that limits the wait for one server's map of slots. The client library asks one server after
-// the other, so a primary that hangs would hide its successor for the whole ReadTimeout.
-type slotsLimit time.Duration
+// the other, in random order, so a primary that hangs would hide its successor for the whole ReadTimeout. A server that
+// has used up its time also misses its next turn, or it could be drawn first again.
+type slotsLimit struct {
+	limit     time.Duration
+	hasOthers bool // the URL names several servers
+	wasSilent atomic.Bool
+}
 
-func (limit slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+func (s *slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
 		if cmd.Name() != "cluster" {
 			return next(ctx, cmd)
 		}
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(limit))
+		if s.wasSilent.Swap(false) {
+			return context.DeadlineExceeded
+		}
+		ctx, cancel := context.WithTimeout(ctx, s.limit)
 		defer cancel()
-		return next(ctx, cmd)
+		begin := time.Now()
+		err := next(ctx, cmd)
+		s.wasSilent.Store(s.hasOthers && err != nil && time.Since(begin) > s.limit/2) // the caller's ctx may end sooner
+		return err
 	}
 }
 
-func (slotsLimit) DialHook(next redis.DialHook) redis.DialHook { return next }
+func (*slotsLimit) DialHook(next redis.DialHook) redis.DialHook { return next }
 
-func (slotsLimit) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (*slotsLimit) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return next
 }
