@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -438,5 +439,26 @@ func TestReleaseThatMissesItsTokenIsALossIfTheServerDoesNotTellWhoItIs(t *testin
 		released.Store(true)
 		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
 		released.Store(false)
+	})
+}
+
+func TestKeysOfARefusedPipelineHaveTimeForTheirNewConnections(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		f, dialing := w.Nodes[0], make(chan struct{}, 1)
+		f.Delay(5 * time.Millisecond)
+		oneByOne := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			dialing <- struct{}{}
+			defer func() { <-dialing }()
+			time.Sleep(6 * time.Millisecond)
+			return f.Dial(ctx, network, addr)
+		}
+		client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: oneByOne, PoolSize: 20})
+		var o obstructor
+		o.text.Store(new("taboo"))
+		client.AddHook(o.hook(t.Context(), obstructions["refuses"]))
+		l := openThrough(w, []redis.UniversalClient{client})
+		_, call := tabooCalls["acquire"](w, l)
+		besideOthers(w, l, call)
+		require.Positive(t, o.shared.Load())
 	})
 }
