@@ -99,7 +99,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 
 // awaitRelease waits until a quorum has confirmed a release, and repeats it while connections break.
 func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
-	d.awaitWithChecks(by)
+	d.runWithChecks(by)
 	for d.shouldRepeat(by) && !l.repeats {
 		l.mu.Lock()
 		if l.holdMayBeOver(l.nodes.Now()) { // a node without the key no longer counts against the lease

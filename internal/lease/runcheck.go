@@ -41,10 +41,10 @@ func (d *deletion) newRunCheck(i int, reply *answer, identified bool) *runCheck 
 	return r
 }
 
-// awaitWithChecks awaits the verdict of a round that was sent. Before it closes the round, it counts the replies whose
-// checks are still open.
-func (d *deletion) awaitWithChecks(by nodeset.Deadline) {
+// runWithChecks is [round.Round.Run], but counts the replies whose checks are still open before it closes the round.
+func (d *deletion) runWithChecks(by nodeset.Deadline) {
 	l := d.lease
+	d.round.SendAll()
 	d.round.AwaitVerdict(context.Background(), by, func(r *round.Round) bool { return r.Tally().Decided() }, round.NoNode)
 	l.mu.Lock()
 	for len(d.checks) > 0 {
