@@ -128,7 +128,7 @@ func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
 		suspects.leave(l.id)
 		done <- result
 	})
-	dials := time.Duration(suspects.open.Load()) * dialTrips * n.RoundTrip() // each lane may need a new connection
+	dials := time.Duration(br.laneCount.Load()) * dialTrips * n.RoundTrip() // each lane may need a new connection
 	patience := min(n.patience()+dials, n.Timeout*3/4)
 	if result, ok := br.await(done, patience); ok {
 		return result
