@@ -128,8 +128,7 @@ func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
 		suspects.leave(l.id)
 		done <- result
 	})
-	dials := time.Duration(br.laneCount.Load()) * dialTrips * n.RoundTrip() // each lane may need a new connection
-	patience := min(n.patience()+dials, n.Timeout*3/4)
+	patience := n.patienceBesideLanes()
 	if result, ok := br.await(done, patience); ok {
 		return result
 	}
@@ -144,6 +143,10 @@ func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
 	}
 	return outcome{err: hookError{error: fmt.Errorf("no answer within %v", n.Timeout)}}
 }
+
+// patienceBesideLanes replaces [Node.patience] while there are lanes. Each may need a new connection, and the client
+// serves the waiting pipelines in any order.
+func (n *Node) patienceBesideLanes() time.Duration { return n.Timeout * 3 / 4 }
 
 // await returns false if there is no outcome within d by the pulse, or the connection has ended.
 func (br *bridge) await(done <-chan outcome, d time.Duration) (outcome, bool) {

@@ -58,6 +58,9 @@ func (w *worker) untilBeside(s connState, now moment) time.Duration {
 	if s.overlapped {
 		due = max(due, s.silentSince.pulse+dialTrips*w.RoundTrip())
 	}
+	if s.lanes {
+		due = max(due, s.silentSince.pulse+w.patienceBesideLanes())
+	}
 	if !s.answered || w.dialer.began.pulse >= w.upSince { // the last dial has not helped
 		due = max(due, w.besideAt)
 	}
