@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -45,9 +46,11 @@ func SiteForTest(tb testing.TB, rights, sentinelRights string) *Site {
 		tb.Skipf("needs several loopback addresses: %v", err)
 	}
 	must(tb, listener.Close())
-	if err := membersOf(tb, ForTest(tb, 1))[0].do("acl", "setuser", LockUser, "resetchannels"); err != nil {
+	err = membersOf(tb, ForTest(tb, 1))[0].do("acl", "setuser", LockUser, "resetchannels")
+	if err != nil && strings.Contains(err.Error(), "ERR ") { // the server has refused the command or the rule
 		tb.Skipf("needs Redis 6.2 or later: %v", err)
 	}
+	must(tb, err)
 	s := &Site{tb: tb, dir: tb.TempDir(), rights: rights, sentinelRights: sentinelRights}
 	s.Authority, s.Client = s.file("authority.pem"), s.certificateOf("client")
 	s.PasswordFile, s.SentinelPasswordFile = s.file("password"), s.file("sentinel-password")
