@@ -39,6 +39,14 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if err := q.checkTry(); err != nil {
 		return nil, err
 	}
+	if q.scheduled {
+		return l.tryScheduled(ctx, q)
+	}
+	return l.tryOnce(ctx, q)
+}
+
+// tryOnce makes one attempt, and settles a tie.
+func (l *Locker) tryOnce(ctx context.Context, q *request) (*Lock, error) {
 	q.outer = l.outerReader(ctx, q)
 	k, failure := l.attempt(ctx, q, route{doubtsGate: always})
 	if failure != nil && failure.IsTie() {

@@ -48,8 +48,8 @@ func (l *Locker) Do(
 }
 
 // TryDo runs fn like Do if key is free, and skips it otherwise. It acquires like TryAcquire, so it
-// does not wait for a holder, and refuses Wait and WaitForever. Add MinHold if callers that arrive
-// shortly after fn has finished should skip it too.
+// does not wait for a holder, and refuses Wait and WaitForever. For a job that several instances
+// start by the clock, add [Scheduled].
 //
 // It returns ErrHeld if it skipped fn, and otherwise the results of Do, with one difference: an
 // error of fn never matches ErrNotAcquired, ErrHeld or ErrNoQuorum. So a caller that ignores

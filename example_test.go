@@ -77,16 +77,12 @@ func ExampleLocker_TryAcquire() {
 
 // A job that every instance of a service starts by the same schedule runs once.
 //
-// MinHold keeps the key for longer than the instances' clocks and schedulers differ: an instance that is late finds it held,
-// also where the job was done in a moment. The ttl is short. It is the time for which a crash keeps the key, whereas MaxHold
-// limits a job that hangs. A job that failed is not tried again by another instance before MinHold is over.
-//
-// ErrHeld does not tell who holds the key, and a short outage makes every instance miss the tick. To skip in silence,
-// use the recipe in docs/use.md#skip-work-that-is-already-running, which checks the holder and retries.
+// The key is kept for a minute, so an instance that starts late skips the job too, even if it has failed. The hour limits a
+// job that hangs, and the short TTL is the time for which a crash keeps the key.
 //
 // The instances come at the same moment, and may split the votes so that none of them has a
 // quorum. Such a tie is settled: one of them gets the lock.
-func ExampleLocker_TryDo() {
+func ExampleScheduled() {
 	nodes := startNodes(3)
 	defer nodes.stop()
 
@@ -97,7 +93,7 @@ func ExampleLocker_TryDo() {
 		}
 		defer locker.Close()
 		return locker.TryDo(ctx, "daily-report", 20*time.Second, func(context.Context, *redlock.Lock) error { return job() },
-			redlock.MinHold(time.Minute), redlock.MaxHold(time.Hour))
+			redlock.Scheduled(time.Minute, time.Hour))
 	}
 
 	var instances sync.WaitGroup
@@ -108,9 +104,9 @@ func ExampleLocker_TryDo() {
 				return nil
 			})
 			if errors.Is(err, redlock.ErrHeld) {
-				fmt.Println("skipped: the key is held")
+				fmt.Println("skipped: another instance has it")
 			} else if err != nil {
-				fmt.Println(err)
+				fmt.Println("alert:", err) // the job has failed here, or may have run nowhere
 			}
 		})
 	}
@@ -118,8 +114,8 @@ func ExampleLocker_TryDo() {
 
 	// Unordered output:
 	// the report of the day
-	// skipped: the key is held
-	// skipped: the key is held
+	// skipped: another instance has it
+	// skipped: another instance has it
 }
 
 // A long job runs under a short ttl: Do renews the lock while the job runs. The job looks at

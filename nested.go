@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/waiting"
 )
 
 // Reentrant lets calls of Do and TryDo nest. If the ctx of a call descends from the function of an outer call on the
@@ -51,11 +52,17 @@ func (s *scope) holds(l *Locker, key string) bool {
 	return s.lock.Key() == key && s.lock.locker.cfg.prefix == l.cfg.prefix && s.lock.Err() == nil
 }
 
+// holder is a Lock, or the ctx that stands for a reader in another process. It holds its key while Err returns nil.
+type holder interface{ Err() error }
+
 // outerReader returns the reader of the same key inside which a reader is requested, or nil. It may belong to any
 // Locker, because the inner one gets a token of its own and only skips the queue.
-func (l *Locker) outerReader(ctx context.Context, q *request) *Lock {
+func (l *Locker) outerReader(ctx context.Context, q *request) holder {
 	if !q.shared {
 		return nil
+	}
+	if waiting.HasOuterReader(ctx) {
+		return ctx
 	}
 	for s := scopeOf(ctx); s != nil; s = s.outer {
 		if s.shared && s.holds(l, q.keys[0]) {

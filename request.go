@@ -21,7 +21,8 @@ type request struct {
 	keys []string
 	ttl  time.Duration
 
-	outer *Lock // of a reader: another reader of the key, inside which it runs; or nil
+	outer        holder        // of a reader: another reader of the key, inside which it runs; or nil
+	retriedAfter time.Duration // of a scheduled job: from its first attempt to this one
 }
 
 // newRequest returns the request of any call but Do and TryDo.
@@ -45,6 +46,9 @@ func (l *Locker) checkArguments(keys []string, ttl time.Duration, opts []Acquire
 		return request{}, err
 	}
 	a, err := l.cfg.forAcquire(ttl, opts)
+	if err == nil && a.scheduled {
+		err = a.checkScheduled(len(keys), ttl, l.cfg.longestTTL())
+	}
 	if err == nil && a.shared {
 		err = a.checkReader(len(keys))
 	}
@@ -68,8 +72,8 @@ func (q *request) checkTry() error {
 // terms returns what the lease needs to know of a request.
 func (q *request) terms() lease.Terms {
 	return lease.Terms{
-		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.minHold, MaxHold: q.maxHold, AutoRenew: q.autoRenew,
-		Shared: q.shared, Repeats: q.value != nil,
+		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.minHold - q.retriedAfter, MaxHold: q.maxHold,
+		AutoRenew: q.autoRenew, Shared: q.shared, Repeats: q.value != nil,
 	}
 }
 
@@ -94,6 +98,7 @@ type acquireConfig struct {
 	holdSet   bool
 	minHold   time.Duration
 	minSet    bool
+	scheduled bool
 	resumes   bool // the call is Resume
 	keepToken bool
 	permits   int
@@ -158,7 +163,7 @@ func MaxHold(d time.Duration) AcquireOption {
 }
 
 // MinHold keeps the key until d has passed since its acquire began, even if you call Release
-// earlier. So a short scheduled job runs once, although machines start it at different moments.
+// earlier. So callers that arrive shortly after the work skip it too. For a scheduled job, use [Scheduled].
 //
 // Release ends the handle at once, as always. On the nodes the key stays for the rest of d, even if
 // that is longer than the TTL, and then goes to the next waiter. d is 1 ms to 366 days, and at most WithMaxTTL

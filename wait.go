@@ -44,6 +44,9 @@ func (l *Locker) AcquireAll(
 
 // await is AcquireAll for a request.
 func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
+	if q.scheduled {
+		return nil, errScheduledWaits
+	}
 	if !l.enter() {
 		return nil, l.requestError(q, q.notAsked(ErrClosed))
 	}

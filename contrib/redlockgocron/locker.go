@@ -64,17 +64,17 @@ func NewLockerWithMaxHold(locker *redlock.Locker, ttl, minHold, maxHold time.Dur
 //     going on in this process after a minHold above 0;
 //   - ErrNoName, redlock.ErrClosed or the error of ctx.
 //
-// Lock does not wait for a running job. While it finds neither that nor a free key, it retries for a
-// quarter of minHold, but at most ten seconds and only until ctx ends or the redlock.Locker is closed.
-// If all nodes have just started, its first attempt waits about two seconds until they vote.
+// Lock does not wait for a running job, and retries like [redlock.Scheduled]. If all nodes have just
+// started, its first attempt waits about two seconds until they vote.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName
 	}
 	l.names.add(ctx, key) // before the attempt, so that the jobs which it refuses find it
-	lock, err := l.acquire(ctx, key)
-	if errors.Is(err, redlock.ErrHeld) {
-		return nil, cmp.Or(l.localConflict(ctx, key), err)
+	lock, err := l.locker.TryAcquire(ctx, key, l.ttl, redlock.AutoRenew(), redlock.Scheduled(max(0, l.minHold), l.maxHold))
+	// This also finds the refusal by another library's lock, which instances that have not migrated yet take for the job.
+	if refusal, ok := errors.AsType[*redlock.QuorumError](err); ok && errors.Is(refusal, redlock.ErrHeld) {
+		return nil, cmp.Or(l.localConflict(ctx, key), error(refusal))
 	}
 	if err != nil {
 		return nil, err

@@ -160,6 +160,15 @@ func TestATokenThatAnOutageLeftBehindDoesNotPassForARun(t *testing.T) {
 	})
 }
 
+func TestTheLockOfAnotherLibraryCountsAsARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", "redsync's value", 8*time.Second).Err())
+		_, err := NewLocker(nodes.Locker(), ttl, time.Hour).Lock(t.Context(), "report")
+		require.ErrorIs(t, err, redlock.ErrHeld)
+	})
+}
+
 func TestLockSkipsARunningJobWithoutWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, begun := redlocktest.Nodes(t, 3), time.Now()
@@ -168,7 +177,7 @@ func TestLockSkipsARunningJobWithoutWaiting(t *testing.T) {
 		synctest.Wait()
 		_, err = NewLocker(nodes.Locker(), ttl, time.Hour).Lock(t.Context(), "report")
 		require.ErrorIs(t, err, redlock.ErrHeld)
-		require.Less(t, time.Since(begun), retryPause)
+		require.Less(t, time.Since(begun), 250*time.Millisecond)
 	})
 }
 
@@ -203,7 +212,7 @@ func TestRetriesEndWithTheSchedulerOrTheLocker(t *testing.T) {
 			add(t, s, "report", atOnce, gocron.NewTask(func() {}))
 			time.Sleep(1100 * time.Millisecond)
 			require.NoError(t, stop(s, client))
-			time.Sleep(retryPause)
+			time.Sleep(250 * time.Millisecond)
 			require.Len(t, a.all(), 1, name)
 		})
 	}

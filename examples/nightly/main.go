@@ -1,11 +1,12 @@
 // Nightly runs a scheduled job on one machine: three instances start it one after the other, and it runs
-// once a night. The recipe is in once.go.
+// once a night.
 //
 //	go run ./examples/nightly [-nodes URL,URL,URL]
 package main
 
 import (
 	"context"
+	"errors"
 	"log"
 	"time"
 
@@ -18,14 +19,13 @@ func main() {
 	night := func(key string, hold time.Duration) {
 		nodes.Run(func(in demo.Instance) error {
 			time.Sleep(time.Duration(in.Number) * 100 * time.Millisecond) // no two schedulers agree
-			ran := false
-			err := runOnce(context.Background(), in.Locker, key, hold, time.Hour, func(context.Context, *redlock.Lock) error {
-				ran = true
+			err := in.Locker.TryDo(context.Background(), key, 20*time.Second, func(context.Context, *redlock.Lock) error {
 				in.Log.Print("writes ", key)
 				return nil
-			})
-			if err == nil && !ran {
+			}, redlock.Scheduled(hold, time.Hour))
+			if errors.Is(err, redlock.ErrHeld) {
 				in.Log.Print("skips ", key)
+				return nil
 			}
 			return err // the job has failed, or may have run nowhere, so raise an alert
 		})

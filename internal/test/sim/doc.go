@@ -37,7 +37,7 @@
 //	corrected clocks  the clock of the holder, or of some nodes, runs 8 % fast or slow
 //	paused machine    the holder's machine stands still with its clock
 //	heirs             two lockers resume one token, and other resumptions are cancelled
-//	schedule          machines start a job at each tick, by TryDo with MinHold
+//	schedule          machines start a job at each tick, by TryDo with Scheduled
 //	leaders           three processes call Lead, and give way at shutdown or for MaxHold
 //	crowd             Do loops compete for a key; then standbys hand it on, and a minority fails
 //	rota              writers wait among readers that overlap all the time; the gate may lose the marker

@@ -11,7 +11,7 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-// schedule is a job that every machine starts at each tick, by TryDo with MinHold.
+// schedule is a job that every machine starts at each tick, by TryDo with Scheduled.
 type schedule struct {
 	*episode
 	hold     time.Duration
@@ -94,5 +94,5 @@ func (s *schedule) start(l *locker, takes time.Duration) {
 		time.Sleep(takes)
 		s.check.lives(w.op)
 		return nil
-	}, redlock.MinHold(s.hold))
+	}, redlock.Scheduled(s.hold, s.hold))
 }

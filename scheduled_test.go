@@ -1,11 +1,9 @@
-package main
+package redlock_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,12 +15,14 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
 const (
-	ttl  = 20 * time.Second
-	hold = 5 * time.Minute
+	jobTTL = 20 * time.Second
+	hold   = 5 * time.Minute
 )
 
 type jobFunc = func(context.Context, *redlock.Lock) error
@@ -42,17 +42,20 @@ type outcome struct {
 
 var ranOnce = outcome{runs: 1}
 
-// tick starts the recipe on all instances, and waits for them.
+// tick starts the job on all instances, and waits for them. They report all errors but ErrHeld.
 func tick(ctx context.Context, instances []*redlock.Locker, key string, limit time.Duration, job jobFunc) outcome {
 	var runs atomic.Int32
 	var all sync.WaitGroup
 	errs := make([]error, len(instances))
 	for i, locker := range instances {
 		all.Go(func() {
-			errs[i] = runOnce(ctx, locker, key, hold, limit, func(ctx context.Context, lock *redlock.Lock) error {
+			err := locker.TryDo(ctx, key, jobTTL, func(ctx context.Context, lock *redlock.Lock) error {
 				runs.Add(1)
 				return job(ctx, lock)
-			})
+			}, redlock.Scheduled(hold, limit))
+			if !errors.Is(err, redlock.ErrHeld) {
+				errs[i] = err
+			}
 		})
 	}
 	all.Wait()
@@ -64,7 +67,7 @@ func connect(t *testing.T, n int, open func(...redlock.Option) *redlock.Locker) 
 	t.Helper()
 	for range n {
 		locker := open()
-		require.NoError(t, locker.Do(t.Context(), "contact", ttl, succeed, redlock.Wait(time.Minute)))
+		require.NoError(t, locker.Do(t.Context(), "contact", jobTTL, succeed, redlock.Wait(time.Minute)))
 		instances = append(instances, locker)
 	}
 	return instances
@@ -73,28 +76,9 @@ func connect(t *testing.T, n int, open func(...redlock.Option) *redlock.Locker) 
 // read holds key as a reader until the returned function is called.
 func read(t *testing.T, locker *redlock.Locker, key string) (leave func()) {
 	t.Helper()
-	lock, err := locker.Acquire(t.Context(), key, ttl, redlock.Shared(), redlock.AutoRenew(), redlock.Wait(time.Minute))
+	lock, err := locker.Acquire(t.Context(), key, jobTTL, redlock.Shared(), redlock.AutoRenew(), redlock.Wait(time.Minute))
 	require.NoError(t, err)
 	return func() { _ = lock.Release(t.Context()) }
-}
-
-// source returns the text of a file without indentation.
-func source(t *testing.T, file string) string {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	return strings.Join(strings.Fields(string(text)), " ")
-}
-
-func TestTheListingsOfTheDocsAreTheCodeThatIsTested(t *testing.T) {
-	_, section, _ := strings.Cut(source(t, "../../docs/use.md"), "## Skip work that is already running")
-	section, _, _ = strings.Cut(section, "## ")
-	listings := strings.Split(section, "```go ")[1:]
-	require.Len(t, listings, 2)
-	for i, file := range []string{"once.go", "once_test.go"} {
-		listing, _, _ := strings.Cut(listings[i], " ```")
-		require.Contains(t, source(t, file), listing)
-	}
 }
 
 func TestEachTickRunsOnceAndALateStartSkipsIt(t *testing.T) {
@@ -125,7 +109,7 @@ func TestATickThatMeetsAReaderRunsOnceOrIsReported(t *testing.T) {
 		instances, leave := connect(t, 3, nodes.Locker), read(t, nodes.Locker(), "report")
 		got := tick(t.Context(), instances, "report", time.Hour, succeed)
 		require.Zero(t, got.runs)
-		require.ErrorContains(t, got.reported, "readers hold the key")
+		require.ErrorContains(t, got.reported, "readers hold its key")
 
 		time.AfterFunc(2500*time.Millisecond, leave)
 		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
@@ -183,6 +167,88 @@ func TestAValueWithoutAnExpiryDoesNotPassForARun(t *testing.T) {
 	})
 }
 
+func TestTheLockOfAnotherLibraryIsReportedAndItsJobIsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		instances := connect(t, 1, nodes.Locker)
+		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", "redsync's value", 8*time.Second).Err())
+		got := tick(t.Context(), instances, "report", time.Hour, succeed)
+		require.Zero(t, got.runs)
+		require.ErrorIs(t, got.reported, redlock.ErrNotAcquired)
+		require.ErrorContains(t, got.reported, "another program has set its key")
+	})
+}
+
+func TestAHolderRightAfterAnOutageDoesNotPassForARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		instances := connect(t, 1, nodes.Locker)
+		nodes.Fail("BUSY")
+		time.AfterFunc(700*time.Millisecond, func() {
+			nodes.Fail("")
+			nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), 400*time.Millisecond)
+		})
+		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
+	})
+}
+
+func TestTheHoldCountsFromTheFirstAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		instances, begun := connect(t, 1, nodes.Locker), time.Now()
+		time.AfterFunc(8*time.Second, read(t, nodes.Locker(), "report"))
+		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
+		require.WithinDuration(t, begun.Add(hold), time.Now().Add(nodes[0].TTL("report")), 100*time.Millisecond)
+	})
+}
+
+func TestAMachineThatWasSuspendedBetweenRetriesDoesNotRunAnOldTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, machine := redlocktest.Nodes(t, 1), new(world.Machine)
+		locker := nodes.Locker(world.WithClocks(machine.Now, time.Now))
+		leave := read(t, nodes.Locker(), "report")
+		time.AfterFunc(1100*time.Millisecond, func() {
+			leave()
+			machine.SetSlept(time.Hour)
+		})
+		got := tick(t.Context(), []*redlock.Locker{locker}, "report", time.Hour, succeed)
+		require.Zero(t, got.runs)
+		require.ErrorIs(t, got.reported, redlock.ErrNotAcquired)
+	})
+}
+
+func TestWhatMakesNoSenseBesideScheduledIsRefusedByName(t *testing.T) {
+	locker, ctx := redlocktest.Nodes(t, 1).Locker(redlock.WithMaxTTL(time.Hour)), t.Context()
+	scheduled := redlock.Scheduled(hold, time.Hour)
+	for name, option := range map[string]redlock.AcquireOption{
+		"MinHold": redlock.MinHold(hold), "MaxHold": redlock.MaxHold(time.Hour), "Shared": redlock.Shared(),
+		"Permits": redlock.Permits(2), "Reentrant": redlock.Reentrant(), "Wait": redlock.WaitForever(),
+	} {
+		require.ErrorContains(t, locker.TryDo(ctx, "report", jobTTL, succeed, scheduled, option), name)
+		require.ErrorContains(t, locker.TryDo(ctx, "report", jobTTL, succeed, option, scheduled), name)
+	}
+	errOf := func(_ *redlock.Lock, err error) error { return err }
+	for want, errs := range map[string][]error{
+		"Scheduled: a call that waits": {
+			locker.Do(ctx, "report", jobTTL, succeed, scheduled),
+			locker.Lead(ctx, "report", jobTTL, succeed, scheduled),
+			errOf(locker.Acquire(ctx, "report", jobTTL, scheduled)),
+		},
+		"Scheduled: Resume":            {errOf(locker.Resume(ctx, "report", "token", jobTTL, scheduled))},
+		"Scheduled: a job has one key": {errOf(locker.TryAcquireAll(ctx, []string{"a", "b"}, jobTTL, scheduled))},
+		"Scheduled: minHold": {
+			locker.TryDo(ctx, "report", jobTTL, succeed, redlock.Scheduled(-hold, 0)),
+			locker.TryDo(ctx, "report", jobTTL, succeed, redlock.Scheduled(2*time.Hour, 0)),
+		},
+		"Scheduled: maxHold": {locker.TryDo(ctx, "report", jobTTL, succeed, redlock.Scheduled(hold, time.Second))},
+	} {
+		for _, err := range errs {
+			require.ErrorContains(t, err, want)
+		}
+	}
+	require.Zero(t, locker.Stats().Attempts)
+}
+
 func TestAnOutageIsReportedAfterTenSecondsOrWhenCtxEnds(t *testing.T) {
 	for timeout, want := range map[time.Duration]error{time.Hour: redlock.ErrNoQuorum, time.Second: context.DeadlineExceeded} {
 		synctest.Test(t, func(t *testing.T) {
@@ -222,14 +288,14 @@ func TestAJobWithTwoKeysWaitsForReadersAndRunsOnce(t *testing.T) {
 				return nil
 			}
 			start := func(locker *redlock.Locker) error {
-				return runOnce(ctx, locker, "compact", 5*time.Minute, time.Hour, func(ctx context.Context, _ *redlock.Lock) error {
+				return locker.TryDo(ctx, "compact", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 					return locker.Do(ctx, "schema", 20*time.Second, compact, redlock.Wait(10*time.Minute))
-				})
+				}, redlock.Scheduled(5*time.Minute, time.Hour))
 			}
 			var all sync.WaitGroup
 			for _, locker := range connect(t, 3, nodes.Locker) {
 				all.Go(func() {
-					if start(locker) != nil {
+					if err := start(locker); err != nil && !errors.Is(err, redlock.ErrHeld) {
 						reports.Add(1)
 					}
 				})
@@ -257,7 +323,7 @@ func TestRealServerRunsEachOfFiveTicksOnceOrReportsIt(t *testing.T) {
 
 	// The limit is at least the TTL, so the next three ticks have keys of their own and run meanwhile.
 	hung := make(chan outcome, 1)
-	go func() { hung <- tick(ctx, instances, "report", ttl, hang) }()
+	go func() { hung <- tick(ctx, instances, "report", jobTTL, hang) }()
 	require.Equal(t, ranOnce, tick(ctx, instances, "report:2", time.Hour, succeed), "an ordinary tick")
 
 	require.NoError(t, server.Pause())
@@ -267,7 +333,7 @@ func TestRealServerRunsEachOfFiveTicksOnceOrReportsIt(t *testing.T) {
 	read(t, open(), "report:4")
 	got := tick(ctx, instances, "report:4", time.Hour, succeed)
 	require.Zero(t, got.runs, "a reader")
-	require.ErrorContains(t, got.reported, "readers hold the key")
+	require.ErrorContains(t, got.reported, "readers hold its key")
 
 	got = <-hung
 	require.EqualValues(t, 1, got.runs, "a hung job")
