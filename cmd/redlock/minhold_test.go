@@ -16,13 +16,13 @@ import (
 )
 
 func TestFinishedJobIsNotCalledHeld(t *testing.T) {
-	const finished = `ended, kept until (\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d`
+	const finished = `(ended,|is|otherwise) kept until (\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d`
 	_, i := embedded(t, 3)
 	for _, want := range []int{0, cli.ExitHeld} {
 		got := runRedlock(t, i.env["REDLOCK_NODES"], "exit", "run", "-v", "--min-hold", "1h", "job", "--", roletest.Program(), "0")
 		assert.Equal(t, want, got.status)
 		assert.Regexp(t, finished, got.err)
-		assert.NotRegexp(t, "held|released", got.err)
+		assert.NotRegexp(t, "held|released|is ended", got.err)
 	}
 	i.asks, i.input = true, "no\n"
 	for line, want := range map[string]int{
@@ -37,7 +37,7 @@ func TestFinishedJobIsNotCalledHeld(t *testing.T) {
 	assert.Zero(t, i.run(t, "ttl", "job").status)
 
 	require.Zero(t, i.run(t, "acquire", "job", "--holders", "2", "--ttl", "10m").status)
-	assert.Regexp(t, `is held by \S+, and otherwise `+finished, i.run(t, "acquire", "job", "--holders", "2", "--ttl", "1m").err)
+	assert.Regexp(t, `is held by \S+, and `+finished, i.run(t, "acquire", "job", "--holders", "2", "--ttl", "1m").err)
 	type holder struct{ Finished bool }
 	var keys []struct {
 		Held, Finished bool

@@ -36,7 +36,7 @@ func init() {
 		main()
 	}
 	roletest.Roles["lockenv"] = func([]string) {
-		for _, name := range []string{"REDLOCK_KEY", "REDLOCK_TOKEN", "REDLOCK_FENCE"} {
+		for _, name := range []string{"REDLOCK_KEY", "REDLOCK_TOKEN", "REDLOCK_FENCE", "REDLOCK_OUTER_TOKENS"} {
 			value, set := os.LookupEnv(name)
 			fmt.Println(name, set, value)
 		}
@@ -227,9 +227,10 @@ func TestRunTellsTheCommandItsLock(t *testing.T) {
 	_, i := embedded(t, 3)
 	got := runRedlock(t, i.env["REDLOCK_NODES"], "lockenv", "run", "--prefix", "app:", "job", "--", roletest.Program())
 	assert.Zero(t, got.status, got.err)
-	assert.Regexp(t, `^REDLOCK_KEY true job\r?\nREDLOCK_TOKEN true \S+:\d+/[\w-]{22}\r?\nREDLOCK_FENCE false \r?\n$`, got.out)
+	assert.Regexp(t, `^REDLOCK_KEY true job\r?\nREDLOCK_TOKEN true \S+:\d+/[\w-]{22}\r?\nREDLOCK_FENCE false \r?\n`+
+		`REDLOCK_OUTER_TOKENS false \r?\n$`, got.out)
 	got = runRedlock(t, i.env["REDLOCK_NODES"], "lockenv", "run", "--fence", "job", "--", roletest.Program())
-	assert.Regexp(t, `REDLOCK_FENCE true \d{16}\r?\n$`, got.out)
+	assert.Regexp(t, `REDLOCK_FENCE true \d{16}\r?\n`, got.out)
 }
 
 func TestRunSaysByItsStatusWhyTheCommandDidNotRun(t *testing.T) {
@@ -372,12 +373,23 @@ func TestRealServersOfTwoRunsThatDoNotWaitOneIsRefused(t *testing.T) {
 	assert.Zero(t, got.status, got.err)
 }
 
+func TestRunSaysWhatToDoWithTheFlagsOfFlockThatItLacks(t *testing.T) {
+	for flag, want := range map[string]string{
+		"-c": "unknown flag -c; a line for the shell is given as: -- sh -c", "--command": "unknown flag --command; a line",
+		"-o": "leave it out", "--no-fork": "leave it out", "-u": "released when the command ends",
+	} {
+		got := invocation{}.run(t, "run", "job", flag, "echo hello")
+		assert.Equal(t, cli.ExitUsage, got.status, flag)
+		assert.Contains(t, got.err, want)
+	}
+}
+
 func TestRunAcceptsTheFlagsOfFlock(t *testing.T) {
 	servers, i := embedded(t, 3)
 	put(t, "job", token, time.Hour, servers...)
 	for flags, want := range map[string]int{
 		"--timeout .05 --conflict-exit-code 8": 8, "--nb --conflict-exit-code=7": 7, "--nonblocking --timeout 5": cli.ExitUsage,
-		"-xn -E 9": 9, "-w .05 -E 9": 9, "-n -w 5": cli.ExitUsage, "-x --holders 2": cli.ExitUsage,
+		"-xn -E 9": 9, "-en -E 9": 9, "-e -s": cli.ExitUsage, "-w .05 -E 9": 9, "-n -w 5": cli.ExitUsage, "-x --holders 2": cli.ExitUsage,
 	} {
 		args := append(strings.Fields("run "+flags), "job", "--", roletest.Program(), "0")
 		got := runRedlock(t, i.env["REDLOCK_NODES"], "exit", args...)

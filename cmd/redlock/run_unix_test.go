@@ -41,6 +41,38 @@ func TestRunOfAFileThatCannotBeExecutedSaysSo(t *testing.T) {
 	assert.Equal(t, outcome{child.ExitNotFound, "", `redlock: exec: "./missing": no such file or directory` + "\n"}, got)
 }
 
+func TestRunNamesAnInterpreterThatIsMissing(t *testing.T) {
+	_, i := embedded(t, 1)
+	for script, want := range map[string]string{
+		"#!/bin/sh\r\necho hello\r\n": "has CRLF line endings", "#!/no/such/shell\n": "does not exist: #!/no/such/shell",
+	} {
+		file := filepath.Join(t.TempDir(), "job")
+		require.NoError(t, os.WriteFile(file, []byte(script), 0o700))
+		got := runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "job", "--", file)
+		assert.Equal(t, child.ExitNotFound, got.status)
+		assert.Contains(t, got.err, want)
+	}
+}
+
+func TestWithoutATerminalRunForwardsTheSignalsThatServicesUse(t *testing.T) {
+	_, i := embedded(t, 1)
+	signals := []syscall.Signal{syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGABRT, syscall.SIGTTIN, syscall.SIGTTOU, syscall.SIGCONT}
+	if runtime.GOOS == "linux" {
+		signals = append(signals, 37) // SIGRTMIN+3 stops systemd
+	}
+	for _, s := range signals {
+		script := fmt.Sprintf(`ulimit -c 0; trap "exit 9" %d; sleep 0.1; echo ready; read line`, s)
+		c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", script)
+		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+		_, err := c.StdinPipe()
+		require.NoError(t, err)
+		require.Equal(t, "ready\n", roletest.ReadLine(t, startWithOutput(t, c)))
+		require.NoError(t, c.Process.Signal(s))
+		awaitExit(t, c)
+		assert.Equal(t, 9, c.ProcessState.ExitCode(), s)
+	}
+}
+
 // heedSignals keeps new processes from inheriting that signals are ignored, as they are under nohup
 // or in the background of a script.
 func heedSignals(t *testing.T) {

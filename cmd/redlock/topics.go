@@ -128,11 +128,12 @@ With --shared, the command is a reader. Any number of readers run at a time, but
 writer, which is a command without --shared. Once a writer waits (--wait), new readers wait behind
 it or are refused. But a writer of several keys waits for one at a time, so readers of the others
 can keep it out indefinitely. A reader has one key, and cannot have --holders, --fence or
---min-hold.`
+--min-hold. A reader that another reader of the same key has started does not wait for writers.`
 
 const signalsTopic = `The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
-and the passwords, unless you give --pass-nodes.
+and the passwords, unless you give --pass-nodes. If one run is inside another, REDLOCK_OUTER_TOKENS
+has the tokens of the outer locks.
 
 redlock renews the lock while the command runs, and releases it afterwards. If the nodes do not
 renew it, the command gets SIGTERM (on Windows Ctrl-Break) --grace before the lock ends, and is
@@ -141,9 +142,13 @@ same way, but another one may start meanwhile; --grace 0s kills it immediately. 
 as does a loss that only the release finds. A release that too few nodes confirm is reported, but
 does not change the exit status.
 
-Signals to redlock are passed on. After SIGTERM, SIGINT and SIGQUIT the lock is released when the
-command and all that it started have ended; --grace after the command, the rest is killed.
-While it waits for the lock without a terminal, redlock ignores SIGHUP, SIGUSR1 and SIGUSR2.
+Signals to redlock are passed on to the command's process group. The exceptions are KILL, STOP,
+CHLD and PIPE, and those of Go's runtime: URG, PROF, ILL, TRAP, BUS, FPE, SEGV, SYS and 32 to 34.
+At a terminal, CONT, TTIN and TTOU serve the shell's job control instead.
+
+TERM, INT, QUIT and ABRT ask the command to end. Once it has exited, the processes that it started
+have --grace before they are killed, and then the lock is released. These four also end a wait for
+the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait.
 
 If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
 started. If the keeper is killed, redlock does the same. If both are killed at once, processes

@@ -147,8 +147,8 @@ func (q *acquire) acquire() error {
 		own = append(own, redlock.WithFencing())
 	}
 	return q.app.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-		lock, err := q.take(ctx, s, l, opts)
-		switch err = cli.NameHolder(l, q.keys, q.holders, q.shared, err); {
+		lock, err := q.take(q.app.Outer().Admit(ctx, l, q.keys[0], q.shared), s, l, opts)
+		switch err = cli.NameHolder(l, q.keys, q.holders, q.shared, q.app.Outer(), err); {
 		case errors.Is(err, redlock.ErrHeld):
 			return cli.Exit(cli.ExitHeld, err)
 		case err != nil:
@@ -235,7 +235,7 @@ func (q *acquire) print(lock *redlock.Lock) error {
 	var b strings.Builder
 	assign := func(name, value string) { fmt.Fprintf(&b, "%s=%s\n", name, quoted(value)) }
 	assign("REDLOCK_KEY", g.Key)
-	assign("REDLOCK_TOKEN", g.Token)
+	assign(cli.TokenVariable, g.Token)
 	if g.Fence != 0 {
 		assign("REDLOCK_FENCE", strconv.FormatInt(g.Fence, 10))
 	}

@@ -27,7 +27,7 @@ type Child struct {
 	mayGoOn  func() bool
 	terminal *terminal
 	changes  chan os.Signal // SIGCHLD: the command has ended or was stopped
-	stops    chan os.Signal // SIGTSTP, sent to us
+	control  chan os.Signal // the signals of job control, sent to us
 	over     chan struct{}
 
 	mu        sync.Mutex // no signal is sent during a wait: after it, the group may be another one's
@@ -42,7 +42,7 @@ type Child struct {
 
 // Start starts a command. If we are in the foreground of a terminal, the command takes our place
 // until it has ended. After an error nothing is left running; NotStartedStatus gives its exit
-// status. From the first call on, this process ignores SIGTTIN and SIGTTOU, so it is meant for one
+// status. From the first call on, SIGTTIN and SIGTTOU do not stop this process, so it is meant for one
 // call.
 func Start(config Config) (*Child, error) {
 	c := &Child{
@@ -50,8 +50,11 @@ func Start(config Config) (*Child, error) {
 		grace:   config.Grace,
 		mayGoOn: config.MayGoOn,
 		changes: make(chan os.Signal, 1),
-		stops:   make(chan os.Signal, 1),
+		control: make(chan os.Signal, 8),
 		over:    make(chan struct{}),
+	}
+	if c.mayGoOn == nil {
+		c.mayGoOn = func() bool { return true }
 	}
 	if config.Keeper != nil {
 		var err error
@@ -90,12 +93,14 @@ func (c *Child) run(cmd *exec.Cmd, started chan<- error) {
 	// we must not stop when we touch the terminal, or when a neighbour in our process group reads
 	// from it: nobody would renew.
 	signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU)
+	if err == nil {
+		signal.Notify(c.control, c.terminal.controlSignals()...)
+	}
 	defer c.terminal.takeBack(c.pgid)
 	if started <- err; err != nil {
 		return
 	}
-	signal.Notify(c.stops, syscall.SIGTSTP)
-	defer signal.Stop(c.stops)
+	defer signal.Stop(c.control)
 	c.watch()
 }
 
@@ -155,8 +160,12 @@ func through(cmd *exec.Cmd, path string, argv []string) *exec.Cmd {
 func (c *Child) watch() {
 	for {
 		select {
-		case <-c.stops:
-			_ = c.Forward(syscall.SIGTSTP) // if it stops, so do we
+		case s := <-c.control:
+			if s == syscall.SIGCONT {
+				c.goOn(c.mayGoOn())
+			} else {
+				_ = c.Forward(s) // if it stops, so do we
+			}
 		case <-c.changes:
 			switch status := c.look(); {
 			case status == unchanged:
@@ -270,7 +279,7 @@ func (c *Child) Forward(s os.Signal) error {
 	switch {
 	case !ok:
 		return fmt.Errorf("there is no signal %v here", s)
-	case number == syscall.SIGTERM, number == syscall.SIGINT, number == syscall.SIGQUIT:
+	case number == syscall.SIGTERM, number == syscall.SIGINT, number == syscall.SIGQUIT, number == syscall.SIGABRT:
 		return c.end(number)
 	}
 	c.mu.Lock()
@@ -356,17 +365,4 @@ func (c *Child) Status() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.exit
-}
-
-// Forwarded returns the signals for the command. It leaves out those ignored from our start
-// (nohup): the command must ignore them too, and would not if we caught them.
-func Forwarded() (signals []os.Signal) {
-	for _, s := range []os.Signal{
-		syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
-	} {
-		if !signal.Ignored(s) {
-			signals = append(signals, s)
-		}
-	}
-	return signals
 }

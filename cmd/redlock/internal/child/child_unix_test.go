@@ -110,16 +110,11 @@ func TestTerminateReachesTheCommandAndItsGrandchildren(t *testing.T) {
 
 func TestAnyForwardedSignalReachesTheGroup(t *testing.T) {
 	for _, s := range Forwarded() {
-		c, output := startScript(t, `for s in INT TERM HUP QUIT USR1 USR2; do trap "echo $s; exit 9" $s; done; echo ready; while :; do sleep .1; done`)
+		c, output := startScript(t, fmt.Sprintf(`ulimit -c 0; trap "exit 9" %d; echo ready; while :; do sleep .1; done`, s))
 		require.Equal(t, "ready\n", roletest.ReadLine(t, output))
 		require.NoError(t, c.Forward(s))
 		waitFor(t, c)
-		assert.Equal(t, 9, c.Status())
-		name := strings.TrimSpace(roletest.ReadAll(t, output))
-		assert.Equal(t, map[string]syscall.Signal{
-			"INT": syscall.SIGINT, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP,
-			"QUIT": syscall.SIGQUIT, "USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2,
-		}[name], s)
+		assert.Equal(t, 9, c.Status(), s)
 	}
 }
 

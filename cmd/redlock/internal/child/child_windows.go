@@ -208,3 +208,6 @@ func Forwarded() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM}
 
 // InBackground reports false: a console has no background jobs.
 func InBackground() bool { return false }
+
+// EndsWaitAtTerminal is false, because all signals here ask to end.
+func EndsWaitAtTerminal(os.Signal) bool { return false }

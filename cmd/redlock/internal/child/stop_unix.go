@@ -38,7 +38,7 @@ func (c *Child) suspend(wantsTerminal bool) {
 		c.mu.Unlock()
 		return
 	}
-	mayGoOn := c.mayGoOn == nil || c.mayGoOn()
+	mayGoOn := c.mayGoOn()
 	if mayGoOn && hadTerminal && c.terminal.isOurs() {
 		c.terminal.lendTo(c.pgid)
 	}

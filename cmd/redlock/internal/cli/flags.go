@@ -20,6 +20,21 @@ var flocksNames = map[string]string{
 	"timeout": "wait", "conflict-exit-code": "exit-held", "nb": "nonblock", "nonblocking": "nonblock",
 }
 
+// flocksOthers has the advice for those flags of flock(1) that run lacks, by letter and by name.
+var flocksOthers = map[string]string{
+	"c": shellAdvice, "command": shellAdvice,
+	"o": noDescriptor, "close": noDescriptor,
+	"F": mustStay, "no-fork": mustStay,
+	"u": releaseAdvice, "unlock": releaseAdvice,
+}
+
+const (
+	shellAdvice   = "; a line for the shell is given as: -- sh -c '…'"
+	noDescriptor  = "; leave it out, because the command never inherits the lock"
+	mustStay      = "; leave it out, because redlock must go on running to renew the lock"
+	releaseAdvice = "; the lock is released when the command ends"
+)
+
 // AcceptFlocksNames is a function for [pflag.FlagSet.SetNormalizeFunc].
 func AcceptFlocksNames(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	return pflag.NormalizedName(cmp.Or(flocksNames[name], name))
@@ -33,6 +48,8 @@ func FlagError(c *cobra.Command, line []string, err error) error {
 		what = fmt.Sprintf("-%s needs two dashes: write --%s", name, name)
 	} else if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		switch name := unknown.GetSpecifiedName(); {
+		case c.Name() == "run" && flocksOthers[name] != "":
+			what = "unknown flag -" + strings.Repeat("-", min(1, len(name)-1)) + name + flocksOthers[name]
 		case unknown.GetSpecifiedShortnames() != "":
 			what = "unknown flag -" + name + shortFlagAdvice(c, name)
 		case config.IsName(name):
@@ -56,7 +73,7 @@ func longFlagWithOneDash(c *cobra.Command, line []string) string {
 		}
 		name, hasDash := strings.CutPrefix(word, "-")
 		name, _, _ = strings.Cut(name, "=")
-		if hasDash && c.Flags().Lookup(name) != nil {
+		if hasDash && len(name) > 1 && c.Flags().Lookup(name) != nil {
 			return name
 		}
 	}

@@ -16,11 +16,14 @@ const askHolder = 2 * time.Second
 // NameHolder adds the holder of the lock to a refusal. If the key has a value that is no lock, it
 // returns an error that says so: waiting would not help. Other errors stay as they are.
 // IsSameJob tells more about the result.
-func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, err error) error {
+func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, outer Outer, err error) error {
 	if !errors.Is(err, redlock.ErrHeld) {
 		return err
 	}
 	found := inspectKeys(l, keys, h)
+	if own := outer.explain(found, err); own != nil {
+		return own
+	}
 	named := nameHolder(found, reader, err)
 	if !bool(reader) && isOneJob(found) {
 		return sameJobError{named}

@@ -15,12 +15,14 @@ import (
 // keeps the key for ttl.
 func IsFinished(token string, ttl time.Duration) bool { return wire.IsReleased(token) && ttl >= 0 }
 
-// Ended describes a job whose key is kept for rest. The nodes do not know whether it has succeeded. It
-// gives the local time, and the date unless that is today.
-func Ended(rest time.Duration) string {
+// Ended describes a job whose key is kept for rest. The nodes do not know whether it has succeeded.
+func Ended(rest time.Duration) string { return "ended, " + keptUntil(rest) }
+
+// keptUntil gives the local time, and the date unless that is today.
+func keptUntil(rest time.Duration) string {
 	now := time.Now()
 	until := now.Add(rest).Format(time.DateTime)
-	return "ended, kept until " + strings.TrimPrefix(until, now.Format(time.DateOnly)+" ")
+	return "kept until " + strings.TrimPrefix(until, now.Format(time.DateOnly)+" ")
 }
 
 // Occupants are the permits of one key that are not free.
@@ -51,7 +53,7 @@ func (o Occupants) String() string {
 	}
 	if len(o.finished) > 0 {
 		first := slices.MinFunc(o.finished, func(a, b *redlock.State) int { return cmp.Compare(a.TTL, b.TTL) })
-		parts = append(parts, Ended(first.TTL)+" after a run by "+owners(o.finished))
+		parts = append(parts, keptUntil(first.TTL)+" after a run by "+owners(o.finished))
 	}
 	return strings.Join(parts, ", and otherwise ")
 }

@@ -24,6 +24,7 @@ const (
 type run struct {
 	app     *cli.App
 	nodes   cli.Settings
+	outer   cli.Outer
 	locker  *redlock.Locker
 	keys    []string
 	command []string
@@ -69,7 +70,9 @@ func Command(a *cli.App) *cobra.Command {
 	flags.DurationVar(&r.ttl, "ttl", defaultTTL, "how long the lock lasts without a renewal, at least 1s")
 	flags.VarP(&r.wait, "wait", "w", "how long to wait for the lock: a `time`, or forever; also --timeout")
 	flags.BoolVarP(&r.nonblock, "nonblock", "n", false, "do not wait for the lock (the default)")
-	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "keep out readers and other exclusive holders (the default)")
+	flags.BoolVarP(&r.exclusive, "exclusive", "x", false, "keep out readers and other exclusive holders (the default); also -e")
+	flags.BoolVarP(&r.exclusive, "e", "e", false, "") // pflag has one letter for each flag, and flock has two
+	flags.Lookup("e").Hidden = true
 	r.shared.Register(c)
 	r.holders.Register(c)
 	flags.DurationVar(&r.minHold, "min-hold", 0, "keep the key this long from the start, even if the command ends sooner")

@@ -29,7 +29,7 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 		return cli.Exit(r.exitLost, g.failure(left))
 	}
 	config := child.Config{
-		Argv: r.command, Env: r.environment(lock), Mark: tokenVariable + "=" + lock.Token(),
+		Argv: r.command, Env: r.environment(lock), Mark: cli.TokenVariable + "=" + lock.Token(),
 		MayGoOn: g.mayGoOn, GoOn: g.keeperLimit(), Grace: max(r.grace, time.Second),
 	}
 	if r.app.Keeper != nil {
@@ -73,7 +73,6 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 
 const (
 	keyVariable    = "REDLOCK_KEY"
-	tokenVariable  = "REDLOCK_TOKEN"
 	fenceVariable  = "REDLOCK_FENCE"
 	permitVariable = "REDLOCK_PERMIT"
 )
@@ -87,7 +86,7 @@ func (r *run) environment(lock *redlock.Lock) (env []string) {
 			continue
 		}
 		switch name {
-		case keyVariable, tokenVariable, fenceVariable, permitVariable: // of an outer lock
+		case keyVariable, cli.TokenVariable, cli.OuterTokensVariable, fenceVariable, permitVariable: // of an outer lock
 			continue
 		case "WATCHDOG_PID": // systemd's watchdog waits for us; the command answers in our place
 			if value == strconv.Itoa(os.Getpid()) {
@@ -96,7 +95,10 @@ func (r *run) environment(lock *redlock.Lock) (env []string) {
 		}
 		env = append(env, variable)
 	}
-	env = append(env, keyVariable+"="+lock.Key(), tokenVariable+"="+lock.Token())
+	env = append(env, keyVariable+"="+lock.Key(), cli.TokenVariable+"="+lock.Token())
+	if len(r.outer) > 0 {
+		env = append(env, cli.OuterTokensVariable+"="+strings.Join(r.outer, " "))
+	}
 	if r.fence {
 		env = append(env, fenceVariable+"="+strconv.FormatInt(lock.Fence(), 10))
 	}

@@ -29,7 +29,7 @@ func (r *run) execute() error {
 	if err != nil {
 		return err
 	}
-	r.nodes = s
+	r.nodes, r.outer = s, r.app.Outer()
 	if origin := s.Origin(r.keys...); origin != "" {
 		r.note("%s", origin)
 	}
@@ -49,7 +49,7 @@ func (r *run) execute() error {
 	defer func() { cli.Close(r.locker, r.linger) }()
 	lock, err := r.acquire(signals)
 	if err != nil {
-		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, r.shared, err)))
+		return r.notRun(s.Explain(cli.NameHolder(r.locker, r.keys, r.holders, r.shared, r.outer, err)))
 	}
 	defer r.noteLock(lock).Stop()
 	return r.hold(lock, signals)
@@ -83,7 +83,7 @@ func (r *run) acquire(signals <-chan os.Signal) (*redlock.Lock, error) {
 	if r.wait.Option() != nil && (r.verbose || r.app.Asks) {
 		listening.Go(func() { r.showWaiting(ctx, r.obstacle) })
 	}
-	lock, err := r.ask(ctx)
+	lock, err := r.ask(r.outer.Admit(ctx, r.locker, r.keys[0], r.shared))
 	r.granted = time.Now()
 	if r.keptUntil.IsZero() {
 		r.keptUntil = r.granted.Add(r.minHold)

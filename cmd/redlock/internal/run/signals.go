@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
@@ -15,9 +16,9 @@ import (
 // that the standby has just taken over.
 const startupTime = 250 * time.Millisecond
 
-// asksToEnd is false for the signals that make a service reload its settings or reopen its logs.
+// asksToEnd is false for the signals whose meaning is up to the command, such as those for a reload.
 func asksToEnd(s os.Signal) bool {
-	return s == os.Interrupt || s == syscall.SIGTERM || s == syscall.SIGQUIT
+	return s == os.Interrupt || s == syscall.SIGTERM || s == syscall.SIGQUIT || s == syscall.SIGABRT
 }
 
 // hasTerminal must be called early, because a terminal that has hung up no longer looks like one.
@@ -30,7 +31,7 @@ func hasTerminal() bool {
 // interruption returns the exit status for a signal that arrives before the command starts, or nil to
 // go on. A reload reaches the service on every machine, and a standby has nothing to reload.
 func (r *run) interruption(s os.Signal) error {
-	if r.detached && !asksToEnd(s) {
+	if !asksToEnd(s) && (r.detached || !child.EndsWaitAtTerminal(s)) {
 		return nil
 	}
 	if number, ok := s.(syscall.Signal); ok {

@@ -52,7 +52,7 @@ func TestVerboseWaitTellsOnceThatTheJobHasFinished(t *testing.T) {
 		_, err = r.acquire(nil)
 		require.NoError(t, err)
 	})
-	assert.Regexp(t, `^.*waiting; held by web1\n.*waiting; ended, kept until [\d:]+ after a run by web1\n$`, out)
+	assert.Regexp(t, `^.*waiting; held by web1\n.*waiting; kept until [\d:]+ after a run by web1\n$`, out)
 }
 
 func TestWaitingWriterNamesTheReadersAndWaitingReaderTheWritersTurn(t *testing.T) {
