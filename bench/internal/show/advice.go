@@ -17,7 +17,8 @@ const (
 	roundTripsToWait   = 10                     // node timeout / p99.9 of the slowest node
 	timeoutsInTTL      = 10
 	longestInTTL       = 4
-	enoughPings        = 1000 // fewer have no p99.9 of their own: it is their longest
+	usualTTL           = 10 * time.Second // the shortest that docs/nodes.md recommends
+	enoughPings        = 1000             // fewer have no p99.9 of their own: it is their longest
 )
 
 // advice is a recommendation for the settings of a locker.
@@ -39,7 +40,7 @@ func advise(r *result.Result) []advice {
 		given[0].Text += ". This run's is " + millisText(own)
 		given[0].Warning = own < timeout
 	}
-	given = append(given, adviseTTL(r, timeout), adviseFailures(r))
+	given = append(given, adviseTTL(r, max(timeout, libraryNodeTimeout)), adviseFailures(r))
 	return slices.Concat(adviseSlow(r), given, adviseHosts(r))
 }
 
@@ -102,7 +103,7 @@ func adviseNodeTimeout(r *result.Result) (time.Duration, []advice) {
 }
 
 // adviseTTL leaves room for renewals, beginning at half the ttl: for several timeouts, and for twice the longest
-// latency seen.
+// latency seen. Where the manual's TTLs do that, it advises those.
 func adviseTTL(r *result.Result, timeout time.Duration) advice {
 	longest := asDuration(r.Results[result.Renew].Max)
 	if r.IsBusy() || r.Results[result.Acquire].Count < enoughPings {
@@ -121,9 +122,12 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 			"the ttl, "+
 			"and is then still in time", millisText(ttl), longestInTTL, units.Latency(float64(longest)/1e3))
 	}
+	if ttl <= usualTTL {
+		text = "the usual 10 to 30 s leave enough time for renewals"
+	}
 	text += ". Without renewal, take more than your work needs. A crashed holder blocks the key for a ttl"
 	if asked := time.Duration(r.Inputs.TTLMs * 1e6); asked < ttl {
-		text += ". This run's, " + units.Time(r.Inputs.TTLMs) + ", is shorter"
+		text += ". This run's, " + units.Time(r.Inputs.TTLMs) + ", is too short: these nodes need " + millisText(ttl)
 		return advice{Subject: "ttl", Warning: true, Text: text}
 	}
 	return advice{Subject: "ttl", Text: text}

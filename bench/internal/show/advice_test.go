@@ -88,13 +88,14 @@ func TestABusyMachineGivesNoAdviceOnTheNodes(t *testing.T) {
 
 func TestTTLLeavesRoomForRenewals(t *testing.T) {
 	r := quorumOf(1_400, "a:1")
-	require.Contains(t, advised(r, "ttl"), "at least 150 ms, 10 node timeouts of 15 ms")
-	r.Results[result.Renew].Max = 400_000
-	require.Contains(t, advised(r, "ttl"), "at least 2 s, 4 times the longest acquire or renewal (400 ms)")
-	r.Results[result.Acquire].Max, r.Results[result.Renew].Max, r.Inputs.Loop = 400_000, 1, result.OpenLoop
-	require.Contains(t, advised(r, "ttl"), "at least 150 ms, ", "an open loop's acquires count from the schedule")
-	r.Inputs.TTLMs = 50
-	require.Contains(t, advised(r, "ttl"), "This run's, 50 ms, is shorter")
+	require.Contains(t, advised(r, "ttl"), "the usual 10 to 30 s")
+	require.Contains(t, advised(quorumOf(140_000, "a:1"), "ttl"), "at least 15 s, 10 node timeouts of 1.5 s")
+	r.Results[result.Renew].Max = 4_000_000
+	require.Contains(t, advised(r, "ttl"), "at least 20 s, 4 times the longest acquire or renewal (4.00 s)")
+	r.Results[result.Acquire].Max, r.Results[result.Renew].Max, r.Inputs.Loop = 4_000_000, 1, result.OpenLoop
+	require.Contains(t, advised(r, "ttl"), "the usual 10 to 30 s", "an open loop's acquires count from the schedule")
+	r.Inputs.TTLMs = 500
+	require.Contains(t, advised(r, "ttl"), "This run's, 500 ms, is too short: these nodes need 2 s", "with the default node timeout")
 	require.Contains(t, advised(r, "ttl"), "WARNING")
 }
 
