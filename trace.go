@@ -61,6 +61,11 @@ type WaitedInfo struct {
 	Attempts int
 	Elapsed  time.Duration
 	Err      error
+
+	// Woken is true if the last attempt followed a wake-up, from a node or from a caller of this Locker. If it is false
+	// and Err is nil, the caller has found the key free by polling: the key had expired, its holder uses another
+	// library, or the wake-up was lost.
+	Woken bool
 }
 
 // RenewalInfo is one renewal. Late is the delay of an automatic renewal after its due time. It

@@ -59,6 +59,7 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 	}
 	if w.announced {
 		info := WaitedInfo{Key: q.keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Latency(w.begin), Err: err}
+		info.Woken = w.woken
 		l.observer.waitDone(ctx, info)
 	}
 	*w = waiter{} // the lines no longer refer to it

@@ -70,6 +70,7 @@ type waiter struct {
 
 	// These are for Trace and OnWait (sleep.go).
 	announced  bool
+	woken      bool  // the latest attempt followed a wake-up
 	reported   error // the class of the latest reason
 	reportedAt clock.Instant
 }
@@ -174,6 +175,7 @@ func (w *waiter) ask() (*Lock, *lease.Failure) {
 	if w.waitsForOwnLocker() {
 		w.pace.Restart(now)
 	}
+	w.woken = w.state == queued
 	w.state = asking
 	via := route{Route: lease.Route{Way: lease.Direct, Places: w.caller.Places}}
 	if w.attempts > 0 || w.findsWaiters(now) {
@@ -208,6 +210,7 @@ func (w *waiter) throughGate(now clock.Instant) route {
 	via.Deaf = w.polls && w.isDeaf()
 
 	notice := place.TakeNotice()
+	w.woken = w.woken || notice.Turn
 	if notice.Permit != waiting.NoPermit {
 		via.Permits = []int{notice.Permit}
 		if notice.Turn {

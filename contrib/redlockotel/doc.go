@@ -12,7 +12,7 @@
 // are none: see WithRootSpans.
 //
 //	redlock.acquire   one attempt; a call of Acquire may make several
-//	redlock.wait      an Acquire that had to wait
+//	redlock.wait      an Acquire that had to wait; redlock.woken is false if it has ended by polling
 //	redlock.renew     a renewal; an automatic one is a child of the acquire's caller
 //	redlock.release   a release
 //	redlock.lost      the moment of the loss, as a child of the acquire's caller

@@ -120,6 +120,9 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 	up := gauge("redlock.node.up", "1 if the node can be used now.")
 	queued := gauge("redlock.node.queued", "Calls waiting for the node.")
 	debts := gauge("redlock.node.debts", "Releases owed to the node.")
+	polling := gauge("redlock.node.polling", "1 if the node cannot wake waiters, so they poll.")
+	unguarded := gauge("redlock.node.unguarded", "1 if restarts of the node go unnoticed.")
+	noSentinel := gauge("redlock.node.no_sentinel", "1 if no Sentinel names the primary, so a failover goes unnoticed.")
 	restarts, err := meter.Int64ObservableCounter("redlock.node.restarts", metric.WithDescription("Restarts noticed."))
 	errs = append(errs, err)
 	trip, err := meter.Float64ObservableGauge("redlock.node.round_trip",
@@ -141,21 +144,28 @@ func (m *metrics) watch(meter metric.Meter, l *redlock.Locker) (metric.Registrat
 			o.ObserveInt64(keyHeld, int64(count), m.with(keyed(label)))
 		}
 		for _, n := range stats.Nodes {
-			isUp := int64(0)
-			if n.Up {
-				isUp = 1
-			} else {
+			if !n.Up {
 				o.ObserveInt64(failing, 1, m.with(attribute.String("node", n.Node), attribute.String("cause", n.Cause())))
 			}
 			at := m.with(attribute.String("node", n.Node))
-			o.ObserveInt64(up, isUp, at)
+			o.ObserveInt64(up, oneIf(n.Up), at)
+			o.ObserveInt64(polling, oneIf(n.Polling != ""), at)
+			o.ObserveInt64(unguarded, oneIf(n.Unguarded != ""), at)
+			o.ObserveInt64(noSentinel, oneIf(n.NoSentinel != ""), at)
 			o.ObserveInt64(queued, int64(n.Queued), at)
 			o.ObserveInt64(debts, int64(n.Debts), at)
 			o.ObserveInt64(restarts, int64(n.Restarts), at)
 			o.ObserveFloat64(trip, n.RoundTrip.Seconds(), at)
 		}
 		return nil
-	}, held, waiting, keyHeld, failing, up, queued, debts, restarts, trip)
+	}, held, waiting, keyHeld, failing, up, polling, unguarded, noSentinel, queued, debts, restarts, trip)
+}
+
+func oneIf(condition bool) int64 {
+	if condition {
+		return 1
+	}
+	return 0
 }
 
 // heldByLabel counts the held locks for each label so far, so that a standby reports 0.

@@ -23,13 +23,16 @@ var client = trace.WithSpanKind(trace.SpanKindClient)
 
 // past makes a span of the last took, which ends now. Every lock pays for what it does after a
 // success: see BenchmarkTrace.
-func (s spans) past(ctx context.Context, name, key string, took time.Duration, err error) {
+func (s spans) past(ctx context.Context, name, key string, took time.Duration, err error, more ...attribute.KeyValue) {
 	if parent := trace.SpanContextFromContext(ctx); !parent.IsSampled() && (parent.IsValid() || !s.roots) {
 		return
 	}
 	_, span := s.tracer.Start(ctx, name, trace.WithTimestamp(time.Now().Add(-took)), client)
 	span.SetAttributes(attribute.String("redlock.key", text(key))) // cheaper than at Start
 	span.SetAttributes(s.attributes...)
+	if len(more) > 0 {
+		span.SetAttributes(more...)
+	}
 	switch {
 	case err == nil:
 	case errors.Is(err, redlock.ErrHeld): // a normal answer

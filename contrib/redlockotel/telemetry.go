@@ -92,7 +92,7 @@ func (t *Telemetry) Trace() *redlock.Trace {
 			m.attempts.record(ctx, resultOfAttempt(a.Err), m.keyOf(a.Key), a.Elapsed)
 		},
 		Waited: func(ctx context.Context, w redlock.WaitedInfo) {
-			s.past(ctx, "redlock.wait", w.Key, w.Elapsed, w.Err)
+			s.past(ctx, "redlock.wait", w.Key, w.Elapsed, w.Err, attribute.Bool("redlock.woken", w.Woken))
 			m.waits.record(ctx, resultOf(w.Err), m.keyOf(w.Key), w.Elapsed)
 		},
 		Renewed: func(ctx context.Context, r redlock.RenewalInfo) {

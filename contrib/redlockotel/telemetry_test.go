@@ -4,12 +4,16 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/extra/redisotel/v9"
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -119,6 +123,7 @@ func TestSpansAreChildrenOfTheCallers(t *testing.T) {
 				require.Contains(t, s.Status().Description, "orders")
 			case "redlock.wait":
 				require.InDelta(t, time.Second, s.EndTime().Sub(s.StartTime()), float64(10*time.Millisecond))
+				require.Contains(t, s.Attributes(), attribute.Bool("redlock.woken", true))
 			default:
 				require.Equal(t, codes.Unset, s.Status().Code, s.Name())
 			}
@@ -259,4 +264,36 @@ func TestGaugesShowHoldersAndTheCauseOfAnOutage(t *testing.T) {
 		require.Equal(t, map[string]int64{"key=leader": 1, "key=pool": 2, "key=standby": 0}, b.values(t, "redlock.key.held"))
 		require.Equal(t, map[string]int64{"cause=auth,node=10.0.0.1:6379": 1}, b.values(t, "redlock.node.error"))
 	})
+}
+
+func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
+	node := miniredis.RunT(t)
+	node.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
+		refuses := command == "INFO" || command == "SUBSCRIBE"
+		if refuses {
+			peer.WriteError("NOPERM this user has no permissions to run the '" + command + "' command")
+		}
+		return refuses
+	})
+	require.NoError(t, node.Set("key", "web1/"+strings.Repeat("A", 22)))
+	for url, want := range map[string][]string{
+		node.Addr(): {"polling", "unguarded"},
+		"redis+sentinel://" + miniredis.RunT(t).Addr() + "?master_name=m": {"no_sentinel"},
+	} {
+		l, err := redlock.Open([]string{url})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = l.Close() })
+		b := newLab(t)
+		require.NoError(t, b.Watch(l))
+		require.EventuallyWithT(t, func(collect *assert.CollectT) {
+			_, _ = l.Acquire(t.Context(), "key", ttl, redlock.Wait(50*time.Millisecond))
+			var raised []string
+			for _, gauge := range []string{"no_sentinel", "polling", "unguarded"} {
+				if b.sum(t, "redlock.node."+gauge) == 1 {
+					raised = append(raised, gauge)
+				}
+			}
+			assert.Equal(collect, want, raised)
+		}, time.Minute, time.Millisecond)
+	}
 }

@@ -66,6 +66,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use {{ $labels.node }} (cause: {{ $labels.cause }}). Run redlock check."
+      - alert: RedlockNodeUnguarded
+        expr: redlock_node_unguarded == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} would miss a restart of {{ $labels.node }}, which allows two holders. Run redlock check."
+      - alert: RedlockNoSentinel
+        expr: redlock_node_no_sentinel == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} would miss a failover of {{ $labels.node }}, because no Sentinel answers. Run redlock check."
       - alert: RedlockNodeSlow
         expr: redlock_node_round_trip_seconds > 0.02
         for: 10m

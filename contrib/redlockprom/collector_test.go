@@ -8,9 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
+	miniserver "github.com/alicebob/miniredis/v2/server"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	dto "github.com/prometheus/client_model/go"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -250,4 +253,36 @@ func TestGaugesShowWhoLeadsAndWhyNoProcessDoes(t *testing.T) {
 		time.Sleep(ttl)
 		require.NotContains(t, sums(t, second), "node_error auth 10.0.0.1:6379")
 	})
+}
+
+func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
+	node := miniredis.RunT(t)
+	node.Server().SetPreHook(func(peer *miniserver.Peer, command string, _ ...string) bool {
+		refuses := command == "INFO" || command == "SUBSCRIBE"
+		if refuses {
+			peer.WriteError("NOPERM this user has no permissions to run the '" + command + "' command")
+		}
+		return refuses
+	})
+	require.NoError(t, node.Set("key", "web1/"+strings.Repeat("A", 22)))
+	for url, want := range map[string][]string{
+		node.Addr(): {"polling", "unguarded"},
+		"redis+sentinel://" + miniredis.RunT(t).Addr() + "?master_name=m": {"no_sentinel"},
+	} {
+		l, err := redlock.Open([]string{url})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = l.Close() })
+		c := New()
+		c.Watch(l)
+		require.EventuallyWithT(t, func(collect *assert.CollectT) {
+			_, _ = l.Acquire(t.Context(), "key", ttl, redlock.Wait(50*time.Millisecond))
+			var raised []string
+			for _, gauge := range []string{"no_sentinel", "polling", "unguarded"} {
+				if sums(t, c)["node_"+gauge+" "+l.Stats().Nodes[0].Node] == 1 {
+					raised = append(raised, gauge)
+				}
+			}
+			assert.Equal(collect, want, raised)
+		}, time.Minute, time.Millisecond)
+	}
 }

@@ -31,6 +31,9 @@ var (
 		node("queued", "Calls waiting for the node.", gauge, queued),
 		node("debts", "Releases owed to the node.", gauge, debts),
 		node("restarts_total", "Restarts noticed.", total, restarts),
+		node("polling", "1 if the node cannot wake waiters, so they poll.", gauge, isPolling),
+		node("unguarded", "1 if restarts of the node go unnoticed.", gauge, isUnguarded),
+		node("no_sentinel", "1 if no Sentinel names the primary, so a failover goes unnoticed.", gauge, hasNoSentinel),
 	}
 )
 
@@ -39,8 +42,13 @@ func queued(s redlock.NodeStats) float64    { return float64(s.Queued) }
 func debts(s redlock.NodeStats) float64     { return float64(s.Debts) }
 func restarts(s redlock.NodeStats) float64  { return float64(s.Restarts) }
 
-func isUp(s redlock.NodeStats) float64 {
-	if s.Up {
+func isUp(s redlock.NodeStats) float64          { return oneIf(s.Up) }
+func isPolling(s redlock.NodeStats) float64     { return oneIf(s.Polling != "") }
+func isUnguarded(s redlock.NodeStats) float64   { return oneIf(s.Unguarded != "") }
+func hasNoSentinel(s redlock.NodeStats) float64 { return oneIf(s.NoSentinel != "") }
+
+func oneIf(condition bool) float64 {
+	if condition {
 		return 1
 	}
 	return 0

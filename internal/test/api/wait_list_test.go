@@ -428,6 +428,28 @@ func TestCloseEndsTheWaitingAndLeavesTheLists(t *testing.T) {
 	})
 }
 
+func TestWaitedTellsAWakeUpFromPolling(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		woken := make(chan bool, 1)
+		l := w.Open(redlock.WithTrace(&redlock.Trace{Waited: func(_ context.Context, i redlock.WaitedInfo) { woken <- i.Woken }}))
+		wasWoken := func(holder *redlock.Locker, key string, free func(*redlock.Lock), opts ...redlock.AcquireOption) bool {
+			k, err := holder.Acquire(t.Context(), key, time.Minute)
+			require.NoError(t, err)
+			waiter := w.StartWaiting(l, key, opts...)
+			time.Sleep(100 * time.Millisecond)
+			free(k)
+			waiter.Granted(t)
+			return <-woken
+		}
+		release := func(k *redlock.Lock) { require.NoError(t, k.Release(t.Context())) }
+		erase := func(k *redlock.Lock) { w.Each(func(n *world.Node) { n.Server().Del(k.Key()) }) }
+		require.True(t, wasWoken(w.Open(), "a", release), "by another Locker")
+		require.True(t, wasWoken(w.Open(), "b", release, redlock.Shared()), "a reader")
+		require.True(t, wasWoken(l, "c", release), "by its own Locker")
+		require.False(t, wasWoken(w.Open(), "d", erase))
+	})
+}
+
 // Operators must be able to see that callers are queueing for a key.
 func TestWaitingIsSeen(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
