@@ -9,7 +9,7 @@ require (
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.23.0
 	github.com/redis/rueidis v1.0.79
-	github.com/redlock-go/redlock v0.0.0-20261226184144-eed4ac2f5629
+	github.com/redlock-go/redlock v1.999.0 // replaced above; higher than any version that the adapter may require
 )
 
 require (
