@@ -58,7 +58,7 @@ func (l *Locker) runRoundWithValue(
 ) (*Lock, *lease.Failure) {
 	k := l.newLock(ctx, q, via.Permits, start)
 	if _, failure := k.lease.Acquire(ctx, via, by); failure != nil {
-		k.lease.Undo(via)
+		k.lease.Rollback(via)
 		return nil, failure
 	}
 	ctx = context.WithoutCancel(ctx)
@@ -68,7 +68,7 @@ func (l *Locker) runRoundWithValue(
 		failure = named.lease.Begin(ctx, grants, l.cfg.drift.Until(start, q.ttl))
 	}
 	if failure != nil {
-		k.lease.Undo(via)
+		k.lease.Rollback(via)
 		return nil, failure.AsPartOf(lease.OpAcquire, q.ttl)
 	}
 	return named, nil

@@ -73,7 +73,7 @@ func (l *Locker) runRound(
 
 	// 4. Roll back, also on nodes that have not answered: they may have stored the token all the same.
 	if failure != nil {
-		k.lease.Undo(via)
+		k.lease.Rollback(via)
 		return nil, failure
 	}
 	return k, nil

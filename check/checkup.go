@@ -290,7 +290,7 @@ func (c *checkup) tryBeside(key string) (hear func() error) {
 	waking := c.put(wire.WakingProbeArgs(key)...)
 	promise := wire.ReservationName(key, 0)
 	getPromise := c.put("get", promise)
-	setPromise := c.put("set", promise, "", "xx", "px", wire.ReservationLife.Milliseconds()) // XX: the key does not exist
+	setPromise := c.put("set", promise, "", "xx", "px", wire.ReservationTTL.Milliseconds()) // XX: the key does not exist
 	return func() error {
 		f, w, probe, get, set := fence(), waiters(), waking(), getPromise(), setPromise()
 		if lost := cmp.Or(f.lost(), w.lost(), probe.lost(), get.lost(), set.lost()); lost != nil {

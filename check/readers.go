@@ -32,8 +32,8 @@ func (c *checkup) tryReader(key string) *readerTrial {
 		c.put(r.share.ReleaseArgs(false)...),
 		c.put("zrange", wire.ListName(key), 0, 0),
 		c.put("zscore", wire.ListName(key), "nobody"),
-		c.put("pexpire", wire.ReservationName(key, 0), wire.ReservationLife.Milliseconds()), // the key does not exist
-		c.put("del", key, wire.ReadersName(key)),                                            // in case the release is refused
+		c.put("pexpire", wire.ReservationName(key, 0), wire.ReservationTTL.Milliseconds()), // the key does not exist
+		c.put("del", key, wire.ReadersName(key)),                                           // in case the release is refused
 	}
 	return r
 }

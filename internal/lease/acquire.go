@@ -18,7 +18,7 @@ import (
 // of reach, at the deadline, or with ctx. If the gate is asked first, the other nodes get a timeout of their own,
 // and by moves to its end. A reader always goes through a gate, and fails if that finds it a writer's turn.
 //
-// [Lease.Begin] must follow a success, and [Lease.Undo] any failure.
+// [Lease.Begin] must follow a success, and [Lease.Rollback] any failure.
 func (l *Lease) Acquire(ctx context.Context, via Route, by *nodeset.Deadline) (Grants, *Failure) {
 	l.places = via.Places
 	a := l.newAcquisition(via)
@@ -68,8 +68,8 @@ func (a *acquisition) updatePlace(place *waiting.Place) {
 	place.Entered(a.gate.result.Place, granted)
 }
 
-// Undo releases a failed acquire on every node that may have its token. It does not wait.
-func (l *Lease) Undo(via Route) {
+// Rollback releases a failed acquire on every node that may have its token. It does not wait.
+func (l *Lease) Rollback(via Route) {
 	// The attempt may have kept waiters from the key at its gate. A caller that waits itself must not wake
 	// them: while other nodes hold the key, the waiters would wake each other without end.
 	wakes := via.List == nil

@@ -16,7 +16,7 @@ func TestUndoFollowsASetThatHasNoAnswer(t *testing.T) {
 	InWorld(t, 1, func(t *testing.T, w *World) {
 		l, a := sentAcquire(t, w.Open())
 		w.Nodes[0].Store("stock", l.Token(), time.Minute)
-		l.Undo(waits)
+		l.Rollback(waits)
 		time.Sleep(time.Second)
 		w.RequireNoKey("stock")
 
@@ -31,7 +31,7 @@ func TestSetThatArrivesAfterItsUndoIsTakenBackFromABusyServer(t *testing.T) {
 	InWorld(t, 1, func(t *testing.T, w *World) {
 		l, a := sentAcquire(t, w.Open())
 		a.Answer(callTo(0), cutOffAnswer)
-		l.Undo(waits)
+		l.Rollback(waits)
 		time.Sleep(10 * time.Millisecond)
 		w.Nodes[0].Store("stock", l.Token(), time.Minute)
 		w.Nodes[0].Fail(func(string) string { return "BUSY Redis is busy running a script" })

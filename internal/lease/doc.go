@@ -10,7 +10,7 @@
 //		failure = l.Begin(ctx, grants, until)
 //	}
 //	if failure != nil {
-//		l.Undo(via)
+//		l.Rollback(via)
 //	}
 //
 // Resume has the same steps with [Lease.Swap] and [Lease.SwapBack]. From Begin on, the lease is safe for

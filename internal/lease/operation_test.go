@@ -32,7 +32,7 @@ func TestQueuedCallsEndWithATimeoutOrTheNextRound(t *testing.T) {
 		require.False(t, e.depart(0))
 
 		l, a := sentAcquire(t, w.Open())
-		l.Undo(waits)
+		l.Rollback(waits)
 		require.False(t, a.depart(0))
 	})
 }

@@ -44,7 +44,7 @@ func (p *Place) Enter(gate int) (caller wire.Waiter, others []wire.Waiter) {
 	p.entering, p.expected = now, p.listed && !p.reenter.Over(now)
 	p.listed = false
 	if p.reenter.Over(now) {
-		p.reenter = now.Add(wire.ListLife)
+		p.reenter = now.Add(wire.ListTTL)
 		for _, f := range p.places {
 			if f.state == following && f.gate == gate && !f.notice.Turn {
 				others = append(others, wire.Waiter{Entry: f.Entry, Since: f.since})
@@ -114,7 +114,7 @@ func (p *Place) IsListed() bool {
 func (p *Place) HasMissedTurn() bool {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
-	return p.lines.cfg.Now().Since(p.missed) < wire.ListLife
+	return p.lines.cfg.Now().Since(p.missed) < wire.ListTTL
 }
 
 // Release prepares a release of the key, sent through gate. It reports whether the release must

@@ -48,7 +48,7 @@ func (s *Lines) Wake(gate int, message string) {
 		}
 	case w.Second:
 		// It does not yield: it is first in the list by then, unless the waiter before it is awake and back there.
-		p.post(Notice{Due: now.Add(wire.ReservationLife + expiryGrain), Permit: permit})
+		p.post(Notice{Due: now.Add(wire.ReservationTTL + expiryGrain), Permit: permit})
 	default:
 		p.permit = max(0, permit)
 		p.listed, p.expected, p.missed = false, false, clock.Instant{}

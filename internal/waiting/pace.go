@@ -120,7 +120,7 @@ const (
 	clockGrain = time.Millisecond
 
 	// deafPoll leaves a round trip of 100 ms within a reservation.
-	deafPoll = wire.ReservationLife - 100*time.Millisecond
+	deafPoll = wire.ReservationTTL - 100*time.Millisecond
 
 	// standbyFactor is how much longer than the longest back-off a caller may sleep that hears wake-ups.
 	standbyFactor = 8

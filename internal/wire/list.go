@@ -8,11 +8,11 @@ import (
 
 // lua/turns.lua describes waiting lists and reservations, and has these times too.
 const (
-	// ListLife is how long a waiting list lives, so a crashed waiter stays in it no longer than this.
-	ListLife = 30 * time.Second
+	// ListTTL is how long a waiting list lives, so a crashed waiter stays in it no longer than this.
+	ListTTL = 30 * time.Second
 
-	// ReservationLife is how long a gate keeps a free key for the waiter whose turn it is.
-	ReservationLife = 250 * time.Millisecond
+	// ReservationTTL is how long a gate keeps a free key for the waiter whose turn it is.
+	ReservationTTL = 250 * time.Millisecond
 )
 
 // Reserved is the Holder of a free key that the gate keeps for another waiter. It has the shape of a token.

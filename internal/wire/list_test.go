@@ -39,9 +39,9 @@ func FuzzWakeUpKeepsItsKey(f *testing.F) {
 }
 
 func TestTheScriptsHaveTheSameTimesForListsAndReservations(t *testing.T) {
-	require.EqualValues(t, 30000, ListLife.Milliseconds())
-	require.EqualValues(t, 250, ReservationLife.Milliseconds())
-	require.Contains(t, luaFile("turns"), "listLife, reservationLife = 30000, 250")
+	require.EqualValues(t, 30000, ListTTL.Milliseconds())
+	require.EqualValues(t, 250, ReservationTTL.Milliseconds())
+	require.Contains(t, luaFile("turns"), "listTTL, reservationTTL = 30000, 250")
 }
 
 func TestASurveyHasOneHolderForEachKey(t *testing.T) {

@@ -97,7 +97,7 @@ func placeOf(parts []Value) (p Place, ok bool) {
 	}
 	p = Place{Listed: life.Int != Gone, Added: added.Int == 1, Alone: life.Int == -1, ListLeft: Millis(life.Int)}
 	if p.Alone {
-		p.ListLeft = ListLife
+		p.ListLeft = ListTTL
 	}
 	if since.Text == "" {
 		return p, true

@@ -73,7 +73,7 @@ func TestReleasesTravelTogetherAndThoseThatConcernAListComeLastAndNameIt(t *test
 func TestEachGoodReplyIsReadAsTheTableSays(t *testing.T) {
 	timed := func(o Outcome, left time.Duration) Result { return Result{Outcome: o, Timed: left >= 0, Left: left} }
 	unlisted, no := number(Gone), number(0)
-	alone := Place{Since: 17, Listed: true, Added: true, Alone: true, ListLeft: ListLife}
+	alone := Place{Since: 17, Listed: true, Added: true, Alone: true, ListLeft: ListTTL}
 	blocked := timed(OtherToken, 5*time.Millisecond)
 	blocked.Blocked, blocked.Holder = 1, "me/x"
 	blocked.Place = Place{Since: 17, Listed: true, ListLeft: time.Second}

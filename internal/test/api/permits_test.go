@@ -306,7 +306,7 @@ func TestWokenWaiterKeepsItsPermitOrPassesItOn(t *testing.T) {
 		_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(2))
 		require.ErrorIs(t, err, redlock.ErrHeld, "a newcomer does not overtake")
 		giveUp() // it has not heard which permit it could pass on
-		time.Sleep(wire.ReservationLife + 2*world.HandoverTime + 2*time.Millisecond)
+		time.Sleep(wire.ReservationTTL + 2*world.HandoverTime + 2*time.Millisecond)
 		require.True(t, second.IsOver())
 
 		w.StartWaiting(slow, "exports", redlock.Permits(2))

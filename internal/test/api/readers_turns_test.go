@@ -17,8 +17,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// probeLife is how long a gate keeps readers out for a writer that gives no sign of life.
-const probeLife = time.Second
+// probeTTL is how long a gate keeps readers out for a writer that gives no sign of life.
+const probeTTL = time.Second
 
 // openWithFarGate opens a Locker to which the gate of orders answers after all other nodes.
 func openWithFarGate(w *world.World, near *redlock.Locker) *redlock.Locker {
@@ -258,7 +258,7 @@ func TestWriterWaitsOnlyForTheReadersBeforeIt(t *testing.T) {
 }
 
 // A writer that is surveying the nodes when it is woken needs two round trips to return to the list. These
-// fit into probeLife here, but not into an ordinary promise. The wait lasts for many lives of the list.
+// fit into probeTTL here, but not into an ordinary promise. The wait lasts for many lives of the list.
 func TestSlowWriterKeepsItsTurnWhileReadersHoldTheKey(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l, slow := w.Open(), openAway(w, func(int) (up, down time.Duration) {
@@ -272,7 +272,7 @@ func TestSlowWriterKeepsItsTurnWhileReadersHoldTheKey(t *testing.T) {
 		reader := w.StartWaiting(l, "orders", shared)
 		w.StartWaiting(l, "orders", shared) // so that the list is never empty, which would give it a new life
 		for range long.Size(3, 10) {
-			time.Sleep(wire.ListLife)
+			time.Sleep(wire.ListTTL)
 			require.False(t, reader.IsOver())
 			_ = leaving.Release(t.Context())
 		}
@@ -385,9 +385,9 @@ func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
 		freezes     bool
 		least, most time.Duration
 	}{
-		"gives up":     {1, false, 0, wire.ReservationLife + 10*time.Millisecond},
-		"freezes":      {1, true, probeLife, firstFrozen},
-		"three freeze": {3, true, 3 * probeLife, firstFrozen + 2*probeLife},
+		"gives up":     {1, false, 0, wire.ReservationTTL + 10*time.Millisecond},
+		"freezes":      {1, true, probeTTL, firstFrozen},
+		"three freeze": {3, true, 3 * probeTTL, firstFrozen + 2*probeTTL},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -402,7 +402,7 @@ func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
 					time.Sleep(10 * time.Millisecond)
 				}
 				reader := w.StartWaiting(l, "orders", shared)
-				time.Sleep(5*time.Second + w.Within(probeLife))
+				time.Sleep(5*time.Second + w.Within(probeTTL))
 				require.NoError(t, leaving.Release(t.Context())) // a probe, at any point between two polls
 				time.Sleep(world.HandoverTime)
 				require.False(t, reader.IsOver())

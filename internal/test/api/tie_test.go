@@ -393,7 +393,7 @@ func TestWaiterSettlesATieThoughTheGateHasPromisedTheKeyToARivalThatGaveUp(t *te
 		l := openAt(w, 10*time.Millisecond)[0]
 		gate := w.GateOf(l, "orders")
 		gate.Store("orders", newToken("rival"), 20*time.Millisecond)
-		gate.Store(wire.ReservationName("orders", 0), "redlock/gone", wire.ReservationLife)
+		gate.Store(wire.ReservationName("orders", 0), "redlock/gone", wire.ReservationTTL)
 		_, err := l.Acquire(t.Context(), "orders", time.Minute, redlock.Wait(45*time.Millisecond))
 		require.NoError(t, err)
 	})

@@ -198,7 +198,7 @@ func attemptVia(ctx context.Context, l *redlock.Locker, via lease.Route) *lease.
 		failure = k.Begin(ctx, grants, start.Add(59*time.Second))
 	}
 	if failure != nil {
-		k.Undo(via)
+		k.Rollback(via)
 	}
 	return failure
 }

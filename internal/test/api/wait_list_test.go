@@ -158,7 +158,7 @@ func TestWhoeverGivesUpLeavesTheList(t *testing.T) {
 		second := w.StartAcquire(t.Context(), l, "orders", time.Minute, redlock.Wait(time.Second))
 		time.Sleep(10 * time.Millisecond)
 		require.Equal(t, 1, gate.Waiters("orders"), "one entry for a locker")
-		require.InDelta(t, wire.ListLife, gate.TTL(listName("orders")), float64(time.Second))
+		require.InDelta(t, wire.ListTTL, gate.TTL(listName("orders")), float64(time.Second))
 		cancel()
 		<-first.Done
 		require.ErrorIs(t, first.Err, context.Canceled)
@@ -221,7 +221,7 @@ func TestAWaiterThatCrashedIsPassedOverAndForgottenWithinAMinute(t *testing.T) {
 		gate := w.GateOf(l, "orders")
 		_, err := gate.Server().ZAdd(listName("orders"), 1, "redlock/crashed") // the first, and deaf
 		require.NoError(t, err)
-		gate.Server().SetTTL(listName("orders"), wire.ListLife)
+		gate.Server().SetTTL(listName("orders"), wire.ListTTL)
 		next := w.StartWaiting(l, "orders")
 		released := time.Now()
 		require.NoError(t, k.Release(t.Context()))
@@ -230,10 +230,10 @@ func TestAWaiterThatCrashedIsPassedOverAndForgottenWithinAMinute(t *testing.T) {
 
 		_, err = gate.Server().ZAdd(listName("orders"), 1, "redlock/crashed")
 		require.NoError(t, err)
-		gate.Server().SetTTL(listName("orders"), wire.ListLife)
+		gate.Server().SetTTL(listName("orders"), wire.ListTTL)
 		next = w.StartWaiting(w.Open(), "orders")
 		require.NoError(t, k.Renew(t.Context(), 10*time.Minute))
-		time.Sleep(wire.ListLife * 3 / 2) // others who wait do not keep its entry alive
+		time.Sleep(wire.ListTTL * 3 / 2) // others who wait do not keep its entry alive
 		members, err := gate.Server().ZMembers(listName("orders"))
 		require.NoError(t, err)
 		require.Len(t, members, 1)

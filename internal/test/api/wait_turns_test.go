@@ -190,7 +190,7 @@ func TestWaitersTakeTurnsAfterExpiries(t *testing.T) {
 }
 
 func TestFrozenWaitersDelayTheNextOneLittle(t *testing.T) {
-	for frozen, bound := range map[int]time.Duration{1: wire.ReservationLife, 10: longestPoll + wire.ReservationLife} {
+	for frozen, bound := range map[int]time.Duration{1: wire.ReservationTTL, 10: longestPoll + wire.ReservationTTL} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			k := w.Hold(w.Open(), "orders", time.Hour)
 			for range frozen {
@@ -210,11 +210,11 @@ func TestFrozenWaitersDelayTheNextOneLittle(t *testing.T) {
 
 func TestAHandOverIsPromptAndInOrderAfterTheListHasExpired(t *testing.T) {
 	for _, permits := range []int{1, 4} {
-		for _, after := range []time.Duration{-time.Second, 10 * time.Millisecond, time.Second, wire.ListLife + time.Second} {
+		for _, after := range []time.Duration{-time.Second, 10 * time.Millisecond, time.Second, wire.ListTTL + time.Second} {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				k := holdPermits(w, w.Open(), permits, redlock.AutoRenew())[0]
 				a, b := w.Open(), w.Open()
-				expiry := time.Now().Add(wire.ListLife)
+				expiry := time.Now().Add(wire.ListTTL)
 				var waiting []*world.Acquiring
 				for range permits {
 					for _, l := range []*redlock.Locker{a, b} {

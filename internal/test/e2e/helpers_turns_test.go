@@ -75,7 +75,7 @@ func awaitWakeUp(t *testing.T, happened func() bool) {
 // requireTurns releases k, and requires that the waiters of each turn get the key together, after those before them
 // have released it.
 //
-// A turn is kept only for wire.ReservationLife, which a busy machine may need for one attempt. So a waiter may be overtaken
+// A turn is kept only for wire.ReservationTTL, which a busy machine may need for one attempt. So a waiter may be overtaken
 // after that time, provided that it was woken. The later turns are then unknown, and the result is false.
 func requireTurns(t *testing.T, k *redlock.Lock, turns ...[]*waiter) (complete bool) {
 	t.Helper()
@@ -92,7 +92,7 @@ func requireTurns(t *testing.T, k *redlock.Lock, turns ...[]*waiter) (complete b
 			awaitWakeUp(t, func() bool { return w.isGranted() || slices.ContainsFunc(later, (*waiter).isGranted) })
 			if j := slices.IndexFunc(later, (*waiter).isGranted); j >= 0 {
 				kept := later[j].grant.Load().at.Sub(released)
-				require.GreaterOrEqual(t, kept, wire.ReservationLife, "turn %d was not kept", i)
+				require.GreaterOrEqual(t, kept, wire.ReservationTTL, "turn %d was not kept", i)
 				awaitWakeUp(t, func() bool { return w.askedAt.Load().After(released) })
 				t.Logf("turn %d was too slow, and was overtaken after %v", i, kept)
 				return false

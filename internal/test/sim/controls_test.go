@@ -45,7 +45,7 @@ var basicControls = []control{
 	}}},
 	{name: "undo skipped", rule: KeysEnd, from: 51, mutations: []mutation{{
 		"redlock.go",
-		"k.lease.Undo(via)",
+		"k.lease.Rollback(via)",
 		"",
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
@@ -137,7 +137,7 @@ var basicControls = []control{
 	}}},
 	{name: "list without expiry", rule: WaitersLeave, mutations: []mutation{{
 		luaDir + "turns.lua",
-		"if isNew then\n\t\ttry('PEXPIRE', list, listLife)",
+		"if isNew then\n\t\ttry('PEXPIRE', list, listTTL)",
 		"if isNew then",
 	}}},
 	{name: "list without order", rule: InOrder, mutations: []mutation{{
@@ -207,7 +207,7 @@ var basicControls = []control{
 	{name: "a resumption that fails is undone", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
 		"resume.go",
 		"k.lease.SwapBack()",
-		"k.lease.Undo(lease.Route{List: new(waiting.Place)})",
+		"k.lease.Rollback(lease.Route{List: new(waiting.Place)})",
 	}}},
 	{name: "resumption where the token is missing", rule: RenewalHolds, mutations: []mutation{{
 		"internal/wire/results.go",

@@ -61,7 +61,7 @@ func (f *finale) backoff() time.Duration { return cmp.Or(f.plan.backoffMax, defa
 
 const (
 	defaultBackoff = 500 * time.Millisecond
-	listLife       = 30 * time.Second
+	listTTL        = 30 * time.Second
 )
 
 // usual is how long a hand-over takes if the wake-up arrives: one way to the gate, one to the
@@ -179,7 +179,7 @@ func (f *finale) inLine() {
 	}
 	time.Sleep(f.lineUp())
 	if chance(f.rng, 0.1) {
-		time.Sleep(listLife*102/100 + f.limit())
+		time.Sleep(listTTL*102/100 + f.limit())
 	}
 	if chance(f.rng, 0.3) {
 		cancels[0]()
@@ -242,7 +242,7 @@ func (f *finale) onManyKeys() {
 		s.waits(cast[(i+1)%len(cast)], 1, time.Millisecond, releasing)
 		time.Sleep(f.way) // its next call must not fall on the same instant
 	}
-	time.Sleep(f.lineUp() + min(f.ttl, listLife*2/3))
+	time.Sleep(f.lineUp() + min(f.ttl, listTTL*2/3))
 	all := &handOvers{check: f.check, key: "many keys", usual: f.usual()}
 	for i, s := range scenes {
 		s.pass(firsts[i])

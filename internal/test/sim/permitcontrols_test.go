@@ -28,7 +28,7 @@ var permitControls = []control{
 	}}},
 	{name: "reservation without expiry", rule: WaitersLeave, mutations: []mutation{{
 		luaDir + "turns.lua",
-		"first[1], 'PX', reservationLife)",
+		"first[1], 'PX', reservationTTL)",
 		"first[1])",
 	}}},
 }

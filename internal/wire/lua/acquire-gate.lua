@@ -22,7 +22,7 @@ local function reservedFor(key, claim)
 	if not votes or claim == 'yielded' then
 		return nil
 	end
-	return wake(list, key, tonumber(since) or math.huge) and reservationLife or nil
+	return wake(list, key, tonumber(since) or math.huge) and reservationTTL or nil
 end
 
 -- choose returns where the caller's permit begins, or nil and the refusal.
@@ -60,8 +60,8 @@ local first, refusal = choose()
 -- A woken waiter that meets a short hold keeps its reservation beyond it. Otherwise one that has yielded might find
 -- the key free first.
 if refusal then
-	if claim == 'now' and entry ~= '' and refusal.ends < reservationLife then
-		try('SET', reservationOf(list, KEYS[refusal.index]), entry, 'XX', 'PX', refusal.left + reservationLife)
+	if claim == 'now' and entry ~= '' and refusal.ends < reservationTTL then
+		try('SET', reservationOf(list, KEYS[refusal.index]), entry, 'XX', 'PX', refusal.left + reservationTTL)
 	end
 	local holder = refusal.reserved and 'redlock/promised-to-the-waiter' or holderOf(refusal.index)
 	return enter({refused, refusal.index, refusal.left, holder})
@@ -76,7 +76,7 @@ end
 
 -- The other nodes may still refuse the caller. Its reservation then keeps the next waiters from taking turns
 -- at a gate that lacks the holder's token, which leaves the holder room to store it.
-try('SET', reservationOf(list, KEYS[first + listed]), entry, 'NX', 'PX', reservationLife)
+try('SET', reservationOf(list, KEYS[first + listed]), entry, 'NX', 'PX', reservationTTL)
 if permitsOf(entry) == 1 then -- only its own release can free the key, and that takes it off the list
 	return enter({granted, fence, first - 1})
 end

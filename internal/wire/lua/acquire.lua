@@ -28,7 +28,7 @@ if count == 1 and proposal and writesAfterTime and not list then
 	local key, fenceKey = KEYS[1], KEYS[2]
 	local grows = readFence(fenceKey) < proposal and proposal < fenceLimit and not oldNames[fenceKey]
 	if grows and redis.call('SET', key, token, 'NX', 'PX', ttl) then
-		redis.call('SET', fenceKey, proposalText, 'PX', lifeOfFence(proposal, try('TIME'), fenceLife, ttl))
+		redis.call('SET', fenceKey, proposalText, 'PX', ttlOfFence(proposal, try('TIME'), fenceLife, ttl))
 		return proposal
 	end
 end

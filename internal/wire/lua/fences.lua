@@ -19,9 +19,9 @@ local function readFence(key)
 	return number
 end
 
--- lifeOfFence returns how long a number lives: for life plus its lead on the node's clock, and at least for ttl. now is
+-- ttlOfFence returns how long a number lives: for life plus its lead on the node's clock, and at least for ttl. now is
 -- the reply to TIME, or a table without one.
-local function lifeOfFence(number, now, life, ttl)
+local function ttlOfFence(number, now, life, ttl)
 	local lead = 31622400000 -- 366 days, where the node does not tell the time
 	if now[1] then
 		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
@@ -33,7 +33,7 @@ local function lifeOfFence(number, now, life, ttl)
 end
 
 local function writeFence(key, number, now, life, ttl)
-	life = lifeOfFence(number, now, life, ttl)
+	life = ttlOfFence(number, now, life, ttl)
 	if number == 0 or number == fenceLimit then
 		return redis.call('PEXPIRE', key, life)
 	end
@@ -52,7 +52,7 @@ local function dateFences(from, to, life, ttl)
 		return
 	end
 	for i = from, to do
-		local left = lifeOfFence(readFence(KEYS[i]), now, life, ttl)
+		local left = ttlOfFence(readFence(KEYS[i]), now, life, ttl)
 		redis.pcall('PEXPIRE', KEYS[i], left)
 		if oldNames[KEYS[i]] then
 			redis.pcall('PEXPIRE', oldNames[KEYS[i]], left)

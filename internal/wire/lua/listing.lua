@@ -25,10 +25,10 @@ local function enter(result)
 	if type(added) ~= 'number' then
 		return reply(result, since)
 	end
-	return reply(result, since, limitLife(list), added)
+	return reply(result, since, limitTTL(list), added)
 end
 
 if ARGV[others] and not staysOut then
 	try('ZADD', list, unpack(ARGV, others))
-	limitLife(list)
+	limitTTL(list)
 end

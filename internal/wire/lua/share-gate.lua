@@ -6,7 +6,7 @@
 -- include: turns
 -- include: moving
 -- include: listing
-local probeLife = 1000 -- of such a reservation, in ms; a writer that stalls for longer is overtaken
+local probeTTL = 1000 -- of such a reservation, in ms; a writer that stalls for longer is overtaken
 local reservation = reservationOf(list, key)
 local heir = try('GET', reservation)
 heir = type(heir) == 'string' and heir -- the waiter for which the key is reserved, or false
@@ -20,8 +20,8 @@ end
 local function probe(before)
 	local woke = wake(list, key, before)
 	if woke and try('GET', key) == marker then -- a moving slot refuses this after the last reader's release
-		try('PEXPIRE', reservation, probeLife)
-		try('PEXPIRE', list, listLife) -- readers would slip in between its expiry and the writer's return
+		try('PEXPIRE', reservation, probeTTL)
+		try('PEXPIRE', list, listTTL) -- readers would slip in between its expiry and the writer's return
 	end
 	return woke
 end
@@ -46,7 +46,7 @@ local function admitReaders(isOpen)
 			publish(head[1], key, '')
 			if not holder and not heir then
 				heir = head[1]
-				try('SET', reservation, heir, 'PX', reservationLife)
+				try('SET', reservation, heir, 'PX', reservationTTL)
 			end
 		end
 	end
@@ -92,7 +92,7 @@ end
 -- here. That may be an attempt which the readers on those nodes are about to refuse.
 local asksForTurn = open or entry == ''
 if asksForTurn and isWritersTurn() and claim ~= 'now' then
-	return enter({refused, 1, reservationLife, 'redlock/promised-to-the-writer'})
+	return enter({refused, 1, reservationTTL, 'redlock/promised-to-the-writer'})
 elseif not open then
 	return enter(refusal())
 elseif not votes then

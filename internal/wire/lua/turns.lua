@@ -9,7 +9,7 @@
 --
 -- Lists and reservations are not in KEYS, and errors about them are ignored, because locks must work without the right
 -- to them.
-local listLife, reservationLife = 30000, 250 -- in ms
+local listTTL, reservationTTL = 30000, 250 -- in ms
 
 local function permitsOf(entry)
 	return tonumber(string.match(entry, '^%S+ (%d+) ') or 1)
@@ -24,13 +24,13 @@ local function reservationOf(list, key)
 	return string.sub(list, 1, -#'waiters' - 1) .. 'permit-' .. permitOf(key) .. ':redlock-waiters'
 end
 
--- limitLife gives a new list its expiry, and returns the PTTL that it had. The life is never extended,
+-- limitTTL gives a new list its expiry, and returns the PTTL that it had. The life is never extended,
 -- so the entries of crashed waiters end with it. The others enter again, with their old time.
-local function limitLife(list)
+local function limitTTL(list)
 	local left = try('PTTL', list)
 	local isNew = left == -1
 	if isNew then
-		try('PEXPIRE', list, listLife)
+		try('PEXPIRE', list, listTTL)
 	end
 	return type(left) == 'number' and left or -2 -- as for a list that does not exist
 end
@@ -86,7 +86,7 @@ local function wake(list, key, before, taken)
 		local second = notifyFirst(list, key, before, ':redlock-waiters', stay) -- the suffix says "you are second"
 		stay[#stay + 1] = second
 		local waitsOn = taken and permitsOf(first[1]) > 1
-		if waitsOn or try('SET', reservationOf(list, key), first[1], 'PX', reservationLife).err then
+		if waitsOn or try('SET', reservationOf(list, key), first[1], 'PX', reservationTTL).err then
 			stay[#stay + 1] = first
 		end
 	end
@@ -94,7 +94,7 @@ local function wake(list, key, before, taken)
 		try('ZADD', list, stay[i][2], stay[i][1])
 	end
 	if stay[1] then -- the list may have been empty for a moment
-		limitLife(list)
+		limitTTL(list)
 	end
 	return first ~= nil
 end
