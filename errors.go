@@ -119,6 +119,27 @@ type NodeError struct {
 func (e NodeError) Error() string { return fmt.Sprintf("%s: %v", e.Node, e.Err) }
 func (e NodeError) Unwrap() error { return e.Err }
 
+// classOf returns the class of the error for an operation that has found no quorum. f.Denied means that
+// another client was in the way, and not that nodes have failed.
+func classOf(f *lease.Failure) error {
+	noNodeAsked := f.Reasons == nil
+	switch {
+	case errors.Is(f.Cause, ErrLost) || errors.Is(f.Cause, ErrReleased):
+		return nil // the lock ended before the nodes had answered, and the cause says how
+	case f.Op == lease.OpAcquire && noNodeAsked && f.Denied:
+		return errAwaited // other callers of this Locker came first
+	case f.Op == lease.OpAcquire && noNodeAsked:
+		return ErrNotAcquired
+	case !f.Denied:
+		return ErrNoQuorum
+	case f.IsWritersTurn():
+		return errWritersTurn // the caller is a reader (see Shared), and a writer came first
+	case f.Op == lease.OpAcquire:
+		return ErrHeld
+	}
+	return ErrLost
+}
+
 // quorumError returns a failure as users get it. It keeps keys.
 func (l *Locker) quorumError(keys []string, f *lease.Failure) error {
 	e := &QuorumError{

@@ -161,7 +161,7 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 		BackoffBase: cfg.backoffBase, BackoffMax: cfg.backoffMax, Lines: l.lines, Channel: channel,
 		Observer: l.observer, Error: l.quorumError,
 	})
-	l.nodes.Start() // last, because the hooks use the leases
+	startWorkers(&l.nodes.Workers, l.nodes.All()) // last, because the hooks use the leases
 	return l
 }
 

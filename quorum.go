@@ -1,10 +1,31 @@
 package redlock
 
 import (
-	"errors"
+	"golang.org/x/sync/errgroup"
 
-	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/nodeset"
 )
+
+// This file tells how one command reaches all nodes in parallel, and when enough of them have agreed.
+
+// startWorkers runs one worker for each node in an errgroup, which Close waits for. A worker owns the queue and the
+// connection of its node. To fan out a command, a round (internal/round) puts one call into each queue, and then
+// sleeps until the replies have decided, the node timeout is over, or ctx ends.
+//
+// Redlock is usually written with an errgroup for each round, and one goroutine for each node's vote. Workers that
+// outlive the rounds are better in three ways:
+//
+//   - Wait returns with the slowest node, but a round is decided at the majority. Goroutines that are left behind
+//     would pile up on a hung node, each with a connection, whereas a queue has a limit.
+//   - Goroutines use different connections, so a rollback could overtake the SET that it should delete. A queue keeps
+//     the commands for a token in order, and drops those that are no longer wanted.
+//   - Each goroutine pays for a write and a read. A worker sends all queued calls in one write, so the CPU time per
+//     lock falls as the load grows.
+func startWorkers(workers *errgroup.Group, nodes []*nodeset.Node) {
+	for _, node := range nodes {
+		workers.Go(node.Run)
+	}
+}
 
 // majority returns the quorum for this many configured nodes, whether or not they answer. Any two majorities
 // share a node, and a node holds one token for a key, so two clients cannot both have a quorum.
@@ -21,24 +42,3 @@ import (
 // The exception is a tie: a lost round with both grants and refusals, which together would make a quorum, as in the
 // last row. Rivals may have split the votes for a free key, so the callers try again (tie.go).
 func majority(nodes int) int { return nodes/2 + 1 }
-
-// classOf returns the class of the error for an operation that has found no quorum. f.Denied says that this
-// was for the sake of another client, and not because nodes have failed.
-func classOf(f *lease.Failure) error {
-	noNodeAsked := f.Reasons == nil
-	switch {
-	case errors.Is(f.Cause, ErrLost) || errors.Is(f.Cause, ErrReleased):
-		return nil // the lock ended before the nodes had answered, and the cause says how
-	case f.Op == lease.OpAcquire && noNodeAsked && f.Denied:
-		return errAwaited // other callers of this Locker came first
-	case f.Op == lease.OpAcquire && noNodeAsked:
-		return ErrNotAcquired
-	case !f.Denied:
-		return ErrNoQuorum
-	case f.IsWritersTurn():
-		return errWritersTurn // the caller is a reader (see Shared), and a writer came first
-	case f.Op == lease.OpAcquire:
-		return ErrHeld
-	}
-	return ErrLost
-}

@@ -1,6 +1,7 @@
 package redlock_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -64,6 +65,19 @@ func TestValidityIsTTLMinusElapsedTimeMinusDrift(t *testing.T) {
 	require.LessOrEqual(t, lock.Validity(), ttl-50*time.Millisecond-drift)
 }
 
+func TestGrantThatArrivesAfterItsValidityIsRolledBack(t *testing.T) {
+	const validity = 20 * time.Millisecond // what the allowance for drift leaves of the TTL
+	locker, nodes := openOnFiveNodes(t, redlock.WithDrift(0.01, ttl-ttl/100-validity))
+	beforeSet(nodes, func([]string) { time.Sleep(2 * validity) })
+
+	_, err := locker.TryAcquire(t.Context(), "key", ttl)
+	require.ErrorIs(t, err, redlock.ErrNotAcquired)
+	failure, _ := errors.AsType[*redlock.QuorumError](err)
+	require.GreaterOrEqual(t, failure.Granted, 3, "a majority has stored the token")
+	require.NoError(t, locker.Close()) // waits for the rollback
+	awaitValue(t, nodes, "")
+}
+
 func TestFailedAcquireIsRolledBack(t *testing.T) {
 	locker, nodes := openOnFiveNodes(t)
 	store(t, nodes[:3], "rival")
@@ -114,7 +128,7 @@ func TestReleaseDeletesOnlyItsOwnToken(t *testing.T) {
 
 // openOnFiveNodes returns a Locker that is connected to all its nodes. Their keys never expire, because the clock
 // of miniredis stands still.
-func openOnFiveNodes(t *testing.T) (*redlock.Locker, []*miniredis.Miniredis) {
+func openOnFiveNodes(t *testing.T, opts ...redlock.Option) (*redlock.Locker, []*miniredis.Miniredis) {
 	var nodes []*miniredis.Miniredis
 	var urls []string
 	for range 5 {
@@ -122,7 +136,7 @@ func openOnFiveNodes(t *testing.T) (*redlock.Locker, []*miniredis.Miniredis) {
 		nodes = append(nodes, node)
 		urls = append(urls, "redis://"+node.Addr())
 	}
-	locker, err := redlock.Open(urls, redlock.WithNodeTimeout(10*time.Second))
+	locker, err := redlock.Open(urls, append(opts, redlock.WithNodeTimeout(10*time.Second))...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, locker.Close()) })
 	_, err = locker.Inspect(t.Context(), "key")

@@ -12,13 +12,6 @@ import (
 // ErrClosed is the error of calls after Shutdown.
 var ErrClosed = errors.New("locker closed")
 
-// Start runs one worker for each node. It does not wait for them to connect.
-func (s *Set) Start() {
-	for _, n := range s.nodes {
-		s.workers.Go(n.Run)
-	}
-}
-
 // Context returns a context that ends with Shutdown.
 func (s *Set) Context() context.Context { return s.ctx }
 
@@ -63,7 +56,7 @@ func (s *Set) Go(f func() error) bool {
 	if s.IsClosed() {
 		return false
 	}
-	s.workers.Go(f)
+	s.Workers.Go(f)
 	return true
 }
 
@@ -113,7 +106,7 @@ func (s *Set) Stop(limit time.Duration) error {
 		errs = append(errs, fmt.Errorf("redlock: close: no answer yet to a command sent to %s", names))
 	}
 	if exited {
-		errs = append(errs, s.workers.Wait())
+		errs = append(errs, s.Workers.Wait())
 	}
 	return errors.Join(errs...)
 }

@@ -90,17 +90,19 @@ func (e Endpoint) sentinelWait() time.Duration {
 	return cmp.Or(client.Options().ReadTimeout, -1) // the client library stores no limit as 0
 }
 
-// Set is the nodes of one Locker. Its exported fields do not change.
+// Set is the nodes of one Locker. Its exported fields are never reassigned.
 type Set struct {
 	Quorum int
 	Guard  *guard.Guard  // knows which votes must not count
 	Pulse  *node.Pulse   // the clock for timeouts; it stands still while this process does
 	Chance chance.Source // for jitter
 
+	// Workers is the group that Stop waits for. The owner of the Set starts each node's Run in it.
+	Workers errgroup.Group
+
 	cfg         Config
 	nodes       []*Node
 	subscribers []*redis.Client // made for the listeners, closed by Stop
-	workers     errgroup.Group  // one for each node, and the goroutines of Go
 
 	ctx    context.Context // ends with Shutdown, under mu
 	cancel context.CancelFunc
@@ -113,7 +115,7 @@ type Set struct {
 	idle  chan struct{} // closed when no calls are left after Shutdown
 }
 
-// New makes a Set. It does not connect, and calls no hook, before Start.
+// New makes a Set. It does not connect, and calls no hook, before its workers are started.
 func New(cfg Config, endpoints []Endpoint) *Set {
 	s := &Set{
 		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: node.NewPulse(cfg.Now, cfg.Timeout),

@@ -115,7 +115,9 @@ func TestQueuedCallsAreDroppedUnlessTheyMustArrive(t *testing.T) {
 				end(r)
 				require.Equal(t, mustArrive, r.Depart(0), name)
 
-				o.nodes.Start() // the worker cannot connect, and tells that to each call that it finds
+				for _, n := range o.nodes.All() {
+					o.nodes.Workers.Go(n.Run) // the worker cannot connect, and tells that to each call that it finds
+				}
 				time.Sleep(5 * time.Second)
 				o.mu.Lock()
 				defer o.mu.Unlock()
