@@ -44,7 +44,7 @@ const (
 	OneLeader     Rule = "OneLeader"     // … the functions of leaders never overlap if they stop within a quarter of the TTL
 	LeaderFollows Rule = "LeaderFollows" // … and the next one begins within election.vacancy
 
-	NobodyStarves Rule = "NobodyStarves" // in a crowd or a rota, later callers rarely overtake a waiter, and all get turns
+	NobodyStarves Rule = "NobodyStarves" // in a quiet episode, later callers rarely overtake a waiter, and all get turns
 	HoldersStay   Rule = "HoldersStay"   // … and after hand-overs the failure of a minority costs no holder its lock
 
 	ReadersGetIn      Rule = "ReadersGetIn"      // with a node at fault, readers get a key that is free or open to readers

@@ -23,7 +23,7 @@ type control struct {
 }
 
 var controls = slices.Concat(
-	basicControls, episodeControls, permitControls, recipeControls, crowdControls, readerControls, arrearsControls,
+	basicControls, episodeControls, permitControls, recipeControls, crowdControls, readerControls, refusedWritesControls,
 	hookControls,
 )
 
@@ -110,7 +110,7 @@ var basicControls = []control{
 		"	if n.Silent {",
 		"	if false {",
 	}}},
-	{name: "a failed resumption shortens a life", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
+	{name: "a failed resumption shortens a life", rule: KeysOutlast, episode: "competing resumes", mutations: []mutation{{
 		"internal/lease/resume.go",
 		"l.ttl, wire.Extends)",
 		"l.ttl, wire.Resets)",
@@ -204,7 +204,7 @@ var basicControls = []control{
 		"missing = missing or not value",
 		"missing = (missing or i == 1) and not value",
 	}}},
-	{name: "a resumption that fails is undone", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
+	{name: "a resumption that fails is undone", rule: KeysOutlast, episode: "competing resumes", mutations: []mutation{{
 		"resume.go",
 		"k.lease.SwapBack()",
 		"k.lease.Rollback(lease.Route{List: new(waiting.Place)})",
@@ -246,7 +246,7 @@ var basicControls = []control{
 		"failure != nil && failure.IsTie()",
 		"failure != nil && len(q.keys) == 0",
 	}}},
-	{name: "renewals heal no nodes", rule: LocksLive, episode: "heirs", mutations: []mutation{{
+	{name: "renewals heal no nodes", rule: LocksLive, episode: "competing resumes", mutations: []mutation{{
 		"internal/lease/heal.go",
 		"(&healing{lease: l, node: i, retryIn: firstHealRetry}).submit()",
 		"",

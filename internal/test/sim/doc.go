@@ -27,41 +27,42 @@
 //
 // The second part is an episode (episode.go): one staged event in a new world without other faults.
 //
-//	power cut         all nodes restart under a live holder, with rivals and calls in flight
-//	busy power cuts   they do so again and again among actors
-//	slow vote         … while the deciding vote for a renewal is on its way
-//	absent holder     … while the holder is cut off, so that it restores too late
-//	stale snapshots   … and come back with the token of a former holder
-//	rolling restart   the nodes restart one by one, as in the first part
-//	new deployment    new processes ask nodes that have just started
-//	corrected clocks  the clock of the holder, or of some nodes, runs 8 % fast or slow
-//	paused machine    the holder's machine stands still with its clock
-//	heirs             two lockers resume one token, and other resumptions are cancelled
-//	schedule          machines start a job at each tick, by TryDo with Scheduled
-//	leaders           three processes call Lead, and give way at shutdown or for MaxHold
-//	crowd             Do loops compete for a key; then standbys hand it on, and a minority fails
-//	rota              writers wait among readers that overlap all the time; the gate may lose the marker
-//	forced release    one reader is released by its token, and another is deleted before a writer comes
-//	brief restarts    under GuardBrief, nodes restart under a live holder and take time to load data
-//	brief absence     … while the holder is cut off
+//	power cut            all nodes restart under a live holder, with rivals and calls in flight
+//	busy power cuts      they do so again and again among actors
+//	slow vote            … while the deciding vote for a renewal is on its way
+//	absent holder        … while the holder is cut off, so that it restores too late
+//	stale snapshots      … and come back with the token of a former holder
+//	rolling restart      the nodes restart one by one, as in the first part
+//	new deployment       new processes ask nodes that have just started
+//	corrected clocks     the clock of the holder, or of some nodes, runs 8 % fast or slow
+//	paused machine       the holder's machine stands still with its clock
+//	competing resumes    two lockers resume one token, and other resumptions are cancelled
+//	schedule             machines start a job at each tick, by TryDo with Scheduled
+//	leaders              three processes call Lead, and give way at shutdown or for MaxHold
+//	crowd                Do loops compete for a key; then standbys hand it on, and a minority fails
+//	reader-writer order  writers wait among readers that overlap all the time; the gate may lose the marker
+//	forced release       one reader is released by its token, and another is deleted before a writer comes
+//	brief restarts       under GuardBrief, nodes restart under a live holder and take time to load data
+//	brief absence        … while the holder is cut off
 //
-// About one seed in five also plays an encore, which is a further episode in a world of its own:
+// About one seed in five also plays an extra episode, in a world of its own:
 //
-//	rush              readers of several lockers wait for a writer while a node is at fault, mostly the gate
-//	siege             a writer has missed a minority of the nodes, and readers ask for its key all the time
-//	throng            a writer waits among more readers of one locker than its line has places
-//	nested reader     the function of a reader reads too, while a writer waits
-//	arrears           a node refuses the holds, releases and restores of a locker, and then recovers
-//	refused keys      a hook of wrapped clients refuses some keys, in the pipelines of other calls (hook.go)
+//	faulty gate          readers of several lockers wait for a writer while a node is at fault, mostly the gate
+//	writer heals         a writer has missed a minority of the nodes, and readers ask for its key all the time
+//	full reader line     a writer waits among more readers of one locker than its line has places
+//	nested reader        the function of a reader reads too, while a writer waits
+//	refused writes       a node refuses the holds, releases and restores of a locker, and then recovers
+//	refused keys         a hook of wrapped clients refuses some keys, in the pipelines of other calls (hook.go)
 //
-// In rush and arrears a node may also be full, load its data or have dead tokens under the keys (refusal.go).
+// In "faulty gate" and "refused writes" a node may also be full, load its data or have dead tokens under the keys
+// (refusal.go).
 //
-// In schedule and leaders, the lockers are at different distances, and a minority of the nodes is down, hung,
+// In "schedule" and "leaders", the lockers are at different distances, and a minority of the nodes is down, hung,
 // slow, cut off or restarted without its data (minority.go).
 //
-// The lockers of a crowd are up to 50 ms from the nodes and back. One crowd in 16 has 50 lockers, and
-// one in 16 has 100 permits (crowd.go, contest.go). Those of a rota are as far away. Its readers and writers must
-// get the key within one hand-over of their turn, and in the order of arrival with two exceptions (rota.go).
+// The lockers of a crowd are up to 50 ms from the nodes and back. One crowd in 16 has 50 lockers, and one in 16 has
+// 100 permits (crowd.go, contest.go). In "reader-writer order" the lockers are as far away. Readers and writers must
+// get the key within one hand-over of their turn, and in the order of arrival with two exceptions (readerwriter.go).
 //
 // # The world
 //

@@ -32,7 +32,7 @@ type episode struct {
 // plot is a kind of episode.
 type plot struct {
 	name    string
-	weight  int                     // its lots among the plots; for an encore, how many seeds in a thousand play it
+	weight  int                     // its lots among the plots; for an extra plot, how many seeds in a thousand play it
 	prepare func(*plan, *rand.Rand) // nil if the quiet plan will do
 	play    func(*episode)
 }
@@ -46,31 +46,31 @@ var plots = []plot{
 	{"new deployment", 1, (*plan).deploy, (*episode).newDeployment},
 	{"corrected clocks", 2, (*plan).correctClocks, (*episode).correctedClocks},
 	{"paused machine", 3, nil, (*episode).pausedMachine},
-	{"heirs", 3, nil, (*episode).heirs},
+	{"competing resumes", 3, nil, (*episode).competingResumes},
 	{"stale snapshots", 2, func(p *plan, _ *rand.Rand) { p.permits = 1 }, (*episode).staleSnapshots},
 	{"schedule", 5, (*plan).schedule, (*episode).schedule},
 	{"leaders", 4, (*plan).scatter, (*episode).leaders},
 	{"crowd", 3, (*plan).gather, (*episode).crowd},
-	{"rota", 3, (*plan).mingle, (*episode).rota},
+	{"reader-writer order", 3, (*plan).mingle, (*episode).readerWriterOrder},
 	{"forced release", 1, func(p *plan, _ *rand.Rand) { p.permits = 1 }, (*episode).forcedRelease},
 	{"brief restarts", 3, (*plan).guardBriefly, (*episode).briefRestarts},
 	{"brief absence", 1, (*plan).guardBriefly, (*episode).briefAbsence},
 }
 
-// encores are plots that a few seeds play in addition, each with a chance of its own that suits its cost.
-var encores = []plot{
-	{"rush", 80, (*plan).rush, (*episode).rush},
-	{"siege", 20, (*plan).besiege, (*episode).siege},
-	{"throng", 5, (*plan).throng, (*episode).throng},
+// extraPlots are plots that a few seeds play in addition, each with a chance of its own that suits its cost.
+var extraPlots = []plot{
+	{"faulty gate", 80, (*plan).faultyGate, (*episode).faultyGate},
+	{"writer heals", 20, (*plan).writerHeals, (*episode).writerHeals},
+	{"full reader line", 5, (*plan).fullReaderLine, (*episode).fullReaderLine},
 	{"nested reader", 40, (*plan).mingle, (*episode).nestedReader},
-	{"arrears", 20, (*plan).owe, (*episode).arrears},
+	{"refused writes", 20, (*plan).refusedWrites, (*episode).refusedWrites},
 	{"refused keys", 60, (*plan).wrapClients, (*episode).refusedKeys},
 }
 
-// drawPlots draws the plot of a seed and its encores, unless part names one of them.
+// drawPlots draws the plot of a seed and its extra plots, unless part names one of them.
 func drawPlots(seed uint64, part string) []plot {
 	if part != "" {
-		all := slices.Concat(plots, encores)
+		all := slices.Concat(plots, extraPlots)
 		i := slices.IndexFunc(all, func(p plot) bool { return p.name == part })
 		if i < 0 {
 			panic(fmt.Sprintf("a run has no part %q; episode.go has the names", part))
@@ -82,7 +82,7 @@ func drawPlots(seed uint64, part string) []plot {
 		lots = append(lots, slices.Repeat([]plot{p}, p.weight)...)
 	}
 	drawn := []plot{choose(stream(seed, "plot"), lots...)}
-	for _, p := range encores {
+	for _, p := range extraPlots {
 		if stream(seed, p.name).IntN(1000) < p.weight {
 			drawn = append(drawn, p)
 		}

@@ -108,22 +108,22 @@ var episodeControls = []control{
 		"> wallJump {",
 		"> time.Hour {",
 	}}},
-	{name: "resumers share the token", rule: OneHolder, episode: "heirs", mutations: []mutation{{
+	{name: "resumers share the token", rule: OneHolder, episode: "competing resumes", mutations: []mutation{{
 		"internal/lease/resume.go",
 		"if from.KeepToken {",
 		"if true {",
 	}}},
-	{name: "a resumption keeps the fence", rule: FencesGrow, episode: "heirs", mutations: []mutation{{
+	{name: "a resumption keeps the fence", rule: FencesGrow, episode: "competing resumes", mutations: []mutation{{
 		"internal/lease/fence.go",
 		"largest == 0 || l.former != nil",
 		"largest == 0",
 	}}},
-	{name: "a failed resumption keeps its token", rule: KeysOutlast, episode: "heirs", mutations: []mutation{{
+	{name: "a failed resumption keeps its token", rule: KeysOutlast, episode: "competing resumes", mutations: []mutation{{
 		"internal/lease/resume.go",
 		"l.former != nil && p.mayHold()",
 		"false && p.mayHold()",
 	}}},
-	{name: "the heir leaves the former token behind", rule: KeysEnd, episode: "heirs", mutations: []mutation{{
+	{name: "the heir leaves the former token behind", rule: KeysEnd, episode: "competing resumes", mutations: []mutation{{
 		"internal/lease/release.go",
 		"	l.releaseFormer()\n",
 		"",
@@ -132,12 +132,12 @@ var episodeControls = []control{
 		"token, former := l.token, l.former",
 		"token, former := l.token, any(nil)",
 	}}},
-	{name: "the former handle goes on", rule: LossIsTold, episode: "heirs", mutations: []mutation{{
+	{name: "the former handle goes on", rule: LossIsTold, episode: "competing resumes", mutations: []mutation{{
 		"resume.go",
 		"k.lease.EndFormer()",
 		"",
 	}}},
-	{name: "a released lock can be resumed", rule: MinHoldLasts, episode: "heirs", mutations: []mutation{{
+	{name: "a released lock can be resumed", rule: MinHoldLasts, episode: "competing resumes", mutations: []mutation{{
 		"internal/lease/release.go",
 		"l.renewArgs(l.holdToken(), ",
 		"l.renewArgs(l.token, ",

@@ -34,49 +34,49 @@ var readerControls = []control{
 		"redis.call('PEXPIRE', readers, whole(last - now))",
 		"",
 	}}},
-	{name: "the gate has no veto", rule: NobodyStarves, episode: "rota", mutations: []mutation{{
+	{name: "the gate has no veto", rule: NobodyStarves, episode: "reader-writer order", mutations: []mutation{{
 		"internal/lease/acquire.go",
 		"l.reader && a.gate.result.Holder == wire.WritersTurn",
 		"false",
 	}}},
-	{name: "no veto while the gate has a writer's token", rule: NobodyStarves, episode: "rota",
+	{name: "no veto while the gate has a writer's token", rule: NobodyStarves, episode: "reader-writer order",
 		mutations: []mutation{{
 			luaDir + "share-gate.lua",
 			"if asksForTurn and",
 			"if open and",
 		}}},
-	{name: "a writer is woken while readers are on their way", rule: NobodyStarves, episode: "rota",
+	{name: "a writer is woken while readers are on their way", rule: NobodyStarves, episode: "reader-writer order",
 		mutations: []mutation{{
 			luaDir + "share-gate.lua",
 			"elseif heir or probe(",
 			"elseif heir and not isReader(heir) or probe(",
 		}}},
-	{name: "readers are woken one by one", rule: KeyIsTaken, episode: "rota", mutations: []mutation{{
+	{name: "readers are woken one by one", rule: KeyIsTaken, episode: "reader-writer order", mutations: []mutation{{
 		luaDir + "share-gate.lua",
 		"publish(head[1], key, '')",
 		"",
 	}}},
-	{name: "a reader believes a dead token", rule: ReadersGetIn, episode: "rush", from: 19, mutations: []mutation{{
+	{name: "a reader believes a dead token", rule: ReadersGetIn, episode: "faulty gate", from: 19, mutations: []mutation{{
 		"shared.go",
 		"else if !held {",
 		"else if held {",
 	}}},
-	{name: "a reader past its gate wakes no others", rule: ReadersGoTogether, episode: "rush", mutations: []mutation{{
+	{name: "a reader past its gate wakes no others", rule: ReadersGoTogether, episode: "faulty gate", mutations: []mutation{{
 		"waiter.go",
 		"w.caller.List.Admit()",
 		"",
 	}}},
-	{name: "refused readers go on asking all nodes", rule: HoldersStay, episode: "siege", mutations: []mutation{{
+	{name: "refused readers go on asking all nodes", rule: HoldersStay, episode: "writer heals", mutations: []mutation{{
 		"shared.go",
 		"writer == waiting.NoWriter",
 		"true",
 	}}},
-	{name: "refused readers go on asking a gate that grants", rule: HoldersStay, episode: "siege", mutations: []mutation{{
+	{name: "refused readers go on asking a gate that grants", rule: HoldersStay, episode: "writer heals", mutations: []mutation{{
 		"shared.go",
 		"writer == waiting.WriterPastGate",
 		"false",
 	}}},
-	{name: "a reader inherits the turn with the place", rule: WriterGetsTurn, episode: "throng", mutations: []mutation{{
+	{name: "a reader inherits the turn with the place", rule: WriterGetsTurn, episode: "full reader line", mutations: []mutation{{
 		"internal/waiting/lines.go",
 		"if p.reads {",
 		"if false {",

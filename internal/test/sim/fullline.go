@@ -9,16 +9,17 @@ import (
 // readerPlaces is how many readers of a key a Locker lets into the waiting list. The others queue in the Locker.
 const readerPlaces = 1024
 
-// throng gives a quiet plan a single node, because only the gate knows whose turn it is, and more would cost more.
-func (p *plan) throng(rng *rand.Rand) {
+// fullReaderLine gives a quiet plan a single node, because only the gate knows whose turn it is, and more nodes
+// would take longer to simulate.
+func (p *plan) fullReaderLine(rng *rand.Rand) {
 	p.nodes, p.permits, p.nodeTimeout, p.ttl = 1, 1, 0, time.Minute
 	p.equip(rng)
 }
 
-// throng fills all places of a Locker's line with readers. Then a writer comes, and behind it more readers.
+// fullReaderLine fills all places of a Locker's line with readers. Then a writer comes, and behind it more readers.
 // These get the places of earlier ones, but must not get their turns. Most of the earlier ones give up waiting,
 // because it takes seconds to simulate a thousand readers that hold the key.
-func (e *episode) throng() {
+func (e *episode) fullReaderLine() {
 	const key = "catalog"
 	first := e.take(e.holder, []string{key}, e.ttl)
 	if first == nil {
@@ -52,7 +53,7 @@ func (e *episode) throng() {
 	}
 }
 
-// reading is how long a reader of a throng holds the key. That outlasts a wake-up and the attempt that follows,
+// reading is how long a reader in that line holds the key. That outlasts a wake-up and the attempt that follows,
 // because readers and a writer that are woken within a round trip race each other (docs/safety.md).
 func (e *episode) reading() time.Duration { return 6 * e.batch() }
 

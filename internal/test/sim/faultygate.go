@@ -11,7 +11,7 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-const rushKey = "schema"
+const faultyGateKey = "schema"
 
 // These limits are those of docs/safety.md.
 const (
@@ -19,8 +19,8 @@ const (
 	frozenTurn = 2300 * time.Millisecond // how long a writer that is gone may keep readers out
 )
 
-// rush is the readers of several lockers that wait for a writer while one node is at fault, mostly the gate.
-type rush struct {
+// faultyGate is the state of an episode in which readers wait for a writer while one node is at fault, mostly the gate.
+type faultyGate struct {
 	*episode
 	weather *weather
 	gate    int
@@ -34,18 +34,19 @@ type rush struct {
 	granted map[*locker][]time.Time // in order
 }
 
-// rush gives a quiet plan the lockers of a rota, and a TTL for which a restarted node has no vote to the end.
-func (p *plan) rush(rng *rand.Rand) {
+// faultyGate gives a quiet plan the lockers of a small crowd, and a TTL so long that a restarted node has no
+// vote until the episode ends.
+func (p *plan) faultyGate(rng *rand.Rand) {
 	p.mingle(rng)
 	p.ttl = between(rng, 30*time.Second, time.Minute)
 }
 
-// rush passes the key from a writer to the readers, and on to another writer. The fault begins before the first
+// faultyGate passes the key from a writer to the readers, and on to another writer. The fault begins before the first
 // writer has the key, or while the readers wait.
-func (e *episode) rush() {
+func (e *episode) faultyGate() {
 	e.connect()
-	r := &rush{
-		episode: e, weather: &weather{world: e.world, rng: e.rng}, gate: e.gateOf(rushKey), queued: chance(e.rng, 0.5),
+	r := &faultyGate{
+		episode: e, weather: &weather{world: e.world, rng: e.rng}, gate: e.gateOf(faultyGateKey), queued: chance(e.rng, 0.5),
 		finish: make(chan struct{}), granted: make(map[*locker][]time.Time),
 	}
 	defer r.weather.clearUp()
@@ -91,14 +92,14 @@ func (e *episode) gateOf(key string) int {
 	return <-gates
 }
 
-func (r *rush) bringFault() {
+func (r *faultyGate) bringFault() {
 	w, node := r.weather, r.gate
 	if chance(r.rng, 0.15) {
 		node = r.rng.IntN(r.plan.nodes)
 	}
 	switch r.rng.IntN(6) {
 	case 0:
-		w.bring(w.litter(node, rushKey), forever)
+		w.bring(w.litter(node, faultyGateKey), forever)
 	case 1:
 		w.bring(w.cutOff(fmt.Sprintf("the writer from node %d", node), r.holder.id, node, true, true), forever)
 	case 2:
@@ -112,11 +113,11 @@ func (r *rush) bringFault() {
 }
 
 // firstWriter returns nil after a violation.
-func (r *rush) firstWriter() *operation {
+func (r *faultyGate) firstWriter() *operation {
 	if !r.queued {
 		return r.writeAfter(r.holder, func() {})
 	}
-	reader := r.takeShared(r.bystander, rushKey, r.ttl)
+	reader := r.takeShared(r.bystander, faultyGateKey, r.ttl)
 	if reader == nil {
 		return nil
 	}
@@ -124,10 +125,10 @@ func (r *rush) firstWriter() *operation {
 }
 
 // writeAfter makes a locker wait for the key, which is free after vacate. It returns nil after a violation.
-func (r *rush) writeAfter(l *locker, vacate func()) *operation {
+func (r *faultyGate) writeAfter(l *locker, vacate func()) *operation {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	grant := r.await(ctx, l, rushKey, false)
+	grant := r.await(ctx, l, faultyGateKey, false)
 	time.Sleep(r.joining())
 	vacate()
 	defer time.AfterFunc(r.limit(), cancel).Stop()
@@ -138,11 +139,11 @@ func (r *rush) writeAfter(l *locker, vacate func()) *operation {
 }
 
 // gatherReaders returns when the readers of some lockers are in the list.
-func (r *rush) gatherReaders() {
+func (r *faultyGate) gatherReaders() {
 	for _, i := range r.rng.Perm(len(r.lockers))[:1+r.rng.IntN(3)] {
 		for range 2 + r.rng.IntN(16) {
 			r.waiting.Add(1)
-			w := r.newReader(r.lockers[i], rushKey)
+			w := r.newReader(r.lockers[i], faultyGateKey)
 			r.reading.Go(func() { r.read(w) })
 			time.Sleep(upTo(r.rng, r.way))
 		}
@@ -150,7 +151,7 @@ func (r *rush) gatherReaders() {
 	time.Sleep(r.joining())
 }
 
-func (r *rush) read(w *work) {
+func (r *faultyGate) read(w *work) {
 	w.do(context.Background(), w.current.Do, r.ttl, func(context.Context) error {
 		r.mu.Lock()
 		r.granted[w.locker] = append(r.granted[w.locker], time.Now())
@@ -167,15 +168,15 @@ func (r *rush) read(w *work) {
 }
 
 // limit is how long a waiter may take to get a free key: it polls, gives up a silent gate, and enters another.
-func (r *rush) limit() time.Duration {
+func (r *faultyGate) limit() time.Duration {
 	return stretched(lostWakeUp, -maxLag) + r.detour()
 }
 
 // detour is how long a waiter that asks may take to get a free key.
-func (r *rush) detour() time.Duration { return 2*r.plan.timeout() + r.joining() + r.handOver() }
+func (r *faultyGate) detour() time.Duration { return 2*r.plan.timeout() + r.joining() + r.handOver() }
 
 // judge waits for the readers, and checks when they have got the key. Each locker may notice it at another time.
-func (r *rush) judge(released time.Time) {
+func (r *faultyGate) judge(released time.Time) {
 	r.waiting.Wait()
 	limit := r.limit()
 	if r.queued {
@@ -196,15 +197,15 @@ func (r *rush) judge(released time.Time) {
 }
 
 // tryReaders checks that no locker is refused a key that is free or open to readers.
-func (r *rush) tryReaders() {
+func (r *faultyGate) tryReaders() {
 	for _, l := range r.lockers {
 		r.check.expect(r.tryReader(l), ReadersGetIn, "client %d was refused a key that no writer wants", l.id)
 	}
 	r.breathe()
 }
 
-func (r *rush) tryReader(l *locker) (ran bool) {
-	w := r.newReader(l, rushKey)
+func (r *faultyGate) tryReader(l *locker) (ran bool) {
+	w := r.newReader(l, faultyGateKey)
 	w.do(context.Background(), l.current.TryDo, r.ttl, idle)
 	return w.runs > 0
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-// besiege gives a quiet plan a short TTL, and distant lockers, whose attempts overlap even if they are few.
-func (p *plan) besiege(rng *rand.Rand) {
+// writerHeals gives a quiet plan a short TTL, and distant lockers, whose attempts overlap even if they are few.
+func (p *plan) writerHeals(rng *rand.Rand) {
 	p.mingle(rng)
 	p.ttl = between(rng, time.Second, 2*time.Second)
 	for i := range p.distances {
@@ -17,9 +17,9 @@ func (p *plan) besiege(rng *rand.Rand) {
 	}
 }
 
-// siege lets a writer miss a minority of the nodes, while readers ask for its key all the time, waiting or not. It
+// writerHeals lets a writer miss a minority of the nodes, while readers ask for its key all the time, waiting or not. It
 // must get these nodes back, or the failure of another minority would end its lock.
-func (e *episode) siege() {
+func (e *episode) writerHeals() {
 	const key = "index"
 	e.connect()
 	w := &weather{world: e.world, rng: e.rng}

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	rotaKey    = "ledger"
-	rotaWrites = 3 // by each writer
+	orderKey        = "ledger"
+	writesPerWriter = 3
 )
 
-// rota is readers that overlap all the time, and writers that wait for the same key.
-type rota struct {
+// readerWriterOrder is the state of an episode in which writers wait among readers that overlap all the time.
+type readerWriterOrder struct {
 	*episode
 	work     time.Duration // the longest time that a function takes
 	writers  int
@@ -35,7 +35,7 @@ type visit struct {
 	reads   bool
 	token   string
 	ends    time.Time // when its function returns
-	stirred time.Time // that of the rota at the grant
+	stirred time.Time // readerWriterOrder.stirred at the grant
 }
 
 // mingle gives a quiet plan the lockers of a small crowd, and no permits.
@@ -44,10 +44,12 @@ func (p *plan) mingle(rng *rand.Rand) {
 	p.spread(rng)
 }
 
-// rota runs two readers in each locker, by Do or TryDo, until each writer has had its turns.
-func (e *episode) rota() {
+// readerWriterOrder runs two readers in each locker, by Do or TryDo, until each writer has had its turns.
+func (e *episode) readerWriterOrder() {
 	e.connect()
-	r := &rota{episode: e, writers: 1 + e.rng.IntN(2), unmarked: chance(e.rng, 0.5), admitted: make(map[string]bool)}
+	r := &readerWriterOrder{
+		episode: e, writers: 1 + e.rng.IntN(2), unmarked: chance(e.rng, 0.5), admitted: make(map[string]bool),
+	}
 	// The shortest function outlasts a wake-up and the attempt that follows, so those woken together overlap.
 	r.work = 6*e.batch() + between(e.rng, 50*time.Millisecond, time.Second)
 	e.log.add("episode", "%d writers work for up to %v; the gate loses the marker: %v", r.writers, r.work, r.unmarked)
@@ -66,16 +68,16 @@ func (e *episode) rota() {
 	e.breathe()
 	r.judge()
 	for _, n := range e.nodes {
-		e.check.expect(n.value(rotaKey) == "", KeysEnd, "%s still has %q", n.name, rotaKey)
-		e.checkMarker(n, rotaKey)
+		e.check.expect(n.value(orderKey) == "", KeysEnd, "%s still has %q", n.name, orderKey)
+		e.checkMarker(n, orderKey)
 	}
 }
 
 // read asks for the key again and again. A reader that does not wait pauses briefly after a refusal.
-func (r *rota) read(caller int, l *locker, waits bool) {
+func (r *readerWriterOrder) read(caller int, l *locker, waits bool) {
 	rng := stream(r.plan.seed, fmt.Sprintf("reader %d", caller))
 	for n := 0; !r.over.Load(); n++ {
-		w := r.calls.newWork(l, fmt.Sprintf("%s-read%d.%d", l.name(), caller, n), 1, rotaKey)
+		w := r.calls.newWork(l, fmt.Sprintf("%s-read%d.%d", l.name(), caller, n), 1, orderKey)
 		w.op.reads = true
 		if waits {
 			r.await(w, rng)
@@ -87,9 +89,9 @@ func (r *rota) read(caller int, l *locker, waits bool) {
 	}
 }
 
-func (r *rota) write(l *locker) {
+func (r *readerWriterOrder) write(l *locker) {
 	rng := stream(r.plan.seed, "writer "+l.owner())
-	for n := range rotaWrites {
+	for n := range writesPerWriter {
 		time.Sleep(upTo(rng, 2*r.work))
 		if after := r.joining() + upTo(rng, r.work/4); r.unmarked {
 			r.extras.Go(func() {
@@ -97,34 +99,34 @@ func (r *rota) write(l *locker) {
 				r.unmark()
 			})
 		}
-		r.await(r.calls.newWork(l, fmt.Sprintf("%s-write%d", l.name(), n), 1, rotaKey), rng)
+		r.await(r.calls.newWork(l, fmt.Sprintf("%s-write%d", l.name(), n), 1, orderKey), rng)
 	}
 }
 
 // unmark deletes the marker on the node that has the waiting list. A writer then gets that node, and is refused by
 // the others.
-func (r *rota) unmark() {
+func (r *readerWriterOrder) unmark() {
 	for _, n := range r.nodes {
-		if len(n.waitingLists()) > 0 && n.value(rotaKey) == words.Readers {
+		if len(n.waitingLists()) > 0 && n.value(orderKey) == words.Readers {
 			r.log.add("episode", "%s loses the marker", n.name)
-			r.lose(n.id, rotaKey)
+			r.lose(n.id, orderKey)
 		}
 	}
 }
 
 // await calls Do, which must get the key in time.
-func (r *rota) await(w *work, rng *rand.Rand) {
+func (r *readerWriterOrder) await(w *work, rng *rand.Rand) {
 	w.do(context.Background(), w.current.Do, r.ttl, r.function(w.op, rng), redlock.Wait(r.longest()))
 	r.check.expect(w.runs > 0, NobodyStarves, "%s has waited for %v in vain", w.op.name, r.longest())
 }
 
 // longest is how long a caller may wait at worst: for every write, and for the readers before and after each.
-func (r *rota) longest() time.Duration {
-	return r.joining() + time.Duration(2*r.writers*rotaWrites+1)*(r.work+r.handOver())
+func (r *readerWriterOrder) longest() time.Duration {
+	return r.joining() + time.Duration(2*r.writers*writesPerWriter+1)*(r.work+r.handOver())
 }
 
 // function returns the work of a call that begins now.
-func (r *rota) function(o *operation, rng *rand.Rand) func(context.Context) error {
+func (r *readerWriterOrder) function(o *operation, rng *rand.Rand) func(context.Context) error {
 	arrived, work := time.Now(), r.work/2+upTo(rng, r.work/2)
 	r.stir(o)
 	return func(context.Context) error {
@@ -137,7 +139,7 @@ func (r *rota) function(o *operation, rng *rand.Rand) func(context.Context) erro
 }
 
 // stir notes the time if o is a writer.
-func (r *rota) stir(o *operation) {
+func (r *readerWriterOrder) stir(o *operation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !o.reads {
@@ -145,7 +147,7 @@ func (r *rota) stir(o *operation) {
 	}
 }
 
-func (r *rota) takes(v visit) {
+func (r *readerWriterOrder) takes(v visit) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v.stirred = r.stirred
@@ -153,7 +155,7 @@ func (r *rota) takes(v visit) {
 }
 
 // watchGate notes from now on which tokens a gate stores.
-func (r *rota) watchGate() {
+func (r *readerWriterOrder) watchGate() {
 	r.observe(func(x execution) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -164,7 +166,7 @@ func (r *rota) watchGate() {
 }
 
 // judge checks each visit against those before it.
-func (r *rota) judge() {
+func (r *readerWriterOrder) judge() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, v := range r.visits {
@@ -180,7 +182,7 @@ func (r *rota) judge() {
 //     documents, or after a probe while the next reader has only reached the gate.
 //   - A writer is off the list while it answers a probe. If another writer releases the key or undoes its first
 //     attempt just then, that wakes the readers behind. So a writer counts as listed anew after both.
-func (r *rota) checkOrder(v visit, earlier []visit) {
+func (r *readerWriterOrder) checkOrder(v visit, earlier []visit) {
 	for _, other := range earlier {
 		if v.reads == other.reads || !other.reads && !r.admitted[other.token] {
 			continue
@@ -196,7 +198,7 @@ func (r *rota) checkOrder(v visit, earlier []visit) {
 
 // checkDelay checks that v has got the key within one hand-over after the last function that excludes it. So the
 // readers that are next in line get the key together.
-func (r *rota) checkDelay(v visit, earlier []visit) {
+func (r *readerWriterOrder) checkDelay(v visit, earlier []visit) {
 	due := v.arrived.Add(r.joining())
 	for _, other := range earlier {
 		if (!v.reads || !other.reads) && other.ends.After(due) {

@@ -18,8 +18,8 @@ const (
 	fewestArrears = 64 // of one kind
 )
 
-// arrears is what one locker must still send to a node that refuses writes.
-type arrears struct {
+// refusedWrites is the state of an episode in which a locker owes commands to a node that refuses writes.
+type refusedWrites struct {
 	*episode
 	node     *node
 	restarts bool // the node restarts without its keys just before it begins to refuse
@@ -32,17 +32,17 @@ type arrears struct {
 	stored   []string // the keys that the node has accepted, in order
 }
 
-// owe gives a quiet plan plain locks that need no renewal, and at least three nodes.
-func (p *plan) owe(rng *rand.Rand) {
+// refusedWrites gives a quiet plan plain locks that need no renewal, and at least three nodes.
+func (p *plan) refusedWrites(rng *rand.Rand) {
 	p.nodes, p.permits, p.unlimited, p.ttl = max(3, p.nodes), 1, true, 10*time.Minute
 	p.equip(rng)
 }
 
-// arrears lets a locker finish many jobs with MinHold, and release many readers, while a node is full, loads its
+// refusedWrites lets a locker finish many jobs with MinHold, and release many readers, while a node is full, loads its
 // data or has other tokens under the keys. Then the locker is idle, and at last the node recovers.
-func (e *episode) arrears() {
+func (e *episode) refusedWrites() {
 	e.connect()
-	a := &arrears{episode: e, node: choose(e.rng, e.nodes...), restarts: chance(e.rng, 0.5)}
+	a := &refusedWrites{episode: e, node: choose(e.rng, e.nodes...), restarts: chance(e.rng, 0.5)}
 	many := func() int { return fewestArrears + e.rng.IntN(fewestArrears) }
 	a.locks, a.late = keysNamed("lock", 1+e.rng.IntN(32)), keysNamed("late", many())
 	if a.restarts {
@@ -78,7 +78,7 @@ func keysNamed(name string, n int) (keys []string) {
 	return keys
 }
 
-func (a *arrears) runJobs(keys []string) {
+func (a *refusedWrites) runJobs(keys []string) {
 	for _, key := range keys {
 		o := a.try(a.holder, []string{key}, a.ttl, redlock.MinHold(time.Hour))
 		a.check.expect(o != nil, TickRuns, "the job %q did not run", key)
@@ -88,7 +88,7 @@ func (a *arrears) runJobs(keys []string) {
 	}
 }
 
-func (a *arrears) takeReaders(keys []string) (readers []*operation) {
+func (a *refusedWrites) takeReaders(keys []string) (readers []*operation) {
 	for _, key := range keys {
 		if o := a.takeShared(a.holder, key, a.ttl); o != nil {
 			readers = append(readers, o)
@@ -98,7 +98,7 @@ func (a *arrears) takeReaders(keys []string) (readers []*operation) {
 }
 
 // bringFault makes the node refuse writes, and watches it from then on.
-func (a *arrears) bringFault(w *weather) {
+func (a *refusedWrites) bringFault(w *weather) {
 	i, lacking := a.node.id, a.late
 	if a.restarts {
 		a.log.add("episode", "node %d restarts without its data", i)
@@ -110,7 +110,7 @@ func (a *arrears) bringFault(w *weather) {
 	a.observe(a.note)
 }
 
-func (a *arrears) note(x execution) {
+func (a *refusedWrites) note(x execution) {
 	if x.node != a.node || x.client != a.holder.id || x.keys == nil {
 		return
 	}
@@ -124,7 +124,7 @@ func (a *arrears) note(x execution) {
 
 // checkTraffic counts the commands that the node gets after the first burst. Holds and releases each have one probe
 // in two node timeouts. A restore has one for held locks and one for holds, with up to two commands for a key.
-func (a *arrears) checkTraffic() {
+func (a *refusedWrites) checkTraffic() {
 	period := 2 * a.plan.timeout()
 	time.Sleep(time.Second + firstBurst/fewestArrears*stretched(period+2*a.batch(), -maxLag))
 	a.mu.Lock()
@@ -145,7 +145,7 @@ func (a *arrears) checkTraffic() {
 }
 
 // checkJobsRunOnce lets another machine start some of the finished jobs.
-func (a *arrears) checkJobsRunOnce() {
+func (a *refusedWrites) checkJobsRunOnce() {
 	for range 4 {
 		key := choose(a.rng, slices.Concat(a.early, a.late)...)
 		o := a.try(a.rival, []string{key}, a.ttl, redlock.MinHold(time.Hour))
@@ -160,12 +160,12 @@ func (a *arrears) checkJobsRunOnce() {
 //	2 node timeouts  the next probe is due
 //	2 node timeouts  so is the last debt that was refused
 //	12 batches       each is four times as large as the one before, for locks, holds and releases
-func (a *arrears) catchingUp() time.Duration {
+func (a *refusedWrites) catchingUp() time.Duration {
 	return stretched(probeMax+4*a.plan.timeout(), -maxLag) + 12*a.batch()
 }
 
 // checkNode checks that the node agrees with another on these keys.
-func (a *arrears) checkNode(keys []string) {
+func (a *refusedWrites) checkNode(keys []string) {
 	other := a.nodes[(a.node.id+1)%a.plan.nodes]
 	wrong := slices.DeleteFunc(keys, func(key string) bool { return a.node.value(key) == other.value(key) })
 	a.check.expect(len(wrong) == 0, NodeCatchesUp, "%s is still behind with %q", a.node.name, wrong)
@@ -173,7 +173,7 @@ func (a *arrears) checkNode(keys []string) {
 
 // checkOrder checks that the restore has sent held locks before holds. The node may have recovered just in time for
 // a probe of holds.
-func (a *arrears) checkOrder() {
+func (a *refusedWrites) checkOrder() {
 	a.mu.Lock()
 	stored := slices.Clone(a.stored)
 	a.mu.Unlock()

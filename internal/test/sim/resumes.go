@@ -8,9 +8,9 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-// heirs hands a lock on several times, each time to two lockers at once. Some resumptions are
+// competingResumes hands a lock on several times, each time to two lockers at once. Some resumptions are
 // cancelled, and a node may miss the last one.
-func (e *episode) heirs() {
+func (e *episode) competingResumes() {
 	o, holder := e.take(e.holder, []string{"estate"}, e.ttl), e.holder
 	if o == nil {
 		return
