@@ -10,9 +10,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// The primaries of a [topology] pose as one server, whose run_id is the list of theirs and whose uptime is that of the
-// youngest. So the restart or failover of any of them looks like that of a single server, whereas a slot that moves
-// between them, with its keys, changes nothing.
+// The primaries of a [topology] pose as one server. The run_id of this server is the list of the primaries' runs, and
+// its uptime is the uptime of the youngest primary. So when any primary restarts or fails over, it looks as if a single
+// server had restarted, whereas nothing changes when a slot moves between primaries together with its keys.
 
 var (
 	errClusterChanged = errors.New("the primaries of the cluster have changed")
@@ -21,7 +21,8 @@ var (
 	errNoRunID        = refusedTopology{errors.New(wire.ClusterRefuses + "to tell the run_id of its primaries")}
 )
 
-// describe takes the reply to INFO, and returns an error if it does not come from a working primary.
+// describe stores a reply to INFO in p, along with the run that the reply names. It returns an error instead if the
+// reply does not come from a working primary.
 func (p *primary) describe(info string) error {
 	switch {
 	case wire.InfoField(info, "loading") == "1":
@@ -38,10 +39,10 @@ func (p *primary) describe(info string) error {
 
 func isFromReplica(info string) bool { return wire.InfoField(info, "role") == "slave" }
 
-// isUnmet reports whether p has never said who it is.
+// isUnmet reports whether p has never reported its run_id.
 func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
 
-// isStill reports whether a reply to INFO comes from the same run as in the topology, as a working primary.
+// isStill reports whether a reply to INFO comes from a working primary whose run is still p.run.
 func (p primary) isStill(info string) bool {
 	run := p.run
 	return p.describe(info) == nil && p.run == run
@@ -61,7 +62,8 @@ func (t *topology) isDegraded() bool {
 	return slices.ContainsFunc(t.primaries, func(p primary) bool { return p.err != nil })
 }
 
-// check returns why the topology is of no use, or nil.
+// check returns an error if the topology is unusable, because no primary is up or because two routes lead to the same
+// server.
 func (t *topology) check() error {
 	var failures []error
 	reached := make(map[string]bool)
@@ -81,7 +83,7 @@ func (t *topology) check() error {
 	return nil
 }
 
-// runOf returns the run of these primaries as one server.
+// runOf returns the run of the single server that these primaries pose as.
 func runOf(primaries []primary) string {
 	runs := make([]string, len(primaries))
 	for i, p := range primaries {
@@ -90,7 +92,7 @@ func runOf(primaries []primary) string {
 	return wire.ClusterRun(runs)
 }
 
-// isLike reports whether two topologies have the same runs up and down.
+// isLike reports whether two topologies have the same runs, and agree on which of these runs are up.
 func (t *topology) isLike(other *topology) bool {
 	return runOf(t.up()) == runOf(other.up()) && runOf(t.primaries) == runOf(other.primaries)
 }
@@ -99,12 +101,12 @@ func (t *topology) youngest() primary {
 	return slices.MinFunc(t.up(), func(a, b primary) int { return cmp.Compare(a.uptime(), b.uptime()) })
 }
 
-// identity returns what the cluster says of itself as one server. serving tells whether its youngest primary takes
-// commands with keys.
+// identity returns the identity of the single server that the cluster poses as. serving tells whether the youngest
+// primary accepts commands with keys.
 func (t *topology) identity(serving bool) identity {
 	info := wire.Value{Kind: wire.Text, Text: t.youngest().info}
 	id := identity{server: info, replication: info}
-	// Of a repeated field, the last value counts.
+	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.
 	id.server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"
 	switch {
 	case !id.inClusterMode():

@@ -13,23 +13,25 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// runIDScript is sent after a command, with the same key, so that it takes the same way through all redirections. A
-// former primary does not redirect it if the client reads from replicas, so it also tells the role.
+// runIDScript returns the run of the server that executes it. It is sent after a command, with the same key, so that it
+// follows the same redirections as the command. The script also returns the server's role, because a former primary
+// does not redirect the script if the client reads from replicas.
 const runIDScript = `local info = redis.call('INFO', 'server') .. redis.call('INFO', 'replication')
 local function line(name) return (string.match(info, name .. ':%S+') or '') .. '\n' end
 return line('run_id') .. line('process_id') .. line('role')`
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
-// clusterBridge sends the pipelines of a [bridge] to a cluster. Several may be under way at a time.
+// clusterBridge sends the pipelines of a [bridge] to a cluster. Several pipelines may be under way at a time.
 type clusterBridge struct {
 	// These are set by the greeting, and do not change afterwards.
 	client   *opaqueClient
 	topology *topology // nil if the primaries refuse to be discovered
 	identity identity  // what the cluster answers to INFO
-	seeksKey bool      // the discovery has failed only because the user may not use its keys
+	seeksKey bool      // the discovery has failed only because the user has no right to the keys of the routes
 
-	// asksDirectly is set for good once a primary has refused runIDScript, if the client shows its primaries.
+	// asksDirectly means that votes are checked by [clusterBridge.checkDirectly]. It is set permanently once a primary
+	// has refused runIDScript, provided that the client shows its primaries.
 	asksDirectly atomic.Bool
 
 	mu      sync.Mutex    // guards checked
@@ -39,14 +41,14 @@ type clusterBridge struct {
 // keyedCommand is a command with keys that was sent to a cluster.
 type keyedCommand struct {
 	args  []any
-	key   string      // the first of its keys
-	reply *wire.Value // where its reply is stored
-	runID wire.Value  // the reply to the runIDScript that was sent after it, if there was one
+	key   string      // the command's first key
+	reply *wire.Value // where the command's reply is stored
+	runID wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent
 }
 
-// pipeline is the [pipelineFunc] for a cluster. It answers INFO from the topology, after it has made sure that this
-// still holds: for the primaries that have served the commands, and for all others if they have not been asked for a
-// while.
+// pipeline is the [pipelineFunc] for a cluster. It answers INFO from the stored topology, after verifying that the
+// topology is still correct. It verifies the primaries that have served the commands every time, and all primaries that
+// are up if they have not been asked for [watchedProbe].
 func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
 	for i, section := range sections {
@@ -74,7 +76,8 @@ func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, comman
 	return replies, mayHaveRun(awaitOthers())
 }
 
-// takeCheck reports whether it is time to ask all primaries, which is then up to the caller.
+// takeCheck reports whether it is time to ask all primaries who they are. If so, it records the check as done, and the
+// caller must ask them.
 func (cb *clusterBridge) takeCheck() bool {
 	cb.mu.Lock()
 	defer cb.mu.Unlock()
@@ -86,8 +89,8 @@ func (cb *clusterBridge) takeCheck() bool {
 	return true
 }
 
-// send sends the commands as one pipeline, and stores their replies. It returns those whose replies may be votes.
-// With byScript, [runIDScript] is sent after each of these.
+// send sends the commands as one pipeline, and stores their replies in replies. It returns the commands whose replies
+// may be votes. If byScript is true, [runIDScript] is sent after each of the returned commands.
 func (cb *clusterBridge) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
@@ -157,8 +160,9 @@ func (cb *clusterBridge) checkVotes(ctx context.Context, votes []*keyedCommand) 
 	return nil
 }
 
-// needsNoCheck reports whether a reply means the same whichever server has given it. An error is not a vote, and a
-// server that still had the token has not lost it: that may be a new primary, to which the key has just moved.
+// needsNoCheck reports whether a reply means the same whichever server has given it. This is true of an error, which is
+// not a vote. It is also true of a successful renewal, because a server that still had the token has not lost it. That
+// server may be a new primary to which the key has just moved.
 func (cb *clusterBridge) needsNoCheck(v *keyedCommand) bool {
 	if v.reply.Kind == wire.Failure {
 		return true
@@ -166,8 +170,9 @@ func (cb *clusterBridge) needsNoCheck(v *keyedCommand) bool {
 	return callsScript(v.args, cb.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
 }
 
-// checkDirectly is [clusterBridge.checkVotes] at the price of a second round trip. The client's map of slots may be out
-// of date, so each primary must also show that it serves the keys, which it does by not redirecting them.
+// checkDirectly does the work of [clusterBridge.checkVotes] without [runIDScript]: it asks the primaries for INFO,
+// which costs a second round trip. The client's map of slots may be out of date, so each primary must also show that it
+// serves the keys, by answering EXISTS for them without a redirection.
 func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 	var primaries []*redis.Client
 	questions := make(map[*redis.Client][][]any)
@@ -191,7 +196,8 @@ func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedComman
 	})()
 }
 
-// checkAll asks the primaries that were up who they are. await returns an error unless all are as in the topology.
+// checkAll asks each primary that is up in the topology who it is. The returned function waits for the answers, and
+// returns an error unless each is from a working primary with an unchanged run.
 func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
 	up := cb.topology.up()
 	return allAgree(&cb.client.group, len(up), func(i int) (bool, error) {
@@ -200,8 +206,8 @@ func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
 	})
 }
 
-// allAgree asks n primaries at once whether the topology still holds. await returns an error as soon as one does not
-// confirm that.
+// allAgree calls confirms concurrently for n primaries, to learn whether the topology is still correct. The returned
+// function waits for the results, and returns an error as soon as a primary fails to confirm the topology.
 func allAgree(group *sync.WaitGroup, n int, confirms func(i int) (bool, error)) (await func() error) {
 	results := askEach(group, n, func(i int) (wire.Value, error) {
 		ok, err := confirms(i)
@@ -220,7 +226,9 @@ func allAgree(group *sync.WaitGroup, n int, confirms func(i int) (bool, error)) 
 	}
 }
 
-// findKey ends the bridge if a command has shown which keys the user may use, so that the next discovery can use them.
+// findKey looks for a command that has succeeded, which shows that the user has the right to the command's key. If
+// there is such a command, findKey records the key for the routes of the next discovery, and returns errFoundRoute to
+// end the bridge.
 func (cb *clusterBridge) findKey(votes []*keyedCommand) error {
 	for _, v := range votes {
 		if v.reply.Kind != wire.Failure {

@@ -8,17 +8,19 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A bridge to a cluster belongs to one topology, as a connection belongs to one run of a server. Any sign of another
-// primary ends it, and the next greeting tells what has changed.
+// A bridge to a cluster belongs to one topology, as a connection belongs to one run of a server. Any sign of a
+// different primary ends the bridge, and the next greeting finds out what has changed.
 
-// errNoLoad stands for the reply to SCRIPT LOAD, which would reach only one server of a cluster.
+// errNoLoad is used in place of a reply to SCRIPT LOAD. That command is not sent to a cluster, because it would reach
+// only one of the servers.
 const errNoLoad = wire.Error("ERR SCRIPT LOAD is not supported")
 
-// errNoRoute is the reply to INFO of a cluster whose discovery needs a key that the user may use.
+// errNoRoute is used as a cluster's reply to INFO while the cluster cannot be discovered, because no key is known yet
+// that the user has the right to.
 const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the key of the first lock")
 
-// greetCluster returns a connection to the primaries that it discovers. If they refuse that for good, the cluster
-// poses as a server that refuses INFO.
+// greetCluster discovers the primaries of the cluster, and returns a connection to them. If the servers permanently
+// refuse the discovery, the cluster poses as a server that refuses INFO.
 func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	n := o.node
 	c := newConn(n, nil)
@@ -79,8 +81,9 @@ func (o *opaqueClient) tryScripts(ctx context.Context, c *conn, key string) (ser
 	return failure == nil || refusesOnlyScript, err
 }
 
-// awaitChange ends a bridge when a discovery finds another topology than was: a primary that was down is back or
-// replaced, or the primaries no longer refuse to be discovered (was is nil).
+// awaitChange repeats the discovery until b ends, and ends b when it finds a topology that differs from was. This
+// happens when a primary that was down is back or has been replaced. If was is nil, the servers had refused the
+// discovery, and any successful discovery ends b.
 func (o *opaqueClient) awaitChange(b *bridge, was *topology) {
 	period := watchedProbe
 	if was == nil {
@@ -98,6 +101,6 @@ func (o *opaqueClient) awaitChange(b *bridge, was *topology) {
 				b.conn.fail(errClusterChanged)
 			}
 		}
-		questions.Wait() // or they would pile up on a hung server
+		questions.Wait() // otherwise the questions would pile up on a hung server
 	}
 }

@@ -10,25 +10,26 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A hook of the client sees whole pipelines, so one key that it refuses, panics on or holds up stops all calls in that
-// pipeline. Nothing tells which key it was. So all keys of such a pipeline become suspects (suspects.go), and its calls
-// are tried again. The calls of a suspect travel in a lane: pipelines of their own, whose failure or silence is neither
-// that of the connection nor of the node.
+// A hook of the client sees whole pipelines, so if it refuses, panics on or holds up one key, it stops all calls in the
+// pipeline. The hook does not say which key was the cause. So all keys of a stopped pipeline become suspects
+// (suspects.go), and the pipeline's calls are tried again. The calls for a suspect travel in a lane, which sends them
+// in pipelines of their own. If a hook stops a lane's pipeline, or the pipeline gets no answer, neither the connection
+// nor the node counts as failed.
 
-// promptRefusal is how soon an error must come to show that a hook has not passed the pipeline on. Some hooks do that
-// on another goroutine, and give up after a time limit.
+// promptRefusal is how soon a hook must return an error for the pipeline to count as unsent. A later error proves
+// nothing, because some hooks pass the pipeline on from another goroutine, and stop waiting for it after a time limit.
 const promptRefusal = 20 * time.Millisecond
 
 var errHeldUp = errors.New("earlier commands for this key are still held up in the client, probably by a hook")
 
-// lane is the calls of one suspect, which a goroutine sends in their order. conn.mu guards it.
+// lane holds the calls for one suspect, which a goroutine sends in order. conn.mu guards the fields.
 type lane struct {
 	id      keyID
 	waiting []request
-	open    *batch // sent and not fully answered, or nil
+	open    *batch // the batch that was sent and is not fully answered, or nil
 }
 
-// divert moves the requests of suspects into their lanes, and returns the others. The worker calls it.
+// divert moves the requests for suspects into their lanes, and returns the other requests. The worker calls it.
 func (br *bridge) divert(requests []request) (others []request) {
 	c, suspects := br.conn, &br.client.suspects
 	if !suspects.remain(c.node.Clock) && br.laneCount.Load() == 0 {
@@ -39,7 +40,7 @@ func (br *bridge) divert(requests []request) (others []request) {
 	defer c.mu.Unlock()
 	return slices.DeleteFunc(requests, func(r request) bool {
 		id := r.keyID()
-		l := br.lanes[id] // it may outlast the suspicion, and nothing must overtake its calls
+		l := br.lanes[id] // a lane may outlast the suspicion, and no later call may overtake the calls in the lane
 		if l == nil && !suspects.has(id, now) {
 			return false
 		}
@@ -67,8 +68,9 @@ func (br *bridge) runLane(l *lane) {
 	}
 }
 
-// nextBatch opens a batch with the next calls of a lane, or ends the lane if there are none. While the key is a
-// suspect, the calls are of one class, because a hook may refuse only acquires.
+// nextBatch opens a batch with the next calls of a lane, and also returns the dropped calls that it has skipped. If no
+// calls are left, it removes the lane and returns a nil batch. While the key is a suspect, all calls in a batch have
+// the same class, because a hook may refuse acquires and let other calls through.
 func (br *bridge) nextBatch(l *lane) (b *batch, dropped []request) {
 	c, n := br.conn, br.conn.node
 	isSuspect := br.client.suspects.has(l.id, n.Clock())
@@ -89,7 +91,7 @@ func (br *bridge) nextBatch(l *lane) (b *batch, dropped []request) {
 	if len(requests) == 0 {
 		delete(br.lanes, l.id)
 		br.laneCount.Add(-1)
-		n.rouse() // it may be stopping
+		n.rouse() // the worker may be waiting for the lanes to end, so that it can exit
 		return nil, dropped
 	}
 	b = &batch{lane: l, sent: n.Pulse.moment()}
@@ -103,8 +105,9 @@ func (br *bridge) nextBatch(l *lane) (b *batch, dropped []request) {
 	return b, dropped
 }
 
-// confirmRun takes the answer to the INFO of a lane. Unlike [conn.meetAgain] it teaches the node nothing, so the
-// questions of the connection do not depend on a lane.
+// confirmRun handles the answer to the INFO in a lane's batch. It records in b whether the server's run is still the
+// known run, and ends the connection if the server names a different run. Unlike [conn.meetAgain], it does not update
+// what the node knows of the server, so the connection's own INFO questions do not depend on any lane.
 func (c *conn) confirmRun(b *batch, a Answer) {
 	runID := wire.RunOf(a.Reply.Text)
 	b.identifies = a.Err == nil && runID == c.node.latestRunID()
@@ -113,8 +116,9 @@ func (c *conn) confirmRun(b *batch, a Answer) {
 	}
 }
 
-// exchangeInLane is [bridge.exchange] with a time limit. A pipeline that is silent while others are answered is given
-// up early, so that there is time to ask again: it may only have met a dead connection of the client.
+// exchangeInLane is [bridge.exchange] with a time limit. If the pipeline gets no answer while other pipelines do,
+// exchangeInLane gives up early, so that there is time to ask again: the client may merely have sent the pipeline on a
+// dead connection.
 func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
 	c, n, suspects := br.conn, br.conn.node, &br.client.suspects
 	if !suspects.enter(l.id) {
@@ -144,11 +148,12 @@ func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
 	return outcome{err: hookError{error: fmt.Errorf("no answer within %v", n.Timeout)}}
 }
 
-// patienceBesideLanes replaces [Node.patience] while there are lanes. Each may need a new connection, and the client
-// serves the waiting pipelines in any order.
+// patienceBesideLanes returns the longer limit that replaces [Node.patience] while there are lanes. Each lane may need
+// a new connection, and the client serves the waiting pipelines in any order.
 func (n *Node) patienceBesideLanes() time.Duration { return n.Timeout * 3 / 4 }
 
-// await returns false if there is no outcome within d by the pulse, or the connection has ended.
+// await returns the outcome that arrives on done. It returns false if no outcome arrives within d, measured by the
+// pulse, or if the connection ends first.
 func (br *bridge) await(done <-chan outcome, d time.Duration) (outcome, bool) {
 	limit := br.conn.node.Pulse.Timer(d)
 	defer limit.Stop()
@@ -166,8 +171,10 @@ func (br *bridge) await(done <-chan outcome, d time.Duration) (outcome, bool) {
 	}
 }
 
-// intercepted ends a batch that a hook has stopped. If its calls are all alike, they fail. Otherwise each gets another
-// try in a lane: at once if nothing was sent, and else by its owner. The reader calls it.
+// intercepted ends a batch that a hook has stopped, and makes suspects of the batch's keys. If all calls in the batch
+// have the same key and class, they fail with the hook's error. Otherwise each call gets another try in a lane: if
+// nothing was sent, the worker sends the calls again at once, and if they may have run, they fail with [ErrBroken] so
+// that their owners retry. The reader calls intercepted.
 func (br *bridge) intercepted(b *batch, why hookError) {
 	c, n := br.conn, br.conn.node
 	calls, own := b.split()
@@ -206,7 +213,7 @@ func (c *conn) suspectOldest() {
 	}
 }
 
-// closeLanes fails the calls in all lanes. It follows [bridge.awaitReader].
+// closeLanes fails the calls in all lanes. It must be called after [bridge.awaitReader].
 func (br *bridge) closeLanes(why error) {
 	c := br.conn
 	var open []*batch

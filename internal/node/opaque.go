@@ -14,9 +14,9 @@ import (
 // maxStuck is how many pipelines may be stuck in a client before a node that is not watched stops dialing.
 const maxStuck = 8
 
-// opaqueClient is a client that hides its connections. It may sit on a pipeline for as long as its own
-// settings allow, so each pipeline has a goroutine. The worker, the dials and those goroutines share it, so every field
-// that changes is safe for concurrent use.
+// opaqueClient is a client that hides its connections. The client may block on a pipeline for as long as its own
+// settings allow, so each pipeline runs on a separate goroutine. The worker, the dials and the pipelines' goroutines
+// share the opaqueClient, so every field that changes is safe for concurrent use.
 type opaqueClient struct {
 	Client
 	node  *Node
@@ -28,13 +28,13 @@ type opaqueClient struct {
 	vetted   vetted   // see renaming.go
 
 	// These are for a cluster.
-	topology    atomic.Pointer[topology] // the latest that was discovered; nil if there was none
-	discoveries atomic.Uint32            // counts the discoveries, so that each has routes of its own
-	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; nil while the Prefix will do
+	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
+	discoveries atomic.Uint32            // counts the discoveries, so that each discovery uses different routes
+	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; if nil, routes begin with Prefix
 }
 
-// full reports whether so many pipelines are stuck in the client that the node must not dial. Those of suspects have a
-// limit of their own.
+// full reports whether so many pipelines are stuck in the client that the node must not dial. The pipelines of suspects
+// are not counted, because they have their own limit, [maxHeldUp].
 func (o *opaqueClient) full() bool {
 	busy := int(o.busy.Load() - o.suspects.open.Load())
 	if busy >= maxDials {
@@ -47,14 +47,15 @@ func (o *opaqueClient) send(ctx context.Context, commands ...[]any) ([]wire.Valu
 	return o.sendBy(ctx, o.Client, commands...)
 }
 
-// sendBy sends a pipeline through the client, or through one that it has for a server.
+// sendBy sends the commands as one pipeline through client, which is either o.Client or the client that o.Client keeps
+// for one server of a cluster.
 func (o *opaqueClient) sendBy(ctx context.Context, client Client, commands ...[]any) ([]wire.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*o.node.Timeout)
 	defer cancel()
 	o.busy.Add(1)
 	replies, unsent, err := pipeline(ctx, client, commands)
 	if o.busy.Add(-1) >= maxStuck-1 {
-		o.node.rouse() // it may be waiting for room to dial
+		o.node.rouse() // the worker may be waiting for room to dial
 	}
 	return replies, blameHook(wire.Redact(err), unsent)
 }
@@ -68,10 +69,12 @@ func (o *opaqueClient) ask(ctx context.Context, client Client, command []any) (w
 	return replies[0], replies[0].Err()
 }
 
-// keyDenied stands for the reply to a greeting's trial whose key a hook has refused, as an ACL may.
+// keyDenied is used as the reply to the trial script of a greeting if a hook has refused the script's key. An ACL that
+// denies the key would reply the same way.
 var keyDenied = wire.Value{Kind: wire.Failure, Text: "NOPERM no permissions to access this key"}
 
-// greeter returns the sender of a greeting, in which only the last command may have a key.
+// greeter returns the [sender] for a greeting. Only the last command of each pipeline may have a key. If a hook stops a
+// pipeline with a key, the sender repeats it without the last command, whose reply is then [keyDenied].
 func (o *opaqueClient) greeter(ctx context.Context) sender {
 	return func(commands ...[]any) ([]wire.Value, error) {
 		replies, err := o.send(ctx, commands...)
@@ -86,8 +89,9 @@ func (o *opaqueClient) greeter(ctx context.Context) sender {
 	}
 }
 
-// connect greets the server, and returns a connection over a new bridge. After one connection of the
-// client has died, all its idle ones may be dead, which is not the fault of the server.
+// connect greets the server, and returns a connection over a new bridge. After one of the client's connections has
+// died, all its idle connections may be dead too. The server is not to blame for them, so connect tries again if a
+// greeting meets a closed connection then.
 func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 	ended := o.node.Ended()
 	idleMayBeDead := o.ended.Swap(ended) != ended
@@ -106,13 +110,15 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 	}
 }
 
-// shouldUseUpIdle reports whether the client has room for more pipelines, and is not known to lead to a cluster. A
-// discovery does without the dead servers of that.
+// shouldUseUpIdle reports whether connect should call useUpIdle: the client must have room for more pipelines, and must
+// not be known to lead to a cluster. A cluster needs no pings, because a discovery succeeds even if some of the
+// cluster's servers are dead.
 func (o *opaqueClient) shouldUseUpIdle() bool {
 	return o.busy.Load() < maxStuck && o.topology.Load() == nil
 }
 
-// greet meets a cluster or a single server. A wrapper does not show which, so its first server tells.
+// greet greets a cluster or a single server, and returns the connection. A wrapped client does not show which of the
+// two it leads to, so greet finds out from the first server that answers.
 func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 	if o.showsPrimaries() || o.topology.Load() != nil {
 		return o.greetCluster(ctx)
@@ -141,8 +147,9 @@ func (o *opaqueClient) greetServer(ctx context.Context) (*conn, error) {
 	return c, nil
 }
 
-// useUpIdle sends several pings at once, because the client would hand out its dead connections one
-// after the other. It returns at the first reply.
+// useUpIdle rids the client of dead idle connections. It sends several pings at once, because otherwise the client
+// would hand out the dead connections one after the other. It returns at the first reply, or when all pings have
+// failed.
 func (o *opaqueClient) useUpIdle(ctx context.Context) {
 	const pings = maxStuck - 1
 	results := askEach(&o.group, pings, func(int) (wire.Value, error) {

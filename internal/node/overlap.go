@@ -5,24 +5,25 @@ import (
 	"time"
 )
 
-// A call should not wait a whole round trip for the pipeline before it, so a bridge to a distant server has several
-// open at a time. They may overtake each other, so the calls for a key that is under way stay in the queue. Whatever
-// names no key is sent when nothing else is open, and nothing is sent beside it.
+// A call should not wait a whole round trip for the previous pipeline, so a bridge to a distant server keeps several
+// pipelines open at a time. These pipelines may overtake each other, so a call stays in the queue while an open
+// pipeline has a call for the same key. A call for [AnyKey] is sent only when no pipeline is open, and no other
+// pipeline is sent until that call is answered.
 
 const (
-	maxOverlap = 6                // open pipelines, each of which takes a connection from the client's pool
-	nearTrip   = time.Millisecond // below this round trip, larger batches gain more than earlier ones
-	dialTrips  = 7                // for a pipeline that has to connect first: TCP, TLS and the client's login
+	maxOverlap = 6                // the most pipelines open at a time; each takes a connection from the client's pool
+	nearTrip   = time.Millisecond // below this round trip, sending larger batches gains more than sending sooner
+	dialTrips  = 7                // round trips for a pipeline that must connect first (TCP, TLS and the login)
 )
 
 // keySet has the keys of the open batches.
 type keySet map[string]bool
 
-// overlap sends a batch beside the open ones of a bridge if it may, and returns the time until it should try again.
-// The end of the next batch rouses the worker anyway.
+// overlap sends another batch while a bridge has batches open, if the rules above allow it. It returns the time until
+// the worker should try again. Whatever that time is, the worker is also woken when the next batch ends.
 func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
 	c.bridge.awaited.Store(true)
-	if c.first() == nil { // the last one has ended before it could see that
+	if c.first() == nil { // the last open batch may have ended before awaited was set, without waking the worker
 		return 0
 	}
 	trip := w.RoundTrip()
@@ -34,7 +35,7 @@ func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
 	if busy == nil {
 		return never
 	}
-	if wait := latest.pulse + trip/maxOverlap - now.pulse; wait > 0 { // evenly spread, they keep every wait short
+	if wait := latest.pulse + trip/maxOverlap - now.pulse; wait > 0 { // evenly spaced batches keep waits short
 		return wait
 	}
 	w.collectBeside(busy, now)
@@ -49,8 +50,8 @@ func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
 	return trip / maxOverlap
 }
 
-// openKeys returns the keys of the open batches, and when the latest was sent. It returns nil if no batch may be sent
-// beside them.
+// openKeys returns the keys of the open batches, and when the latest batch was sent. busy is nil if no further batch
+// may be sent while these batches are open.
 func (c *conn) openKeys() (busy keySet, latest moment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,8 +71,9 @@ func (c *conn) openKeys() (busy keySet, latest moment) {
 	return busy, latest
 }
 
-// collectBeside fills w.calls with the queued calls for other keys than the busy ones. It takes none while a debt or a
-// call for [AnyKey] is waiting, or that would never find the bridge idle.
+// collectBeside moves the queued calls whose keys are not in busy to w.calls. It takes no calls while a debt is due or
+// a call for [AnyKey] is queued: both are sent only when the bridge is idle, and further batches could keep the bridge
+// busy forever.
 func (w *worker) collectBeside(busy keySet, now moment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,44 +11,47 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A pipeline has the values of its caller's ctx only if it has a single call. If a hook makes the name of a key from
-// such a value, one lock has two names, and can have two holders. So a pipeline watches which values the hooks ask for.
-// If one may have decided on a key, that key is sent again in a harmless command, with the values if they were missing
-// and otherwise without them. If the names differ, the node refuses all acquires from then on.
+// A pipeline has the values of its caller's ctx only if the pipeline carries a single call. If a hook builds the name
+// of a key from a ctx value, one lock therefore has two names, and can have two holders. To detect this, a pipeline
+// records which values the hooks ask for. If a value may have changed the name of a key, the key is sent again in a
+// harmless command: with the caller's values if the pipeline lacked them, and otherwise without them. If the hooks give
+// the key a different name the second time, the node refuses all acquires from then on.
 
 var errRenames = errors.New("a hook of the client names keys by a value in the ctx, which calls that share a pipeline " +
 	"do not have, so a lock could get two holders: put that value, such as the tenant, into the name of the lock")
 
-// maxVetted bounds the memory of what was found harmless. Beyond it, the comparison is repeated each time.
+// maxVetted is the most entries that [vetted] stores. For anything that does not fit, the names are compared again each
+// time.
 const maxVetted = 256
 
-// caller is a call in a batch that has the application's ctx.
+// caller describes a call in a batch, if the call has a ctx from the application.
 type caller struct {
 	ctx      context.Context
-	key      string // the first that its command declares; "" unless it is an acquire
-	isLender bool   // it is the only call, so the pipeline has its values
+	key      string // the first key that the call's command declares; "" unless the call is an acquire
+	isLender bool   // this is the only call in the batch, so the pipeline has the values of ctx
 }
 
-// pipelineCtx is the ctx of one pipeline. It does not end with that of any caller.
+// pipelineCtx is the ctx of one pipeline. It is not cancelled when the ctx of a caller is.
 type pipelineCtx struct {
 	context.Context
 	client  *opaqueClient
 	callers []caller
 
 	mu       sync.Mutex // hooks may run on several goroutines
-	watched  *caller    // the first acquire that has a value for which a hook has asked
-	valueKey any        // of that value
-	sentAs   string     // the name of its key after the hooks
+	watched  *caller    // the first acquire whose ctx has a value that a hook has asked for
+	valueKey any        // the ctx key with which the hook has asked for the value
+	sentAs   string     // the name of the watched acquire's key after the hooks have run
 }
 
 type pipelineKey struct{}
 
-// Value returns the value of a lone caller, and notes if a hook asks for one that an acquire has.
+// Value implements [context.Context]. It returns a value from a caller's ctx only if that caller is alone in the
+// pipeline. If a hook asks for a value that the ctx of an acquire has, Value marks the acquire as watched.
 func (p *pipelineCtx) Value(key any) any {
 	if key == (pipelineKey{}) {
 		return p
 	}
-	if value := p.Context.Value(key); value != nil { // package context asks for its own
+	if value := p.Context.Value(key); value != nil { // package context looks up values of its own
 		return value
 	}
 	for i := range p.callers {
@@ -78,7 +81,8 @@ func (p *pipelineCtx) watch(c *caller, valueKey any) {
 	}
 }
 
-// noteNames records what the hooks have made of the watched key. sent has the commands that they have seen.
+// noteNames records the name that the hooks have given to the watched key. commands has the arguments as they were
+// before the hooks ran, and sent has the same commands afterwards.
 func noteNames(ctx context.Context, commands [][]any, sent []command) {
 	p, ok := ctx.Value(pipelineKey{}).(*pipelineCtx)
 	if !ok {
@@ -93,7 +97,8 @@ func noteNames(ctx context.Context, commands [][]any, sent []command) {
 	}
 }
 
-// seen returns the watched acquire of a pipeline that is over, or nil, and the name under which its key was sent.
+// seen is called when the pipeline is over. It returns the watched acquire, or nil, and the name under which the
+// acquire's key was sent.
 func (p *pipelineCtx) seen() (watched *caller, sentAs string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,14 +108,16 @@ func (p *pipelineCtx) seen() (watched *caller, sentAs string) {
 // affixes are what a hook has put around a key.
 type affixes struct{ before, after string }
 
-// checkNames follows a pipeline, before its replies count. It returns an error only if the comparison has failed.
+// checkNames is called after a pipeline, before the replies count. If a ctx value may have changed the name of the
+// watched key, checkNames sends the key again and compares the two names. If they differ, it marks the node as
+// misnamed. It returns an error only if the second pipeline fails, so that the names cannot be compared.
 func (br *bridge) checkNames(p *pipelineCtx) error {
 	watched, sentAs := p.seen()
 	if watched == nil {
 		return nil
 	}
 	twin := &pipelineCtx{Context: p.Context, client: br.client, watched: watched, sentAs: watched.key}
-	harmless := p.valueKey // what need not be compared again
+	harmless := p.valueKey // the entry to add to vetted if the names match
 	if watched.isLender {
 		before, after, _ := strings.Cut(sentAs, watched.key)
 		harmless = affixes{before, after}
@@ -132,7 +139,8 @@ func (br *bridge) checkNames(p *pipelineCtx) error {
 	return nil
 }
 
-// vetted has the keys of ctx values that have changed no name, and the [affixes] that do not depend on any value.
+// vetted remembers what was found harmless: the ctx keys whose values have changed no name, and the [affixes] that do
+// not depend on any ctx value.
 type vetted struct {
 	mu  sync.Mutex
 	all map[any]bool

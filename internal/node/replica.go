@@ -4,13 +4,16 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A primary that is demoted in a failover keeps its connections, whereas a new connection may lead to its successor.
-// So the node leaves it at the first sign. If it meets a replica again, it stays for questions and keeps looking.
+// A primary that is demoted in a failover keeps its connections open, whereas a new connection may lead to its
+// successor. So the node ends its connection at the first sign that the server has become a replica. If the new
+// connection also leads to a replica, the node keeps that connection for questions and goes on looking for the primary.
 
-// readOnly stands for the reply of a replica that accepts writes, which its primary's clients do not see.
+// readOnly replaces the reply of a replica that has accepted a write, because the clients of the primary do not see
+// that write.
 var readOnly = wire.Value{Kind: wire.Failure, Text: "READONLY The server is a replica."}
 
-// noteRole takes the role that the server has told.
+// noteRole records whether the server has reported that it is a replica. If the server was demoted after the greeting,
+// noteRole ends the connection. Any other replica counts as refusing every acquire and renewal.
 func (c *conn) noteRole(id *identity, greeting bool) {
 	if !greeting && id.role() == "" {
 		return
@@ -33,7 +36,9 @@ func (c *conn) noteRole(id *identity, greeting bool) {
 	}
 }
 
-// vet returns the answer to a call, given that the server may be a replica, or the connection may have been left.
+// vet returns the answer that the owner of a call should get. It overrides a reply that must not count, because the
+// connection was found to lead to the wrong server, a hook renames keys, or the server is a replica. At the first reply
+// that shows that the server is a replica, vet also ends the connection.
 func (c *conn) vet(class Class, a Answer) Answer {
 	failed := a.Reply.Kind == wire.Failure
 	released := class == Release && !failed

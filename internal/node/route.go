@@ -11,9 +11,10 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A cluster client sends INFO to any server. A question for a certain primary therefore needs a route: a key that
-// lies there. A ClusterClient shows its client for that key. A wrapper does not, so it gets a script that declares
-// the key, and the server checks the user's right to that although the script does not touch it.
+// A cluster client sends INFO to an arbitrary server. A question for a particular primary therefore needs a route: a
+// key in one of that primary's slots. A ClusterClient exposes the client that it uses for the key's primary. A wrapper
+// does not, so the question is sent as a script that declares the key. The server then checks the user's right to the
+// key, although the script does not touch the key.
 
 // clusterClient is a *redis.ClusterClient, or a type that embeds one.
 type clusterClient interface {
@@ -22,12 +23,12 @@ type clusterClient interface {
 	Options() *redis.ClusterOptions
 }
 
-// The default sections of INFO include those of an identity.
+// infoDefault asks for the default sections of INFO, which include all sections that an [identity] needs.
 var infoDefault = []any{"info"}
 
 const infoScript = `return redis.call('INFO')`
 
-// infoOf returns the reply to INFO of the primary of a key.
+// infoOf sends INFO to the primary that serves key, and returns the reply.
 func (o *opaqueClient) infoOf(ctx context.Context, key string) (wire.Value, error) {
 	if !o.showsPrimaries() {
 		reply, err := o.ask(ctx, o.Client, []any{"eval", infoScript, 1, key})
@@ -57,8 +58,8 @@ func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis
 	return client, nil
 }
 
-// route gives each primary its route. Each discovery uses new ones, because a key whose slot is moving leads to two
-// primaries.
+// route gives each primary of t its route. Each discovery uses new keys as routes, because a key whose slot is moving
+// leads to two primaries.
 func (o *opaqueClient) route(t *topology) {
 	stem := o.node.Prefix + greetingKey
 	if allowed := o.allowedKey.Load(); allowed != nil {
@@ -70,7 +71,7 @@ func (o *opaqueClient) route(t *topology) {
 	}
 }
 
-// keyOn returns a key that lies on p, and begins with as much of stem as that allows.
+// keyOn returns a key in one of p's slots. The key begins with as much of stem as possible.
 func keyOn(p *primary, stem string) string {
 	if p.serves(wire.Slot(stem)) {
 		return stem
@@ -88,10 +89,10 @@ func (p *primary) serves(slot int) bool {
 	return slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End })
 }
 
-// maxStem is how much of a lock's key a route takes over. That is more than any pattern of rights needs.
+// maxStem is how many bytes of a lock's key are copied into a route at most. No key pattern in an ACL needs more.
 const maxStem = 256
 
-// noteAllowed makes further routes begin like a key that the user has the right to.
+// noteAllowed records a key that the user has the right to, so that later routes begin like this key.
 func (o *opaqueClient) noteAllowed(key string) {
 	o.allowedKey.Store(new(key[:min(len(key), maxStem)]))
 }

@@ -13,9 +13,9 @@ import (
 // sampleTimeouts is how long [Listener.Sample] waits, in node timeouts.
 const sampleTimeouts = 3
 
-// Sample finds out what new clients would meet. It opens n connections and one subscription, and
-// returns the replies to INFO server and the error of the subscription. It leaves out whatever has not
-// come within three node timeouts or by the end of ctx. Over an opaque client it only subscribes.
+// Sample finds out what new clients would meet. It opens n connections and one subscription, and returns the
+// connections' replies to INFO server and the error of the subscription. It leaves out results that have not arrived
+// within three node timeouts or before ctx ends. Over an opaque client it only subscribes.
 //
 // The connections are closed in the background, because a dialer may ignore its ctx.
 func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe error) {
@@ -51,8 +51,9 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe
 	return infos, subscribe
 }
 
-// visit sends the reply to INFO server on a new connection, or "". The connection stays until ctx ends,
-// so that a balancer that counts connections chooses another server for the next.
+// visit opens a new connection, and sends the server's reply to INFO server on the channel told, or "" if it cannot
+// connect. The connection stays open until ctx ends, so that a load balancer that counts connections chooses another
+// server for the next connection.
 func (n *Node) visit(ctx context.Context, told chan<- string) {
 	c, err := n.connect(ctx, address.ConnectLimit)
 	if err != nil {

@@ -2,21 +2,23 @@ package node
 
 import "github.com/redlock-go/redlock/internal/clock"
 
-// A node may come back while this process is frozen, as cloud platforms do to a function between requests. The first
-// call after that would be quicker than any dial, so it waits for one instead of failing with the old fault.
+// A node that is down may come back while this process is frozen; cloud platforms freeze a function between requests.
+// The first call after the freeze would arrive before any dial could finish, so the call waits for a dial instead of
+// failing with the old fault.
 
-// staleAfter is a gap between two turns of a worker that shows a freeze. While its node is down, it takes a turn at
-// least every [probeMax].
+// staleAfter is the shortest gap between two turns of a worker that shows that the process was frozen. While a node is
+// down, its worker takes a turn at least every [probeMax].
 const staleAfter = 2 * probeMax
 
 // faultIsStale reports whether this process has stood still since the node was last known to be down. The caller holds
 // n.mu, or is the worker.
 func (n *Node) faultIsStale(now clock.Instant) bool { return now.Since(n.faultAt) >= staleAfter }
 
-// blamed reports whether the node is down, and no call waits for the outcome of a dial.
+// blamed reports whether the node is down and is not being rechecked, so that calls fail instead of waiting for a dial.
 func (w *worker) blamed() bool { return w.down() && !w.rechecking }
 
-// reviewFault keeps the fault of a down node fresh. If it is too late for that, the node gets a node timeout to connect.
+// reviewFault updates faultAt while the node is down, so that the fault does not become stale. If the fault is already
+// stale, reviewFault starts a recheck instead: the node gets one node timeout to connect, and calls wait meanwhile.
 func (w *worker) reviewFault(now moment) {
 	switch {
 	case !w.blamed():
@@ -29,7 +31,7 @@ func (w *worker) reviewFault(now moment) {
 		w.dialAt = now.pulse
 		w.connectBy = now.pulse + w.Timeout
 		if !w.dialer.full() {
-			w.dial(now) // beside any earlier dial, whose failure then does not count
+			w.dial(now) // an earlier dial may still be open, but its failure no longer counts
 		}
 	}
 }

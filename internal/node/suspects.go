@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	suspectTimeouts = 2           // node timeouts for which the keys of a failed pipeline are suspects
-	culpritPeriod   = time.Minute // … and a key whose own pipeline has failed
-	maxSuspects     = 1 << 14     // all are forgotten beyond this number
-	maxHeldUp       = 3           // pipelines of one key that may be stuck in the client
+	suspectTimeouts = 2           // how long the keys of a failed pipeline stay suspects, in node timeouts
+	culpritPeriod   = time.Minute // how long a key stays a suspect after a pipeline with only this key has failed
+	maxSuspects     = 1 << 14     // at this many suspects, all that have no pipeline in the client are forgotten
+	maxHeldUp       = 3           // how many pipelines for one key may be stuck in the client
 )
 
-// keyID stands for the keys of a call. It is a hash, because a hook may have refused them for their length.
+// keyID identifies the keys of a call. It is a hash, because a hook may have refused the keys for being too long.
 type keyID uint64
 
 var keySeed = maphash.MakeSeed()
 
-// keyID is the same for all commands of one lock.
+// keyID returns the ID of the request's keys, which is the same for all commands of one lock.
 func (r *request) keyID() keyID {
 	name := r.call.Key
 	if name == AnyKey {
@@ -37,7 +37,7 @@ func (r *request) keyID() keyID {
 	return keyID(maphash.String(keySeed, name))
 }
 
-// keys returns those that the command declares.
+// keys returns the keys that the request's command declares.
 func (r *request) keys() []string {
 	switch {
 	case r.cmd.Args != nil:
@@ -48,23 +48,23 @@ func (r *request) keys() []string {
 	return []string{r.cmd.Release.Key.(string)}
 }
 
-// suspects are the keys that a hook of the client may refuse or hold up. They outlive the bridge that met the trouble.
-// The methods are safe for concurrent use.
+// suspects holds the keys that a hook of the client may refuse or hold up. A key stays a suspect after the end of the
+// bridge on which its pipeline failed. The methods are safe for concurrent use.
 type suspects struct {
-	exist atomic.Bool  // false while there are none, so that the usual batch needs no mutex
-	open  atomic.Int32 // their pipelines that are in the client
+	exist atomic.Bool  // false while there are no suspects, so that the usual batch needs no mutex
+	open  atomic.Int32 // how many pipelines of suspects are in the client
 
 	mu    sync.Mutex
 	byKey map[keyID]suspect
-	until clock.Instant // the latest of all
+	until clock.Instant // the latest until of any suspect
 }
 
 type suspect struct {
 	until clock.Instant
-	open  int // its pipelines that are in the client; it stays a suspect meanwhile
+	open  int // how many of the key's pipelines are in the client; the key stays a suspect while there are any
 }
 
-// add makes the keys of these requests suspects up to until, at least.
+// add makes the keys of these requests suspects, at least until the given instant.
 func (s *suspects) add(requests []request, until clock.Instant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +77,7 @@ func (s *suspects) add(requests []request, until clock.Instant) {
 	s.until = clock.Later(s.until, until)
 }
 
-// update changes the entry of a key, which it makes if there is none. The caller holds s.mu.
+// update applies change to the entry of a key, and first creates the entry if it is missing. The caller holds s.mu.
 func (s *suspects) update(id keyID, change func(*suspect)) {
 	if s.byKey == nil {
 		s.byKey = make(map[keyID]suspect)
@@ -95,7 +95,7 @@ func (s *suspects) has(id keyID, now clock.Instant) bool {
 	return found && (k.open > 0 || !k.until.Over(now))
 }
 
-// remain reports whether there may be suspects, and frees their memory once there are none.
+// remain reports whether there may be suspects. Once all suspicions have expired, it frees the map.
 func (s *suspects) remain(now func() clock.Instant) bool {
 	if !s.exist.Load() {
 		return false
@@ -109,7 +109,8 @@ func (s *suspects) remain(now func() clock.Instant) bool {
 	return s.byKey != nil
 }
 
-// enter counts a pipeline of a key until leave. It returns false instead if too many are stuck in the client.
+// enter counts a pipeline for a key as being in the client, until leave is called. If [maxHeldUp] pipelines for the key
+// are in the client already, enter counts nothing and returns false.
 func (s *suspects) enter(id keyID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,24 +14,25 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// topology is the primaries behind a client that spreads keys over several servers, as one discovery has found them.
+// topology holds the primaries that one discovery has found behind a client that spreads keys over several servers.
 //
-// Only [opaqueClient.discoverTopology] writes to a topology. The one that it returns has at least one primary that is
-// up, and never changes again, so goroutines share it without a lock.
+// Only [opaqueClient.discoverTopology] writes to a topology. Once returned, a topology has at least one primary that is
+// up and never changes again, so goroutines share it without a lock.
 type topology struct{ primaries []primary }
 
 // primary is one server of a topology. It is up if it has said who it is, and otherwise down.
 type primary struct {
 	name  string              // unique within the topology
 	slots []redis.ClusterSlot // never empty
-	route string              // a key that lies there
-	run   string              // made by [wire.PrimaryRun]; if it is down, taken from the former topology
-	info  string              // its reply to INFO, if it is up
-	err   error               // why it is down; nil if it is up
+	route string              // a key in one of the primary's slots
+	run   string              // made by [wire.PrimaryRun]; a primary that is down keeps the former topology's value
+	info  string              // the primary's reply to INFO, if the primary is up
+	err   error               // why the primary is down; nil if it is up
 }
 
-// newTopology groups the slots by their primaries. Until it answers, each keeps its run from former (may be nil)
-// or that of its predecessor. So a failover counts only once holders can restore their keys on the successor.
+// newTopology returns a topology with the slots grouped by primary. Until a primary answers, it keeps the run that it
+// had in former, which may be nil; a new primary takes the run of its predecessor there. So a failover changes the
+// cluster's run only once the successor answers and holders can restore their keys on it.
 func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 	t := new(topology)
 	for _, s := range slots {
@@ -51,7 +52,7 @@ func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 	for i := range t.primaries {
 		p := &t.primaries[i]
 		widest := slices.MaxFunc(p.slots, byWidth)
-		middle := (widest.Start + widest.End) / 2 // slots usually move away from the ends
+		middle := (widest.Start + widest.End) / 2 // resharding usually takes slots from the ends of a range
 		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
 			p.run = was.run
 		}
@@ -82,7 +83,7 @@ func (t *topology) ownerOf(slot int) *primary {
 }
 
 // refusedTopology is the error of a discovery that will fail for as long as the servers and the user's rights stay as
-// they are. Every other error of a discovery may pass.
+// they are. Every other error of a discovery may be temporary.
 type refusedTopology struct{ error }
 
 func (e refusedTopology) Unwrap() error { return e.error }
@@ -92,9 +93,9 @@ func isRefusedTopology(err error) bool {
 	return refused
 }
 
-// discoverTopology finds the present primaries, and asks each who it is: directly if the client shows its servers, and
-// otherwise by a script that a key leads there (route.go). It succeeds even if some of them are down. The goroutines
-// of group may still be waiting for those when it returns.
+// discoverTopology finds the current primaries, and asks each primary who it is: directly if the client shows its
+// servers, and otherwise with a script whose key routes it to the primary (route.go). The discovery succeeds even if
+// some primaries are down. When it returns, goroutines in group may still be waiting for these primaries.
 func (o *opaqueClient) discoverTopology(ctx context.Context, group *sync.WaitGroup) (*topology, error) {
 	slots, err := o.listSlots(ctx, group)
 	if err != nil {
@@ -118,11 +119,11 @@ func (o *opaqueClient) discoverTopology(ctx context.Context, group *sync.WaitGro
 	return t, nil
 }
 
-// slotQuestions is how often a discovery asks for the slots. The client sends each question to another server, and one
-// may be dead.
+// slotQuestions is how many times a discovery asks for the slots. The client sends each question to a different server,
+// and any of these servers may be dead.
 const slotQuestions = 3
 
-// listSlots returns which primary serves which slots. It uses no script, because this command in a script crashes
+// listSlots returns which primary serves which slots. It uses no script, because CLUSTER SLOTS in a script crashes
 // Valkey 8.0.0.
 func (o *opaqueClient) listSlots(ctx context.Context, group *sync.WaitGroup) (slots []redis.ClusterSlot, err error) {
 	defer rescue("the client", &err)
@@ -148,7 +149,8 @@ func (o *opaqueClient) listSlots(ctx context.Context, group *sync.WaitGroup) (sl
 	return nil, worstOf(failures)
 }
 
-// refusalOf returns the error of a question about a cluster, as a [refusedTopology] if it will last.
+// refusalOf takes the error of a command that asks about a cluster, and returns it redacted. If the error is permanent,
+// the result is a [refusedTopology] that names the command.
 func refusalOf(err error, command string) error {
 	if wire.IsLasting(err) {
 		reply := wire.Error(wire.RedactReply(err.Error()))
@@ -157,7 +159,7 @@ func refusalOf(err error, command string) error {
 	return wire.Redact(err)
 }
 
-// worstOf picks one of the errors of several servers. It is a [refusedTopology] only if all of them are.
+// worstOf returns one of the errors of several servers. The result is a [refusedTopology] only if every error is.
 func worstOf(failures []error) error {
 	mayPass := slices.IndexFunc(failures, func(err error) bool { return !isRefusedTopology(err) })
 	return failures[max(0, mayPass)]
@@ -174,7 +176,7 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 			continue
 		}
 		name := server[0].Text + ":" + strconv.FormatInt(server[1].Int, 10)
-		if len(server) > 2 { // its ID: a server may not know its own address
+		if len(server) > 2 { // prefer the server's ID, because a server may not know its own address
 			name = server[2].Text
 		}
 		slots = append(slots, redis.ClusterSlot{Start: int(first), End: int(last), Nodes: []redis.ClusterNode{{Addr: name}}})
@@ -182,7 +184,8 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 	return slots
 }
 
-// describeAll asks each primary who it is. After the first answer, the others have only a moment.
+// describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
+// describeAll waits only briefly for the others, and counts a primary that stays silent as down.
 func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t *topology) {
 	patience := min(o.node.Timeout/2, WatchedPeriod)
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
@@ -194,7 +197,7 @@ func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
 	results := askEach(group, len(routes), func(i int) (wire.Value, error) { return o.infoOf(ctx, routes[i]) })
-	limit := new(Timer) // by the pulse, or a process that stood still would take a primary for down
+	limit := new(Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
 	for pending := len(routes); pending > 0; {
 		select {
 		case r := <-results:
@@ -215,14 +218,15 @@ func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t
 	}
 }
 
-// reload makes the client read its map of slots again. By itself it may do so only once a minute or after a
-// redirection, which a dead primary does not send. A client behind a wrapper is sent to wrong primaries to get one.
+// reload makes the client read its map of slots again. Left alone, the client may reload only once a minute or after a
+// redirection, and a dead primary sends no redirection. A client behind a wrapper cannot be told to reload, so reload
+// provokes a redirection by sending commands to the wrong primaries.
 func (o *opaqueClient) reload(ctx context.Context, group *sync.WaitGroup, t *topology) {
 	if client, ok := o.Client.(clusterClient); ok {
 		_ = safely("the client", func() error { client.ReloadState(ctx); return nil })
 		return
 	}
-	ctx = context.WithoutCancel(ctx) // the end of a dial must not cancel them
+	ctx = context.WithoutCancel(ctx) // the end of the dial must not cancel the misrouted commands
 	for i, p := range t.primaries {
 		if p.err == nil {
 			next := t.primaries[(i+1)%len(t.primaries)]
@@ -238,7 +242,8 @@ type result struct {
 	err   error
 }
 
-// askEach asks n questions at once, so that a dead server delays no other's reply.
+// askEach calls ask concurrently for n questions, so that a dead server does not delay the replies of the other
+// servers. The returned channel receives one result for each question.
 func askEach(group *sync.WaitGroup, n int, ask func(i int) (wire.Value, error)) <-chan result {
 	results := make(chan result, n)
 	for i := range n {

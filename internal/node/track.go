@@ -13,48 +13,50 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A node that was made from a client has a connection of its own, but the client may go elsewhere: its dialer, a hook
-// or a name server chooses anew for each connection, and a server can hand its clients on. So the node asks the client
-// whom it reaches, and goes there too. Nothing is asked of a client that the application does not use.
+// A node that was made from a client has a connection of its own, but the client may go to a different server: the
+// client's dialer, a hook or a name server chooses the server anew for each connection, and a server can hand its
+// clients on to another server. So the node asks the client which server it reaches, and connects to the same server.
+// The node does not ask a client that the application is not using.
 
 var errClientMoved = errors.New("the client has gone to another server")
 
 // tracker finds out which server the application's client reaches. At most one question to the client is open at a
-// time. It has a goroutine of its own, [Node.askClient], which passes the answer to the worker.
+// time. Each question runs on its own goroutine, in [Node.askClient], which passes the answer to the worker.
 type tracker struct {
 	client *redis.Client                 // never changes
 	answer atomic.Pointer[clientsAnswer] // the answer to the open question, until the worker takes it
 
 	// The other fields belong to the worker.
 
-	// reached is the run that the client has last reached. It is "" again once a connection of the node's own has met
-	// that run, or was found to lead where the client does.
+	// reached is the run of the server that the client has last reached. It is reset to "" once the node's own
+	// connection has met the same run, or was found to lead to the same server as the client.
 	reached string
 
 	open           bool               // a question was asked, and its answer has not been taken
 	asked          moment             // when the latest question was asked
-	cancel         context.CancelFunc // cancels the latest question; not nil while that is open
+	cancel         context.CancelFunc // cancels the latest question; not nil while a question is open
 	delaysAcquires bool               // acquires wait for the open question, because the client's pool has changed
-	shouldRetry    bool               // the latest question has failed, for a reason that may pass
+	shouldRetry    bool               // the latest question has failed, for a reason that may be temporary
 	nextAt         time.Duration      // the earliest time for another question, by the pulse
 
 	seen     poolCounts    // the client's counts when the latest answer was taken
-	lookedAt clock.Instant // when its counts were last compared with seen
+	lookedAt clock.Instant // when the client's counts were last compared with seen
 }
 
-// clientsAnswer is whom a client has reached.
+// clientsAnswer tells which server a client has reached.
 type clientsAnswer struct {
-	runID string // "" for none
+	runID string // the server's run; "" if no server has reported its run_id
 	err   error
 }
 
 // poolCounts tells what a client has done with its connections so far.
 type poolCounts struct {
-	changes uint32 // how often it has needed a new connection, or has dropped a stale one
-	uses    uint32 // how often it has reused one
+	changes uint32 // how often the client has needed a new connection, or has dropped a stale connection
+	uses    uint32 // how often the client has reused a connection
 }
 
-// countsOf returns zero until the client has finished its first command. A second greeting beside the first would make
+// countsOf returns the counts of the client's pools. It returns zero counts until the client has finished its first
+// command, so that no question is asked before then: a second greeting during the client's first greeting would make
 // go-redis wait on a mutex, which stops the clock of a test under synctest.
 func countsOf(client *redis.Client) poolCounts {
 	s := client.PoolStats()
@@ -71,7 +73,8 @@ func countsOf(client *redis.Client) poolCounts {
 	return counts
 }
 
-// track asks the client whom it reaches if that is due, and takes its answer.
+// track takes the answer to the open question if it has arrived, and asks the client which server it reaches if a new
+// question is due.
 func (w *worker) track(now moment) {
 	t := w.tracker
 	if t == nil || w.Opaque() {
@@ -129,8 +132,9 @@ func (w *worker) hasMoved() bool {
 	return t.reached != ""
 }
 
-// untilTracked returns how long the next batch should wait, because the client has a new connection, which may lead
-// elsewhere. A client that is slow to answer delays it only for a moment.
+// untilTracked returns how long the next batch should wait for the answer to the open question. Acquires wait if the
+// client has a new connection, because that connection may lead to a different server. The wait is short even if the
+// client is slow to answer.
 func (w *worker) untilTracked(now moment) time.Duration {
 	t := w.tracker
 	if t == nil || !t.open {
@@ -148,7 +152,7 @@ func (n *Node) hasAcquires() bool {
 	return n.queue.others.len() > 0
 }
 
-// askClient asks the open question of t, stores the answer there, and wakes the worker.
+// askClient sends INFO server through the application's client, stores the answer in t, and wakes the worker.
 func (n *Node) askClient(ctx context.Context, t *tracker) {
 	n.client.busy.Add(1)
 	defer n.client.busy.Add(-1)
@@ -159,8 +163,9 @@ func (n *Node) askClient(ctx context.Context, t *tracker) {
 	n.rouse()
 }
 
-// connectLikeClient returns a connection to the server that the client reaches, which had this run_id: one of the
-// node's own if that leads there too, and otherwise a bridge.
+// connectLikeClient returns a connection to the server that the client reaches; runID is the run that the client has
+// last reported. The result is a connection of the node's own if the node can dial the same server, and otherwise a
+// bridge through the client.
 func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, error) {
 	own, err := n.connect(ctx, contactTimeouts*n.Timeout)
 	if err != nil {

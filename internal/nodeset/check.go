@@ -11,8 +11,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Check runs package check on the nodes. When the timeout is over, or ctx or Shutdown ends the call, it
-// returns what is known by then.
+// Check runs the checks of package check on the nodes. If the timeout passes, ctx ends or Shutdown is called first,
+// Check returns a report of what is known by then.
 func (s *Set) Check(ctx context.Context, settings check.Settings, timeout time.Duration) *check.Report {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -43,7 +43,7 @@ func (s *Set) isNewDeployment() bool {
 	return !s.Guard.Off && !s.Guard.Strict && s.Guard.StartedTogether()
 }
 
-// checkTarget is a check.Node. Its commands use the same queue as the commands of locks.
+// checkTarget implements check.Node. Its commands use the same queue as the commands of locks.
 type checkTarget struct {
 	set   *Set
 	node  *Node
@@ -108,7 +108,8 @@ func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscr
 	return t.node.Listener.Sample(ctx, n)
 }
 
-// sentinelTimeouts is how long a check waits for a Sentinel, in node timeouts. That is the time for a first contact.
+// sentinelTimeouts is how long a check waits for a Sentinel, in node timeouts. A node gets the same time for its first
+// contact.
 const sentinelTimeouts = 5
 
 func (t checkTarget) TrySentinels(ctx context.Context) []sentinel.Trial {

@@ -9,13 +9,13 @@ import (
 	"github.com/redlock-go/redlock/internal/guard"
 )
 
-// A round has one node timeout. What may take longer is waited for outside it: the first contact with
-// the nodes, and the first seconds of nodes that have started together.
+// A round lasts at most one node timeout. Two things may take longer, so callers wait for them outside the round: the
+// first contact with the nodes, and the first seconds after nodes have started together.
 
-// Contact is how far the first contact with the nodes had come when a call stopped waiting for it.
+// Contact records the state of the first contact with the nodes at the moment when AwaitContact returned.
 type Contact struct {
 	deadline   Deadline
-	connecting []int // the nodes that it still waited for
+	connecting []int // the indexes of the nodes that were still connecting
 }
 
 // WithheldError is the reason why the restart guard gives a node no vote.
@@ -23,16 +23,17 @@ type WithheldError struct{ Reason error }
 
 func (e WithheldError) Error() string { return e.Reason.Error() }
 
-// AwaitContact waits for the first contact with the nodes, until a quorum of them can vote on r or is out of
-// reach. For a call that began at begin, it leaves the time for one round within half of the TTL. It returns
-// at once if all nodes have been contacted, and when ctx or Shutdown ends the call.
+// AwaitContact waits for the first contact with the nodes, until a quorum of them can vote on r or a quorum is out of
+// reach. It stops waiting early enough for one round to end within half of the TTL, counted from begin, which is when
+// the call began. It returns immediately if all nodes have been contacted, if ctx ends, or after Shutdown.
 func (s *Set) AwaitContact(ctx context.Context, r guard.Request, begin clock.Instant, ttl time.Duration) Contact {
 	by := s.Deadline(begin, ttl/2-s.TimeoutFor(ttl))
 	return Contact{deadline: by, connecting: s.awaitConnected(ctx, r, s.Quorum, by)}
 }
 
-// awaitConnected waits until enough nodes can vote or a quorum is out of reach, and returns the nodes that are
-// still connecting. Young nodes do not end the wait, because their votes depend on the age of the others.
+// awaitConnected waits until the number of nodes that can vote reaches enough, a quorum is out of reach, or the
+// deadline has passed. It returns the nodes that are still connecting. A node that is too young to vote counts neither
+// as a voter nor as down, because its vote depends on the age of the other nodes.
 func (s *Set) awaitConnected(ctx context.Context, r guard.Request, enough int, by Deadline) []int {
 	for s.connecting.Load() > 0 {
 		contacted := *s.contacted.Load()
@@ -52,7 +53,8 @@ func (s *Set) awaitConnected(ctx context.Context, r guard.Request, enough int, b
 	return nil
 }
 
-// endFirstContact is called once by each node, whether or not it has connected.
+// endFirstContact wakes the callers that wait for a first contact. Each node calls it once, when its first contact has
+// succeeded or failed.
 func (s *Set) endFirstContact() {
 	s.connecting.Add(-1)
 	close(*s.contacted.Swap(new(make(chan struct{}))))
@@ -78,10 +80,10 @@ func (s *Set) CanVote(i int, r guard.Request) bool {
 	return n.Introduced() && !n.IsDown() && s.Guard.SameServer(i) == nil && s.Guard.Withheld(i, r, s.Now()) == nil
 }
 
-// AwaitVoters follows a round that failed for lack of votes; reasons tells why each node gave none. It waits
-// for the nodes that were still connecting at c, and up to twice guard.Grace for those that have started
-// together. It reports whether one of them can vote now. If ctx or Shutdown ends the wait, the error is that
-// of Err.
+// AwaitVoters is called after a round has failed for lack of votes; reasons holds why each node did not grant. It waits
+// for the nodes that c lists as still connecting, and then up to twice guard.Grace for nodes that have started
+// together. It reports whether a node that was too young or still connecting can vote now. If ctx or Shutdown ends the
+// wait, AwaitVoters returns the error from Set.Err.
 func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reasons []error) (bool, error) {
 	var late []int
 	for i, reason := range reasons {
@@ -110,8 +112,8 @@ func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reaso
 	return slices.ContainsFunc(late, func(i int) bool { return s.CanVote(i, r) }), nil
 }
 
-// QuorumIn returns how long the nodes that are up are too young for a quorum, or 0 if their age is
-// not what prevents one.
+// QuorumIn returns how long it will take until a quorum of the nodes that are up is old enough to vote. It returns 0 if
+// a quorum is old enough already, or if fewer than a quorum are up.
 func (s *Set) QuorumIn(r guard.Request) time.Duration {
 	var waits []time.Duration
 	for i, n := range s.nodes {

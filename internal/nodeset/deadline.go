@@ -8,13 +8,13 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
-// Deadline is the end of a timeout. All rounds that repeat a command share one.
+// Deadline is the end of a timeout. All rounds that repeat a command share the same Deadline.
 type Deadline struct {
-	At      time.Duration // by Set.Pulse
-	Timeout time.Duration // its whole length
+	At      time.Duration // when the timeout ends, by Set.Pulse
+	Timeout time.Duration // the full length of the timeout
 }
 
-// TimeoutError is the failure of a node that was silent for so long.
+// TimeoutError is the error for a node that has not answered. Its value is how long the node was waited for.
 type TimeoutError time.Duration
 
 func (e TimeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
@@ -24,7 +24,7 @@ func (s *Set) Deadline(now clock.Instant, timeout time.Duration) Deadline {
 	return Deadline{At: s.Pulse.At(now) + timeout, Timeout: timeout}
 }
 
-// Left returns the time to a deadline. None is left after Shutdown.
+// Left returns the time that remains until d. After Shutdown it returns 0.
 func (s *Set) Left(d Deadline) time.Duration {
 	if s.IsClosed() {
 		return 0
@@ -35,8 +35,9 @@ func (s *Set) Left(d Deadline) time.Duration {
 // Timeout returns the node timeout.
 func (s *Set) Timeout() time.Duration { return s.cfg.Timeout }
 
-// TimeoutFor returns how long a round for this TTL waits for the nodes: the node timeout, but at most a
-// quarter of the TTL, or a slow node could use up the validity granted by the quick ones.
+// TimeoutFor returns how long a round for this TTL waits for the nodes: the node timeout, but at most a quarter of the
+// TTL, because otherwise a slow node could use up the validity that the fast nodes have granted. With Config.Patient,
+// the limit is the whole TTL.
 func (s *Set) TimeoutFor(ttl time.Duration) time.Duration {
 	if s.cfg.Patient {
 		return min(s.cfg.Timeout, ttl)
@@ -44,7 +45,7 @@ func (s *Set) TimeoutFor(ttl time.Duration) time.Duration {
 	return min(s.cfg.Timeout, ttl/4)
 }
 
-// Sleep returns after d, or when ctx or Shutdown ends the call. Its result is that of Err.
+// Sleep blocks until d has passed, ctx ends or Shutdown is called. It returns the result of Set.Err.
 func (s *Set) Sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -56,7 +57,8 @@ func (s *Set) Sleep(ctx context.Context, d time.Duration) error {
 	return s.Err(ctx)
 }
 
-// Receive returns the next value from c, or the zero value at the deadline. The error is that of ctx, or ErrClosed.
+// Receive returns the next value from c, or the zero value at the deadline. It returns ctx.Err() if ctx ends the wait,
+// and ErrClosed if Shutdown does.
 func Receive[T any](ctx context.Context, s *Set, by Deadline, c <-chan T) (value T, err error) {
 	limit := s.Pulse.Timer(max(time.Microsecond, s.Left(by)))
 	defer limit.Stop()

@@ -1,6 +1,6 @@
-// Package nodeset is the fixed set of nodes behind a Locker. It starts and stops their workers, notices
-// restarts, and knows which nodes can vote and in which order a key tries them. It knows nothing of the
-// locks that are held on them.
+// Package nodeset is the fixed set of nodes behind a Locker. It starts and stops the nodes' workers, notices restarts,
+// and knows which nodes can vote and in which order the nodes are tried for a key. It knows nothing of the locks that
+// are held on the nodes.
 //
 //	nodes := nodeset.New(config, endpoints)
 //	nodes.Start()
@@ -18,7 +18,7 @@
 //
 // # Reading order
 //
-// set.go makes the set and lifecycle.go ends it. node.go is one member, with its identity across
-// restarts. deadline.go has the timeouts, contact.go the wait for new nodes, and gate.go the order of
-// the nodes for a key. The other files ask questions that change no lock.
+// set.go creates the set, and lifecycle.go starts and stops it. node.go defines one member of the set, and tracks the
+// member's identity across restarts. deadline.go has the timeouts, contact.go waits for new nodes, and gate.go orders
+// the nodes for a key. The other files send queries that change no lock.
 package nodeset

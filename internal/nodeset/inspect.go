@@ -13,18 +13,18 @@ import (
 
 // Readings is what the nodes have said about one key.
 type Readings struct {
-	ByNode []wire.Reading // a node that has not answered has a TimeoutError
+	ByNode []wire.Reading // one reading for each node; its Err is a TimeoutError if the node has not answered
 }
 
-// OnQuorum returns the token that a quorum holds, with the quorum-th largest TTL and fence of the nodes that
-// have it. It returns the zero Reading if there is no such token.
+// OnQuorum returns a Reading with the token that a quorum of the nodes holds. Its TTL and its fence are each the
+// largest value that a quorum of these nodes reaches. OnQuorum returns the zero Reading if no token is on a quorum.
 func (r Readings) OnQuorum(quorum int) wire.Reading {
 	holders := r.holders()
 	if len(holders) < quorum {
 		return wire.Reading{}
 	}
 	slices.SortFunc(holders, func(a, b wire.Reading) int {
-		return cmp.Compare(uint64(b.Left), uint64(a.Left)) // -1 is the longest
+		return cmp.Compare(uint64(b.Left), uint64(a.Left)) // -1 (no expiry) sorts as the longest TTL
 	})
 	holder := holders[quorum-1]
 	slices.SortFunc(holders, func(a, b wire.Reading) int { return cmp.Compare(b.Fence, a.Fence) })
@@ -48,7 +48,7 @@ func (r Readings) holders() (most []wire.Reading) {
 	return most
 }
 
-// As returns the readings as one reader sees them.
+// As returns the readings as the reader with this token sees them; see wire.Reading.As.
 func (r Readings) As(reader string) Readings {
 	own := make([]wire.Reading, len(r.ByNode))
 	for i, reading := range r.ByNode {
@@ -57,7 +57,7 @@ func (r Readings) As(reader string) Readings {
 	return Readings{ByNode: own}
 }
 
-// Answered counts the nodes that have told what the key holds.
+// Answered returns how many nodes have reported what the key holds.
 func (r Readings) Answered() (n int) {
 	for _, reading := range r.ByNode {
 		if reading.Answered {
@@ -67,9 +67,11 @@ func (r Readings) Answered() (n int) {
 	return n
 }
 
-// Inspect asks all nodes who holds the keys, and waits for them until the timeout. If enough is not nil, it
-// is asked after each answer about keys[latest] whether to stop, and Shutdown ends the wait too. The error is
-// that of ctx, or ErrClosed.
+// Inspect asks all nodes who holds the keys, and waits for the answers until the timeout. It returns one Readings for
+// each key, or ctx.Err() if ctx ends first.
+//
+// If enough is not nil, it is called after each answer, with the index of the answer's key as latest, and Inspect
+// returns as soon as enough returns true. Only if enough is not nil does Shutdown also end the wait, with ErrClosed.
 func (s *Set) Inspect(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(all []Readings, latest int) bool,
 ) ([]Readings, error) {
@@ -80,8 +82,8 @@ func (s *Set) Inspect(
 	return s.inspect(ctx, commands, timeout, enough)
 }
 
-// InspectAs is Inspect for one key, as the holder of token sees it: a reader finds its own token where other
-// clients find the marker of all readers.
+// InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own
+// token where other clients find the marker of all readers.
 func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
 	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.Timeout(), nil)
 	if err != nil {
@@ -113,17 +115,18 @@ func (s *Set) inspect(
 	return all, nil
 }
 
-// questions are commands that change nothing, each for all nodes.
+// questions holds read-only commands, each of which is sent to all nodes.
 type questions[T any] struct {
 	commands         [][]any
 	timeout          time.Duration
 	endsWithShutdown bool
-	read             func(reply wire.Value, err error) T             // on a goroutine of the node
-	record           func(command, node int, answer T) (enough bool) // on that of the caller
+	read             func(reply wire.Value, err error) T             // parses a reply, on the node's goroutine
+	record           func(command, node int, answer T) (enough bool) // stores an answer, on the caller's goroutine
 }
 
-// ask returns when all answers are recorded, when they are enough, or at the timeout. The error is that of ctx,
-// or ErrClosed.
+// ask sends the commands, and returns nil when all answers are recorded, when record reports that it has enough, or at
+// the timeout. It returns ctx.Err() if ctx ends first, and ErrClosed if endsWithShutdown is set and Shutdown comes
+// first.
 func (q questions[T]) ask(ctx context.Context, s *Set) error {
 	type arrival struct {
 		command, node int
@@ -163,9 +166,11 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 	return nil
 }
 
-// query queues a question, and repeats it for a node timeout while connections break. It calls onReply once,
-// with the reply or an error, and reports whether the node took the question. If the question was repeated, the node
-// may run an earlier copy too, before or after the one that it has answered. since is by the pulse.
+// query queues a question, and reports whether the node accepted it. It calls onReply once, with the reply or an error.
+//
+// If the connection breaks, query sends the question again, until a node timeout has passed after since, which is a
+// reading of the pulse. onReply is then called with repeated set, because the node may also run an earlier copy of the
+// question, before or after the copy that it has answered.
 func (n *Node) query(
 	args []any, since time.Duration, onReply func(reply wire.Value, repeated bool, err error),
 ) (taken bool) {

@@ -20,15 +20,15 @@ import (
 type Node struct {
 	*node.Node
 	Name     string
-	Listener *node.Listener // hears its wake-ups
+	Listener *node.Listener // receives the wake-ups that the node publishes
 
-	hash         uint64 // of its address, for the order of gates
+	hash         uint64 // the hash of the node's address, which GateAmong uses to order the nodes
 	guard        *guard.Guard
 	ownClient    io.Closer                // the node's client or Sentinels, if the set must close them
 	sentinels    *sentinel.Set            // nil unless the node is a Sentinel set from a URL
 	sentinelWait time.Duration            // see check.Suspicions
-	lostTime     atomic.Pointer[lostTime] // the latest; nil for none
-	hidden       atomic.Pointer[error]    // why it has told no run_id; it counts only until it tells one
+	lostTime     atomic.Pointer[lostTime] // what SetLostTime has last recorded, or nil
+	hidden       atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
 }
 
 type lostTime struct {
@@ -48,7 +48,8 @@ func (n *Node) Err() error {
 // Identity returns what is known of the node's present run.
 func (n *Node) Identity() *guard.Identity { return n.guard.Identity(n.Index) }
 
-// Unguarded returns why the node's restarts go unnoticed, or nil if it has told its run_id or may still do so.
+// Unguarded returns why the node's restarts go unnoticed. It returns nil if the node has reported its run_id, or may
+// still do so.
 func (n *Node) Unguarded() error {
 	if why := n.hidden.Load(); why != nil && n.Identity().Runs == 0 {
 		return *why
@@ -56,7 +57,8 @@ func (n *Node) Unguarded() error {
 	return nil
 }
 
-// NoSentinel returns why no Sentinel of the node names its primary, or nil if one does or it has none.
+// NoSentinel returns why none of the node's Sentinels names the primary. It returns nil if a Sentinel names the primary
+// or may still do so, and if the node is not a Sentinel set from a URL.
 func (n *Node) NoSentinel() error {
 	if n.sentinels == nil {
 		return nil
@@ -64,14 +66,14 @@ func (n *Node) NoSentinel() error {
 	return n.sentinels.Err()
 }
 
-// Epoch changes whenever the node may have forgotten its votes: with each connection that ends, and with
-// each new run_id.
+// Epoch returns a number that changes whenever the node may have forgotten its votes: each time a connection ends, and
+// with each new run_id.
 func (n *Node) Epoch() uint32 { return n.Ended() + uint32(n.Identity().Runs) }
 
-// SetLostTime records that a key was found to expire too early by so much on this node alone.
+// SetLostTime records that a key was found to expire too early on this node alone. missing is how much too early.
 func (n *Node) SetLostTime(missing time.Duration) { n.lostTime.Store(&lostTime{n.Clock(), missing}) }
 
-// LostTime returns the latest value of SetLostTime, or 0.
+// LostTime returns the duration that was last passed to SetLostTime, or 0.
 func (n *Node) LostTime() time.Duration {
 	if lost := n.lostTime.Load(); lost != nil {
 		return lost.missing
@@ -79,7 +81,7 @@ func (n *Node) LostTime() time.Duration {
 	return 0
 }
 
-// newNode makes node i and its listener. Neither runs yet.
+// newNode creates node i and its listener, but starts neither.
 func (s *Set) newNode(i int, e Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{
@@ -122,7 +124,7 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 	return n
 }
 
-// hooksOf passes the events of one node on to the hooks of the set.
+// hooksOf returns the hooks for n, which pass the node's events on to the hooks of the set.
 func (s *Set) hooksOf(n *Node) node.Hooks {
 	h := s.cfg.Hooks
 	hooks := node.Hooks{
@@ -141,9 +143,10 @@ func (s *Set) hooksOf(n *Node) node.Hooks {
 	return hooks
 }
 
-// identify takes the node's reply to INFO, which was asked for at sent. This is where a restart is noticed.
-// It returns false if the node can tell its identity, but not now; then its grants do not count until it does.
-// A node that has never told a run_id, and never will, votes without the guard.
+// identify processes the node's reply to INFO; sent is when the INFO was sent. This is where a restart is noticed.
+// identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
+// grants then do not count until a later reply does. A node that has never reported a run_id, and never will, votes
+// without the restart guard.
 func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool) {
 	known := n.Identity().Runs > 0
 	hidesForGood := !known && wire.IsLasting(err)
@@ -152,7 +155,7 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	}
 	info := guard.ParseInfo(reply)
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
-		return false // this process was stopped, and the age is too vague to compare: ask again
+		return false // this process was paused, so the node's age is too imprecise to compare: ask again
 	}
 	started, duplicates := s.Guard.Met(n.Index, info, sent, s.Now())
 	if !known && info.RunID == "" {
@@ -171,7 +174,8 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	return !info.Loading && !stoppedTelling
 }
 
-// noteHidden records why the guard cannot notice the restarts of a node, and reports it unless it was so before.
+// noteHidden records why the guard cannot notice the restarts of a node. The first time, it also calls Hooks.Unguarded,
+// unless the guard is off.
 func (s *Set) noteHidden(n *Node, refusal error) {
 	why := errors.New("its reply to INFO has no run_id")
 	if refusal != nil {

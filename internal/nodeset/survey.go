@@ -7,13 +7,13 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Survey is who holds each of many keys on each node.
+// Survey records, for several keys, who holds each key on each node.
 type Survey struct {
-	Holders [][]wire.Holder // by node and key; nil for a node that has not told
-	Errs    []error         // by node: why it has not told; nil if it has, or if it was not waited for
+	Holders [][]wire.Holder // indexed by node and then by key; nil for a node that has not answered
+	Errs    []error         // why each node has failed; nil for a node that has answered or was not waited for
 }
 
-// IsPending reports whether node i has neither told nor failed.
+// IsPending reports whether node i has neither answered nor failed.
 func (v *Survey) IsPending(i int) bool { return v.Holders[i] == nil && v.Errs[i] == nil }
 
 // Count returns on how many nodes key k has this holder.
@@ -26,8 +26,9 @@ func (v *Survey) Count(k int, holder wire.Holder) (n int) {
 	return n
 }
 
-// Survey asks all nodes who holds the keys, with one command each. It waits for them until the timeout, or until
-// enough says after an answer that it can stop. The error is that of ctx, or ErrClosed.
+// Survey asks all nodes who holds the keys, with one command for each node. It calls enough after each answer, and
+// returns when enough returns true, when all nodes have answered, or at the timeout. It returns ctx.Err() if ctx ends
+// the wait, and ErrClosed if Shutdown does.
 func (s *Set) Survey(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(*Survey) bool,
 ) (*Survey, error) {
@@ -63,11 +64,11 @@ func (s *Set) Survey(
 	return v, nil
 }
 
-// AreHeld reports whether each key is seen to have one token on a quorum within the timeout. The holder except
-// counts as none.
+// AreHeld surveys the nodes, and reports whether the answers that arrive within the timeout show that each key has one
+// token on a quorum. The holder given as except is ignored.
 func (s *Set) AreHeld(ctx context.Context, keys []string, except wire.Holder, timeout time.Duration) (held bool) {
 	_, _ = s.Survey(ctx, keys, timeout, func(v *Survey) bool {
-		fewest := len(s.nodes) // of the nodes that agree on a key's token
+		fewest := len(s.nodes) // the smallest number of nodes that agree on a key's token, over all keys
 		for k := range keys {
 			fewest = min(fewest, v.agreeing(k, except))
 		}
@@ -77,7 +78,7 @@ func (s *Set) AreHeld(ctx context.Context, keys []string, except wire.Holder, ti
 	return held
 }
 
-// agreeing returns how many nodes have the most common token of key k.
+// agreeing returns how many nodes have the most common token of key k, ignoring the holder except.
 func (v *Survey) agreeing(k int, except wire.Holder) (most int) {
 	for _, holders := range v.Holders {
 		if holders != nil && holders[k] != wire.Free && holders[k] != except {

@@ -12,15 +12,16 @@ import (
 // Vacancies tells which permits of some keys are free on a quorum of voters.
 type Vacancies struct {
 	*Survey
-	width    int         // keys in each permit
-	first    map[int]int // by permit: the index of its first key
-	withheld []error     // by node: why it has no vote
+	width    int         // the number of keys in each permit
+	first    map[int]int // for each permit, the index of its first key in the survey
+	withheld []error     // why each node has no vote; nil for a node that has a vote
 	free     []int
 }
 
-// FindVacancies surveys these permits of the keys. It returns once one of them is known to be free or none can be,
-// and after the timeout of a round at the latest. It also waits for the gate, unless that is negative. The error
-// is that of ctx, or ErrClosed.
+// FindVacancies surveys the given permits of the keys. It returns once a permit is known to be free or the pending
+// nodes can no longer change the outcome, and at the latest after the timeout of a round. Within that timeout it also
+// waits for the answer of the node gate, unless gate is negative. It returns ctx.Err() if ctx ends the wait, and
+// ErrClosed if Shutdown does.
 func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r guard.Request, gate int) (*Vacancies, error) {
 	v := &Vacancies{width: len(keys), first: make(map[int]int, len(permits)), withheld: make([]error, len(s.nodes))}
 	var names []string
@@ -52,7 +53,8 @@ func (s *Set) withheld(i int, r guard.Request) error {
 	return s.Guard.SameServer(i)
 }
 
-// count finds the free ones among the permits. It reports whether the pending nodes no longer matter.
+// count stores in v.free the permits that are free on a quorum of voters. It reports whether the answers of the pending
+// nodes no longer matter.
 func (v *Vacancies) count(permits []int, quorum int) (decided bool) {
 	var voters []int
 	pending := 0
@@ -93,7 +95,7 @@ func (v *Vacancies) Err(i int) error { return cmp.Or(v.withheld[i], v.Errs[i]) }
 // HasVoted reports whether a node has answered, and has a vote.
 func (v *Vacancies) HasVoted(n *Node) bool { return v.Holders[n.Index] != nil && v.Err(n.Index) == nil }
 
-// HoldersOf returns what a node has under the keys of a permit, or nil if it has not told.
+// HoldersOf returns the holders of a permit's keys on a node, or nil if the node has not answered.
 func (v *Vacancies) HoldersOf(node, permit int) []wire.Holder {
 	if v.Holders[node] == nil {
 		return nil
@@ -106,8 +108,9 @@ func (v *Vacancies) isFree(node, permit int) bool {
 	return holders != nil && !slices.ContainsFunc(holders, func(h wire.Holder) bool { return h != wire.Free })
 }
 
-// At divides the free permits, in the order given, into those that a gate can grant and those that it cannot,
-// because it has a token for them or has not answered.
+// At divides the free permits into two lists, each in the order given to FindVacancies. open has the permits that the
+// gate can grant. stuck has the permits that the gate cannot grant, because it stores a token for them or has not
+// answered.
 func (v *Vacancies) At(gate int) (open, stuck []int) {
 	for _, permit := range v.free {
 		if v.isFree(gate, permit) {

@@ -7,8 +7,8 @@ import (
 	"github.com/redlock-go/redlock/internal/nodeset"
 )
 
-// Condition tells whether a caller has waited long enough. It is called with the mutex held, after each vote.
-// Use a plain function: the round keeps it, so a closure would be allocated.
+// Condition reports whether a caller has waited long enough. It is called with the mutex held, after each vote. Pass a
+// plain function: the round stores the Condition, so a closure would cost an allocation.
 type Condition func(*Round) bool
 
 // NoNode stands for no particular node.
@@ -23,22 +23,23 @@ func (r *Round) Run(ctx context.Context, by nodeset.Deadline) {
 	r.Close(by)
 }
 
-// Await blocks until ready holds, the round is closed, or the deadline has passed. The end of ctx cancels the
-// round, and so does the shutdown of the set, with nodeset.ErrClosed.
+// Await blocks until ready returns true, the round is closed, or the deadline has passed. If ctx ends first, Await
+// cancels the round. The shutdown of the set also cancels the round, with nodeset.ErrClosed, unless Spec.MustArrive is
+// set.
 func (r *Round) Await(ctx context.Context, by nodeset.Deadline, ready Condition) {
 	r.await(ctx, by, goal{ready, NoNode})
 }
 
-// AwaitVote is Await for the vote of node i.
+// AwaitVote is like Await, but waits for the vote of node i.
 func (r *Round) AwaitVote(ctx context.Context, by nodeset.Deadline, i int) {
 	r.await(ctx, by, goal{always, i})
 }
 
-// AwaitVerdict is Await for a round that the caller would repeat. ready must imply that the tally is Decided.
-// Unless node is NoNode, the call also waits for the vote of that node.
+// AwaitVerdict is like Await, for a round that the caller is prepared to repeat. ready must return true only if the
+// tally is Decided. Unless node is NoNode, AwaitVerdict also waits for the vote of the node with that index.
 //
-// Once the votes suggest another round, the silent nodes get only a quarter of the remaining time, because a
-// hung one would leave none for it.
+// Once the votes suggest that another round is needed, the silent nodes get only a quarter of the remaining time.
+// Otherwise a hung node would leave no time for the next round.
 func (r *Round) AwaitVerdict(ctx context.Context, by nodeset.Deadline, ready Condition, node int) {
 	r.Await(ctx, by, isDecidedOrStuck)
 	g := goal{ready, node}
@@ -62,7 +63,7 @@ func isDecidedOrStuck(r *Round) bool { return r.tally.Decided() || r.tally.stuck
 // goal is what a caller waits for.
 type goal struct {
 	ready Condition
-	node  int // must have voted too; or NoNode
+	node  int // the index of a node whose vote must also have arrived, or NoNode
 }
 
 func (r *Round) reached(g goal) bool {
@@ -73,13 +74,13 @@ func (r *Round) reached(g goal) bool {
 	return !awaitsVote && g.ready(r)
 }
 
-// waiter is a caller inside await. Waking it too early does no harm, so waiters are reused with their timers
-// running, and most rounds set none.
+// waiter represents a caller that is blocked in await. An early wake-up does no harm, so waiters are reused with their
+// timers still running, and most rounds do not have to set a timer.
 type waiter struct {
 	goal  goal
-	woken chan struct{} // 1 place
+	woken chan struct{} // has capacity 1
 	timer *time.Timer
-	due   time.Duration // of the timer, by the pulse; 0 once it has fired
+	due   time.Duration // when the timer fires, by the pulse; 0 once it has fired
 }
 
 func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
@@ -109,10 +110,10 @@ func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 	}
 }
 
-// wakeBy makes sure that the timer fires by the deadline, which is left from now.
+// wakeBy makes sure that the timer fires no later than the deadline. left is the time from now to the deadline.
 func (w *waiter) wakeBy(by nodeset.Deadline, left time.Duration) {
-	// An overdue timer would fire inside the select. Under synctest, several of these at once crash Go's
-	// race detector.
+	// An overdue timer would fire inside the select in sleep. Under synctest, Go's race detector crashes if several
+	// timers fire that way at once.
 	overdue := w.due <= by.At-left
 	if overdue || w.due > by.At {
 		w.due = by.At
@@ -137,7 +138,7 @@ func (r *Round) sleep(ctx context.Context, w *waiter) (cause error) {
 	return nil
 }
 
-// wake ends the caller's wait if it has reached its goal.
+// wake wakes the waiting caller if the round has reached the caller's goal.
 func (r *Round) wake() {
 	w := r.waiter
 	if w == nil || !r.reached(w.goal) {

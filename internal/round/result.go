@@ -20,7 +20,7 @@ func (r *Round) IsClosed() bool { return r.closed }
 // IsComplete reports whether every call has ended, so that no node refers to the round any more.
 func (r *Round) IsComplete() bool { return r.unanswered == 0 }
 
-// IsWorthRepeating reports whether a closed round was lost for a reason that the next one is unlikely to meet.
+// IsWorthRepeating reports whether a closed round was lost for a reason that is unlikely to recur in the next round.
 func (r *Round) IsWorthRepeating() bool {
 	if r.cause != nil {
 		return r.cause == ErrStale
@@ -28,9 +28,9 @@ func (r *Round) IsWorthRepeating() bool {
 	return r.tally.Retry > 0 && !r.tally.Won() && !r.tally.Blocked()
 }
 
-// Stands reports whether a quorum of the grants still counts. A node forgets its vote in a restart, and a
-// restart ends its connections, so a vote ends with the connection that brought it. Opaque nodes hide that
-// end; their grants count only with trustOpaque.
+// Stands reports whether a quorum of the grants still counts. A node forgets its vote when it restarts, and a restart
+// ends the node's connections, so a vote counts only while the connection that brought it is open. An opaque node does
+// not show when its connections end, so its grant counts only if trustOpaque is true.
 func (r *Round) Stands(trustOpaque bool) bool {
 	count := 0
 	for i, n := range r.runner.nodes.All() {
@@ -42,11 +42,11 @@ func (r *Round) Stands(trustOpaque bool) bool {
 	return count >= r.tally.Quorum
 }
 
-// IsStale reports whether node i has lost its connection or restarted since its call departed. The owner's
-// Answer for that node may ask this without the mutex.
+// IsStale reports whether node i has lost its connection or restarted since its call departed. The owner may call
+// IsStale without the mutex while it handles the Answer from node i.
 func (r *Round) IsStale(i int) bool { return r.calls[i].epoch != r.runner.nodes.Node(i).Epoch() }
 
-// HasDeparted reports whether Depart has let the call to node i go.
+// HasDeparted reports whether Depart has allowed the call to node i to be sent.
 func (r *Round) HasDeparted(i int) bool { return r.calls[i].departed }
 
 // Vote returns how node i was counted.

@@ -20,8 +20,10 @@ var ErrStale = errors.New("nodes may have restarted since they voted")
 
 // Runner begins the rounds over one set of nodes. It is safe for concurrent use.
 type Runner struct {
-	nodes   *nodeset.Set
-	waiters sync.Pool // of *waiter; one for each set, because a timer must stay in its synctest bubble
+	nodes *nodeset.Set
+
+	// waiters is a pool of *waiter. Each set has its own pool, because a timer must stay in its synctest bubble.
+	waiters sync.Pool
 }
 
 // NewRunner returns a Runner for these nodes.
@@ -29,11 +31,11 @@ func NewRunner(nodes *nodeset.Set) *Runner { return &Runner{nodes: nodes} }
 
 // Spec describes a round.
 type Spec struct {
-	Mutex *sync.Mutex // of the owner; it guards the round
+	Mutex *sync.Mutex // the owner's mutex, which also guards the round
 	Owner node.Owner
-	Start clock.Instant // read before the first send
+	Start clock.Instant // when the round began; must be read before the first call is sent
 
-	// These are those of each node.Call.
+	// Class, Key and Deletes are copied into each node.Call.
 	Class   node.Class
 	Key     string
 	Deletes bool
@@ -43,7 +45,7 @@ type Spec struct {
 	MustArrive bool
 }
 
-// Round is one call to each node, and the count of their votes. Once it is closed, later answers do not
+// Round holds one call to each node, and the count of the nodes' votes. Once a round is closed, later answers do not
 // change its result.
 type Round struct {
 	runner     *Runner
@@ -57,20 +59,21 @@ type Round struct {
 	unanswered int32
 	calls      []call
 	tally      Tally
-	reasons    []error // by node: why it did not grant; nil while all did
+	reasons    []error // why each node did not grant; nil until there is a vote other than a grant
 	cause      error
-	waiter     *waiter // while the caller waits
+	waiter     *waiter // the caller that is blocked in await, or nil
 }
 
 type call struct {
 	node.Call
-	asked    bool // it was submitted or skipped; belongs to the caller
+	asked    bool // the call was submitted or skipped; only the round's caller uses this field
 	departed bool
 	vote     Vote
-	epoch    uint32 // of the node, when the call departed
+	epoch    uint32 // the node's Epoch when the call departed
 }
 
-// Begin makes r a new round, and sends nothing yet. r is a zero Round, or one that IsComplete.
+// Begin initializes r as a new round, and sends nothing yet. r must be a zero Round, or an earlier round for which
+// IsComplete is true.
 func (rn *Runner) Begin(r *Round, spec Spec) {
 	n, calls := rn.nodes.Len(), r.calls
 	if calls == nil {
@@ -88,8 +91,8 @@ func (rn *Runner) Begin(r *Round, spec Spec) {
 	}
 }
 
-// Send queues the call to node i, unless it was sent or skipped before. It never blocks. If the node does not
-// take the call, the owner gets that as its Answer.
+// Send queues the call to node i, unless the call was already sent or skipped. Send never blocks. If the node does not
+// accept the call, the owner receives the node's error as the call's Answer.
 func (r *Round) Send(i int) {
 	c := &r.calls[i]
 	if c.asked {
@@ -101,15 +104,15 @@ func (r *Round) Send(i int) {
 	}
 }
 
-// SendAll is Send for each node.
+// SendAll calls Send for each node.
 func (r *Round) SendAll() {
 	for i := range r.calls {
 		r.Send(i)
 	}
 }
 
-// Skip counts a vote that is known without asking node i. It must come before the first Send, and counts even
-// beyond the quorum.
+// Skip counts a vote that is known without asking node i. Skip must be called before the first Send. The vote is
+// counted even if a quorum has already granted.
 func (r *Round) Skip(i int, v Vote, reason error) {
 	r.calls[i].asked = true
 	r.unanswered--
@@ -127,8 +130,8 @@ func (r *Round) Depart(i int) bool {
 	return true
 }
 
-// Record ends the call to node i; reason is nil only for a grant. It reports whether the vote was counted,
-// which it is not once the round is closed.
+// Record ends the call to node i with vote v; reason is nil only for a grant. It reports whether the vote was counted.
+// Votes that arrive after the round has closed are not counted.
 func (r *Round) Record(i int, v Vote, reason error) (counted bool) {
 	r.unanswered--
 	if r.closed {
@@ -139,7 +142,7 @@ func (r *Round) Record(i int, v Vote, reason error) (counted bool) {
 	return true
 }
 
-// count adds a vote, and closes the round at the quorum.
+// count adds the vote of node i, and closes the round once a quorum has granted.
 func (r *Round) count(i int, v Vote, reason error) {
 	r.calls[i].vote = v
 	r.tally.add(v)
@@ -155,8 +158,8 @@ func (r *Round) count(i int, v Vote, reason error) {
 	r.reasons[i] = reason
 }
 
-// Close ends the counting. If the votes have not decided, the nodes that were asked and are silent have failed
-// with the timeout of by. A round that is not won is withdrawn.
+// Close ends the counting. If the votes have not decided the round, each node that was asked and has not answered
+// counts as failed, with a TimeoutError for by.Timeout. Close withdraws the round unless it is won.
 func (r *Round) Close(by nodeset.Deadline) {
 	if !r.closed && !r.tally.Decided() {
 		for i := range r.calls {
@@ -182,7 +185,8 @@ func (r *Round) Cancel(cause error) {
 	r.Withdraw()
 }
 
-// Withdraw stops the calls that have not departed. Those in a queue are dropped without an Answer.
+// Withdraw stops the calls that have not departed. Calls that are still in a node's queue are dropped without an
+// Answer. Withdraw does nothing if Spec.MustArrive is set.
 func (r *Round) Withdraw() {
 	if r.withdrawn || r.mustArrive {
 		return

@@ -8,14 +8,14 @@ const (
 	Granted
 	Refused
 	Failed // an error, an unknown reply or silence
-	Retry  // a failure that another round is unlikely to meet, such as a broken connection
+	Retry  // a failure that is unlikely to recur in another round, such as a broken connection
 )
 
 // Tally is the count of a round's votes. Its methods are pure.
 type Tally struct {
 	Nodes, Quorum            int
 	Granted, Refused, Failed int
-	Retry                    int // those of the failures that are worth another round
+	Retry                    int // how many of the Failed votes are worth another round
 }
 
 func (t *Tally) add(v Vote) {
@@ -38,8 +38,9 @@ func (t Tally) Won() bool { return t.Granted >= t.Quorum }
 // Blocked reports whether refusals alone rule out a quorum.
 func (t Tally) Blocked() bool { return t.Refused > t.spare() }
 
-// Decided reports whether the round is won, or lost for a reason that the pending votes cannot change. So the
-// order of the answers does not determine whether a lost round is Blocked.
+// Decided reports whether the round is won, or is lost for a reason that the pending votes cannot change. A lost round
+// stays undecided while pending refusals could still make it Blocked, so that Blocked does not depend on the order of
+// the answers.
 func (t Tally) Decided() bool {
 	if t.Won() {
 		return true
@@ -60,10 +61,11 @@ func (t Tally) MayTie() bool {
 	return mayBeSplit && voted < t.Quorum && voted+t.pending() >= t.Quorum
 }
 
-// stuck reports whether the nodes that are worth another round would complete a quorum of replies.
+// stuck reports whether some nodes have voted Retry, and these nodes make up a quorum together with the nodes that have
+// granted or refused.
 func (t Tally) stuck() bool { return t.Retry > 0 && t.Granted+t.Refused+t.Retry >= t.Quorum }
 
 func (t Tally) pending() int { return t.Nodes - t.Granted - t.Refused - t.Failed }
 
-// spare is how many nodes a quorum can do without.
+// spare returns the number of nodes beyond the quorum.
 func (t Tally) spare() int { return t.Nodes - t.Quorum }
