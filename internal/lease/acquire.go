@@ -13,12 +13,13 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Acquire sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys or a
-// fence; a gate always gets the script. It returns as soon as a quorum has granted, and fails when a quorum is out
-// of reach, at the deadline, or with ctx. If the gate is asked first, the other nodes get a timeout of their own,
-// and by moves to its end. A reader always goes through a gate, and fails if that finds it a writer's turn.
+// Acquire sends SET key token NX PX ttl to all nodes, or the acquire script if the lease has several keys or a fence;
+// a gate always gets the script. Acquire returns as soon as a quorum has granted. It fails when a quorum is out of
+// reach, at the deadline by, or when ctx ends. If the gate is asked first, the other nodes get a timeout of their
+// own, and Acquire moves by to the end of that timeout. A reader always goes through a gate, and fails if the gate
+// finds that it is a writer's turn.
 //
-// [Lease.Begin] must follow a success, and [Lease.Rollback] any failure.
+// The caller must call [Lease.Begin] after a success, and [Lease.Rollback] after any failure.
 func (l *Lease) Acquire(ctx context.Context, via Route, by *nodeset.Deadline) (Grants, *Failure) {
 	l.places = via.Places
 	a := l.newAcquisition(via)
@@ -70,8 +71,9 @@ func (a *acquisition) updatePlace(place *waiting.Place) {
 
 // Rollback releases a failed acquire on every node that may have its token. It does not wait.
 func (l *Lease) Rollback(via Route) {
-	// The attempt may have kept waiters from the key at its gate. A caller that waits itself must not wake
-	// them: while other nodes hold the key, the waiters would wake each other without end.
+	// The gate may have refused waiters because of this attempt's token, so the rollback wakes them. But a caller
+	// that is itself a waiter must not wake them: while other nodes hold the key, the waiters would wake each other
+	// without end.
 	wakes := via.List == nil
 	now, gate := l.nodes.Now(), NoGate
 
@@ -99,20 +101,23 @@ type acquisition struct {
 	takenKey int          // index of the key that was not free; guarded by lease.mu
 }
 
-// gateRequest is what an acquire asks the gate instead of the command for the other nodes. The gate has one
-// vote like them, and also tells who holds the key and for how long.
+// gateRequest is the request that an acquire sends to the gate, in place of the command that the other nodes get. The
+// gate has one vote like any other node, and also tells who holds the key and for how long.
 type gateRequest struct {
 	node      int
-	proposal  string       // for the fence
+	proposal  string       // the proposed fence; "" without fencing
 	listing   wire.Listing // the place in the waiting list, if the caller waits
-	withheld  error        // the gate has no vote, and only keeps the list; set when the call is sent
+	withheld  error        // why the gate has no vote and only keeps the list, or nil; set when the call is sent
 	knownHeld bool         // see Route
-	result    wire.Result  // guarded by lease.mu until the round is closed
+	result    wire.Result  // the gate's answer; guarded by lease.mu until the round is closed
 
-	late chan wire.Result // 1 place: takes an answer after the verdict; nil unless the gate has a veto
+	// late receives the gate's answer if the answer comes after the verdict. It has a capacity of 1, and is nil
+	// unless the gate has a veto.
+	late chan wire.Result
 }
 
-// correctGrant changes the answer of a gate that was told to take nothing, and has only found the key free.
+// correctGrant turns a grant into a failure or a refusal if the gate was told not to store the token. In that case
+// the grant only means that the gate has found the key free.
 func (g *gateRequest) correctGrant(reply *answer) {
 	switch {
 	case g.withheld != nil:
@@ -158,7 +163,7 @@ func (l *Lease) listing(via *Route) wire.Listing {
 		at.Index = slices.IndexFunc(l.keys, func(key any) bool { return wire.KeyOf(key.(string)) == via.List.Key })
 	}
 	if via.Deaf {
-		at.Others = nil // they would not hear their turn
+		at.Others = nil // the other waiters of this process would not hear their wake-ups either
 	}
 	if l.nodes.Node(via.Gate).IsCluster() {
 		at.Polls = true // PUBLISH counts only the listeners at its own server, so the caller would seem to be gone
@@ -183,7 +188,8 @@ func (l *Lease) acquireArgs(ttl time.Duration, proposal string, listing wire.Lis
 	return wire.AcquireArgs(cfg.Scripts.Acquire, l.keys, l.token, ttl, proposal, cfg.FenceLife, listing)
 }
 
-// askFirst sends only the call to the gate, and waits for it. It reports whether the others should be asked.
+// askFirst sends only the call to the gate, and waits for the gate's vote. It reports whether the other nodes should be
+// asked.
 func (x *operation) askFirst(ctx context.Context, gate int, by nodeset.Deadline) bool {
 	x.round.Send(gate)
 	x.round.AwaitVote(ctx, by, gate)
@@ -192,9 +198,9 @@ func (x *operation) askFirst(ctx context.Context, gate int, by nodeset.Deadline)
 	return !x.round.IsClosed() && x.round.Vote(gate) != round.Refused
 }
 
-// takeChosenPermit narrows the keys of the lease to the permit that the gate has granted, and reports whether
-// the others should be asked. Without a grant it closes the round, and the keys stay for the undo, because a
-// silent gate may have taken any of them.
+// takeChosenPermit narrows the keys of the lease to the permit that the gate has granted, and reports whether the
+// other nodes should be asked. Without a grant it closes the round and keeps all keys for the rollback, because a
+// silent gate may have taken any of the permits.
 func (a *acquisition) takeChosenPermit(by nodeset.Deadline) bool {
 	l := a.lease
 	l.mu.Lock()
@@ -205,13 +211,14 @@ func (a *acquisition) takeChosenPermit(by nodeset.Deadline) bool {
 	}
 	width := a.gate.listing.Width
 	first := a.gate.result.Chosen / width * width
-	l.keys = slices.Clone(l.keys[first : first+width]) // the only call has ended, so no node reads them
+	l.keys = slices.Clone(l.keys[first : first+width]) // the only call has ended, so no node reads l.keys
 	a.chooseCommand(a.gate.proposal)
 	return !a.round.IsClosed()
 }
 
-// askAll sends the remaining calls. It waits until the round is won, or until a caller that has lost knows what
-// to do next: the pending votes cannot show a tie, and the gate has told when to try again.
+// askAll sends the remaining calls, and waits until the round is won. If the round is lost, askAll waits until the
+// caller knows what to do next: until the pending votes can no longer show a tie, and the gate has said when to try
+// again.
 func (a *acquisition) askAll(ctx context.Context, by nodeset.Deadline) {
 	gate := round.NoNode
 	if a.gate != nil {
@@ -228,9 +235,9 @@ func (a *acquisition) askAll(ctx context.Context, by nodeset.Deadline) {
 func isExplained(r *round.Round) bool          { return r.Tally().Decided() && !r.Tally().MayTie() }
 func hasGrantOrIsComplete(r *round.Round) bool { return r.Tally().Granted > 0 || r.IsComplete() }
 
-// grantDueIn returns how long a refused acquire should still wait for its first grant. Refusals may arrive
-// before the only grant, and the caller would miss the tie. So a silent node that is usually as quick as the
-// others gets as much time again as they took.
+// grantDueIn returns how long a refused acquire should still wait for its first grant. Refusals may arrive before the
+// only grant, and the caller would then miss the tie. So if a silent node is usually as quick as the nodes that
+// refused, the acquire waits as long again as the round has taken so far.
 func (a *acquisition) grantDueIn() time.Duration {
 	l := a.lease
 	l.mu.Lock()
@@ -274,8 +281,8 @@ func (a *acquisition) needsListOf(i int) bool {
 	return a.gate.listing.Caller.Entry != "" || a.lease.reader
 }
 
-// Take returns the command for a node, unless the restart guard withholds its vote: a token without a vote would
-// only be in the way of a holder that restores its own.
+// Take returns the command for a node, unless the restart guard withholds the node's vote. A token on a node without
+// a vote would only be in the way of a holder that restores its own token there.
 func (a *acquisition) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	i, l := int(c.Index), a.lease
 	switch why := a.withheld(i); {

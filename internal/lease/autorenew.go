@@ -14,7 +14,8 @@ func (l *Lease) planRenewal(start clock.Instant, ttl time.Duration) {
 	l.renewal.next = start.Add(renewalDelay(validity, l.nodes.Chance.Float64("")))
 }
 
-// renewalDelay is between 0.4 and 0.5 of the validity. random, in [0, 1), keeps leases from renewing in step.
+// renewalDelay returns the time to the next automatic renewal, which is between 0.4 and 0.5 of the validity. random,
+// in [0, 1), keeps leases from renewing in step.
 func renewalDelay(validity time.Duration, random float64) time.Duration {
 	return validity/2 - time.Duration(random*float64(validity/10))
 }
@@ -26,17 +27,17 @@ func (l *Lease) isDue(now clock.Instant) bool {
 	return l.stage == held && l.renewal.isPlanned() && l.renewal.next.Over(now)
 }
 
-// autoRenew is an automatic renewal that the pacer has admitted. After a longer renewal by hand, it keeps what
-// is left of that.
+// autoRenew runs an automatic renewal that the pacer has admitted. If a call of Renew has set a longer TTL than the
+// lease's own, autoRenew keeps what is left of the longer TTL.
 func (l *Lease) autoRenew() {
-	if l.nodes.Enter() { // so that Close waits for it
+	if l.nodes.Enter() { // so that Close waits for the renewal
 		defer l.nodes.Leave()
 	}
 	l.mu.Lock()
 	now := l.nodes.Now()
 	l.leavePacer()
 	l.checkTime(now)
-	if !l.isDue(now) { // it has ended, or a renewal by hand came first
+	if !l.isDue(now) { // the lease has ended, or a call of Renew came first
 		l.mu.Unlock()
 		l.table.renewals.Done(pacer.Ending{})
 		return

@@ -7,17 +7,22 @@ import (
 )
 
 const (
-	restoreBatch = 2048 // under way to one node; renewals queue behind no more than these
-	restoreProbe = 8    // after a batch that has achieved nothing
+	// restoreBatch is the largest number of restores that are under way to one node, and so the largest number that a
+	// renewal has to queue behind.
+	restoreBatch = 2048
+
+	// restoreProbe is the size of the batch that follows a batch without progress.
+	restoreProbe = 8
 )
 
-// backlog is the leases that one run of a node still lacks. They are tried in turn, in batches that grow with the
-// progress of the one before. So a node that refuses them all gets little traffic, however many there are.
+// backlog holds the leases that still have to be restored on one run of a node. The leases are tried in turn, in
+// batches whose size depends on the progress of the previous batch. So a node that refuses every restore gets little
+// traffic, however many leases there are.
 type backlog struct {
 	node  *nodeset.Node
 	run   int32
 	queue []unrestored
-	size  int // of the next batch
+	size  int // the size of the next batch
 }
 
 type unrestored struct {
@@ -35,7 +40,7 @@ func newBacklog(n *nodeset.Node, run int32, leases []*Lease) *backlog {
 
 func (b *backlog) isEmpty() bool { return len(b.queue) == 0 }
 
-// tryAll tries each lease once, and returns those that are left.
+// tryAll tries each lease once, and returns the leases that were not restored.
 func (b *backlog) tryAll() (missed []*Lease) {
 	for left := len(b.queue); left > 0; left -= restoreBatch {
 		b.try(min(left, restoreBatch))
@@ -46,11 +51,12 @@ func (b *backlog) tryAll() (missed []*Lease) {
 	return missed
 }
 
-// trySome tries the next batch, and reports whether that has made progress.
+// trySome tries the next batch, and reports whether any lease in the batch has made progress.
 func (b *backlog) trySome() bool { return b.try(min(len(b.queue), b.size)) > 0 }
 
-// try restores the first n leases, and moves those that fail to the end. It returns how many have made progress. The
-// first sight of another token counts as that, because the node works and may accept the leases behind.
+// try restores the first n leases, and moves the leases that fail to the end of the queue. It returns how many leases
+// have made progress. A lease also makes progress when it first meets another token, because that shows that the node
+// works and may accept the leases further back.
 func (b *backlog) try(n int) (progress int) {
 	batch := b.queue[:n]
 	b.queue = b.queue[n:]
@@ -59,7 +65,7 @@ func (b *backlog) try(n int) (progress int) {
 	tries := make([]healing, n)
 	for i, u := range batch {
 		l := u.lease
-		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // SET NX would make a writer of a reader
+		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // SET NX would turn a reader into a writer
 		tries[i] = healing{lease: l, node: b.node.Index, plain: plain, group: &group}
 		tries[i].submit()
 	}
@@ -79,7 +85,8 @@ func (b *backlog) try(n int) (progress int) {
 	return progress
 }
 
-// noteRestore records a try to restore the lease on this run of node i, and ends the lease if it is too late.
+// noteRestore records a try to restore the lease on this run of node i, and ends the lease if a quorum was not
+// restored in time.
 func (l *Lease) noteRestore(i int, run int32, stored bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,15 +13,15 @@ import (
 type Grants struct {
 	operation *operation
 
-	// Outlast means that Swap has left a key with more than the TTL of the lease.
+	// Outlast means that a key still has a longer TTL after Swap than the lease has asked for.
 	Outlast bool
 }
 
-// Begin makes the lease held up to until. It fails if until has passed, or after the shutdown of the nodes.
+// Begin makes the lease held, and valid up to until. It fails if until has passed, or after the shutdown of the nodes.
 //
-// Normally it sends nothing. But if a connection that carried a grant has ended, or the nodes have stored
-// different fences, Begin first confirms the token in another round, because undoing it would give the key away.
-// That takes up to a node timeout, and ends with ctx.
+// Normally Begin sends nothing. But if a connection that carried a grant has ended, or the nodes have stored
+// different fences, Begin first confirms the token in another round, because a rollback would give the key away. The
+// confirmation takes up to a node timeout, and stops when ctx ends.
 func (l *Lease) Begin(ctx context.Context, grants Grants, until clock.Instant) *Failure {
 	first := grants.operation
 	if l.chooseFence(ctx, first.fences) {
@@ -40,7 +40,8 @@ func (l *Lease) Begin(ctx context.Context, grants Grants, until clock.Instant) *
 	return l.confirm(ctx, confirmCmd, until)
 }
 
-// confirm sends renewals that carry the fence until one stands, and then begins the lease.
+// confirm sends rounds of renewals that carry the fence until a round stands, and then begins the lease. It returns a
+// failure once a round is not worth repeating, or the node timeout is over.
 func (l *Lease) confirm(ctx context.Context, cmd *command, until clock.Instant) *Failure {
 	by := l.nodes.Deadline(l.nodes.Now(), l.nodes.TimeoutFor(l.ttl))
 	for {
@@ -56,7 +57,7 @@ func (l *Lease) confirm(ctx context.Context, cmd *command, until clock.Instant) 
 		}
 		f := e.failure()
 		if cmd == confirmCmd && f.Cause == nil && f.Has(ErrMissing) {
-			f.Transient = true // the nodes that lacked the token may vote for a fresh one
+			f.Transient = true // the nodes that lacked the token may vote for a fresh token
 		}
 		return f
 	}
@@ -67,11 +68,12 @@ func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.nodes.Now()
-	l.until = until // MaxHold ends no sooner
+	l.until = until // MaxHold cannot end before until
 	switch {
 	case until.Over(now):
 		err = &tooLateError{now.Since(l.start), l.ttl}
-	case !l.table.add(l): // first, so that a restart is either seen by stands or finds the lease to restore
+	// add comes before stands, so that either stands sees a restart, or the restore finds the lease in the table.
+	case !l.table.add(l):
 		err = nodeset.ErrClosed
 	case !x.stands(now):
 		l.table.remove(l)

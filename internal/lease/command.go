@@ -11,7 +11,7 @@ import (
 // command is one kind of request to the nodes, and the strict reading of its reply.
 type command struct {
 	op     Op
-	class  node.Class // its priority in a node's queue; the restart guard may withhold an Acquire
+	class  node.Class // the priority in a node's queue; the restart guard may withhold votes of class Acquire
 	effect effect
 	read   func(reply wire.Value, keys int) wire.Result
 }
@@ -40,7 +40,7 @@ type answer struct {
 	err         error // nil only for a grant
 }
 
-// answerTo reads what came back for a command about so many keys.
+// answerTo interprets a node's answer to the command. keys is the number of keys in the command.
 func (c *command) answerTo(from *node.Answer, keys int) answer {
 	switch {
 	case from.Err != nil:
@@ -53,7 +53,8 @@ func (c *command) answerTo(from *node.Answer, keys int) answer {
 	case from.Reply.Kind == wire.Failure:
 		a := failed(answered, wire.Explain(from.Reply.Err()))
 		if (c.effect == takes || c.effect == deletes) && wire.WasDeniedUnrun(from.Reply.Err()) {
-			a.delivery, a.intercepted = unsent, true // else a rollback is owed, and denied until the TTL is over
+			// Otherwise the node would be owed a rollback, and would deny the rollback too until the TTL is over.
+			a.delivery, a.intercepted = unsent, true
 		}
 		return a
 	}
@@ -65,7 +66,7 @@ func (c *command) answerTo(from *node.Answer, keys int) answer {
 	return answer{Result: result, vote: vote, err: err}
 }
 
-// vote returns how an outcome counts, and why it is not a grant.
+// vote returns how an outcome counts and, unless the vote is a grant, the reason.
 func (c *command) vote(outcome wire.Outcome) (round.Vote, error) {
 	switch {
 	case outcome == wire.Done:

@@ -37,10 +37,10 @@ func (l *Lease) maxHoldEnd() clock.Instant { return l.start.Add(l.maxHold) }
 // lose ends a held lease as lost.
 func (l *Lease) lose(why string) { l.end(dropped, &endError{lease: l, class: ErrLost, why: why}) }
 
-// Supervise ties the holder's work to the lease, whose end calls stop with the result of Err.
+// Supervise ties the holder's work to the lease: when the lease ends, stop is called with the result of Err.
 //
-// The holder also stops its work and releases the lease once shutdown is closed. If it is closed by the time of
-// Table.Close, the lease stays held for up to a second, instead of ending at once.
+// The holder also stops its work and releases the lease once shutdown is closed. If shutdown is already closed when
+// Table.Close runs, the lease stays held for up to a second, instead of ending at once.
 func (l *Lease) Supervise(shutdown <-chan struct{}, stop context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,8 +51,9 @@ func (l *Lease) Supervise(shutdown <-chan struct{}, stop context.CancelCauseFunc
 	l.holder.shutdown, l.holder.stopWork = shutdown, stop
 }
 
-// beginClose ends the lease, unless it may linger. Then it is no longer renewed or restored, so it must end
-// before restarted nodes could vote.
+// beginClose ends the lease, unless its holder is already shutting down (see Supervise). In that case the lease stays
+// held, but is no longer renewed or restored, so beginClose shortens the validity to end before restarted nodes could
+// vote.
 func (l *Lease) beginClose() {
 	select {
 	case <-l.holder.shutdown:
@@ -65,7 +66,8 @@ func (l *Lease) beginClose() {
 	}
 }
 
-// endByClose ends a lease of a closed Locker, or the timer of its MinHold.
+// endByClose ends a lease because its Locker is closed. If the lease was released within MinHold, endByClose stops
+// the timer of the hold.
 func (l *Lease) endByClose() {
 	if l.stage == kept {
 		l.timer.Stop()
@@ -95,7 +97,7 @@ func (l *Lease) end(next stage, cause error) {
 	if next != kept {
 		l.table.remove(l)
 	}
-	if next == dropped && len(l.places) > 0 { // a release passes them on
+	if next == dropped && len(l.places) > 0 { // a release passes the places on by itself
 		l.table.cfg.Lines.Abandon(l.places)
 		l.places = nil
 	}
@@ -110,7 +112,7 @@ type endError struct {
 	lease   *Lease
 	class   error
 	why     string
-	renewal error // of the last renewal, if that failed
+	renewal error // the error of the last renewal; nil unless that renewal failed
 }
 
 func (e *endError) Error() string {
@@ -126,6 +128,6 @@ func (e *endError) Error() string {
 
 func (e *endError) Unwrap() error { return e.class }
 
-// As finds the error of the last renewal. Unwrap leaves it out, because its class and the error of its ctx are
-// not those of the lease.
+// As looks for target in the error of the last renewal. Unwrap leaves that error out, because the renewal's error
+// class and ctx error do not describe how the lease has ended.
 func (e *endError) As(target any) bool { return e.renewal != nil && errors.As(e.renewal, target) }

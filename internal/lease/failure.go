@@ -39,31 +39,32 @@ const (
 
 // Failure says why an operation found no quorum, and what its caller needs for the next try.
 //
-// It does not change once it is made, and whoever knows better makes a copy. The one exception is
-// [Failure.Complete], for the two facts that only the end of an attempt shows.
+// A Failure does not change once it has been returned, so code that has more to add makes a copy. The one exception
+// is [Failure.Complete], which sets the two facts that are known only at the end of an attempt.
 type Failure struct {
 	Op        Op
 	TTL       time.Duration
 	Elapsed   time.Duration
 	Tally     round.Tally
-	Reasons   []error // by node, nil for a grant; nil if no node was asked
-	Cause     error   // what ended the round before its votes did, or overruled them; may be nil
+	Reasons   []error // why each node did not grant, nil for a grant; the slice is nil if no node was asked
+	Cause     error   // what ended the round before the votes had decided, or overruled the votes; may be nil
 	Denied    bool    // refusals rule out a quorum, or the gate has refused
 	Transient bool    // another round is unlikely to fail in this way
 
-	Key       string        // the one that was not free, as stored
-	Gate      *wire.Result  // what the gate said; nil unless an acquire went through it
+	Key       string        // the key that was not free, or else the first key, as stored on the nodes
+	Gate      *wire.Result  // the gate's answer; nil unless an acquire went through the gate
 	RoundTime time.Duration // how long the last round took
-	QuorumIn  time.Duration // for how long the restart guard leaves no quorum
+	QuorumIn  time.Duration // how much longer the restart guard withholds too many votes for a quorum
 }
 
-// Complete turns the failure of a round into that of a whole attempt, before the attempt returns it.
+// Complete turns the failure of a round into the failure of a whole attempt. The attempt calls Complete before it
+// returns the failure.
 func (f *Failure) Complete(elapsed, quorumIn time.Duration) {
 	f.Elapsed = elapsed
 	f.QuorumIn = quorumIn
 }
 
-// WithCause returns the failure with this cause, or as it is if the cause is nil.
+// WithCause returns a copy of the failure with this cause, or f itself if cause is nil.
 func (f *Failure) WithCause(cause error) *Failure {
 	if cause == nil {
 		return f
@@ -73,28 +74,29 @@ func (f *Failure) WithCause(cause error) *Failure {
 	return &ended
 }
 
-// After returns the failure as that of a call that took so long.
+// After returns a copy of the failure with Elapsed set to elapsed, the duration of the whole call.
 func (f *Failure) After(elapsed time.Duration) *Failure {
 	whole := *f
 	whole.Elapsed = elapsed
 	return &whole
 }
 
-// AsDenied returns the failure of a key that is known to be taken, although the votes do not show it.
+// AsDenied returns a copy of the failure with Denied set. It is for a key that is known to be taken, although the
+// votes do not show that the key is taken.
 func (f *Failure) AsDenied() *Failure {
 	denied := *f
 	denied.Denied = true
 	return &denied
 }
 
-// AsPartOf returns the failure of a step as that of the operation to which the step belongs.
+// AsPartOf returns a copy of a step's failure, with the Op and TTL of the operation to which the step belongs.
 func (f *Failure) AsPartOf(op Op, ttl time.Duration) *Failure {
 	whole := *f
 	whole.Op, whole.TTL = op, ttl
 	return &whole
 }
 
-// IsTie reports whether callers may have split the votes of an attempt that nothing else has ended.
+// IsTie reports whether rival callers may have split the votes. It is false if the failure has a Cause.
 func (f *Failure) IsTie() bool { return f.Cause == nil && f.Tally.Tied() }
 
 // RefusedAtGate reports whether the gate has found the key taken.
@@ -106,7 +108,7 @@ func (f *Failure) IsWritersTurn() bool { return f.Gate != nil && f.Gate.Holder =
 // Has reports whether a node gave this reason.
 func (f *Failure) Has(reason error) bool { return slices.Contains(f.Reasons, reason) }
 
-// tooLateError is the cause of a failed attempt that a quorum granted when its validity was already over.
+// tooLateError is the cause of an attempt that failed because a quorum granted only after the validity was over.
 type tooLateError struct{ elapsed, ttl time.Duration }
 
 func (e *tooLateError) Error() string {

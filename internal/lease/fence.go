@@ -12,7 +12,7 @@ import (
 type fenceTally struct {
 	largest  int64
 	stored   int
-	smallest int64 // without the nodes that have none
+	smallest int64 // the smallest fence, not counting nodes that have no fence
 }
 
 func (t *fenceTally) add(fence int64) {
@@ -27,17 +27,18 @@ func (t *fenceTally) add(fence int64) {
 	}
 }
 
-// proposeFence returns the time of day in µs. It keeps fences growing after the nodes have lost theirs.
+// proposeFence returns the time of day in µs. Proposing the time keeps fences growing even after the nodes have lost
+// their stored fences.
 func (l *Lease) proposeFence() int64 { return max(1, l.table.cfg.WallClock().UnixMicro()) }
 
-// chooseFence gives the lease the largest number among the grants of its first round. It reports whether a quorum
-// has stored that: every later quorum shares a node with this one, so later fences are larger. If not, another
-// round must raise the numbers.
+// chooseFence sets the fence of the lease, normally to the largest fence among the grants of the first round. It
+// reports whether the fence is final, which it is once a quorum has stored it: every later quorum shares a node with
+// that quorum, so later fences are larger. If the fence is not final, another round must raise the stored fences.
 func (l *Lease) chooseFence(ctx context.Context, grants fenceTally) (final bool) {
 	switch {
 	case !l.fenced:
 		return true
-	case grants.largest == 0 || l.former != nil: // Swap has only read the numbers
+	case grants.largest == 0 || l.former != nil: // Swap has only read the stored fences
 		l.fence = max(grants.largest+1, l.proposeFence())
 		return false
 	case l.keepsToken && grants.stored < l.nodes.Quorum:
@@ -48,7 +49,8 @@ func (l *Lease) chooseFence(ctx context.Context, grants fenceTally) (final bool)
 	return grants.stored >= l.nodes.Quorum
 }
 
-// findFence asks all nodes for the fence that a token was granted with. It returns 0 if they do not tell.
+// findFence asks all nodes for the fence that the lease's token was granted with. It returns 0 if the answers do not
+// show the fence.
 func (l *Lease) findFence(ctx context.Context) int64 {
 	readings, err := l.nodes.Inspect(ctx, []string{l.storedKey(0)}, l.nodes.TimeoutFor(l.ttl), nil)
 	if err != nil { // the next round notices the end of ctx
@@ -62,9 +64,10 @@ func (l *Lease) findFence(ctx context.Context) int64 {
 	return fenceOf(holders, l.nodes.Quorum)
 }
 
-// fenceOf returns a holder's fence, given the nodes with its token. That is the number on a quorum, or else the
-// smallest: renewals raise smaller numbers, but a node that once lacked the token keeps the larger one of a
-// rival's failed attempt.
+// fenceOf returns a holder's fence, given the readings of the nodes that have the holder's token. The result is the
+// fence that a quorum has stored, or else the smallest fence. The smallest is the best choice because renewals raise
+// fences that are too small, whereas a node that once lacked the token keeps the larger fence of a rival's failed
+// attempt.
 func fenceOf(holders []wire.Reading, quorum int) int64 {
 	var all fenceTally
 	nodes := make(map[int64]int)

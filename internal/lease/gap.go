@@ -6,36 +6,40 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A node that has restarted lacks the token until the restore (restore.go), which goes to every such node, even if it
-// never had the token. Other clients must not get the key there meanwhile:
+// A node that has restarted lacks the token until the restore (restore.go). The restore goes to every restarted node,
+// even to a node that never had the token. Other clients must not get the key on that node meanwhile:
 //
-//   - If the node has restarted alone, they ignore its vote for their own TTL or WithMaxTTL. All clients of a key must
-//     agree on that, so the restore cannot be too late, unless it finds that one of them has the key all the same.
-//   - If all nodes have restarted together, they count their votes after [guard.Grace]. Under GuardBrief that goes for
-//     every restart. A node that is restored later has a gap, in which it may have granted the key to another client.
-//   - If another server has replaced the node, as in a failover, it counts like a common restart. A new Locker cannot
-//     see that and does not wait at all, so under GuardBrief, which is for a single node, any other token is a holder's.
+//   - If the node has restarted alone, other clients ignore its vote for their own TTL or WithMaxTTL. All clients of
+//     a key must agree on that duration, so the restore cannot be too late, unless the restore finds that another
+//     client has the key all the same.
+//   - If all nodes have restarted together, other clients count the nodes' votes after [guard.Grace]. Under
+//     GuardBrief they do so after every restart. A node that is restored after the Grace has a gap, in which it may
+//     have granted the key to another client.
+//   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
+//     new Locker cannot see the replacement and does not wait at all. So under GuardBrief, which is for a single
+//     node, any other token on the node is taken to belong to a new holder.
 //
-// A lease with gaps on a quorum is lost. That cannot undo a second grant, but it tells the holder. A renewal that comes
-// before the restore starts it, and does not take the missing key for a loss, unless the guard is off and restarts go
-// unnoticed. [guard.Identity] has the instants of a restart on a timeline.
+// A lease with gaps on a quorum is lost. Ending the lease cannot take back a grant to another client, but it tells
+// the holder. A renewal that comes before the restore starts the restore, and does not treat the missing key as a
+// loss, unless the guard is off and restarts go unnoticed. [guard.Identity] shows the instants of a restart on a
+// timeline.
 
-// restoration is how the token has come back to a node after its latest start.
+// restoration says whether the token came back to a node in time after the node's latest start.
 type restoration uint8
 
 const (
-	inTime    restoration = iota // before RestoreBy, or that is still possible, or it never was gone
+	inTime    restoration = iota // the token was back before RestoreBy, can still be back by then, or was never gone
 	late                         // the key was free, but only after RestoreBy
 	overdue                      // a try has failed, the token is still missing, and Exposed has passed
-	overtaken                    // another token was there, and may be that of a new holder
+	overtaken                    // another token was there, and may belong to a new holder
 )
 
-// restart is what other clients make of a node's latest start.
+// restart says when other clients count a node's vote after the node's latest start.
 type restart uint8
 
 const (
 	votesEarly restart = iota // after the Grace or sooner, at least for clients with other settings or knowledge
-	votesLate                 // after a whole TTL, because it has started alone
+	votesLate                 // after a whole TTL, because the node has started alone
 	unclear                   // other nodes have not told yet whether they have restarted too
 )
 
@@ -43,8 +47,8 @@ const (
 type urgency bool
 
 const (
-	mayWait    urgency = false // it will look again
-	mustDecide urgency = true  // it is about to tell the holder that all is well, so it assumes the worst
+	mayWait    urgency = false // the caller will check again later
+	mustDecide urgency = true  // the caller is about to tell the holder that all is well, so it assumes the worst
 )
 
 // hasGap reports whether a node may have given the key to another client before it was restored.
@@ -55,14 +59,14 @@ func hasGap(token restoration, node restart, caller urgency) bool {
 	case token == overtaken:
 		return true
 	case node == unclear:
-		// Other clients do not wait until we know, and a key that is still missing can be theirs at any moment.
+		// Other clients do not wait until the restart is clear, and can take a key that is still missing at any moment.
 		return caller == mustDecide || token == overdue
 	default:
 		return node == votesEarly
 	}
 }
 
-// hasGapOn is hasGap for node i. The caller holds l.mu, here and in the other methods.
+// hasGapOn is hasGap for node i. The caller holds l.mu, here and in the other methods of Lease in this file.
 func (l *Lease) hasGapOn(i int, caller urgency) bool {
 	return hasGap(l.restorationOn(i), l.restartOf(i), caller)
 }
@@ -90,14 +94,15 @@ func (l *Lease) restartOf(i int) restart {
 	}
 }
 
-// exposedAt returns the earliest time at which another client counts node i's vote after a common restart. Its clock
-// and ours may each be off by the allowance.
+// exposedAt returns the earliest time at which another client counts node i's vote after all nodes have restarted
+// together. The other client's clock and our clock may each be off by the drift allowance.
 func (t *Table) exposedAt(i int) clock.Instant {
 	return t.nodes.Guard.Identity(i).Exposed.Add(-2 * t.cfg.Drift.Allowance(guard.Grace))
 }
 
-// noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the token.
-// Another token is a failed try as well, so one that counts as in time here still makes the restore overdue.
+// noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the
+// token. Finding another token also counts as a failed try. So even if noteGap records that outcome as inTime, the
+// restore still becomes overdue.
 func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(l.nodes.Now())
@@ -116,9 +121,10 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	}
 }
 
-// checkGaps ends the lease if a quorum may have granted its key meanwhile. It follows each try to restore, the time
-// when a failed one becomes overdue, and each renewal. A won renewal must decide. If it finds a quorum sound even in the
-// worst case, that settles the matter, and the gaps on the other nodes are forgotten.
+// checkGaps ends the lease if a quorum has gaps, and so may have granted the key to another client. It is called
+// after each try to restore, when a failed restore becomes overdue, and after each renewal. A won renewal passes
+// mustDecide. If a quorum then has the token and no gap even in the worst case, the matter is settled, and checkGaps
+// forgets the gaps on the other nodes.
 func (l *Lease) checkGaps(caller urgency) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {

@@ -10,20 +10,22 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// handover keeps the places of a released lease in this process's lines until its gates have answered.
-// Only the answer tells whether others wait. If they do, the next caller of this process must enter the list
-// behind them, instead of asking all nodes and overtaking the waiter that was woken.
+// handover keeps the places of a released lease in this process's lines until the gates of the lease's keys have
+// answered. Only a gate's answer tells whether other processes are waiting. If they are, the next caller of this
+// process must enter the waiting list behind them, instead of asking all nodes and overtaking the waiter that was
+// woken.
 type handover struct {
 	table    *Table
 	released clock.Instant
 
 	mu      sync.Mutex
-	places  []*waiting.Place // nil once they are passed on
-	pending int              // gates that have not answered
-	timer   *time.Timer      // of passBy
+	places  []*waiting.Place // the places of the released lease; nil once they are passed on
+	pending int              // how many gates have not answered
+	timer   *time.Timer      // calls pass when the limit that passBy has set is over
 }
 
-// onReply takes the answer of the gate of key i.
+// onReply records the answer of the gate of key i, and passes the places on after the last answer. woke says whether
+// the gate has woken a waiter.
 func (h *handover) onReply(i int, woke bool) {
 	h.mu.Lock()
 	if woke && h.places != nil {
@@ -37,8 +39,8 @@ func (h *handover) onReply(i int, woke bool) {
 	}
 }
 
-// passBy limits the wait for the gates, once a quorum has confirmed the release. A gate whose first contact is
-// under way gets only as much time again as the quorum took.
+// passBy limits the wait for the gates to the deadline by, once the release round has ended. If the first contact
+// with a gate is still under way, the wait lasts at most as long again as the release has taken so far.
 func (h *handover) passBy(by nodeset.Deadline) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -55,7 +57,7 @@ func (h *handover) passBy(by nodeset.Deadline) {
 	h.timer = time.AfterFunc(limit, h.pass)
 }
 
-// pass gives the places to the next callers, once.
+// pass gives the places to the next callers. Further calls do nothing.
 func (h *handover) pass() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -66,8 +68,9 @@ func (h *handover) pass() {
 	}
 }
 
-// wakeNext wakes the next waiter of each key: always, or only if the key is free. With a handover this process
-// also leaves their lists. Without one, a caller of this process may be the one to wake.
+// wakeNext wakes the next waiter of each key. Unless always is set, it does so only if the key is free. If h is not
+// nil, this process also leaves the waiting lists of the keys. If h is nil, the waiter that is woken may be a caller
+// of this process.
 func (t *Table) wakeNext(keys []any, h *handover, always bool) {
 	for i, key := range keys {
 		name, now := key.(string), t.nodes.Now()
@@ -76,7 +79,7 @@ func (t *Table) wakeNext(keys []any, h *handover, always bool) {
 			gate.WakeNext(name, t.cfg.Channel, always)
 			continue
 		}
-		place := h.places[i] // they are passed on only after the last gate was asked
+		place := h.places[i] // the places are passed on only after the last gate was asked
 		place.Release(gate.Index)
 		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry, Always: always}}
 		refused := gate.Ask(wire.ReleaseArgs(nil, t.cfg.Scripts.Release, leave), now, func(reply wire.Value, _ error) {

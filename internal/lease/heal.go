@@ -9,8 +9,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// healMissing gives the token back to the nodes that lacked it in this closed round, or say so later. They count
-// from the next renewal on. The caller holds lease.mu.
+// healMissing stores the token again on the nodes that lacked it in this closed round, and lets healLate do the same
+// for nodes that answer later. The healed nodes count from the next renewal on. The caller holds lease.mu.
 func (x *operation) healMissing() {
 	x.heals = true
 	for i := range x.lease.on {
@@ -25,7 +25,8 @@ func (x *operation) healMissing() {
 	}
 }
 
-// healLate takes an answer of node i that came after the verdict. The caller holds lease.mu.
+// healLate handles an answer of node i that came after the verdict. If the node needs healing, healLate heals the
+// node, or notes it for healMissing. The caller holds lease.mu.
 func (x *operation) healLate(i int, reason error) {
 	if reason == nil {
 		return
@@ -41,8 +42,9 @@ func (x *operation) healLate(i int, reason error) {
 	}
 }
 
-// shouldHeal reports whether a node that failed for this reason should be healed. After a lost round that could
-// hide the loss of the lease, so it takes replies from a quorum, and no connection may have broken.
+// shouldHeal reports whether a node that failed for this reason should be healed. Healing after a lost round could
+// hide the loss of the lease. So after a lost round, unless a restart explains the missing key, a node is healed only
+// if a quorum has replied and no connection has broken.
 func (x *operation) shouldHeal(reason error) bool {
 	if x.round.Won() {
 		return reason == ErrMissing || reason == ErrOtherToken || isTransient(reason)
@@ -64,24 +66,25 @@ func (x *operation) lostConnection() bool {
 	return false
 }
 
-// healing is one try to store a token again on a node that lacks it, for the time that its lease has left. It
-// never overwrites another token, moves no until, and is not a vote.
+// healing is one try to store a token again on a node that lacks it, for the time that the lease has left. A healing
+// never overwrites another token, does not change the lease's until, and is not a vote.
 type healing struct {
 	lease  *Lease
 	node   int
-	plain  bool            // SET NX, which costs the server a fraction of the script
-	owed   bool            // it comes from the node's ledger, and returns there if it fails
-	group  *sync.WaitGroup // nil if nobody waits for it
-	stored bool            // the result: the node has what it should have
+	plain  bool            // send SET NX, which costs the server far less than the script
+	owed   bool            // the healing comes from the node's ledger, and returns there if it fails
+	group  *sync.WaitGroup // is told when the healing ends; nil if no goroutine waits for the healing
+	stored bool            // the result: the node has the token or the hold, or no longer needs either
 	taken  bool            // the result: the node has another token
 
-	retryIn time.Duration // if it meets another token; 0 for no retry
-	stage   stage         // of the lease, when the command was sent
+	retryIn time.Duration // the delay before a retry if the node has another token; 0 for no retry
+	stage   stage         // the stage of the lease when the command was sent
 	event   event
 }
 
-// Another token on a minority is usually that of a rival's attempt, which is about to be undone. A lease that
-// stayed on a bare quorum because of it would be lost with the next node, so healing has four retries.
+// Another token on a minority usually belongs to a rival's attempt, which is about to be rolled back. If that token
+// left the lease with a bare quorum, the failure of one more node would lose the lease. So a healing is retried four
+// times.
 const (
 	firstHealRetry = 32 * time.Millisecond
 	lastHealRetry  = 256 * time.Millisecond
@@ -97,10 +100,10 @@ func (h *healing) submit() {
 	}
 }
 
-// Key returns that of the node.Call.
+// Key returns the Key for the node.Call that carries the healing.
 func (h *healing) Key() string { return h.lease.onlyKey() }
 
-// IsStored follows Answer, and reports whether the node has what it should have.
+// IsStored reports whether the node has the token or the hold, or no longer needs either. Call it after Answer.
 func (h *healing) IsStored() bool { return h.stored }
 
 func (h *healing) end() {
@@ -109,7 +112,7 @@ func (h *healing) end() {
 	}
 }
 
-// Take returns the command, if the lease is still held, or within its MinHold, when it is sent.
+// Take returns the command to send, unless the lease is by now neither held nor within its MinHold.
 func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	l, now := h.lease, h.lease.nodes.Now()
 	l.mu.Lock()
@@ -137,7 +140,8 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	return wire.Command{Args: l.renewArgs(token, former, ttl, mode)}, true
 }
 
-// Answer takes the node's answer. If SET NX finds the key, the script must tell whose it is.
+// Answer records the node's answer. If SET NX has found an existing key, Answer submits the healing again with the
+// script, because only the script tells whose token the key holds.
 func (h *healing) Answer(_ *node.Call, from node.Answer) {
 	l, e := h.lease, h.event
 	e.intercepted = from.Intercepted
@@ -156,13 +160,13 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		l.noteGap(h.node, e.outcome)
 	}
 	if e.outcome == wire.Healed && l.stage == freed && !h.plain {
-		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken it
+		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken the healing
 	}
 	switch owed := l.learn(h.node, &e); owed {
 	case releaseNow, releaseLater, releaseAgain:
 		l.owe(h.node, owed, listDuty{})
 	case holdNow, holdAgain:
-		if h.owed && !l.nodes.Node(h.node).Stopping() { // a restore repeats itself
+		if h.owed && !l.nodes.Node(h.node).Stopping() { // a restore needs no debt, because its backlog retries it
 			l.oweHold(h.node, owed)
 		}
 	}

@@ -18,59 +18,70 @@ type Terms struct {
 	Keys      []string // as given, without the prefix
 	Owner     string
 	TTL       time.Duration
-	MinHold   time.Duration // 0 for none
-	MaxHold   time.Duration // 0 for none
+	MinHold   time.Duration // 0 if there is no minimum
+	MaxHold   time.Duration // 0 if there is no maximum
 	AutoRenew bool
-	Shared    bool // the lease is that of a reader
-	Repeats   bool // the token is a value of the caller, which a later lease may have too
+	Shared    bool // the lease belongs to a reader
+	Repeats   bool // the caller has chosen the token, so a later lease may have the same token
 }
 
-// Lease is one token for some keys, and what is known of it on the nodes. It must not be copied after Init.
+// Lease is one token for some keys, and what is known about that token on the nodes. A Lease must not be copied after
+// Init.
 //
-// Its stage only moves forward, and its until never lies beyond the time for which a quorum keeps the token.
+// The stage of a lease only moves forward, and until is never later than the time up to which a quorum keeps the token.
 type Lease struct {
 	table *Table
 	nodes *nodeset.Set
 
-	// These do not change once the lease has begun.
-	keys       []any     // as stored, sorted; strings that are boxed once for package wire, like token
-	given      *[]string // the keys in the order of the call, if they were not sorted
+	// The fields from here to fenced do not change once the lease has begun.
+
+	// keys holds the keys as the nodes store them, sorted. Like token, they are strings that are boxed once for package
+	// wire.
+	keys []any
+
+	given      *[]string // the keys in the caller's order; nil if that order was already sorted
 	token      any
-	former     any           // after Swap: the token that this one replaces wherever it is found; else nil
-	start      clock.Instant // before the first command was sent
-	ttl        time.Duration // of the acquire
+	former     any           // after Swap or Replace, the token to replace wherever it is found; otherwise nil
+	start      clock.Instant // an instant before the first command was sent
+	ttl        time.Duration // the TTL that the acquire asked for
 	minHold    time.Duration
 	maxHold    time.Duration
 	fence      int64 // 0 without fencing
 	keepsToken bool  // other handles may have this token too
 	repeats    bool  // later leases may have this token too: see value.go
 	reader     bool  // see reader.go
-	fenced     bool  // the table has fences, and this is not a reader
+	fenced     bool  // the table uses fencing, and the lease does not belong to a reader
 
-	stage    stage // guarded by mu, like all that follows
-	mu       sync.Mutex
-	until    clock.Instant
-	longest  time.Duration // of the TTLs that the keys may have been given
-	on       []presence    // by node
-	latest   *operation    // its latest round other than a release, while that has calls open
-	renewal  renewalState
-	timer    *time.Timer      // for until, the next renewal, or the end of MinHold
-	places   []*waiting.Place // at the heads of this process's lines, so that it does not compete with itself
-	err      error            // why it has ended
-	lifetime *lifetime        // nil until Context is called
+	stage   stage // guarded by mu, like all fields below
+	mu      sync.Mutex
+	until   clock.Instant
+	longest time.Duration // the longest TTL that the keys may have been given
+	on      []presence    // what is known about the token on each node, by node index
+	latest  *operation    // the latest round other than a release, while that round has open calls
+	renewal renewalState
 
-	lossAtRelease error  // a loss that only the release has found
+	// timer fires when the validity ends, the next renewal is due, or MinHold ends.
+	timer *time.Timer
+
+	// places holds the lease's places at the heads of this process's lines. The lease keeps them so that the process
+	// does not compete with itself.
+	places []*waiting.Place
+
+	err      error     // why the lease has ended; nil until then
+	lifetime *lifetime // nil until Context is called
+
+	lossAtRelease error  // the loss of the lease, if it was first noticed by Release
 	holder        holder // zero once the lease has ended, because a hold may stay in memory for days
 }
 
-// holder is all that a lease refers to of its caller.
+// holder contains every reference that a lease keeps to its caller.
 type holder struct {
-	values   context.Context         // for the Observer; it never ends
-	shutdown <-chan struct{}         // see Supervise
-	stopWork context.CancelCauseFunc // likewise
+	values   context.Context         // the context that is passed to the Observer; it is never cancelled
+	shutdown <-chan struct{}         // closed when the holder starts to shut down; see Supervise
+	stopWork context.CancelCauseFunc // stops the holder's work when the lease ends; see Supervise
 }
 
-// stage is how far a lease has come. From dropped on, no round stores or extends its token.
+// stage is how far a lease has come. In dropped and the later stages, no round stores or extends the lease's token.
 type stage uint8
 
 const (
@@ -78,7 +89,7 @@ const (
 	held
 	dropped // lost, or not resumed: the keys are left to expire
 	kept    // released within MinHold: the keys stay, and are restored
-	freed   // released or undone: the nodes must delete the token
+	freed   // released or rolled back: the nodes must delete the token
 )
 
 // lifetime is a context that ends with a lease.
@@ -87,9 +98,9 @@ type lifetime struct {
 	cancel context.CancelCauseFunc
 }
 
-// Init gives a zero Lease a fresh token. Its validity will count from start, so that must be read before Set or
-// Swap. Until the gate has chosen among the permits, the lease has the keys of all of them; nil stands for
-// permit 0. The Observer gets the values of ctx.
+// Init gives a zero Lease a fresh token. The validity of the lease will count from start, so the caller must read
+// start from the clock before it calls Acquire or Swap. The lease has the keys of all the given permits until the
+// gate has chosen a permit; nil permits stand for permit 0. The Observer gets the values of ctx.
 func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, start clock.Instant) {
 	l.table, l.nodes = t, t.nodes
 	l.reader, l.fenced = terms.Shared, t.cfg.Fencing && !terms.Shared
@@ -213,7 +224,7 @@ func (l *Lease) Err() error {
 func (l *Lease) Context() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lifetime == nil { // most short leases never need one
+	if l.lifetime == nil { // most short leases never need a context
 		ctx, cancel := context.WithCancelCause(context.Background())
 		l.lifetime = &lifetime{ctx, cancel}
 		if l.err != nil {
@@ -233,15 +244,15 @@ func (l *Lease) countHolders() (n int) {
 	return n
 }
 
-// renewArgs returns a call of the renew script for the keys and their fence. If former is not nil, token
-// takes its place. The caller holds l.mu.
+// renewArgs returns the arguments for a call of the renew script on the keys and their fence. If former is not nil,
+// the script replaces former with token. The caller holds l.mu.
 func (l *Lease) renewArgs(token, former any, ttl time.Duration, mode wire.Mode) []any {
 	if l.reader {
 		return l.share().RenewArgs(ttl, mode)
 	}
 	cfg, fence := &l.table.cfg, ""
 	if l.fenced && l.stage != dropped { // a failed Resume raises no fence
-		fence = strconv.FormatInt(l.fence, 10) // 0 only reads the numbers
+		fence = strconv.FormatInt(l.fence, 10) // with a fence of 0, the script only reads the stored fences
 	}
 	args := wire.RenewArgs(cfg.Scripts.Renew, l.keys, token, ttl, mode, fence, cfg.FenceLife)
 	if former != nil {

@@ -8,22 +8,26 @@ import (
 	"github.com/redlock-go/redlock/internal/round"
 )
 
-// If this machine stands still with its clock, or its clock is being slowed down, keys expire sooner than their
-// holders believe. Renewals and the wall clock show that.
+// If this machine is paused together with its clock, or its clock is being slowed down, keys expire sooner than their
+// holders believe. Renewals and the wall clock reveal the lost time.
 
 const (
 	watchPeriod = 500 * time.Millisecond
-	wallJump    = 100 * time.Millisecond // in one period; time services slew by less
+
+	// wallJump is how far the wall clock may run ahead of our clock in one watchPeriod. Time services slew the wall
+	// clock by less.
+	wallJump = 100 * time.Millisecond
 )
 
-// lostTime returns how far a node's clock has run ahead, beyond the drift allowance, and 0 or less if it is
-// within that. A command has given a key this ttl. passed is the time since it was sent, though the node may have
-// run it later, and left is the TTL that the node still reports.
+// lostTime returns how far a node's clock has run ahead beyond the drift allowance, and 0 or less if the clock is
+// within the allowance. ttl is the TTL that a command has given a key. passed is the time since that command was
+// sent, though the node may have run the command later. left is the TTL that the node still reports.
 func lostTime(d Drift, passed, ttl, left time.Duration) time.Duration {
 	return ttl - passed - d.Allowance(ttl) - left
 }
 
-// timeLoss is what one round has found missing of a TTL. It does not change, so it can be read without a mutex.
+// timeLoss lists the nodes on which one round has found too little of a TTL left, and how much was missing on each
+// node. A timeLoss does not change, so it can be read without a mutex.
 type timeLoss struct {
 	since   clock.Instant // when the TTL was set
 	nodes   []int
@@ -38,15 +42,15 @@ func (loss *timeLoss) with(node int, since clock.Instant, missing time.Duration)
 	return &timeLoss{loss.since, append(loss.nodes, node), append(loss.missing, missing)}
 }
 
-// clockDoubt is time that our clock was found to have lost.
+// clockDoubt records when our clock was last doubted, and how much time it was found to have lost.
 type clockDoubt struct {
 	at   clock.Instant
 	lost time.Duration
 }
 
-// noteLostTime checks whether node i had less of the TTL left than the drift allowance explains. It must come
-// before record, which replaces that TTL. It returns what the round has found so far, or nil. The caller holds
-// lease.mu.
+// noteLostTime checks whether node i had less of the TTL left than the drift allowance explains. It must be called
+// before record, which replaces the TTL that the lease remembers for the node. It returns the lost time that the
+// round has found so far, or nil. The caller holds lease.mu.
 func (x *operation) noteLostTime(i int, a *answer) *timeLoss {
 	l, p := x.lease, &x.lease.on[i]
 	tellsTimeLeft := a.Timed && a.vote == round.Granted
@@ -60,8 +64,9 @@ func (x *operation) noteLostTime(i int, a *answer) *timeLoss {
 	return x.loss
 }
 
-// judgeLostTime looks at the result of noteLostTime after each answer of a round. What a quorum says is about our
-// own clock. Fewer nodes are only reported, once the round is complete.
+// judgeLostTime acts on the result of noteLostTime after each answer of a round. If a quorum had too little of the
+// TTL left, our own clock is doubted. If fewer nodes had too little, they are only reported, once the round is
+// complete. The only node of a Locker is a quorum, but is reported as well.
 func (t *Table) judgeLostTime(loss *timeLoss, complete bool) {
 	if loss == nil {
 		return
@@ -78,8 +83,8 @@ func (t *Table) judgeLostTime(loss *timeLoss, complete bool) {
 	}
 }
 
-// watchClock looks at the wall clock again and again while the table has leases. After a hypervisor has paused
-// this machine, its jump is the first sign. The caller holds t.mu.
+// watchClock compares the wall clock with our clock every watchPeriod while the table has leases. A jump of the wall
+// clock is the first sign that a hypervisor has paused this machine. The caller holds t.mu.
 func (t *Table) watchClock(then clock.Instant, wallThen time.Time) {
 	t.watcher = time.AfterFunc(watchPeriod, func() {
 		t.mu.Lock()
@@ -98,8 +103,9 @@ func (t *Table) watchClock(then clock.Instant, wallThen time.Time) {
 	})
 }
 
-// doubtClock verifies all leases, because our clock may have lost time since then. Each of them would report the
-// same loss at its next renewal, so one that was verified already is ignored.
+// doubtClock verifies all leases, because our clock may have lost time after the instant since. Every lease would
+// report the same lost time at its next renewal, so doubtClock ignores a loss for which the leases were already
+// verified.
 func (t *Table) doubtClock(since clock.Instant, lost time.Duration) {
 	t.mu.Lock()
 	known := !t.doubted.at.Over(since) && lost <= t.doubted.lost+wallJump

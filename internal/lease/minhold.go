@@ -10,8 +10,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A release within MinHold leaves a hold: a value that marks the job as finished. Its process may exit
-// at once, so the hold goes to every node, and survives the restart of a minority without help.
+// A release within MinHold leaves a hold: a value that marks the job as finished. The process may exit right after
+// the release, so the hold goes to every node, and then survives the restart of a minority without a restore.
 
 // holdToken returns the token of the hold.
 func (l *Lease) holdToken() string {
@@ -27,8 +27,8 @@ func (l *Lease) isKept() bool {
 
 func (l *Lease) minHoldEnd() clock.Instant { return l.start.Add(l.minHold) }
 
-// holdTTL returns the rest of MinHold, rounded up. No work relies on a hold, so it has no drift allowance,
-// which would make it last into the next period of a schedule.
+// holdTTL returns the rest of MinHold, rounded up. It adds no drift allowance, because no work relies on a hold, and
+// an allowance would make the hold last into the next period of a schedule.
 func (l *Lease) holdTTL(now clock.Instant) time.Duration {
 	return wholeMillis(max(0, l.minHoldEnd().Left(now))) + time.Millisecond
 }
@@ -38,8 +38,8 @@ func (l *Lease) holdMayBeOver(now clock.Instant) bool {
 	return l.minHoldEnd().Left(now) <= l.table.cfg.Drift.Allowance(l.nodes.Timeout())
 }
 
-// beginHold begins the hold of a lease that has ended. The round of the release reaches the nodes that may have
-// the token, and the others are owed the hold. The caller holds l.mu.
+// beginHold begins the hold of a lease that has ended. The release round takes the hold to the nodes that may have
+// the token or have restarted, so beginHold enters the hold in the ledgers of the other nodes. The caller holds l.mu.
 func (l *Lease) beginHold() {
 	l.stage = kept
 	l.table.kept.Add(1)
@@ -50,8 +50,9 @@ func (l *Lease) beginHold() {
 	}
 }
 
-// planEndOfHold follows the rounds of the release. Any earlier, the deletions at the end of a short hold
-// could overtake them, and hide whether the token was still there.
+// planEndOfHold starts the timer that ends the hold. It is called after the rounds of the release. If the timer
+// started earlier, the deletions at the end of a short hold could overtake those rounds, and hide whether the token
+// was still there.
 func (l *Lease) planEndOfHold() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,8 +76,9 @@ func (l *Lease) oweHold(i int, owed debt) {
 	}
 }
 
-// spreadHolds is the last chance of a closing Locker to store its holds on all nodes that are up. When
-// machines start together, a rival's failed attempt often blocks a node for a moment longer than the job.
+// spreadHolds tries for up to limit to store the holds of a closing Locker on all nodes that are up, which is the
+// Locker's last chance to do so. When machines start a job together, a rival's failed attempt often blocks a node for
+// a moment longer than the job takes.
 func spreadHolds(leases []*Lease, limit time.Duration) {
 	end := time.Now().Add(limit)
 	for pause := time.Millisecond; time.Until(end) > 0; pause *= 2 {
@@ -88,8 +90,8 @@ func spreadHolds(leases []*Lease, limit time.Duration) {
 	}
 }
 
-// spreadHold sends the hold to the nodes that work and have not confirmed it, and reports whether there
-// are none.
+// spreadHold sends the hold to the working nodes that have not confirmed it. It returns true if no such node is left,
+// or the hold is over.
 func (l *Lease) spreadHold() (done bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,8 +112,9 @@ func (l *Lease) spreadHold() (done bool) {
 	return done
 }
 
-// endHold ends the hold, and deletes the keys on the nodes where they may outlive it. After a loss it
-// deletes them everywhere, because they would be in the next holder's way. The caller holds l.mu.
+// endHold ends the hold, and deletes the keys on the nodes where they may outlast the hold. If the release has found
+// the lease lost, endHold deletes the keys everywhere, because they would be in the next holder's way. The caller
+// holds l.mu.
 func (l *Lease) endHold() {
 	if l.stage != kept {
 		return

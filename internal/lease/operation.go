@@ -13,25 +13,26 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// operation is one round of a lease, with what all its kinds have in common. Each kind is the node.Owner of its
-// calls, so the nodes call its Take and then its Answer on their goroutines, even after the round was closed.
+// operation is one round of a lease, and holds the state that all kinds of round have in common. Each kind is the
+// node.Owner of its calls, so the nodes call the kind's Take and then its Answer on their own goroutines, even after
+// the round was closed.
 type operation struct {
 	lease *Lease
 	round round.Round
-	kind  kind       // what this is a part of
-	pool  *sync.Pool // of that kind; nil if it is not reused
+	kind  kind       // the acquisition, extension or deletion that embeds this operation
+	pool  *sync.Pool // the pool to which kind is returned; nil if kind is not reused
 	cmd   *command
 	args  []any         // nil for commands that are encoded when they are sent
-	ttl   time.Duration // 0 for a release without MinHold
+	ttl   time.Duration // the TTL that the command sets; 0 for a release that leaves no hold
 
 	caller context.Context // see Context; set before the first send
 
 	// Guarded by lease.mu.
-	fences  fenceTally // of the grants that were counted
-	loss    *timeLoss  // nil while all nodes have kept time
+	fences  fenceTally // the fences of the grants that were counted
+	loss    *timeLoss  // the nodes whose keys had too little TTL left; nil if there are none
 	heals   bool       // healMissing has been called
-	lacking []int      // nodes that may need healing, by answers between the verdict and healMissing
-	retired bool       // the caller no longer uses it
+	lacking []int      // nodes that answered between the verdict and healMissing, and may need healing
+	retired bool       // the caller no longer uses the operation
 }
 
 // kind is an *acquisition, *extension or *deletion.
@@ -40,8 +41,8 @@ type kind interface {
 	failure() *Failure
 }
 
-// begin starts the round. Calls of the former one that are still queued are withdrawn, because they must not
-// overtake the new ones. The caller holds l.mu.
+// begin starts the round. It withdraws the calls of the previous round that are still queued, because they must not
+// overtake the new calls. The caller holds l.mu.
 func (x *operation) begin(l *Lease, k kind, cmd *command, start clock.Instant, ttl time.Duration) {
 	x.lease, x.kind = l, k
 	x.cmd, x.ttl = cmd, ttl
@@ -56,7 +57,8 @@ func (x *operation) begin(l *Lease, k kind, cmd *command, start clock.Instant, t
 	}
 }
 
-// onlyKey returns the key of a lease that has one, whatever its permits, and otherwise node.AnyKey.
+// onlyKey returns the key of the lease if there is only one, counting all permits of a key as that key. For a lease
+// with several keys it returns node.AnyKey.
 func (l *Lease) onlyKey() string {
 	key := wire.KeyOf(l.storedKey(0))
 	for i := 1; i < len(l.keys); i++ {
@@ -79,7 +81,7 @@ func (l *Lease) withdraw() {
 }
 
 // depart notes that call i, which may store the token, is about to be sent. It returns false if the round was
-// withdrawn. Both happen under the mutex, so a release either sees the call or stops it.
+// withdrawn. The check and the note both happen under the mutex, so a release either sees the call or stops it.
 func (x *operation) depart(i int) bool {
 	l := x.lease
 	l.mu.Lock()
@@ -91,14 +93,15 @@ func (x *operation) depart(i int) bool {
 	return true
 }
 
-// withheld returns why node i has no vote in this round, or nil if it has one.
+// withheld returns why node i has no vote in this round, or nil if the node may vote.
 func (x *operation) withheld(i int) (why error) {
 	l, g := x.lease, x.lease.nodes.Guard
 	request := guard.Request{TTL: x.ttl, MinHold: l.minHold}
 	switch {
-	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // it continues a lease, so age does not matter
+	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so age does not matter
 		why = errRestartedInCall
-	case x.cmd.op == OpAcquire && g.Withheld(i, request, x.round.Start()) != nil: // for old nodes this saves the clock
+	case x.cmd.op == OpAcquire && g.Withheld(i, request, x.round.Start()) != nil:
+		// The first check uses the start of the round, so that the clock is not read for nodes that are old enough.
 		if young := g.Withheld(i, request, l.nodes.Now()); young != nil {
 			why = nodeset.WithheldError{Reason: young}
 		}
@@ -134,9 +137,9 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	}
 }
 
-// record takes the outcome of call i: always for the lease, and for the round while that is open. It reports
-// whether the vote was counted. If the node is owed a release, that serves the waiting list as list says. The
-// caller holds lease.mu.
+// record stores the outcome of call i in the lease, and counts the vote if the round is still open. It reports
+// whether the vote was counted. If the node is now owed a release, list says what that release must do for the
+// waiting list. The caller holds lease.mu.
 func (x *operation) record(i int, a *answer, list listDuty) (counted bool) {
 	l := x.lease
 	owed := l.learn(i, &event{
@@ -150,19 +153,21 @@ func (x *operation) record(i int, a *answer, list listDuty) (counted bool) {
 		x.fences.add(a.Fence)
 	}
 	if l.latest == x && x.round.IsComplete() {
-		l.latest = nil // or the lease would keep the round in memory
+		l.latest = nil // otherwise the lease would keep the round in memory
 	}
 	return counted
 }
 
 // A client that hides its connections does not show a restart, so its vote on an acquire counts only for a moment.
 const (
-	// restartTime is less than a server needs to restart and to get the key of another holder back. That holder
-	// could otherwise leave this lease a node whose vote comes later.
+	// restartTime is less than the time that a server needs to restart and to be healed by another holder of the key.
+	// With a longer time, that holder could heal a node that has voted for this lease, and then lose the key on a
+	// node that votes later. This lease would count both votes.
 	restartTime = 10 * time.Millisecond
 
-	// loneVoteTime applies to a single node, where there is no later vote. A restart after its vote is like one after
-	// the grant, provided that the holder asks the node again as soon as if it had held the lock since.
+	// loneVoteTime replaces restartTime if there is only one node, because then no vote comes later. A restart after
+	// the vote is no worse than a restart after the lock was granted, provided that the holder asks the node again as
+	// early as it would if it had held the lock since the vote.
 	loneVoteTime = node.WatchedPeriod
 )
 
@@ -176,7 +181,7 @@ func (x *operation) stands(now clock.Instant) bool {
 	return x.round.Stands(trustOpaque)
 }
 
-// shouldRepeat reports whether a closed round is worth repeating, and time is left for that.
+// shouldRepeat reports whether a closed round is worth repeating, and there is time left for another round.
 func (x *operation) shouldRepeat(by nodeset.Deadline) bool {
 	return x.round.IsWorthRepeating() && x.lease.nodes.Left(by) > 0
 }
@@ -196,10 +201,10 @@ func (x *operation) failure() *Failure {
 	return f
 }
 
-// userError returns a failure as users get it.
+// userError converts a failure into the error that users get.
 func (l *Lease) userError(f *Failure) error { return l.table.cfg.Error(l.Keys(), f) }
 
-// retire ends the caller's use of a closed round. It goes to the pool once all its calls have ended.
+// retire ends the caller's use of a closed round. The round goes back to its pool once all its calls have ended.
 func (x *operation) retire() {
 	l := x.lease
 	l.mu.Lock()
@@ -208,8 +213,8 @@ func (x *operation) retire() {
 	x.recycle()
 }
 
-// recycle puts a round into its pool if nothing refers to it any more. From then on another lease may use it,
-// so the caller, who holds lease.mu, must not touch x again.
+// recycle puts a round into its pool if nothing refers to the round any more. Another lease may then use the round,
+// so the caller must not touch x again. The caller holds lease.mu.
 func (x *operation) recycle() {
 	if x.retired && x.pool != nil && x.round.IsComplete() {
 		x.caller = nil

@@ -11,16 +11,16 @@ import (
 // presence is what is known of one token on one node. Its methods are pure. The zero value is a node
 // that was never sent the token.
 type presence struct {
-	token  certainty   // according to the latest answer
+	token  certainty   // whether the node has the token, according to its latest answer
 	late   bool        // a command was cut off, and may still arrive
-	kept   bool        // it has confirmed the hold
-	owes   bool        // a release was entered in its ledger, and may overtake that of the round
-	found  restoration // what a command has found there after a restart; never overdue
-	open   int32       // commands that were sent and not answered yet, without releases
-	run    int32       // the run of the node that last had the token
+	kept   bool        // the node has confirmed the hold
+	owes   bool        // a release was entered in the node's ledger, and may overtake the release round
+	found  restoration // what a command has found on the node after a restart; never overdue
+	open   int32       // how many commands were sent and are not answered yet, not counting releases
+	run    int32       // the latest run of the node in which it had the token
 	missed int32       // the latest run of the node on which a restore has failed
 
-	set time.Duration // when the key's present TTL was sent, since the token's first command
+	set time.Duration // the time from the start of the lease until the key's present TTL was sent
 	ttl time.Duration // the key's present TTL; 0 if it is not known
 	cut time.Duration // the shortest TTL that a late command may still set; 0 for none
 }
@@ -38,10 +38,10 @@ const (
 type effect uint8
 
 const (
-	takes    effect = iota + 1 // stores it if the keys are free
-	extends                    // makes it last for the TTL at least
-	shortens                   // sets its TTL, even to less
-	keeps                      // replaces it for the rest of MinHold
+	takes    effect = iota + 1 // stores the token if the keys are free
+	extends                    // makes the token last for at least the TTL
+	shortens                   // sets the token's TTL, even to a shorter TTL
+	keeps                      // replaces the token with the hold for the rest of MinHold
 	deletes
 )
 
@@ -51,7 +51,7 @@ type delivery uint8
 const (
 	answered delivery = iota
 	unsent
-	cutOff // no reply will come, but it may have run or may still run
+	cutOff // no reply will come, but the command may have run or may still run
 )
 
 // event is the end of one command on one node.
@@ -59,9 +59,9 @@ type event struct {
 	effect      effect
 	delivery    delivery
 	outcome     wire.Outcome // Unknown without a reply, and for an error
-	open        bool         // it is one of the open commands
-	intercepted bool         // a hook of the client or the node's ACL has stopped it
-	several     bool         // it was about several keys, so a refusal may be about just one of them
+	open        bool         // the command is counted in presence.open
+	intercepted bool         // a hook of the client or the node's ACL has stopped the command
+	several     bool         // the command had several keys, so a refusal may concern just one of the keys
 	run         int32
 	set, ttl    time.Duration
 }
@@ -103,7 +103,7 @@ func (p presence) after(e *event) presence {
 // mayHold reports whether the node has the token, or may have it now or later.
 func (p presence) mayHold() bool { return p.token != absent || p.open > 0 || p.late }
 
-// trustedTTL returns for how long the node can be believed when it confirms this TTL.
+// trustedTTL returns how long the node can be trusted to keep the key after it has confirmed ttl.
 func (p presence) trustedTTL(ttl time.Duration) time.Duration {
 	if p.cut > 0 {
 		return min(ttl, p.cut)
@@ -116,15 +116,15 @@ type debt uint8
 
 const (
 	noDebt       debt = iota
-	releaseNow        // as soon as the node answers
-	releaseLater      // after a while, because the command before it was intercepted
-	releaseAgain      // once more after a while, in case a late command has undone the release
+	releaseNow        // a release, as soon as the node answers
+	releaseLater      // a release after a delay, because the previous command was intercepted
+	releaseAgain      // another release after a delay, in case a late command has stored the token again
 	holdNow           // the hold, as soon as the node answers
-	holdAgain         // the hold after a while, because the node has refused it
+	holdAgain         // the hold after a delay, because the node has refused the hold
 )
 
-// owed returns what the node is owed after an event that has led to p. freed means that the token was
-// released or undone.
+// owed returns what the node is owed after event e, where p is the state after e. freed means that the token was
+// released or rolled back.
 func (p presence) owed(e *event, freed bool) debt {
 	switch {
 	case e.effect == keeps && !p.kept && !freed:
@@ -132,7 +132,7 @@ func (p presence) owed(e *event, freed bool) debt {
 			return holdAgain
 		}
 		return holdNow
-	case e.intercepted && !p.mayHold(): // as for the rollback of an acquire that was intercepted too
+	case e.intercepted && !p.mayHold(): // no debt, as when an acquire and its rollback were both intercepted
 	case e.effect == deletes && e.outcome == wire.Unknown, e.delivery == cutOff && freed:
 		if e.intercepted {
 			return releaseLater
@@ -144,7 +144,7 @@ func (p presence) owed(e *event, freed bool) debt {
 	return noDebt
 }
 
-// learn records the end of a command on node i, and returns what the node is owed for it. The caller holds l.mu.
+// learn records the end of a command on node i, and returns what the node is owed as a result. The caller holds l.mu.
 func (l *Lease) learn(i int, e *event) debt {
 	e.several = len(l.keys) > 1
 	e.run = l.nodes.Guard.Identity(i).Runs
@@ -152,13 +152,14 @@ func (l *Lease) learn(i int, e *event) debt {
 	return l.on[i].owed(e, l.stage == freed)
 }
 
-// listDuty is what a release must do for the waiting list on its node. The zero value is nothing.
+// listDuty is what a release must do for the waiting list on its node. The zero value asks for nothing.
 type listDuty struct {
 	wakes  bool   // wake the first waiter
 	leaves string // take this entry off the list
 }
 
-// owe enters a debt for each key in the ledger of node i. The caller holds l.mu.
+// owe enters what node i is owed in the node's ledger: the hold, or a release for each key. It enters no release if a
+// later lease may have the same token (see value.go). The caller holds l.mu.
 func (l *Lease) owe(i int, owed debt, list listDuty) {
 	switch owed {
 	case noDebt:
@@ -187,8 +188,8 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 	}
 }
 
-// expiry returns when the keys have expired on every node, even by a slow clock, if nothing more is sent. The
-// caller holds l.mu.
+// expiry returns the instant by which the keys will have expired on every node if nothing more is sent, even on a
+// node with a slow clock. The caller holds l.mu.
 func (l *Lease) expiry() clock.Instant {
 	return l.nodes.Now().Add(l.longest + l.table.cfg.Drift.Allowance(l.longest))
 }

@@ -8,17 +8,17 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// The lease of a reader differs from others in two ways. Its token is one of a set, so all its commands call the
-// share script. And only the gate knows that a writer waits, so the gate has a veto over the other nodes.
+// The lease of a reader differs from other leases in two ways. First, its token is one of a set of readers' tokens,
+// so all its commands call the share script. Second, only the gate knows that a writer waits, so the gate has a veto
+// over the other nodes.
 
-// share returns the maker of a reader's commands.
+// share returns the wire.Share that builds the commands of a reader.
 func (l *Lease) share() wire.Share {
 	return wire.Share{Script: l.table.cfg.Scripts.Share, Key: l.storedKey(0), Token: l.Token()}
 }
 
-// awaitGate follows a round that was won before the gate had answered, and waits for that answer until the
-// deadline. A gate that fails or stays silent has no veto. The end of ctx and the shutdown of the nodes overrule
-// the round.
+// awaitGate waits until the deadline for the gate's answer to a round that was won without the gate. A gate that
+// fails or stays silent has no veto. If ctx ends or the nodes are shut down meanwhile, the round is overruled.
 func (a *acquisition) awaitGate(ctx context.Context, by nodeset.Deadline) {
 	l := a.lease
 	result, err := nodeset.Receive(ctx, l.nodes, by, a.gate.late)
@@ -30,8 +30,8 @@ func (a *acquisition) awaitGate(ctx context.Context, by nodeset.Deadline) {
 	}
 }
 
-// veto returns the failure of a round in which it was a writer's turn. The votes of the other nodes do not matter,
-// so it is that of a round in which only the gate was asked.
+// veto returns the failure of a round in which the gate has found that it is a writer's turn. The votes of the other
+// nodes do not matter, so the failure reads as if only the gate had been asked.
 func (a *acquisition) veto() *Failure {
 	f := a.failure()
 	f.Transient = false

@@ -37,7 +37,9 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 		defer l.planEndOfHold()
 	}
 	d.round.SendAll()
-	if d.gate == NoGate { // several keys have several gates, and the waiter after a hold must learn when it ends
+	// The round has no gate if the lease has several keys, each with its own gate, or leaves a hold. The next waiter
+	// is woken for a hold too, because it must learn when the hold ends.
+	if d.gate == NoGate {
 		l.table.wakeNext(l.keys, h, lost == nil)
 	}
 	err := l.awaitRelease(d, by)
@@ -49,7 +51,7 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 		return fmt.Errorf("%w; released %v after its validity", lost, clock.Rounded(overrun))
 	case lost != nil:
 		return lost
-	case errors.Is(err, ErrLost): // it has not been noticed before
+	case errors.Is(err, ErrLost): // the loss was not noticed before the release
 		l.mu.Lock()
 		l.lossAtRelease = err
 		l.endHold()
@@ -59,15 +61,15 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	return err
 }
 
-// LossAtRelease returns the error of Release if only that has found the lease lost, and otherwise nil.
+// LossAtRelease returns the error of Release if Release was the first to find the lease lost, and otherwise nil.
 func (l *Lease) LossAtRelease() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lossAtRelease
 }
 
-// endByRelease ends the lease first, so that no queued command can store the token any more, and then makes the
-// round. The handover is nil if no caller of this process can be waiting. The caller holds l.mu.
+// endByRelease ends the lease first, so that no queued command can store the token any more, and then returns the
+// release round. The handover is nil if no caller of this process can be waiting. The caller holds l.mu.
 func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 	l.releaseFormer()
 	if len(l.places) > 0 {
@@ -75,7 +77,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 		l.places = nil
 	}
 	cause := &endError{lease: l, class: ErrReleased}
-	// After a loss others may hold the key, and the rest of MinHold would be in their way.
+	// After a loss, another client may hold the key, and a hold for the rest of MinHold would be in that client's way.
 	onlyClosed := errors.Is(l.err, nodeset.ErrClosed) && !l.until.Over(now)
 	valid := l.stage == held || onlyClosed
 	withinMinHold := l.minHold > 0 && !l.minHoldEnd().Over(now)
@@ -85,7 +87,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 		return l.newDeletion(keepCmd, NoGate, now), h
 	}
 	l.end(freed, cause)
-	l.stage = freed // also if it had ended before
+	l.stage = freed // end does not set the stage of a lease that had already ended
 	if len(l.keys) > 1 {
 		return l.newDeletion(releaseCmd, NoGate, now), h
 	}
@@ -97,7 +99,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 	return d, h
 }
 
-// awaitRelease waits until a quorum has confirmed a release, and repeats it while connections break.
+// awaitRelease waits until a quorum has confirmed a release, and repeats the round while connections break.
 func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 	d.runWithChecks(by)
 	for d.shouldRepeat(by) && !l.repeats {
@@ -123,16 +125,16 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 // deletion is a round that deletes the token, or replaces it by a hold for the rest of MinHold.
 type deletion struct {
 	operation
-	gate     int       // it also wakes the next waiter; or NoGate
-	leaves   string    // the entry that it takes off the waiting list; "" for none
+	gate     int       // the node on which the release also wakes the next waiter, or NoGate
+	leaves   string    // the entry that the release takes off the waiting list; "" for none
 	endsTurn bool      // the lease was held, so the next waiter is woken even if the gate has another token
 	handover *handover // waits for the answer of the gate; may be nil
 
 	checks []*runCheck // guarded by lease.mu
 }
 
-// newDeletion makes a round that goes to the gate, and to the nodes that may have the token. The caller
-// holds l.mu.
+// newDeletion makes a round that goes to the gate, to the nodes that may have the token, and to the nodes that have
+// restarted since they had the token. The caller holds l.mu.
 func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion {
 	d, _ := l.table.deletions.Get().(*deletion)
 	if d == nil {
@@ -187,7 +189,7 @@ func (d *deletion) Answer(c *node.Call, from node.Answer) {
 	d.count(i, reply)
 }
 
-// count counts the vote of node i. If the release may have missed it, the node is owed another.
+// count counts the vote of node i. If the release may not have reached the node, the node is owed another release.
 func (d *deletion) count(i int, reply answer) {
 	l, isGate, h := d.lease, i == d.gate, d.handover
 	l.mu.Lock()
@@ -206,9 +208,9 @@ func (d *deletion) count(i int, reply answer) {
 	l.table.judgeLostTime(loss, complete)
 }
 
-// isHarmless reports whether node i lacked the token for a reason other than a loss. It may have restarted
-// without giving the key to another client. The key may have expired since the call of Release, or an earlier
-// copy of the release may have removed it. The caller holds lease.mu.
+// isHarmless reports whether node i lacked the token for a reason other than the loss of the lease. There are three
+// such reasons: the node has restarted without giving the key to another client, the key may have expired since
+// Release was called, or an earlier copy of the release may have removed the key. The caller holds lease.mu.
 func (d *deletion) isHarmless(i int, reply *answer) bool {
 	l := d.lease
 	if reply.Outcome == wire.Missing && l.forgot(i) {

@@ -28,19 +28,20 @@ type Renewal struct {
 
 // renewalState is what a lease knows of its renewals.
 type renewalState struct {
-	auto     bool          // it does not change
-	final    bool          // the last one lasts until the end of MaxHold
-	queued   bool          // an automatic one is due, and waits for the pacer
-	running  bool          // renewals of one lease do not overlap
-	position int32         // in the pacer's queue; it belongs to the pacer
-	failures int           // in a row
-	next     clock.Instant // when the next automatic one is due
-	err      error         // of the last one
-	done     chan struct{} // closed when the running one ends; nil if no caller waits for that
+	auto     bool          // the lease is renewed automatically; never changes after Init
+	final    bool          // the last renewal lasts until the end of MaxHold
+	queued   bool          // an automatic renewal is due, and waits for the pacer
+	running  bool          // a renewal is under way; renewals of one lease do not overlap
+	position int32         // the lease's position in the pacer's queue; only the pacer uses this field
+	failures int           // how many renewals in a row have failed
+	next     clock.Instant // when the next automatic renewal is due
+	err      error         // the error of the last renewal; nil if that renewal succeeded
+	done     chan struct{} // closed when the running renewal ends; nil if no caller is waiting
 }
 
-// Renew sets the TTL to ttl on the nodes that have the token, and moves Until if a quorum did. If refusals rule
-// out a quorum, the lease is lost; after other failures it stays held. redlock.Lock.Renew has the whole contract.
+// Renew sets the TTL to ttl on the nodes that have the token, and moves Until if a quorum has confirmed the TTL. If
+// refusals rule out a quorum, the lease is lost; after other failures it stays held. redlock.Lock.Renew has the whole
+// contract.
 func (l *Lease) Renew(ctx context.Context, ttl time.Duration) error {
 	if err := l.awaitTurn(ctx); err != nil {
 		return err
@@ -50,8 +51,9 @@ func (l *Lease) Renew(ctx context.Context, ttl time.Duration) error {
 	return result.Err
 }
 
-// awaitTurn waits until no other renewal is running. Two of them could reach the nodes in different orders, and
-// the lease would trust the longer TTL.
+// awaitTurn waits until no other renewal is running, and then marks the caller's renewal as running. It fails if ctx
+// or the lease has ended. Two concurrent renewals could reach the nodes in different orders, and the lease would
+// trust the longer TTL.
 func (l *Lease) awaitTurn(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,13 +81,13 @@ func (l *Lease) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// renew makes rounds until one is won, or lost for a reason of the nodes. The caller has the turn, and renew
-// ends it.
+// renew runs rounds until a round is won, a lost round is not worth repeating, or the node timeout is over. The
+// caller has set l.renewal.running, and renew clears it.
 func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 	begin := l.nodes.Now()
 	by := l.nodes.Deadline(begin, l.nodes.TimeoutFor(ttl))
 	var e *extension
-	for range 1 + 2*l.nodes.Len() { // a node may refuse to be healed
+	for range 1 + 2*l.nodes.Len() { // the rounds are limited, because a node may refuse to be healed
 		e = l.newRenewal(ttl)
 		e.caller = ctx
 		e.round.Run(ctx, by)
@@ -104,7 +106,7 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 	} else {
 		cfg := &l.table.cfg
 		delay := waiting.Backoff(cfg.BackoffBase, cfg.BackoffMax, state.failures, l.nodes.Chance.Float64(""))
-		state.next = now.Add(min(delay, max(time.Millisecond, l.until.Left(now)/4))) // there must be time for more
+		state.next = now.Add(min(delay, max(time.Millisecond, l.until.Left(now)/4))) // leave time for more retries
 		state.failures++
 		state.err = l.userError(e.failure().After(elapsed))
 	}
@@ -116,8 +118,8 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 	return Renewal{Key: l.Key(), Elapsed: elapsed, Until: l.until.Time(), Nodes: l.countHolders(), Err: state.err}
 }
 
-// newRenewal makes a round of a renewal. The nodes must not keep the key beyond MaxHold, so the last renewal
-// before it has a shorter TTL.
+// newRenewal makes a round of a renewal. The nodes must not keep the key beyond MaxHold, so the last renewal before
+// MaxHold ends has a shorter TTL.
 func (l *Lease) newRenewal(ttl time.Duration) *extension {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,13 +140,13 @@ func (l *Lease) newRenewal(ttl time.Duration) *extension {
 	}
 	l.longest = max(l.longest, ttl)
 	l.renewal.final = false
-	// The nodes may have a shorter TTL before they answer.
+	// A node may set the shorter TTL before its answer arrives, so until is shortened before the round is sent.
 	l.until = clock.Earlier(l.until, l.table.cfg.Drift.Until(now, ttl))
 	l.setTimer(now)
 	return e
 }
 
-// applyRenewal applies a closed round to the lease, or overrules it.
+// applyRenewal applies the result of a closed round to the lease, or overrules the round.
 func (l *Lease) applyRenewal(e *extension) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -174,7 +176,7 @@ func (l *Lease) applyRenewal(e *extension) {
 	e.healMissing()
 }
 
-// extendValidity moves until after a quorum has confirmed ttl from start on. The caller holds l.mu.
+// extendValidity moves l.until after a quorum has confirmed ttl in a round that began at start. The caller holds l.mu.
 func (l *Lease) extendValidity(start clock.Instant, ttl time.Duration) {
 	l.until = clock.Later(l.until, l.table.cfg.Drift.Until(start, ttl)) // the TTL of an earlier quorum still counts
 	if l.maxHold > 0 {
@@ -187,7 +189,7 @@ func (l *Lease) extendValidity(start clock.Instant, ttl time.Duration) {
 // extension is a round of the renew script: a renewal, the confirmation of an acquire, or the swap of Resume.
 type extension struct {
 	operation
-	outlasts bool // a key had more than the TTL left; guarded by lease.mu
+	outlasts bool // a key had more time left than the round's TTL; guarded by lease.mu
 }
 
 // newExtension makes a round. The caller holds l.mu.
@@ -198,8 +200,8 @@ func (l *Lease) newExtension(cmd *command, start clock.Instant, ttl time.Duratio
 	return e
 }
 
-// quorumTTL returns how long a quorum keeps the key after a won round: the quorum-th longest trusted TTL of the
-// nodes that granted it. The caller holds lease.mu.
+// quorumTTL returns how long a quorum keeps the key after a won round. With a quorum of q, the result is the q-th
+// longest trusted TTL among the nodes that have granted. The caller holds lease.mu.
 func (e *extension) quorumTTL() time.Duration {
 	trusted := make([]time.Duration, 0, 9) // on the stack
 	for i, p := range e.lease.on {

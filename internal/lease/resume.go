@@ -12,15 +12,15 @@ import (
 // Takeover says which held token a lease should continue.
 type Takeover struct {
 	Token     string
-	KeepToken bool // become another handle for Token, instead of replacing it by the fresh one
-	GateFirst bool // ask the gate before the others, so that one of several callers with Token is ahead
+	KeepToken bool // become another handle for Token, instead of replacing Token with the lease's fresh token
+	GateFirst bool // ask the gate before the other nodes, so that one of several callers with Token is ahead
 }
 
-// Swap is the counterpart of Set for a key that is held: it replaces the token of the holder wherever that is
-// found, and shortens no TTL. It returns as soon as a quorum has done so, and fails when a quorum is out of reach,
-// after the node timeout, or with ctx.
+// Swap is the counterpart of Acquire for a key that is held: it replaces the holder's token on every node that has
+// the token, and shortens no TTL. It returns as soon as a quorum has replaced the token. It fails when a quorum is
+// out of reach, after the node timeout, or when ctx ends.
 //
-// Begin must follow a success, and SwapBack any failure.
+// The caller must call Begin after a success, and SwapBack after any failure.
 func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 	l.longest = l.table.cfg.MaxTTL // the TTL of the former holder is unknown
 	if from.KeepToken {
@@ -34,9 +34,9 @@ func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 	e.caller = ctx
 	if from.GateFirst && l.nodes.Len() > 1 {
 		gate := l.nodes.ConnectedGate(l.storedKey(0), start)
-		// The token may be missing just there, so a refusal only delays the others.
+		// The gate may be the only node that lacks the token, so its refusal only delays the calls to the other nodes.
 		if !e.askFirst(ctx, gate, l.nodes.Deadline(start, timeout/4)) {
-			_ = l.nodes.Sleep(ctx, 2*l.nodes.Now().Since(start)) // the round notices an end
+			_ = l.nodes.Sleep(ctx, 2*l.nodes.Now().Since(start)) // the round notices if ctx ends or the nodes shut down
 		}
 	}
 	e.round.Run(ctx, l.nodes.Deadline(l.nodes.Now(), timeout))
@@ -56,8 +56,8 @@ func (l *Lease) keepToken(token string) {
 	}
 }
 
-// SwapBack ends a failed takeover. Every node that may have the new token is owed the former one. It does not
-// wait.
+// SwapBack ends a failed takeover. Every node that may have the new token is owed a command that puts the former
+// token back. SwapBack does not wait.
 func (l *Lease) SwapBack() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,7 +71,7 @@ func (l *Lease) SwapBack() {
 	}
 }
 
-// EndFormer follows a takeover that has begun, and ends this table's handles of the token that it has replaced.
+// EndFormer ends this table's handles of the token that a takeover has replaced. Call it after Begin has succeeded.
 func (l *Lease) EndFormer() {
 	if l.former != nil {
 		l.endOthers(l.former.(string), "Resume has taken it over")
@@ -87,7 +87,8 @@ func (l *Lease) releaseFormer() {
 	}
 }
 
-// endOthers ends the other handles of a token that l has replaced or is releasing, and a hold with that token.
+// endOthers ends the other handles of a token that l has replaced or is releasing. If the token belongs to a hold,
+// endOthers ends the hold too.
 func (l *Lease) endOthers(token, why string) {
 	for _, other := range l.table.handlesOf(token, l.keys) {
 		// Each key of a lease is resumed by itself, so handles of one token may have different keys.
@@ -98,7 +99,7 @@ func (l *Lease) endOthers(token, why string) {
 		other.mu.Lock()
 		other.lose(why)
 		if wire.IsReleased(token) {
-			other.endHold() // or a retry would store it again
+			other.endHold() // otherwise a retry would store the hold again
 		}
 		other.mu.Unlock()
 	}

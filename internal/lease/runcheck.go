@@ -10,22 +10,24 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// maxRunChecks is enough for one question that finds a new run, and one that is answered after the next greeting.
+// maxRunChecks is how often a runCheck asks at most. The first question may find a new run, and the second question
+// is answered after the next greeting.
 const maxRunChecks = 2
 
-// runCheck asks a node who it is, before a release that has missed its token there counts as a loss. A client that
-// hides its connections does not show a restart, and a key that went with one may be no loss (gap.go). Without an
-// answer in time, the miss counts.
+// runCheck asks a node for its run_id after a release has found no token there, before the missing token counts as a
+// loss. A client that hides its connections does not show a restart, and a key that has vanished in a restart does
+// not always mean a loss (gap.go). If the node does not answer in time, the missing token counts.
 type runCheck struct {
 	lease    *Lease
 	deletion *deletion // may be recycled once the reply is counted
 	node     int
-	reply    answer // to the release
-	asked    int    // how often so far
+	reply    answer // the node's reply to the release
+	asked    int    // how often the node has been asked so far
 	counted  atomic.Bool
 }
 
-// newRunCheck returns nil unless the caller of Release waits for an answer of node i that a restart could explain.
+// newRunCheck returns a check for node i if a restart could explain the node's reply, and the caller of Release is
+// still waiting for the round. Otherwise it returns nil.
 func (d *deletion) newRunCheck(i int, reply *answer, identified bool) *runCheck {
 	l := d.lease
 	if identified || reply.Outcome != wire.Missing || reply.vote != round.Refused || !l.nodes.Node(i).Opaque() {
@@ -41,7 +43,8 @@ func (d *deletion) newRunCheck(i int, reply *answer, identified bool) *runCheck 
 	return r
 }
 
-// runWithChecks is [round.Round.Run], but counts the replies whose checks are still open before it closes the round.
+// runWithChecks is like [round.Round.Run], but before it closes the round, it counts the replies whose checks have
+// not finished.
 func (d *deletion) runWithChecks(by nodeset.Deadline) {
 	l := d.lease
 	d.round.SendAll()

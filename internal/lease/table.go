@@ -20,33 +20,35 @@ import (
 type Config struct {
 	Drift          Drift
 	Scripts        wire.Scripts
-	Prefix         string        // of every key
-	MinTTL, MaxTTL time.Duration // that any client may use
+	Prefix         string        // the prefix that is added to every key
+	MinTTL, MaxTTL time.Duration // the shortest and the longest TTL that any client may use
 
 	Fencing   bool
 	FenceLife time.Duration
-	WallClock func() time.Time // for fences, and as a sign of a pause
+	WallClock func() time.Time // the time of day, which is used for fences and to notice a pause
 
-	BackoffBase, BackoffMax time.Duration // between automatic renewals that fail
+	BackoffBase, BackoffMax time.Duration // the base and the maximum of the backoff after a failed renewal
 
-	Lines   *waiting.Lines // in which the callers of this process wait
-	Channel string         // on which they are woken
+	Lines   *waiting.Lines // the lines in which the callers of this process wait
+	Channel string         // the channel on which the callers of this process are woken
 
 	Observer Observer
-	Error    func(keys []string, f *Failure) error // makes the error that users get; it may keep keys
+	Error    func(keys []string, f *Failure) error // makes the error that users get; may retain the slice keys
 }
 
 // Drift allows for clocks that run at different rates.
 type Drift interface {
-	Allowance(ttl time.Duration) time.Duration                  // what it takes off a TTL
-	Constant() time.Duration                                    // the configured part of that for a TTL of 0
+	Allowance(ttl time.Duration) time.Duration                  // how much is taken off ttl for drift
+	Constant() time.Duration                                    // the configured constant part of the allowance
 	Until(start clock.Instant, ttl time.Duration) clock.Instant // start + ttl − allowance
 	TTLFor(validity time.Duration) time.Duration                // the inverse of Until, rounded up
 }
 
 // Observer is told what happens to leases. LockLost may be called with the mutex of the lease held.
 type Observer interface {
-	Detach(ctx context.Context) context.Context // returns the ctx for the events of a lease that ctx acquires
+	// Detach returns the context to pass with the events of a lease that is acquired with ctx.
+	Detach(ctx context.Context) context.Context
+
 	RenewalDone(ctx context.Context, r Renewal)
 	LockLost(ctx context.Context, key string, err error)
 	VoteWithheld(node, key string, reason error)
@@ -54,25 +56,27 @@ type Observer interface {
 	ClockLostTime(missing time.Duration)
 }
 
-// Table keeps the leases of one Locker from Begin to their end, so that it can restore, verify and close them.
-// It is safe for concurrent use. Each such lease is either in leases or in copies, and while there is one, the
-// nodes are watched for restarts.
+// Table keeps the leases of one Locker from Begin to their end, so that it can restore, verify and close them. It is
+// safe for concurrent use. Each lease in the table is either in leases or in copies. While the table has any lease,
+// the nodes are watched for restarts.
 type Table struct {
 	cfg      Config
 	nodes    *nodeset.Set
 	rounds   *round.Runner
-	renewals *pacer.Renewals[*Lease] // automatic ones
+	renewals *pacer.Renewals[*Lease] // paces the automatic renewals
 
-	acquisitions, deletions sync.Pool // rounds would be half of what a lease allocates
+	// acquisitions and deletions hold rounds for reuse. Without these pools, rounds would be half of what a lease
+	// allocates.
+	acquisitions, deletions sync.Pool
 
-	kept      atomic.Int32 // leases in the table that are released, but within MinHold
+	kept      atomic.Int32 // how many leases in the table are released, but within MinHold
 	hasCopies atomic.Bool  // copies has been used, so a release must look for other handles
 
 	mu      sync.Mutex
-	leases  map[string]*Lease  // by token
-	copies  map[entry][]*Lease // instead, for those that keep a token which others may have too
-	watcher *time.Timer        // nil while the table is empty
-	doubted clockDoubt         // the latest
+	leases  map[string]*Lease  // the leases whose token no other handle has, by token
+	copies  map[entry][]*Lease // the leases whose token other handles may have too, by first key and token
+	watcher *time.Timer        // the timer of watchClock; nil once watchClock has found the table empty
+	doubted clockDoubt         // the latest doubt about our clock
 }
 
 // entry is a key on the nodes and its token.
@@ -89,8 +93,8 @@ func NewTable(nodes *nodeset.Set, cfg Config) *Table {
 	}
 }
 
-// StoredKeys returns keys as the nodes have them, with the prefix and sorted. The order makes callers of the
-// same keys agree on the first one that is not free.
+// StoredKeys returns keys as the nodes have them, with the prefix and sorted. Sorting makes callers with the same
+// keys agree on the first key that is not free.
 func (t *Table) StoredKeys(keys []string) []string {
 	stored := make([]string, len(keys))
 	for i, key := range keys {
@@ -124,7 +128,7 @@ func (t *Table) All() []*Lease {
 	entries := make([]dated, 0, len(leases))
 	for _, l := range leases {
 		l.mu.Lock()
-		if l.stage != acquiring { // or its votes did not stand
+		if l.stage != acquiring { // a lease that is still acquiring was removed again, because its votes did not stand
 			entries = append(entries, dated{l, l.until})
 		}
 		l.mu.Unlock()
@@ -137,7 +141,7 @@ func (t *Table) All() []*Lease {
 	return leases
 }
 
-// list returns all entries. The caller holds t.mu.
+// list returns all leases in the table. The caller holds t.mu.
 func (t *Table) list() []*Lease {
 	leases := make([]*Lease, 0, len(t.leases))
 	for _, l := range t.leases {
@@ -184,8 +188,8 @@ func (t *Table) remove(l *Lease) {
 	}
 }
 
-// Close follows the shutdown of the nodes, and ends every lease as lost. It waits up to limit for the calls
-// under way, which may release their leases, and for the last holds to be stored.
+// Close ends every lease as lost. Call it after the shutdown of the nodes. It waits up to limit for the calls under
+// way, which may release their leases, and for the last holds to be stored.
 func (t *Table) Close(limit time.Duration) {
 	end := time.Now().Add(limit)
 	leases := t.clear()

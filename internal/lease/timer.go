@@ -13,15 +13,15 @@ func (l *Lease) startTimer(now clock.Instant) {
 	l.timer = time.AfterFunc(l.nextEventIn(now), l.onTimer)
 }
 
-// setTimer sets the timer of a held lease anew. The caller holds l.mu.
+// setTimer resets the timer of a held lease to the next event. The caller holds l.mu.
 func (l *Lease) setTimer(now clock.Instant) {
 	if l.stage == held {
 		l.timer.Reset(l.nextEventIn(now))
 	}
 }
 
-// nextEventIn returns the time to the end of the validity, or to an automatic renewal that is due before.
-// The caller holds l.mu.
+// nextEventIn returns the time to the end of the validity, or to the next automatic renewal if the renewal is due
+// earlier. The caller holds l.mu.
 func (l *Lease) nextEventIn(now clock.Instant) time.Duration {
 	next := l.until
 	if l.renewal.isPlanned() && !l.nodes.IsClosed() {

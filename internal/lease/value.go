@@ -8,14 +8,15 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// The redsync adapter lets its caller choose the token, so a later lock may have the same one (Terms.Repeats). A
-// release that is late could free that lock. It is therefore neither repeated nor owed, and is not sent after its
-// timeout.
+// The redsync adapter lets its caller choose the token, so a later lock may have the same token (Terms.Repeats). A
+// late release could free the later lock. So the release of such a token is not repeated, is not entered in a ledger,
+// and is not sent after its timeout.
 
-// Replace is Acquire for a lease with the caller's value: it puts that in place of the token of won, whose Acquire has
-// succeeded, and takes over its places. It repeats its round for a node timeout while connections break.
+// Replace takes the place of Acquire for a lease whose token is the caller's value. won is a lease whose Acquire has
+// succeeded. Replace swaps the token of won for value on the nodes, and takes over the places of won. While
+// connections break, it repeats its round for up to a node timeout.
 //
-// Begin must follow a success. After a failure the nodes may keep the value for the TTL.
+// The caller must call Begin after a success. After a failure the nodes may keep the value for the TTL.
 func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, *Failure) {
 	l.token, l.former, l.keepsToken = value, won.token, true
 	l.places = won.places
@@ -38,11 +39,12 @@ func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, 
 	}
 }
 
-// isReplacement reports whether the lease comes from Replace. It then heals the nodes that lack its value, as after any
-// acquire: a node that lags behind has never got the withdrawn SET.
+// isReplacement reports whether the lease comes from Replace. A lease from Replace heals the nodes that lack its
+// value, as after any acquire, because a node that lags behind never got the SET that Replace has withdrawn.
 func (l *Lease) isReplacement() bool { return l.former != nil && l.keepsToken }
 
-// Adopt makes the lease a handle for a token that any node may have, without asking them. Only Release may follow.
+// Adopt makes the lease a handle for a token that any node may have, without asking the nodes. Only Release may be
+// called afterwards.
 func (l *Lease) Adopt(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,7 +55,7 @@ func (l *Lease) Adopt(token string) {
 	l.startTimer(l.start)
 }
 
-// tooLate returns why a release that began at start must not be sent any more, or nil if it may.
+// tooLate returns why a release that began at start must not be sent any more, or nil if it may still be sent.
 func (l *Lease) tooLate(start clock.Instant) error {
 	if timeout := l.nodes.TimeoutFor(l.ttl); l.repeats && l.nodes.Now().Since(start) > timeout {
 		return nodeset.TimeoutError(timeout)

@@ -12,8 +12,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Verify ends those of the leases with these tokens whose permit of a stored key is gone from a quorum. It works
-// in the background, and leaves a lease alone if too few nodes answer.
+// Verify checks the leases that hold key with one of these tokens, and ends each lease whose permit of the key is
+// gone from a quorum. key is the key as stored. Verify works in the background, and leaves a lease alone if too few
+// nodes answer.
 func (t *Table) Verify(key string, tokens []string) {
 	t.spawn(func() {
 		var leases []*Lease
@@ -32,7 +33,8 @@ func (t *Table) Verify(key string, tokens []string) {
 	})
 }
 
-// doubtful returns the indexes of the leases whose key a survey does not find on a quorum.
+// doubtful surveys the nodes, and returns the indexes of the leases whose token is not found on a quorum. keys[i] is
+// the key to check for leases[i].
 func (t *Table) doubtful(leases []*Lease, keys []string) (indexes []int) {
 	if len(leases) == 0 {
 		return nil
@@ -49,8 +51,9 @@ func (t *Table) doubtful(leases []*Lease, keys []string) (indexes []int) {
 	return indexes
 }
 
-// verify asks the nodes how long they really keep these leases, until a quorum has told it. Simply taking lost
-// off each lease would let an EXPIRE by hand on one key end all the others.
+// verify asks the nodes how long they really keep each of these leases, and asks again until a quorum has answered.
+// lost is the time that our clock may have lost. Simply subtracting lost from the validity of each lease would let a
+// manual EXPIRE on one key end all other leases.
 func (t *Table) verify(leases []*Lease, lost time.Duration) {
 	for ; len(leases) > 0 && !t.nodes.IsClosed(); lost = 0 {
 		var group errgroup.Group
@@ -71,7 +74,8 @@ func (t *Table) verify(leases []*Lease, lost time.Duration) {
 	}
 }
 
-// verify moves until back to how long a quorum keeps one of the keys. It returns false if too few nodes answered.
+// verify shortens the validity of the lease to the time for which a quorum keeps key, and ends the lease if no time
+// is left. It returns false if too few nodes answered.
 func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 	l.mu.Lock()
 	start, believed, ended := l.nodes.Now(), l.until, l.stage != held
@@ -88,7 +92,7 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.nodes.Now()
-	renewed := l.until != believed // a renewal knows better
+	renewed := l.until != believed // a renewal in the meantime has newer information
 	if l.stage == held && !renewed && !believed.Over(until) {
 		l.until = until
 		l.renewal.next, l.renewal.final = now, false
@@ -100,8 +104,8 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 	return readings.Answered() >= l.nodes.Quorum
 }
 
-// keptFor returns for how much of the believed validity a quorum keeps the token, counted from start. A node
-// that cannot tell is taken to keep it for lost less.
+// keptFor returns for how long a quorum keeps the token, counted from start. valid is the validity that the lease
+// believes it has, and is the upper limit. A node that cannot tell is assumed to keep the token for valid minus lost.
 func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, lost time.Duration) time.Duration {
 	drift := l.table.cfg.Drift
 	enough := drift.TTLFor(valid) - drift.Constant() - l.nodes.Now().Since(start)
