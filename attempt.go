@@ -12,13 +12,16 @@ import (
 	"github.com/redlock-go/redlock/internal/round"
 )
 
-// This file leads from a call to its rounds. Each step repeats the next one for a reason of its own:
+// This file leads from a call to its rounds. Each step below calls the next step, and may repeat it for the reason
+// given:
 //
-//	try, or a waiter    makes attempts, and settles a tie (tie.go)
-//	  attempt           asks once more if nodes were still connecting, or had all just started
-//	    take            asks again if the gate was wrong (gate.go, search.go, shared.go)
-//	      runRounds     asks again if connections broke
-//	        runRound    is Redlock
+//	try                       calls tryScheduled with the option Scheduled, and otherwise tryOnce directly
+//	  tryScheduled            retries until it has the lock or finds a run of the job (scheduled.go)
+//	    tryOnce, or a waiter  makes attempts, and settles a tie (tie.go)
+//	      attempt             asks once more if nodes were still connecting, or had all just started
+//	        take              asks again if the gate was wrong (gate.go, search.go, shared.go)
+//	          runRounds       asks again if connections broke
+//	            runRound      is the Redlock algorithm (redlock.go)
 
 // TryAcquireAll is TryAcquire for several keys as one lock. Each node gives all of the keys or
 // none. They are renewed, fenced, lost and released together. A lock has at most 1,000 keys, of 1
@@ -34,7 +37,7 @@ func (l *Locker) TryAcquireAll(
 	return l.try(ctx, &q)
 }
 
-// try is TryAcquireAll for a request.
+// try acquires the keys of a request without waiting for a holder, as TryAcquireAll does.
 func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if err := q.checkTry(); err != nil {
 		return nil, err
@@ -45,7 +48,7 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	return l.tryOnce(ctx, q)
 }
 
-// tryOnce makes one attempt, and settles a tie.
+// tryOnce makes one attempt. If rivals have split the votes, it goes on to settle the tie.
 func (l *Locker) tryOnce(ctx context.Context, q *request) (*Lock, error) {
 	q.outer = l.outerReader(ctx, q)
 	k, failure := l.attempt(ctx, q, route{doubtsGate: always})
@@ -58,19 +61,21 @@ func (l *Locker) tryOnce(ctx context.Context, q *request) (*Lock, error) {
 	return k, nil
 }
 
-// route is that of the first round of an attempt, with what the attempt may do if the gate refuses.
+// route says how the first round of an attempt asks the nodes, and what the attempt may do if the gate refuses.
 type route struct {
-	// Its Permits are nil, or the one to ask for first.
+	// Route is the route of the first round. When the attempt begins, Route.Permits is either nil or holds the one
+	// permit to ask for first.
 	lease.Route
 
 	// offersAll makes the first round offer the gate all permits, instead of a sample.
 	offersAll bool
 
-	// doubtsGate reports whether a refusal by the gate is worth checking with the other nodes. It is nil only if the
-	// attempt is direct and for a key without permits.
+	// doubtsGate reports whether a refusal by the gate is worth checking with the other nodes. The field is nil only if
+	// the attempt is direct and its key has no permits.
 	doubtsGate func(refusal *lease.Failure) bool
 
-	// checkBy is when such checks must end, or zero if only their own limit applies.
+	// checkBy is the deadline for checking the gate's refusal with the other nodes. If checkBy is zero, only the usual
+	// limit of a check applies (gateCheckTimeouts).
 	checkBy clock.Instant
 }
 
@@ -104,9 +109,9 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *le
 	return k, failure
 }
 
-// awaitVoters follows a round that has failed. If it lacked the votes of nodes that are still connecting, or
-// have all just started, it waits for them and reports whether another round is worth it. The error is that of
-// ctx, or ErrClosed.
+// awaitVoters is called after a failed round. If the round lacked the votes of nodes that are still connecting, or that
+// have all just started, awaitVoters waits for those nodes and reports whether another round is worthwhile. If the wait
+// is cut short, it returns ctx's error or ErrClosed.
 func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Contact, f *lease.Failure) (bool, error) {
 	if f.Denied || f.Cause != nil {
 		return false, nil
@@ -114,7 +119,8 @@ func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Con
 	return l.nodes.AwaitVoters(ctx, r, c, f.Reasons)
 }
 
-// take takes the keys as a reader, as one of several holders, as a waiter, or plainly.
+// take acquires the keys in the way that fits the caller: as a reader, as the holder of one of several permits, as a
+// waiter, or with plain rounds.
 func (l *Locker) take(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
 	switch {
 	case q.shared:
@@ -159,8 +165,8 @@ func (l *Locker) runRounds(ctx context.Context, q *request, via lease.Route) (*L
 	return nil, cmp.Or(tie, failure) // a repeated round may have had too little time to show the tie
 }
 
-// outage returns a failure if too few nodes could vote now, and otherwise nil. The gate's refusal does not
-// show that, so a standby that could never take over would look healthy.
+// outage returns a failure if too few nodes could vote now, and otherwise nil. A refusal by the gate says nothing about
+// the other nodes, so without this check a standby that could never take over would look healthy.
 func (l *Locker) outage(q *request) *lease.Failure {
 	nodes, f := l.nodes, q.notAsked(nil)
 	for i, n := range nodes.All() {

@@ -22,9 +22,9 @@ import (
 //     report that, and the nodes get the release later. If fn returns the ErrNoQuorum of a Renew,
 //     Release or Inspect, that class is hidden, because it would say that fn did not run.
 //
-// If fn fails to acquire another lock and returns that error, it keeps its class, so that nested
-// calls of Do act as one. Therefore take all locks before the work begins. A call for the key that
-// its caller holds waits for itself, unless both are readers or Reentrant.
+// If fn fails to acquire another lock and returns that error, the error keeps its class, so that nested calls of Do act
+// as a single call. Therefore take all locks before the work begins. A call for a key that its caller already holds
+// waits for itself, unless both calls are readers or both are Reentrant.
 func (l *Locker) Do(
 	ctx context.Context, key string, ttl time.Duration,
 	fn func(ctx context.Context, lock *Lock) error, opts ...AcquireOption,
@@ -84,8 +84,8 @@ func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock
 	inner, cancel := context.WithCancelCause(ctx)
 	k.lease.Supervise(ctx.Done(), cancel)
 	defer func() {
-		cancel(nil)        // before the release can give it a cause
-		_ = k.Release(ctx) // fn may have made the first call
+		cancel(nil)        // first, or the release would set the cause of inner
+		_ = k.Release(ctx) // the error is ignored, because fn may have released the lock already
 		lost = cmp.Or(lost, k.lease.LossAtRelease())
 	}()
 	err = fn(inner, k)
@@ -95,13 +95,14 @@ func (k *Lock) work(ctx context.Context, fn func(ctx context.Context, lock *Lock
 	return lost, err
 }
 
-// outcome makes one error of the results of work.
+// outcome combines the two results of work into the error that Do returns. It hides the error classes that would
+// misreport what happened to the work.
 func outcome(lost, err error) error {
 	if lost != nil && !errors.Is(err, lost) {
 		err = errors.Join(err, lost)
 	}
 	switch {
-	case errors.Is(err, ErrLost): // this lock, or one that fn took
+	case errors.Is(err, ErrLost): // the lost lock is this lock, or another lock that fn took
 		return hide(err, ErrNotAcquired, ErrHeld, ErrNoQuorum, ErrReleased)
 	case errors.Is(err, errUnconfirmed):
 		return hide(err, ErrNotAcquired, ErrHeld, ErrNoQuorum)
@@ -116,10 +117,10 @@ func outcome(lost, err error) error {
 // learn why it waits. Then it runs fn and renews the lock in the background. When fn returns, Lead
 // releases the lock, and the next process leads one round trip later.
 //
-// The context of fn ends with the lock and with ctx. Then fn should return, because somebody else
+// The context of fn ends with the lock and with ctx. Then fn should return, because another process
 // may lead after a loss. Lead waits for fn, so one call never runs fn twice at the same time. After
-// a loss it drops fn's result. It lets others go first for the base delay of WithBackoff, and then
-// waits for the key again.
+// a loss, Lead drops fn's result, lets other processes go first for the base delay of WithBackoff,
+// and then waits for the key again.
 //
 // If the leader crashes, there is no leader for at most ttl and one second. This assumes the
 // default back-off, and answers from a quorum of nodes.
@@ -178,11 +179,12 @@ func (l *Locker) Lead(
 
 var errTermOver = errors.New("redlock: the leader's MaxHold is about to end")
 
-// serveTerm runs fn once and releases the lock. Unless Lead should wait for the key again, err is its result.
+// serveTerm runs fn once and releases the lock. If again is true, Lead should wait for the key again. Otherwise Lead
+// should return err.
 func (k *Lock) serveTerm(
 	ctx context.Context, ttl, maxHold time.Duration, fn func(ctx context.Context, lock *Lock) error,
 ) (again bool, err error) {
-	interrupted := false // by a loss or by MaxHold, so fn's result says nothing about its work
+	interrupted := false // whether a loss or MaxHold stopped fn, whose result then says nothing about its work
 	lost, err := k.work(ctx, func(ctx context.Context, k *Lock) error {
 		term, endTerm := context.WithCancelCause(ctx)
 		defer endTerm(nil)
@@ -218,7 +220,7 @@ func isShutdown(ctx context.Context, err error) bool {
 	cause := context.Cause(ctx)
 	for e := err; e != nil && !errors.Is(cause, e); e = errors.Unwrap(e) {
 		switch e := e.(type) {
-		case *QuorumError: // its class is a result of its cause
+		case *QuorumError: // its class only follows from its cause, so it is not treated as a joined error
 		case interface{ Unwrap() []error }:
 			return !slices.ContainsFunc(e.Unwrap(), func(part error) bool { return !isShutdown(ctx, part) })
 		}
@@ -226,8 +228,8 @@ func isShutdown(ctx context.Context, err error) bool {
 	return errors.Is(err, ctx.Err()) || errors.Is(err, cause)
 }
 
-// endless hides the deadline of a ctx, so Acquire waits until ctx ends. If the machine was
-// suspended, Acquire would find the deadline over before ctx ends.
+// endless hides the deadline of a ctx, so that Acquire waits until the ctx ends. Otherwise, after the machine was
+// suspended, Acquire would find that the deadline has passed while the ctx has not ended yet.
 type endless struct{ context.Context }
 
 func (endless) Deadline() (deadline time.Time, ok bool) { return time.Time{}, false }

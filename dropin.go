@@ -11,7 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/nodeset"
 )
 
-// This file serves contrib/redsync alone; package dropin has the contracts.
+// This file exists only for contrib/redsync. Package dropin documents the functions that are set here.
 
 func init() {
 	memory := new(guard.Memory)
@@ -33,8 +33,8 @@ func (l *Locker) timeoutOf(q *request) time.Duration {
 	return l.nodes.TimeoutFor(q.ttl)
 }
 
-// lingerFor returns how long an acquire gives its rivals to undo their attempts. The node timeout of the redsync
-// adapter is far too long for that.
+// lingerFor returns how long an acquire gives its rivals to roll back their attempts. That is normally the node
+// timeout, but the redsync adapter's node timeout is far too long for this purpose, so it is capped at the default.
 func (l *Locker) lingerFor(ttl time.Duration) time.Duration {
 	if l.cfg.throughClients {
 		return min(l.nodes.TimeoutFor(ttl), defaultNodeTimeout)
@@ -42,7 +42,8 @@ func (l *Locker) lingerFor(ttl time.Duration) time.Duration {
 	return l.nodes.TimeoutFor(ttl)
 }
 
-// contactTTL returns the TTL by which an acquire limits its wait for the first contact.
+// contactTTL returns the TTL from which AwaitContact computes how long an acquire may wait for the first contact with
+// the nodes. It returns 0, which allows no wait, if the request has a time limit of its own.
 func (q *request) contactTTL() time.Duration {
 	if q.limit > 0 {
 		return 0
@@ -50,9 +51,10 @@ func (q *request) contactTTL() time.Duration {
 	return q.ttl
 }
 
-// runRoundWithValue is runRound for a lock that has the caller's value instead of a fresh token. It wins the key with a
-// token, and then puts the value in its place. Attempts never store the value, because their rollback could free the
-// lock of a rival with the same one. For the same reason a failure in the second step leaves the value to expire.
+// runRoundWithValue is runRound for a lock that stores the caller's value instead of a fresh token. It first wins the
+// key with a token, and then replaces the token with the value. Attempts never store the value, because their rollback
+// could free the lock of a rival that uses the same value. For the same reason, if the replacement fails, the value is
+// left on the nodes to expire.
 func (l *Locker) runRoundWithValue(
 	ctx context.Context, q *request, via lease.Route, start clock.Instant, by *nodeset.Deadline,
 ) (*Lock, *lease.Failure) {
@@ -86,7 +88,8 @@ func (l *Locker) releaseValue(ctx context.Context, key, value string, ttl time.D
 		return l.requestError(&q, &lease.Failure{Op: lease.OpRelease, Cause: ErrClosed})
 	}
 	defer l.nodes.Leave()
-	// A node that is met during the release could seem to have restarted, which would excuse a missing key.
+	// Wait for the first contact. A node that first connects during the release could seem to have restarted, and a
+	// restart would excuse a missing key.
 	l.nodes.AwaitContact(ctx, guard.Request{}, l.nodes.Now(), 4*l.cfg.nodeTimeout)
 	k := l.newLock(ctx, &q, nil, l.nodes.Now())
 	k.lease.Adopt(value)

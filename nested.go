@@ -13,21 +13,22 @@ import (
 // same Locker and key, and both pass this option, the inner function runs under the outer lock. The inner call sends
 // nothing and does not release the lock. Once the outer lock has ended, the inner call is an ordinary one.
 //
-// It is the ctx that holds the lock, so goroutines that share that ctx are not kept apart.
+// The lock belongs to the ctx and not to a goroutine, so goroutines that share the ctx do not exclude each other.
 //
-// The inner function gets the outer Lock, and its context ends with that lock, even after context.WithoutCancel. If
-// the lock is lost or released before the function returns, the inner call returns ErrLost. The TTL, MinHold,
-// MaxHold and Owner of the outer call apply. An inner call that needs more than the outer lock gives fails
-// immediately: a writer inside a reader, or a call with fewer Permits. Calls other than Do and TryDo refuse this option.
+// The inner function gets the outer Lock, and its context ends with that lock, even after context.WithoutCancel. If the
+// lock is lost or released before the function returns, the inner call returns ErrLost. The TTL, MinHold, MaxHold and
+// Owner of the outer call apply. An inner call that needs more than the outer lock gives fails immediately: a writer
+// inside a reader, or a call with fewer Permits. Calls other than Do and TryDo refuse this option.
 func Reentrant() AcquireOption { return func(c *acquireConfig) { c.reentrant = true } }
 
-// scope tells the calls inside a function under which lock they run. It is the value of a ctx for scopeKey.
+// scope describes the lock under which a function runs, for the calls nested inside that function. A ctx stores its
+// innermost scope under scopeKey.
 type scope struct {
 	lock      *Lock
 	shared    bool
 	reentrant bool
 	permits   int
-	outer     *scope // nil for none
+	outer     *scope // the enclosing scope, or nil
 }
 
 type scopeKey struct{}
@@ -37,8 +38,8 @@ func scopeOf(ctx context.Context) *scope {
 	return s
 }
 
-// enclose returns the ctx for work under k, which was acquired with c. Other exclusive locks do not matter to the
-// calls inside them, so they cost nothing here.
+// enclose returns the ctx for work under k, which was acquired with the options c. It adds a scope only for a reader or
+// a Reentrant lock. No other lock matters to nested calls, so for other locks it returns ctx as it is, at no cost.
 func (k *Lock) enclose(ctx context.Context, c *acquireConfig) context.Context {
 	if !c.shared && !c.reentrant {
 		return ctx
@@ -47,16 +48,18 @@ func (k *Lock) enclose(ctx context.Context, c *acquireConfig) context.Context {
 	return context.WithValue(ctx, scopeKey{}, s)
 }
 
-// holds reports whether the lock is held, and is that of the key which l would ask for.
+// holds reports whether the scope's lock is still held, and is a lock on key under the same prefix as l uses.
 func (s *scope) holds(l *Locker, key string) bool {
 	return s.lock.Key() == key && s.lock.locker.cfg.prefix == l.cfg.prefix && s.lock.Err() == nil
 }
 
-// holder is a Lock, or the ctx that stands for a reader in another process. It holds its key while Err returns nil.
+// holder is either a Lock, or a ctx that stands for a reader in another process. A holder has its key as long as Err
+// returns nil.
 type holder interface{ Err() error }
 
-// outerReader returns the reader of the same key inside which a reader is requested, or nil. It may belong to any
-// Locker, because the inner one gets a token of its own and only skips the queue.
+// outerReader returns the reader of the same key inside which the request q runs. It returns nil if there is no outer
+// reader, or if q is not for a reader. The outer reader may belong to any Locker, because the inner reader gets a token
+// of its own and only skips the queue.
 func (l *Locker) outerReader(ctx context.Context, q *request) holder {
 	if !q.shared {
 		return nil
@@ -72,9 +75,9 @@ func (l *Locker) outerReader(ctx context.Context, q *request) holder {
 	return nil
 }
 
-// outerCall returns the scope that a request reenters, or nil if the call is an ordinary one.
+// outerCall returns the scope that a request reenters, or nil if the request must acquire its key in the ordinary way.
 func (l *Locker) outerCall(ctx context.Context, q *request) *scope {
-	if !q.reentrant || ctx.Err() != nil { // an ordinary call reports the end of ctx
+	if !q.reentrant || ctx.Err() != nil { // if ctx has ended, the ordinary acquire returns the error
 		return nil
 	}
 	for s := scopeOf(ctx); s != nil; s = s.outer {

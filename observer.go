@@ -16,8 +16,8 @@ import (
 	"github.com/redlock-go/redlock/internal/nodeset"
 )
 
-// observer counts, traces and logs; its exported methods are those of lease.Observer. If nobody
-// listens, it costs no more than the counters.
+// observer counts, traces and logs the events of a Locker. Its exported methods implement lease.Observer. Without a
+// Trace or a logger, it only updates the counters.
 type observer struct {
 	trace Trace
 	log   *slog.Logger
@@ -27,8 +27,8 @@ type observer struct {
 	released, unconfirmed, waited                   atomic.Uint64
 }
 
-// newObserver returns an observer that never panics. A panic in a trace or a log handler would end the
-// process on a goroutine of the Locker, and on that of a caller it would leave a lock without a holder.
+// newObserver returns an observer that recovers from panics in Trace functions and in the log handler. On a goroutine
+// of the Locker, a panic would end the process. On a caller's goroutine, it would leave a lock without a holder.
 func newObserver(t Trace, log *slog.Logger) *observer {
 	named := func(name string) *shield { return &shield{name: "Trace." + name, log: log} }
 	t.AttemptDone = shielded2(named("AttemptDone"), t.AttemptDone)
@@ -48,8 +48,8 @@ func newObserver(t Trace, log *slog.Logger) *observer {
 	return &observer{trace: t, log: shieldedLogger(log)}
 }
 
-// Detach returns the context for the events of a lock. It has the caller's values if a Trace
-// function needs them.
+// Detach returns the context to pass with the later events of a lock. The context is never cancelled, and carries the
+// values of ctx only if a Trace function will receive it.
 func (o *observer) Detach(ctx context.Context) context.Context {
 	if o.trace.Renewed == nil && o.trace.Lost == nil {
 		return context.Background()
@@ -57,7 +57,8 @@ func (o *observer) Detach(ctx context.Context) context.Context {
 	return context.WithoutCancel(ctx)
 }
 
-// attemptDone reports an attempt. Its failure becomes an error only if a Trace wants it.
+// attemptDone counts and traces a finished attempt. It builds an error from the failure only if Trace.AttemptDone is
+// set.
 func (l *Locker) attemptDone(ctx context.Context, q *request, elapsed time.Duration, failure *lease.Failure) {
 	o := l.observer
 	switch {
@@ -121,7 +122,8 @@ func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
 	}
 }
 
-// LockLost reports a loss on its own goroutine, because the caller holds the mutex of the lock.
+// LockLost counts a lost lock. It logs and traces the loss on a new goroutine, because the caller holds the lock's
+// mutex.
 func (o *observer) LockLost(ctx context.Context, key string, err error) {
 	o.lost.Add(1)
 	if o.trace.Lost == nil && o.log == nil {
@@ -179,8 +181,8 @@ func (o *observer) nodeDuplicate(n *nodeset.Node, err error) {
 	o.tellHealth(n, err)
 }
 
-// tellHealth tells Trace about a node that is reachable but useless. If err is nil, the node is
-// useful again.
+// tellHealth calls Trace.NodeDown for a node that is reachable but cannot be used. If err is nil, the node can be used
+// again, and tellHealth calls Trace.NodeUp.
 func (o *observer) tellHealth(n *nodeset.Node, err error) {
 	switch {
 	case err == nil && o.trace.NodeUp != nil:
@@ -203,7 +205,8 @@ func (o *observer) nodeUnguarded(n *nodeset.Node, why error) {
 	}
 }
 
-// nodeWithoutSentinel reports that no Sentinel of a node names its primary. If err is nil, one does again.
+// nodeWithoutSentinel reports that none of a node's Sentinels names the primary. If err is nil, a Sentinel names the
+// primary again.
 func (o *observer) nodeWithoutSentinel(n *nodeset.Node, err error) {
 	switch {
 	case o.log == nil:
@@ -241,15 +244,15 @@ func (o *observer) ClockLostTime(missing time.Duration) {
 	}
 }
 
-// shield stops the panics of one function. It logs only the first, because there may be thousands a
+// shield recovers from the panics of one function. It logs only the first panic, because there may be thousands a
 // second.
 type shield struct {
 	name   string
-	log    *slog.Logger // nil: the default
+	log    *slog.Logger // nil means slog.Default()
 	logged atomic.Bool
 }
 
-// catch must be deferred.
+// catch recovers from a panic, and logs it if it is the first. It must be called directly by a defer statement.
 func (s *shield) catch() {
 	if value := recover(); value != nil && !s.logged.Swap(true) {
 		shieldedLogger(cmp.Or(s.log, slog.Default())).Error("redlock: "+s.name+" panicked",
@@ -284,7 +287,8 @@ func shieldedLogger(log *slog.Logger) *slog.Logger {
 	return slog.New(shieldedHandler{log.Handler(), s})
 }
 
-// shieldedHandler shields the methods that the Locker uses. It derives no loggers.
+// shieldedHandler recovers from panics in Enabled and Handle. WithAttrs and WithGroup need no shield, because the
+// Locker never derives a logger.
 type shieldedHandler struct {
 	slog.Handler
 	shield *shield

@@ -10,28 +10,31 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A key with n permits is n locks. The key's gate chooses a free permit if it is the caller's turn, and the round for
-// that permit is that of any lock, so safety does not depend on the choice. The gate may be wrong both ways: it may
-// lack the token of a holder, or keep a dead one (gate.go). Then a survey of all nodes shows which permits are free.
+// A key with n permits is n locks. If it is the caller's turn, the key's gate chooses a free permit. An ordinary round
+// then acquires that permit like any other lock, so safety does not depend on the choice. The gate may be wrong in both
+// directions: it may lack the token of a holder, or keep a dead token (gate.go). In either case, a survey of all nodes
+// shows which permits are free.
 
-// sampleSize is how many permits a gate is offered first, so that a free one costs the same for any n.
+// sampleSize is how many permits a gate is offered at first, so that taking a free permit costs the same however many
+// permits the key has.
 const sampleSize = 16
 
-// search is one attempt for a key with several permits. It belongs to the goroutine of the call.
+// search holds the state of one attempt for a key with several permits. Only the goroutine of the call uses it.
 type search struct {
 	check gateCheck
 
 	// via is the route of the next round.
 	via route
 
-	// candidates are the permits that may be free, in the order of the offer. Unless they are nil, as after a first
-	// sample, the route offers the first ones or all.
+	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
+	// either the first sampleSize candidates or all candidates. The field is nil until the search needs the list, for
+	// example while the first round offers a random sample.
 	candidates []int
 
 	surveyed bool
 }
 
-// searchPermit makes rounds until one is won, or no permit is left that the caller could get.
+// searchPermit runs rounds until it wins a permit, or until no permit is left that the caller could get.
 func (l *Locker) searchPermit(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
 	s := search{check: l.newGateCheck(q, via.checkBy), via: via}
 	if via.Way == lease.Direct {
@@ -57,10 +60,11 @@ func (l *Locker) searchPermit(ctx context.Context, q *request, via route) (*Lock
 	}
 }
 
-// all returns all permits in random order, but the one that the route has first stays in front.
+// all returns all permits of the key in random order, except that the route's first permit, if any, comes first.
 func (s *search) all() []int { return withFirst(s.check.shuffled(), s.via.Permits) }
 
-// sample draws sampleSize different permits by Floyd's algorithm, whose cost does not depend on their number.
+// sample draws sampleSize different permits with Floyd's algorithm, whose cost does not depend on how many permits the
+// key has.
 func (s *search) sample() []int {
 	c := &s.check
 	permits := make([]int, 0, sampleSize)
@@ -74,7 +78,8 @@ func (s *search) sample() []int {
 	return permits
 }
 
-// withFirst moves the first permit of first, if any, to the front. If permits lacks it, it replaces the one there.
+// withFirst moves first[0] to the front of permits, and returns permits. If permits does not contain first[0], the
+// permit at the front is overwritten. If first is empty, nothing changes.
 func withFirst(permits, first []int) []int {
 	if len(first) > 0 {
 		if i := slices.Index(permits, first[0]); i > 0 {
@@ -85,7 +90,8 @@ func withFirst(permits, first []int) []int {
 	return permits
 }
 
-// offer lets the gate choose among these permits in the next round, or among a sample of them.
+// offer makes permits the candidates, and lets the gate choose among them in the next round. Unless offersAll is set,
+// the gate is offered only the first sampleSize candidates.
 func (s *search) offer(permits []int) {
 	s.candidates = permits
 	s.via.Permits = permits
@@ -94,15 +100,15 @@ func (s *search) offer(permits []int) {
 	}
 }
 
-// next prepares the round after a failed one and returns nil, or returns the failure that ends the search. So do
-// afterRefusal and afterSurvey.
+// next decides how the search goes on after a failed round. It either prepares another round and returns nil, or
+// returns the failure that ends the search. The results of afterRefusal and afterSurvey mean the same.
 func (s *search) next(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	switch {
 	case s.check.isOver():
 		return f
-	case s.via.Way == lease.OnItsTurn: // it tries again as a waiter
+	case s.via.Way == lease.OnItsTurn: // the caller goes back to waiting, and tries again from there
 		return f
-	case f.Gate == nil: // a later round of the lease has failed
+	case f.Gate == nil: // the failure comes from a later round of the lease, which does not involve the gate
 		return f
 	case s.gateRefused(f):
 		return s.afterRefusal(ctx, f)
@@ -120,7 +126,7 @@ func (s *search) next(ctx context.Context, f *lease.Failure) (final *lease.Failu
 	}
 }
 
-// gateRefused reports whether the gate was asked first, and has refused all that it was offered.
+// gateRefused reports whether the gate was asked first, and has refused every permit that it was offered.
 func (s *search) gateRefused(f *lease.Failure) bool {
 	return s.via.Way.AsksGateFirst() && f.RefusedAtGate()
 }
@@ -130,13 +136,14 @@ func (s *search) gateFailed(f *lease.Failure) bool {
 	return s.via.Way.AsksGateFirst() && !f.RefusedAtGate() && f.Reasons[s.via.Gate] != nil
 }
 
-// afterRefusal goes on with the permits that the gate was not offered, or else with a survey.
+// afterRefusal continues the search after the gate has refused. If the gate was offered only a sample, the next round
+// may offer all candidates. Otherwise a survey may check the refusal.
 func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	if s.candidates == nil {
 		s.candidates = s.all()
 	}
 	if len(s.via.Permits) < len(s.candidates) {
-		// If others are in the list, the sample was enough, because a free permit would have gone to them.
+		// If other waiters are in the list, the sample was enough, because a free permit would have gone to them.
 		if f.Gate.Place.Alone || s.surveyed || s.via.doubtsGate(f) {
 			s.via.Permits = s.candidates
 			return nil
@@ -149,7 +156,8 @@ func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) (final *lea
 	return s.afterSurvey(ctx, f)
 }
 
-// passToVoter gives the role of a gate without a vote to the next node that has one, and reports whether it did.
+// passToVoter handles a gate whose vote is withheld: it makes the next node that can vote the gate of this search. It
+// reports whether it has changed the gate.
 func (s *search) passToVoter(f *lease.Failure) bool {
 	nodes := s.check.locker.nodes
 	if _, withheld := f.Reasons[s.via.Gate].(nodeset.WithheldError); !withheld {
@@ -159,8 +167,8 @@ func (s *search) passToVoter(f *lease.Failure) bool {
 	return s.changeGate(func(n *nodeset.Node) bool { return n.Answers(now) && nodes.CanVote(n.Index, s.check.asked) })
 }
 
-// changeGate makes the first other node that fits choose the permit, and reports whether there is one. The waiting
-// list stays where it is.
+// changeGate lets another node choose the permit: the first node, in the key's order of gates, for which fits returns
+// true. It reports whether it has found a node. The waiting list stays at the former gate.
 func (s *search) changeGate(fits func(*nodeset.Node) bool) bool {
 	nodes := s.check.locker.nodes
 	other := func(n *nodeset.Node) bool { return n.Index != s.via.Gate && fits(n) }
@@ -172,8 +180,9 @@ func (s *search) changeGate(fits func(*nodeset.Node) bool) bool {
 	return true
 }
 
-// afterSurvey asks all nodes which permits are free. It goes on through the gate with those that are open there, or
-// else past the gate with one that is stuck behind its token.
+// afterSurvey asks all nodes which permits are free, and continues the search with the result. If some free permits are
+// also free at the gate (open), the next round offers them to the gate. Otherwise the next round bypasses the gate, and
+// asks for one free permit that the gate cannot grant (stuck), usually because it keeps a dead token.
 func (s *search) afterSurvey(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	gateFailed, awaited := s.gateFailed(f), s.via.Gate
 	if gateFailed {
@@ -187,7 +196,7 @@ func (s *search) afterSurvey(ctx context.Context, f *lease.Failure) (final *leas
 		s.changeGate(v.HasVoted)
 	}
 	var open, stuck []int
-	if s.gateRefused(f) { // so those that look open are reserved for other waiters
+	if s.gateRefused(f) { // then the permits that look open at the gate are reserved for other waiters
 		stuck, err = s.stuckAfterRefusal(ctx, f, v)
 	} else {
 		open, stuck = v.At(s.via.Gate)
@@ -212,7 +221,8 @@ func (s *search) afterSurvey(ctx context.Context, f *lease.Failure) (final *leas
 	return nil
 }
 
-// stuckAfterRefusal returns the permits for which the caller should pass a gate that has refused all.
+// stuckAfterRefusal is called when the gate has refused every permit. It returns the permits for which the caller
+// should bypass the gate.
 func (s *search) stuckAfterRefusal(ctx context.Context, f *lease.Failure, v *nodeset.Vacancies) ([]int, error) {
 	stuck, err := s.check.behindDeadTokens(ctx, s.via.Route, f, v)
 	if len(stuck) > 0 {
@@ -226,7 +236,8 @@ func (s *search) stuckAfterRefusal(ctx context.Context, f *lease.Failure, v *nod
 	return nil, err
 }
 
-// surveyAsVotes returns a failure like f, whose votes are the answers to a survey that has found no permit.
+// surveyAsVotes returns a copy of f whose votes are replaced by the nodes' answers to the survey v, which has found no
+// free permit.
 func surveyAsVotes(f lease.Failure, v *nodeset.Vacancies) *lease.Failure {
 	f.Tally.Refused, f.Tally.Failed = 0, 0
 	f.Reasons = make([]error, len(f.Reasons))

@@ -18,15 +18,15 @@ import (
 // writer holds it. A writer is any call without this option, and any other Redlock client. Each reader has its
 // own token and TTL, so one that crashes is gone after its TTL even while others renew.
 //
-// Readers and writers take turns like all callers of Acquire, and readers that are next in line get the key
-// together. Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer
-// that does not wait, or belongs to another library, has no turn, and gets the key only if it finds no reader. One
-// with several keys has a turn at only one of them at a time, so readers of the others can starve it. A reader also needs
-// the answer of the node that knows of waiting writers; see the [time limits].
+// Readers and writers take turns like all callers of Acquire, and readers that are next in line get the key together.
+// Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer that does not
+// wait, or belongs to another library, has no turn, and gets the key only if it finds no reader. A writer with several
+// keys has a turn at only one key at a time, so readers of its other keys can starve it. Besides a quorum, a reader
+// needs an answer from the node that keeps track of waiting writers; see the [time limits].
 //
-// A reader whose ctx descends from that of another reader of the key, as given by Do, TryDo or Lock.Context, does
-// not wait for writers while that reader holds the key. With any other ctx, a reader that acquires its key a second
-// time may wait behind a writer that waits for it.
+// Do, TryDo and Lock.Context give a reader a ctx. A second reader of the key whose ctx descends from that ctx does not
+// wait for writers while the first reader holds the key. With any other ctx, a reader that acquires its key a second
+// time may wait behind a writer that is itself waiting for the reader.
 //
 // A reader cannot become a writer: it would wait for itself. Its Fence is 0, even with WithFencing. MinHold, Permits,
 // several keys and Lead are refused with this option, and Resume takes the token of a reader only with KeepToken.
@@ -34,10 +34,10 @@ import (
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func Shared() AcquireOption { return func(c *acquireConfig) { c.shared = true } }
 
-// errWritersTurn is the class of a reader's acquire that the gate has refused for the sake of a writer.
+// errWritersTurn is the error class of a reader's acquire that the gate has refused because it is a writer's turn.
 var errWritersTurn error = &kind{"it is a writer's turn", ErrHeld}
 
-// checkReader refuses what a reader of so many keys cannot have.
+// checkReader returns an error if the options, or the number of keys, are not allowed for a reader.
 func (c *acquireConfig) checkReader(keys int) error {
 	switch {
 	case keys > 1:
@@ -52,7 +52,8 @@ func (c *acquireConfig) checkReader(keys int) error {
 	return nil
 }
 
-// checkResumable follows newRequest in Resume, where the token tells whether the lock is a reader's.
+// checkResumable returns an error if Resume cannot use token with the options of q. Resume calls it after newRequest.
+// Only the token tells whether the lock is a reader's, so checkResumable also sets q.shared for a reader's token.
 func (q *request) checkResumable(token string) error {
 	switch {
 	case wire.IsReader(token):
@@ -66,7 +67,8 @@ func (q *request) checkResumable(token string) error {
 	return nil
 }
 
-// join is take for a reader.
+// join acquires the key for a reader, and notes in the Locker's lines where a writer has caused a refusal. If the
+// gate's refusal may be due to a dead token, and a survey finds no writer, join asks all nodes.
 func (l *Locker) join(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
 	key := l.cfg.prefix + q.keys[0]
 	via.Route = l.readersRoute(ctx, q, key, via.Route)
@@ -89,12 +91,13 @@ func (l *Locker) join(ctx context.Context, q *request, via route) (*Lock, *lease
 	return k, failure
 }
 
-// readersRoute adapts a route to a reader. Readers do not compete with each other, so they ask all nodes at the same
-// time, and the gate has a veto. But even grants that are undone keep a writer from the nodes that it lacks. So a
-// Locker whose readers were lately refused asks the gate first, as do its readers that wait. If the writer lacks the
-// gate itself, a survey comes before that.
+// readersRoute returns via, adapted to a reader. Readers do not compete with each other, so they normally ask all nodes
+// at the same time, and the gate has a veto. But even a grant that is rolled back keeps a writer from storing its token
+// on a node that lacks it. So a reader asks the gate first if it is waiting, or if readers of its Locker were refused
+// recently. If that refusal came from a writer whose token the gate lacks, a survey checks for the writer before the
+// gate is asked.
 func (l *Locker) readersRoute(ctx context.Context, q *request, key string, via lease.Route) lease.Route {
-	via.Places = nil // they are for the next readers
+	via.Places = nil // a reader's lock does not keep its place in the line, which the next readers need
 	writer := l.lines.Writer(key)
 	if via.Way == lease.Direct {
 		// Not ConnectedGate, or a process that has just started would often miss the veto.
@@ -114,13 +117,14 @@ func (l *Locker) readersRoute(ctx context.Context, q *request, key string, via l
 	return via
 }
 
-// isHeldByWriter follows a refusal, and reports whether a writer is seen to hold the key on a quorum.
+// isHeldByWriter reports whether a survey shows a writer that holds the key on a quorum. It is called only after a
+// refusal, so with a single node it returns true without asking again.
 func (l *Locker) isHeldByWriter(ctx context.Context, key string, ttl time.Duration) bool {
 	return l.nodes.Len() == 1 || l.nodes.AreHeld(ctx, []string{key}, wire.HolderOf(wire.Readers), l.nodes.TimeoutFor(ttl))
 }
 
-// mayBeDeadWriter reports whether a token at the gate has kept a reader from the other nodes, and its attempt may check
-// that (gate.go).
+// mayBeDeadWriter reports whether a token at the gate has kept a reader from asking the other nodes, and the attempt is
+// allowed to check whether that token is dead (gate.go).
 func mayBeDeadWriter(via route, f *lease.Failure) bool {
 	if !via.Way.AsksGateFirst() || via.KnownHeld || via.doubtsGate == nil {
 		return false

@@ -12,9 +12,11 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// This file has the states in which a waiter does not ask the nodes (see waiter.go), and what it reports from there.
+// This file has the states in which a waiter does not ask the nodes (see waiter.go), and the reports that the waiter
+// makes to Trace and OnWait in these states.
 
-// queue waits for the places in the lines. It returns false if the wait limit, ctx or Close has ended the waiting.
+// queue waits until the caller has a place in the line of each of its keys. It returns false if the wait limit, ctx or
+// Close ends the wait first.
 func (w *waiter) queue(last *lease.Failure) (seated bool) {
 	w.state = queued
 	w.report(last)
@@ -42,8 +44,8 @@ func (w *waiter) queue(last *lease.Failure) (seated bool) {
 	}
 }
 
-// sleepOrFollow waits until the next attempt should begin. Meanwhile it keeps only its place in the line of
-// the blocked key. It reports whether there should be another attempt.
+// sleepOrFollow waits until the next attempt should begin, and reports whether there should be another attempt. While
+// the caller sleeps, it keeps only its place in the line of the key that was not free.
 func (w *waiter) sleepOrFollow(failure *lease.Failure) bool {
 	moved := w.moveTo(failure)
 	w.postpone()
@@ -71,8 +73,8 @@ func (w *waiter) sleepOrFollow(failure *lease.Failure) bool {
 	return woken || !over
 }
 
-// postpone lets the wait limit count from when nodes that were started together get their votes. It
-// reports whether that has moved the limit.
+// postpone makes the wait limit count from the moment when nodes that were started together may vote. It reports
+// whether the wait now ends later than before.
 func (w *waiter) postpone() bool {
 	return w.pace.CountFrom(w.locker.nodes.Guard.Opens(w.request.forGuard(), w.now()))
 }
@@ -85,7 +87,7 @@ func (w *waiter) mayFollow(f *lease.Failure) bool {
 	if w.polls || w.gate == lease.NoGate || !f.Denied {
 		return false
 	}
-	lostTurnElsewhere := w.way == lease.OnItsTurn && !f.RefusedAtGate() // so it must first enter the list again
+	lostTurnElsewhere := w.way == lease.OnItsTurn && !f.RefusedAtGate() // then the caller must enter the list again
 	return !lostTurnElsewhere
 }
 
@@ -105,7 +107,8 @@ func (w *waiter) follow(f *lease.Failure) bool {
 	return rest > 0 && w.sleep(rest, f)
 }
 
-// moveTo chooses the line of the blocked key for the next attempt.
+// moveTo makes a caller with several keys wait in the line of the key that was not free. It reports whether the caller
+// has changed lines.
 func (w *waiter) moveTo(failure *lease.Failure) (moved bool) {
 	places := w.caller.Places
 	if len(places) == 1 || !failure.Denied {
@@ -131,7 +134,7 @@ func (w *waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting
 	loss.Listed = listed && listener.IsHearing() && !loss.Deaf
 	loss.Timed, loss.Left = f.Gate.Timed, f.Gate.Left
 	seenFor := w.caller.List.Sighted(f.Gate.Holder, now)
-	if wire.OwnerOf(f.Gate.Holder) == "" { // not a token of this library: its release will not wake us
+	if wire.OwnerOf(f.Gate.Holder) == "" { // another library's token, whose release sends no wake-up
 		loss.Foreign = seenFor
 	}
 	return loss
@@ -142,7 +145,8 @@ func (w *waiter) isDeaf() bool {
 	return w.locker.nodes.Node(w.gate).Listener.Polling() != nil || w.caller.List.HasMissedTurn()
 }
 
-// listenAt moves to the listener of another node, or to none for NoGate.
+// listenAt makes the waiter listen for wake-ups from the given gate instead of its previous gate. With NoGate, the
+// waiter stops listening.
 func (w *waiter) listenAt(gate int) {
 	if gate == w.gate {
 		return
@@ -157,8 +161,8 @@ func (w *waiter) listenAt(gate int) {
 	}
 }
 
-// sleep returns after d, when a notice is due, or at the end of the call. Once the time to wait is over,
-// notices are ignored: ctx is about to end the call.
+// sleep blocks until d has passed, a notice is due, or ctx or Close ends the call. It reports whether a notice ended
+// the sleep. Once the time to wait is over, sleep ignores notices, because ctx is about to end the call.
 func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -187,7 +191,8 @@ func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	}
 }
 
-// announce tells Trace of the start of the waiting, or of its next stretch of length d.
+// announce calls Trace.Waiting when the caller starts to wait, and before each further stretch of waiting. d is the
+// planned length of the stretch, or 0 if the caller is queued or follows a poller.
 func (w *waiter) announce(d time.Duration, gate int) {
 	info := WaitInfo{Key: w.request.keys[0], Attempts: w.attempts, Delay: d}
 	if gate != lease.NoGate {
@@ -201,7 +206,7 @@ const (
 	// reportPeriod is how often a caller with OnWait looks for an outage while it sleeps.
 	reportPeriod = time.Second
 
-	// outageReportPeriod is how often OnWait hears of an outage, whose causes may change while it lasts.
+	// outageReportPeriod is how often OnWait is called during an outage, because the causes may change meanwhile.
 	outageReportPeriod = 10 * time.Second
 )
 
@@ -213,7 +218,8 @@ func (w *waiter) nextReport() <-chan time.Time {
 	return time.After(reportPeriod)
 }
 
-// report gives OnWait the reason for waiting, unless that is known already.
+// report calls OnWait with the reason for waiting, if the class of that reason has changed since the last call. During
+// an outage it also calls OnWait once every outageReportPeriod.
 func (w *waiter) report(failure *lease.Failure) {
 	if w.request.onWait == nil {
 		return

@@ -11,10 +11,12 @@ import (
 )
 
 // Callers that ask for a free key at the same moment may split the votes, so that all of them fail. For one node
-// timeout, they then try again through a gate: they ask the same node first, and go on only if it grants, so one caller
-// is ahead. The refusals may also come from a holder that lacks some nodes, so they look for one before each attempt.
+// timeout, they then try again through a gate: they all ask the same node first, and ask the other nodes only if the
+// gate grants, so one caller gets ahead. The refusals may also come from a holder whose token is missing on some nodes,
+// so the callers look for a holder before each attempt.
 
-// settleTie follows an attempt that has split the votes, in a call that started at begin.
+// settleTie retries after an attempt that has split the votes, until it gets the lock, finds a holder, fails for
+// another reason, or runs out of time. begin is when the call started.
 func (l *Locker) settleTie(
 	ctx context.Context, q *request, failure *lease.Failure, begin clock.Instant,
 ) (k *Lock, _ *lease.Failure) {
@@ -54,7 +56,8 @@ func mayBeUnsettled(f *lease.Failure) bool {
 	return f.Denied || f.IsTie()
 }
 
-// findsHolder reports whether a survey shows a holder on a quorum for each permit of a stored key.
+// findsHolder surveys the nodes, and reports whether every permit of key has a holder on a quorum. key is the name as
+// stored on the nodes. For a reader, other readers do not count as holders.
 func (l *Locker) findsHolder(ctx context.Context, q *request, key string, timeout time.Duration) bool {
 	except := wire.Free
 	if q.shared {
@@ -63,11 +66,12 @@ func (l *Locker) findsHolder(ctx context.Context, q *request, key string, timeou
 	return l.nodes.AreHeld(ctx, wire.PermitNames(wire.KeyOf(key), q.permits), except, timeout)
 }
 
-// tieWay returns the way of a try, counted from 0. Every fourth passes the gate, which may keep a dead token (gate.go).
+// tieWay returns the way in which a retry asks the nodes; try counts from 0. Every fourth retry bypasses the gate,
+// because the gate may keep a dead token (gate.go).
 func tieWay(q *request, try int) lease.Way {
 	passes := try%4 == 3
 	switch {
-	case q.permits > 1: // the search checks its gate
+	case q.permits > 1: // no need to bypass the gate: the search for a permit checks it (search.go)
 		return lease.GateFirst
 	case q.shared && passes:
 		return lease.WithVeto

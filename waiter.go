@@ -10,21 +10,25 @@ import (
 	"github.com/redlock-go/redlock/internal/waiting"
 )
 
-// A caller of Acquire waits in two stages. In its Locker's line (internal/waiting) it waits for a place, which is the
-// right to ask the nodes. A key has one place, n with Permits(n), and 1,024 for its readers. With a place, it waits
-// among all processes in the waiting list on one node, the gate of the key, which all Lockers find by hashing:
+// A caller of Acquire waits in two stages. First it waits in its Locker's line (internal/waiting) for a place, which is
+// the right to ask the nodes. A line has one place for a plain lock, n places with Permits(n), and 1,024 places for
+// readers. Once the caller has a place, it waits with the callers of all other processes in the key's waiting list.
+// That list is on one node, the gate of the key, which all Lockers find by hashing:
 //
-//  1. Its first attempt goes directly to all nodes, unless others are known to wait. If the key is held, it next asks
-//     the gate alone, whose refusal enters it in the list. Now and then it checks a refusal with the other nodes (gate.go).
+//  1. The first attempt goes directly to all nodes, unless other callers are known to wait. If the key is held, the
+//     waiter next asks only the gate, which refuses and adds the waiter to the list. Now and then the waiter checks a
+//     refusal with the other nodes (gate.go).
 //  2. The holder's release makes the gate reserve the key for the first waiter in the list, and publish a wake-up
-//     (internal/wire/lua/turns.lua). That arrives as a waiting.Notice at the waiter's place, and ends its sleep.
-//  3. It is now the waiter's turn, so it asks all nodes at the same time. The gate refuses the other waiters meanwhile,
-//     and only a newcomer's direct attempt can overtake it.
-//  4. The reservation ends after 250 ms, in case the waiter is frozen. The second in the list is told to ask then. A
-//     waiter that has met a reservation yields: it sleeps until that ends, and may then go before the list.
+//     (internal/wire/lua/turns.lua). The wake-up reaches the waiter's place as a waiting.Notice, and ends the sleep.
+//  3. It is now the waiter's turn, so the waiter asks all nodes at the same time. Meanwhile the gate refuses the
+//     other waiters, and only a newcomer's direct attempt can overtake the woken waiter.
+//  4. The reservation ends after 250 ms, in case the waiter is frozen. The second waiter in the list is told to ask
+//     at that time. A waiter that is refused because of a reservation yields: it sleeps until the reservation ends,
+//     and may then go ahead of the waiters in the list.
 //
-// Wake-ups can get lost, and a key that expires sends none, so a waiter also polls the gate. With permits or readers a
-// line has several waiters in the list. One of them polls, and the others follow it, unless they want several keys.
+// Wake-ups can get lost, and no wake-up is sent when a key expires, so a waiter also polls the gate. With permits or
+// readers, a line has several waiters in the list. One of these waiters polls, and the others follow the poller, except
+// that a waiter with several keys always polls for itself.
 //
 //	┌────────┐  gets a place   ┌────────┐  granted
 //	│ queued │ ──────────────► │ asking │ ─────────► a Lock
@@ -39,7 +43,8 @@ import (
 //	               └──────────┘      └───────────┘
 //	     wakes, and another caller has its place for one of several keys
 //
-// A sleep may take no time. The call can end in any state, with its time to wait, ctx or Close.
+// A sleep may have zero length. The call can end in any state: when its time to wait is over, when ctx ends, or on
+// Close.
 type waiterState uint8
 
 const (
@@ -49,8 +54,9 @@ const (
 	following
 )
 
-// waiter is one call of Acquire, and belongs to its goroutine. It has a place in the lines of all its keys while it is
-// asking, none while it is queued, and otherwise only caller.List, the place with which it is in the waiting list.
+// waiter holds the state of one call of Acquire. Only the goroutine of the call uses it. While asking, a waiter has a
+// place in the line of each of its keys. While queued, it has no place. While sleeping or following, it has only
+// caller.List, the place that represents it in the waiting list.
 type waiter struct {
 	locker  *Locker
 	ctx     context.Context
@@ -59,23 +65,24 @@ type waiter struct {
 	caller  waiting.Caller
 	pace    waiting.Pace
 	state   waiterState
-	gate    int // where it listens for wake-ups, or NoGate
+	gate    int // the node at which the waiter listens for wake-ups, or NoGate
 
-	// These describe its attempts.
+	// These fields describe the waiter's attempts.
 	attempts   int
-	way        lease.Way     // of the latest one
-	polls      bool          // the latest one was for its whole line
-	trustsGate bool          // none of them was direct, or has doubted the gate as a poller
-	tiedAt     clock.Instant // when one of them last split the votes; zero for never
+	way        lease.Way     // how the latest attempt asked the nodes
+	polls      bool          // whether the latest attempt polled the gate, for the line or for several keys
+	trustsGate bool          // true until an attempt is direct, or calls doubtsGate while polling
+	tiedAt     clock.Instant // when an attempt last ended in a tie; zero if no attempt has
 
-	// These are for Trace and OnWait (sleep.go).
+	// These fields are for Trace and OnWait (sleep.go).
 	announced  bool
-	woken      bool  // the latest attempt followed a wake-up
-	reported   error // the class of the latest reason
+	woken      bool  // whether the latest attempt followed a wake-up from the gate, or a wait in the queue
+	reported   error // the class of the error that OnWait got last
 	reportedAt clock.Instant
 }
 
-// spareWaiters are reused, because most calls never wait, and a waiter is larger than their lock.
+// spareWaiters holds waiters for reuse, because most calls never wait, and a waiter is larger than the Lock that the
+// call returns.
 var spareWaiters = sync.Pool{New: func() any { return new(waiter) }}
 
 func (l *Locker) newWaiter(ctx context.Context, q *request) *waiter {
@@ -95,20 +102,22 @@ func (l *Locker) newWaiter(ctx context.Context, q *request) *waiter {
 	return w
 }
 
-// acquire waits for the lock, leaves the line and the list, and settles a tie that the last attempt has left.
+// acquire waits for the lock and returns it. If the wait fails, the caller leaves its lines and the waiting list, and
+// then settles the tie that its last attempt may have ended in.
 func (w *waiter) acquire() (*Lock, *lease.Failure) {
 	k, failure := w.makeAttempts()
 	if failure == nil && w.isReaderUnknownToGate(k) {
 		w.caller.List.Admit()
 	}
 	w.listenAt(lease.NoGate)
-	if failure != nil || w.request.shared { // any other lock keeps the places
+	if failure != nil || w.request.shared { // a lock that is not a reader's keeps the caller's places
 		w.locker.lines.Quit(&w.caller)
 	}
 	if failure == nil {
 		return k, nil
 	}
-	// A tie may take three node timeouts, and the call may exceed its limit by five.
+	// The call may exceed its wait limit by five node timeouts, and settling a tie may take three. So a tie is settled
+	// only if the limit is less than two node timeouts in the past.
 	inTime := !w.pace.IsOver(w.now().Add(-2 * w.locker.nodes.TimeoutFor(w.request.ttl)))
 	if w.mayBeTied(failure) && w.ended() == nil && inTime {
 		return w.locker.settleTie(w.ctx, &w.request, failure, w.begin)
@@ -121,8 +130,8 @@ func (w *waiter) isReaderUnknownToGate(k *Lock) bool {
 	return w.request.shared && w.gate != lease.NoGate && !k.lease.IsStoredOn(w.gate)
 }
 
-// mayBeTied reports whether the key may be free although the last attempt has failed. Soon after a tie, the gate
-// may refuse all callers because of a rival's attempt, or of a reservation for one that has given up.
+// mayBeTied reports whether the key may be free although the last attempt has failed. Soon after a tie, the gate may
+// refuse all callers, because it has the token of a rival's attempt, or a reservation for a rival that has given up.
 func (w *waiter) mayBeTied(last *lease.Failure) bool {
 	if last.IsTie() {
 		return true
@@ -130,8 +139,9 @@ func (w *waiter) mayBeTied(last *lease.Failure) bool {
 	return last.RefusedAtGate() && w.now().Since(w.tiedAt) < w.locker.lingerFor(w.request.ttl)
 }
 
-// makeAttempts goes through the states until it has the lock or the call ends. It returns the failure of the last
-// attempt, but prefers one that was not cut short. Without any attempt, the failure says that others were first.
+// makeAttempts goes through the states of a waiter until it has the lock or the call ends. It returns the failure of
+// the last attempt, or of the attempt before if ctx or Close cut the last attempt short. If the caller never got to
+// make an attempt, the failure says that the key is held, because other callers were ahead in the line.
 func (w *waiter) makeAttempts() (*Lock, *lease.Failure) {
 	var last *lease.Failure
 	for {
@@ -166,7 +176,8 @@ func (w *waiter) makeAttempts() (*Lock, *lease.Failure) {
 	return nil, last.WithCause(w.ended())
 }
 
-// waitsForOwnLocker reports whether other callers ask the nodes meanwhile, so what this one knows may be out of date.
+// waitsForOwnLocker reports whether the waiter leaves it to other callers of its Locker to ask the nodes. If so, what
+// the waiter knows about the nodes may be out of date.
 func (w *waiter) waitsForOwnLocker() bool { return w.state == queued || w.state == following }
 
 // ask makes one attempt.
@@ -192,7 +203,8 @@ func (w *waiter) ask() (*Lock, *lease.Failure) {
 	return w.locker.attempt(w.ctx, &w.request, via)
 }
 
-// findsWaiters reports whether others wait for one of the keys at its gate. If so, it chooses the line of that key.
+// findsWaiters reports whether other callers are known to wait at the gate of one of the keys. If so, it makes the
+// caller wait in the line of that key.
 func (w *waiter) findsWaiters(now clock.Instant) bool {
 	i := slices.IndexFunc(w.caller.Places, func(p *waiting.Place) bool { return p.IsQueue(now) })
 	if i >= 0 {
@@ -201,12 +213,15 @@ func (w *waiter) findsWaiters(now clock.Instant) bool {
 	return i >= 0
 }
 
-// throughGate listens at the gate, and returns a route that enters the waiting list and acts on the latest notice.
+// throughGate starts listening at the gate, and returns the route for an attempt that enters the waiting list there. If
+// the place has a pending notice, the route asks first for the permit that the notice names.
 func (w *waiter) throughGate(now clock.Instant) route {
 	place := w.caller.List
 	via := lease.Route{Way: lease.GateFirst, Gate: w.locker.nodes.Gate(place.Key, now), Places: w.caller.Places, List: place}
 	w.listenAt(via.Gate)
-	w.polls = len(w.request.keys) > 1 || place.Poll() // the free permits of several keys are not those of a line
+	// A caller with several keys always polls for itself, because a permit that is free for the line's key need not be
+	// free for the caller's other keys.
+	w.polls = len(w.request.keys) > 1 || place.Poll()
 	via.Deaf = w.polls && w.isDeaf()
 
 	notice := place.TakeNotice()
@@ -222,21 +237,26 @@ func (w *waiter) throughGate(now clock.Instant) route {
 	return route{Route: via, offersAll: w.polls || notice.Turn}
 }
 
-// doubtsGate reports whether an attempt that the gate has refused should check that. The poller of a line does so now
-// and then, and every waiter before it gives up.
+// doubtsGate reports whether the attempt should check the gate's refusal with the other nodes. A waiter that polls
+// checks now and then, and in its last attempt. Any other waiter checks only if its time to wait is over.
 func (w *waiter) doubtsGate(refusal *lease.Failure) bool {
 	now, place := w.now(), w.caller.List
 	if !w.polls {
 		return w.pace.IsOver(now)
 	}
 	place.Sighted(refusal.Gate.Holder, now)
-	firstForPermit := w.request.permits > 1 && w.attempts <= 2 // that for a plain lock has asked all nodes
-	firstForReaders := w.request.shared && w.trustsGate        // those that follow it may wait for less than it does
+	// The first attempt for a plain lock asks all nodes, but an attempt for a permit starts at the gate. So the first
+	// two attempts for a permit check the gate.
+	firstForPermit := w.request.permits > 1 && w.attempts <= 2
+	// A reader checks the first refusal that it gets as the poller, unless it has made a direct attempt, because the
+	// readers that follow it may give up sooner than it does.
+	firstForReaders := w.request.shared && w.trustsGate
 	w.trustsGate = false
 	return place.ShouldLook(now) || w.pace.IsLast(now) || firstForPermit || firstForReaders
 }
 
 func (w *waiter) now() clock.Instant { return w.locker.nodes.Now() }
 
-// ended returns ErrClosed or ctx's error if one of them has ended the call. It does not consider the wait limit.
+// ended returns ErrClosed if the Locker is closed, ctx's error if ctx has ended, and otherwise nil. It does not
+// consider the wait limit.
 func (w *waiter) ended() error { return w.locker.nodes.Err(w.ctx) }

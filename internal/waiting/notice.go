@@ -10,12 +10,12 @@ import (
 // NoPermit stands for no particular permit.
 const NoPermit = -1
 
-// Notice tells the caller at a place to try again. The zero Notice is none.
+// Notice tells the caller at a place to try again at the time Due. The zero Notice means that no notice is pending.
 type Notice struct {
 	Due    clock.Instant
-	Permit int           // that is worth asking for first, or NoPermit
-	Turn   bool          // the gate has reserved the permit for this place
-	Yields clock.Instant // the end of another waiter's reservation of the permit; zero for none
+	Permit int           // the permit to ask for first, or NoPermit
+	Turn   bool          // whether the gate has reserved the permit for this place
+	Yields clock.Instant // when another waiter's reservation of the permit ends; zero if there is no reservation
 }
 
 // IsZero reports whether there is no Notice.
@@ -26,7 +26,8 @@ func (n Notice) HasYielded(now clock.Instant) bool {
 	return n.Yields != clock.Instant{} && n.Yields.Over(now)
 }
 
-// Wake takes a message from a gate. If no caller can use the turn that it gives, the next waiter gets it.
+// Wake delivers a wake-up message from a gate to the place that the message names. If no caller there can use the turn,
+// Wake passes the turn on to the next waiter in the gate's list.
 func (s *Lines) Wake(gate int, message string) {
 	w := wire.ReadWakeUp(s.cfg.Channel, message)
 	key, permit := wire.SplitPermit(w.Key)
@@ -41,13 +42,14 @@ func (s *Lines) Wake(gate int, message string) {
 	}
 	switch now := s.cfg.Now(); {
 	case p != nil && p.state == held && p.permit == permit:
-		// The gate lacks the token of our own lock.
+		// A lock of this process holds the permit, and the gate only lacks its token.
 	case p == nil || !p.canUse(w, permit):
 		if permit != NoPermit {
 			s.cfg.Leave(w.Key, w.Entry, gate)
 		}
 	case w.Second:
-		// It does not yield: it is first in the list by then, unless the waiter before it is awake and back there.
+		// The second waiter does not need to yield. When the reservation ends, it is first in the list, unless the
+		// first waiter has woken up and entered the list again.
 		p.post(Notice{Due: now.Add(wire.ReservationTTL + expiryGrain), Permit: permit})
 	default:
 		p.permit = max(0, permit)
@@ -56,8 +58,8 @@ func (s *Lines) Wake(gate int, message string) {
 	}
 }
 
-// canUse reports whether a caller waits at the place, and has use for a wake-up. It has none for a second turn, for
-// another permit. Lines.mu is held.
+// canUse reports whether a caller waits at the place and can use the wake-up w. A caller that already has a turn for
+// one permit cannot use a turn for another permit. Lines.mu is held.
 func (p *Place) canUse(w wire.WakeUp, permit int) bool {
 	if p.state == vacant || p.state == held {
 		return false
@@ -66,7 +68,8 @@ func (p *Place) canUse(w wire.WakeUp, permit int) bool {
 	return w.Second || !hasOtherTurn
 }
 
-// WakeAll tells the callers that poll a node to try again, because wake-ups and entries may have been lost there.
+// WakeAll tells the callers that poll the given gate to try again, because wake-ups and entries of the waiting lists
+// may have been lost there.
 func (s *Lines) WakeAll(gate int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +87,8 @@ func (s *Lines) WakeAll(gate int) {
 	}
 }
 
-// Yield tells the caller to try again when another waiter's reservation of a permit ends, after left.
+// Yield tells the caller to try again when another waiter's reservation of the permit ends. left is the remaining TTL
+// of the reservation.
 func (p *Place) Yield(permit int, left time.Duration) {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
@@ -95,7 +99,8 @@ func (p *Place) yield(permit int, until clock.Instant) {
 	p.post(Notice{Due: until.Add(expiryGrain), Permit: permit, Yields: until})
 }
 
-// post gives the place a Notice. Of two it keeps a turn, or else the one that is due first. Lines.mu is held.
+// post gives the place a Notice. A place keeps only one Notice: a Notice with a turn wins, and otherwise the Notice
+// that is due first. Lines.mu is held.
 func (p *Place) post(n Notice) {
 	isSooner := !p.notice.Turn && n.Due.Over(p.notice.Due)
 	if p.notice.IsZero() || n.Turn || isSooner {
@@ -107,7 +112,7 @@ func (p *Place) post(n Notice) {
 	}
 }
 
-// Signal returns a channel that has a value whenever the place has got a Notice since the last one was taken.
+// Signal returns a channel that holds a value if a Notice has been posted to the place since the last TakeNotice.
 func (p *Place) Signal() <-chan struct{} {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
@@ -127,7 +132,8 @@ func (p *Place) Notice() Notice {
 	return p.notice
 }
 
-// TakeNotice begins an attempt. It returns the pending Notice, due or not, since the attempt answers it.
+// TakeNotice removes and returns the pending Notice, and is called at the start of an attempt. It also takes a Notice
+// that is not due yet, because the attempt does what the Notice asks for.
 func (p *Place) TakeNotice() Notice {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()

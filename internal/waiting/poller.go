@@ -6,11 +6,11 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
-// A line has up to one caller in the waiting list for each permit, but only one of them polls the gate. Its
-// attempts hand all free permits to the list, so the others follow it: they sleep until they are woken, or
-// until they take over its role.
+// A line has up to one caller in the waiting list for each permit, but only one of these callers, the poller, polls the
+// gate. Each attempt of the poller makes the gate hand all free permits to the waiters in the list. So the other
+// callers follow the poller: they sleep until they are woken, or until they become the poller themselves.
 
-// Poll makes the place the poller of its line if there is none, and reports whether it is the poller.
+// Poll makes the place the poller of its line if the line has no poller, and reports whether the place is the poller.
 func (p *Place) Poll() bool {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
@@ -20,8 +20,8 @@ func (p *Place) Poll() bool {
 	return p.poller == p
 }
 
-// PlanPoll returns when a caller that polls should ask the gate next: after delay, or sooner if the list expires
-// or a poll is due before.
+// PlanPoll returns how long a caller that polls should sleep before it asks the gate again. The result is delay, or
+// less if the waiting list expires or the line's next poll is due before then.
 func (p *Place) PlanPoll(delay time.Duration) time.Duration {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
@@ -39,8 +39,8 @@ func (p *Place) PlanPoll(delay time.Duration) time.Duration {
 	return delay
 }
 
-// Follow leaves polling to the line's poller, which will ask the gate within pollIn. If there is no other poller,
-// it returns false, and the caller should poll at once.
+// Follow leaves polling to the line's poller, and makes sure that the poller asks the gate within pollIn. If no other
+// place is the poller, Follow returns false, and the caller should poll immediately.
 func (p *Place) Follow(pollIn time.Duration) bool {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
@@ -49,7 +49,7 @@ func (p *Place) Follow(pollIn time.Duration) bool {
 	}
 	p.state = following
 	now := p.lines.cfg.Now()
-	if !p.listed { // the poller must enter it
+	if !p.listed { // the poller must add this place to the waiting list
 		p.reenter = now
 		pollIn = min(pollIn, p.lines.cfg.Backoff)
 	}
@@ -60,8 +60,8 @@ func (p *Place) Follow(pollIn time.Duration) bool {
 	return true
 }
 
-// resign ends the role of poller, if the place has it, and gives it to the follower that came first. Lines.mu is
-// held.
+// resign does nothing unless the place is the poller of its line. It then hands that role to the follower that arrived
+// first, if there is a follower. Lines.mu is held.
 func (p *Place) resign() {
 	if p.poller != p {
 		return

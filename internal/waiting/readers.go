@@ -7,14 +7,15 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// The readers of a key have a line of their own. It works like that of a key with many permits, so each reader has
-// its own entry in the waiting list and one of them polls. But a reader leaves the line once it has the lock.
+// The readers of a key have a line of their own. Their line works like the line of a key with many permits: each reader
+// has its own entry in the waiting list, and one reader polls. The difference is that a reader leaves the line once it
+// has the lock.
 
 // readerPlaces limits how many readers of one key ask the nodes, or are in the waiting list, at a time.
 const readerPlaces = 1024
 
-// NewReader is NewCaller for a reader. Nested readers, which run inside another one, have a line of their own, because
-// the others may wait for a writer that waits for them.
+// NewReader is NewCaller for a reader. Nested readers, which run inside another reader, have a separate line, because
+// the readers in the ordinary line may be waiting for a writer that cannot get the key until the nested readers finish.
 func NewReader(key string, nested bool) Caller {
 	c := NewCaller([]string{key}, 1)
 	c.reads, c.nested = true, nested
@@ -41,7 +42,7 @@ func (id lineID) size() int {
 	return id.permits
 }
 
-// entry returns the name of the line's place with this number in a waiting list.
+// entry returns the name that a place of this line has in a waiting list. number tells the places of a process apart.
 func (id lineID) entry(channel string, number uint64) string {
 	if id.reads {
 		return wire.ReaderEntry(channel, number)
@@ -49,8 +50,9 @@ func (id lineID) entry(channel string, number uint64) string {
 	return wire.Entry(channel, id.permits, number)
 }
 
-// Admit follows the success of a reader that has waited, if its gate may not have granted. Such a gate wakes no
-// further readers unless it is told to.
+// Admit takes a reader off the waiting list, and tells the gate to wake the next readers. It is called when a reader
+// that has waited gets the lock, possibly without the gate's grant. A gate that has not granted wakes no further
+// readers unless it is told to.
 func (p *Place) Admit() {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
@@ -61,16 +63,16 @@ func (p *Place) Admit() {
 	}
 }
 
-// Writer tells where the readers of a key have lately been refused for a writer.
+// Writer says where the writer was found that recently caused a reader of a key to be refused.
 type Writer uint8
 
 const (
 	NoWriter       Writer = iota
-	WriterAtGate          // it has the key there, or the next turn
-	WriterPastGate        // it has the key on other nodes, and the gate does not show that
+	WriterAtGate          // the writer has the key at the gate, or has the next turn
+	WriterPastGate        // the writer has the key on other nodes, but the gate lacks its token
 )
 
-// NoteWriter notes that a reader of key was refused.
+// NoteWriter records that a reader of key was refused, and where the writer was found.
 func (s *Lines) NoteWriter(key string, where Writer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,7 +81,8 @@ func (s *Lines) NoteWriter(key string, where Writer) {
 	s.drop(ln)
 }
 
-// Writer returns what NoteWriter was told last about key, within the longest back-off.
+// Writer returns what NoteWriter last recorded for key. It returns NoWriter once no caller has been refused or seen
+// waiting in the readers' line for the longest back-off.
 func (s *Lines) Writer(key string) Writer {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,16 +2,18 @@ package waiting
 
 import "time"
 
-// A queued caller asks no node while locks of this process have all places. But the key of such a lock may have
-// been deleted, and a lock that is not renewed would keep its place until its validity ends. So these locks are
-// verified soon after a caller has queued, and then more and more rarely.
+// While locks of this process have all places of a line, the queued callers ask no node. But the key of one of these
+// locks may have been deleted, and a lock that is not renewed would not notice, and would keep its place until its
+// validity ends. So the line verifies that its locks still have their keys: soon after a caller joins the queue, and
+// then at longer and longer intervals.
 
 const (
 	verifyDelayMin = 250 * time.Millisecond // also the age at which a lock is first verified
 	verifyDelayMax = 4 * time.Second
 )
 
-// verifySoon follows the arrival of a caller in the queue. Lines.mu is held.
+// verifySoon verifies the line's locks within verifyDelayMin, and resets the interval between verifications. It is
+// called when a caller joins the queue. Lines.mu is held.
 func (ln *line) verifySoon() {
 	ln.verifyDelay = verifyDelayMin
 	now := ln.lines.cfg.Now()

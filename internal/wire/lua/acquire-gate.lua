@@ -1,23 +1,25 @@
--- The rest of acquire.lua, at a gate. It expects all locals from there.
+-- This is the part of acquire.lua that runs only at a gate. It uses all locals of acquire.lua.
 --
--- KEYS are a choice of permits, of which a plain lock has one. The caller takes the first that is free, unless that is
--- another waiter's turn. Otherwise it enters the list, and is refused with the permit that may be free soonest.
-local width = tonumber(ARGV[10]) -- keys in each permit
-local listed = tonumber(ARGV[11]) -- how many of them stand before the key of the list
+-- KEYS holds the permits to choose from; a plain lock has a single permit. The caller takes the first permit that is
+-- free, unless it is another waiter's turn for that permit. If the caller can take no permit, it enters the waiting
+-- list, and the refusal names the permit that may be free soonest.
+local width = tonumber(ARGV[10]) -- the number of keys in each permit
+local listed = tonumber(ARGV[11]) -- the offset, within a permit, of the key that the waiting list belongs to
 -- include: turns
 -- include: moving
 -- include: listing
 
--- reservedFor returns for how many ms a free key is another waiter's, or nil if the caller may have it.
--- A key that has expired is reserved for nobody yet, so this wakes a waiter that came before the caller.
+-- reservedFor returns for how many ms a free key is reserved for another waiter, or nil if the caller may take the key.
+-- A key that became free by expiring has no reservation yet, so reservedFor wakes a waiter that arrived before the
+-- caller, if there is any.
 local function reservedFor(key, claim)
 	if claim == 'now' then
 		return nil
 	end
 	local reservation = reservationOf(list, key)
-	local heir = try('GET', reservation)
-	if type(heir) == 'string' then
-		return heir ~= entry and try('PTTL', reservation) or nil
+	local reservedForEntry = try('GET', reservation)
+	if type(reservedForEntry) == 'string' then
+		return reservedForEntry ~= entry and try('PTTL', reservation) or nil
 	end
 	if not votes or claim == 'yielded' then
 		return nil
@@ -25,7 +27,8 @@ local function reservedFor(key, claim)
 	return wake(list, key, tonumber(since) or math.huge) and reservationTTL or nil
 end
 
--- choose returns where the caller's permit begins, or nil and the refusal.
+-- choose returns the index in KEYS of the first key of the permit that the caller may take. If there is no such permit,
+-- it returns nil and a table that describes the permit that may be free soonest.
 local function choose()
 	local soonest
 	for first = 1, count, width do
@@ -42,7 +45,8 @@ local function choose()
 	return nil, soonest
 end
 
--- handOut reserves the free permits from here on for the other waiters, for as long as there are any.
+-- handOut reserves the free permits, starting at KEYS[from], for the other waiters, until it runs out of permits or of
+-- waiters.
 local function handOut(from)
 	if from > count or try('EXISTS', list) ~= 1 then
 		return
@@ -57,8 +61,8 @@ local function handOut(from)
 end
 
 local first, refusal = choose()
--- A woken waiter that meets a short hold keeps its reservation beyond it. Otherwise one that has yielded might find
--- the key free first.
+-- If a woken waiter finds that the key is still held for a short time, its reservation is extended beyond the key's
+-- expiry. Otherwise a waiter that has yielded might be the first to find the key free.
 if refusal then
 	if claim == 'now' and entry ~= '' and refusal.ends < reservationTTL then
 		try('SET', reservationOf(list, KEYS[refusal.index]), entry, 'XX', 'PX', refusal.left + reservationTTL)
@@ -74,10 +78,13 @@ if failure or entry == '' then
 	return failure or reply({granted, fence, first - 1})
 end
 
--- The other nodes may still refuse the caller. Its reservation then keeps the next waiters from taking turns
--- at a gate that lacks the holder's token, which leaves the holder room to store it.
+-- The other nodes may still refuse the caller, because another client holds the key and this gate lacks its token. A
+-- reservation for the caller then keeps the next waiters from taking the key here in turn, which gives the holder time
+-- to store its token.
 try('SET', reservationOf(list, KEYS[first + listed]), entry, 'NX', 'PX', reservationTTL)
-if permitsOf(entry) == 1 then -- only its own release can free the key, and that takes it off the list
+-- A caller with a single permit stays in the list. Only its own release can free the key, and that release takes the
+-- caller off the list.
+if permitsOf(entry) == 1 then
 	return enter({granted, fence, first - 1})
 end
 

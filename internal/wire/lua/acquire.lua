@@ -1,16 +1,18 @@
--- The script acquire replaces SET NX for several keys, for a fence, and at a gate. It takes all keys if they are free,
--- or none.
+-- The script acquire is used instead of SET NX for a lock with several keys, for a lock with a fence, and at a gate. It
+-- takes all keys if all are free, and otherwise takes no key.
 --
--- KEYS are the keys of one lock. With a proposal, the keys of their fence numbers follow, and all get one fence: the
--- proposal, or a larger number if a stored one is not below it. A number of 2^53 or more is an error, and nothing is done.
+-- KEYS holds the keys of one lock. If the caller proposes a fence, the keys that store their fence numbers follow. All
+-- keys get the same fence: the proposal, or the largest stored number plus 1 if that is larger. If the fence would be
+-- 2^53 or more, the script returns an error and changes nothing.
 local token = ARGV[1]
-local ttl = ARGV[2] -- in ms; '0' takes nothing, at a gate that has no vote
-local proposalText = ARGV[3] -- '' without fences
-local fenceLife = ARGV[4] -- in ms
-local list = ARGV[5] -- the waiting list; nil except at a gate, where listing.lua and acquire-gate.lua read more
+local ttl = ARGV[2] -- in ms; '0' stores no token, for a gate that has no vote
+local proposalText = ARGV[3] -- the proposed fence, or '' without fencing
+local fenceTTL = ARGV[4] -- in ms
+local list = ARGV[5] -- the waiting list; nil except at a gate, where listing.lua and acquire-gate.lua read more ARGV
 
--- Returns just the fence in the usual case. Otherwise it returns one of these, completed by reply:
---   {granted, fence, how many keys stand before those that were taken}
+-- In the usual case the script returns just the fence. Otherwise it returns one of these lists, to which the function
+-- reply appends three values:
+--   {granted, fence, how many KEYS come before the first key that was taken}
 --   {refused, index of a key that is not free, its PTTL, its token}
 local refused, granted = 0, 1
 
@@ -23,17 +25,19 @@ local count = proposal and #KEYS / 2 or #KEYS
 local needsTime = proposal or list
 local writesAfterTime = needsTime and redis.replicate_commands and redis.replicate_commands() -- see dateFences
 
--- The usual call has one free key, and a proposal above the stored number, which is in today's format.
+-- This is the usual case: one free key, a proposal above the stored number, and no number under the old name (see
+-- fences.lua).
 if count == 1 and proposal and writesAfterTime and not list then
 	local key, fenceKey = KEYS[1], KEYS[2]
 	local grows = readFence(fenceKey) < proposal and proposal < fenceLimit and not oldNames[fenceKey]
 	if grows and redis.call('SET', key, token, 'NX', 'PX', ttl) then
-		redis.call('SET', fenceKey, proposalText, 'PX', ttlOfFence(proposal, try('TIME'), fenceLife, ttl))
+		redis.call('SET', fenceKey, proposalText, 'PX', ttlOfFence(proposal, try('TIME'), fenceTTL, ttl))
 		return proposal
 	end
 end
 
--- findTaken returns the index and PTTL of the first of these keys that is not free, or nothing.
+-- findTaken returns the index and PTTL of the first key from KEYS[first] to KEYS[last] that is not free. It returns
+-- nothing if all are free.
 local function findTaken(first, last)
 	for i = first, last do
 		local left = redis.call('PTTL', KEYS[i])
@@ -49,7 +53,7 @@ local function holderOf(i)
 	return type(holder) == 'string' and string.sub(holder, 1, 1024) or ''
 end
 
--- take stores the token under these keys. It returns their fence, or nil and an error.
+-- take stores the token under KEYS[first] to KEYS[last]. It returns the fence of these keys, or nil and an error.
 local function take(first, last)
 	local fence = proposal or 0
 	for i = first, proposal and last or 0 do
@@ -63,11 +67,11 @@ local function take(first, last)
 	for i = first, last do
 		redis.call('SET', KEYS[i], token, 'PX', ttl)
 		if proposal then
-			writeFence(KEYS[count + i], fence, now, fenceLife, ttl)
+			writeFence(KEYS[count + i], fence, now, fenceTTL, ttl)
 		end
 	end
 	if proposal and not writesAfterTime then
-		dateFences(count + first, count + last, fenceLife, ttl)
+		dateFences(count + first, count + last, fenceTTL, ttl)
 	end
 	return fence
 end

@@ -1,11 +1,12 @@
--- Fence numbers, for renew and acquire. It expects nothing.
+-- This file reads and writes fence numbers, for renew and acquire. It uses no locals of the including script.
 local fenceLimit = 2 ^ 53 -- Lua cannot count exactly from here on
 
--- The first released format has the number under {key}:fence. While one is there too, the larger counts, and both are
--- written. That key is not in KEYS, because the node's user may have no right to it.
-local oldNames = {} -- by the key of a fence, if readFence has found a number under its old name
+-- The first released version stores the number under the old name {key}:fence. While a number exists under the old name
+-- too, the larger of the two numbers counts, and both keys are written. The old name is not in KEYS, because the Redis
+-- user may have no permission for it.
+local oldNames = {} -- maps a fence key to its old name, if readFence has found a number there
 
--- readFence returns the number under the key of a fence, at most fenceLimit, and 0 for none.
+-- readFence returns the number stored under a fence key, capped at fenceLimit, or 0 if no number is stored.
 local function readFence(key)
 	local number = tonumber(redis.call('GET', key) or '') or 0
 	number = number > 0 and math.min(math.floor(number), fenceLimit) or 0 -- Lua reads 'nan' as a number
@@ -19,40 +20,44 @@ local function readFence(key)
 	return number
 end
 
--- ttlOfFence returns how long a number lives: for life plus its lead on the node's clock, and at least for ttl. now is
--- the reply to TIME, or a table without one.
-local function ttlOfFence(number, now, life, ttl)
-	local lead = 31622400000 -- 366 days, where the node does not tell the time
+-- ttlOfFence returns the TTL in ms for a fence number: fenceTTL plus the number's lead, and at least ttl. The lead is
+-- how far the number, read as a time in µs, is ahead of the node's clock. now is the reply to TIME, or a table without
+-- a time if the time is not known.
+local function ttlOfFence(number, now, fenceTTL, ttl)
+	local lead = 31622400000 -- 366 days, if the node does not tell the time
 	if now[1] then
 		lead = math.max(0, number / 1000 - now[1] * 1000 - now[2] / 1000)
 	end
-	if lead == 0 and #life > #ttl then -- formatting a number costs as much as a SET
-		return life
+	if lead == 0 and #fenceTTL > #ttl then -- formatting a number costs as much as a SET
+		return fenceTTL
 	end
-	return string.format('%.0f', math.max(tonumber(life) + lead, tonumber(ttl)))
+	return string.format('%.0f', math.max(tonumber(fenceTTL) + lead, tonumber(ttl)))
 end
 
-local function writeFence(key, number, now, life, ttl)
-	life = ttlOfFence(number, now, life, ttl)
+local function writeFence(key, number, now, fenceTTL, ttl)
+	fenceTTL = ttlOfFence(number, now, fenceTTL, ttl)
 	if number == 0 or number == fenceLimit then
-		return redis.call('PEXPIRE', key, life)
+		return redis.call('PEXPIRE', key, fenceTTL)
 	end
-	redis.call('SET', key, string.format('%.0f', number), 'PX', life)
+	redis.call('SET', key, string.format('%.0f', number), 'PX', fenceTTL)
 	if oldNames[key] then
-		redis.pcall('SET', oldNames[key], string.format('%.0f', number), 'PX', life)
+		redis.pcall('SET', oldNames[key], string.format('%.0f', number), 'PX', fenceTTL)
 	end
 end
 
--- Redis 3.2 to 4 write nothing after TIME unless the script has called replicate_commands. A server without that
--- function either needs none, or never writes after TIME. There the numbers are written without the time, and
--- dateFences then corrects their lives if it may.
-local function dateFences(from, to, life, ttl)
+-- dateFences corrects the TTLs of the fence numbers under KEYS[from] to KEYS[to], which were written without knowing
+-- the node's time. If the server refuses, the TTLs stay as they are.
+--
+-- Redis 3.2 to 4 refuse writes after TIME unless the script has called replicate_commands. A server that lacks
+-- replicate_commands either does not need the call, or never allows writes after TIME. On those servers, the scripts
+-- write the numbers first and call dateFences afterwards.
+local function dateFences(from, to, fenceTTL, ttl)
 	local now = redis.pcall('TIME')
 	if not now[1] then
 		return
 	end
 	for i = from, to do
-		local left = ttlOfFence(readFence(KEYS[i]), now, life, ttl)
+		local left = ttlOfFence(readFence(KEYS[i]), now, fenceTTL, ttl)
 		redis.pcall('PEXPIRE', KEYS[i], left)
 		if oldNames[KEYS[i]] then
 			redis.pcall('PEXPIRE', oldNames[KEYS[i]], left)

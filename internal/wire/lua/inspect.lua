@@ -1,14 +1,14 @@
--- The script inspect tells who holds a key, and changes nothing. The side keys are not in KEYS. Commands that need more
--- rights than a lock may fail, and the script goes on.
+-- The script inspect returns who holds a key, and changes nothing. The side keys, which store the fence and the
+-- readers, are not in KEYS. A command that needs more permissions than locking does may fail without ending the script.
 local key = KEYS[1]
 local fenceKey, readersKey = ARGV[1], ARGV[2]
 local onlyReader = ARGV[3] -- the token of the only reader to list, or '' for all
 
--- Returns one of these:
+-- The script returns one of these lists:
 --   {missing}
---   {held, value, PTTL, fence}         the fence is '' if there is none
---   {noToken, type, PTTL}              the key holds no string, or one that is too long for a token
---   {shared, PTTL, {token, PTTL, …}}   an error in listing the readers takes the place of their list
+--   {held, value, PTTL, fence}         the fence is '' if the key has no fence
+--   {noToken, type, PTTL}              the key holds no string, or a string that is too long for a token
+--   {shared, PTTL, {token, PTTL, …}}   if the readers cannot be listed, an error text replaces the inner list
 local missing, held, noToken, shared = 0, 1, 2, 3
 -- include: moving
 
@@ -29,7 +29,7 @@ if #value > 65536 then
 end
 
 local function listReaders()
-	if isMoving(readersKey) then -- the set may be on the other server, which must not look like an empty one
+	if isMoving(readersKey) then -- the set may be on the other server, and must not be reported as empty
 		return 'the cluster is moving the slot of this key'
 	end
 	local time, found = redis.pcall('TIME'), nil

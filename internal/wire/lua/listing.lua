@@ -1,25 +1,30 @@
--- The caller's place in the waiting list, for acquire and share at a gate. It expects try, ttl, list and writesAfterTime
--- from the script, and reply.lua, turns.lua and moving.lua before it.
-local entry = ARGV[6] or '' -- '' if the caller does not wait
-local since = ARGV[7] -- when it first entered the list, in µs; '' for now
-local polls = ARGV[8] == 'polls' -- it cannot hear wake-ups
-local claim = ARGV[9] -- to the first permit: 'now' ignores turns; 'yielded' has waited out a reservation
-local callersTime = ARGV[12] -- in µs, for a node that does not tell its own
-local others = 13 -- from here on: since and entry of the process's other waiters, if they must enter again
+-- This file puts the caller into the waiting list, for acquire and share at a gate. It uses the script's locals try,
+-- ttl, list and writesAfterTime, and must be included after reply.lua, turns.lua and moving.lua.
+local entry = ARGV[6] or '' -- the caller's name in the list, or '' if it does not wait
+local since = ARGV[7] -- when the caller first entered the list, in µs; '' for now
+local polls = ARGV[8] == 'polls' -- whether the caller cannot hear wake-ups
+-- claim is the caller's right to the first permit. With 'now' the caller ignores turns. With 'yielded' it has waited
+-- out a reservation, and goes ahead of the list.
+local claim = ARGV[9]
+local callersTime = ARGV[12] -- in µs; used if the node does not tell its own time
+-- From the index others on, ARGV holds a time of arrival and an entry for each other waiter of the caller's process
+-- that must enter the list again.
+local others = 13
 local votes = ttl ~= '0'
 if entry ~= '' and since == '' then
 	local now = writesAfterTime and try('TIME') or {}
 	since = now[1] and string.format('%.0f', now[1] * 1000000 + now[2]) or callersTime
 end
 
--- The list may be on the other server of a moving slot, and a second one here would make MIGRATE fail. So
--- the caller stays out of it. In a cluster, every caller polls.
+-- While a cluster moves the slot, the list may be on the other server, and creating a second list here would make
+-- MIGRATE fail. So the caller then stays out of the list. Only callers that poll need this check, because in a cluster
+-- every caller polls.
 local staysOut = entry ~= '' and polls and isMoving(list) and try('EXISTS', list) ~= 1
 if staysOut then
 	entry = ''
 end
 
--- enter puts the caller into the list, if it waits, and returns the reply for a result.
+-- enter adds the caller to the list if the caller waits, and returns the script's reply for the given result.
 local function enter(result)
 	local added = entry ~= '' and try('ZADD', list, polls and since .. '.5' or since, entry)
 	if type(added) ~= 'number' then

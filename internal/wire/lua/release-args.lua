@@ -1,8 +1,8 @@
--- The start of release in scripts.lua. It expects nothing.
+-- This is the start of the script release in scripts.lua. It uses no locals of that script.
 --
--- The last keys of a release may be at their gate. After the tokens, ARGV has three more lists, with one value for each
--- of those keys:
---   lists     the name of its waiting list
+-- This node may be the gate of some of the keys, which then come last in KEYS. After the tokens, ARGV has three more
+-- sections, each with one value for each of those keys:
+--   lists     the name of the key's waiting list
 --   entries   the caller's entry in that list, or ''
 --   flags     'always' wakes the next waiter even if the key holds another token here
 if #ARGV == 0 then -- a trial, which only shows that the script may be called
@@ -10,8 +10,8 @@ if #ARGV == 0 then -- a trial, which only shows that the script may be called
 end
 
 local try, count = redis.pcall, #KEYS
-local atGate = (#ARGV - count) / 3 -- how many keys
-local lists, entries, flags = count, count + atGate, count + 2 * atGate -- where they begin in ARGV
+local atGate = (#ARGV - count) / 3 -- the number of keys whose gate is this node
+local lists, entries, flags = count, count + atGate, count + 2 * atGate -- the offsets of the sections in ARGV
 
 -- listsAreEmpty reports whether the release has nothing to do in any waiting list.
 local function listsAreEmpty()

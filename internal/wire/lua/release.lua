@@ -1,16 +1,17 @@
--- The rest of release in scripts.lua, for when a key lacks its token or a client waits. It expects values and
--- nobodyWaits from there, and the locals of release-args.lua.
+-- This is the rest of the script release in scripts.lua. It runs if a key does not hold its token, or if a client
+-- waits. It uses the locals values and nobodyWaits of scripts.lua, and the locals of release-args.lua.
 --
--- Returns for each key the text of an error, or one of these codes, plus wokeWaiter if it has woken one:
+-- For each key, the script returns either the text of an error or one of the following codes. wokeWaiter is added to
+-- the code if the script has woken a waiter for the key.
 local otherToken, deleted, missing, wokeWaiter = 0, 1, 2, 4
 -- include: turns
 
--- deleteOurs deletes the keys that hold their token, and returns the result for each.
+-- deleteOurs deletes the keys that hold their token. It returns the result for each key, and the set of deleted keys.
 local function deleteOurs()
 	local results, ours, gone = {}, {}, {}
 	for i = 1, count do
 		local value = values[i]
-		if values.err then -- MGET costs less than a GET for each key, but may be refused where that is not
+		if values.err then -- MGET costs less than a GET for each key, but a node may refuse MGET and allow GET
 			value = try('GET', KEYS[i])
 		end
 		if value == ARGV[i] then
@@ -29,12 +30,13 @@ local function deleteOurs()
 	return results, gone
 end
 
--- passTurn gives up the caller's reservation, and reports whether it has woken the next waiter. If due, a
--- lock has just ended, so a reservation for another waiter is out of date too.
+-- passTurn deletes the caller's reservation, and wakes the next waiter if due is true or the key is missing. It reports
+-- whether it has woken a waiter. due means that a lock has just ended, so a reservation for another waiter is out of
+-- date and is deleted too. Without due, another waiter's reservation stays, and no waiter is woken.
 local function passTurn(list, key, entry, due, result)
 	local reservation = reservationOf(list, key)
-	local heir = not due and try('GET', reservation)
-	if type(heir) == 'string' and heir ~= entry then
+	local reservedFor = not due and try('GET', reservation)
+	if type(reservedFor) == 'string' and reservedFor ~= entry then
 		return false
 	end
 	try('DEL', reservation)
@@ -47,7 +49,7 @@ if nobodyWaits then
 	return results
 end
 
-for i = 1, atGate do -- first, so that none of these callers is woken
+for i = 1, atGate do -- take the releasing callers off the lists first, so that they are not woken
 	if ARGV[entries + i] ~= '' then
 		try('ZREM', ARGV[lists + i], ARGV[entries + i])
 	end
@@ -57,7 +59,7 @@ local woken = {}
 for i = 1, atGate do
 	local at = count - atGate + i
 	local key, result = KEYS[at], results[at]
-	if result == otherToken and gone[key] then -- it held another of the given tokens
+	if result == otherToken and gone[key] then -- the key was deleted for another token of this call
 		result = missing
 	end
 	if type(result) == 'number' and not woken[key] then

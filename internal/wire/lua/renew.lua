@@ -1,17 +1,19 @@
--- The rest of renew in scripts.lua. It expects token, ttl and renewed from there.
+-- This is the rest of the script renew in scripts.lua. It uses the locals token, ttl and renewed of scripts.lua.
 --
--- KEYS are the keys of one lock, followed by the keys of their fence numbers if the lock has a fence. Numbers below the
--- fence are raised to it, and each gets a new life. A number of 2^53 or more stays as it is. Reading such a number, or
--- raising numbers to such a fence, is an error, and nothing is done.
+-- KEYS holds the keys of one lock, followed by the keys of their fence numbers if the lock has a fence. Stored numbers
+-- below the lock's fence are raised to the fence, and every number gets a new TTL. A stored number of 2^53 or more
+-- stays as it is. The script returns an error and changes nothing if the lock's fence is 2^53 or more, or if the script
+-- is asked only to read the numbers and finds a number that large.
 local mode = ARGV[3]
-local heals = mode == 'heal' or mode == 'hold' -- it sets missing keys again, which never counts as a vote
-local shortens = mode == 'reset' or mode == 'hold' -- it may shorten a TTL; 'extend' does neither
+local heals = mode == 'heal' or mode == 'hold' -- these modes set missing keys again, which never counts as a vote
+local shortens = mode == 'reset' or mode == 'hold' -- these modes may shorten a TTL; 'extend' neither heals nor shortens
 local isFenced = ARGV[4] ~= ''
 local fence = tonumber(ARGV[4]) -- 0 only reads the numbers
-local fenceLife = ARGV[5] -- in ms
-local formerToken = ARGV[6] -- counts as ours, and is replaced; nil for none
+local fenceTTL = ARGV[5] -- in ms
+local formerToken = ARGV[6] -- a token that is accepted too, and replaced by token; may be nil
 
--- Returns {renewed, shortest PTTL until now, largest number until now}, or a list with one of these codes:
+-- On success the script returns {renewed, shortest PTTL, largest fence number}, with the values from before the
+-- renewal. Otherwise it returns a list with one of these codes:
 local otherToken = 0 -- a key holds another token, and nothing was done
 local healed = 2 -- a key was missing, and was set again
 local notThere = 3 -- a key is missing, and nothing was done
@@ -52,27 +54,27 @@ for i = count + 1, #KEYS do
 end
 
 -- Write the keys. A full server refuses SET unless the script has written before, so PEXPIRE comes first.
-local longest = ttl -- of the keys' lives; their numbers must not end sooner
+local longest = ttl -- the longest new TTL of the keys; their fence numbers must not expire sooner
 for i = 1, count do
 	local keeps = not shortens and left[i] > tonumber(ttl)
-	local life = keeps and string.format('%.0f', left[i] + 1) or ttl -- PTTL rounds down
-	if keeps and tonumber(life) > tonumber(longest) then
-		longest = life
+	local newTTL = keeps and string.format('%.0f', left[i] + 1) or ttl -- PTTL rounds down
+	if keeps and tonumber(newTTL) > tonumber(longest) then
+		longest = newTTL
 	end
-	local lives = left[i] ~= noKey and redis.call('PEXPIRE', KEYS[i], life) == 1
+	local lives = left[i] ~= noKey and redis.call('PEXPIRE', KEYS[i], newTTL) == 1
 	if not (ours[i] and lives) then
-		redis.call('SET', KEYS[i], token, 'PX', life)
+		redis.call('SET', KEYS[i], token, 'PX', newTTL)
 	end
 end
 
 -- Write the numbers.
 local now = writesAfterTime and redis.pcall('TIME') or {}
 for i = count + 1, #KEYS do
-	writeFence(KEYS[i], math.max(numbers[i], fence), now, fenceLife, longest)
+	writeFence(KEYS[i], math.max(numbers[i], fence), now, fenceTTL, longest)
 end
 
 if isFenced and not writesAfterTime then
-	dateFences(count + 1, #KEYS, fenceLife, longest)
+	dateFences(count + 1, #KEYS, fenceTTL, longest)
 end
 
 if missing then

@@ -1,17 +1,17 @@
--- The script share does everything for the readers of a key.
+-- The script share acquires, renews and releases a key for a reader.
 --
--- KEYS are the key and the set of its readers, which sorts their tokens by expiry, in ms by the node's clock. While the
--- set has a reader, the key holds a marker, so other clients see an ordinary lock.
+-- KEYS holds the key and the sorted set of its readers. The set has the readers' tokens, scored by their expiry in ms
+-- on the node's clock. While the set has a reader, the key holds a marker, so other clients see an ordinary lock.
 local key, readers = KEYS[1], KEYS[2]
 local token = ARGV[1]
-local ttl = ARGV[2] -- in ms; '0' takes nothing
+local ttl = ARGV[2] -- in ms; '0' stores no token
 local action = ARGV[3] -- 'acquire', 'release', a mode of renew other than 'hold', or at a gate 'admit'
-local list = ARGV[5] -- the waiting list; nil except at a gate, where listing.lua reads more
+local list = ARGV[5] -- the waiting list; nil except at a gate, where listing.lua reads more ARGV
 
--- The reply is that of the script with the name of the action, for one key.
+-- Each action replies in the same format as the script of the same name (acquire, renew or release) does for one key.
 local refused, granted = 0, 1 -- acquire
 local otherToken, renewed, healed, notThere = 0, 1, 2, 3 -- renew
-local deleted, missing, wokeWaiter = 1, 2, 4 -- release, beside otherToken
+local deleted, missing, wokeWaiter = 1, 2, 4 -- release, which also uses otherToken
 
 local marker = 'readers/redlock-shared-holders'
 local try = redis.pcall
@@ -20,7 +20,9 @@ local writesAfterTime = not redis.replicate_commands or redis.replicate_commands
 local holder = redis.call('GET', key)
 local open = not holder or holder == marker -- no writer has the key
 local time = try('TIME')
-if time.err and action == 'release' and holder ~= marker then -- after an error, the client would repeat it for a TTL
+-- A release that finds no marker returns its result even if the node refuses TIME, because after an error the client
+-- would keep repeating the release for a whole TTL.
+if time.err and action == 'release' and holder ~= marker then
 	return open and missing or otherToken
 elseif time.err then
 	return {err = 'NOTIME the node refuses TIME: ' .. time.err} -- the server's text may not name the command
@@ -32,7 +34,8 @@ local function whole(number)
 	return string.format('%.0f', number)
 end
 
--- The set counts only under the marker. Without that, a writer may have had the key meanwhile.
+-- Remove the expired readers. If the marker is missing, remove all readers, because a writer may have had the key since
+-- they were stored.
 if open then
 	redis.call('ZREMRANGEBYSCORE', readers, '-inf', holder and whole(now) or '+inf')
 end
@@ -48,7 +51,8 @@ local function lastOfOthers()
 	return nil
 end
 
--- mark makes the marker and the set expire at last, or deletes the marker if that is nil.
+-- mark stores the marker, and makes the marker and the set expire at the time last. If last is nil, mark deletes the
+-- marker.
 local function mark(last)
 	if not last then
 		return redis.call('DEL', key)

@@ -1,5 +1,5 @@
--- The script survey tells who holds any number of KEYS, and changes nothing. Returns for each '' if it is free, and
--- otherwise '=' and the end of its token.
+-- The script survey returns who holds each of any number of KEYS, and changes nothing. The result for a key is '' if
+-- the key is free, and otherwise '=' followed by the last 32 bytes of its token.
 local values = redis.pcall('MGET', unpack(KEYS))
 local holders = {}
 for i = 1, #KEYS do

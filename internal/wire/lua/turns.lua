@@ -1,14 +1,16 @@
--- Waiting lists and turns, for release, acquire and share at a gate. It expects try, which is redis.pcall.
+-- This file manages waiting lists and turns, for release, acquire and share at a gate. It uses the script's local try,
+-- which is redis.pcall.
 --
--- A waiting list is a sorted set of entries, by the time of their arrival in µs. Half a µs more marks a waiter that
--- polls because it cannot hear wake-ups. An entry is the channel of the waiter's process, or "channel n id+" if the
--- waiter takes any of n > 1 permits, or "channel 1 id+" for a reader.
+-- A waiting list is a sorted set of entries, scored by their time of arrival in µs. An extra half µs in the score marks
+-- a waiter that polls because it cannot hear wake-ups. An entry is the channel of the waiter's process, or "channel n
+-- id+" if the waiter takes any of n > 1 permits, or "channel 1 id+" for a reader.
 --
--- When a key becomes free, wake takes the first waiter off the list, tells it so, and reserves the key for it for a
--- moment. Meanwhile the gate refuses the other waiters, so that a nearer one cannot overtake it.
+-- When a key becomes free, wake takes the first waiter off the list, sends it a wake-up, and briefly reserves the key
+-- for that waiter. Meanwhile the gate refuses the other waiters, so that a waiter nearer to the gate cannot overtake
+-- the woken waiter.
 --
--- Lists and reservations are not in KEYS, and errors about them are ignored, because locks must work without the right
--- to them.
+-- Lists and reservations are not in KEYS, and errors from commands on them are ignored, because locks must work for a
+-- Redis user without permission for these keys.
 local listTTL, reservationTTL = 30000, 250 -- in ms
 
 local function permitsOf(entry)
@@ -24,8 +26,9 @@ local function reservationOf(list, key)
 	return string.sub(list, 1, -#'waiters' - 1) .. 'permit-' .. permitOf(key) .. ':redlock-waiters'
 end
 
--- limitTTL gives a new list its expiry, and returns the PTTL that it had. The life is never extended,
--- so the entries of crashed waiters end with it. The others enter again, with their old time.
+-- limitTTL sets the TTL of a new list. It returns the PTTL that the list had before, which is -1 for a new list.
+-- limitTTL never extends a TTL, so the entries of crashed waiters expire with the list. Waiters that are alive then
+-- enter a new list with their original time of arrival. Only probe in share-gate.lua extends the TTL of a list.
 local function limitTTL(list)
 	local left = try('PTTL', list)
 	local isNew = left == -1
@@ -35,7 +38,8 @@ local function limitTTL(list)
 	return type(left) == 'number' and left or -2 -- as for a list that does not exist
 end
 
--- publish tells a waiter about a key. Entries without a + come from versions that expect only the entry.
+-- publish sends a waiter a wake-up for a key, and returns the reply to PUBLISH. An entry that has an id but no final +
+-- comes from an older version, which expects the entry without the key.
 local function publish(entry, key, suffix)
 	local channel, message = string.match(entry, '^%S*'), entry
 	if channel == entry then
@@ -46,8 +50,10 @@ local function publish(entry, key, suffix)
 	return try('PUBLISH', channel, message .. suffix)
 end
 
--- notifyFirst pops entries until it has notified a waiter that can use the key, and returns that one.
--- It drops those that no longer listen, adds the others to stay, and stops at the time before.
+-- notifyFirst pops entries off the list until it has notified a waiter that can use the key, and returns that waiter as
+-- {entry, score}. It returns nil if the list runs out, or at the first waiter that did not arrive earlier than the time
+-- before. Waiters that neither listen nor poll are dropped. Any other waiter that is popped and not returned is
+-- appended to the table stay, so that wake can put it back.
 local function notifyFirst(list, key, before, suffix, stay)
 	while true do
 		local waiter = try('ZPOPMIN', list)
@@ -72,13 +78,14 @@ local function notifyFirst(list, key, before, suffix, stay)
 	end
 end
 
--- wake reserves a key for the first waiter, and reports whether there was one. Only those count that arrived before
--- the time before, so a caller that finds the key free wakes no waiter behind itself. The second waiter is told to try
--- when the reservation ends, in case the first is frozen.
+-- wake reserves a key for the first waiter and wakes that waiter. It reports whether it has found a waiter. Only
+-- waiters that arrived earlier than the time before count, so a caller that finds the key free wakes no waiter behind
+-- itself. The second waiter is told to try when the reservation ends, in case the first waiter is frozen.
 --
--- The first waiter leaves the list, with two exceptions. Without the right to store the reservation it stays, where
--- it keeps later ones out too. And taken says that the key is not free yet, as within MinHold: a waiter that would
--- take any of several permits then stays, or it would miss another that becomes free sooner.
+-- The first waiter leaves the list, with two exceptions:
+-- 1. If the Redis user may not store the reservation, the waiter stays, because its entry also keeps later waiters out.
+-- 2. If taken is true, the key is not free yet, as during MinHold. A waiter that would take any of several permits then
+--    stays, or it would miss another permit that becomes free sooner.
 local function wake(list, key, before, taken)
 	local stay = {}
 	local first = notifyFirst(list, key, before, '', stay)
