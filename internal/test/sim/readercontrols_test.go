@@ -48,8 +48,8 @@ var readerControls = []control{
 	{name: "a writer is woken while readers are on their way", rule: NobodyStarves, episode: "reader-writer order",
 		mutations: []mutation{{
 			luaDir + "share-gate.lua",
-			"elseif heir or probe(",
-			"elseif heir and not isReader(heir) or probe(",
+			"elseif reservedFor or probe(",
+			"elseif reservedFor and not isReader(reservedFor) or probe(",
 		}}},
 	{name: "readers are woken one by one", rule: KeyIsTaken, episode: "reader-writer order", mutations: []mutation{{
 		luaDir + "share-gate.lua",
