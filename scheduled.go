@@ -12,8 +12,8 @@ import (
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
 //
 // minHold is as for [MinHold], and keeps an instance that starts late from repeating the job. Make it longer than the
-// instances' starts differ, and shorter than the interval between runs. maxHold is as for [MaxHold], and ends a job
-// that hangs. Make it shorter than the interval too. Zero turns either off.
+// difference between the instances' start times, and shorter than the interval between runs. maxHold is as for
+// [MaxHold], and ends a job that hangs. Make it shorter than the interval too. Zero turns either off.
 //
 // [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. The call does
 // not wait for that instance. Any exclusive lock of this library looks like a run, so give the job a key of its own.
@@ -33,7 +33,7 @@ const (
 	retryLimit = 10 * time.Second
 	retryPause = 250 * time.Millisecond
 
-	// settleTime is how long after an outage a holder proves nothing. A node may execute an attempt that has timed
+	// settleTime is how long after an outage a held key does not prove that the job runs. A node may execute an attempt that has timed
 	// out, and its token looks like a running job until the rollback deletes it, two node timeouts later.
 	settleTime = time.Second
 )
@@ -41,7 +41,7 @@ const (
 var errScheduledWaits = errors.New("redlock: Scheduled: a call that waits would run the job on every instance in turn; " +
 	"use TryDo or TryAcquire")
 
-// checkScheduled refuses what a scheduled job cannot have. longest is the limit of a hold.
+// checkScheduled refuses the options that a scheduled job cannot have. longest is the largest minHold.
 func (c *acquireConfig) checkScheduled(keys int, ttl, longest time.Duration) error {
 	switch {
 	case c.minSet || c.holdSet:
@@ -102,8 +102,8 @@ func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 	return nil, err
 }
 
-// explainRefusal asks who holds the key. It returns the refusal if that is a run of the job, and otherwise an error that
-// is not ErrHeld. settled is false shortly after an outage.
+// explainRefusal asks who holds the key. It returns the refusal if the holder is a run of the job, and otherwise an
+// error that is not ErrHeld. settled is false shortly after an outage.
 func (l *Locker) explainRefusal(ctx context.Context, key string, refusal error, settled bool) (retry bool, err error) {
 	state, err := l.Inspect(ctx, key)
 	retry = true

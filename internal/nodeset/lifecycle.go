@@ -75,15 +75,15 @@ func (s *Set) Shutdown() (first bool) {
 	return true
 }
 
-// AwaitCalls follows Shutdown, and waits until the calls under way have left. The limit is needed because
-// they run the application's functions, which may even be the callers of Close.
+// AwaitCalls waits until every call of Enter has had its Leave, but for limit at most. Call it after Shutdown. The limit
+// is needed because those calls run the application's functions, and one of these may be the caller of Close.
 func (s *Set) AwaitCalls(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	awaitClosed(ctx, s.idle)
 }
 
-// Stop follows Shutdown. It lets the workers send what is queued or owed, waits up to limit for them, and
+// Stop must be called after Shutdown. It lets the workers send what is queued or owed, waits up to limit for them, and
 // closes the connections. The error names the nodes whose client is still busy by then. If the workers have
 // exited, Stop also waits for the goroutines of Go, which must end with Context.
 func (s *Set) Stop(limit time.Duration) error {
@@ -120,14 +120,14 @@ func (s *Set) closeOwnClients(ctx context.Context) {
 		closed := make(chan struct{})
 		go func() {
 			defer close(closed)
-			_ = n.ownClient.Close() // its errors are those of connections that have already ended
+			_ = n.ownClient.Close() // Close fails only for connections that have already ended
 		}()
 		awaitClosed(ctx, closed)
 	}
 }
 
-// awaitWorkers reports whether all workers and listeners have exited before ctx ends. It names the nodes
-// with a call still busy in a client of the application.
+// awaitWorkers reports whether all workers and listeners have exited before ctx ends. stuck names the nodes
+// that are still waiting for a client of the application.
 func (s *Set) awaitWorkers(ctx context.Context) (exited bool, stuck []string) {
 	exited = true
 	for _, n := range s.nodes {

@@ -23,65 +23,67 @@ import (
 type Config struct {
 	Quorum  int
 	Timeout time.Duration // the node timeout
-	Patient bool          // a round may take its whole TTL
+	Patient bool          // a round may take the whole TTL of its lock, instead of a part of it
 	Guard   guard.Settings
 	Scripts wire.Scripts
-	Prefix  string               // of all keys
-	Channel string               // on which releases wake the waiters of this process
+	Prefix  string               // the prefix of all keys
+	Channel string               // the channel on which releases wake the waiters of this process
 	Now     func() clock.Instant // elapsed time, including suspensions
 	Chance  chance.Source
 	Hooks   Hooks
 }
 
-// Hooks report what happens to the nodes, on the goroutine of the event and without a mutex held. Only
-// Paid and Sent may be nil.
+// Hooks report what happens to the nodes. Each is called on the goroutine of the event, without a mutex held. Only Paid
+// and Sent may be nil. Refusing, Duplicate and NoSentinel are called again with a nil error when the condition ends.
 type Hooks struct {
-	Started    func(n *Node, run int32)          // it has a new run_id, or has told its first; run counts them
-	Restarted  func(n *Node)                     // follows Started, unless the run_id was the first
-	Down       func(n *Node, err error)          // calls to it fail from now on
-	Up         func(n *Node, down time.Duration) // it takes calls again
-	Refusing   func(n *Node, err error)          // it answers every command with err; nil: no longer
-	Duplicate  func(n *Node, err error)          // it is a second name of another node's server; nil: no longer
-	Unguarded  func(n *Node, why error)          // it hides its run_id, and votes all the same; once
-	NoSentinel func(n *Node, err error)          // none of its Sentinels names the primary; nil: one does again
-	Paid       func(n *Node, key string)         // an owed release has reached it
+	Started    func(n *Node, run int32)          // n has told its first run_id, or a new one; run counts the run_ids
+	Restarted  func(n *Node)                     // called after Started, unless the run_id was the first
+	Down       func(n *Node, err error)          // calls to n fail from now on
+	Up         func(n *Node, down time.Duration) // n takes calls again
+	Refusing   func(n *Node, err error)          // n answers every command with err
+	Duplicate  func(n *Node, err error)          // n leads to the same server as another node
+	Unguarded  func(n *Node, why error)          // n hides its run_id, but still votes; called once
+	NoSentinel func(n *Node, err error)          // none of n's Sentinels names the primary
+	Paid       func(n *Node, key string)         // a release that n had missed has reached it
 	Sent       func(n *Node, calls int, elapsed time.Duration, err error)
 
 	Wake    func(n *Node, message string) // a wake-up has arrived on Config.Channel
-	Missed  func(n *Node)                 // wake-ups from this node may have been lost
-	Polling func(n *Node, cause error)    // waiters cannot be woken by this node; once
+	Missed  func(n *Node)                 // wake-ups from n may have been lost
+	Polling func(n *Node, cause error)    // n cannot wake waiters; called once
 }
 
-// Endpoint says how to reach a node: by Settings, or else through a Client that hides them.
+// Endpoint says how to reach a node. With Settings, the node makes its own connections. Otherwise it sends its commands
+// through Client.
 type Endpoint struct {
 	Name     string
-	Settings *redis.Options // tuned for locks
-	Follows  *redis.Client  // whose Settings these are; may be nil
+	Settings *redis.Options // the options for the node's connections, tuned for locks
+	Follows  *redis.Client  // the application's client from which Settings were copied; may be nil
 	Client   redis.UniversalClient
 
 	OwnsClient bool          // Stop closes the Client
-	Sentinels  *sentinel.Set // which the Dialer of the Settings uses; may be nil. Stop closes it
+	Sentinels  *sentinel.Set // the Sentinels that Settings.Dialer asks for the primary, or nil; Stop closes them
 }
 
 // failoverAddr is the address in the options of a client that asks Sentinels.
 const failoverAddr = "FailoverClient"
 
 // EndpointOf returns the endpoint for a client of the application. If the client shows its settings,
-// the node makes its own connections with them. A failover client is the exception: it leaves its server
-// without a sign, while that still takes writes.
+// the node makes its own connections with them. A failover client is the exception, because it moves to a new
+// primary without notice, while the former primary may still take writes.
 func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
 	single, ok := client.(*redis.Client)
 	if !ok || single.Options().Addr == failoverAddr {
 		return Endpoint{Name: name, Client: client}
 	}
 	settings := address.Tuned(address.SettingsOf(single), timeout)
-	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // given as -2: no deadlines
+	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // the application has turned deadlines off with -2
 		settings.Dialer = node.WithDeadlines(settings.Dialer)
 	}
 	return Endpoint{Name: name, Settings: settings, Follows: single}
 }
 
-// sentinelWait returns check.Suspicions.SentinelWait.
+// sentinelWait returns how long a failover client waits for a silent Sentinel: -1 if there is no limit, and 0 for any
+// other kind of client.
 func (e Endpoint) sentinelWait() time.Duration {
 	client, ok := e.Client.(*redis.Client)
 	if !ok || client.Options().Addr != failoverAddr {
@@ -94,7 +96,7 @@ func (e Endpoint) sentinelWait() time.Duration {
 type Set struct {
 	Quorum int
 	Guard  *guard.Guard  // knows which votes must not count
-	Pulse  *node.Pulse   // the clock for timeouts; it stands still while this process does
+	Pulse  *node.Pulse   // the clock for timeouts; it stands still while this process is stopped
 	Chance chance.Source // for jitter
 
 	// Workers is the group that Stop waits for. The owner of the Set starts each node's Run in it.
@@ -102,16 +104,16 @@ type Set struct {
 
 	cfg         Config
 	nodes       []*Node
-	subscribers []*redis.Client // made for the listeners, closed by Stop
+	subscribers []*redis.Client // the clients that were made for the listeners; Stop closes them
 
-	ctx    context.Context // ends with Shutdown, under mu
+	ctx    context.Context // Shutdown cancels ctx while it holds mu
 	cancel context.CancelFunc
 
-	connecting atomic.Int32                  // nodes whose first contact is under way
-	contacted  atomic.Pointer[chan struct{}] // closed and replaced when one of these ends
+	connecting atomic.Int32                  // the number of nodes whose first connection is under way
+	contacted  atomic.Pointer[chan struct{}] // closed and replaced whenever a first connection succeeds or fails
 
 	mu    sync.Mutex
-	calls int           // between Enter and Leave
+	calls int           // the number of calls between Enter and Leave
 	idle  chan struct{} // closed when no calls are left after Shutdown
 }
 

@@ -8,7 +8,8 @@ import (
 
 // lua/turns.lua describes waiting lists and reservations, and has these times too.
 const (
-	// ListTTL is how long a waiting list lives, so a crashed waiter stays in it no longer than this.
+	// ListTTL is the TTL of a waiting list, so that the entries of crashed waiters expire. Only a writer that waits for
+	// readers has its list extended.
 	ListTTL = 30 * time.Second
 
 	// ReservationTTL is how long a gate keeps a free key for the waiter whose turn it is.
