@@ -17,26 +17,19 @@
 // # Results
 //
 // Do acquires a lock, renews it while a function runs, and releases it. Each outcome has one class
-// of error, so these cases may stand in any order:
+// of error, so these cases, from a service that charges orders, may stand in any order:
 //
-//	func handle(ctx context.Context, locker *redlock.Locker, account, order string) (int, string) {
-//		err := locker.Do(ctx, "account:"+account, 20*time.Second,
-//			func(ctx context.Context, _ *redlock.Lock) error {
-//				if paid, err := isPaid(ctx, order); paid || err != nil {
-//					return err // a lock does not remember finished work
-//				}
-//				return charge(ctx, order) // marks it paid; ctx ends if the lock is lost
-//			}, redlock.Wait(500*time.Millisecond)) // leaves the rest of ctx's time to the work
+//	func answer(err error) (status int, text string) {
 //		switch {
 //		case err == nil:
 //			return 200, "charged"
-//		case errors.Is(err, redlock.ErrHeld): // charge did not run
+//		case errors.Is(err, redlock.ErrHeld): // the function did not run
 //			return 409, "the account is busy: try again"
-//		case errors.Is(err, redlock.ErrNoQuorum): // charge did not run
+//		case errors.Is(err, redlock.ErrNoQuorum): // the function did not run
 //			return 503, "not charged: try again"
-//		case errors.Is(err, redlock.ErrLost): // charge may have run, at least in part
+//		case errors.Is(err, redlock.ErrLost): // the function has run, at least in part
 //			return 500, "may have been charged: check before you retry"
-//		default: // isPaid or charge failed, or the call ended before it asked the nodes
+//		default: // the function has failed, or the call ended before it asked the nodes
 //			return 500, "failed"
 //		}
 //	}

@@ -60,15 +60,13 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 	for _, example := range []struct {
 		name, events, story string
 		flags               []string
-		slow                bool // it takes seconds, to which new servers add two
 	}{
-		{name: "orders", events: "charges|paid|stop", story: "charges paid paid stop charges paid paid"},
 		{
-			name: "nightly", events: "night|writes|stop", slow: true,
+			name: "nightly", events: "night|writes|stop",
 			story: "night writes stop night night writes writes night",
 		},
 		{
-			name: "leader", events: "leads|stop|lost|shutting", slow: true,
+			name: "leader", events: "leads|stop|lost|shutting",
 			story: "leads stop shutting leads shutting leads shutting",
 			flags: long.Size([]string{"-batch", "400ms"}, nil),
 		},
@@ -88,9 +86,7 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 				check(t)
 			})
 			t.Run("on new servers", func(t *testing.T) {
-				if example.slow {
-					long.Test(t)
-				}
+				long.Test(t) // it takes seconds, to which new servers add two
 				t.Parallel()
 				goRun(t, "-h") // or the servers would grow old while it is built
 				check(t, "-nodes", strings.Join(redistest.URLs(redistest.FreshForTest(t, 3)), ","))

@@ -6,12 +6,17 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
 // readmeServers starts the README's three servers, and returns their addresses.
@@ -38,6 +43,43 @@ func readmeListings(t *testing.T, language string, addrs ...string) (listings []
 	return listings
 }
 
+// listingWith returns the first listing that has this text.
+func listingWith(t *testing.T, text string, listings []string) string {
+	t.Helper()
+	i := slices.IndexFunc(listings, func(listing string) bool { return strings.Contains(listing, text) })
+	require.NotEqual(t, -1, i, "the README has no listing with %q", text)
+	return listings[i]
+}
+
+func TestTheProgramOfTheReadmeWorksOnlyWhenItHasTheLock(t *testing.T) {
+	t.Parallel()
+	needGo(t)
+	addr := redistest.ForTest(t, 1)[0].Addr()
+	program := filepath.Join(t.TempDir(), "readme.exe")
+	overlay := tempfile.Overlay(t, "main.go", listingWith(t, "package main", readmeListings(t, "go", addr)))
+	run(t, "go", "build", "-buildvcs=false", "-ldflags=-s -w", overlay, "-o", program, "main.go")
+	require.Contains(t, run(t, program), "one process at a time")
+
+	locker, err := redlock.Open([]string{addr})
+	require.NoError(t, err)
+	defer func() { _ = locker.Close() }()
+	_, err = locker.Acquire(t.Context(), "orders", 20*time.Second, redlock.AutoRenew(), redlock.Wait(time.Minute))
+	require.NoError(t, err)
+	output := run(t, program)
+	require.Contains(t, output, "still holds the lock")
+	require.NotContains(t, output, "one process at a time")
+}
+
+func TestTheCommandsOfTheReadmeRunInAClone(t *testing.T) {
+	long.Test(t)
+	needGo(t)
+	lines := regexp.MustCompile(`(?m)^go run [^#\n]*`).FindAllString(listingWith(t, "git clone", readmeListings(t, "sh")), -1)
+	require.NotEmpty(t, lines)
+	for _, line := range lines {
+		run(t, "go", append([]string{"-C", ".."}, strings.Fields(line)[1:]...)...)
+	}
+}
+
 func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the lines are for a Unix shell")
@@ -48,7 +90,7 @@ func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, job), []byte("#!/bin/sh\necho ran $0\n"), 0o700))
 	}
 	require.NoError(t, os.Rename(build(t, "../cmd/redlock"), filepath.Join(dir, "redlock")))
-	_, lines, found := strings.Cut(readmeListings(t, "sh", readmeServers(t)...)[2], "@latest\n")
+	_, lines, found := strings.Cut(listingWith(t, "go install", readmeListings(t, "sh", readmeServers(t)...)), "@latest\n")
 	require.True(t, found, "the first line installs the command")
 
 	const enter = `cd "$1" || exit; PATH=$1:$PATH` + "\n"

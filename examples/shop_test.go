@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -16,10 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
-// shop is a running copy of the README's program.
+// shop is a running copy of examples/shop.
 type shop struct {
 	addr    string
 	process *exec.Cmd
@@ -82,14 +80,11 @@ func (s *shop) post(path string) string {
 	return strings.TrimSpace(string(text))
 }
 
-func TestTheProgramOfTheReadmeChargesOnceAndFinishesItsWorkOnABusyKey(t *testing.T) {
+func TestTheShopChargesOnceAndFinishesItsWorkOnABusyKey(t *testing.T) {
 	t.Parallel()
-	needGo(t)
-	program := filepath.Join(t.TempDir(), "shop.exe")
-	overlay := tempfile.Overlay(t, "main.go", readmeListings(t, "go")[0])
-	run(t, "go", "build", "-buildvcs=false", "-ldflags=-s -w", overlay, "-o", program, "main.go")
+	program := build(t, "./shop")
 
-	// A charge takes 100 ms. Without Wait, the queue would reach the requests' deadline of 2 s after 4 s.
+	// A charge takes 100 ms. So the requests come twice as fast as they can be served.
 	const interval, requests = 50 * time.Millisecond, 140
 	var orders []string
 	for i := range requests {
@@ -107,10 +102,9 @@ func TestTheProgramOfTheReadmeChargesOnceAndFinishesItsWorkOnABusyKey(t *testing
 			require.Positive(t, doubleClick["charged"], doubleClick)
 
 			begun, finished := strings.Count(log, "charging busy"), busy["charged"]
-			t.Logf("on the busy key, %d charges began and %d finished: %v", begun, finished, busy)
 			require.Positive(t, finished, busy)
 			require.Positive(t, busy["the account is busy: try again"], busy)
-			require.LessOrEqual(t, begun-finished, finished/20, "cut off: %v", busy)
+			require.Equal(t, begun, finished, "cut off: %v", busy)
 		})
 	}
 }

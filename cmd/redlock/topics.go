@@ -98,37 +98,23 @@ If a majority of the nodes restarts empty, it forgets which scheduled jobs have 
 --restart-guard strict such a job runs once even then, because a node has no vote until it has run
 for --min-hold.`
 
-const jobsTopic = `Machines start a scheduled job at slightly different times, and a short one may be over when the
-last machine starts it. So give it these three flags:
+const jobsTopic = `To run a scheduled job on one machine, give it these three flags on every machine:
 
     redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh
 
---min-hold keeps the key for 5m from the start, so the job runs once. Make it longer than the
-difference between the machines' starts, and shorter than the interval between runs. A start in the
-last second of a hold (the last fifth, below 5s) waits for its end.
+--min-hold keeps the key for 5m from the start, so that a machine that starts late skips the job.
+--max-hold stops a job that hangs. Keep both below the interval between runs. --exit-held 0 makes
+a skip a success.
 
---max-hold stops a job that hangs, which would otherwise block all later runs. Set it well above a
-normal run, and below the interval. Keep --ttl short: it does not limit the job, but says how long
-a crashed machine blocks the others.
-
---exit-held 0 makes it a success to skip the job. A skip is silent if another machine runs the job
-or has run it, and is otherwise reported on stderr. Without --min-hold, --wait or --shared, this
-flag also keeps the key of a job that has succeeded for 1s from its start.
-
-To wait for the readers of db and still run once, give the job a key of its own:
+Give each job a key of its own. If the job needs a key that others use too, lock it inside the job:
 
     redlock run --exit-held 0 --min-hold 5m --max-hold 2h --pass-nodes cleanup -- \
         redlock run --wait 1h db -- ./cleanup
 
-With --holders 3, up to three commands run at a time. Each finds its own number, 0, 1 or 2, in
-REDLOCK_PERMIT. Use the same --holders everywhere, because the largest is the limit, and a command
-without it keeps out only number 0.
+--holders 3 runs up to three commands at a time; use the same number everywhere. --shared runs any
+number of commands at a time, but none beside a command without --shared.
 
-With --shared, the command is a reader. Any number of readers run at a time, but none beside a
-writer, which is a command without --shared. Once a writer waits (--wait), new readers wait behind
-it or are refused. But a writer of several keys waits for one at a time, so readers of the others
-can keep it out indefinitely. A reader has one key, and cannot have --holders, --fence or
---min-hold. A reader that another reader of the same key has started does not wait for writers.`
+docs/jobs.md has the details, and examples for cron, systemd and Kubernetes.`
 
 const signalsTopic = `The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES

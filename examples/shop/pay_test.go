@@ -1,4 +1,4 @@
-package redlocktest_test
+package main
 
 import (
 	"context"
@@ -20,40 +20,16 @@ import (
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
-func handle(ctx context.Context, locker *redlock.Locker, account, order string) (int, string) {
-	err := locker.Do(ctx, "account:"+account, 20*time.Second,
-		func(ctx context.Context, _ *redlock.Lock) error {
-			if paid, err := isPaid(ctx, order); paid || err != nil {
-				return err // a lock does not remember finished work
-			}
-			return charge(ctx, order) // marks it paid; ctx ends if the lock is lost
-		}, redlock.Wait(500*time.Millisecond)) // leaves the rest of ctx's time to the work
-	switch {
-	case err == nil:
-		return 200, "charged"
-	case errors.Is(err, redlock.ErrHeld): // charge did not run
-		return 409, "the account is busy: try again"
-	case errors.Is(err, redlock.ErrNoQuorum): // charge did not run
-		return 503, "not charged: try again"
-	case errors.Is(err, redlock.ErrLost): // charge may have run, at least in part
-		return 500, "may have been charged: check before you retry"
-	default: // isPaid or charge failed, or the call ended before it asked the nodes
-		return 500, "failed"
-	}
-}
-
-func TestTheDocsShowTheHandlerThatIsTested(t *testing.T) {
-	handlerIn := func(file string) string {
+func TestThePackageCommentOfRedlockShowsTheSwitchThatIsTested(t *testing.T) {
+	answerIn := func(file string) string {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		plain := strings.NewReplacer("\r", "", "//\t", "").Replace(string(text))
-		handler := regexp.MustCompile(`(?s)\nfunc handle\(.*?\n}\n`).FindString(plain)
-		require.NotEmpty(t, handler, file)
-		return handler
+		function := regexp.MustCompile(`(?s)\nfunc answer\(.*?\n}\n`).FindString(plain)
+		require.NotEmpty(t, function, file)
+		return function
 	}
-	for _, file := range []string{"../README.md", "../doc.go"} {
-		require.Equal(t, handlerIn("handler_test.go"), handlerIn(file), file)
-	}
+	require.Equal(t, answerIn("main.go"), answerIn("../../doc.go"))
 }
 
 // purchase is one order, as the bank and the customer see it.
@@ -61,21 +37,15 @@ type purchase struct {
 	takes    time.Duration // until the bank confirms a charge
 	charges  int
 	paid     bool  // the bank has confirmed a charge
-	readErr  error // of isPaid
+	readErr  error // of IsPaid
 	warnings int   // answers that said that it may have been charged
 	statuses []int
 }
 
-type purchaseKey struct{}
+func (p *purchase) IsPaid(context.Context, string) (bool, error) { return p.paid, p.readErr }
 
-func isPaid(ctx context.Context, _ string) (bool, error) {
-	p := ctx.Value(purchaseKey{}).(*purchase)
-	return p.paid, p.readErr
-}
-
-// charge takes the money at once, but marks the order paid only when the bank confirms it.
-func charge(ctx context.Context, _ string) error {
-	p := ctx.Value(purchaseKey{}).(*purchase)
+// Charge takes the money at once, but marks the order paid only when the bank confirms it.
+func (p *purchase) Charge(ctx context.Context, _ string) error {
 	p.charges++
 	select {
 	case <-time.After(p.takes):
@@ -89,7 +59,7 @@ func charge(ctx context.Context, _ string) error {
 // submit is a client that retries after every failure.
 func (p *purchase) submit(ctx context.Context, locker *redlock.Locker, order string) {
 	for range 10 {
-		status, text := handle(context.WithValue(ctx, purchaseKey{}, p), locker, "of "+order, order)
+		status, text := answer(pay(ctx, locker, p, "of "+order, order))
 		p.statuses = append(p.statuses, status)
 		if status == 200 {
 			return
@@ -106,12 +76,11 @@ func TestSimultaneousRequestsChargeAnOrderOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)
 		p := purchase{takes: 300 * time.Millisecond} // less than the other request waits
-		ctx := context.WithValue(t.Context(), purchaseKey{}, &p)
 		var statuses [2]int
 		var requests sync.WaitGroup
 		for i := range statuses {
 			locker := nodes.Locker()
-			requests.Go(func() { statuses[i], _ = handle(ctx, locker, "anna", "4711") })
+			requests.Go(func() { statuses[i], _ = answer(pay(t.Context(), locker, &p, "anna", "4711")) })
 		}
 		requests.Wait()
 		require.Equal(t, [2]int{200, 200}, statuses)
@@ -119,11 +88,21 @@ func TestSimultaneousRequestsChargeAnOrderOnce(t *testing.T) {
 	})
 }
 
+func TestAClientThatHangsUpAndAsksAgainIsChargedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locker, p := redlocktest.Nodes(t, 3).Locker(), purchase{takes: time.Second}
+		hangsUp, cancel := context.WithTimeout(t.Context(), p.takes/2)
+		defer cancel()
+		_ = pay(hangsUp, locker, &p, "anna", "4711") // nobody reads the answer
+		require.NoError(t, pay(t.Context(), locker, &p, "anna", "4711"))
+		require.Equal(t, 1, p.charges)
+	})
+}
+
 func TestTheHandlerChargesNothingIfItCannotReadTheOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := purchase{readErr: errors.New("the database is down")}
-		ctx := context.WithValue(t.Context(), purchaseKey{}, &p)
-		_, text := handle(ctx, redlocktest.Nodes(t, 3).Locker(), "anna", "4711")
+		_, text := answer(pay(t.Context(), redlocktest.Nodes(t, 3).Locker(), &p, "anna", "4711"))
 		require.Equal(t, "failed", text)
 		require.Zero(t, p.charges)
 	})
@@ -173,11 +152,11 @@ func TestTheHandlerChargesNothingWithoutTheLock(t *testing.T) {
 		_, err := nodes.Locker().TryAcquire(t.Context(), "account:anna", time.Minute)
 		require.NoError(t, err)
 		var p purchase
-		ctx, cancel := context.WithCancel(context.WithValue(t.Context(), purchaseKey{}, &p))
-		status, _ := handle(ctx, nodes.Locker(), "anna", "1")
-		cancel()
+		locker := nodes.Locker()
+		status, _ := answer(pay(t.Context(), locker, &p, "anna", "1"))
 		require.Equal(t, 409, status)
-		_, text := handle(ctx, nodes.Locker(), "anna", "2")
+		require.NoError(t, locker.Close())
+		_, text := answer(pay(t.Context(), locker, &p, "anna", "2"))
 		require.Equal(t, "failed", text)
 		require.Zero(t, p.charges)
 	})

@@ -1,4 +1,4 @@
-package main
+package docs
 
 import (
 	"fmt"
@@ -15,20 +15,24 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 // docsStubs are what the examples of the docs take for given.
 const docsStubs = `package docs
 
-import ("context"; "github.com/redis/go-redis/v9"; "github.com/redlock-go/redlock")
+import ("context"; "crypto/tls"; "crypto/x509"; "github.com/redis/go-redis/v9"; "github.com/redlock-go/redlock")
 
 var client *redis.Client
-var job, migrate, compact func(context.Context, *redlock.Lock) error
+var roots *x509.CertPool
+var latestPassword func() string
+var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
+var job, lead, migrate, compact func(context.Context, *redlock.Lock) error
 
-func isPaid(context.Context, string) (bool, error) { return false, nil }
-func charge(context.Context, string) error         { return nil }
-func writeReports(context.Context) error           { return nil }
-func step()                                        {}
+func writeReports(context.Context) error { return nil }
+func step()                              {}
+func alert(error)                        {}
 
 type oldLock interface {
 	take(ctx context.Context, key string) (release func(), err error)
@@ -36,21 +40,24 @@ type oldLock interface {
 `
 
 var docsImports = map[string]string{
-	"context": "context", "errors": "errors", "fmt": "fmt", "log": "log", "time": "time", "url": "net/url",
+	"context": "context", "errors": "errors", "fmt": "fmt", "log": "log", "time": "time", "url": "net/url", "tls": "crypto/tls",
 	"redis": "github.com/redis/go-redis/v9", "redlock": "github.com/redlock-go/redlock",
-	"redislock": "github.com/bsm/redislock", "redsync": "github.com/go-redsync/redsync/v4",
 }
 
 var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 
-// Each page is a package; this module has all libraries that the pages name. Checking types is
-// enough, and the compiler would take seconds for each package that depends on go-redis.
+// Each page is a package. Checking types is enough, and the compiler would take seconds for each package that depends
+// on go-redis.
 func TestTheExamplesOfTheDocsCompile(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	long.SkipIfShort(t)
+	if _, err := exec.LookPath("go"); err != nil {
+		t.Skip("needs the go command")
+	}
+	pages, err := filepath.Glob(root + "/docs/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	migration, err := filepath.Glob("../../docs/migration/*.md")
+	migration, err := filepath.Glob(root + "/docs/migration/*.md")
 	if err != nil || len(migration) == 0 {
 		t.Fatal("no pages in docs/migration:", err)
 	}
@@ -66,10 +73,7 @@ func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 			imports = append(imports, strings.Trim(spec.Path.Value, `"`))
 		}
 	}
-	for _, page := range slices.Concat(pages, migration, []string{"../../README.md"}) {
-		if filepath.Base(page) == "nodes.md" {
-			continue // package redlocktest runs its listing
-		}
+	for _, page := range slices.Concat(pages, migration, []string{root + "/README.md"}) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
