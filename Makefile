@@ -1,4 +1,4 @@
-# .ci/run defines what is checked; these targets call it, or run what CI does not.
+# `make check` is for each change. CI runs .ci/run, which takes much longer.
 
 FUZZTIME ?= 30s
 BENCH    ?= -spawn 5 -c 64 -d 10s
@@ -8,27 +8,23 @@ FOR      ?= 10m
 
 .PHONY: check lint test race contrib windows fuzz bench peers sim controls soak model
 
-# Everything that CI does.
-check:
-	@.ci/run
+check: lint test race
 
 # gofmt, and go vet for this system and for Windows.
 lint:
 	@.ci/run lint
 
-# Fast: without the race detector; tests that need redis-server are skipped where there is none.
+# Tests that need redis-server are skipped where there is none.
 test:
 	go test ./...
 
-# As CI runs the tests: real servers are required.
+# The race detector on the core of the library. `.ci/run race` has all packages.
 race:
-	@.ci/run servers race race_api
+	go test -race -short . ./redlocktest $(addprefix ./internal/,lease round nodeset node guard waiting pacer)
 
 # All tests of the adapters, also the long ones, on real servers.
 contrib:
-	@set -e; for module in contrib/*/; do \
-		(cd "$$module" && REDLOCK_LONG_TESTS=1 REDLOCK_REQUIRE_SERVERS=1 go test -count=1 ./...); \
-	done
+	@.ci/run contrib
 
 # All tests as Windows programs, under wine, on real servers of this machine.
 windows:

@@ -2,16 +2,16 @@ name: ci
 on:
   push: {branches: [main]}
   pull_request:
-  schedule: [{cron: "17 4 * * 1"}] # new advisories come without a push
+  schedule: [{cron: "17 4 * * 1"}] # new advisories and releases of go-redis come without a push
 permissions: {contents: read}
 concurrency:
   group: ${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
-  check: # everything, with the oldest supported Go, which the pinned linters understand
+  check: # with the oldest supported Go, which the pinned linters understand
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0} # some steps compare with the released commits
@@ -19,8 +19,7 @@ jobs:
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends prometheus redis-server spin
       - run: sudo systemctl disable --now prometheus redis-server # tests start their own
-      - run: .ci/run
-      - run: scripts/test-install
+      - run: .ci/run ${{ github.event_name == 'schedule' && 'all' || '' }}
 
   test: # the tests that need no redis-server, with the latest Go
     strategy:

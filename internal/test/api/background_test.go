@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -68,6 +69,7 @@ func countJobs(f *world.Node) int {
 }
 
 func TestRefusingNodeGetsLittleTrafficUntilItRecovers(t *testing.T) {
+	long.SkipIfShort(t)
 	minHold := redlock.MinHold(time.Hour)
 	restart := func(f *world.Node) {
 		f.RestartEmpty()

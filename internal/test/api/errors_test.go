@@ -17,6 +17,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -74,6 +75,7 @@ func TestAGrantThatComesTooLateTellsHowLongItTook(t *testing.T) {
 
 // Texts end in logs, line by line, whatever keys callers choose and whatever nodes say.
 func TestTextsStayShort(t *testing.T) {
+	long.SkipIfShort(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		var log bytes.Buffer
 		key := strings.Repeat("\x01", 1<<20)

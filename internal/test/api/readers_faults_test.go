@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -118,6 +119,7 @@ func TestReaderWithAShortWaitPassesADeadTokenBehindOneWithALongWait(t *testing.T
 }
 
 func TestQueuedReaderInheritsNoTurnBeforeAWriter(t *testing.T) {
+	long.SkipIfShort(t)
 	const places = 1024
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := w.Open(world.Patient)

@@ -2,6 +2,5 @@
 // help. They run in PowerShell 7 with stand-ins for the programs and cmdlets of Windows, and only on Unix, where they
 // cannot reach the real ones. Nothing imports it.
 //
-// Without pwsh on PATH the tests are skipped; REDLOCK_REQUIRE_SERVERS=1 makes that a failure. All their names begin
-// with TestPowerShell, by which .ci/run leaves them out.
+// Without pwsh on PATH the tests are skipped. .ci/run installs it if it can, and otherwise says so.
 package powershell

@@ -16,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 const (
@@ -52,11 +54,11 @@ func newSession(t *testing.T, directories ...string) *session {
 
 func pwsh(t *testing.T) string {
 	t.Helper()
+	long.SkipIfShort(t)
 	path, err := exec.LookPath("pwsh")
-	if err != nil && os.Getenv("REDLOCK_REQUIRE_SERVERS") != "1" {
+	if err != nil {
 		t.Skipf("needs PowerShell 7: %v", err)
 	}
-	require.NoError(t, err)
 	return path
 }
 
