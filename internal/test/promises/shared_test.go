@@ -70,15 +70,16 @@ func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 	gate := n.gate(t)
 	w := &workload{t: t, nodes: n, ttl: faultTTL}
 	l, kinds := n.open(t), []string{doReader, tryDoReader, doWriter}
-	steps := append(w.readers(), func(ctx context.Context) {
+	writers := []func(context.Context){func(ctx context.Context) {
 		_ = w.do(ctx, l, doWriter, writeTime, func(*redlock.Lock) {})
 		time.Sleep(restTime)
-	})
+	}}
 	n.flags = []string{"-ttl", w.ttl.String()}
 	for _, old := range olds {
 		kinds = append(kinds, string(old))
-		steps = append(steps, w.stepOf(n.peer(t, old, "500ms"), string(old)))
+		writers = append(writers, w.stepOf(n.peer(t, old, "500ms"), string(old)))
 	}
+	steps := append(w.readers(), withBreaks(writers)...)
 	for _, old := range withReaders(t) {
 		kind := string(old) + peerReader
 		kinds = append(kinds, kind)

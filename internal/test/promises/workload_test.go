@@ -20,7 +20,7 @@ const (
 	sharedKey = "catalog"
 
 	// A reader holds the key for half of readTime to all of it. A writer holds it for writeTime, and then rests
-	// for long enough to let the readers fill it again.
+	// for restTime.
 	readTime  = 40 * time.Millisecond
 	writeTime = 10 * time.Millisecond
 	restTime  = 100 * time.Millisecond
@@ -59,6 +59,25 @@ func repeat(steps ...func(ctx context.Context)) (stop func()) {
 		cancel()
 		group.Wait()
 	}
+}
+
+// withBreaks returns the steps of the writers, and one more step that makes them all rest together once a second.
+// A reader that does not wait gets the key only while no writer waits, and with four writers one nearly always does.
+func withBreaks(writers []func(context.Context)) (steps []func(context.Context)) {
+	var working sync.RWMutex
+	for _, write := range writers {
+		steps = append(steps, func(ctx context.Context) {
+			working.RLock()
+			defer working.RUnlock()
+			write(ctx)
+		})
+	}
+	return append(steps, func(context.Context) {
+		time.Sleep(time.Second)
+		working.Lock()
+		defer working.Unlock()
+		time.Sleep(restTime)
+	})
 }
 
 // readers returns the steps of two readers that wait and one that does not, for each of three Lockers. Some
