@@ -29,25 +29,12 @@ func (c command) isTouched() bool {
 	return !isUnanswered || c.Err() != nil
 }
 
-// misrouted is a key as the last argument of a script. It asks a cluster client to send the call to the primary of
-// that key, whatever keys the script declares.
-type misrouted string
-
 // unanswered is the value of a command until the client reads a reply to it. Only this tells a server's error in
 // reply to the command from one in reply to the client's login, which the client may put on every command.
 type unanswered struct{}
 
 func newCmd(ctx context.Context, args []any) *redis.Cmd {
-	args = slices.Clone(args) // other nodes send them too, and a hook may change them
-	last := len(args) - 1
-	key, isMisrouted := args[last].(misrouted)
-	if isMisrouted {
-		args[last] = string(key)
-	}
-	cmd := redis.NewCmd(ctx, args...)
-	if isMisrouted {
-		cmd.SetFirstKeyPos(int8(last))
-	}
+	cmd := redis.NewCmd(ctx, slices.Clone(args)...) // other nodes send the arguments too, and a hook may change them
 	cmd.SetVal(unanswered{})
 	return cmd
 }

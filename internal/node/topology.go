@@ -39,7 +39,7 @@ func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 		if len(s.Nodes) == 0 || !isSlotRange(int64(s.Start), int64(s.End)) {
 			continue
 		}
-		name := s.Nodes[0].Addr
+		name := cmp.Or(s.Nodes[0].ID, s.Nodes[0].Addr) // prefer the ID, because a server may not know its own address
 		if t.find(name) == nil {
 			t.primaries = append(t.primaries, primary{name: name, run: wire.PrimaryRun(name, "")})
 		}
@@ -175,11 +175,11 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 		if !isSlotRange(first, last) {
 			continue
 		}
-		name := server[0].Text + ":" + strconv.FormatInt(server[1].Int, 10)
-		if len(server) > 2 { // prefer the server's ID, because a server may not know its own address
-			name = server[2].Text
+		node := redis.ClusterNode{Addr: server[0].Text + ":" + strconv.FormatInt(server[1].Int, 10)}
+		if len(server) > 2 {
+			node.ID = server[2].Text
 		}
-		slots = append(slots, redis.ClusterSlot{Start: int(first), End: int(last), Nodes: []redis.ClusterNode{{Addr: name}}})
+		slots = append(slots, redis.ClusterSlot{Start: int(first), End: int(last), Nodes: []redis.ClusterNode{node}})
 	}
 	return slots
 }
@@ -220,19 +220,21 @@ func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t
 
 // reload makes the client read its map of slots again. Left alone, the client may reload only once a minute or after a
 // redirection, and a dead primary sends no redirection. A client behind a wrapper cannot be told to reload, so reload
-// provokes a redirection by sending commands to the wrong primaries.
+// has a working primary answer a script with a redirection.
 func (o *opaqueClient) reload(ctx context.Context, group *sync.WaitGroup, t *topology) {
 	if client, ok := o.Client.(clusterClient); ok {
 		_ = safely("the client", func() error { client.ReloadState(ctx); return nil })
 		return
 	}
-	ctx = context.WithoutCancel(ctx) // the end of the dial must not cancel the misrouted commands
-	for i, p := range t.primaries {
-		if p.err == nil {
-			next := t.primaries[(i+1)%len(t.primaries)]
-			group.Go(func() { _, _ = o.send(ctx, []any{"eval", "return 0", 1, next.route, misrouted(p.route)}) })
-		}
+	i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil })
+	if i < 0 {
+		return
 	}
+	from := t.primaries[i]
+	to := t.primaries[(i+1)%len(t.primaries)] // a client may close a connection that redirects to itself
+	moved := fmt.Sprintf("MOVED %d %s", wire.Slot(to.route), to.slots[0].Nodes[0].Addr)
+	ctx = context.WithoutCancel(ctx) // the end of the dial must not cancel the script
+	group.Go(func() { _, _ = o.send(ctx, []any{"eval", "return redis.error_reply(ARGV[1])", 1, from.route, moved}) })
 }
 
 // result is the outcome of one of several questions.

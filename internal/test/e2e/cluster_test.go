@@ -146,14 +146,55 @@ func TestClusterServesTheKeysOfOtherPrimariesWhileOneIsDown(t *testing.T) {
 	}
 	cluster.Crash(0)
 	for l, k := range held {
-		eventually(t, func() bool {
-			_, err := l.TryAcquire(t.Context(), unused(dead), time.Hour)
-			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-			return strings.Contains(err.Error(), "the primary of slot")
-		}, "the error names the slot")
+		awaitOutageOfSlot(t, l, dead)
 		require.NoError(t, k.Renew(t.Context(), ampleTTL))
 		_, err := l.TryAcquire(t.Context(), unused(alive), time.Hour)
 		require.NoError(t, err)
+	}
+}
+
+// awaitOutageOfSlot waits until l knows that the primary of a tag is down.
+func awaitOutageOfSlot(t *testing.T, l *redlock.Locker, tag string) {
+	t.Helper()
+	eventually(t, func() bool {
+		_, err := l.TryAcquire(t.Context(), unused(tag), time.Hour)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		return strings.Contains(err.Error(), "the primary of slot")
+	}, "the error names the slot")
+}
+
+// A dead primary redirects no one, and the client here never reloads its map of slots by the clock.
+func TestClusterIsFollowedToTheSuccessorOfAPrimaryThatHasBeenDownForAWhile(t *testing.T) {
+	t.Parallel()
+	for name, fail := range map[string]func(*redistest.Cluster, int){
+		"crash": (*redistest.Cluster).Crash,
+		"hang":  (*redistest.Cluster).Hang,
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name == "hang" {
+				long.Test(t)
+			}
+			t.Parallel()
+			cluster := redistest.ReplicatedClusterForTest(t)
+			plain := func() redis.UniversalClient {
+				options := cluster.Options()
+				options.ClusterStateReloadInterval = time.Hour
+				options.PoolSize = 1 // the client stops dialing after so many failures, and may reload until then
+				return redis.NewClusterClient(options)
+			}
+			wrapped := func() redis.UniversalClient { return wrapper{plain()} }
+			brief := redlock.WithRestartGuard(redlock.GuardBrief)
+			lockers := []*redlock.Locker{deployment{plain}.open(t, brief), deployment{wrapped}.open(t, brief)}
+			tag := tagOn(cluster, 0)
+			fail(cluster, 0)
+			for _, l := range lockers {
+				awaitOutageOfSlot(t, l, tag)
+			}
+			cluster.Promote(0)
+			for _, l := range lockers {
+				awaitGrant(t, l, tag, ampleTTL)
+			}
+		})
 	}
 }
 
