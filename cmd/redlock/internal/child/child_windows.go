@@ -209,5 +209,5 @@ func Forwarded() []os.Signal { return []os.Signal{os.Interrupt, syscall.SIGTERM}
 // InBackground reports false: a console has no background jobs.
 func InBackground() bool { return false }
 
-// EndsWaitAtTerminal is false, because all signals here ask to end.
-func EndsWaitAtTerminal(os.Signal) bool { return false }
+// EndsWaitAtTerminal is true, because Windows has no signal that a wait at a console should ignore.
+func EndsWaitAtTerminal(os.Signal) bool { return true }
