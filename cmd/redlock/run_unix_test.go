@@ -73,6 +73,31 @@ func TestWithoutATerminalRunForwardsTheSignalsThatServicesUse(t *testing.T) {
 	}
 }
 
+func TestWithoutATerminalTTINAndTTOUFreezeNoProcessOfTheJob(t *testing.T) {
+	_, i := embedded(t, 1)
+	const worker = `trap "echo heard" WINCH; exec 3<&0; sh -c 'echo ready; read line' <&3 & until wait; do :; done`
+	for name, trap := range map[string]string{
+		"the command handles them": `trap "echo on" TTIN TTOU; `,
+		"the command stops":        `trap "echo on" CONT; `,
+	} {
+		for _, s := range []syscall.Signal{syscall.SIGTTIN, syscall.SIGTTOU} {
+			c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", trap+worker)
+			c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+			stdin, err := c.StdinPipe()
+			require.NoError(t, err)
+			output := startWithOutput(t, c)
+			require.Equal(t, "ready\n", roletest.ReadLine(t, output))
+			require.NoError(t, c.Process.Signal(syscall.SIGWINCH)) // forwarded once redlock has all its handlers
+			require.Equal(t, "heard\n", roletest.ReadLine(t, output))
+			require.NoError(t, c.Process.Signal(s))
+			require.Equal(t, "on\n", roletest.ReadLine(t, output), name)
+			require.NoError(t, stdin.Close())
+			awaitExit(t, c)
+			assert.Zero(t, c.ProcessState.ExitCode(), name)
+		}
+	}
+}
+
 // heedSignals keeps new processes from inheriting that signals are ignored, as they are under nohup
 // or in the background of a script.
 func heedSignals(t *testing.T) {

@@ -130,6 +130,7 @@ does not change the exit status.
 
 Signals to redlock are passed on to the command's process group. The exceptions are KILL, STOP,
 CHLD and PIPE, and those of Go's runtime: URG, PROF, ILL, TRAP, BUS, FPE, SEGV, SYS and 32 to 34.
+TTIN and TTOU go only to the command itself, which is continued if they stop it.
 At a terminal, CONT, TTIN and TTOU serve the shell's job control instead.
 
 TERM, INT, QUIT and ABRT ask the command to end. Once it has exited, the processes that it started

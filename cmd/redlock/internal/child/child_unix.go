@@ -161,9 +161,14 @@ func (c *Child) watch() {
 	for {
 		select {
 		case s := <-c.control:
-			if s == syscall.SIGCONT {
+			switch s {
+			case syscall.SIGCONT:
 				c.goOn(c.mayGoOn())
-			} else {
+			case syscall.SIGTTIN, syscall.SIGTTOU:
+				// Not to the group: a process without a handler stops, and we would learn that only of the command.
+				// Its id is still ours, because only this loop waits for it.
+				_ = syscall.Kill(c.pgid, s.(syscall.Signal))
+			default:
 				_ = c.Forward(s) // if it stops, so do we
 			}
 		case <-c.changes:

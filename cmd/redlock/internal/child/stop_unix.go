@@ -13,6 +13,8 @@ import (
 func (c *Child) stopped(by syscall.Signal) {
 	wantsTerminal := by == syscall.SIGTTIN || by == syscall.SIGTTOU
 	switch {
+	case wantsTerminal && c.terminal.fd < 0: // there is no terminal to wait for, and no shell to continue it
+		c.goOn(c.mayGoOn())
 	case wantsTerminal && c.terminal.isOurs():
 		c.terminal.lendTo(c.pgid)
 		c.goOn(true)
