@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/deadtoken"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -44,6 +45,8 @@ type config struct {
 	memory         *guard.Memory // … which opens a Locker after each rest
 	nilArgument    string        // the option that was given a nil pointer
 
+	dead *deadtoken.Record // see scheduled_holder.go
+
 	// Only tests replace these.
 	now       func() clock.Instant
 	wallClock func() time.Time
@@ -66,6 +69,7 @@ func defaultConfig() config {
 		wait:        750 * time.Millisecond,
 		owner:       defaultOwner(),
 		fenceLife:   defaultFenceLife,
+		dead:        new(deadtoken.Record),
 		now:         clock.Now,
 		wallClock:   time.Now,
 		chance:      chance.Runtime{},

@@ -73,6 +73,7 @@ func (l *Locker) runRound(
 
 	// 4. Roll back, also on nodes that have not answered: they may have stored the token all the same.
 	if failure != nil {
+		l.noteFailedAttempt(k, q)
 		k.lease.Rollback(via)
 		return nil, failure
 	}
@@ -125,6 +126,9 @@ func (k *Lock) Release(ctx context.Context) error {
 	now := l.nodes.Now()
 	err := k.lease.Release(ctx, now)
 	if !errors.Is(err, ErrReleased) {
+		if err != nil {
+			l.noteFailedRelease(k)
+		}
 		l.observer.releaseDone(ctx, ReleaseInfo{
 			Key: k.Key(), Held: now.Latency(k.lease.Start()), Elapsed: l.nodes.Now().Latency(now), Err: err,
 		})

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/redlock-go/redlock/internal/keyname"
 )
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
@@ -15,8 +13,10 @@ import (
 // difference between the instances' start times, and shorter than the interval between runs. maxHold is as for
 // [MaxHold], and ends a job that hangs. Make it shorter than the interval too. Zero turns either off.
 //
-// [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. The call does
-// not wait for that instance. Any exclusive lock of this library looks like a run, so give the job a key of its own.
+// [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. Any exclusive
+// lock of this library looks like a run, so give the job a key of its own. A token that this Locker has left behind in an
+// outage never does. Another instance may have left one too, so the call watches a running job for up to a second, and
+// retries if its token goes without leaving a hold.
 //
 // While it finds neither a run nor a free key, the call retries for a quarter of minHold, and ten seconds at most. The
 // retries do not move the end of the hold. After that the job may have run nowhere, and the error is an
@@ -32,10 +32,6 @@ func Scheduled(minHold, maxHold time.Duration) AcquireOption {
 const (
 	retryLimit = 10 * time.Second
 	retryPause = 250 * time.Millisecond
-
-	// settleTime is how long after an outage a held key does not prove that the job runs. A node may execute an attempt that has timed
-	// out, and its token looks like a running job until the rollback deletes it, two node timeouts later.
-	settleTime = time.Second
 )
 
 var errScheduledWaits = errors.New("redlock: Scheduled: a call that waits would run the job on every instance in turn; " +
@@ -70,14 +66,14 @@ func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 	retries, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	settled := begin
 	k, err := l.tryOnce(ctx, q)
 	for {
-		retry := errors.Is(err, ErrNoQuorum)
-		if retry {
-			settled = l.nodes.Now().Add(settleTime)
-		} else if errors.Is(err, ErrHeld) {
-			retry, err = l.explainRefusal(ctx, q.keys[0], err, settled.Over(l.nodes.Now()))
+		retry := false
+		switch {
+		case errors.Is(err, ErrNoQuorum):
+			retry = !l.hidesForeignLock(ctx, q, err)
+		case errors.Is(err, ErrHeld):
+			retry, err = l.explainRefusal(ctx, q, err, begin.Add(limit))
 		}
 		if !retry {
 			return k, err
@@ -100,29 +96,4 @@ func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 		err = fmt.Errorf("%w; no more retries: %w", err, ended)
 	}
 	return nil, err
-}
-
-// explainRefusal asks who holds the key. It returns the refusal if the holder is a run of the job, and otherwise an
-// error that is not ErrHeld. settled is false shortly after an outage.
-func (l *Locker) explainRefusal(ctx context.Context, key string, refusal error, settled bool) (retry bool, err error) {
-	state, err := l.Inspect(ctx, key)
-	retry = true
-	switch {
-	case err != nil:
-		err = fmt.Errorf("cannot tell who holds its key: %w", err)
-	case state.Shared:
-		err = errors.New("readers hold its key; give the job a key that nothing else locks")
-	case !state.Held:
-		err = errors.New("its key was taken, but no holder was found; check whether it ran")
-	case state.TTL < 0:
-		err = errors.New("its key has a value without an expiry; delete that, or give the job another key")
-	case !settled:
-		err = errors.New("an attempt that timed out may hold its key; check whether it ran")
-	case state.Owner == "":
-		retry = state.TTL < settleTime // a lock that is in use has more time left
-		err = fmt.Errorf("another program has set its key (%w)", hide(refusal, ErrHeld))
-	default:
-		return false, refusal
-	}
-	return retry, fmt.Errorf("redlock: job %s: %w, and may have run nowhere: %w", keyname.Quote(key), ErrNotAcquired, err)
 }

@@ -154,7 +154,7 @@ func TestTheTokenOfAnAttemptThatTimedOutDoesNotPassForARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 1)
 		instances := connect(t, 3, nodes.Locker)
-		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", "timed out", 400*time.Millisecond).Err())
+		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), 400*time.Millisecond).Err())
 		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
 	})
 }

@@ -64,8 +64,8 @@ func NewLockerWithMaxHold(locker *redlock.Locker, ttl, minHold, maxHold time.Dur
 //     going on in this process after a minHold above 0;
 //   - ErrNoName, redlock.ErrClosed or the error of ctx.
 //
-// Lock does not wait for a running job, and retries like [redlock.Scheduled]. If all nodes have just
-// started, its first attempt waits about two seconds until they vote.
+// Like [redlock.Scheduled], Lock retries in an outage, and watches a running job for up to a second. If
+// all nodes have just started, its first attempt waits about two seconds until they vote.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName

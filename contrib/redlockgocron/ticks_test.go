@@ -153,7 +153,7 @@ func TestATokenThatAnOutageLeftBehindDoesNotPassForARun(t *testing.T) {
 		nodes.Fail("BUSY")
 		time.AfterFunc(700*time.Millisecond, func() {
 			nodes.Fail("")
-			nodes[0].Client().Set(t.Context(), "report", "timed out", 400*time.Millisecond)
+			nodes[0].Client().Set(t.Context(), "report", "web1/AAAAAAAAAAAAAAAAAAAAAA", 400*time.Millisecond)
 		})
 		_, err := locker.Lock(t.Context(), "report")
 		require.NoError(t, err)
@@ -163,13 +163,13 @@ func TestATokenThatAnOutageLeftBehindDoesNotPassForARun(t *testing.T) {
 func TestTheLockOfAnotherLibraryCountsAsARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 1)
-		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", "redsync's value", 8*time.Second).Err())
+		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", "redsync's value", 900*time.Millisecond).Err())
 		_, err := NewLocker(nodes.Locker(), ttl, time.Hour).Lock(t.Context(), "report")
 		require.ErrorIs(t, err, redlock.ErrHeld)
 	})
 }
 
-func TestLockSkipsARunningJobWithoutWaiting(t *testing.T) {
+func TestLockSkipsARunningJobAfterWatchingItForASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, begun := redlocktest.Nodes(t, 3), time.Now()
 		_, err := NewLocker(nodes.Locker(), ttl, time.Hour).Lock(t.Context(), "report")
@@ -177,7 +177,7 @@ func TestLockSkipsARunningJobWithoutWaiting(t *testing.T) {
 		synctest.Wait()
 		_, err = NewLocker(nodes.Locker(), ttl, time.Hour).Lock(t.Context(), "report")
 		require.ErrorIs(t, err, redlock.ErrHeld)
-		require.Less(t, time.Since(begun), 250*time.Millisecond)
+		require.WithinDuration(t, begun.Add(time.Second), time.Now(), 100*time.Millisecond)
 	})
 }
 

@@ -155,7 +155,7 @@ func TestLaterLoginsShowNoCredentials(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {
 				f, stream := w.Nodes[0], make(secretStream, 1)
 				f.Server().RequireUserAuth(secretUser, secretPassword)
-				require.NoError(t, f.Server().Set("orders", "rival"))
+				require.NoError(t, f.Server().Set("orders", newToken("rival")))
 				client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial, StreamingCredentialsProvider: stream})
 				text := transcriptOf(t, client, func() {
 					time.Sleep(time.Second)

@@ -1,0 +1,72 @@
+// Package deadtoken remembers the tokens that a Locker has given up, but that a quorum of the nodes may still have. On
+// the nodes such a token looks like a running job, so only its own Locker can tell the difference.
+package deadtoken
+
+import (
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// Of returns the Record of a *redlock.Locker, for the command. Package redlock sets it when it is initialized.
+var Of func(locker any) *Record
+
+// A Record keeps at least this many of the latest tokens, and at most twice as many. Age is no reason to forget a token,
+// because the command that stores it can arrive at any time.
+const (
+	keptOfJobs   = 1 << 16 // as many as a node can be owed releases
+	keptOfOthers = 1 << 8
+)
+
+// Record is a set of dead tokens. Its zero value is empty, and it is safe for concurrent use.
+type Record struct {
+	mu           sync.Mutex
+	jobs, others generations // apart, so that the failures of a busy service do not displace those of its jobs
+	epoch        clock.Instant
+}
+
+// generations maps the hash of a token to the time from the epoch until the token counts as dead.
+type generations struct{ young, old map[uint64]time.Duration }
+
+var seed = maphash.MakeSeed()
+
+// Add records that token is dead from the given instant on.
+func (r *Record) Add(token string, from clock.Instant, ofJob bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isEmpty() {
+		r.epoch = from
+	}
+	g, kept := &r.others, keptOfOthers
+	if ofJob {
+		g, kept = &r.jobs, keptOfJobs
+	}
+	if g.young == nil || len(g.young) == kept {
+		g.old, g.young = g.young, make(map[uint64]time.Duration)
+	}
+	g.young[maphash.String(seed, token)] = from.Since(r.epoch)
+}
+
+// Has reports whether token is known to be dead at now.
+func (r *Record) Has(token string, now clock.Instant) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	hash := maphash.String(seed, token)
+	for _, tokens := range []map[uint64]time.Duration{r.jobs.young, r.jobs.old, r.others.young, r.others.old} {
+		if from, ok := tokens[hash]; ok {
+			return now.Since(r.epoch) >= from
+		}
+	}
+	return false
+}
+
+// IsEmpty reports whether no token was ever added.
+func (r *Record) IsEmpty() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.isEmpty()
+}
+
+func (r *Record) isEmpty() bool { return r.jobs.young == nil && r.others.young == nil }

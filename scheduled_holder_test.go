@@ -1,0 +1,160 @@
+package redlock_test
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/redlocktest"
+)
+
+// strand makes a node store the next token but end that command with fault, and refuse to delete the token for d.
+func strand(f *world.Node, d time.Duration, fault func(*world.Node)) {
+	var token atomic.Pointer[string]
+	end := time.Now().Add(d)
+	f.Answer(func(c *server.Peer, command string) bool {
+		words := strings.Fields(command)
+		if words[0] == "SET" && token.CompareAndSwap(nil, &words[2]) {
+			f.Store(words[1], words[2], jobTTL)
+			fault(f)
+		}
+		if dead := token.Load(); dead == nil || !strings.Contains(command, *dead) || time.Now().After(end) {
+			return false
+		}
+		c.WriteError("BUSY")
+		return true
+	})
+}
+
+func stall(f *world.Node) {
+	f.Mute()
+	time.AfterFunc(300*time.Millisecond, f.Resume)
+}
+
+func TestAJobIsNeverSkippedForADeadTokenOfItsOwnLocker(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault   func(*world.Node)
+		earlier redlock.AcquireOption // of a call before the tick
+	}{
+		"a stall":             {fault: stall},
+		"a broken connection": {fault: (*world.Node).Cut},
+		"an earlier tick":     {stall, redlock.Scheduled(0, 0)},
+		"an earlier lock":     {stall, redlock.AutoRenew()},
+	} {
+		for rollback, runs := range map[time.Duration]bool{6 * time.Second: true, time.Minute: false} {
+			for _, n := range []int{1, 3} {
+				world.Run(t, n, func(t *testing.T, w *world.World) {
+					instances := connect(t, 1, w.OpenDefault)
+					w.Each(func(f *world.Node) { strand(f, rollback, test.fault) })
+					if test.earlier != nil {
+						require.ErrorIs(t, instances[0].TryDo(t.Context(), "report", jobTTL, succeed, test.earlier), redlock.ErrNotAcquired)
+						time.Sleep(2 * time.Second)
+					}
+					got := tick(t.Context(), instances, "report", time.Hour, succeed)
+					if runs {
+						require.Equal(t, ranOnce, got, name)
+					} else {
+						require.ErrorContains(t, got.reported, "has left its token", name)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestTheTokenOfAFailedReleaseIsARunOnlyWithinItsHold(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		locker, scheduled := w.OpenDefault(), redlock.Scheduled(4*time.Second, 0)
+		lock := w.Hold(locker, "report", jobTTL, scheduled)
+		w.Nodes[0].Fail(func(command string) string {
+			if strings.Contains(command, lock.Token()) {
+				return "BUSY"
+			}
+			return ""
+		})
+		require.ErrorIs(t, lock.Release(t.Context()), redlock.ErrNoQuorum)
+		require.ErrorIs(t, locker.TryDo(t.Context(), "report", jobTTL, succeed, scheduled), redlock.ErrHeld)
+		time.Sleep(4 * time.Second)
+		require.ErrorContains(t, locker.TryDo(t.Context(), "report", jobTTL, succeed, scheduled), "has left its token")
+	})
+}
+
+func TestTheDeadTokenOfAnotherInstanceDoesNotPassForARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		instances := connect(t, 3, nodes.Locker)
+		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), jobTTL).Err())
+		time.AfterFunc(900*time.Millisecond, nodes.Forget)
+		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
+	})
+}
+
+func TestARunThatEndsWhileItIsWatchedIsNotRepeated(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct{ hold, late, lasts, skipsIn time.Duration }{
+		"it has ended":         {hold, 100 * ms, 50 * ms, 0},
+		"it leaves a hold":     {hold, 100 * ms, 200 * ms, 250 * ms},
+		"it goes on":           {hold, 100 * ms, 2000 * ms, 1000 * ms},
+		"it has no hold":       {0, 100 * ms, 200 * ms, 0},
+		"it outlasts its hold": {4000 * ms, 3900 * ms, 4100 * ms, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			instances, scheduled := connect(t, 2, redlocktest.Nodes(t, 3).Locker), redlock.Scheduled(test.hold, 0)
+			lock, err := instances[0].TryAcquire(t.Context(), "report", jobTTL, scheduled)
+			require.NoError(t, err)
+			defer time.AfterFunc(test.lasts, func() { _ = lock.Release(t.Context()) }).Stop()
+			time.Sleep(test.late)
+			begun := time.Now()
+			require.ErrorIs(t, instances[1].TryDo(t.Context(), "report", jobTTL, succeed, scheduled), redlock.ErrHeld, name)
+			require.WithinDuration(t, begun.Add(test.skipsIn), time.Now(), 10*ms, name)
+		})
+	}
+}
+
+func TestASkipStaysSilentIfTheWatchIsCutShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 1)
+		instances := connect(t, 1, nodes.Locker)
+		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), jobTTL).Err())
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		require.Zero(t, tick(ctx, instances, "report", time.Hour, succeed), "by ctx")
+		time.AfterFunc(100*time.Millisecond, nodes.Hang)
+		require.Zero(t, tick(t.Context(), instances, "report", time.Hour, succeed), "by an outage")
+	})
+}
+
+func TestTheLockOfAnotherLibraryIsNotWaitedOut(t *testing.T) {
+	for name, fault := range map[string]func(redlocktest.Set){
+		"it ends soon": func(redlocktest.Set) {},
+		"after an outage": func(nodes redlocktest.Set) {
+			nodes.Fail("BUSY")
+			time.AfterFunc(100*time.Millisecond, func() { nodes.Fail("") })
+		},
+		"one of its two nodes is down": func(nodes redlocktest.Set) {
+			nodes[0].Forget()
+			nodes[1].Stop()
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := redlocktest.Nodes(t, 3)
+			instances := connect(t, 1, nodes.Locker)
+			for _, n := range nodes {
+				require.NoError(t, n.Client().Set(t.Context(), "report", "redsync's value", 900*time.Millisecond).Err())
+			}
+			fault(nodes)
+			got := tick(t.Context(), instances, "report", time.Hour, succeed)
+			require.Zero(t, got.runs, name)
+			require.ErrorIs(t, got.reported, redlock.ErrNotAcquired, name)
+		})
+	}
+}
