@@ -187,7 +187,7 @@ func (q *acquire) take(
 		defer stop()
 		return l.AcquireAll(ctx, q.keys, q.ttl, append(opts, limit, onWait)...)
 	}
-	return cli.TryAcquire(ctx, l, q.keys, q.ttl, opts...)
+	return cli.TryAcquire(ctx, l, q.keys, q.holders, q.ttl, opts...)
 }
 
 func (q *acquire) renew() error {

@@ -63,11 +63,12 @@ const patienceWithNodes = 2 * time.Second
 // TryAcquire does not wait for a holder, but it has patience with the nodes. A scheduled job has
 // only this one chance, and a busy machine or network may be slow for a moment.
 func TryAcquire(
-	ctx context.Context, l *redlock.Locker, keys []string, ttl time.Duration, opts ...redlock.AcquireOption,
+	ctx context.Context, l *redlock.Locker, keys []string, h Holders, ttl time.Duration, opts ...redlock.AcquireOption,
 ) (*redlock.Lock, error) {
 	for begun := time.Now(); ; {
 		lock, err := l.TryAcquireAll(ctx, keys, ttl, opts...)
-		if !errors.Is(err, redlock.ErrNoQuorum) || time.Since(begun) > patienceWithNodes {
+		isOutage := errors.Is(err, redlock.ErrNoQuorum) || mayBeOwnRefusal(l, keys, h, err)
+		if !isOutage || time.Since(begun) > patienceWithNodes {
 			return lock, err
 		}
 		select {

@@ -14,8 +14,8 @@ import (
 const askHolder = 2 * time.Second
 
 // NameHolder adds the holder of the lock to a refusal. If the key has a value that is no lock, it
-// returns an error that says so: waiting would not help. Other errors stay as they are.
-// IsSameJob tells more about the result.
+// returns an error that says so: waiting would not help. A refusal by a failed attempt of l becomes an
+// ErrNoQuorum. Other errors stay as they are. IsSameJob tells more about the result.
 func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, outer Outer, err error) error {
 	if !errors.Is(err, redlock.ErrHeld) {
 		return err
@@ -23,6 +23,9 @@ func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, oute
 	found := inspectKeys(l, keys, h)
 	if own := outer.explain(found, err); own != nil {
 		return own
+	}
+	if outage := blockedByOwnToken(l, found); outage != nil {
+		return outage
 	}
 	named := nameHolder(found, reader, err)
 	if !bool(reader) && isOneJob(found) {

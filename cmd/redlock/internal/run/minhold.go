@@ -19,7 +19,7 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 	options := r.options()
 	var firstRefusal time.Time
 	for {
-		lock, err := cli.TryAcquire(ctx, r.locker, r.keys, r.ttl, options...)
+		lock, err := cli.TryAcquire(ctx, r.locker, r.keys, r.holders, r.ttl, options...)
 		if !errors.Is(err, redlock.ErrHeld) || r.minHold == 0 {
 			return lock, err
 		}

@@ -1,7 +1,8 @@
 package run
 
 import (
-	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,6 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -27,8 +31,8 @@ func TestStartTriesAgainForAMomentIfNobodyHoldsTheKey(t *testing.T) {
 		printed(t, func(t *testing.T, r *run) {
 			nodes := redlocktest.Nodes(t, 3)
 			r.locker, r.minHold, r.scheduled = nodes.Locker(), test.hold, test.scheduled
-			for i, n := range nodes {
-				require.NoError(t, n.Client().Set(t.Context(), "job", fmt.Sprint("rival", i), test.pause+test.rivals).Err())
+			for _, n := range nodes {
+				require.NoError(t, n.Client().Set(t.Context(), "job", wire.NewToken("rival"), test.pause+test.rivals).Err())
 			}
 			if test.pause > 0 {
 				nodes.Hang()
@@ -36,6 +40,29 @@ func TestStartTriesAgainForAMomentIfNobodyHoldsTheKey(t *testing.T) {
 			}
 			_, err := r.try(t.Context())
 			assert.ErrorIs(t, err, test.want, name)
+		})
+	}
+}
+
+func TestStartDoesNotTakeItsOwnDeadTokenForARun(t *testing.T) {
+	for stays, want := range map[time.Duration]error{1500 * time.Millisecond: nil, time.Minute: redlock.ErrNoQuorum} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			r := &run{locker: w.OpenDefault(), keys: []string{"job"}, ttl: time.Minute, minHold: time.Minute}
+			node := w.Nodes[0]
+			var token atomic.Pointer[string]
+			node.Fail(func(command string) string {
+				if words := strings.Fields(command); words[0] == "SET" && token.CompareAndSwap(nil, &words[2]) {
+					node.Store("job", words[2], stays)
+				}
+				if dead := token.Load(); dead != nil && strings.Contains(command, *dead) {
+					return "ERR the proxy has timed out"
+				}
+				return ""
+			})
+			_, err := r.try(t.Context())
+			err = cli.NameHolder(r.locker, r.keys, r.holders, r.shared, r.outer, err)
+			assert.ErrorIs(t, err, want)
+			assert.NotErrorIs(t, err, redlock.ErrHeld)
 		})
 	}
 }
