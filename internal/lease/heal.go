@@ -163,7 +163,7 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken the healing
 	}
 	switch owed := l.learn(h.node, &e); owed {
-	case releaseNow, releaseLater, releaseAgain:
+	case releaseNow, releaseUntilExpiry, releaseAgain:
 		l.owe(h.node, owed, listDuty{})
 	case holdNow, holdAgain:
 		if h.owed && !l.nodes.Node(h.node).Stopping() { // a restore needs no debt, because its backlog retries it

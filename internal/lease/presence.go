@@ -115,12 +115,12 @@ func (p presence) trustedTTL(ttl time.Duration) time.Duration {
 type debt uint8
 
 const (
-	noDebt       debt = iota
-	releaseNow        // a release, as soon as the node answers
-	releaseLater      // a release after a delay, because the previous command was intercepted
-	releaseAgain      // another release after a delay, in case a late command has stored the token again
-	holdNow           // the hold, as soon as the node answers
-	holdAgain         // the hold after a delay, because the node has refused the hold
+	noDebt             debt = iota
+	releaseNow              // a release, as soon as the node answers
+	releaseUntilExpiry      // the same, but only until the key expires, because the previous command was intercepted
+	releaseAgain            // another release after a delay, in case a late command has stored the token again
+	holdNow                 // the hold, as soon as the node answers
+	holdAgain               // the hold after a delay, because the node has refused the hold
 )
 
 // owed returns what the node is owed after event e, where p is the state after e. freed means that the token was
@@ -135,7 +135,7 @@ func (p presence) owed(e *event, freed bool) debt {
 	case e.intercepted && !p.mayHold(): // no debt, as when an acquire and its rollback were both intercepted
 	case e.effect == deletes && e.outcome == wire.Unknown, e.delivery == cutOff && freed:
 		if e.intercepted {
-			return releaseLater
+			return releaseUntilExpiry
 		}
 		return releaseNow
 	case e.effect == deletes && p.late:
@@ -175,7 +175,7 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 	for _, key := range l.keys {
 		d := node.Debt{
 			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late,
-			Listed: list.wakes, Channel: list.leaves, Intercepted: owed == releaseLater,
+			Listed: list.wakes, Channel: list.leaves, Intercepted: owed == releaseUntilExpiry,
 		}
 		if l.reader {
 			d.Args = l.share().ReleaseArgs(list.wakes)

@@ -32,15 +32,18 @@ type batch struct {
 	sent     moment
 
 	identifies bool // it asks who the server is
+	unsent     bool // a hook has refused it, and none of its commands has run
 
 	// These are for a bridge, and do not change once the batch is open.
 	commands [][]any
-	args     int      // in all commands
-	keys     []string // of the calls
-	callers  []caller // of the calls that have a ctx
-	lane     *lane    // nil unless it has the calls of a suspect
-	overlaps bool     // it was sent beside others, so the client may have had to connect for it
+	args     int            // in all commands
+	keys     []string       // of the calls
+	callers  []caller       // of the calls that have a ctx
+	laneKeys map[keyID]bool // nil unless a lane sends it
+	overlaps bool           // it was sent beside others, so the client may have had to connect for it
 }
+
+func (b *batch) inLane() bool { return b.laneKeys != nil }
 
 // split returns copies of the requests of calls, and of the node's own.
 func (b *batch) split() (calls, own []request) {

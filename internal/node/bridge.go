@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -39,15 +40,22 @@ type bridge struct {
 	doubted  atomic.Bool // a hook has stopped a pipeline, and the server has not been asked who it is since
 	carriers chan *batch // unbuffered, so a send succeeds only if a carrier is idle
 
-	lanes     map[keyID]*lane // guarded by conn.mu
-	laneCount atomic.Int32    // its length
+	// conn.mu guards these.
+	lanes       int          // how many are running
+	waiting     []*diverted  // for a lane, in order
+	laneBatches fifo[*batch] // sent by lanes, and not answered
 }
 
 // outcome is the result of a pipeline.
 type outcome struct {
 	replies []wire.Value
 	err     error
+	keyless bool // a pipeline without keys has failed, so no key is to blame
 }
+
+// promptRefusal is how soon a hook must return an error for the pipeline to count as unsent. A later error proves
+// nothing, because some hooks pass the pipeline on from another goroutine, and stop waiting for it after a time limit.
+const promptRefusal = 20 * time.Millisecond
 
 // pipelineFunc sends one pipeline, and returns the replies to the questions for these sections of INFO, followed by
 // those to the commands. It asks the questions last, and is safe for concurrent use.
@@ -57,7 +65,7 @@ type pipelineFunc func(ctx context.Context, sections []string, commands [][]any)
 func (c *conn) bridgeOver(o *opaqueClient, send pipelineFunc) {
 	c.bridge = &bridge{
 		conn: c, client: o, pipeline: send,
-		reader: make(chan struct{}, 1), carriers: make(chan *batch), lanes: make(map[keyID]*lane),
+		reader: make(chan struct{}, 1), carriers: make(chan *batch),
 	}
 	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
 	c.out.keepsArgs, c.out.divert = true, c.bridge.divert
@@ -88,19 +96,24 @@ func (br *bridge) runCarrier(b *batch) {
 // exchange sends a batch as a pipeline. The worker may close the connection meanwhile and answer the calls, so only
 // the reader may touch them.
 func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
-	if len(b.requests) == b.own+1 && len(b.callers) == 1 {
+	calls := len(b.requests) - b.own
+	if calls == 1 && len(b.callers) == 1 {
 		b.callers[0].isLender = true
 	}
 	p := &pipelineCtx{Context: ctx, client: br.client, callers: b.callers}
 	sections, commands := splitInfo(b.commands)
 	replies, err := br.pipeline(p, sections, commands)
 	if err == nil {
-		return outcome{replies, mayHaveRun(br.checkNames(p))}
+		return outcome{replies: replies, err: mayHaveRun(br.checkNames(p))}
 	}
 	if br.conn.node.Pulse.Now()-b.sent.pulse > promptRefusal {
 		err = mayHaveRun(err)
 	}
-	return outcome{err: err}
+	if isHookError(err) && calls > 1 && ctx.Err() == nil { // if the hook refuses everything, a search would only feed it
+		_, again := br.client.send(ctx, infoServer)
+		return outcome{err: err, keyless: isHookError(again)}
+	}
+	return outcome{err: err, keyless: calls == 0}
 }
 
 // deliver gives the calls of a batch their answers, or ends the connection.
@@ -116,17 +129,19 @@ func (br *bridge) deliver(b *batch, result outcome) {
 	switch {
 	case br.ctx.Err() != nil && result.err != nil: // the worker is about to answer the calls
 		return
-	case byHook && len(b.requests) > b.own:
+	case byHook && !result.keyless:
 		br.intercepted(b, refusal)
 		return
 	case result.err != nil:
+		b.unsent = refusal.unsent
+		br.client.suspects.merge()
+		br.client.refused.Store(byHook)
 		c.fail(result.err)
-		if b.lane != nil {
-			<-br.ctx.Done() // its lane must not go on
-		}
 		return
+	case b.inLane():
+		br.client.suspects.acquit(b.requests[b.own:])
 	}
-	c.noteArrival(b.lane == nil)
+	c.noteArrival(!b.inLane())
 	for _, v := range result.replies {
 		c.login.redact(&v)
 		c.hear(b, v)

@@ -89,9 +89,15 @@ func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
 type hookError struct {
 	error
 	unsent bool // no command of the pipeline has been sent
+	silent bool // the pipeline has not come back in time
 }
 
 func (e hookError) Unwrap() error { return e.error }
+
+func isHookError(err error) bool {
+	_, byHook := errors.AsType[hookError](err)
+	return byHook
+}
 
 // mayHaveRun returns err without any claim that nothing was sent.
 func mayHaveRun(err error) error {
@@ -104,7 +110,7 @@ func mayHaveRun(err error) error {
 // blameHook returns a hookError unless err comes from the network, a server or the client library.
 func blameHook(err error, unsent bool) error {
 	if _, panicked := errors.AsType[panicError](err); panicked || unsent {
-		return hookError{err, unsent}
+		return hookError{error: err, unsent: unsent}
 	}
 	_, fromNetwork := errors.AsType[net.Error](err) // as is the end of a time limit
 	_, fromServer := errors.AsType[redis.Error](err)

@@ -68,7 +68,7 @@ func (c *conn) state() connState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rewrites = len(c.handedBack) > 0
-	c.lanes = c.bridge != nil && len(c.bridge.lanes) > 0
+	c.lanes = c.bridge != nil && c.bridge.lanes > 0
 	return c.connState
 }
 
@@ -135,8 +135,8 @@ func (c *conn) first() *batch {
 func (c *conn) pop(b *batch, err error) {
 	n := c.node
 	c.mu.Lock()
-	if b.lane != nil {
-		b.lane.open = nil
+	if b.inLane() {
+		c.bridge.laneBatches.remove(func(open *batch) bool { return open == b })
 	} else {
 		c.remove(b)
 	}
@@ -144,7 +144,7 @@ func (c *conn) pop(b *batch, err error) {
 	c.mu.Unlock()
 	if err != nil {
 		elapsed = n.Pulse.moment().latency(b.sent)
-	} else if b.lane == nil {
+	} else if !b.inLane() {
 		n.measured(elapsed)
 	}
 	if calls := len(b.requests) - b.own; calls > 0 && n.Hooks.Sent != nil {
@@ -312,7 +312,7 @@ func (c *conn) close(why error) {
 func (c *conn) abandon(b *batch, why error) {
 	c.pop(b, why)
 	for _, r := range b.requests[b.answered:] {
-		r.call.Owner.Answer(r.call, Answer{Err: why})
+		r.call.Owner.Answer(r.call, Answer{Err: why, Unsent: b.unsent})
 	}
 }
 

@@ -13,7 +13,7 @@ type Debt struct {
 	Key, Token  any           // strings
 	Expires     clock.Instant // the key has expired by then …
 	Late        bool          // … unless a delayed command may still set it: only payment helps
-	Intercepted bool          // a hook or an ACL has stopped its command: it waits, and ends at Expires even if Late
+	Intercepted bool          // a hook or an ACL has stopped its command: it ends at Expires even if Late
 	Listed      bool          // at the gate: the first payment should wake a waiter …
 	Channel     string        // … and take this one off the list
 	Args        []any         // if set, this command is sent instead of the release
@@ -50,11 +50,7 @@ func (n *Node) ledgerOf(d *Debt) *ledger {
 func (n *Node) Owe(d Debt) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if d.Intercepted {
-		n.ledgerOf(&d).postpone(d, n.Clock().Add(repeatTimeouts*n.Timeout))
-	} else {
-		n.ledgerOf(&d).owe(d)
-	}
+	n.ledgerOf(&d).owe(d)
 	n.rouse()
 }
 
@@ -63,11 +59,24 @@ func (n *Node) Owe(d Debt) {
 // release.
 const repeatTimeouts = 2
 
-// OweAgain repeats a release later, in case a delayed command still arrives.
+// maxRefusalPause limits how long a refused debt waits. Its key stays locked meanwhile, and a long node timeout says
+// nothing about how long a hook or a server goes on refusing.
+const maxRefusalPause = 400 * time.Millisecond
+
+// afterRefusal returns when to try a debt again that has just been refused.
+func (n *Node) afterRefusal() clock.Instant {
+	return n.Clock().Add(min(repeatTimeouts*n.Timeout, maxRefusalPause))
+}
+
+// OweAgain repeats a release later, in case a delayed command still arrives, or a hold that was refused.
 func (n *Node) OweAgain(d Debt) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ledgerOf(&d).repeat(d, n.Clock().Add(repeatTimeouts*n.Timeout))
+	if d.Hold != nil {
+		n.holds.repeat(d, n.afterRefusal())
+	} else {
+		n.ledger.repeat(d, n.Clock().Add(repeatTimeouts*n.Timeout))
+	}
 	n.rouse()
 }
 
@@ -146,19 +155,18 @@ func (p *payment) Answer(_ *Call, a Answer) {
 func (n *Node) settle(d Debt, answered, refused bool) {
 	n.mu.Lock()
 	n.ledger.out--
-	due := n.Clock().Add(repeatTimeouts * n.Timeout)
 	if refused {
-		n.ledger.noteRefusal(due)
+		n.ledger.noteRefusal(n.afterRefusal())
 	} else if answered {
 		n.ledger.noteSuccess()
 	}
 	switch {
 	case n.stopping.Load() && answered: // no second payment at the end
 	case refused && !d.Expires.Over(n.Clock()):
-		n.ledger.postpone(d, due)
+		n.ledger.postpone(d, n.afterRefusal())
 		answered = false
 	default:
-		n.ledger.settle(d, answered, due)
+		n.ledger.settle(d, answered, n.Clock().Add(repeatTimeouts*n.Timeout))
 	}
 	n.rouse()
 	n.mu.Unlock()
@@ -196,7 +204,7 @@ func (p holdPayment) end(answered bool) {
 	case p.hold.IsStored():
 		n.holds.noteSuccess()
 	default:
-		n.holds.noteRefusal(n.Clock().Add(repeatTimeouts * n.Timeout))
+		n.holds.noteRefusal(n.afterRefusal())
 	}
 	n.rouse()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,98 +12,122 @@ import (
 )
 
 // A hook of the client sees whole pipelines, so if it refuses, panics on or holds up one key, it stops all calls in the
-// pipeline. The hook does not say which key was the cause. So all keys of a stopped pipeline become suspects
-// (suspects.go), and the pipeline's calls are tried again. The calls for a suspect travel in a lane, which sends them
-// in pipelines of their own. If a hook stops a lane's pipeline, or the pipeline gets no answer, neither the connection
-// nor the node counts as failed.
+// pipeline, and does not say why. So the keys of a stopped pipeline become suspects (suspects.go), and their calls are
+// diverted to lanes. A lane is a goroutine that sends smaller pipelines, whose failure is not a failure of the node.
+//
+// More often the cause is a stall, a rate limiter or a circuit breaker, which more pipelines would make worse. So there
+// are only a few lanes, a key is cleared as soon as it gets through, and the suspects travel together again once a
+// search finds nothing, or a hook refuses a pipeline without keys.
 
-// promptRefusal is how soon a hook must return an error for the pipeline to count as unsent. A later error proves
-// nothing, because some hooks pass the pipeline on from another goroutine, and stop waiting for it after a time limit.
-const promptRefusal = 20 * time.Millisecond
+const (
+	maxLanes   = 4  // each takes a connection from the client's pool
+	maxSingles = 32 // the most keys that are tried one by one
+)
 
-var errHeldUp = errors.New("earlier commands for this key are still held up in the client, probably by a hook")
-
-// lane holds the calls for one suspect, which a goroutine sends in order. conn.mu guards the fields.
-type lane struct {
-	id      keyID
-	waiting []request
-	open    *batch // the batch that was sent and is not fully answered, or nil
+// diverted is a request that waits for a lane.
+type diverted struct {
+	request
+	id    keyID
+	since time.Duration // by the pulse
 }
 
-// divert moves the requests for suspects into their lanes, and returns the other requests. The worker calls it.
+// divert takes out the requests for suspects, and those that would overtake them. The worker calls it.
 func (br *bridge) divert(requests []request) (others []request) {
 	c, suspects := br.conn, &br.client.suspects
-	if !suspects.remain(c.node.Clock) && br.laneCount.Load() == 0 {
-		return requests
-	}
-	now := c.node.Clock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if keys, open := suspects.count(c.node.Clock); keys+open+br.lanes == 0 || len(requests) == 0 {
+		return requests
+	}
+	now, busy := c.node.Pulse.moment(), br.keysInLanes()
+	for _, d := range br.waiting {
+		busy[d.id] = true
+	}
+	defer br.addLane()
 	return slices.DeleteFunc(requests, func(r request) bool {
 		id := r.keyID()
-		l := br.lanes[id] // a lane may outlast the suspicion, and no later call may overtake the calls in the lane
-		if l == nil && !suspects.has(id, now) {
-			return false
+		if busy[id] || suspects.widthOf(id, now.clock) < maxBatch {
+			busy[id] = true
+			br.waiting = append(br.waiting, &diverted{r, id, now.pulse})
 		}
-		if l == nil {
-			l = &lane{id: id}
-			br.lanes[id] = l
-			br.laneCount.Add(1)
-			br.client.group.Go(func() { br.runLane(l) })
-		}
-		l.waiting = append(l.waiting, r)
-		return true
+		return busy[id]
 	})
 }
 
-func (br *bridge) runLane(l *lane) {
-	for br.ctx.Err() == nil {
-		b, dropped := br.nextBatch(l)
-		for _, r := range dropped {
-			r.call.reject(errDropped)
-		}
-		if b == nil {
-			return
-		}
-		br.deliver(b, br.exchangeInLane(l, b))
+// keysInLanes returns the keys of the batches that lanes have open. The caller holds conn.mu.
+func (br *bridge) keysInLanes() map[keyID]bool {
+	keys := make(map[keyID]bool)
+	for _, b := range br.laneBatches.all() {
+		maps.Copy(keys, b.laneKeys)
+	}
+	return keys
+}
+
+// addLane starts another lane if calls are waiting and there is room. The caller holds conn.mu.
+func (br *bridge) addLane() {
+	if len(br.waiting) > 0 && br.lanes < maxLanes {
+		br.lanes++
+		br.client.group.Go(br.runLane)
 	}
 }
 
-// nextBatch opens a batch with the next calls of a lane, and also returns the dropped calls that it has skipped. If no
-// calls are left, it removes the lane and returns a nil batch. While the key is a suspect, all calls in a batch have
-// the same class, because a hook may refuse acquires and let other calls through.
-func (br *bridge) nextBatch(l *lane) (b *batch, dropped []request) {
-	c, n := br.conn, br.conn.node
-	isSuspect := br.client.suspects.has(l.id, n.Clock())
+func (br *bridge) runLane() {
+	for {
+		b, stale := br.nextBatch()
+		for _, call := range stale {
+			call.Owner.Answer(call, Answer{Err: errHeldUp, Unsent: true, Intercepted: true})
+		}
+		if b == nil {
+			br.conn.node.rouse() // the worker may be waiting for the lanes to end, so that it can exit
+			return
+		}
+		br.deliver(b, br.exchangeInLane(b))
+	}
+}
+
+// nextBatch opens a batch with the first waiting call whose key is in no other lane, and with the calls that may share
+// its pipeline. If there is none, it ends the lane and returns nil. It also takes out the calls that were dropped or
+// have waited for a node timeout, so that no backlog builds up.
+func (br *bridge) nextBatch() (b *batch, stale []*Call) {
+	c, n, suspects := br.conn, br.conn.node, &br.client.suspects
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	now, mustWait, keys := n.Pulse.moment(), br.keysInLanes(), make(map[keyID]bool)
 	var requests []request
-	for ; len(l.waiting) > 0 && len(requests) < maxChunk; l.waiting = l.waiting[1:] {
-		r := l.waiting[0]
-		if isDropped(r.call) {
-			dropped = append(dropped, r)
-			continue
+	var width int
+	br.waiting = slices.DeleteFunc(br.waiting, func(d *diverted) bool {
+		switch {
+		case isDropped(d.call) || now.pulse-d.since > n.Timeout:
+			stale = append(stale, d.call)
+			return true
+		case c.err != nil || mustWait[d.id] || len(requests) == maxBatch:
+			return false
+		case requests == nil:
+			width = suspects.widthOf(d.id, now.clock)
+		case !keys[d.id] && len(keys) >= width:
+			return false
+		case suspects.widthOf(d.id, now.clock) != width, width == oneClass && d.call.Class != requests[0].call.Class:
+			mustWait[d.id] = true
+			return false
 		}
-		if isSuspect && len(requests) > 0 && r.call.Class != requests[0].call.Class {
-			break
-		}
-		requests = append(requests, r)
+		keys[d.id] = true
+		requests = append(requests, d.request)
+		return true
+	})
+	if requests == nil {
+		br.lanes--
+		return nil, stale
 	}
-	if len(requests) == 0 {
-		delete(br.lanes, l.id)
-		br.laneCount.Add(-1)
-		n.rouse() // the worker may be waiting for the lanes to end, so that it can exit
-		return nil, dropped
-	}
-	b = &batch{lane: l, sent: n.Pulse.moment()}
+	b = &batch{laneKeys: keys, sent: now}
 	out := encoder{node: n, batch: b, keepsArgs: true, scripting: c.out.scripting, evaled: map[string]bool{}}
-	out.single.Store(true)
+	out.single.Store(c.out.single.Load())
 	if !n.Trusted && slices.ContainsFunc(requests, func(r request) bool { return r.call.dependsOnRun() }) {
 		out.addOwn(infoServer, func(a Answer) { c.confirmRun(b, a) })
 	}
 	out.add(requests)
-	l.open = b
-	return b, dropped
+	br.laneBatches.push(b)
+	br.addLane()
+	return b, stale
 }
 
 // confirmRun handles the answer to the INFO in a lane's batch. It records in b whether the server's run is still the
@@ -119,17 +144,21 @@ func (c *conn) confirmRun(b *batch, a Answer) {
 // exchangeInLane is [bridge.exchange] with a time limit. If the pipeline gets no answer while other pipelines do,
 // exchangeInLane gives up early, so that there is time to ask again: the client may merely have sent the pipeline on a
 // dead connection.
-func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
+func (br *bridge) exchangeInLane(b *batch) outcome {
 	c, n, suspects := br.conn, br.conn.node, &br.client.suspects
-	if !suspects.enter(l.id) {
-		return outcome{err: hookError{error: errHeldUp, unsent: true}}
+	var only keyID
+	if len(b.laneKeys) == 1 {
+		only = slices.Collect(maps.Keys(b.laneKeys))[0]
+	}
+	if err := suspects.enter(only); err != nil {
+		return outcome{err: err}
 	}
 	ctx, cancel := context.WithCancel(br.ctx)
 	defer cancel()
 	done := make(chan outcome, 1)
 	br.client.group.Go(func() {
 		result := br.exchange(ctx, b)
-		suspects.leave(l.id)
+		suspects.leave(only)
 		done <- result
 	})
 	patience := n.patienceBesideLanes()
@@ -140,12 +169,12 @@ func (br *bridge) exchangeInLane(l *lane, b *batch) outcome {
 	othersAreAnswered := c.arrival.pulse > b.sent.pulse
 	c.mu.Unlock()
 	if othersAreAnswered {
-		return outcome{err: hookError{error: broken(errors.New("the client has held up the commands for this key"))}}
+		return outcome{err: hookError{error: broken(errors.New("the client has held up the commands for this key")), silent: true}}
 	}
 	if result, ok := br.await(done, n.Timeout-patience); ok {
 		return result
 	}
-	return outcome{err: hookError{error: fmt.Errorf("no answer within %v", n.Timeout)}}
+	return outcome{err: hookError{error: fmt.Errorf("no answer within %v", n.Timeout), silent: true}}
 }
 
 // patienceBesideLanes returns the longer limit that replaces [Node.patience] while there are lanes. Each lane may need
@@ -172,59 +201,71 @@ func (br *bridge) await(done <-chan outcome, d time.Duration) (outcome, bool) {
 }
 
 // intercepted ends a batch that a hook has stopped, and makes suspects of the batch's keys. If all calls in the batch
-// have the same key and class, they fail with the hook's error. Otherwise each call gets another try in a lane: if
-// nothing was sent, the worker sends the calls again at once, and if they may have run, they fail with [ErrBroken] so
-// that their owners retry. The reader calls intercepted.
+// have the same key and class, they fail with the hook's error. Otherwise each call gets another try: if nothing was
+// sent, the calls wait for a lane, and if they may have run, they fail with [ErrBroken] so that their
+// owners retry. The reader calls intercepted.
 func (br *bridge) intercepted(b *batch, why hookError) {
-	c, n := br.conn, br.conn.node
+	c := br.conn
 	calls, own := b.split()
-	areAlike := !slices.ContainsFunc(calls, func(r request) bool {
-		return r.call.Class != calls[0].call.Class || r.keyID() != calls[0].keyID()
-	})
-	period, a := suspectTimeouts*n.Timeout, Answer{Err: broken(why)}
-	if areAlike {
-		period, a = max(period, culpritPeriod), Answer{Err: why, Unsent: why.unsent, Intercepted: true}
-	}
-	br.client.suspects.add(calls, n.Clock().Add(period))
-	if b.lane == nil {
-		br.doubted.Store(true)
-	}
-	if !areAlike && why.unsent {
-		c.returnToWorker(calls)
+	a := Answer{Err: broken(why)}
+	if areAlike := br.suspect(calls); areAlike {
+		a = Answer{Err: why, Unsent: why.unsent, Intercepted: true}
+	} else if why.unsent {
+		br.putBack(calls)
 		calls = nil
+	}
+	if len(b.laneKeys) == 1 && why.silent { // either the search is over, or its own pipelines slow the client down
+		br.client.suspects.merge()
+	}
+	if !b.inLane() || why.silent {
+		br.doubted.Store(true)
 	}
 	c.pop(b, why)
 	for _, r := range slices.Concat(own, calls) {
 		r.call.Owner.Answer(r.call, a)
 	}
-	n.rouse()
+	c.node.rouse()
 }
 
-// suspectOldest makes suspects of the keys in the oldest open batch, which has been silent for too long.
-func (c *conn) suspectOldest() {
-	if c.bridge == nil {
-		return
+// putBack lets unsent requests wait for a lane, ahead of the later calls for their keys.
+func (br *bridge) putBack(requests []request) {
+	first, now := make([]*diverted, len(requests)), br.conn.node.Pulse.Now()
+	for i, r := range requests {
+		first[i] = &diverted{r, r.keyID(), now}
 	}
+	br.conn.mu.Lock()
+	defer br.conn.mu.Unlock()
+	br.waiting = append(first, br.waiting...)
+	br.addLane()
+}
+
+// suspect calls [suspects.add]. Keys are tried one by one only if that takes at most a quarter of the node timeout.
+func (br *bridge) suspect(calls []request) (areAlike bool) {
+	n := br.conn.node
+	trips := min(maxSingles/maxLanes, max(1, n.Timeout/4/n.RoundTrip()))
+	return br.client.suspects.add(calls, maxLanes*int(trips), n.Clock())
+}
+
+// suspectOldest makes suspects of the keys in the oldest open batch, which has been silent for too long. Unless the
+// server has answered a greeting meanwhile, a stall is the likely cause, so the keys stay together at first.
+func (c *conn) suspectOldest(serverAnswers bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.open > 0 {
+	if c.bridge != nil && c.open > 0 {
 		calls, _ := c.batches.first().split()
-		c.bridge.client.suspects.add(calls, c.node.Clock().Add(suspectTimeouts*c.node.Timeout))
+		c.bridge.suspect(calls)
+		if !serverAnswers {
+			c.bridge.client.suspects.merge()
+		}
 	}
 }
 
 // closeLanes fails the calls in all lanes. It must be called after [bridge.awaitReader].
 func (br *bridge) closeLanes(why error) {
 	c := br.conn
-	var open []*batch
-	var waiting []request
 	c.mu.Lock()
-	for _, l := range br.lanes {
-		if l.open != nil {
-			open = append(open, l.open)
-		}
-		waiting, l.waiting = append(waiting, l.waiting...), nil
-	}
+	open, waiting := slices.Clone(br.laneBatches.all()), br.waiting
+	br.waiting = nil
 	c.mu.Unlock()
 	for _, b := range open {
 		c.abandon(b, why)

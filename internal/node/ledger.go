@@ -10,7 +10,7 @@ import (
 // oldest debts are dropped, and their keys live out their TTL.
 const maxDebts = 1 << 16
 
-// probeSize is how many debts a node gets in two node timeouts while it refuses them all.
+// probeSize is how many debts a node gets after each pause while it refuses them all.
 const probeSize = 8
 
 // ledger keeps the debts of a node. Debts are paid before anything else, and once more two node
@@ -22,13 +22,14 @@ const probeSize = 8
 type ledger struct {
 	owed    []Debt
 	repeats []Debt // ordered by due
+	refused []Debt // likewise; they wait less long
 	out     int    // debts on their way
 
 	strikes int           // the room that refusals have taken, up to maxChunk
 	pause   clock.Instant // when there is room for a probe again
 }
 
-func (l *ledger) len() int { return len(l.owed) + len(l.repeats) }
+func (l *ledger) len() int { return len(l.owed) + len(l.repeats) + len(l.refused) }
 
 func (l *ledger) owe(d Debt) { l.owed = appendBounded(l.owed, d) }
 
@@ -40,7 +41,7 @@ func (l *ledger) repeat(d Debt, due clock.Instant) {
 // postpone keeps a debt after the server refused it. A server that loads its data refuses all.
 func (l *ledger) postpone(d Debt, due clock.Instant) {
 	d.due = due
-	l.repeats = appendBounded(l.repeats, d)
+	l.refused = appendBounded(l.refused, d)
 }
 
 // noteRefusal takes room for one debt. If that was the last, the ledger pauses until then.
@@ -71,6 +72,9 @@ func (l *ledger) nextDue(now clock.Instant) (time.Duration, bool) {
 	next := never
 	if len(l.repeats) > 0 {
 		next = l.repeats[0].due.Left(now)
+	}
+	if len(l.refused) > 0 {
+		next = min(next, l.refused[0].due.Left(now))
 	}
 	if len(l.owed) > 0 {
 		next = 0
@@ -116,12 +120,16 @@ func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {
 			taken = append(taken, d)
 		}
 	}
-	for len(l.repeats) > 0 && len(taken) < limit && (all || l.repeats[0].due.Over(now)) {
-		d := l.repeats[0]
-		l.repeats[0], l.repeats = Debt{}, l.repeats[1:]
-		if d.again && !d.Intercepted || d.mayMatter(now) {
-			taken = append(taken, d)
+	for _, list := range [...]*[]Debt{&l.repeats, &l.refused} {
+		debts := *list
+		for len(debts) > 0 && len(taken) < limit && (all || debts[0].due.Over(now)) {
+			d := debts[0]
+			debts[0], debts = Debt{}, debts[1:]
+			if d.again && !d.Intercepted || d.mayMatter(now) {
+				taken = append(taken, d)
+			}
 		}
+		*list = debts
 	}
 	return taken
 }

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -19,10 +18,11 @@ const maxStuck = 8
 // share the opaqueClient, so every field that changes is safe for concurrent use.
 type opaqueClient struct {
 	Client
-	node  *Node
-	group sync.WaitGroup // the goroutines that use the client; the worker waits for them before it exits
-	busy  atomic.Int32   // how many pipelines have not come back
-	ended atomic.Uint32  // the result of [Node.Ended] at the latest connect
+	node    *Node
+	group   sync.WaitGroup // the goroutines that use the client; the worker waits for them before it exits
+	busy    atomic.Int32   // how many pipelines have not come back
+	ended   atomic.Uint32  // the result of [Node.Ended] at the latest connect
+	refused atomic.Bool    // a hook has ended the latest connection, so pings would only use up what the hook allows
 
 	suspects suspects // see lane.go
 	vetted   vetted   // see renaming.go
@@ -34,9 +34,10 @@ type opaqueClient struct {
 }
 
 // full reports whether so many pipelines are stuck in the client that the node must not dial. The pipelines of suspects
-// are not counted, because they have their own limit, [maxHeldUp].
+// are not counted, because they have their own limit, [maxAllHeldUp].
 func (o *opaqueClient) full() bool {
-	busy := int(o.busy.Load() - o.suspects.open.Load())
+	_, inLanes := o.suspects.count(o.node.Clock)
+	busy := int(o.busy.Load()) - inLanes
 	if busy >= maxDials {
 		return true
 	}
@@ -79,7 +80,7 @@ func (o *opaqueClient) greeter(ctx context.Context) sender {
 	return func(commands ...[]any) ([]wire.Value, error) {
 		replies, err := o.send(ctx, commands...)
 		last := len(commands) - 1
-		if _, byHook := errors.AsType[hookError](err); byHook && wire.FirstKeyIndex(commands[last]) > 0 {
+		if isHookError(err) && wire.FirstKeyIndex(commands[last]) > 0 {
 			if replies, err = o.send(ctx, commands[:last]...); err == nil {
 				replies = append(replies, keyDenied)
 			}
@@ -95,8 +96,9 @@ func (o *opaqueClient) greeter(ctx context.Context) sender {
 func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 	ended := o.node.Ended()
 	idleMayBeDead := o.ended.Swap(ended) != ended
+	refused := o.refused.Swap(false)
 	for tries := 1; ; tries++ {
-		if idleMayBeDead && o.shouldUseUpIdle() {
+		if idleMayBeDead && !refused && o.shouldUseUpIdle() {
 			o.useUpIdle(ctx)
 		}
 		c, err := o.greet(ctx)

@@ -49,15 +49,11 @@ func (c *conn) handBack(requests []request, failure wire.Value) bool {
 	default:
 		return false
 	}
-	c.returnToWorker(requests)
-	return true
-}
-
-func (c *conn) returnToWorker(requests []request) {
 	c.mu.Lock()
 	c.handedBack = append(c.handedBack, requests...)
 	c.mu.Unlock()
 	c.node.rouse()
+	return true
 }
 
 // rewrite adds the requests that were handed back to the batch, in their order, after the scripts.

@@ -1,11 +1,12 @@
 package node
 
 import (
+	"errors"
 	"hash/maphash"
-	"maps"
+	"math/bits"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -13,11 +14,14 @@ import (
 )
 
 const (
-	suspectTimeouts = 2           // how long the keys of a failed pipeline stay suspects, in node timeouts
-	culpritPeriod   = time.Minute // how long a key stays a suspect after a pipeline with only this key has failed
-	maxSuspects     = 1 << 14     // at this many suspects, all that have no pipeline in the client are forgotten
-	maxHeldUp       = 3           // how many pipelines for one key may be stuck in the client
+	suspectPeriod = time.Minute // how long a key stays a suspect, unless the calls that were stopped get through
+	maxSuspects   = 1 << 14     // at this many suspects, all are forgotten
+	maxHeldUp     = 3           // how many pipelines for one key may be stuck in the client
+	maxAllHeldUp  = 12          // the same for all suspects together
+	oneClass      = 0           // the width of a key whose pipelines have no other key, and calls of only one class
 )
+
+var errHeldUp = errors.New("earlier commands are still held up in the client, probably by a hook")
 
 // keyID identifies the keys of a call. It is a hash, because a hook may have refused the keys for being too long.
 type keyID uint64
@@ -51,80 +55,116 @@ func (r *request) keys() []string {
 // suspects holds the keys that a hook of the client may refuse or hold up. A key stays a suspect after the end of the
 // bridge on which its pipeline failed. The methods are safe for concurrent use.
 type suspects struct {
-	exist atomic.Bool  // false while there are no suspects, so that the usual batch needs no mutex
-	open  atomic.Int32 // how many pipelines of suspects are in the client
-
-	mu    sync.Mutex
-	byKey map[keyID]suspect
-	until clock.Instant // the latest until of any suspect
+	mu     sync.Mutex
+	byKey  map[keyID]suspect
+	until  clock.Instant // the latest until of any suspect
+	budget int           // how many more of their pipelines may be answered before all suspects travel together
+	open   []keyID       // their pipelines that are in the client: the only key of each, or 0 if it has several
 }
 
 type suspect struct {
-	until clock.Instant
-	open  int // how many of the key's pipelines are in the client; the key stays a suspect while there are any
+	until   clock.Instant
+	width   int   // how many keys its pipeline may have
+	classes uint8 // a bit for each Class that was stopped, and has not been answered since
 }
 
-// add makes the keys of these requests suspects, at least until the given instant.
-func (s *suspects) add(requests []request, until clock.Instant) {
+// add makes suspects of the keys of a stopped pipeline. More than few keys are split into quarters, and otherwise each
+// travels alone. add reports whether all calls have the same key and class, so that there is nothing left to split.
+func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bool) {
+	classes, width := make(map[keyID]uint8), 1
+	for _, r := range calls {
+		classes[r.keyID()] |= 1 << r.call.Class
+	}
+	if len(classes) > few {
+		width <<= bits.Len(uint(len(classes)-1) / 4) // a power of two, so that there are few different widths
+	} else if len(classes) == 1 {
+		width = oneClass
+		areAlike = bits.OnesCount8(classes[calls[0].keyID()]) == 1
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.byKey) >= maxSuspects {
-		maps.DeleteFunc(s.byKey, func(_ keyID, k suspect) bool { return k.open == 0 })
-	}
-	for i := range requests {
-		s.update(requests[i].keyID(), func(k *suspect) { k.until = clock.Later(k.until, until) })
-	}
-	s.until = clock.Later(s.until, until)
-}
-
-// update applies change to the entry of a key, and first creates the entry if it is missing. The caller holds s.mu.
-func (s *suspects) update(id keyID, change func(*suspect)) {
-	if s.byKey == nil {
+	if s.byKey == nil || len(s.byKey) >= maxSuspects {
 		s.byKey = make(map[keyID]suspect)
-		s.exist.Store(true)
 	}
-	k := s.byKey[id]
-	change(&k)
-	s.byKey[id] = k
+	s.until = now.Add(suspectPeriod)
+	for id, stopped := range classes {
+		s.byKey[id] = suspect{s.until, width, s.byKey[id].classes | stopped}
+	}
+	if !areAlike {
+		s.budget = 2 * few // enough for a rollback and a new acquire of each key
+	}
+	return areAlike
 }
 
-func (s *suspects) has(id keyID, now clock.Instant) bool {
+// acquit notes that a pipeline with these calls was answered.
+func (s *suspects) acquit(calls []request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k, found := s.byKey[id]
-	return found && (k.open > 0 || !k.until.Over(now))
+	s.budget = max(0, s.budget-1)
+	for _, r := range calls {
+		k := s.byKey[r.keyID()]
+		k.classes &^= 1 << r.call.Class
+		if k.classes == 0 {
+			delete(s.byKey, r.keyID())
+		} else {
+			s.byKey[r.keyID()] = k
+		}
+	}
 }
 
-// remain reports whether there may be suspects. Once all suspicions have expired, it frees the map.
-func (s *suspects) remain(now func() clock.Instant) bool {
-	if !s.exist.Load() {
-		return false
-	}
+// merge lets all suspects travel together, until the next pipeline is split.
+func (s *suspects) merge() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open.Load() == 0 && s.until.Over(now()) {
+	s.budget = 0
+}
+
+// widthOf returns how many keys a pipeline with this key may have, which is maxBatch unless the key needs a lane. While
+// the lanes have no room in the client, only the keys that are known to be stuck there need one.
+func (s *suspects) widthOf(id keyID, now clock.Instant) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch k, found := s.byKey[id]; {
+	case slices.Contains(s.open, id):
+		return oneClass
+	case !found || k.until.Over(now) || len(s.open) == maxAllHeldUp:
+		return maxBatch
+	case s.budget == 0:
+		return maxChunk
+	default:
+		return k.width
+	}
+}
+
+// count returns how many suspects there may be, and how many of their pipelines are in the client.
+func (s *suspects) count(now func() clock.Instant) (keys, open int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byKey != nil && s.until.Over(now()) {
 		s.byKey = nil
-		s.exist.Store(false)
 	}
-	return s.byKey != nil
+	return len(s.byKey), len(s.open)
 }
 
-// enter counts a pipeline for a key as being in the client, until leave is called. If [maxHeldUp] pipelines for the key
-// are in the client already, enter counts nothing and returns false.
-func (s *suspects) enter(id keyID) bool {
+// enter adds a pipeline to s.open until leave is called, or returns the pipeline's error if there is no room.
+func (s *suspects) enter(id keyID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byKey[id].open >= maxHeldUp {
-		return false
+	own := slices.DeleteFunc(slices.Clone(s.open), func(other keyID) bool { return other != id || id == 0 })
+	isFull := len(s.open) == maxAllHeldUp
+	if len(own) == maxHeldUp || len(own) > 0 && isFull {
+		return hookError{error: errHeldUp, unsent: true}
 	}
-	s.update(id, func(k *suspect) { k.open++ })
-	s.open.Add(1)
-	return true
+	if isFull {
+		return errHeldUp // this ends the connection, and the next one takes the calls without lanes
+	}
+	s.open = append(s.open, id)
+	return nil
 }
 
 func (s *suspects) leave(id keyID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.update(id, func(k *suspect) { k.open-- })
-	s.open.Add(-1)
+	i := slices.Index(s.open, id)
+	s.open = slices.Delete(s.open, i, i+1)
 }

@@ -102,7 +102,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 		switch next = w.replacement(s); {
 		case next != nil:
 			c.drain() // its replies may have arrived, although the reader has not run yet
-			c.suspectOldest()
+			c.suspectOldest(true)
 			c.close(broken(errSilent))
 			return next
 		case s.err != nil:
@@ -111,7 +111,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 			return nil
 		case w.untilTimeout(s, now) <= 0:
 			why := fmt.Errorf("no answer within %v", w.Timeout)
-			c.suspectOldest()
+			c.suspectOldest(false)
 			c.close(why)
 			w.goDown(why, now)
 			return nil

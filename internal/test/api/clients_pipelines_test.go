@@ -124,6 +124,7 @@ func TestNoCallFailsWhileTheClientFillsItsPoolOrHasOnlyOneConnection(t *testing.
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			f := w.Nodes[0]
 			f.Delay(c.trip)
+			mayExhaustPool(w)
 			var dialTime atomic.Int64
 			dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 				time.Sleep(time.Duration(dialTime.Load()))
@@ -238,8 +239,16 @@ func TestOverlappingPipelinesStarveNoCallAndNoDebt(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		f := w.Nodes[0]
 		f.Delay(distantTrip)
-		l := openHooked(w, passOn)
+		client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial})
 		var group sync.WaitGroup
+		for range 6 { // a pipeline that must log in first stays open for three round trips
+			group.Go(func() {
+				_, err := client.Pipelined(t.Context(), func(p redis.Pipeliner) error { return p.Ping(t.Context()).Err() })
+				assert.NoError(t, err)
+			})
+		}
+		group.Wait()
+		l := openThrough(w, []redis.UniversalClient{client})
 		defer group.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()

@@ -1,0 +1,354 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// These tests are about what a short fault costs a busy service that locks through its own client.
+
+const (
+	burstPeriod = 500 * time.Millisecond
+	smallPool   = 8
+)
+
+// busyService locks the same keys twice a second, and holds twenty other locks all the time.
+type busyService struct {
+	w      *world.World
+	locker *redlock.Locker
+	keys   int
+	held   []*redlock.Lock
+
+	mu                    sync.Mutex
+	hook                  pipelineHook
+	pipelines, open, most int // all pipelines, those that are in the client, and the most of those
+}
+
+// mayExhaustPool must be called by a test whose client waits for a connection. go-redis keeps the timer for that in a
+// global sync.Pool, and a timer from another bubble ends the process. Two collections empty that pool.
+func mayExhaustPool(w *world.World) {
+	empty := func() {
+		runtime.GC()
+		runtime.GC()
+	}
+	empty()
+	w.T.Cleanup(empty)
+}
+
+func newBusyService(w *world.World, keys int, trip time.Duration) *busyService {
+	s, f := &busyService{w: w, keys: keys, hook: passOn}, w.Nodes[0]
+	f.Delay(trip)
+	mayExhaustPool(w)
+	client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial, PoolSize: smallPool, PipelinePoolSize: -1})
+	client.AddHook(pipelineHook(s.count))
+	s.locker = openThrough(w, []redis.UniversalClient{client})
+	for i := range 20 {
+		s.held = append(s.held, w.Hold(s.locker, fmt.Sprint("held", i), 5*time.Second, redlock.AutoRenew()))
+	}
+	time.Sleep(time.Second) // so that their renewals are due during the fault
+	return s
+}
+
+func (s *busyService) count(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+	if commands[0].Name() == "client" { // the login of a new connection
+		return send(ctx, commands)
+	}
+	s.mu.Lock()
+	hook := s.hook
+	s.pipelines++
+	s.open++
+	s.most = max(s.most, s.open)
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.open--
+	}()
+	return hook(ctx, commands, send)
+}
+
+func (s *busyService) use(hook pipelineHook) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hook = hook
+}
+
+// cost is what some bursts have cost.
+type cost struct{ calls, failed, pipelines, mostOpen int }
+
+func (s *busyService) run(d time.Duration) cost {
+	s.mu.Lock()
+	s.pipelines, s.most = 0, 0
+	s.mu.Unlock()
+	var failed atomic.Int32
+	var group sync.WaitGroup
+	bursts := int((d + burstPeriod - 1) / burstPeriod)
+	for range bursts {
+		for i := range s.keys {
+			group.Go(func() {
+				k, err := s.locker.TryAcquire(s.w.T.Context(), fmt.Sprint("account-", i, "-"), 20*time.Second)
+				if err != nil || k.Release(s.w.T.Context()) != nil {
+					failed.Add(1)
+				}
+			})
+		}
+		time.Sleep(burstPeriod)
+	}
+	group.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := cost{bursts * s.keys, int(failed.Load()), s.pipelines, s.most}
+	s.w.T.Logf("%v: %+v", d, c)
+	return c
+}
+
+func (s *busyService) requireNoLockLost() {
+	for _, k := range s.held {
+		require.NoError(s.w.T, k.Err())
+		require.Equal(s.w.T, k.Token(), s.w.Nodes[0].Value(k.Key()))
+	}
+}
+
+// rateLimiter admits forty pipelines a second, and ten at once. Other work has used it up until a certain time. If
+// refuse is nil, pipelines wait for their turn.
+func rateLimiter(usedUntil time.Time, refuse obstruction) pipelineHook {
+	const interval, burst = 25 * time.Millisecond, 10
+	next := make(chan time.Time, 1) // when the next pipeline is admitted; the first in line has taken it
+	next <- usedUntil
+	return func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+		due := <-next
+		if refuse != nil && time.Until(due) > 0 {
+			next <- due
+			return refuse(ctx, ctx, commands)
+		}
+		time.Sleep(time.Until(due))
+		if ctx.Err() != nil {
+			next <- due
+			return ctx.Err()
+		}
+		next <- time.Now().Add(max(time.Until(due), -burst*interval) + interval)
+		return send(ctx, commands)
+	}
+}
+
+// circuitBreaker is open until a certain time, and for another second after five failures in a row. A pipeline that
+// takes over 150 ms counts as failed.
+func circuitBreaker(openUntil time.Time) pipelineHook {
+	var mu sync.Mutex
+	var failures int
+	return func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+		mu.Lock()
+		begin := time.Now()
+		isOpen := begin.Before(openUntil)
+		mu.Unlock()
+		if isOpen {
+			return errors.New("the breaker is open")
+		}
+		err := send(ctx, commands)
+		mu.Lock()
+		defer mu.Unlock()
+		failures++
+		if time.Since(begin) <= 150*time.Millisecond {
+			failures = 0
+		}
+		if failures >= 5 {
+			openUntil = time.Now().Add(time.Second)
+		}
+		return err
+	}
+}
+
+// obstructing obstructs the pipelines with a certain text until a certain time.
+func obstructing(t *testing.T, text string, until time.Time, how string) pipelineHook {
+	return func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+		if time.Now().Before(until) && hasCommand(commands, text) {
+			return obstructions[how](ctx, t.Context(), commands)
+		}
+		return send(ctx, commands)
+	}
+}
+
+// shortFaults begin a fault that ends at the given time.
+var shortFaults = map[string]func(s *busyService, end time.Time){
+	"stall": func(s *busyService, end time.Time) {
+		var once sync.Once
+		s.use(func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if len(commands) > s.keys/8 {
+				once.Do(s.w.Nodes[0].Hang)
+			}
+			return send(ctx, commands)
+		})
+		time.AfterFunc(time.Until(end), s.w.Nodes[0].Resume)
+	},
+	"rate limiter": func(s *busyService, end time.Time) { s.use(rateLimiter(end, obstructions["refuses"])) },
+	"rate limiter that marks the commands": func(s *busyService, end time.Time) {
+		s.use(rateLimiter(end, obstructions["marks the commands"]))
+	},
+	"rate limiter that waits": func(s *busyService, end time.Time) { s.use(rateLimiter(end, nil)) },
+	"circuit breaker":         func(s *busyService, end time.Time) { s.use(circuitBreaker(end)) },
+}
+
+func TestBusyServiceRecoversWithinTwoSecondsOfAShortFault(t *testing.T) {
+	long.SkipIfShort(t)
+	for name, begin := range shortFaults {
+		for keys, trip := range map[int]time.Duration{30: 200 * time.Microsecond, 2000: 10 * time.Millisecond} {
+			t.Run(fmt.Sprint(name, ", ", keys, " keys"), func(t *testing.T) {
+				world.Run(t, 1, func(t *testing.T, w *world.World) {
+					s := newBusyService(w, keys, trip)
+					require.Zero(t, s.run(burstPeriod).failed)
+					begin(s, time.Now().Add(300*time.Millisecond))
+					during := s.run(2 * time.Second)
+					time.Sleep(300 * time.Millisecond)
+					after := s.run(time.Second)
+					require.Positive(t, during.failed, "the fault has missed the calls")
+					require.LessOrEqual(t, during.mostOpen, 16)
+					require.Less(t, during.pipelines, 200)
+					require.Less(t, 100*after.failed, after.calls)
+					s.requireNoLockLost()
+				})
+			})
+		}
+	}
+}
+
+func TestOneKeyAmongThousandsCostsTheOthersNothingLasting(t *testing.T) {
+	long.SkipIfShort(t)
+	for _, how := range []string{"refuses", "marks the commands", "blocks until ctx ends", "blocks for ever"} {
+		t.Run(how, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				s := newBusyService(w, 2000, 5*time.Millisecond)
+				s.use(obstructing(t, "account-1234-", time.Now().Add(time.Hour), how))
+				search := s.run(2 * time.Second)
+				require.Less(t, search.pipelines, s.keys/4)
+				require.LessOrEqual(t, search.mostOpen, 16)
+				require.Equal(t, 1, s.run(burstPeriod).failed)
+				s.requireNoLockLost()
+			})
+		})
+	}
+}
+
+// Pipelines without keys pass, so the search goes on until each key is alone.
+func TestThousandsOfKeysThatWereRefusedSoonSharePipelinesAgain(t *testing.T) {
+	long.Test(t)
+	for _, how := range []string{"refuses", "marks the commands", "blocks until ctx ends"} {
+		t.Run(how, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				s := newBusyService(w, 2000, 5*time.Millisecond)
+				s.use(obstructing(t, "account", time.Now().Add(2*time.Second), how))
+				s.run(2 * time.Second)
+				require.Less(t, s.run(time.Second).pipelines, s.keys/4)
+				require.Zero(t, s.run(burstPeriod).failed)
+				s.requireNoLockLost()
+			})
+		})
+	}
+}
+
+func TestHookThatRefusesEverythingGetsNeitherASearchNorPingsNorRollbacks(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Delay(200 * time.Microsecond)
+		var avoidable atomic.Int32
+		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if hasCommand(commands, "order") || hasCommand(commands, "[ping]") {
+				avoidable.Add(1)
+			}
+			if avoidable.Load() == 0 {
+				return send(ctx, commands)
+			}
+			return errHouseRule
+		})
+		for _, err := range lockOrders(t.Context(), l, "", 200) {
+			require.ErrorContains(t, err, errHouseRule.Error())
+		}
+		require.EqualValues(t, 1, avoidable.Load())
+		require.Zero(t, l.Stats().Nodes[0].Debts)
+	})
+}
+
+func TestKeysOfAStalledPipelineAreNotTriedOneByOne(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newBusyService(w, 30, 200*time.Microsecond)
+		shortFaults["stall"](s, time.Now().Add(300*time.Millisecond))
+		s.run(burstPeriod)
+		require.Less(t, s.run(burstPeriod).pipelines, 25)
+	})
+}
+
+func TestHookThatNeverReturnsKeepsOnlyAFewPipelines(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newBusyService(w, 100, 200*time.Microsecond)
+		s.use(obstructing(t, "account", time.Now().Add(2*time.Second), "blocks for ever"))
+		require.LessOrEqual(t, s.run(2*time.Second).mostOpen, 36)
+		s.run(time.Second)
+		require.LessOrEqual(t, s.run(burstPeriod).failed, 12, "only keys that are stuck alone")
+		s.requireNoLockLost()
+	})
+}
+
+// A fifth of the pipelines with keys are refused, so the keys move between the lanes and the connection all the time.
+func TestKeyIsInOnlyOnePipelineWhileItMovesBetweenLanes(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Delay(2 * time.Millisecond)
+		keys := []string{"key-a", "key-b", "key-c", "key-d", "key-e", "key-f"}
+		exclusive := exclusionHook(t, w, keys, new(atomic.Int32))
+		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if hasCommand(commands, "key-") && w.Within(5) == 0 {
+				return errHouseRule
+			}
+			return exclusive(ctx, commands, send)
+		}, redlock.WithNodeTimeout(time.Second))
+		var group sync.WaitGroup
+		for _, key := range slices.Repeat(keys, 3) {
+			group.Go(func() {
+				for range 20 {
+					ctx, cancel := context.WithTimeout(t.Context(), w.Within(distantTrip)) // so rollbacks follow closely
+					_ = l.TryDo(ctx, key, time.Hour, func(context.Context, *redlock.Lock) error { return nil })
+					cancel()
+				}
+			})
+		}
+		group.Wait()
+		time.Sleep(time.Minute)
+		for _, key := range keys {
+			w.RequireNoKey(key)
+		}
+	})
+}
+
+func TestRefusedReleaseIsSoonRepeatedWhateverTheNodeTimeout(t *testing.T) {
+	for refusals, limit := range map[int32]time.Duration{1: 10 * time.Millisecond, 3: time.Second} {
+		for _, minHold := range []time.Duration{time.Millisecond, time.Hour} {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var left atomic.Int32
+				l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+					if hasCommand(commands, "invoice") && left.Add(-1) >= 0 {
+						return errHouseRule
+					}
+					return send(ctx, commands)
+				}, redlock.WithNodeTimeout(5*time.Second))
+				k := w.Hold(l, "invoice", time.Minute, redlock.MinHold(minHold))
+				time.Sleep(time.Second)
+				left.Store(refusals)
+				_ = k.Release(t.Context())
+				time.Sleep(limit + min(minHold, 400*time.Millisecond)) // a hold pauses after the first refusal too
+				require.Negative(t, left.Load())
+				require.NotEqual(t, k.Token(), w.Nodes[0].Value("invoice"))
+			})
+		}
+	}
+}
