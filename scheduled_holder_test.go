@@ -140,6 +140,10 @@ func TestTheLockOfAnotherLibraryIsNotWaitedOut(t *testing.T) {
 			nodes.Fail("BUSY")
 			time.AfterFunc(100*time.Millisecond, func() { nodes.Fail("") })
 		},
+		"only one node answers": func(nodes redlocktest.Set) {
+			nodes[1:].Hang()
+			time.AfterFunc(2*time.Second, nodes.Resume)
+		},
 		"one of its two nodes is down": func(nodes redlocktest.Set) {
 			nodes[0].Forget()
 			nodes[1].Stop()
