@@ -217,7 +217,7 @@ func (br *bridge) intercepted(b *batch, why hookError) {
 	if len(b.laneKeys) == 1 && why.silent { // either the search is over, or its own pipelines slow the client down
 		br.client.suspects.merge()
 	}
-	if !b.inLane() || why.silent {
+	if !b.inLane() {
 		br.doubted.Store(true)
 	}
 	c.pop(b, why)

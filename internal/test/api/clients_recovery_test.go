@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -257,77 +256,6 @@ func TestThousandsOfKeysThatWereRefusedSoonSharePipelinesAgain(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestHookThatRefusesEverythingGetsNeitherASearchNorPingsNorRollbacks(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		w.Nodes[0].Delay(200 * time.Microsecond)
-		var avoidable atomic.Int32
-		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
-			if hasCommand(commands, "order") || hasCommand(commands, "[ping]") {
-				avoidable.Add(1)
-			}
-			if avoidable.Load() == 0 {
-				return send(ctx, commands)
-			}
-			return errHouseRule
-		})
-		for _, err := range lockOrders(t.Context(), l, "", 200) {
-			require.ErrorContains(t, err, errHouseRule.Error())
-		}
-		require.EqualValues(t, 1, avoidable.Load())
-		require.Zero(t, l.Stats().Nodes[0].Debts)
-	})
-}
-
-func TestKeysOfAStalledPipelineAreNotTriedOneByOne(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		s := newBusyService(w, 30, 200*time.Microsecond)
-		shortFaults["stall"](s, time.Now().Add(300*time.Millisecond))
-		s.run(burstPeriod)
-		require.Less(t, s.run(burstPeriod).pipelines, 25)
-	})
-}
-
-func TestHookThatNeverReturnsKeepsOnlyAFewPipelines(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		s := newBusyService(w, 100, 200*time.Microsecond)
-		s.use(obstructing(t, "account", time.Now().Add(2*time.Second), "blocks for ever"))
-		require.LessOrEqual(t, s.run(2*time.Second).mostOpen, 36)
-		s.run(time.Second)
-		require.LessOrEqual(t, s.run(burstPeriod).failed, 12, "only keys that are stuck alone")
-		s.requireNoLockLost()
-	})
-}
-
-// A fifth of the pipelines with keys are refused, so the keys move between the lanes and the connection all the time.
-func TestKeyIsInOnlyOnePipelineWhileItMovesBetweenLanes(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		w.Nodes[0].Delay(2 * time.Millisecond)
-		keys := []string{"key-a", "key-b", "key-c", "key-d", "key-e", "key-f"}
-		exclusive := exclusionHook(t, w, keys, new(atomic.Int32))
-		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
-			if hasCommand(commands, "key-") && w.Within(5) == 0 {
-				return errHouseRule
-			}
-			return exclusive(ctx, commands, send)
-		}, redlock.WithNodeTimeout(time.Second))
-		var group sync.WaitGroup
-		for _, key := range slices.Repeat(keys, 3) {
-			group.Go(func() {
-				for range 20 {
-					ctx, cancel := context.WithTimeout(t.Context(), w.Within(distantTrip)) // so rollbacks follow closely
-					_ = l.TryDo(ctx, key, time.Hour, func(context.Context, *redlock.Lock) error { return nil })
-					cancel()
-				}
-			})
-		}
-		group.Wait()
-		time.Sleep(time.Minute)
-		for _, key := range keys {
-			w.RequireNoKey(key)
-		}
-	})
 }
 
 func TestRefusedReleaseIsSoonRepeatedWhateverTheNodeTimeout(t *testing.T) {

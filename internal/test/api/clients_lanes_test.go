@@ -1,0 +1,156 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// These tests are about the search for the key that has stopped a pipeline, and about its limits.
+
+func TestHookThatRefusesEverythingGetsNeitherASearchNorPingsNorRollbacks(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Delay(200 * time.Microsecond)
+		var avoidable atomic.Int32
+		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if hasCommand(commands, "order") || hasCommand(commands, "[ping]") {
+				avoidable.Add(1)
+			}
+			if avoidable.Load() == 0 {
+				return send(ctx, commands)
+			}
+			return errHouseRule
+		})
+		for _, err := range lockOrders(t.Context(), l, "", 200) {
+			require.ErrorContains(t, err, errHouseRule.Error())
+		}
+		require.EqualValues(t, 1, avoidable.Load())
+		require.Zero(t, l.Stats().Nodes[0].Debts)
+	})
+}
+
+func TestKeysOfAStalledPipelineAreNotTriedOneByOne(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newBusyService(w, 30, 200*time.Microsecond)
+		shortFaults["stall"](s, time.Now().Add(300*time.Millisecond))
+		s.run(burstPeriod)
+		require.Less(t, s.run(burstPeriod).pipelines, 25)
+	})
+}
+
+func TestHookThatNeverReturnsKeepsOnlyAFewPipelines(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newBusyService(w, 100, 200*time.Microsecond)
+		s.use(obstructing(t, "account", time.Now().Add(2*time.Second), "blocks for ever"))
+		require.LessOrEqual(t, s.run(2*time.Second).mostOpen, 36)
+		s.run(time.Second)
+		require.LessOrEqual(t, s.run(burstPeriod).failed, 12, "only keys that are stuck alone")
+		s.requireNoLockLost()
+	})
+}
+
+// A fifth of the pipelines with keys are refused, so the keys move between the lanes and the connection all the time.
+func TestKeyIsInOnlyOnePipelineWhileItMovesBetweenLanes(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Delay(2 * time.Millisecond)
+		keys := []string{"key-a", "key-b", "key-c", "key-d", "key-e", "key-f"}
+		exclusive := exclusionHook(t, w, keys, new(atomic.Int32))
+		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if hasCommand(commands, "key-") && w.Within(5) == 0 {
+				return errHouseRule
+			}
+			return exclusive(ctx, commands, send)
+		}, redlock.WithNodeTimeout(time.Second))
+		var group sync.WaitGroup
+		for _, key := range slices.Repeat(keys, 3) {
+			group.Go(func() {
+				for range 20 {
+					ctx, cancel := context.WithTimeout(t.Context(), w.Within(distantTrip)) // so rollbacks follow closely
+					_ = l.TryDo(ctx, key, time.Hour, func(context.Context, *redlock.Lock) error { return nil })
+					cancel()
+				}
+			})
+		}
+		group.Wait()
+		time.Sleep(time.Minute)
+		for _, key := range keys {
+			w.RequireNoKey(key)
+		}
+	})
+}
+
+// The pipeline of thirty keys is refused, so they are tried one by one.
+func TestKeysSharePipelinesAgainAfterASearch(t *testing.T) {
+	for name, c := range map[string]struct{ text, how string }{
+		"that has cleared them":          {"nothing", "refuses"},
+		"that has slowed the client":     {"set order", "blocks until ctx ends"},
+		"that has exhausted the limiter": {"", "refuses"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				s := newBusyService(w, 0, 200*time.Microsecond)
+				var pipelines atomic.Int32
+				duringSearch := obstructing(t, c.text, time.Now().Add(time.Second), c.how)
+				s.use(func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+					if hasCommand(commands, "set order") && pipelines.Add(1) == 1 {
+						return errHouseRule
+					}
+					if pipelines.Load() < 2 {
+						return send(ctx, commands)
+					}
+					return duringSearch(ctx, commands, send)
+				})
+				lockOrders(t.Context(), s.locker, "", 30)
+				_, _ = s.locker.Inspect(t.Context(), "other")
+				time.Sleep(2 * time.Second)
+				before := pipelines.Load()
+				lockOrders(t.Context(), s.locker, "", 30)
+				require.LessOrEqual(t, int(pipelines.Load()-before), 2)
+			})
+		})
+	}
+}
+
+// refusingSlowly takes 10 ms to refuse each pipeline that has more than a certain number of commands and an order.
+func refusingSlowly(limit int) pipelineHook {
+	return func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+		if len(commands) <= limit || !hasCommand(commands, "order") {
+			return send(ctx, commands)
+		}
+		time.Sleep(10 * time.Millisecond)
+		return errHouseRule
+	}
+}
+
+func TestRefusedCallStaysAheadOfLaterCallsForItsKey(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Delay(200 * time.Microsecond)
+		l := openHooked(w, refusingSlowly(20))
+		first := world.Go(func() error { return errors.Join(lockOrders(t.Context(), l, "", 256)...) })
+		time.Sleep(15 * time.Millisecond) // the quarters are about to be refused
+		_, err := l.TryAcquire(t.Context(), "order0", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.NoError(t, <-first)
+	})
+}
+
+func TestSearchKeepsToFourLanesAndLeavesNoBacklog(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newBusyService(w, 0, 200*time.Microsecond)
+		s.use(refusingSlowly(0))
+		done := world.Go(func() error { return errors.Join(lockOrders(t.Context(), s.locker, "", 1000)...) })
+		require.LessOrEqual(t, s.run(2*time.Second).mostOpen, 4+1)
+		require.Error(t, <-done)
+		require.Less(t, s.run(burstPeriod).pipelines, 30)
+	})
+}
