@@ -89,22 +89,23 @@ func (q *request) notAsked(cause error) *lease.Failure {
 type AcquireOption func(*acquireConfig)
 
 type acquireConfig struct {
-	wait      time.Duration
-	waitSet   bool
-	owner     string
-	ownerSet  bool
-	autoRenew bool
-	maxHold   time.Duration
-	holdSet   bool
-	minHold   time.Duration
-	minSet    bool
-	scheduled bool
-	resumes   bool // the call is Resume
-	keepToken bool
-	permits   int
-	shared    bool
-	reentrant bool
-	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
+	wait        time.Duration
+	waitSet     bool
+	owner       string
+	ownerSet    bool
+	autoRenew   bool
+	maxHold     time.Duration
+	holdSet     bool
+	minHold     time.Duration
+	minSet      bool
+	scheduled   bool
+	skipsAtOnce bool // see dropin.SkipAtOnce
+	resumes     bool // the call is Resume
+	keepToken   bool
+	permits     int
+	shared      bool
+	reentrant   bool
+	onWait      *func(reason error) // a pointer keeps the type comparable, as in the released API
 
 	// Only the redsync adapter sets these.
 	value *string       // is stored in place of a fresh token

@@ -71,6 +71,7 @@ func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 		retry := false
 		switch {
 		case errors.Is(err, ErrNoQuorum):
+			q.skipsAtOnce = false // the attempts of other instances may have timed out too
 			retry = !l.hidesForeignLock(ctx, q, err)
 		case errors.Is(err, ErrHeld):
 			retry, err = l.explainRefusal(ctx, q, err, begin.Add(limit))

@@ -93,7 +93,7 @@ func (l *Locker) isDead(ctx context.Context, q *request, holder *State, end cloc
 	hasRun := wire.IsReleased(holder.Token)
 	for !l.cfg.dead.Has(holder.Token, l.nodes.Now()) {
 		left := end.Left(l.nodes.Now())
-		if hasRun || left <= 0 || l.nodes.Sleep(ctx, min(retryPause, left)) != nil {
+		if hasRun || q.skipsAtOnce || left <= 0 || l.nodes.Sleep(ctx, min(retryPause, left)) != nil {
 			return false
 		}
 		state, err := l.Inspect(ctx, holder.Key)

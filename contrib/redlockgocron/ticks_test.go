@@ -169,7 +169,7 @@ func TestTheLockOfAnotherLibraryCountsAsARun(t *testing.T) {
 	})
 }
 
-func TestLockSkipsARunningJobAfterWatchingItForASecond(t *testing.T) {
+func TestLockSkipsARunningJobWithoutWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, begun := redlocktest.Nodes(t, 3), time.Now()
 		_, err := NewLocker(nodes.Locker(), ttl, time.Hour).Lock(t.Context(), "report")
@@ -177,7 +177,7 @@ func TestLockSkipsARunningJobAfterWatchingItForASecond(t *testing.T) {
 		synctest.Wait()
 		_, err = NewLocker(nodes.Locker(), ttl, time.Hour).Lock(t.Context(), "report")
 		require.ErrorIs(t, err, redlock.ErrHeld)
-		require.WithinDuration(t, begun.Add(time.Second), time.Now(), 100*time.Millisecond)
+		require.Less(t, time.Since(begun), 250*time.Millisecond)
 	})
 }
 
