@@ -12,8 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Primaries is the number of primaries of a Cluster. They are numbered from 0, and a replica that is promoted takes
-// over the number.
+// Primaries is the number of primaries of a usual Cluster. They are numbered from 0, and a replica that is promoted
+// takes over the number.
 const Primaries = 3
 
 const (
@@ -39,7 +39,7 @@ var clusterMode = slices.Concat(quickReplication, []string{
 type Cluster struct {
 	tb     testing.TB
 	site   *Site // nil unless it runs on one
-	shards [Primaries]shard
+	shards []shard
 	owners [slotCount]int // the number of the primary of each slot
 }
 
@@ -49,28 +49,34 @@ type shard struct{ primary, replica *member }
 // ClusterForTest starts three primaries like ForTest, and returns when all take writes.
 func ClusterForTest(tb testing.TB) *Cluster {
 	tb.Helper()
-	return startCluster(tb, nil, Primaries)
+	return startCluster(tb, nil, Primaries, 0)
 }
 
 // ReplicatedClusterForTest is ClusterForTest with a replica for each primary.
 func ReplicatedClusterForTest(tb testing.TB) *Cluster {
 	tb.Helper()
-	return startCluster(tb, nil, 2*Primaries)
+	return startCluster(tb, nil, Primaries, Primaries)
+}
+
+// OneShardClusterForTest is ClusterForTest with one primary and its replica.
+func OneShardClusterForTest(tb testing.TB) *Cluster {
+	tb.Helper()
+	return startCluster(tb, nil, 1, 1)
 }
 
 // Cluster is ReplicatedClusterForTest on the machines of the Site. Its servers announce bare addresses.
 func (s *Site) Cluster() *Cluster {
 	s.tb.Helper()
-	return startCluster(s.tb, s, 2*Primaries)
+	return startCluster(s.tb, s, Primaries, Primaries)
 }
 
-func startCluster(tb testing.TB, site *Site, n int) *Cluster {
+func startCluster(tb testing.TB, site *Site, primaries, replicas int) *Cluster {
 	tb.Helper()
 	ctx := context.Background()
-	members := site.start(tb, n, kind{}, clusterMode)
-	c := &Cluster{tb: tb, site: site}
-	for i, primary := range members[:Primaries] {
-		first, end := i*slotCount/Primaries, (i+1)*slotCount/Primaries
+	members := site.start(tb, primaries+replicas, kind{}, clusterMode)
+	c := &Cluster{tb: tb, site: site, shards: make([]shard, primaries)}
+	for i, primary := range members[:primaries] {
+		first, end := i*slotCount/primaries, (i+1)*slotCount/primaries
 		must(tb, primary.client.ClusterAddSlotsRange(ctx, first, end-1).Err())
 		must(tb, primary.do("cluster", "set-config-epoch", i+1))
 		for slot := first; slot < end; slot++ {
@@ -83,7 +89,7 @@ func startCluster(tb testing.TB, site *Site, n int) *Cluster {
 			must(tb, m.do("cluster", "meet", other.ip, other.port))
 		}
 	}
-	for i, replica := range members[Primaries:] {
+	for i, replica := range members[primaries:] {
 		id := c.id(members[i])
 		await(tb, "a replica to meet its primary", func() error { return replica.do("cluster", "replicate", id) })
 		c.shards[i].replica = replica
@@ -143,15 +149,20 @@ func (c *Cluster) FailOver(i int) {
 		return errors.Join(fmt.Errorf("%s is still a replica", s.replica.server.Addr()), err)
 	})
 	s.primary, s.replica = s.replica, s.primary
+	c.announceReplica(*s)
+}
+
+// announceReplica returns when all servers list the replica of s. A replica does not announce its role. Its greetings
+// do, and unlike a short node timeout they cannot bring the Cluster down.
+func (c *Cluster) announceReplica(s shard) {
+	c.tb.Helper()
 	awaitReplication(c.tb, s.primary, s.replica)
-	// The former primary does not announce its new role. Its greetings do, and unlike a short node timeout they cannot
-	// bring the Cluster down.
 	for _, m := range c.members() {
 		if m != s.replica {
 			must(c.tb, s.replica.do("cluster", "meet", m.ip, m.port))
 		}
 	}
-	await(c.tb, "a planned failover to be known", c.agreement)
+	await(c.tb, "a replica to be known", c.agreement)
 }
 
 // Crash kills primary i, when its replica has all that was written before the call. Its slots have no server until
@@ -178,6 +189,9 @@ func (c *Cluster) Promote(i int) {
 	c.tb.Helper()
 	heir := c.shards[i].replica
 	must(c.tb, heir.do("config", "set", "cluster-replica-no-failover", "no"))
+	if len(c.shards) == 1 { // no primary is left to vote
+		must(c.tb, heir.do("cluster", "failover", "takeover"))
+	}
 	c.shards[i] = shard{primary: heir}
 	c.awaitAgreement()
 }
@@ -188,65 +202,18 @@ func (c *Cluster) Restart(i int) {
 	c.tb.Helper()
 	primary := c.shards[i].primary
 	must(c.tb, primary.do("cluster", "saveconfig"))
-	must(c.tb, primary.server.Kill())
-	must(c.tb, primary.server.Restart())
+	primary.restart(c.tb)
 	c.awaitAgreement()
 }
 
-// MoveSlot moves the slot of key to primary i, as redis-cli does. It calls after with the name of each step that is
-// done: the slot is importing, it is migrating, one key has moved, one primary knows the new owner.
-func (c *Cluster) MoveSlot(key string, i int, after func(step string)) {
+// RestartReplica restarts the replica of primary i, and returns when it has caught up and all servers list it.
+func (c *Cluster) RestartReplica(i int) {
 	c.tb.Helper()
-	slot := c.slotOf(key)
-	c.moveSlot(slot, c.shards[i].primary, after)
-	c.owners[slot] = i
-	// The target tells the others at once, so gossip needs no short node timeout, and the Cluster stays up.
-	await(c.tb, "the new owner of a slot to be known", c.agreement)
-}
-
-// MoveSlotToNewPrimary is MoveSlot to an empty server that joins first. That has no number, so afterwards the Cluster
-// serves clients, but its methods no longer work.
-func (c *Cluster) MoveSlotToNewPrimary(key string, after func(step string)) {
-	c.tb.Helper()
-	slot, target := c.slotOf(key), membersOf(c.tb, ForTest(c.tb, 1, clusterMode...))[0]
-	must(c.tb, target.do("config", "set", "cluster-node-timeout", patientNodeTimeout.Milliseconds()))
-	for _, m := range c.members() {
-		must(c.tb, target.do("cluster", "meet", m.ip, m.port))
-	}
-	for _, m := range append(c.members(), target) {
-		await(c.tb, "a new primary to join", func() error {
-			ctx := context.Background()
-			nodes, info := m.client.ClusterNodes(ctx).Val(), m.client.ClusterInfo(ctx).Val()
-			knowsAll := strings.Count(nodes, "\n") > len(c.members()) && !strings.Contains(nodes, "handshake")
-			if !knowsAll || !strings.Contains(info, "cluster_state:ok") {
-				return fmt.Errorf("%s knows %q", m.server.Addr(), nodes)
-			}
-			return nil
-		})
-	}
-	c.moveSlot(slot, target, after)
-}
-
-func (c *Cluster) moveSlot(slot int, target *member, after func(step string)) {
-	c.tb.Helper()
-	source := c.shards[c.owners[slot]].primary
-	step := func(name string, m *member, command ...any) {
-		c.tb.Helper()
-		must(c.tb, m.do(command...))
-		after(name)
-	}
-	step("importing", target, "cluster", "setslot", slot, "importing", c.id(source))
-	step("migrating", source, "cluster", "setslot", slot, "migrating", c.id(target))
-	for {
-		keys, err := source.client.ClusterGetKeysInSlot(context.Background(), slot, 1).Result()
-		must(c.tb, err)
-		if len(keys) == 0 {
-			break
-		}
-		step("moved "+keys[0], source, "migrate", target.host, target.port, keys[0], 0, readyLimit.Milliseconds())
-	}
-	step("the target owns the slot", target, "cluster", "setslot", slot, "node", c.id(target))
-	step("the source knows the owner", source, "cluster", "setslot", slot, "node", c.id(target))
+	replica := c.shards[i].replica
+	must(c.tb, replica.do("cluster", "saveconfig"))
+	replica.restart(c.tb)
+	c.setNodeTimeout(patientNodeTimeout)
+	c.announceReplica(c.shards[i])
 }
 
 func (c *Cluster) members() (members []*member) {

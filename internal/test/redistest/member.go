@@ -57,6 +57,12 @@ func (m *member) do(args ...any) error {
 	return nil
 }
 
+func (m *member) restart(tb testing.TB) {
+	tb.Helper()
+	must(tb, m.server.Kill())
+	must(tb, m.server.Restart())
+}
+
 // replication returns the fields of INFO replication, and none if the server does not answer.
 func (m *member) replication() map[string]string {
 	return m.client.InfoMap(context.Background(), "replication").Val()["Replication"]

@@ -3,6 +3,7 @@ package redistest
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -28,6 +29,7 @@ type SentinelSet struct {
 	site             *Site // nil unless it runs on one
 	primary, replica *member
 	sentinels        []*member // the first leads every failover, so no election is split
+	firstConfig      string    // of each sentinel
 	crashed          time.Time
 }
 
@@ -53,6 +55,7 @@ func startSentinelSet(tb testing.TB, site *Site) *SentinelSet {
 		fmt.Sprintf("sentinel down-after-milliseconds %s %d\n", setName, patientDownAfter.Milliseconds()) +
 		fmt.Sprintf("sentinel failover-timeout %s 10000\n", setName)
 	s.sentinels = site.start(tb, sentinelCount, kind{fresh: true, sentinel: config}, []string{"--sentinel"})
+	s.firstConfig = config
 	s.awaitSentinels("num-slaves", "1")
 	s.awaitSentinels("num-other-sentinels", fmt.Sprint(sentinelCount-1))
 	return s
@@ -133,6 +136,23 @@ func (s *SentinelSet) Rejoin() {
 	s.tb.Helper()
 	must(s.tb, s.replica.server.Restart())
 	s.attachReplica()
+}
+
+// RestartReplica restarts the replica, and returns when it has caught up.
+func (s *SentinelSet) RestartReplica() {
+	s.tb.Helper()
+	s.replica.restart(s.tb)
+	s.attachReplica()
+}
+
+// RestartFromFirstConfig restarts sentinel i without what it has learned, as a container does. It names the first
+// primary until the others correct it, within two seconds. The set must not run on a Site.
+func (s *SentinelSet) RestartFromFirstConfig(i int) {
+	s.tb.Helper()
+	sentinel := s.sentinels[i].server
+	must(s.tb, sentinel.Kill())
+	must(s.tb, os.WriteFile(sentinel.config, []byte(s.firstConfig), 0o600))
+	must(s.tb, sentinel.Restart())
 }
 
 // Dissolve makes the sentinels forget the set. They go on answering.
