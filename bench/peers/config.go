@@ -17,18 +17,19 @@ import (
 var ttl = 10 * time.Second
 
 type config struct {
-	each     time.Duration // one measurement
-	rounds   int
-	callers  []int
-	nodes    int
-	only     []string        // names of libraries; empty for all
-	pool     string          // poolRaised or poolDefault
-	rtts     []time.Duration // with nodes at these distances; none: on loopback
-	waiting  bool            // the workload is waiting, not cycles
-	trials   bool            // faults, and who fails how often
-	lockers  int             // in contention
-	sections []string        // names of sections of -waiting; empty for all
-	plan     plan            // of -waiting
+	each        time.Duration // one measurement
+	rounds      int
+	callers     []int
+	nodes       int
+	only        []string        // names of libraries; empty for all
+	pool        string          // poolRaised or poolDefault
+	rtts        []time.Duration // with nodes at these distances; none: on loopback
+	waiting     bool            // the workload is waiting, not cycles
+	trials      bool            // faults, and who fails how often
+	maintenance bool            // routine events, and what they cost
+	lockers     int             // in contention
+	sections    []string        // names of sections; empty for all
+	plan        plan            // of -waiting
 }
 
 // Values of -pool. More connections spare a caller the wait for one. They are not always faster: at
@@ -78,6 +79,10 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 	if c.trials {
 		parts = trialNames()
 	}
+	if c.maintenance {
+		parts = eventNames()
+		c.nodes = 1 // it tells the version; each event has servers of its own
+	}
 	var err error
 	if c.only, err = parseNames(only, libraryNames()); err != nil {
 		return config{}, fmt.Errorf("-only: %w", err)
@@ -101,6 +106,7 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs := flag.NewFlagSet("peers", flag.ContinueOnError)
 	fs.BoolVar(&c.trials, "trials", false, "do the same faults to every library, and count who fails how often")
+	fs.BoolVar(&c.maintenance, "maintenance", false, "measure what stalls, restarts and failovers cost a busy service")
 	fs.BoolVar(&c.waiting, "waiting", false, "let lockers wait for the same key")
 	const distances = "put the nodes at a distance: a list of `round trips`, such as 1ms,10ms,50ms"
 	fs.Func("rtt", distances, func(text string) (err error) {
@@ -118,7 +124,7 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs.IntVar(&c.lockers, "lockers", 16, "with -waiting: lockers that contend for one key")
 	fs.StringVar(only, "only", "", "`libraries` to run, of "+strings.Join(libraryNames(), ","))
 	fs.StringVar(sections, "sections", "", "`parts` to run: with -waiting of "+strings.Join(sectionNames(), ",")+
-		"; with -trials of "+strings.Join(trialNames(), ","))
+		"; with -trials of "+strings.Join(trialNames(), ",")+"; with -maintenance of "+strings.Join(eventNames(), ","))
 	fs.StringVar(&c.pool, "pool", poolRaised, "connections of the others' clients: "+poolRaised+
 		" (to the callers) or "+poolDefault+" (go-redis' own)")
 	return fs
@@ -126,6 +132,14 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 
 // checkWorkload refuses flags without effect.
 func (c config) checkWorkload(given map[string]bool) error {
+	if c.maintenance {
+		for name := range given {
+			if name != "maintenance" && name != "sections" {
+				return fmt.Errorf("-%s: not with -maintenance", name)
+			}
+		}
+		return nil
+	}
 	for _, name := range []string{"callers", "rtt"} {
 		if c.waiting && given[name] {
 			return fmt.Errorf("-%s: not with -waiting", name)
@@ -143,7 +157,7 @@ func (c config) checkWorkload(given map[string]bool) error {
 	case !c.waiting && given["lockers"]:
 		return errors.New("-lockers: only with -waiting")
 	case !c.waiting && given["sections"]:
-		return errors.New("-sections: only with -waiting or -trials")
+		return errors.New("-sections: only with -waiting, -trials or -maintenance")
 	}
 	return c.checkWaiters()
 }

@@ -100,7 +100,8 @@ func TestNodesAtADistanceHaveCallersOfTheirOwn(t *testing.T) {
 	if err != nil || !slices.Equal(c.rtts, []time.Duration{time.Millisecond, 50 * time.Millisecond}) || !slices.Equal(c.callers, []int{1, 16, 64}) {
 		t.Errorf("%+v, %v", c, err)
 	}
-	for _, args := range []string{"-rtt 1", "-rtt 2s", "-rtt 1ms -waiting", "-trials -rounds 3", "-trials -sections handover", "-sections tie3"} {
+	for _, args := range []string{"-rtt 1", "-rtt 2s", "-rtt 1ms -waiting", "-trials -rounds 3", "-trials -sections handover", "-sections tie3",
+		"-maintenance -rounds 2", "-maintenance -sections tie3"} {
 		if _, err := parseFlags(strings.Fields(args), io.Discard); err == nil {
 			t.Errorf("%s is accepted", args)
 		}

@@ -27,8 +27,13 @@ func (b *bench) printEnvironment(ctx context.Context) error {
 		fmt.Sprintf("machine: %s/%s, %s (GOMAXPROCS %d, GOGC %s), shared by the callers and the servers", runtime.GOOS,
 			runtime.GOARCH, count(runtime.NumCPU(), "CPU"), runtime.GOMAXPROCS(0), cmp.Or(os.Getenv("GOGC"), "100")),
 		"load average before the first measurement: "+loadAverage(),
-		"versions: "+strings.Join(versions(), ", "),
-		fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", count(b.cfg.nodes, "redis-server"), server))
+		"versions: "+strings.Join(versions(), ", "))
+	if b.cfg.maintenance {
+		b.out.list("servers: " + server + " on loopback, no persistence")
+		b.out.list(explainMaintenance()...)
+		return nil
+	}
+	b.out.list(fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", count(b.cfg.nodes, "redis-server"), server))
 	b.out.list(b.explain()...)
 	given := mapped(b.contestants(), func(lib library) string { return lib.name + ": " + lib.given })
 	if !b.cfg.trials {
@@ -89,8 +94,11 @@ var shownModules = []string{
 	"github.com/redis/go-redis/v9",
 }
 
+// librarySource is set by scripts/peers-at.
+var librarySource = "this working tree"
+
 func versions() []string {
-	all := []string{runtime.Version(), "redlock from this working tree"}
+	all := []string{runtime.Version(), "redlock from " + librarySource}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, module := range info.Deps {
 			if slices.Contains(shownModules, module.Path) {

@@ -3,7 +3,8 @@
 //
 // The workload is acquire and release of a key that nobody else wants. With -rtt the nodes are at a
 // distance. With -waiting several lockers want the same key and wait for it. With -trials the nodes,
-// the network and the process fail, and a table shows who fails how often.
+// the network and the process fail, and a table shows who fails how often. With -maintenance a
+// table shows what stalls, restarts and failovers cost a busy service.
 //
 // The speed of a machine drifts by more than the differences of interest. So the libraries take
 // turns within every round. Three numbers are shown for each quantity: the median of the rounds,
@@ -76,6 +77,8 @@ func run(ctx context.Context, cfg config, out io.Writer) (err error) {
 
 func (b *bench) runWorkload(ctx context.Context) error {
 	switch {
+	case b.cfg.maintenance:
+		return b.runMaintenance(ctx)
 	case b.cfg.trials:
 		return b.runTrials(ctx)
 	case b.cfg.waiting:

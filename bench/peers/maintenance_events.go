@@ -1,0 +1,206 @@
+package main
+
+import (
+	"time"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+// The classes of events. Light events mostly wait, so they run side by side. Stalls need the processors.
+const (
+	classLight  = "light"
+	classStalls = "stalls"
+)
+
+const (
+	downTime  = 1500 * time.Millisecond // of a server that restarts, and before a crash may be noticed
+	stepPause = 5 * time.Second         // between the steps of an operator
+)
+
+// An event starts its servers and measures. -sections selects it by name or by class.
+type event struct {
+	name, class string
+	play        func(*stage)
+}
+
+// events lists the longest first, so that they do not end last.
+func events() []event {
+	return []event{
+		{"cluster-only-primary", classLight, clusterLosesOnlyPrimary},
+		{"cluster-rolling", classLight, clusterRolls},
+		{"cluster-failover", classLight, clusterFailsOver},
+		{"cluster-crash", classLight, clusterCrashes},
+		{"cluster-restart", classLight, clusterRestarts},
+		{"cluster-join", classLight, clusterGrows},
+		{"cluster-leave", classLight, clusterShrinks},
+		{"sentinel-first-config", classLight, sentinelForgets},
+		{"sentinel-rolling", classLight, sentinelSetRolls},
+		{"sentinel-failover", classLight, sentinelSetFailsOver},
+		{"sentinel-crash", classLight, sentinelSetCrashes},
+		{"server-restart", classLight, serverRestarts},
+		{"three-rolling", classLight, threeServersRoll},
+		{"three-restart", classLight, oneOfThreeRestarts},
+		{"three-crash", classLight, oneOfThreeCrashes},
+		{"server-stall", classStalls, serverStalls},
+		{"three-stall", classStalls, threeServersStall},
+		{"sentinel-stall", classStalls, sentinelSetStalls},
+		{"cluster-stall", classStalls, clusterStalls},
+	}
+}
+
+func eventNames() []string {
+	return append([]string{classLight, classStalls}, mapped(events(), func(e event) string { return e.name })...)
+}
+
+func (s *stage) restart(server *redistest.Server) {
+	s.must(server.Kill())
+	s.sleep(downTime)
+	s.must(server.Restart())
+}
+
+func serverRestarts(s *stage) {
+	server := redistest.ForTest(s.tb, 1)[0]
+	s.measure(oneServerEntrants(server.Addr()), allKeys, func() { s.restart(server) })
+}
+
+func (s *stage) onThreeServers(disturb func([]*redistest.Server)) {
+	servers := redistest.ForTest(s.tb, 3)
+	s.measure(threeServerEntrants(mapped(servers, (*redistest.Server).Addr)), allKeys, func() { disturb(servers) })
+}
+
+func oneOfThreeRestarts(s *stage) {
+	s.onThreeServers(func(servers []*redistest.Server) { s.restart(servers[0]) })
+}
+
+func oneOfThreeCrashes(s *stage) {
+	s.onThreeServers(func(servers []*redistest.Server) { s.must(servers[0].Kill()) })
+}
+
+// threeServersRoll is an operator who does not wait for a TTL between the restarts.
+func threeServersRoll(s *stage) {
+	s.onThreeServers(func(servers []*redistest.Server) {
+		for _, server := range servers {
+			s.restart(server)
+			s.sleep(stepPause)
+		}
+	})
+}
+
+func sentinelSetFailsOver(s *stage) {
+	set := redistest.SentinelSetForTest(s.tb)
+	s.measure(sentinelEntrants(set.Options()), allKeys, func() {
+		set.FailOver()
+		s.sleep(12 * time.Second) // until the Sentinels have made the former primary a replica
+	})
+}
+
+func sentinelSetCrashes(s *stage) {
+	set := redistest.SentinelSetForTest(s.tb)
+	s.measure(sentinelEntrants(set.Options()), allKeys, func() {
+		set.Crash()
+		s.sleep(downTime)
+		set.Promote()
+	})
+}
+
+func sentinelSetRolls(s *stage) {
+	set := redistest.SentinelSetForTest(s.tb)
+	s.measure(sentinelEntrants(set.Options()), allKeys, func() {
+		set.RestartReplica()
+		s.sleep(stepPause)
+		set.FailOver()
+		s.sleep(stepPause)
+		set.RestartReplica()
+		for _, sentinel := range set.Sentinels() {
+			s.restart(sentinel)
+		}
+	})
+}
+
+// sentinelForgets restarts the only Sentinel that the clients were given, which then names a former primary for a
+// moment. The true primary works all the time.
+func sentinelForgets(s *stage) {
+	set := redistest.SentinelSetForTest(s.tb)
+	set.Crash()
+	set.Promote()
+	set.Rejoin()
+	options := set.Options()
+	options.SentinelAddrs = options.SentinelAddrs[:1]
+	s.measure(sentinelEntrants(options), allKeys, func() {
+		// The others correct it every two seconds, often before a client asks. So the restarts cover all phases.
+		for range 10 {
+			set.RestartFromFirstConfig(0)
+			s.sleep(2300 * time.Millisecond)
+		}
+	})
+}
+
+func keysOn(c *redistest.Cluster, name string, shards ...int) keySet {
+	return keySet{name, mapped(shards, func(i int) string { return c.KeyOn(i, name) })}
+}
+
+// byShard returns the rows of an event on shard 0.
+func byShard(c *redistest.Cluster) []keySet {
+	return []keySet{keysOn(c, "affected shard", 0), keysOn(c, "other shards", 1, 2)}
+}
+
+func clusterFailsOver(s *stage) {
+	c := redistest.ReplicatedClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), byShard(c), func() { c.FailOver(0) })
+}
+
+func clusterCrashes(s *stage) {
+	c := redistest.ReplicatedClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), byShard(c), func() {
+		c.Crash(0)
+		s.sleep(downTime)
+		c.Promote(0)
+	})
+}
+
+func clusterRestarts(s *stage) {
+	c := redistest.ClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), byShard(c), func() { c.Restart(0) })
+}
+
+// clusterLosesOnlyPrimary promotes the replica at once, so the refused seconds count from the promotion.
+func clusterLosesOnlyPrimary(s *stage) {
+	c := redistest.OneShardClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), allKeys, func() {
+		c.Hang(0)
+		c.Promote(0)
+	})
+}
+
+// clusterRolls restarts every server while it is a replica.
+func clusterRolls(s *stage) {
+	c := redistest.ReplicatedClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), []keySet{keysOn(c, "all", 0, 1, 2)}, func() {
+		for i := range redistest.Primaries {
+			for _, step := range []func(int){c.RestartReplica, c.FailOver, c.RestartReplica} {
+				step(i)
+				s.sleep(stepPause)
+			}
+		}
+	})
+}
+
+func clusterGrows(s *stage) {
+	c := redistest.ClusterForTest(s.tb)
+	moved := keysOn(c, "moved slot", 0)
+	s.measure(clusterEntrants(c), append(byShard(c), moved), func() {
+		c.MoveSlot(moved.tags[0], c.AddPrimary(redistest.FreshForTest), func(string) {})
+	})
+}
+
+func clusterShrinks(s *stage) {
+	c := redistest.ClusterForTest(s.tb)
+	entrants := clusterEntrants(c) // their addresses lack the primary that leaves
+	moved, leaver := keysOn(c, "moved slot", 0), c.AddPrimary(redistest.ForTest)
+	c.MoveSlot(moved.tags[0], leaver, func(string) {})
+	s.measure(entrants, append(byShard(c), moved), func() {
+		c.MoveSlot(moved.tags[0], 0, func(string) {})
+		s.sleep(stepPause) // or chance would decide which clients hear of the move in time
+		c.RemovePrimary(leaver)
+	})
+}
