@@ -224,6 +224,33 @@ func TestBusyServiceRecoversWithinTwoSecondsOfAShortFault(t *testing.T) {
 	}
 }
 
+// The fault begins as the server restarts empty. A third of the locks each needs a restore, a hold and a release.
+func TestRestoresHoldsAndDebtsDoNotProlongAShortFault(t *testing.T) {
+	long.Test(t)
+	for name, begin := range shortFaults {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				s, f := newBusyService(w, 0, 5*time.Millisecond), w.Nodes[0]
+				var ending []*redlock.Lock
+				for i := range 700 {
+					s.held = append(s.held, w.Hold(s.locker, fmt.Sprint("leader", i), time.Hour))
+					ending = append(ending, w.Hold(s.locker, fmt.Sprint("order", i), time.Hour),
+						w.Hold(s.locker, fmt.Sprint("job", i), time.Hour, redlock.MinHold(time.Hour)))
+				}
+				f.RestartEmpty()
+				begin(s, time.Now().Add(300*time.Millisecond))
+				for _, k := range ending {
+					world.Go(func() error { return k.Release(t.Context()) })
+				}
+				require.Less(t, s.run(2500*time.Millisecond).pipelines, 200)
+				require.Len(t, f.Server().Keys(), len(s.held)+700)
+				require.Zero(t, s.locker.Stats().Nodes[0].Debts)
+				s.requireNoLockLost()
+			})
+		})
+	}
+}
+
 func TestOneKeyAmongThousandsCostsTheOthersNothingLasting(t *testing.T) {
 	long.SkipIfShort(t)
 	for _, how := range []string{"refuses", "marks the commands", "blocks until ctx ends", "blocks for ever"} {
