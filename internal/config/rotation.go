@@ -23,7 +23,8 @@ func canReadAgain(files ...string) bool {
 }
 
 // readAgain returns a function that reads a secret, and is safe for concurrent use. If reading fails, that function
-// returns the last good value, and tells warn (which may be nil) of the first failure in a row.
+// returns the last good value, and tells warn (which may be nil) of the first failure in a row. It is called
+// within a dial, so it does not wait for warn, whose reader may have paused.
 func readAgain[T any](good T, read func() (T, error), warn func(text string)) func() T {
 	var mu sync.Mutex
 	failing := false
@@ -34,7 +35,7 @@ func readAgain[T any](good T, read func() (T, error), warn func(text string)) fu
 		if err == nil {
 			good = value
 		} else if !failing && warn != nil {
-			warn(err.Error() + "; its former content stays in use")
+			go warn(err.Error() + "; its former content stays in use")
 		}
 		failing = err != nil
 		return good

@@ -13,15 +13,24 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// load returns settings from these variables, and the warnings that they give later.
-func load(t *testing.T, file string, env map[string]string) (s Settings, warnings *[]string) {
-	warnings = new([]string)
+// load returns settings from these variables, and the warnings that they give later. Each blocks until it is read.
+func load(t *testing.T, file string, env map[string]string) (s Settings, warnings chan string) {
+	warnings = make(chan string)
 	s, err := Load(Sources{
 		File: file, Getenv: func(name string) string { return env[name] },
-		Warn: func(string) {}, WarnLater: func(text string) { *warnings = append(*warnings, text) },
+		Warn: func(string) {}, WarnLater: func(text string) { warnings <- text },
 	})
 	require.NoError(t, err)
 	return s, warnings
+}
+
+func requireNoWarning(t *testing.T, warnings <-chan string) {
+	t.Helper()
+	select {
+	case text := <-warnings:
+		t.Fatal("warning:", text)
+	default:
+	}
 }
 
 func write(t *testing.T, file, text string) {
@@ -58,13 +67,13 @@ func TestNewConnectionsUseTheLatestPasswordThatTheServerAccepts(t *testing.T) {
 			requireLogin("both have changed")
 			write(t, file, before+"sec")
 			requireLogin("the file is half written")
-			require.Empty(t, *warnings)
+			requireNoWarning(t, warnings)
 			write(t, file, "")
 			requireLogin("the file is empty")
 			require.NoError(t, os.Remove(file))
 			requireLogin("the file is missing")
-			require.Len(t, *warnings, 1)
-			require.Contains(t, (*warnings)[0], "its former content stays in use")
+			require.Contains(t, <-warnings, "its former content stays in use")
+			requireNoWarning(t, warnings)
 		})
 	}
 }

@@ -59,7 +59,7 @@ type Sources struct {
 
 	Getenv     func(string) string
 	Warn       func(text string)
-	WarnLater  func(text string) // is called from any goroutine, after Load has returned; may be nil
+	WarnLater  func(text string) // is called on a goroutine of its own, after Load has returned; may block, or be nil
 	FlagAdvice FlagAdvice        // for unknown settings in the file; may be nil
 }
 
