@@ -148,7 +148,8 @@ func (c *conn) meetAgain(id identity) {
 	}
 }
 
-// meet gives an identity to the hook Met, which decides whether the replies from now on are Known.
+// meet gives an identity to the hook Met, which decides whether the replies from now on are Known. A replica
+// is left out until it is promoted: it grants nothing, so meeting it says nothing about the keys of the primary.
 func (c *conn) meet(id identity, greeting bool) {
 	n, info, err := c.node, "", cmp.Or(id.doubt(), id.server.Err())
 	if err == nil {
@@ -159,9 +160,13 @@ func (c *conn) meet(id identity, greeting bool) {
 	if runID := wire.RunOf(id.server.Text); runID != "" && runID != n.latestRunID() {
 		n.runID.Store(new(strings.Clone(runID)))
 	}
-	told := n.Hooks.Met(info, err, id.asked) || n.Trusted
+	isStillReplica := !greeting && id.role() == "" && n.replica.Load()
+	told := false
+	if !id.isReplica() && !isStillReplica {
+		told = n.Hooks.Met(info, err, id.asked) || n.Trusted
+	}
 	c.noteRole(&id, greeting)
-	c.known.Store(told && !n.replica.Load()) // so a replica is asked again before each call
+	c.known.Store(told) // so a replica is asked again before each call
 }
 
 // latestRunID returns the last run_id that a server has told, or "".
