@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/nodeset"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/waiting"
@@ -70,7 +71,8 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 			n.Secrets = cfg.secrets[i]
 		}
 		if n.IsCluster() {
-			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Client: n.NewClient(), OwnsClient: true}
+			n.LookUps = new(lookup.Watcher)
+			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Client: n.NewClient(), OwnsClient: true, LookUps: n.LookUps}
 		} else {
 			settings, sentinels := n.Settings()
 			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Settings: settings, Sentinels: sentinels}

@@ -139,6 +139,7 @@ var findingCases = map[string][]findingCase{
 	},
 	"sentinels-disagree": {
 		{name: "two primaries", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Primary: "b:1"}), want: []string{"warning sentinels-disagree 0"}},
+		{name: "two spellings", spoil: withSentinels(sentinel.Trial{Primary: "a:1", RunID: "x"}, sentinel.Trial{Primary: "b:1", RunID: "x"})},
 		{name: "one primary", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Primary: "a:1"})},
 	},
 	"sentinel-no-events": {

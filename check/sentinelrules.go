@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -63,14 +64,15 @@ func (s *survey) sentinelFailed(f *facts) remark {
 
 func (s *survey) sentinelsDisagree(f *facts) remark {
 	var answers []string
-	primaries := make(map[string]bool)
+	addrs, servers := make(map[string]bool), make(map[string]bool)
 	for _, t := range f.sentinels {
 		if t.Err == nil {
 			answers = append(answers, t.Addr+" names "+clean(t.Primary))
-			primaries[t.Primary] = true
+			addrs[t.Primary] = true
+			servers[cmp.Or(t.RunID, t.Primary)] = true
 		}
 	}
-	if len(primaries) < 2 {
+	if len(addrs) < 2 || len(servers) < 2 {
 		return remark{}
 	}
 	return warning("its Sentinels name different primaries, and each can grant the same lock: %s; "+
@@ -88,7 +90,8 @@ func (s *survey) sentinelNoEvents(f *facts) remark {
 		return remark{}
 	}
 	return info("the Sentinels' user may not subscribe at %s, so a failover is noticed up to 0.7s later; "+
-		"allow +subscribe and &+switch-master", strings.Join(deaf, ", "))
+		"allow +subscribe and &+switch-master, and for the failover clients of go-redis also "+
+		"&+slave-reconf-done and &+replica-reconf-done", strings.Join(deaf, ", "))
 }
 
 func (s *survey) sentinelTimeout(f *facts) remark {

@@ -12,9 +12,12 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 	o := *n.cluster
 	o.TLSConfig = n.TLSConfig
 	o.Dialer = n.dial
+	if n.LookUps != nil {
+		o.Dialer = n.LookUps.Watch(n.dial)
+	}
 	o.NewClient = func(ofServer *redis.Options) *redis.Client {
 		followPassword(ofServer, n.Secrets.Password)
-		client := redis.NewClient(ofServer)
+		client := redis.NewClient(AllowSlowLookUps(ofServer))
 		client.AddHook(&slotsLimit{limit: 2 * n.WriteTimeout, hasOthers: len(o.Addrs) > 1})
 		return client
 	}

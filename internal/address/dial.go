@@ -6,16 +6,25 @@ import (
 	"crypto/tls"
 	"net"
 	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/lookup"
 )
 
 // ConnectLimit is how long a look-up, a dial and a greeting may take together. It can be generous,
 // because no call waits that long.
-const ConnectLimit = 10 * time.Second
+const ConnectLimit = lookup.Limit
 
 // headStart is how long an address is tried alone: the least that RFC 8305 recommends.
 const headStart = 100 * time.Millisecond
 
-type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+// AllowSlowLookUps lets a dial outlast o.DialTimeout if the name server is slow. o must have a Dialer.
+func AllowSlowLookUps(o *redis.Options) *redis.Options {
+	o.Dialer = lookup.Within(o.DialTimeout, o.Dialer, nil)
+	o.DialTimeout = max(o.DialTimeout, ConnectLimit)
+	return o
+}
 
 // Dialer returns the dialer for the node of a URL; settings is nil without TLS. The dialer of the
 // client library would spend seconds on a dead address, and ignore ctx with TLS.
@@ -55,7 +64,7 @@ func lookUp(ctx context.Context, network, addr string) (addrs []string, err erro
 
 // dialAny returns the first connection to any of the addresses, or else the first error. It dials an
 // address when the one before has failed or has had its head start.
-func dialAny(ctx context.Context, dial dialFunc, network string, addrs []string) (conn net.Conn, err error) {
+func dialAny(ctx context.Context, dial lookup.DialFunc, network string, addrs []string) (conn net.Conn, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {

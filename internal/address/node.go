@@ -6,7 +6,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/sentinel"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Node is what a URL names: one server, a Sentinel set or a Cluster.
@@ -15,6 +17,7 @@ type Node struct {
 	// TLSConfig from here. For either kind of set, Addr is only a name.
 	*redis.Options
 	Secrets Secrets
+	LookUps *lookup.Watcher // sees the dials of a Cluster's client; may be nil
 
 	hasServerName bool // WithTLS has given the name in the certificates
 
@@ -74,9 +77,36 @@ func (n Node) newSentinelSet() *sentinel.Set {
 		followPassword(o, n.Secrets.SentinelPassword)
 		return Tuned(o, nodeTimeout)
 	}
+	ofServers := *n.Options
+	ofServers.Dialer = n.dial
+	followPassword(&ofServers, n.Secrets.Password)
 	return sentinel.New(sentinel.Config{
 		Master: set.MasterName, Addrs: set.SentinelAddrs, Timeout: nodeTimeout, Settings: settings, Dial: n.dial,
+		Identify: func(ctx context.Context, addr string) sentinel.Server { return identify(ctx, ofServers, addr) },
 	})
+}
+
+// identify asks a server who it is, on a connection of its own. The client library does not dial, because it would print
+// a failure to standard error.
+func identify(ctx context.Context, o redis.Options, addr string) sentinel.Server {
+	conn, err := lookup.Within(o.DialTimeout, o.Dialer, nil)(ctx, "tcp", addr)
+	if err != nil {
+		return sentinel.Server{}
+	}
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	o.Dialer = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	client := redis.NewClient(Tuned(&o, o.WriteTimeout))
+	defer func() { _ = client.Close() }()
+	info, err := client.Info(ctx).Result()
+	if err != nil && !wire.IsLasting(err) {
+		return sentinel.Server{}
+	}
+	server := sentinel.Server{Role: sentinel.Primary, RunID: wire.RunOf(info)}
+	if wire.InfoField(info, "role") == "slave" {
+		server.Role = sentinel.Replica
+	}
+	return server
 }
 
 // NewClient returns a client for the node. The caller closes it. The client of a Sentinel set asks for the primary only
@@ -91,7 +121,7 @@ func (n Node) NewClient() redis.UniversalClient {
 		own.Dialer = n.dialPresentPrimary
 	}
 	followPassword(&own, n.Secrets.Password)
-	return redis.NewClient(&own)
+	return redis.NewClient(AllowSlowLookUps(&own))
 }
 
 func (n Node) dialPresentPrimary(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -96,7 +96,8 @@ func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) ch
 			return a
 		case <-limit.C:
 			if limit.Over() {
-				return check.Answer{Err: fmt.Errorf("no answer within %v", t.node.Timeout), Heard: t.set.Now()}
+				err := t.node.lookUps.Explain(fmt.Errorf("no answer within %v", t.node.Timeout))
+				return check.Answer{Err: err, Heard: t.set.Now()}
 			}
 		case <-ctx.Done():
 			return check.Answer{Err: check.ErrSlow, Heard: t.set.Now()}

@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -24,6 +25,7 @@ type Node struct {
 
 	hash         uint64 // the hash of the node's address, which GateAmong uses to order the nodes
 	guard        *guard.Guard
+	lookUps      *lookup.Watcher
 	ownClient    io.Closer                // the node's client or Sentinels, if the set must close them
 	sentinels    *sentinel.Set            // nil unless the node is a Sentinel set from a URL
 	sentinelWait time.Duration            // see check.Suspicions
@@ -84,14 +86,15 @@ func (n *Node) LostTime() time.Duration {
 // newNode creates node i and its listener, but starts neither.
 func (s *Set) newNode(i int, e Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
+	n.lookUps = cmp.Or(e.LookUps, new(lookup.Watcher))
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance, Hooks: s.hooksOf(n),
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
-		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off,
+		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Explain: n.lookUps.Explain,
 	}
 	if e.Sentinels != nil {
 		n.sentinels, n.ownClient = e.Sentinels, e.Sentinels
-		options.Explain = e.Sentinels.Explain
+		options.Explain = func(err error) error { return n.lookUps.Explain(e.Sentinels.Explain(err)) }
 		e.Sentinels.OnOutage(func(err error) { s.cfg.Hooks.NoSentinel(n, err) })
 	}
 	subscriber := e.Client
@@ -105,7 +108,8 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 		if e.Settings.Dialer == nil {
 			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)
 		}
-		own := node.NewSubscriber(e.Settings)
+		own := node.NewSubscriber(address.AllowSlowLookUps(new(*e.Settings)))
+		e.Settings.Dialer = n.lookUps.Watch(e.Settings.Dialer)
 		s.subscribers = append(s.subscribers, own)
 		subscriber = own
 		if e.Follows != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -60,8 +61,9 @@ type Endpoint struct {
 	Follows  *redis.Client  // the application's client from which Settings were copied; may be nil
 	Client   redis.UniversalClient
 
-	OwnsClient bool          // Stop closes the Client
-	Sentinels  *sentinel.Set // the Sentinels that Settings.Dialer asks for the primary, or nil; Stop closes them
+	OwnsClient bool            // Stop closes the Client
+	Sentinels  *sentinel.Set   // the Sentinels that Settings.Dialer asks for the primary, or nil; Stop closes them
+	LookUps    *lookup.Watcher // sees the dials of Client; may be nil
 }
 
 // failoverAddr is the address in the options of a client that asks Sentinels.

@@ -15,14 +15,19 @@
 //   - Sentinels lag. The one that leads a failover knows of it seconds before the others. So if a Sentinel changes
 //     its answer from the present primary to another server, the Set follows at once, and ignores other opinions
 //     for [maxLag].
-//   - Sentinels disagree. Otherwise the Set follows the majority of those that answer. The first answer on a connection
-//     is not a change, because that Sentinel may have restarted with an old configuration. Without a majority the Set
-//     keeps its primary, and if it has none yet, it refuses to connect.
+//   - Sentinels disagree. Otherwise the Set follows the majority of those that answer. Without a majority it keeps
+//     its primary, and if it has none yet, it refuses to connect. While there are several addresses, it asks each
+//     server for its role and run_id, because two addresses may be one server.
+//   - Sentinels restart with an old configuration, so the first answer on a connection is not a change. The Set follows
+//     such a majority at once if its config epoch is higher, or if its server says that it is a primary. But Sentinels
+//     with a lower epoch, or that have lost touch with all others, must insist for [maxLag], and for [maxDissent] if
+//     they are a minority of the whole set and the primary works.
 //   - A failover is taken back. That is another change, or a majority against the Sentinel that was followed.
-//   - They name a replica. The Set connects to it. The node then grants nothing, and keeps dialing.
+//   - They name a replica. The Set keeps a primary that works, unless there was a failover. Otherwise it connects to
+//     the replica, where the node grants nothing and keeps dialing.
 //   - None in the URL answers. The Set turns to the other Sentinels that those have told it of, until one is back.
 //   - None answers at all. Open connections go on, new ones are refused, and [Set.Err] tells why.
 //
-// set.go decides whom to believe, member.go asks one Sentinel, conn.go has the connections to the primary, and
-// errors.go says what is wrong.
+// set.go collects the answers, choice.go decides whom to believe, member.go asks one Sentinel, servers.go asks the
+// servers, conn.go has the connections to the primary, trial.go serves checks, and errors.go says what is wrong.
 package sentinel

@@ -58,6 +58,9 @@ func (s *Set) Explain(err error) error {
 	if _, explained := errors.AsType[*setError](err); explained {
 		return err
 	}
+	if s.primary == nil && s.servers.anyOpen() {
+		return s.disagreement()
+	}
 	if s.primary == nil {
 		return s.outage()
 	}
@@ -93,7 +96,10 @@ func (m *member) explain(err error) error {
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	timedOut := netErr != nil && netErr.Timeout()
 	connected := op == nil || op.Op != "dial"
-	if timedOut {
+	if slow := m.lookUps.Err(); timedOut && slow != nil {
+		return slow
+	}
+	if _, inLookUp := errors.AsType[*net.DNSError](err); timedOut && !inLookUp {
 		err = errNoAnswer
 	}
 	switch err = m.redact(err); {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http/httptrace"
 	"strings"
 	"sync"
 	"testing"
@@ -28,7 +29,9 @@ type world struct {
 
 	mu        sync.Mutex
 	sentinels map[string]*fake
+	servers   map[string]Server // those that are not simply a primary of their own
 	reports   []error
+	logMu     chan struct{} // has room for one; a report waits while it is full
 }
 
 // fake is a Sentinel. The mutex of its world guards it.
@@ -36,7 +39,11 @@ type fake struct {
 	names       string // the host of the primary
 	delay       time.Duration
 	down, hangs bool
-	deaf        bool // it refuses SUBSCRIBE
+	deaf        bool          // it refuses SUBSCRIBE
+	epoch       string        // without one, it refuses SENTINEL MASTER
+	alone       bool          // it knows no other Sentinel
+	discreet    bool          // it refuses SENTINEL SENTINELS
+	lookUp      time.Duration // of its name
 	questions   int
 	conns       []net.Conn
 	subscribers []net.Conn
@@ -45,8 +52,8 @@ type fake struct {
 // inWorld runs a test with the Sentinels s0, s1 … that name these primaries. The URL has the first given of them.
 func inWorld(t *testing.T, given int, names []string, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, sentinels: make(map[string]*fake)}
-		cfg := Config{Master: "locks", Timeout: nodeTimeout, Settings: w.settings, Dial: dialPrimary}
+		w := &world{t: t, sentinels: make(map[string]*fake), servers: make(map[string]Server), logMu: make(chan struct{}, 1)}
+		cfg := Config{Master: "locks", Timeout: nodeTimeout, Settings: w.settings, Dial: dialPrimary, Identify: w.identify}
 		for i, name := range names {
 			addr := fmt.Sprintf("s%d:1", i)
 			w.sentinels[addr] = &fake{names: name, delay: time.Duration(i+1) * time.Millisecond}
@@ -56,6 +63,8 @@ func inWorld(t *testing.T, given int, names []string, test func(w *world)) {
 		}
 		w.Set = New(cfg)
 		w.OnOutage(func(err error) {
+			w.logMu <- struct{}{}
+			<-w.logMu
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			w.reports = append(w.reports, err)
@@ -79,10 +88,35 @@ func dialPrimary(context.Context, string, string) (net.Conn, error) {
 	return near, nil
 }
 
-func (w *world) dialSentinel(_ context.Context, _, addr string) (net.Conn, error) {
+func (w *world) identify(_ context.Context, addr string) Server {
+	time.Sleep(time.Millisecond)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if server, ok := w.servers[addr]; ok {
+		return server
+	}
+	return Server{Primary, addr}
+}
+
+func (w *world) setServer(host string, server Server) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.servers[host+":1"] = server
+}
+
+func (w *world) dialSentinel(ctx context.Context, _, addr string) (net.Conn, error) {
+	w.mu.Lock()
 	f := w.sentinels[addr]
+	lookUp := f.lookUp
+	w.mu.Unlock()
+	httptrace.ContextClientTrace(ctx).DNSStart(httptrace.DNSStartInfo{Host: addr})
+	select {
+	case <-time.After(lookUp):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if f.down {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
 	}
@@ -113,7 +147,11 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 	case command == "[sentinel get-master-addr-by-name locks]":
 		f.questions++
 		reply = list(f.names, "1")
-	case command == "[sentinel sentinels locks]":
+	case command == "[sentinel master locks]" && f.epoch != "":
+		reply = list("config-epoch", f.epoch)
+	case command == "[sentinel sentinels locks]" && !f.discreet && f.alone:
+		reply = "*0\r\n"
+	case command == "[sentinel sentinels locks]" && !f.discreet:
 		reply = fmt.Sprintf("*%d\r\n", len(w.sentinels)-1)
 		for addr, other := range w.sentinels {
 			if other != f {

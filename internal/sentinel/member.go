@@ -4,19 +4,21 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const (
 	replyLimit    = time.Second
-	dialTimeouts  = 3 // node timeouts for a dial, but at least the replyLimit
+	dialTimeouts  = 3           // node timeouts for a dial without a slow look-up, but at least the replyLimit
+	viewPeriod    = time.Minute // Sentinels join and leave a set
 	switchChannel = "+switch-master"
 )
 
@@ -29,6 +31,7 @@ type member struct {
 	ctx      context.Context // ends the goroutine
 	stop     context.CancelFunc
 	reached  atomic.Bool // it has replied before, so both sides agree about TLS
+	lookUps  lookup.Watcher
 
 	// These are guarded by set.mu.
 	answer          // to the latest question that is over
@@ -39,18 +42,14 @@ type member struct {
 type answer struct {
 	asked clock.Instant
 	named string // the address of the primary
+	view  view   // when it was last asked for that
 	err   error  // why there is none, in words that are safe to show
 }
 
 // owes reports whether the member has yet to finish a question that began at asked or later.
 func (m *member) owes(asked clock.Instant) bool { return !asked.Over(m.asked) }
 
-func (m *member) askSoon() {
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
-}
+func (m *member) askSoon() { notify(m.wake) }
 
 // awaitWake returns false if the member was stopped.
 func (m *member) awaitWake() bool {
@@ -76,49 +75,57 @@ func (m *member) run() {
 func (m *member) serve(asked clock.Instant) error {
 	ctx, cancel := context.WithCancel(m.ctx)
 	defer cancel()
-	client, err := m.connect(ctx)
+	// During a slow look-up, other Sentinels stand in, but the member still owes its answer.
+	client, err := m.connect(ctx, func(why error) { m.set.record(m, "", answer{asked: m.asked, err: why}) })
 	if err != nil {
 		return err
 	}
 	defer client.close()
-	named, err := m.ask(ctx, client)
+	named, known, err := m.askWithView(ctx, client)
 	if err != nil {
 		return err
 	}
-	m.set.record(m, "", answer{asked: asked, named: named})
-	m.askForPeers(ctx, client)
+	m.set.record(m, "", answer{asked: asked, named: named, view: known})
 	m.set.group.Go(func() { m.listen(ctx) })
-	for m.awaitWake() {
+	for viewDue := asked.Add(viewPeriod); m.awaitWake(); {
 		former := named
 		asked = clock.Now()
-		named, err = m.ask(ctx, client)
+		if viewDue.Over(asked) || m.set.hasRival() {
+			viewDue = asked.Add(viewPeriod)
+			named, known, err = m.askWithView(ctx, client)
+		} else {
+			named, err = m.ask(ctx, client)
+		}
 		if err != nil {
 			m.askSoon()
 			break
 		}
-		m.set.record(m, former, answer{asked: asked, named: named})
+		m.set.record(m, former, answer{asked: asked, named: named, view: known})
+		if named != former {
+			viewDue = asked
+			m.askSoon()
+		}
 	}
 	return nil
 }
 
 // link is a client that has one connection to a Sentinel, and never makes another.
 type link struct {
-	*redis.SentinelClient
+	*redis.Client
 	conn  net.Conn
 	untie func() bool // from the ctx that closes conn
 }
 
 // connect returns a link whose connection is closed when ctx ends. The client library does not dial by itself, because
-// it would print each failure to standard error.
-func (m *member) connect(ctx context.Context) (l *link, err error) {
+// it would print each failure to standard error. overdue is that of [lookup.Within].
+func (m *member) connect(ctx context.Context, overdue func(why error)) (l *link, err error) {
 	defer func() {
 		if value := recover(); value != nil { // in a callback of the TLS settings
 			err = fmt.Errorf("the dialer panicked: %v", value)
 		}
 	}()
-	dialCtx, cancel := context.WithTimeout(ctx, max(replyLimit, dialTimeouts*m.set.cfg.Timeout))
-	defer cancel()
-	conn, err := m.settings.Dialer(dialCtx, "tcp", m.addr)
+	limit := max(replyLimit, dialTimeouts*m.set.cfg.Timeout)
+	conn, err := lookup.Within(limit, m.lookUps.Watch(m.settings.Dialer), overdue)(ctx, "tcp", m.addr)
 	if err != nil {
 		return nil, m.explain(err)
 	}
@@ -126,9 +133,10 @@ func (m *member) connect(ctx context.Context) (l *link, err error) {
 	o.Dialer = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
 	o.ReadTimeout, o.WriteTimeout = replyLimit, replyLimit
 	o.ConnMaxIdleTime = -1
+	o.PipelinePoolSize = -1
 	o.ReadBufferSize, o.WriteBufferSize = 4096, 4096
 	untie := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	return &link{redis.NewSentinelClient(&o), conn, untie}, nil
+	return &link{redis.NewClient(&o), conn, untie}, nil
 }
 
 func (l *link) close() {
@@ -137,9 +145,16 @@ func (l *link) close() {
 	_ = l.conn.Close()
 }
 
-// ask returns the address of the primary.
-func (m *member) ask(ctx context.Context, client *link) (string, error) {
-	reply, err := client.GetMasterAddrByName(ctx, m.set.cfg.Master).Result()
+// ask returns the address of the primary. It sends the other commands in the same round trip.
+func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (string, error) {
+	question := redis.NewStringSliceCmd(ctx, "sentinel", "get-master-addr-by-name", m.set.cfg.Master)
+	pipe := client.Pipeline()
+	_ = pipe.BatchProcess(ctx, append(others, question)...) // last, so that an old address never gets a newer epoch
+	_, failure := pipe.Exec(ctx)
+	reply, err := question.Result()
+	if err == nil && reply == nil { // the login was refused
+		err = failure
+	}
 	if err == nil || wire.IsReply(err) {
 		m.reached.Store(true)
 	}
@@ -156,19 +171,32 @@ func (m *member) ask(ctx context.Context, client *link) (string, error) {
 	return net.JoinHostPort(reply[0], reply[1]), nil
 }
 
-// askForPeers notes the other Sentinels, if the user has the right to that question.
-func (m *member) askForPeers(ctx context.Context, client *link) {
-	others, err := client.Sentinels(ctx, m.set.cfg.Master).Result()
-	if err != nil {
-		return
+// askWithView is ask with the questions to which the user need not have the right. It notes the other Sentinels.
+func (m *member) askWithView(ctx context.Context, client *link) (string, view, error) {
+	state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", m.set.cfg.Master)
+	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", m.set.cfg.Master)
+	named, err := m.ask(ctx, client, state, others)
+	v := noView
+	if epoch, err := strconv.ParseInt(state.Val()["config-epoch"], 10, 64); err == nil {
+		v.epoch = epoch
 	}
+	if err != nil || others.Err() != nil {
+		return named, v, err
+	}
+	v.heard = 0
 	var peers []string
-	for _, other := range others {
+	for _, other := range others.Val() {
 		peers = append(peers, net.JoinHostPort(other["ip"], other["port"]))
+		if silentMillis, _ := strconv.ParseInt(other["last-hello-message"], 10, 64); silentMillis < maxLag.Milliseconds() {
+			v.heard++
+		}
 	}
 	m.set.mu.Lock()
 	defer m.set.mu.Unlock()
-	m.peers = peers
+	if len(peers) > 0 { // it may have forgotten them in a restart
+		m.peers = peers
+	}
+	return named, v, nil
 }
 
 // listen makes the member ask whenever the Sentinel announces a failover, until ctx ends or the Sentinel refuses.
@@ -188,7 +216,7 @@ func (m *member) listen(ctx context.Context) {
 
 // subscribe calls heard when the subscription stands and after each message, until heard returns false.
 func (m *member) subscribe(ctx context.Context, heard func() (goOn bool)) error {
-	client, err := m.connect(ctx)
+	client, err := m.connect(ctx, nil)
 	if err != nil {
 		return err
 	}
@@ -200,41 +228,4 @@ func (m *member) subscribe(ctx context.Context, heard func() (goOn bool)) error 
 			return err
 		}
 	}
-}
-
-// Trial is what a new client would get from one Sentinel.
-type Trial struct {
-	Addr    string
-	Primary string // the address that it names; "" with Err
-	Err     error
-	Deaf    bool // it answers, but refuses the subscription to its failovers
-}
-
-// Try asks each Sentinel of the URL on a new connection. Those that have not answered when ctx ends have an Err.
-func (s *Set) Try(ctx context.Context) []Trial {
-	trials := make([]Trial, len(s.given))
-	var group sync.WaitGroup
-	for i, m := range s.given {
-		group.Go(func() { trials[i] = m.try(ctx) })
-	}
-	group.Wait()
-	return trials
-}
-
-func (m *member) try(ctx context.Context) Trial {
-	t := Trial{Addr: m.addr}
-	client, err := m.connect(ctx)
-	if err == nil {
-		t.Primary, err = m.ask(ctx, client)
-		client.close()
-	}
-	switch {
-	case err == nil:
-		t.Deaf = wire.Barred(m.subscribe(ctx, func() (goOn bool) { return false }))
-	case ctx.Err() != nil: // it has closed the connection, so err says nothing about the Sentinel
-		t.Err = m.explain(context.DeadlineExceeded)
-	default:
-		t.Err = err
-	}
-	return t
 }

@@ -2,7 +2,6 @@ package sentinel
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -32,6 +31,9 @@ type Config struct {
 
 	// Dial connects to the primary.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// Identify asks a server who it is. It limits its own time, and returns when ctx ends.
+	Identify func(ctx context.Context, addr string) Server
 }
 
 // Set follows the primary of a Sentinel set. Its methods are safe for concurrent use.
@@ -40,31 +42,23 @@ type Set struct {
 	given  []*member       // the Sentinels in the URL
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
-	group  sync.WaitGroup // the goroutines of the members
+	group  sync.WaitGroup // the goroutines of the members, the probes and the reports
 
-	reportMu sync.Mutex // keeps the calls of report in order, and guards reported
-	report   func(err error)
-	reported bool // the latest call of report had an error
+	outageChanged chan struct{} // has room for one
 
 	mu        sync.Mutex
-	members   []*member     // the given ones, followed by those that stand in for them
-	primary   *term         // nil until the Sentinels have named one
+	members   []*member // the given ones, followed by those that stand in for them
+	primary   *term     // nil until the Sentinels have named one
+	servers   servers
 	lagsUntil clock.Instant // a question from before then says nothing against the primary
 	asked     clock.Instant // when all members were last told to ask
 	waitUntil clock.Instant // replies wait for the answers to those questions until then
 	recorded  chan struct{} // closed and replaced after each answer or failure
 }
 
-// term is the time during which one server is the primary.
-type term struct {
-	addr string
-	ctx  context.Context // ends with the term; its cause is the error for the connections
-	end  context.CancelCauseFunc
-}
-
 // New makes a Set. It connects only when it is used, and must be closed.
 func New(cfg Config) *Set {
-	s := &Set{cfg: cfg, report: func(error) {}, recorded: make(chan struct{})}
+	s := &Set{cfg: cfg, servers: make(servers), outageChanged: make(chan struct{}, 1), recorded: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.asked = clock.Now().Add(-trustPeriod)
 	s.lagsUntil, s.waitUntil = s.asked, s.asked
@@ -78,8 +72,22 @@ func New(cfg Config) *Set {
 }
 
 // OnOutage sets a function that gets the result of [Set.Err] when the last Sentinel has failed, and nil when one
-// answers again. It must be called before the Set is used.
-func (s *Set) OnOutage(report func(err error)) { s.report = report }
+// answers again. It runs on a goroutine of its own, so a log that blocks delays no question. Call OnOutage at most once.
+func (s *Set) OnOutage(report func(err error)) {
+	s.group.Go(func() {
+		for wasOut := false; ; {
+			select {
+			case <-s.outageChanged:
+			case <-s.ctx.Done():
+				return
+			}
+			if err := s.Err(); (err != nil) != wasOut {
+				wasOut = err != nil
+				report(err)
+			}
+		}
+	})
+}
 
 // Close ends the connections to the Sentinels, and waits for their goroutines. It always returns nil.
 func (s *Set) Close() error {
@@ -141,11 +149,15 @@ func (s *Set) await(ctx context.Context, isOver func() bool) {
 	}
 }
 
-// awaitHealthy waits, for limit at most, until no Sentinel that was well owes the answer to a question from asked.
+// awaitHealthy waits, for limit at most, until no Sentinel that was well owes the answer to a question from asked,
+// and no server owes an answer that may end the term.
 func (s *Set) awaitHealthy(ctx context.Context, asked clock.Instant, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	s.await(ctx, func() bool {
+		if s.primary != nil && s.primary.rival != "" && s.servers.anyOpen() {
+			return false
+		}
 		return !slices.ContainsFunc(s.members, func(m *member) bool { return m.err == nil && m.owes(asked) })
 	})
 }
@@ -157,13 +169,16 @@ func (s *Set) find(ctx context.Context) (*term, error) {
 	owes := func(m *member) bool { return m.owes(asked) }
 	s.await(ctx, func() bool { return slices.ContainsFunc(s.members, hasNamed) || !slices.ContainsFunc(s.members, owes) })
 	s.awaitHealthy(ctx, asked, s.patience())
+	s.await(ctx, func() bool { return s.primary != nil || s.majority() != "" || !s.servers.anyOpen() })
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.ContainsFunc(s.members, hasNamed) {
 		return nil, s.outage()
 	}
-	s.follow(s.majority())
+	if s.primary == nil {
+		s.follow(s.majority())
+	}
 	if s.primary == nil {
 		return nil, s.disagreement()
 	}
@@ -173,69 +188,44 @@ func (s *Set) find(ctx context.Context) (*term, error) {
 // record takes the outcome of a question. former is the answer before it on the same connection, or "".
 func (s *Set) record(m *member, former string, a answer) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if m.ctx.Err() != nil {
-		s.mu.Unlock()
 		return
 	}
 	wasOut := allFailed(s.members)
 	m.answer = a
 	s.updateStandIns()
 	changed := former != "" && a.named != "" && a.named != former
-	switch {
-	case changed && (s.primary == nil || former == s.primary.addr):
+	if changed && (s.primary == nil || s.servers.same(former, s.primary.addr)) {
 		s.follow(a.named)
 		s.lagsUntil = clock.Now().Add(maxLag)
-	case s.primary != nil: // the first primary is chosen by find, which waits for more than one answer
-		s.follow(s.majority())
 	}
-	isOut := allFailed(s.members)
+	s.review()
+	s.probeServers()
+	s.signal()
+	if allFailed(s.members) != wasOut {
+		notify(s.outageChanged)
+	}
+}
+
+// signal makes await look again. The caller holds s.mu.
+func (s *Set) signal() {
 	close(s.recorded)
 	s.recorded = make(chan struct{})
-	s.mu.Unlock()
-	if isOut != wasOut {
-		s.reportOutage()
+}
+
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
-func (s *Set) reportOutage() {
-	s.reportMu.Lock()
-	defer s.reportMu.Unlock()
-	if err := s.Err(); (err != nil) != s.reported {
-		s.reported = err != nil
-		s.report(err)
-	}
-}
-
-// majority returns the server that most of the answering Sentinels name, or "". The caller holds s.mu.
-func (s *Set) majority() string {
-	votes, answering := make(map[string]int), 0
-	for _, m := range s.members {
-		if m.named == "" {
-			continue
-		}
-		answering++
-		if s.lagsUntil.Over(m.asked) {
-			votes[m.named]++
-		}
-	}
-	for addr, n := range votes {
-		if 2*n > answering {
-			return addr
-		}
-	}
-	return ""
-}
-
-// follow makes addr the primary, unless it is "". The caller holds s.mu.
-func (s *Set) follow(addr string) {
-	if addr == "" || s.primary != nil && s.primary.addr == addr {
-		return
-	}
-	if s.primary != nil {
-		s.primary.end(&setError{fmt.Sprintf("the Sentinels have replaced the primary %s by %s", s.primary.addr, addr)})
-	}
-	s.primary = &term{addr: addr}
-	s.primary.ctx, s.primary.end = context.WithCancelCause(context.Background())
+// hasRival reports whether the Set is holding on to its primary against the majority.
+func (s *Set) hasRival() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.primary != nil && s.primary.rival != ""
 }
 
 // updateStandIns asks other Sentinels for as long as all in the URL fail. Asking them always would count a Sentinel

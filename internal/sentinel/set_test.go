@@ -180,6 +180,30 @@ func TestOtherSentinelsStandInWhileThoseOfTheURLAreDown(t *testing.T) {
 	})
 }
 
+func TestBlockedLogDoesNotKeepTheSetFromReconnecting(t *testing.T) {
+	inWorld(t, 1, []string{"a"}, func(w *world) {
+		w.logMu <- struct{}{}
+		defer func() { <-w.logMu }()
+		conn := w.connect("a")
+		w.change(crash, 0)
+		use(conn, time.Second)
+		w.change(func(f *fake) { f.down, f.names = false, "b" }, 0)
+		require.Less(w.t, use(conn, time.Minute), noticed)
+	})
+}
+
+func TestDialWaitsForTheSlowLookUpOfASentinel(t *testing.T) {
+	inWorld(t, 1, allNameA, func(w *world) {
+		w.change(func(f *fake) { f.lookUp = 8 * time.Second }, 0)
+		conn := w.connect("a")
+		require.ErrorContains(w.t, w.reports[0], "the look-up of s0:1 has taken 1s")
+
+		w.change(disconnect, 0)
+		w.change(naming("b"), 0, 1, 2)
+		require.Less(w.t, use(conn, time.Minute), replyLimit+noticed, "the others stand in meanwhile")
+	})
+}
+
 func TestSentinelsAreAskedOnlyWhileTheConnectionIsUsed(t *testing.T) {
 	inWorld(t, 3, allNameA, func(w *world) {
 		conn := w.connect("a")

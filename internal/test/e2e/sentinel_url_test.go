@@ -94,6 +94,41 @@ func TestSentinelURLWithOneSentinelOutlivesIt(t *testing.T) {
 	awaitGrant(t, l, "free", ampleTTL)
 }
 
+// nameAsOther makes a Sentinel name a server under the name "other", with epoch 0.
+func nameAsOther(t *testing.T, sentinel *redistest.Server, addr string) {
+	host, port, _ := strings.Cut(addr, ":")
+	plainly(t, []*redistest.Server{sentinel}, "sentinel", "monitor", "other", host, port, 9)
+}
+
+func TestSentinelURLKeepsItsPrimaryWhileASentinelNamesTheReplica(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	given, replica := set.Sentinels()[:1], set.Servers()[1]
+	nameAsOther(t, given[0], set.Primary().Addr())
+	l := openURLs(t, []string{"redis+sentinel://" + given[0].Addr() + "?master_name=other"})
+	take(t, l, "held")
+	plainly(t, given, "sentinel", "remove", "other")
+	eventually(t, func() bool { return l.Stats().Nodes[0].NoSentinel != "" })
+	nameAsOther(t, given[0], replica.Addr())
+	eventually(t, func() bool { return l.Stats().Nodes[0].NoSentinel == "" })
+	for range 10 {
+		time.Sleep(50 * time.Millisecond)
+		take(t, l, unused("free"))
+	}
+	require.NoError(t, plainClient(t, replica).Do(t.Context(), "replicaof", "no", "one").Err())
+	eventually(t, func() bool { return l.Stats().Nodes[0].Restarts == 1 }, "the Locker follows once it is a primary")
+}
+
+func TestSentinelURLTakesTwoAddressesOfThePrimaryForOneServer(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	nameAsOther(t, set.Sentinels()[0], set.Primary().Addr())
+	nameAsOther(t, set.Sentinels()[1], redistest.ProxyForTest(t, set.Primary().Addr()).Addr())
+	l := openURLs(t, []string{strings.Replace(set.URL(), "=locks", "=other", 1)})
+	take(t, l, "key")
+	require.NotContains(t, findingsOf(t, l), "sentinels-disagree")
+}
+
 func TestUsualMistakesWithSentinelAndClusterURLsAreNamedWithTheirRemedy(t *testing.T) {
 	t.Parallel()
 	set, secured := redistest.SentinelSetForTest(t), redistest.ForTest(t, 1, "--requirepass", "hid+den")[0]

@@ -1,0 +1,121 @@
+// Package lookup tells a slow name server from a server that does not answer. It sees the look-ups of any dialer that
+// passes its ctx on to package net.
+package lookup
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http/httptrace"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// Limit is how long a dial with a slow look-up may take.
+const Limit = 10 * time.Second
+
+// slow is less than the default node timeout, after which a node that reconnects is reported as down.
+const slow = 150 * time.Millisecond
+
+// DialFunc makes a connection.
+type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// Watcher knows the look-ups of the dials that are under way. The zero value is ready, and safe for concurrent use.
+type Watcher struct {
+	mu    sync.Mutex
+	dials []*query // the oldest first
+}
+
+// query is the latest look-up of one dial. It is zero if there was none.
+type query struct {
+	host  string
+	began time.Time
+	open  bool
+	took  time.Duration // once it is over
+}
+
+// Watch returns a dialer whose look-ups w sees.
+func (w *Watcher) Watch(dial DialFunc) DialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		q := new(query)
+		w.locked(func() { w.dials = append(w.dials, q) })
+		defer w.locked(func() { w.dials = slices.DeleteFunc(w.dials, func(other *query) bool { return other == q }) })
+		trace := &httptrace.ClientTrace{
+			DNSStart: func(info httptrace.DNSStartInfo) {
+				w.locked(func() { *q = query{host: info.Host, began: time.Now(), open: true} })
+			},
+			DNSDone: func(httptrace.DNSDoneInfo) {
+				w.locked(func() { *q = query{host: q.host, took: time.Since(q.began)} })
+			},
+		}
+		return dial(httptrace.WithClientTrace(ctx, trace), network, addr)
+	}
+}
+
+func (w *Watcher) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+// Err describes the slow look-up of a dial that is under way, or returns nil if there is none.
+func (w *Watcher) Err() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, q := range w.dials {
+		took := q.took
+		if q.open {
+			took = time.Since(q.began)
+		}
+		if took >= slow {
+			return fmt.Errorf("the look-up of %s has taken %v (check the name server)", q.host, clock.Rounded(took))
+		}
+	}
+	return nil
+}
+
+// Explain adds [Watcher.Err] to the error of a node.
+func (w *Watcher) Explain(err error) error {
+	if why := w.Err(); why != nil {
+		return fmt.Errorf("%w; %v", err, why)
+	}
+	return err
+}
+
+// Within returns a dialer that gives up after limit, so that a dead address is soon tried anew. A dial with a slow
+// look-up would never succeed that way, so it goes on until [Limit], and overdue is told why. overdue may be nil, and is
+// not called after the dial has returned.
+func Within(limit time.Duration, dial DialFunc, overdue func(why error)) DialFunc {
+	return func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+		ctx, cancel := context.WithTimeout(ctx, max(limit, Limit))
+		defer cancel()
+		var w Watcher
+		gaveUp := make(chan bool, 1)
+		timer := time.AfterFunc(limit, func() {
+			why := w.Err()
+			if why == nil {
+				cancel()
+			} else if overdue != nil {
+				overdue(why)
+			}
+			gaveUp <- why == nil
+		})
+		defer func() {
+			if !timer.Stop() && <-gaveUp && err != nil {
+				err = timedOut(err)
+			}
+		}()
+		return w.Watch(dial)(ctx, network, addr)
+	}
+}
+
+// timedOut returns the error that a cancelled dial would have had at a deadline.
+func timedOut(err error) error {
+	if op, ok := err.(*net.OpError); ok {
+		return &net.OpError{Op: op.Op, Net: op.Net, Addr: op.Addr, Err: context.DeadlineExceeded}
+	}
+	return context.DeadlineExceeded
+}

@@ -1,0 +1,132 @@
+package lookup_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lookup"
+	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+func TestMain(m *testing.M) {
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go answerSlowly(far)
+		return near, nil
+	}}
+	m.Run()
+}
+
+// answerSlowly is a name server for one question. Every name is 127.0.0.1, after more than ten node timeouts.
+func answerSlowly(conn net.Conn) {
+	defer func() { _ = conn.Close() }()
+	const length, header, typeA = 2, 12, 1
+	message := make([]byte, 512)
+	if _, err := conn.Read(message); err != nil {
+		return
+	}
+	message = message[length:]
+	endOfName := header + bytes.IndexByte(message[header:], 0)
+	reply := message[:endOfName+5]
+	copy(reply[2:], []byte{0x81, 0x80, 0, 1, 0, 0, 0, 0, 0, 0})
+	if reply[endOfName+2] == typeA {
+		reply[7] = 1 // answer
+		reply = append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
+		time.Sleep(2500 * time.Millisecond)
+	}
+	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
+}
+
+func TestDialToADeadAddressEndsAtItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dead := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, &net.OpError{Op: "dial", Err: ctx.Err()}
+		}
+		begin := time.Now()
+		_, err := lookup.Within(time.Second, dead, nil)(t.Context(), "tcp", "")
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, time.Second, time.Since(begin))
+	})
+}
+
+func TestEveryKindOfNodeConnectsWithASlowNameServer(t *testing.T) {
+	long.Test(t)
+	set, cluster := redistest.SentinelSetForTest(t), redistest.ClusterForTest(t)
+	named := strings.NewReplacer("127.0.0.1", "slow.test").Replace
+	primary, seed := named(set.Primary().Addr()), named(cluster.Options().Addrs[0])
+	failover := set.Options()
+	failover.SentinelAddrs = []string{named(failover.SentinelAddrs[0])}
+	var group sync.WaitGroup
+	for kind, c := range map[string]struct {
+		url        string
+		client     redis.UniversalClient
+		hidesDials bool
+	}{
+		"server":         {url: primary},
+		"named primary":  {url: sentinelNaming(t, primary)},
+		"Sentinel set":   {url: named(set.URL())},
+		"Cluster":        {url: "redis+cluster://" + seed},
+		"Client":         {client: redis.NewClient(&redis.Options{Addr: primary})},
+		"FailoverClient": {client: redis.NewFailoverClient(failover), hidesDials: true},
+		"ClusterClient":  {client: redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{seed}}), hidesDials: true},
+	} {
+		group.Go(func() {
+			t.Run(kind, func(t *testing.T) {
+				l := open(t, c.url, c.client)
+				var failures error
+				require.Eventually(t, func() bool {
+					_, err := l.TryAcquire(t.Context(), kind, 3*time.Second)
+					failures = errors.Join(failures, err)
+					return err == nil
+				}, time.Minute, 100*time.Millisecond)
+				if !c.hidesDials {
+					require.ErrorContains(t, failures, "the look-up of slow.test has taken")
+				}
+			})
+		})
+	}
+	group.Wait()
+}
+
+// sentinelNaming returns the URL of a Sentinel that names addr. A real one would have to look it up.
+func sentinelNaming(t *testing.T, addr string) string {
+	s, err := server.NewServer("127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(s.Close)
+	require.NoError(t, s.Register("SENTINEL", func(c *server.Peer, _ string, args []string) {
+		if args[0] == "get-master-addr-by-name" {
+			c.WriteStrings(strings.Split(addr, ":"))
+		} else {
+			c.WriteError("NOPERM")
+		}
+	}))
+	return "redis+sentinel://" + s.Addr().String() + "?master_name=locks"
+}
+
+func open(t *testing.T, url string, client redis.UniversalClient) (l *redlock.Locker) {
+	var err error
+	if client == nil {
+		l, err = redlock.Open([]string{url})
+	} else {
+		t.Cleanup(func() { _ = client.Close() })
+		l, err = redlock.New([]redis.UniversalClient{client})
+	}
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = l.Close() }) // a client may still be dialing
+	return l
+}

@@ -1,0 +1,138 @@
+package sentinel
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// The callers of the Set's methods in this file hold s.mu.
+
+// maxDissent is how long the Set holds out against a few Sentinels that are behind, if no others answer. New clients
+// believe them, so holding out for ever would split the clients for ever.
+const maxDissent = time.Minute
+
+// term is the time during which one server is the primary.
+type term struct {
+	addr string
+	ctx  context.Context // ends with the term; its cause is the error for the connections
+	end  context.CancelCauseFunc
+
+	// These are guarded by the mutex of the Set.
+	known      view   // the most that its Sentinels have known
+	rival      string // another server that the majority names, or ""
+	rivalSince clock.Instant
+}
+
+// view tells how well a Sentinel is informed. A field is unknown if the user lacks the right to ask for it.
+type view struct {
+	epoch int64 // grows with each failover
+	heard int   // the other Sentinels from which it has heard lately, and which would have corrected it
+}
+
+const unknown = -1
+
+var noView = view{epoch: unknown, heard: unknown}
+
+func (v view) merge(other view) view {
+	return view{epoch: max(v.epoch, other.epoch), heard: max(v.heard, other.heard)}
+}
+
+func (v view) isAheadOf(other view) bool { return other.epoch != unknown && v.epoch > other.epoch }
+
+func (v view) isBehind(other view) bool {
+	isCutOff := v.heard == 0 && other.heard > 0
+	return other.isAheadOf(v) || isCutOff && !v.isAheadOf(other)
+}
+
+// majority returns the server that most of the answering Sentinels name, in its most common spelling, or "".
+func (s *Set) majority() (addr string) {
+	most := 0
+	for _, candidate := range s.members {
+		answering, votes, literal := 0, 0, 0
+		for _, m := range s.members {
+			if m.named == "" {
+				continue
+			}
+			answering++
+			if s.lagsUntil.Over(m.asked) && s.servers.same(m.named, candidate.named) {
+				votes++
+			}
+			if m.named == candidate.named {
+				literal++
+			}
+		}
+		if 2*votes > answering && literal > most {
+			addr, most = candidate.named, literal
+		}
+	}
+	return addr
+}
+
+// support returns how many Sentinels name a server, and the most that they know.
+func (s *Set) support(addr string) (votes int, best view) {
+	best = noView
+	for _, m := range s.members {
+		if s.servers.same(m.named, addr) {
+			votes++
+			best = best.merge(m.view)
+		}
+	}
+	return votes, best
+}
+
+// review follows the majority to another server, if that is due. It leaves the first choice to find, which waits for
+// more than one answer.
+func (s *Set) review() {
+	t := s.primary
+	if t == nil {
+		return
+	}
+	_, present := s.support(t.addr)
+	t.known = t.known.merge(present)
+	rival := s.majority()
+	if rival == t.addr {
+		rival = ""
+	}
+	if rival != t.rival {
+		t.rival, t.rivalSince = rival, clock.Now()
+	}
+	if rival != "" && s.yieldsToRival(t) {
+		s.follow(rival)
+	}
+}
+
+// yieldsToRival tells a failover that no Sentinel was seen to make from Sentinels with an old configuration.
+func (s *Set) yieldsToRival(t *term) bool {
+	votes, theirs := s.support(t.rival)
+	lasted := clock.Now().Since(t.rivalSince)
+	role, works := s.servers.role(t.rival), s.servers.role(t.addr) == Primary
+	switch {
+	case theirs.isAheadOf(t.known):
+		return true
+	case role == Replica && works:
+		return false
+	case !theirs.isBehind(t.known):
+		return role == Primary || lasted >= maxLag
+	}
+	areMost := 2*max(votes, 1+theirs.heard) > max(len(s.given), 1+t.known.heard)
+	if areMost || !works { // the set was built anew
+		return lasted >= maxLag
+	}
+	return lasted >= maxDissent
+}
+
+// follow makes addr the primary, unless it is "".
+func (s *Set) follow(addr string) {
+	if addr == "" || s.primary != nil && s.primary.addr == addr {
+		return
+	}
+	if s.primary != nil {
+		s.primary.end(&setError{fmt.Sprintf("the Sentinels have replaced the primary %s by %s", s.primary.addr, addr)})
+	}
+	_, known := s.support(addr)
+	s.primary = &term{addr: addr, known: known}
+	s.primary.ctx, s.primary.end = context.WithCancelCause(context.Background())
+}

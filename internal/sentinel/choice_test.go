@@ -1,0 +1,84 @@
+package sentinel
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The URL has one of three Sentinels. It names the primary a, and on its next connection b.
+func TestSetWeighsTheFirstAnswerOnANewConnection(t *testing.T) {
+	const never = 2 * maxDissent
+	for name, c := range map[string]struct {
+		epoch           string // it was 3, if the user may ask
+		alone, discreet bool
+		a, b            Role
+		leavesAfter     time.Duration
+	}{
+		"failover":                           {epoch: "4", a: Primary, b: Primary},
+		"failover to a server out of reach":  {epoch: "4", alone: true, a: Primary, b: Silent},
+		"failover without epochs":            {a: Primary, b: Primary},
+		"failover with the fewest rights":    {discreet: true, a: Primary, b: Primary},
+		"replica":                            {epoch: "0", a: Primary, b: Replica, leavesAfter: never},
+		"replica with the fewest rights":     {discreet: true, a: Primary, b: Replica, leavesAfter: never},
+		"dead server":                        {epoch: "0", alone: true, a: Primary, b: Silent, leavesAfter: maxDissent},
+		"dead server with the fewest rights": {discreet: true, a: Primary, b: Silent, leavesAfter: maxLag},
+		"former primary":                     {epoch: "0", alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
+		"former primary without epochs":      {alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
+		"rebuilt set":                        {epoch: "0", a: Primary, b: Primary, leavesAfter: maxLag},
+		"rebuilt smaller set":                {epoch: "0", alone: true, a: Silent, b: Primary, leavesAfter: maxLag},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, allNameA, func(w *world) {
+				w.change(func(f *fake) { f.discreet = c.discreet }, 0)
+				if c.epoch != "" {
+					w.change(func(f *fake) { f.epoch = "3" }, 0)
+				}
+				conn := w.connect("a")
+				w.setServer("a", Server{Role: c.a})
+				w.setServer("b", Server{Role: c.b})
+				w.change(func(f *fake) { f.names, f.epoch, f.alone = "b", c.epoch, c.alone; disconnect(f) }, 0)
+				time.Sleep(trustPeriod)
+				if c.leavesAfter == 0 {
+					_, err := roundTrip(conn)
+					require.ErrorContains(w.t, err, "replaced the primary")
+					return
+				}
+				require.InDelta(w.t, c.leavesAfter, use(conn, never), float64(noticed))
+			})
+		})
+	}
+}
+
+func TestSentinelThatKeepsRestartingDoesNotUndoAFailover(t *testing.T) {
+	inWorld(t, 1, allNameA, func(w *world) {
+		restart := func(f *fake) { f.names, f.epoch = "a", "0"; disconnect(f) }
+		learn := func(f *fake) { f.names, f.epoch = "b", "1" }
+		w.change(restart, 0)
+		conn := w.connect("a")
+		w.change(learn, 0)
+		use(conn, time.Minute)
+		conn = w.connect("b")
+		time.Sleep(maxLag)
+		for range 5 {
+			w.change(restart, 0)
+			require.Equal(w.t, 3*time.Second, use(conn, 3*time.Second))
+			w.connect("b")
+			w.change(learn, 0)
+			require.Equal(w.t, time.Second, use(conn, time.Second))
+		}
+	})
+}
+
+func TestTwoSpellingsOfThePrimaryCountAsOneServer(t *testing.T) {
+	inWorld(t, 2, []string{"a", "alias"}, func(w *world) {
+		w.setServer("alias", Server{Primary, "a:1"})
+		conn := w.connect("a")
+		w.setServer("a", Server{})
+		w.setServer("alias", Server{})
+		require.Equal(w.t, time.Minute, use(conn, time.Minute))
+		w.change(naming("b"), 1)
+		require.Less(w.t, use(conn, time.Minute), noticed)
+	})
+}

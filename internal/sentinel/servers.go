@@ -1,0 +1,106 @@
+package sentinel
+
+import (
+	"cmp"
+	"context"
+	"maps"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// Role is what a server says that it is.
+type Role int
+
+// These are the roles.
+const (
+	Silent  Role = iota // it has not answered
+	Primary             // also if it refuses to tell
+	Replica
+)
+
+// Server is what a server says about itself.
+type Server struct {
+	Role  Role
+	RunID string // "" if it has not told
+}
+
+// servers has the latest probe of each address while there are several for the primary.
+type servers map[string]*probe
+
+type probe struct {
+	Server
+	began clock.Instant
+	open  bool
+}
+
+func (s servers) role(addr string) Role {
+	if p := s[addr]; p != nil {
+		return p.Role
+	}
+	return Silent
+}
+
+// same reports whether two addresses are known to lead to one server.
+func (s servers) same(a, b string) bool {
+	p, q := s[a], s[b]
+	return a == b || p != nil && q != nil && p.RunID != "" && p.RunID == q.RunID
+}
+
+func (s servers) anyOpen() bool {
+	for _, p := range s {
+		if p.open {
+			return true
+		}
+	}
+	return false
+}
+
+// probeServers asks the servers who they are, if that is due. The caller holds s.mu.
+func (s *Set) probeServers() {
+	now, period := clock.Now(), askPeriod/2 // with each round of questions
+	named := make(map[string]bool)
+	for _, m := range s.members {
+		if m.named != "" {
+			named[m.named] = true
+		}
+	}
+	if s.primary != nil {
+		named[s.primary.addr] = true
+		if s.primary.rival == "" {
+			period = maxLag
+		}
+	}
+	if len(named) < 2 || !s.lagsUntil.Over(now) {
+		clear(named)
+	}
+	maps.DeleteFunc(s.servers, func(addr string, _ *probe) bool { return !named[addr] })
+	for addr := range named {
+		p := s.servers[addr]
+		if p == nil {
+			p = new(probe)
+			s.servers[addr] = p
+		} else if p.open || now.Since(p.began) < period {
+			continue
+		}
+		p.began, p.open = now, true
+		s.group.Go(func() { s.runProbe(addr, p) })
+	}
+}
+
+func (s *Set) runProbe(addr string, p *probe) {
+	server := s.identify(s.ctx, addr)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.open = false
+	p.Role = server.Role
+	p.RunID = cmp.Or(server.RunID, p.RunID) // the failover of a dead primary may be told in either spelling
+	if s.ctx.Err() == nil {
+		s.review()
+	}
+	s.signal()
+}
+
+func (s *Set) identify(ctx context.Context, addr string) Server {
+	defer func() { _ = recover() }() // a callback of the TLS settings may panic, which a dial for locks will report
+	return s.cfg.Identify(ctx, addr)
+}

@@ -1,0 +1,52 @@
+package sentinel
+
+import (
+	"context"
+	"sync"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Trial is what a new client would get from one Sentinel.
+type Trial struct {
+	Addr    string
+	Primary string // the address that it names; "" with Err
+	RunID   string // of that server, which Sentinels may spell differently; "" if unknown
+	Err     error
+	Deaf    bool // it answers, but refuses the subscription to its failovers
+}
+
+// Try asks each Sentinel of the URL on a new connection. Those that have not answered when ctx ends have an Err.
+func (s *Set) Try(ctx context.Context) []Trial {
+	trials := make([]Trial, len(s.given))
+	var group sync.WaitGroup
+	for i, m := range s.given {
+		group.Go(func() {
+			t := m.try(ctx)
+			if t.Err == nil && len(s.given) > 1 { // now, because a Sentinel that hangs uses up ctx
+				t.RunID = s.identify(ctx, t.Primary).RunID
+			}
+			trials[i] = t
+		})
+	}
+	group.Wait()
+	return trials
+}
+
+func (m *member) try(ctx context.Context) Trial {
+	t := Trial{Addr: m.addr}
+	client, err := m.connect(ctx, nil)
+	if err == nil {
+		t.Primary, err = m.ask(ctx, client)
+		client.close()
+	}
+	switch {
+	case err == nil:
+		t.Deaf = wire.Barred(m.subscribe(ctx, func() (goOn bool) { return false }))
+	case ctx.Err() != nil: // it has closed the connection, so err says nothing about the Sentinel
+		t.Err = m.explain(context.DeadlineExceeded)
+	default:
+		t.Err = err
+	}
+	return t
+}
