@@ -15,14 +15,23 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// createDocumentedUser creates the user of docs/nodes.md, with the password "secret" and with changed rights.
-func createDocumentedUser(t *testing.T, servers []*redistest.Server, name string, change *strings.Replacer) {
+// documentedRules returns the rules of ACL SETUSER for a user of docs/nodes.md.
+func documentedRules(t *testing.T, user string) string {
 	page, err := os.ReadFile("../../../docs/nodes.md")
 	require.NoError(t, err)
-	line := regexp.MustCompile(`(?m)^ACL SETUSER locks (.*)$`).FindSubmatch(page)
+	line := regexp.MustCompile(`(?m)^ACL SETUSER ` + user + ` (.*)$`).FindSubmatch(page)
 	require.NotNil(t, line)
+	return string(line[1])
+}
+
+// createDocumentedUser creates the user of docs/nodes.md, with the password "secret" and with changed rights.
+func createDocumentedUser(t *testing.T, servers []*redistest.Server, name string, change *strings.Replacer) {
+	createUser(t, servers, name, change.Replace(documentedRules(t, redistest.LockUser)))
+}
+
+func createUser(t *testing.T, servers []*redistest.Server, name, rules string) {
 	command := []any{"acl", "setuser", name}
-	for word := range strings.FieldsSeq(change.Replace(string(line[1]))) {
+	for word := range strings.FieldsSeq(rules) {
 		command = append(command, word)
 	}
 	for _, s := range servers {
@@ -87,6 +96,31 @@ func TestClusterWorksForTheDocumentedUser(t *testing.T) {
 			_, err := blind.TryAcquire(t.Context(), "key", ampleTTL)
 			require.ErrorContains(t, err, "add +cluster|slots")
 		})
+	}
+}
+
+// The channels to which go-redis subscribes differ between its versions, and it hides a refusal.
+func TestSentinelsRefuseTheDocumentedUserNothingThatItNeeds(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	needs(t, set.Primary(), 6, 2, "users on Sentinels")
+	createUser(t, set.Sentinels(), redistest.SentinelUser, documentedRules(t, redistest.SentinelUser))
+	kinds := sentinelClients(t, set, func(o *redis.FailoverOptions) {
+		o.SentinelAddrs = o.SentinelAddrs[:1]
+		o.SentinelUsername, o.SentinelPassword = redistest.SentinelUser, "other-secret"
+	})
+	for kind, node := range kinds {
+		take(t, deployment{node}.open(t), kind)
+	}
+	take(t, openURLs(t, []string{withLogin(set.URL(), redistest.SentinelUser+":other-secret")}), "URL")
+	admin := plainClient(t, set.Sentinels()[0])
+	eventually(t, func() bool { return strings.Count(admin.ClientList(t.Context()).Val(), "flags=P") > len(kinds) },
+		"all clients subscribe")
+	refusals, err := admin.ACLLog(t.Context(), 100).Result()
+	require.NoError(t, err)
+	for _, refusal := range refusals {
+		require.NotEqual(t, "channel", refusal.Reason, refusal.Object)
+		require.NotContains(t, refusal.Object, "sentinel")
 	}
 }
 

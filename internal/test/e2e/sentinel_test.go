@@ -18,7 +18,14 @@ import (
 )
 
 // sentinelClients returns the kinds of clients of a set.
-func sentinelClients(t *testing.T, set *redistest.SentinelSet) map[string]newClient {
+func sentinelClients(t *testing.T, set *redistest.SentinelSet, changes ...func(*redis.FailoverOptions)) map[string]newClient {
+	newOptions := func() *redis.FailoverOptions {
+		options := set.Options()
+		for _, change := range changes {
+			change(options)
+		}
+		return options
+	}
 	var mu sync.Mutex
 	var made []*redis.ClusterClient
 	// Close leaves a FailoverClusterClient subscribed to its sentinel, and dialling that port for ever. It lets go only
@@ -32,7 +39,7 @@ func sentinelClients(t *testing.T, set *redistest.SentinelSet) map[string]newCli
 	})
 	asCluster := func(routeRandomly bool) newClient {
 		return func() redis.UniversalClient {
-			options := set.Options()
+			options := newOptions()
 			options.RouteRandomly = routeRandomly
 			client := redis.NewFailoverClusterClient(options)
 			mu.Lock()
@@ -42,7 +49,7 @@ func sentinelClients(t *testing.T, set *redistest.SentinelSet) map[string]newCli
 		}
 	}
 	return map[string]newClient{
-		"FailoverClient":        func() redis.UniversalClient { return redis.NewFailoverClient(set.Options()) },
+		"FailoverClient":        func() redis.UniversalClient { return redis.NewFailoverClient(newOptions()) },
 		"FailoverClusterClient": asCluster(false),
 		"RouteRandomly":         asCluster(true),
 	}
