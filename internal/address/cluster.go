@@ -17,7 +17,7 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 	}
 	o.NewClient = func(ofServer *redis.Options) *redis.Client {
 		followPassword(ofServer, n.Secrets.Password)
-		client := redis.NewClient(AllowSlowLookUps(ofServer))
+		client := redis.NewClient(allowSlowLookUps(ofServer))
 		client.AddHook(&slotsLimit{limit: 2 * n.WriteTimeout, hasOthers: len(o.Addrs) > 1})
 		return client
 	}

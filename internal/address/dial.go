@@ -19,8 +19,8 @@ const ConnectLimit = lookup.Limit
 // headStart is how long an address is tried alone: the least that RFC 8305 recommends.
 const headStart = 100 * time.Millisecond
 
-// AllowSlowLookUps lets a dial outlast o.DialTimeout if the name server is slow. o must have a Dialer.
-func AllowSlowLookUps(o *redis.Options) *redis.Options {
+// allowSlowLookUps lets a dial outlast o.DialTimeout if the name server is slow. o must have a Dialer.
+func allowSlowLookUps(o *redis.Options) *redis.Options {
 	o.Dialer = lookup.Within(o.DialTimeout, o.Dialer, nil)
 	o.DialTimeout = max(o.DialTimeout, ConnectLimit)
 	return o

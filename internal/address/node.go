@@ -121,7 +121,7 @@ func (n Node) NewClient() redis.UniversalClient {
 		own.Dialer = n.dialPresentPrimary
 	}
 	followPassword(&own, n.Secrets.Password)
-	return redis.NewClient(AllowSlowLookUps(&own))
+	return redis.NewClient(allowSlowLookUps(&own))
 }
 
 func (n Node) dialPresentPrimary(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -108,7 +108,7 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 		if e.Settings.Dialer == nil {
 			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)
 		}
-		own := node.NewSubscriber(address.AllowSlowLookUps(new(*e.Settings)))
+		own := node.NewSubscriber(e.Settings)
 		e.Settings.Dialer = n.lookUps.Watch(e.Settings.Dialer)
 		s.subscribers = append(s.subscribers, own)
 		subscriber = own

@@ -232,3 +232,10 @@ func use(conn net.Conn, limit time.Duration) time.Duration {
 	}
 	return limit
 }
+
+// reported returns what OnOutage has told so far.
+func (w *world) reported() []error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.reports
+}

@@ -105,7 +105,7 @@ func TestSetFollowsAMajorityOnNewConnections(t *testing.T) {
 		w.change(func(f *fake) { f.names = "b"; disconnect(f) }, 1, 2)
 		require.Less(w.t, use(conn, time.Minute), noticed)
 		w.connect("b")
-		require.Empty(w.t, w.reports)
+		require.Empty(w.t, w.reported())
 	})
 }
 
@@ -152,9 +152,9 @@ func TestWithoutSentinelsAnOpenConnectionGoesOnAndThatIsReported(t *testing.T) {
 			require.Less(w.t, use(conn, time.Minute), replyLimit+noticed)
 			require.NoError(w.t, w.Err())
 			w.connect("b")
-			require.Len(w.t, w.reports, 2)
-			require.ErrorContains(w.t, w.reports[0], cause)
-			require.NoError(w.t, w.reports[1])
+			require.Len(w.t, w.reported(), 2)
+			require.ErrorContains(w.t, w.reported()[0], cause)
+			require.NoError(w.t, w.reported()[1])
 		})
 	}
 }
@@ -170,7 +170,7 @@ func TestOtherSentinelsStandInWhileThoseOfTheURLAreDown(t *testing.T) {
 		w.change(naming("b"), 1, 2)
 		require.Less(w.t, use(conn, time.Minute), noticed)
 		conn = w.connect("b")
-		require.Empty(w.t, w.reports)
+		require.Empty(w.t, w.reported())
 
 		w.change(func(f *fake) { f.down, f.names = false, "b" }, 0)
 		use(conn, time.Second)
@@ -196,7 +196,7 @@ func TestDialWaitsForTheSlowLookUpOfASentinel(t *testing.T) {
 	inWorld(t, 1, allNameA, func(w *world) {
 		w.change(func(f *fake) { f.lookUp = 8 * time.Second }, 0)
 		conn := w.connect("a")
-		require.ErrorContains(w.t, w.reports[0], "the look-up of s0:1 has taken 1s")
+		require.ErrorContains(w.t, w.reported()[0], "the look-up of s0:1 has taken 1s")
 
 		w.change(disconnect, 0)
 		w.change(naming("b"), 0, 1, 2)
