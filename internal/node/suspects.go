@@ -80,6 +80,11 @@ func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bo
 	} else if len(classes) == 1 {
 		width = oneClass
 		areAlike = bits.OnesCount8(classes[calls[0].keyID()]) == 1
+		if calls[0].call.Key == AnyKey { // a lock of several keys owes a release for each
+			for _, key := range calls[0].keys() {
+				classes[keyID(maphash.String(keySeed, wire.KeyOf(key)))] |= 1 << Release
+			}
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -110,7 +110,9 @@ func TestKeysSharePipelinesAgainAfterASearch(t *testing.T) {
 					}
 					return duringSearch(ctx, commands, send)
 				})
-				lockOrders(t.Context(), s.locker, "", 30)
+				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // so no second search begins
+				defer cancel()
+				lockOrders(ctx, s.locker, "", 30)
 				_, _ = s.locker.Inspect(t.Context(), "other")
 				time.Sleep(2 * time.Second)
 				before := pipelines.Load()
@@ -119,6 +121,17 @@ func TestKeysSharePipelinesAgainAfterASearch(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDebtsOfSeveralKeysThatAHookHoldsUpDoNotEndTheConnection(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := openHooked(w, obstructing(t, "taboo", time.Now().Add(time.Hour), "blocks until ctx ends"))
+		perGreeting := len(w.Nodes[0].Commands("SCRIPT"))
+		_, err := l.TryAcquireAll(t.Context(), []string{"a", "taboo"}, time.Second)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(10 * time.Second)
+		require.Len(t, w.Nodes[0].Commands("SCRIPT"), 2*perGreeting, "only the acquire has ended it")
+	})
 }
 
 // refusingSlowly takes 10 ms to refuse each pipeline that has more than a certain number of commands and an order.

@@ -122,10 +122,10 @@ func (s *busyService) requireNoLockLost() {
 	}
 }
 
-// rateLimiter admits forty pipelines a second, and ten at once. Other work has used it up until a certain time. If
-// refuse is nil, pipelines wait for their turn.
+// rateLimiter admits 100 pipelines a second and 30 at once, which is about three times what a busyService needs. Other
+// work has used it up until a certain time. If refuse is nil, pipelines wait for their turn.
 func rateLimiter(usedUntil time.Time, refuse obstruction) pipelineHook {
-	const interval, burst = 25 * time.Millisecond, 10
+	const interval, burst = 10 * time.Millisecond, 30
 	next := make(chan time.Time, 1) // when the next pipeline is admitted; the first in line has taken it
 	next <- usedUntil
 	return func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
