@@ -40,6 +40,7 @@ type batch struct {
 	keys     []string       // of the calls
 	callers  []caller       // of the calls that have a ctx
 	laneKeys map[keyID]bool // nil unless a lane sends it
+	width    int            // of those keys; see suspect
 	overlaps bool           // it was sent beside others, so the client may have had to connect for it
 }
 

@@ -118,7 +118,7 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 		br.lanes--
 		return nil, stale
 	}
-	b = &batch{laneKeys: keys, sent: now}
+	b = &batch{laneKeys: keys, width: width, sent: now}
 	out := encoder{node: n, batch: b, keepsArgs: true, scripting: c.out.scripting, evaled: map[string]bool{}}
 	out.single.Store(c.out.single.Load())
 	if !n.Trusted && slices.ContainsFunc(requests, func(r request) bool { return r.call.dependsOnRun() }) {
@@ -214,7 +214,7 @@ func (br *bridge) intercepted(b *batch, why hookError) {
 		br.putBack(calls)
 		calls = nil
 	}
-	if len(b.laneKeys) == 1 && why.silent { // either the search is over, or its own pipelines slow the client down
+	if b.width == 1 && why.silent { // either the search is over, or its own pipelines slow the client down
 		br.client.suspects.merge()
 	}
 	if !b.inLane() {
