@@ -102,9 +102,9 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // or failover of any primary of a Cluster counts as that of the whole node. The Locker asks the primaries
 // of a ClusterClient who they are through its clients for them (MasterForKey), which have other hooks.
 //
-// If a hook refuses a key or panics on it, only the calls for that key fail. For a while, each key that was in the same
-// pipeline may take a connection of its own. If a hook names keys by a value in the ctx, its node fails all acquires.
-// docs/safety.md has the limits of both.
+// If a hook refuses a key or panics on it, only the calls for that key keep failing. The search for it takes up to four
+// more connections. If a hook names keys by a value in the ctx, its node fails all acquires. docs/safety.md has the
+// limits of both.
 //
 // Give a failover client a ReadTimeout of 500 ms, or it waits so long for a hung Sentinel that locks are lost.
 //

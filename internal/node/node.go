@@ -43,7 +43,7 @@ type Hooks struct {
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
 	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
 	// Met comes after all answers of the former connection, and before any Take for the
-	// new one. The node is up by then.
+	// new one. The node is up by then. It is not called for a replica.
 	Met func(info string, err error, sent clock.Instant) (told bool)
 
 	Introduced func()                   // the first contact is over, well or badly; once
