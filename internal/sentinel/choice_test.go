@@ -82,3 +82,13 @@ func TestTwoSpellingsOfThePrimaryCountAsOneServer(t *testing.T) {
 		require.Less(w.t, use(conn, time.Minute), noticed)
 	})
 }
+
+func TestRebuiltSetIsFollowedOnceItsSentinelsHaveMet(t *testing.T) {
+	inWorld(t, 1, allNameA, func(w *world) {
+		conn := w.connect("a")
+		w.change(func(f *fake) { f.names, f.alone = "b", true; disconnect(f) }, 0)
+		require.Equal(w.t, 2*maxLag, use(conn, 2*maxLag))
+		w.change(func(f *fake) { f.alone = false }, 0)
+		require.Less(w.t, use(conn, time.Minute), noticed)
+	})
+}
