@@ -11,7 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/nodeset"
 )
 
-// This file exists only for the adapters in contrib. Package dropin documents the functions that are set here.
+// This file exists only for contrib/redsync. Package dropin documents the functions that are set here.
 
 func init() {
 	memory := new(guard.Memory)
@@ -20,7 +20,6 @@ func init() {
 	}
 	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
-	dropin.SkipAtOnce = func() any { return AcquireOption(func(c *acquireConfig) { c.skipsAtOnce = true }) }
 	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
 		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
 	}

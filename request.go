@@ -22,6 +22,7 @@ type request struct {
 	ttl  time.Duration
 
 	outer        holder        // of a reader: another reader of the key, inside which it runs; or nil
+	metOutage    bool          // of a scheduled job: one of its attempts has found no quorum
 	retriedAfter time.Duration // of a scheduled job: from its first attempt to this one
 }
 
@@ -89,23 +90,22 @@ func (q *request) notAsked(cause error) *lease.Failure {
 type AcquireOption func(*acquireConfig)
 
 type acquireConfig struct {
-	wait        time.Duration
-	waitSet     bool
-	owner       string
-	ownerSet    bool
-	autoRenew   bool
-	maxHold     time.Duration
-	holdSet     bool
-	minHold     time.Duration
-	minSet      bool
-	scheduled   bool
-	skipsAtOnce bool // see dropin.SkipAtOnce
-	resumes     bool // the call is Resume
-	keepToken   bool
-	permits     int
-	shared      bool
-	reentrant   bool
-	onWait      *func(reason error) // a pointer keeps the type comparable, as in the released API
+	wait      time.Duration
+	waitSet   bool
+	owner     string
+	ownerSet  bool
+	autoRenew bool
+	maxHold   time.Duration
+	holdSet   bool
+	minHold   time.Duration
+	minSet    bool
+	scheduled bool
+	resumes   bool // the call is Resume
+	keepToken bool
+	permits   int
+	shared    bool
+	reentrant bool
+	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
 
 	// Only the redsync adapter sets these.
 	value *string       // is stored in place of a fresh token

@@ -15,8 +15,8 @@ import (
 //
 // [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. Any exclusive
 // lock of this library looks like a run, so give the job a key of its own. A token that this Locker has left behind in an
-// outage never does. Another instance may have left one too, so the call watches a running job for up to a second, and
-// retries if its token goes without leaving a hold.
+// outage never does. The call does not wait for a running job. But if it has met an outage itself, or the key is about to
+// expire, it watches another instance's token for up to a second, and retries if that goes without leaving a hold.
 //
 // While it finds neither a run nor a free key, the call retries for a quarter of minHold, and ten seconds at most. The
 // retries do not move the end of the hold. After that the job may have run nowhere, and the error is an
@@ -71,7 +71,7 @@ func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 		retry := false
 		switch {
 		case errors.Is(err, ErrNoQuorum):
-			q.skipsAtOnce = false // the attempts of other instances may have timed out too
+			q.metOutage = true
 			retry = !l.hidesForeignLock(ctx, q, err)
 		case errors.Is(err, ErrHeld):
 			retry, err = l.explainRefusal(ctx, q, err, begin.Add(limit))

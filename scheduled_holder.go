@@ -15,7 +15,8 @@ import (
 
 // This file decides whether the value that has refused a scheduled job is a run of that job. A node may execute an attempt
 // that has timed out, and the dead token looks like a run until the rollback deletes it. A Locker remembers its own dead
-// tokens, and watches those of other instances for a moment.
+// tokens, and watches those of other instances for a moment if there is reason for doubt. Watching every token would
+// delay each skip, and a caller that starts many jobs in turn could fall behind their holds, and repeat them.
 
 // watchTime is how long another instance gets for its rollback, which normally takes up to two node timeouts.
 const watchTime = time.Second
@@ -89,11 +90,12 @@ func (l *Locker) isDead(ctx context.Context, q *request, holder *State, end cloc
 	age := max(0, q.ttl-holder.TTL)
 	end = clock.Earlier(end, l.nodes.Now().Add(min(watchTime, q.minHold-age-2*retryPause)))
 
+	isDoubtful := q.metOutage || holder.TTL < min(watchTime, q.ttl/4) // a running job would have been renewed
 	hold := wire.Released(holder.Owner, holder.Token)
 	hasRun := wire.IsReleased(holder.Token)
 	for !l.cfg.dead.Has(holder.Token, l.nodes.Now()) {
 		left := end.Left(l.nodes.Now())
-		if hasRun || q.skipsAtOnce || left <= 0 || l.nodes.Sleep(ctx, min(retryPause, left)) != nil {
+		if hasRun || !isDoubtful || left <= 0 || l.nodes.Sleep(ctx, min(retryPause, left)) != nil {
 			return false
 		}
 		state, err := l.Inspect(ctx, holder.Key)

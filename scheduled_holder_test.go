@@ -88,11 +88,29 @@ func TestTheTokenOfAFailedReleaseIsARunOnlyWithinItsHold(t *testing.T) {
 	})
 }
 
+// failOnce makes the first attempt of a job meet an outage. The second follows 250 ms later.
+func failOnce(nodes redlocktest.Set) {
+	nodes.Fail("BUSY")
+	time.AfterFunc(10*time.Millisecond, func() { nodes.Fail("") })
+}
+
+func TestARunningJobIsSkippedAtOnceWithoutAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		instances := connect(t, 2, redlocktest.Nodes(t, 3).Locker)
+		_, err := instances[0].TryAcquire(t.Context(), "report", jobTTL, redlock.Scheduled(hold, 0))
+		require.NoError(t, err)
+		begun := time.Now()
+		require.ErrorIs(t, instances[1].TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(hold, 0)), redlock.ErrHeld)
+		require.Less(t, time.Since(begun), 10*time.Millisecond)
+	})
+}
+
 func TestTheDeadTokenOfAnotherInstanceDoesNotPassForARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 1)
 		instances := connect(t, 3, nodes.Locker)
 		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), jobTTL).Err())
+		failOnce(nodes)
 		time.AfterFunc(900*time.Millisecond, nodes.Forget)
 		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
 	})
@@ -102,18 +120,19 @@ func TestARunThatEndsWhileItIsWatchedIsNotRepeated(t *testing.T) {
 	const ms = time.Millisecond
 	for name, test := range map[string]struct{ hold, late, lasts, skipsIn time.Duration }{
 		"it has ended":         {hold, 100 * ms, 50 * ms, 0},
-		"it leaves a hold":     {hold, 100 * ms, 200 * ms, 250 * ms},
+		"it leaves a hold":     {hold, 100 * ms, 450 * ms, 250 * ms},
 		"it goes on":           {hold, 100 * ms, 2000 * ms, 1000 * ms},
-		"it has no hold":       {0, 100 * ms, 200 * ms, 0},
-		"it outlasts its hold": {4000 * ms, 3900 * ms, 4100 * ms, 0},
+		"it outlasts its hold": {4000 * ms, 3650 * ms, 4100 * ms, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			instances, scheduled := connect(t, 2, redlocktest.Nodes(t, 3).Locker), redlock.Scheduled(test.hold, 0)
+			nodes := redlocktest.Nodes(t, 3)
+			instances, scheduled := connect(t, 2, nodes.Locker), redlock.Scheduled(test.hold, 0)
 			lock, err := instances[0].TryAcquire(t.Context(), "report", jobTTL, scheduled)
 			require.NoError(t, err)
 			defer time.AfterFunc(test.lasts, func() { _ = lock.Release(t.Context()) }).Stop()
 			time.Sleep(test.late)
-			begun := time.Now()
+			failOnce(nodes)
+			begun := time.Now().Add(250 * ms)
 			require.ErrorIs(t, instances[1].TryDo(t.Context(), "report", jobTTL, succeed, scheduled), redlock.ErrHeld, name)
 			require.WithinDuration(t, begun.Add(test.skipsIn), time.Now(), 10*ms, name)
 		})
@@ -125,10 +144,12 @@ func TestASkipStaysSilentIfTheWatchIsCutShort(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 1)
 		instances := connect(t, 1, nodes.Locker)
 		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), jobTTL).Err())
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), 350*time.Millisecond)
 		defer cancel()
+		failOnce(nodes)
 		require.Zero(t, tick(ctx, instances, "report", time.Hour, succeed), "by ctx")
-		time.AfterFunc(100*time.Millisecond, nodes.Hang)
+		failOnce(nodes)
+		time.AfterFunc(350*time.Millisecond, nodes.Hang)
 		require.Zero(t, tick(t.Context(), instances, "report", time.Hour, succeed), "by an outage")
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/dropin"
 )
 
 // Locker is a gocron.Locker. It uses the name of a job as the key, so give each job a name of its own
@@ -65,17 +64,14 @@ func NewLockerWithMaxHold(locker *redlock.Locker, ttl, minHold, maxHold time.Dur
 //     going on in this process after a minHold above 0;
 //   - ErrNoName, redlock.ErrClosed or the error of ctx.
 //
-// Lock retries in an outage like [redlock.Scheduled]. Otherwise it does not wait for a running job. If
-// all nodes have just started, its first attempt waits about two seconds until they vote.
+// Lock does not wait for a running job, and retries like [redlock.Scheduled]. If all nodes have just
+// started, its first attempt waits about two seconds until they vote.
 func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	if strings.HasSuffix(key, unnamed) {
 		return nil, ErrNoName
 	}
 	l.names.add(ctx, key) // before the attempt, so that the jobs which it refuses find it
-	// A call that waits takes a place of gocron.WithLimitConcurrentJobs, so other jobs could be skipped.
-	atOnce := dropin.SkipAtOnce().(redlock.AcquireOption)
-	lock, err := l.locker.TryAcquire(ctx, key, l.ttl,
-		redlock.AutoRenew(), redlock.Scheduled(max(0, l.minHold), l.maxHold), atOnce)
+	lock, err := l.locker.TryAcquire(ctx, key, l.ttl, redlock.AutoRenew(), redlock.Scheduled(max(0, l.minHold), l.maxHold))
 	// This also finds the refusal by another library's lock, which instances that have not migrated yet take for the job.
 	if refusal, ok := errors.AsType[*redlock.QuorumError](err); ok && errors.Is(refusal, redlock.ErrHeld) {
 		return nil, cmp.Or(l.localConflict(ctx, key), error(refusal))

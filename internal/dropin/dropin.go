@@ -1,4 +1,4 @@
-// Package dropin gives the adapters in contrib what they need to keep their contracts, and what no other caller should use.
+// Package dropin gives contrib/redsync what it needs to behave like redsync, and what no other caller should use.
 // Package redlock sets the variables when it is initialized. Because it imports this package, its types appear here
 // as any.
 //
@@ -27,9 +27,6 @@ var (
 	// round trip. With Resume and KeepToken it only marks the token as such a value. A later lock may have the same
 	// one, so its release is sent once at most, and is never owed.
 	Value func(value string) any
-
-	// SkipAtOnce returns a redlock.AcquireOption with which Scheduled watches a running job only after an outage.
-	SkipAtOnce func() any
 
 	// Release deletes key on the nodes of a *redlock.Locker where it holds value, like the Release of a lock with
 	// this TTL.
