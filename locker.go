@@ -102,7 +102,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // or failover of any primary of a Cluster counts as that of the whole node. The Locker asks the primaries
 // of a ClusterClient who they are through its clients for them (MasterForKey), which have other hooks.
 //
-// If a hook refuses a key or panics on it, only the calls for that key keep failing. The search for it takes up to four
+// If a hook refuses a key or panics on it, only the calls for that key keep failing. The search for it takes up to six
 // more connections. If a hook names keys by a value in the ctx, its node fails all acquires. docs/safety.md has the
 // limits of both.
 //

@@ -35,13 +35,13 @@ type batch struct {
 	unsent     bool // a hook has refused it, and none of its commands has run
 
 	// These are for a bridge, and do not change once the batch is open.
-	commands [][]any
-	args     int            // in all commands
-	keys     []string       // of the calls
-	callers  []caller       // of the calls that have a ctx
-	laneKeys map[keyID]bool // nil unless a lane sends it
-	width    int            // of those keys; see suspect
-	overlaps bool           // it was sent beside others, so the client may have had to connect for it
+	commands   [][]any
+	args       int            // in all commands
+	keys       []string       // of the calls
+	callers    []caller       // of the calls that have a ctx
+	laneKeys   map[keyID]bool // nil unless a lane sends it
+	ofCulprits bool           // each of those keys has been stopped alone
+	overlaps   bool           // it was sent beside others, so the client may have had to connect for it
 }
 
 func (b *batch) inLane() bool { return b.laneKeys != nil }

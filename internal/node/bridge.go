@@ -36,9 +36,10 @@ type bridge struct {
 	// it when it closes the connection, and never gives it back.
 	reader chan struct{}
 
-	awaited  atomic.Bool // the worker must be woken at the end of a batch
-	doubted  atomic.Bool // a hook has stopped a pipeline, and the server has not been asked who it is since
-	carriers chan *batch // unbuffered, so a send succeeds only if a carrier is idle
+	awaited  atomic.Bool  // the worker must be woken at the end of a batch
+	doubted  atomic.Bool  // a hook has stopped a pipeline, and the server has not been asked who it is since
+	splits   atomic.Int32 // how many pipelines of several calls a hook has refused in lanes
+	carriers chan *batch  // unbuffered, so a send succeeds only if a carrier is idle
 
 	// conn.mu guards these.
 	lanes       int          // how many are running
@@ -52,6 +53,10 @@ type outcome struct {
 	err     error
 	keyless bool // a pipeline without keys has failed, so no key is to blame
 }
+
+// If a hook refuses everything, a search would only feed it. So a pipeline without keys is tried before the first split,
+// and again after every splitsPerProbe.
+const splitsPerProbe = 8
 
 // promptRefusal is how soon a hook must return an error for the pipeline to count as unsent. A later error proves
 // nothing, because some hooks pass the pipeline on from another goroutine, and stop waiting for it after a time limit.
@@ -109,7 +114,8 @@ func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 	if br.conn.node.Pulse.Now()-b.sent.pulse > promptRefusal {
 		err = mayHaveRun(err)
 	}
-	if isHookError(err) && calls > 1 && ctx.Err() == nil { // if the hook refuses everything, a search would only feed it
+	willSplit := isHookError(err) && calls > 1 && ctx.Err() == nil
+	if willSplit && (!b.inLane() || br.splits.Add(1)%splitsPerProbe == 0) {
 		_, again := br.client.send(ctx, infoServer)
 		return outcome{err: err, keyless: isHookError(again)}
 	}

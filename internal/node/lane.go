@@ -20,8 +20,9 @@ import (
 // search finds nothing, or a hook refuses a pipeline without keys.
 
 const (
-	maxLanes   = 4  // each takes a connection from the client's pool
-	maxSingles = 32 // the most keys that are tried one by one
+	maxLanes     = 6  // each takes a connection from the client's pool
+	culpritLanes = 2  // the others are kept for keys that may be innocent
+	maxSingles   = 32 // the most keys that are tried one by one
 )
 
 // diverted is a request that waits for a lane.
@@ -46,7 +47,7 @@ func (br *bridge) divert(requests []request) (others []request) {
 	defer br.addLane()
 	return slices.DeleteFunc(requests, func(r request) bool {
 		id := r.keyID()
-		if busy[id] || suspects.widthOf(id, now.clock) < maxBatch {
+		if busy[id] || suspects.groupOf(id, now.clock) != cleared {
 			busy[id] = true
 			br.waiting = append(br.waiting, &diverted{r, id, now.pulse})
 		}
@@ -94,7 +95,8 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 	defer c.mu.Unlock()
 	now, mustWait, keys := n.Pulse.moment(), br.keysInLanes(), make(map[keyID]bool)
 	var requests []request
-	var width int
+	var first group
+	ofCulprits := slices.DeleteFunc(slices.Clone(br.laneBatches.all()), func(b *batch) bool { return !b.ofCulprits })
 	br.waiting = slices.DeleteFunc(br.waiting, func(d *diverted) bool {
 		switch {
 		case isDropped(d.call) || now.pulse-d.since > n.Timeout:
@@ -103,10 +105,14 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 		case c.err != nil || mustWait[d.id] || len(requests) == maxBatch:
 			return false
 		case requests == nil:
-			width = suspects.widthOf(d.id, now.clock)
-		case !keys[d.id] && len(keys) >= width:
+			first = suspects.groupOf(d.id, now.clock)
+			if first.isCulprit && len(ofCulprits) >= culpritLanes {
+				mustWait[d.id] = true
+				return false
+			}
+		case !keys[d.id] && len(keys) >= first.width:
 			return false
-		case suspects.widthOf(d.id, now.clock) != width, width == oneClass && d.call.Class != requests[0].call.Class:
+		case suspects.groupOf(d.id, now.clock) != first, first.width == oneClass && d.call.Class != requests[0].call.Class:
 			mustWait[d.id] = true
 			return false
 		}
@@ -118,7 +124,7 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 		br.lanes--
 		return nil, stale
 	}
-	b = &batch{laneKeys: keys, width: width, sent: now}
+	b = &batch{laneKeys: keys, ofCulprits: first.isCulprit, sent: now}
 	out := encoder{node: n, batch: b, keepsArgs: true, scripting: c.out.scripting, evaled: map[string]bool{}}
 	out.single.Store(c.out.single.Load())
 	if !n.Trusted && slices.ContainsFunc(requests, func(r request) bool { return r.call.dependsOnRun() }) {
@@ -208,14 +214,11 @@ func (br *bridge) intercepted(b *batch, why hookError) {
 	c := br.conn
 	calls, own := b.split()
 	a := Answer{Err: broken(why)}
-	if areAlike := br.suspect(calls); areAlike {
+	if areAlike := br.suspect(calls, !b.inLane() || why.silent); areAlike {
 		a = Answer{Err: why, Unsent: why.unsent, Intercepted: true}
 	} else if why.unsent {
 		br.putBack(calls)
 		calls = nil
-	}
-	if b.width == 1 && why.silent { // either the search is over, or its own pipelines slow the client down
-		br.client.suspects.merge()
 	}
 	if !b.inLane() {
 		br.doubted.Store(true)
@@ -239,11 +242,14 @@ func (br *bridge) putBack(requests []request) {
 	br.addLane()
 }
 
-// suspect calls [suspects.add]. Keys are tried one by one only if that takes at most a quarter of the node timeout.
-func (br *bridge) suspect(calls []request) (areAlike bool) {
-	n := br.conn.node
-	trips := min(maxSingles/maxLanes, max(1, n.Timeout/4/n.RoundTrip()))
-	return br.client.suspects.add(calls, maxLanes*int(trips), n.Clock())
+// suspect calls [suspects.add]. If singly is set, the keys are tried one by one, provided that this takes at most a
+// quarter of the node timeout. That takes more pipelines than splitting does, but no other key is stopped again.
+func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
+	n, few := br.conn.node, 1
+	if singly {
+		few = int(min(maxSingles, maxLanes*max(1, n.Timeout/4/n.RoundTrip())))
+	}
+	return br.client.suspects.add(calls, few, n.Clock())
 }
 
 // suspectOldest makes suspects of the keys in the oldest open batch, which has been silent for too long. Unless the
@@ -253,7 +259,7 @@ func (c *conn) suspectOldest(serverAnswers bool) {
 	defer c.mu.Unlock()
 	if c.bridge != nil && c.open > 0 {
 		calls, _ := c.batches.first().split()
-		c.bridge.suspect(calls)
+		c.bridge.suspect(calls, true)
 		if !serverAnswers {
 			c.bridge.client.suspects.merge()
 		}

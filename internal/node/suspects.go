@@ -63,10 +63,18 @@ type suspects struct {
 }
 
 type suspect struct {
+	group
 	until   clock.Instant
-	width   int   // how many keys its pipeline may have
 	classes uint8 // a bit for each Class that was stopped, and has not been answered since
 }
+
+// group is what the keys in one pipeline have in common.
+type group struct {
+	width     int  // how many keys the pipeline may have
+	isCulprit bool // the key has been stopped alone
+}
+
+var cleared = group{width: maxBatch}
 
 // add makes suspects of the keys of a stopped pipeline. More than few keys are split into quarters, and otherwise each
 // travels alone. add reports whether all calls have the same key and class, so that there is nothing left to split.
@@ -93,10 +101,11 @@ func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bo
 	}
 	s.until = now.Add(suspectPeriod)
 	for id, stopped := range classes {
-		s.byKey[id] = suspect{s.until, width, s.byKey[id].classes | stopped}
+		was := s.byKey[id]
+		s.byKey[id] = suspect{group{width, was.isCulprit || width == oneClass}, s.until, was.classes | stopped}
 	}
 	if !areAlike {
-		s.budget = 2 * few // enough for a rollback and a new acquire of each key
+		s.budget = 2 * maxSingles // enough for a rollback and a new acquire of each key
 	}
 	return areAlike
 }
@@ -117,27 +126,27 @@ func (s *suspects) acquit(calls []request) {
 	}
 }
 
-// merge lets all suspects travel together, until the next pipeline is split.
+// merge lets all culprits travel together, and so all other suspects, until the next pipeline is split.
 func (s *suspects) merge() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.budget = 0
 }
 
-// widthOf returns how many keys a pipeline with this key may have, which is maxBatch unless the key needs a lane. While
-// the lanes have no room in the client, only the keys that are known to be stuck there need one.
-func (s *suspects) widthOf(id keyID, now clock.Instant) int {
+// groupOf returns the group of a key, which is cleared unless the key needs a lane. While the lanes have no room in the
+// client, only the keys that are known to be stuck there need one.
+func (s *suspects) groupOf(id keyID, now clock.Instant) group {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch k, found := s.byKey[id]; {
 	case slices.Contains(s.open, id):
-		return oneClass
+		return group{oneClass, true}
 	case !found || k.until.Over(now) || len(s.open) == maxAllHeldUp:
-		return maxBatch
+		return cleared
 	case s.budget == 0:
-		return maxChunk
+		return group{maxChunk, k.isCulprit}
 	default:
-		return k.width
+		return k.group
 	}
 }
 

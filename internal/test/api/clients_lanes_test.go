@@ -93,7 +93,6 @@ func TestKeyIsInOnlyOnePipelineWhileItMovesBetweenLanes(t *testing.T) {
 func TestKeysSharePipelinesAgainAfterASearch(t *testing.T) {
 	for name, c := range map[string]struct{ text, how string }{
 		"that has cleared them":          {"nothing", "refuses"},
-		"that has slowed the client":     {"set order", "blocks until ctx ends"},
 		"that has exhausted the limiter": {"", "refuses"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -110,9 +109,7 @@ func TestKeysSharePipelinesAgainAfterASearch(t *testing.T) {
 					}
 					return duringSearch(ctx, commands, send)
 				})
-				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond) // so no second search begins
-				defer cancel()
-				lockOrders(ctx, s.locker, "", 30)
+				lockOrders(t.Context(), s.locker, "", 30)
 				_, _ = s.locker.Inspect(t.Context(), "other")
 				time.Sleep(2 * time.Second)
 				before := pipelines.Load()
@@ -131,6 +128,46 @@ func TestDebtsOfSeveralKeysThatAHookHoldsUpDoNotEndTheConnection(t *testing.T) {
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		time.Sleep(10 * time.Second)
 		require.Len(t, w.Nodes[0].Commands("SCRIPT"), 2*perGreeting, "only the acquire has ended it")
+	})
+}
+
+func TestTenKeysThatAHookHoldsUpCostTheOthersNothingLasting(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		s := newBusyService(w, 100, 5*time.Millisecond)
+		s.use(obstructing(t, "7:lock", time.Now().Add(time.Hour), "blocks until ctx ends"))
+		s.run(2 * time.Second)
+		after := s.run(5 * time.Second)
+		require.Equal(t, after.calls/10, after.failed)
+		s.requireNoLockLost()
+	})
+}
+
+func TestNewKeysOfWhichAHookRefusesATenthCostTheOthersNothing(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Delay(10 * time.Millisecond)
+		l := openHooked(w, obstructing(t, "7 tenant/", time.Now().Add(time.Hour), "refuses"), redlock.WithOwner("tenant"))
+		for _, stem := range []string{"a", "b", "c"} {
+			for i, err := range lockOrders(t.Context(), l, stem, 100) {
+				require.Equal(t, i%10 == 7, err != nil, "key %d: %v", i, err)
+			}
+		}
+	})
+}
+
+func TestSearchEndsSoonAfterItHasUsedUpALimiter(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Delay(200 * time.Microsecond)
+		var refusals atomic.Int32
+		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+			if refusals.Load() < 2 && !hasCommand(commands, "order") {
+				return send(ctx, commands)
+			}
+			refusals.Add(1)
+			time.Sleep(time.Microsecond) // so that the lanes take turns
+			return errHouseRule
+		})
+		lockOrders(t.Context(), l, "", 500)
+		require.Less(t, int(refusals.Load()), 50)
 	})
 }
 
@@ -157,12 +194,12 @@ func TestRefusedCallStaysAheadOfLaterCallsForItsKey(t *testing.T) {
 	})
 }
 
-func TestSearchKeepsToFourLanesAndLeavesNoBacklog(t *testing.T) {
+func TestSearchKeepsToSixLanesAndLeavesNoBacklog(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		s := newBusyService(w, 0, 200*time.Microsecond)
 		s.use(refusingSlowly(0))
 		done := world.Go(func() error { return errors.Join(lockOrders(t.Context(), s.locker, "", 1000)...) })
-		require.LessOrEqual(t, s.run(2*time.Second).mostOpen, 4+1)
+		require.LessOrEqual(t, s.run(2*time.Second).mostOpen, 6+1)
 		require.Error(t, <-done)
 		require.Less(t, s.run(burstPeriod).pipelines, 30)
 	})

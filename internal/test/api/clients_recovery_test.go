@@ -99,7 +99,7 @@ func (s *busyService) run(d time.Duration) cost {
 	for range bursts {
 		for i := range s.keys {
 			group.Go(func() {
-				k, err := s.locker.TryAcquire(s.w.T.Context(), fmt.Sprint("account-", i, "-"), 20*time.Second)
+				k, err := s.locker.TryAcquire(s.w.T.Context(), fmt.Sprint("account-", i, ":lock"), 20*time.Second)
 				if err != nil || k.Release(s.w.T.Context()) != nil {
 					failed.Add(1)
 				}
@@ -257,7 +257,7 @@ func TestOneKeyAmongThousandsCostsTheOthersNothingLasting(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {
 				s := newBusyService(w, 2000, 5*time.Millisecond)
-				s.use(obstructing(t, "account-1234-", time.Now().Add(time.Hour), how))
+				s.use(obstructing(t, "account-1234:", time.Now().Add(time.Hour), how))
 				search := s.run(2 * time.Second)
 				require.Less(t, search.pipelines, s.keys/4)
 				require.LessOrEqual(t, search.mostOpen, 16)

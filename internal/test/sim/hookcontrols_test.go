@@ -13,8 +13,8 @@ var hookControls = []control{
 	}}},
 	{name: "a hook's error fails its whole pipeline", rule: OthersAreSpared, episode: "refused keys", mutations: []mutation{{
 		"internal/node/lane.go",
-		"br.suspect(calls); areAlike {",
-		"br.suspect(calls); areAlike || true {",
+		"; areAlike {",
+		"; areAlike || true {",
 	}}},
 	{name: "a debt that a hook refuses is owed for ever", rule: DebtsEnd, episode: "refused keys", mutations: []mutation{{
 		"internal/node/debt.go",
