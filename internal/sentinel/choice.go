@@ -112,6 +112,8 @@ func (s *Set) yieldsToRival(t *term) bool {
 	switch {
 	case theirs.isAheadOf(t.known):
 		return true
+	case role == Primary && !works && s.servers.wasProbed(t.addr):
+		return true
 	case role == Replica && works:
 		return false
 	case !theirs.isBehind(t.known):

@@ -16,18 +16,20 @@ func TestSetWeighsTheFirstAnswerOnANewConnection(t *testing.T) {
 		a, b            Role
 		leavesAfter     time.Duration
 	}{
-		"failover":                           {epoch: "4", a: Primary, b: Primary},
-		"failover to a server out of reach":  {epoch: "4", alone: true, a: Primary, b: Silent},
-		"failover without epochs":            {a: Primary, b: Primary},
-		"failover with the fewest rights":    {discreet: true, a: Primary, b: Primary},
-		"replica":                            {epoch: "0", a: Primary, b: Replica, leavesAfter: never},
-		"replica with the fewest rights":     {discreet: true, a: Primary, b: Replica, leavesAfter: never},
-		"dead server":                        {epoch: "0", alone: true, a: Primary, b: Silent, leavesAfter: maxDissent},
-		"dead server with the fewest rights": {discreet: true, a: Primary, b: Silent, leavesAfter: maxLag},
-		"former primary":                     {epoch: "0", alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
-		"former primary without epochs":      {alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
-		"rebuilt set":                        {epoch: "0", a: Primary, b: Primary, leavesAfter: maxLag},
-		"rebuilt smaller set":                {epoch: "0", alone: true, a: Silent, b: Primary, leavesAfter: maxLag},
+		"failover":                                       {epoch: "4", a: Primary, b: Primary},
+		"failover to a server out of reach":              {epoch: "4", alone: true, a: Primary, b: Silent},
+		"failover without epochs":                        {a: Primary, b: Primary},
+		"failover with the fewest rights":                {discreet: true, a: Primary, b: Primary},
+		"replica":                                        {epoch: "0", a: Primary, b: Replica, leavesAfter: never},
+		"replica with the fewest rights":                 {discreet: true, a: Primary, b: Replica, leavesAfter: never},
+		"dead server":                                    {epoch: "0", alone: true, a: Primary, b: Silent, leavesAfter: maxDissent},
+		"dead server with the fewest rights":             {discreet: true, a: Primary, b: Silent, leavesAfter: maxLag},
+		"former primary":                                 {epoch: "0", alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
+		"former primary without epochs":                  {alone: true, a: Primary, b: Primary, leavesAfter: maxDissent},
+		"rebuilt set":                                    {epoch: "0", a: Primary, b: Primary, leavesAfter: maxLag},
+		"rebuilt smaller set":                            {epoch: "0", alone: true, a: Silent, b: Primary},
+		"rebuilt set with the former primary as replica": {epoch: "0", alone: true, a: Replica, b: Primary},
+		"rebuilt set that is out of reach":               {epoch: "0", alone: true, a: Silent, b: Silent, leavesAfter: maxLag},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 1, allNameA, func(w *world) {
@@ -79,6 +81,17 @@ func TestTwoSpellingsOfThePrimaryCountAsOneServer(t *testing.T) {
 		w.setServer("alias", Server{})
 		require.Equal(w.t, time.Minute, use(conn, time.Minute))
 		w.change(naming("b"), 1)
+		require.Less(w.t, use(conn, time.Minute), noticed)
+	})
+}
+
+func TestSentinelsThatAnOperatorPointsElsewhereAreFollowedAtOnce(t *testing.T) {
+	inWorld(t, 3, allNameA, func(w *world) {
+		w.change(func(f *fake) { f.epoch = "3" }, 0, 1, 2)
+		conn := w.connect("a")
+		w.change(naming(""), 0, 1, 2)
+		require.Equal(w.t, time.Second, use(conn, time.Second))
+		w.change(func(f *fake) { f.names, f.epoch, f.alone = "b", "0", true }, 0, 1, 2)
 		require.Less(w.t, use(conn, time.Minute), noticed)
 	})
 }

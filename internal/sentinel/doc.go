@@ -21,7 +21,8 @@
 //   - Sentinels restart with an old configuration, so the first answer on a connection is not a change. The Set follows
 //     such a majority at once if its config epoch is higher, or if its server says that it is a primary. But Sentinels
 //     with a lower epoch, or that have lost touch with all others, must insist for [maxLag], and for [maxDissent] if
-//     they are a minority of the whole set and the primary works.
+//     they are a minority of the whole set and the primary works. They need not if only their server is a working
+//     primary, or if the Set has seen an operator remove the former one.
 //   - A failover is taken back. That is another change, or a majority against the Sentinel that was followed.
 //   - They name a replica. The Set keeps a primary that works, unless there was a failover. Otherwise it connects to
 //     the replica, where the node grants nothing and keeps dialing.

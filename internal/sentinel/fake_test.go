@@ -36,7 +36,7 @@ type world struct {
 
 // fake is a Sentinel. The mutex of its world guards it.
 type fake struct {
-	names       string // the host of the primary
+	names       string // the host of the primary; "" after SENTINEL REMOVE
 	delay       time.Duration
 	down, hangs bool
 	deaf        bool          // it refuses SUBSCRIBE
@@ -144,6 +144,8 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 	defer w.mu.Unlock()
 	switch {
 	case f.hangs:
+	case command == "[sentinel get-master-addr-by-name locks]" && f.names == "":
+		reply = "*-1\r\n"
 	case command == "[sentinel get-master-addr-by-name locks]":
 		f.questions++
 		reply = list(f.names, "1")

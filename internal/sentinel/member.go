@@ -160,6 +160,7 @@ func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (
 	}
 	switch {
 	case err == redis.Nil:
+		m.noteRemoval()
 		info := redis.NewStringCmd(ctx, "info", "sentinel")
 		_ = client.Process(ctx, info) // its user may lack the right
 		return "", unknownMaster(m.set.cfg.Master, wire.MasterNames(info.Val()))
@@ -169,6 +170,17 @@ func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (
 		return "", fmt.Errorf("its reply has %d parts instead of a host and a port", len(reply))
 	}
 	return net.JoinHostPort(reply[0], reply[1]), nil
+}
+
+// noteRemoval follows a reply that the Sentinel does not know the primary's name. An operator is configuring it anew, so
+// a lower epoch is no longer a sign of an old configuration.
+func (m *member) noteRemoval() {
+	s := m.set
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m.named != "" && s.primary != nil {
+		m.view, s.primary.known = noView, noView
+	}
 }
 
 // askWithView is ask with the questions to which the user need not have the right. It notes the other Sentinels.

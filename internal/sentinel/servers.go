@@ -40,6 +40,8 @@ func (s servers) role(addr string) Role {
 	return Silent
 }
 
+func (s servers) wasProbed(addr string) bool { return s[addr] != nil && !s[addr].open }
+
 // same reports whether two addresses are known to lead to one server.
 func (s servers) same(a, b string) bool {
 	p, q := s[a], s[b]
