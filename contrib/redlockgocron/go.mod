@@ -7,7 +7,7 @@ require (
 	github.com/go-co-op/gocron/v2 v2.21.2
 	github.com/google/uuid v1.6.0
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20261228041802-aa2552e81ffe
+	github.com/redlock-go/redlock v0.0.0-20261228114722-1a21e7b581fe
 	github.com/stretchr/testify v1.12.1
 )
 
