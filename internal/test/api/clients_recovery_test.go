@@ -260,7 +260,7 @@ func TestOneKeyAmongThousandsCostsTheOthersNothingLasting(t *testing.T) {
 				s.use(obstructing(t, "account-1234:", time.Now().Add(time.Hour), how))
 				search := s.run(2 * time.Second)
 				require.Less(t, search.pipelines, s.keys/4)
-				require.LessOrEqual(t, search.mostOpen, 16)
+				require.LessOrEqual(t, search.mostOpen, 1+6+12, "the first that is stuck, the usual ones, and those of lanes")
 				require.Equal(t, 1, s.run(burstPeriod).failed)
 				s.requireNoLockLost()
 			})
