@@ -30,7 +30,7 @@
 //   - A panic in a dialer, connection or provider is an error of the node.
 //   - If a hook of the client refuses a call, panics on it or holds it up, only calls for that key fail for good. The
 //     others in its pipeline are sent again, or fail with [ErrBroken] if they may have run. That takes at most
-//     six more pipelines at a time, however many keys there are.
+//     six more pipelines at a time, or twelve with those that are stuck, however many keys there are.
 //   - Errors are redacted where they enter, so that none quotes credentials: see [wire.Redact].
 //   - Submit, Owe, Watch and Stop never wait for the server.
 //
