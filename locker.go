@@ -154,6 +154,7 @@ func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
 		Guard: guard.Settings{
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
 			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients, Memory: cfg.memory,
+			Prefix: cfg.prefix,
 		},
 		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Chance: cfg.chance, Hooks: l.nodeHooks(),
 	}, endpoints)

@@ -79,7 +79,9 @@ func (q *request) terms() lease.Terms {
 }
 
 // forGuard returns what the restart guard needs to know of a request.
-func (q *request) forGuard() guard.Request { return guard.Request{TTL: q.ttl, MinHold: q.minHold} }
+func (q *request) forGuard() guard.Request {
+	return guard.Request{TTL: q.ttl, MinHold: q.minHold, Key: q.keys[0]}
+}
 
 // notAsked returns the failure of an acquire that ended before any node was asked.
 func (q *request) notAsked(cause error) *lease.Failure {

@@ -27,10 +27,14 @@ type Settings struct {
 	Memory      *Memory                               // shared with other guards; may be nil
 	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Request
 	Allowance   func(ttl time.Duration) time.Duration // for drift
+	Prefix      string                                // of all keys
 }
 
 // Request is what a caller asks for, and so what other clients may hold.
-type Request struct{ TTL, MinHold time.Duration }
+type Request struct {
+	TTL, MinHold time.Duration
+	Key          string // any key of the lock, without the Prefix; "" stands for all keys
+}
 
 // Identity is what is known of a node and of its present run. A server tells its uptime in whole seconds, so its start
 // is only known to lie between two instants. These are the instants of a restart of all nodes, in their usual order:
@@ -107,12 +111,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 
 // votesIn is the rule of age. It returns how long a node has no vote yet; 0 or less if it has one.
 func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Duration {
-	age := now.Ago(n.Started)
-	longest := max(r.TTL, s.MaxTTL)
-	if s.Strict {
-		longest = max(longest, r.MinHold)
-	}
-	left := s.window(longest) - age
+	left := s.window(s.longest(r)) - now.Ago(n.Started)
 	if s.Brief && !n.loading {
 		return min(left, Grace-now.Ago(n.ready))
 	}
@@ -121,6 +120,15 @@ func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Durat
 	}
 	// Holders have restored their keys by then.
 	return min(left, max(n.opens.Ago(now), Grace-now.Ago(n.ready)))
+}
+
+// longest returns for how long other clients may have stored the key of r.
+func (s *Settings) longest(r Request) time.Duration {
+	longest := max(r.TTL, s.MaxTTL)
+	if s.Strict {
+		longest = max(longest, r.MinHold)
+	}
+	return longest
 }
 
 // window returns how long a client may still count on a key that a node has lost. Its clock and

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -16,3 +17,45 @@ const rejoinDelay = 2 * time.Second
 func (n *Identity) endsFirstContact(s Info, now clock.Instant) bool {
 	return n.Runs == 1 && wire.Completes(n.runID, s.RunID) && now.Add(-s.AtLeast).Since(n.met) <= 0
 }
+
+const (
+	// maxLead limits how far a new primary's clock may be ahead, however long the caller's TTL is, because the holder's
+	// TTL may be shorter.
+	maxLead = 100 * time.Millisecond
+
+	// proofTime is how long after a failover the callers of that shard wait for its proof instead of being refused.
+	// Otherwise the call by which a Locker finds the failover would always fail.
+	proofTime = 100 * time.Millisecond
+)
+
+// Slots returns the dates of a node's slots, which the node must keep if it is a Cluster.
+func (g *Guard) Slots(node int) *slotdate.Book { return &g.slots[node] }
+
+// pause returns how long a node, whose identity is n, has no vote on r; 0 or less if it has one. A Cluster has a vote
+// if either the rule of age or the date of the key's slot allows it.
+func (g *Guard) pause(node int, n *Identity, r Request, now clock.Instant) time.Duration {
+	left := g.votesIn(n, r, now)
+	if left <= 0 || !g.hasDates(node, r) {
+		return left
+	}
+	tolerance := min(g.Allowance(r.TTL)/4, maxLead) // the rest of the allowance is for the clocks' rates
+	if date, ok := g.slots[node].Date(g.slotOf(r), tolerance); ok {
+		return min(left, g.window(g.longest(r))-now.Ago(date))
+	}
+	return left
+}
+
+// proofDue returns until when r should wait for the proof of a failover. The result is long ago if none is awaited.
+func (g *Guard) proofDue(node int, r Request) (due clock.Instant) {
+	if g.hasDates(node, r) {
+		if seen, ok := g.slots[node].UnprovedSince(g.slotOf(r)); ok {
+			return seen.Add(proofTime)
+		}
+	}
+	return due
+}
+
+func (g *Guard) hasDates(node int, r Request) bool { return r.Key != "" && g.slots[node].HasDates() }
+
+// slotOf returns the slot of a lock. A Cluster keeps all its keys, permits and side keys there.
+func (g *Guard) slotOf(r Request) int { return wire.Slot(g.Prefix + r.Key) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/slotdate"
 )
 
 // Guard keeps the identities of a locker's nodes.
@@ -16,7 +17,8 @@ type Guard struct {
 	Settings
 	names  []string
 	opened clock.Instant
-	heard  []atomic.Int64 // by node, since opened: when the latest answered command was sent
+	heard  []atomic.Int64  // by node, since opened: when the latest answered command was sent
+	slots  []slotdate.Book // by node; only a Cluster has dates
 
 	mu    sync.Mutex
 	nodes atomic.Pointer[[]Identity] // read without mu, replaced under it
@@ -26,6 +28,7 @@ type Guard struct {
 // of their connections, and the Sentinel sets.
 func New(s Settings, names []string, now clock.Instant, opaque ...int) *Guard {
 	g := &Guard{Settings: s, names: names, opened: now, heard: make([]atomic.Int64, len(names))}
+	g.slots = make([]slotdate.Book, len(names))
 	nodes := make([]Identity, len(names))
 	for _, i := range opaque {
 		nodes[i].opaque = true
@@ -85,7 +88,7 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 		return errors.New("it told its run_id before and does not any more (INFO), so it may have restarted: " +
 			"its votes count when it tells it again")
 	}
-	left := g.votesIn(n, r, now)
+	left := g.pause(node, n, r, now)
 	if left <= 0 {
 		return nil
 	}
@@ -108,19 +111,20 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 // VotesIn returns how long a node is still too young to vote.
 func (g *Guard) VotesIn(node int, r Request, now clock.Instant) time.Duration {
 	if n := g.Identity(node); !g.Off && n.Runs > 0 {
-		return max(0, g.votesIn(n, r, now))
+		return max(0, g.pause(node, n, r, now))
 	}
 	return 0
 }
 
 // Opens returns when the last node of a common start gets, or got, its vote. Nodes that need longer
 // than the Grace are left out. While it is not clear whether a start was common, Opens assumes so.
-// Without a common start the result is long ago.
+// It also allows a moment for the proof that a failover has lost nothing. Otherwise the result is long ago.
 func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	nodes := *g.nodes.Load()
 	for i := range nodes {
 		n := &nodes[i]
-		switch left := g.votesIn(n, r, now); {
+		opens = clock.Later(opens, g.proofDue(i, r))
+		switch left := g.pause(i, n, r, now); {
 		case g.Off || n.Runs == 0:
 		case g.Brief && !n.loading:
 			opens = clock.Later(opens, now.Add(left))

@@ -96,7 +96,7 @@ func (x *operation) depart(i int) bool {
 // withheld returns why node i has no vote in this round, or nil if the node may vote.
 func (x *operation) withheld(i int) (why error) {
 	l, g := x.lease, x.lease.nodes.Guard
-	request := guard.Request{TTL: x.ttl, MinHold: l.minHold}
+	request := guard.Request{TTL: x.ttl, MinHold: l.minHold, Key: l.keyName(0)}
 	switch {
 	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so age does not matter
 		why = errRestartedInCall
@@ -130,6 +130,8 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	case !identified:
 		a.err = errUnidentified
 	case x.round.IsStale(i): // a restart may have been noticed since the call left
+		a.err = x.withheld(i)
+	case x.lease.nodes.Node(i).IsCluster(): // this very reply may have cost the key's slot its date
 		a.err = x.withheld(i)
 	}
 	if a.err != nil {

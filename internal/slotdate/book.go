@@ -1,0 +1,122 @@
+package slotdate
+
+import (
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// Book keeps the dates of one Cluster. The zero Book has no dates. Its methods are safe for concurrent use.
+type Book struct {
+	mu        sync.Mutex
+	dates     *dates // nil before the first look, and after Abandon
+	firstLook clock.Instant
+	abandoned bool
+}
+
+// Saw records a look at the Cluster that has ended before now. It must be called before the restart guard learns of
+// any change that this look has found.
+func (b *Book) Saw(t Topology, now clock.Instant) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.abandoned {
+		return
+	}
+	if b.dates == nil {
+		b.firstLook = now
+	}
+	b.dates = b.dates.next(t, now.Ago(b.firstLook))
+}
+
+// Voted records which run has answered for a slot. If that is not the owner, the slot has no date until the next look.
+// A vote may rely on a date only if Date was called after Voted.
+func (b *Book) Voted(slot int, run string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if o := b.ownerOf(slot); o != nil && o.Run != run {
+		b.dates.ownerOf[slot] = noOwner
+	}
+}
+
+// Abandon drops all dates for good. It is for a Cluster whose votes cannot be traced to a slot and a run.
+func (b *Book) Abandon() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.abandoned = true
+	b.dates = nil
+}
+
+// HasDates reports whether Saw has been called, and Abandon has not.
+func (b *Book) HasDates() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.dates != nil
+}
+
+// Date returns the date of a slot, if it has one. Locks from after the date expire early by at most tolerance.
+func (b *Book) Date(slot int, tolerance time.Duration) (date clock.Instant, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	o := b.ownerOf(slot)
+	if o == nil {
+		return date, false
+	}
+	return b.firstLook.Add(max(b.dates.dateOf[slot], o.lastLossyFailover(tolerance))), true
+}
+
+// UnprovedSince returns when the failover of a slot was seen, if it may still be proved to have lost nothing.
+func (b *Book) UnprovedSince(slot int) (seen clock.Instant, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if o := b.ownerOf(slot); o != nil {
+		if f := o.latestFailover(); f != nil && f.lead == unproved {
+			return b.firstLook.Add(f.at), true
+		}
+	}
+	return seen, false
+}
+
+// Predecessor returns the run that a primary has replaced in a failover, or "", and when that was seen.
+func (b *Book) Predecessor(s Server) (run string, seen clock.Instant) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if f := b.failoverTo(s); f != nil {
+		return f.from.Run, b.firstLook.Add(f.at)
+	}
+	return "", seen
+}
+
+// Prove records what the two servers of a failover say, and reports whether that proves that no key was lost. The
+// successor must have been asked after the former primary had answered. Further proofs can lower the bound on the
+// difference of their clocks.
+func (b *Book) Prove(former, successor Server) (proved bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	f := b.failoverTo(successor)
+	if f == nil {
+		return false
+	}
+	lead := f.leadBy(former, successor)
+	f.lead = min(f.lead, lead)
+	return lead != unproved
+}
+
+func (b *Book) ownerOf(slot int) *owner {
+	if b.dates == nil || b.dates.ownerOf[slot] == noOwner {
+		return nil
+	}
+	return &b.dates.owners[b.dates.ownerOf[slot]]
+}
+
+func (b *Book) failoverTo(s Server) *failover {
+	if b.dates == nil {
+		return nil
+	}
+	for _, o := range b.dates.owners {
+		if o.is(s) {
+			return o.latestFailover()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,134 @@
+package slotdate
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// moment is an instant, counted from the first look at the Cluster.
+type moment = time.Duration
+
+const (
+	longAgo moment = math.MinInt64
+	noOwner        = -1
+)
+
+// dates holds the owner and the date of each slot, in 160 KiB.
+type dates struct {
+	owners   []owner
+	ownerOf  [wire.Slots]int16 // an index into owners, or noOwner
+	dateOf   [wire.Slots]moment
+	missedAt moment // of the latest look at which an owner was down or gone
+}
+
+// owner is a primary as it has last described itself.
+type owner struct {
+	Server
+	exportedAt moment     // neither it nor its predecessors have exported anything between then and the latest look
+	failovers  []failover // by which its slots came to it, in order
+}
+
+func newDates() *dates {
+	d := &dates{missedAt: longAgo}
+	for slot := range d.ownerOf {
+		d.ownerOf[slot] = noOwner
+	}
+	return d
+}
+
+// next returns the dates after a look at the Cluster, which has found t and ended before now. d is nil at the first
+// look. next does not change d.
+func (d *dates) next(t Topology, now moment) *dates {
+	newDate := now
+	if d == nil {
+		d = newDates()
+		newDate = t.latestStart(now)
+	}
+	next := newDates()
+	next.missedAt = d.missedAt
+	if slices.ContainsFunc(d.owners, t.lacks) {
+		next.missedAt = now
+	}
+	for _, p := range t.Primaries {
+		o, former := d.recognize(p.Server, t, now)
+		exportsLostAt := min(o.exportedAt, next.missedAt)
+		for _, r := range p.Slots {
+			for slot := r.First; slot <= r.Last; slot++ {
+				date := newDate
+				if former != noOwner && int(d.ownerOf[slot]) == former {
+					date = d.dateOf[slot]
+				}
+				next.assign(slot, max(date, exportsLostAt))
+			}
+		}
+		next.owners = append(next.owners, o)
+	}
+	for i, o := range d.owners {
+		if t.lacks(o) {
+			next.keepSilent(d, i)
+		}
+	}
+	return next
+}
+
+// assign gives a slot to the owner that is appended next.
+func (d *dates) assign(slot int, date moment) {
+	d.ownerOf[slot] = int16(len(d.owners))
+	d.dateOf[slot] = date
+}
+
+// recognize returns the owner for the primary s of t. former is the owner in d whose dates it keeps, which is the
+// same primary or its predecessor in a failover, or else noOwner.
+func (d *dates) recognize(s Server, t Topology, now moment) (o owner, former int) {
+	for i, was := range d.owners {
+		switch {
+		case s.is(was.Server):
+			if s.hasExportedSince(was.Server) {
+				was.exportedAt = now
+			}
+			was.Server = s
+			return was, i
+		case s.continues(was.Server) && t.lacks(was):
+			return was.succeededBy(s, now), i
+		}
+	}
+	o = owner{Server: s, exportedAt: longAgo}
+	if s.hasEverExported() {
+		o.exportedAt = now
+	}
+	return o, noOwner
+}
+
+// keepSilent copies owner i of former, with those of its slots that no other primary has claimed. That primary may
+// only be slow, or its successor may not have been found yet.
+func (d *dates) keepSilent(former *dates, i int) {
+	hasSlots := false
+	for slot := range wire.Slots {
+		if int(former.ownerOf[slot]) == i && d.ownerOf[slot] == noOwner {
+			d.assign(slot, former.dateOf[slot])
+			hasSlots = true
+		}
+	}
+	if hasSlots {
+		d.owners = append(d.owners, former.owners[i])
+	}
+}
+
+func (t Topology) lacks(o owner) bool {
+	return !slices.ContainsFunc(t.Primaries, func(p Primary) bool { return p.is(o.Server) })
+}
+
+// latestStart returns when the youngest primary has started, at the latest.
+func (t Topology) latestStart(now moment) moment {
+	if t.Degraded {
+		return now
+	}
+	start := longAgo
+	for _, p := range t.Primaries {
+		start = max(start, now-p.age)
+	}
+	return start
+}

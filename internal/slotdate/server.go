@@ -1,0 +1,86 @@
+package slotdate
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Topology is the result of one look at a Cluster.
+type Topology struct {
+	Primaries []Primary // those that have answered
+	Degraded  bool      // another primary has not
+}
+
+// Primary is a server with the slots that it owns.
+type Primary struct {
+	Server
+	Slots []Range
+}
+
+// Range is the slots from First to Last, both included.
+type Range struct{ First, Last int }
+
+// Server is what a server has said about itself.
+type Server struct {
+	Run string // see [wire.RunOf]
+
+	// history names the sequence of writes that the server has. A replica begins a new history when it is promoted.
+	// formerHistory is the one that history continues, and a full synchronization clears it.
+	history, formerHistory string
+
+	counts  counts
+	counted bool          // the server keeps the counts, and has shown them
+	age     time.Duration // at least
+	clock   time.Time     // zero if unknown
+}
+
+// counts are the statistics that change when a primary gives keys or slots away. They are only compared.
+type counts struct {
+	exports string // "" if the server has exported nothing
+	resets  string // changes with CONFIG RESETSTAT, which erases the exports
+}
+
+// exportFields are the lines of INFO that make up [counts.exports]. The first two show keys that go to another
+// primary. The others show a whole slot that has left, and may have come back without its keys.
+var exportFields = []string{
+	"cmdstat_migrate",
+	"errorstat_ASK",
+	"cmdstat_cluster|getkeysinslot", // tools that move a slot ask this even if the slot is empty
+	"cmdstat_cluster|migrateslots",  // the atomic migration of Valkey, on the source
+	"cmdstat_cluster|migration",     // that of Redis, on the target
+}
+
+// ReadServer reads a reply to INFO that has the default sections and commandstats. It keeps no reference to info.
+func ReadServer(info string) Server {
+	field := func(name string) string { return strings.Clone(wire.InfoField(info, name)) }
+	s := Server{
+		Run: strings.Clone(wire.RunOf(info)), history: field("master_replid"), formerHistory: field("master_replid2"),
+		counts: counts{resets: field("cmdstat_config|resetstat")},
+	}
+	for _, name := range exportFields {
+		s.counts.exports += field(name)
+	}
+	countsErrors := strings.Contains(info, "# Errorstats") && field("errorstat_ERRORSTATS_DISABLED") == ""
+	s.counted = countsErrors && strings.Contains(info, "# Commandstats")
+	if seconds, err := strconv.ParseInt(field("uptime_in_seconds"), 10, 32); err == nil {
+		s.age = time.Duration(max(0, seconds-1)) * time.Second // the uptime may have been rounded up
+	}
+	if micros, err := strconv.ParseInt(field("server_time_usec"), 10, 64); err == nil {
+		s.clock = time.UnixMicro(micros)
+	}
+	return s
+}
+
+// is reports whether two primaries are the same run, which has not been a replica in between. It ignores history,
+// because that also changes when a primary gets its first replica.
+func (s Server) is(other Server) bool {
+	return s.Run == other.Run && s.formerHistory == other.formerHistory
+}
+
+// hasExportedSince reports whether the server may have exported anything since it described itself as was.
+func (s Server) hasExportedSince(was Server) bool { return !s.counted || s.counts != was.counts }
+
+func (s Server) hasEverExported() bool { return !s.counted || s.counts.exports != "" }
