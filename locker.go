@@ -98,9 +98,8 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // sends pipelines through them, which take up to six connections of the pool at a time. A pipeline of one
 // call has the values of that call's ctx, for hooks. The node may have restarted unnoticed, so every batch of
 // acquires and renewals costs one more question to it, and in a Cluster each of them does. With several nodes,
-// an acquire that takes more than 10 ms costs a second round trip. GuardOff saves both. The restart
-// or failover of any primary of a Cluster counts as that of the whole node. The Locker asks the primaries
-// of a ClusterClient who they are through its clients for them (MasterForKey), which have other hooks.
+// an acquire that takes more than 10 ms costs a second round trip. GuardOff saves both. The Locker also
+// sends INFO to single servers of a ClusterClient, which the hooks of that ClusterClient do not see.
 //
 // If a hook refuses a key or panics on it, only the calls for that key keep failing. The search for it takes up to six
 // more connections. If a hook names keys by a value in the ctx, its node fails all acquires. docs/safety.md has the
@@ -181,6 +180,7 @@ func (l *Locker) nodeHooks() nodeset.Hooks {
 		Up:         o.nodeUp,
 		Refusing:   o.nodeRefusing,
 		Duplicate:  o.nodeDuplicate,
+		Moved:      o.nodeMoved,
 		Unguarded:  o.nodeUnguarded,
 		NoSentinel: o.nodeWithoutSentinel,
 		Wake:       func(n *nodeset.Node, message string) { l.lines.Wake(n.Index, message) },

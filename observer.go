@@ -198,6 +198,12 @@ func (o *observer) nodeRestarted(n *nodeset.Node) {
 	}
 }
 
+func (o *observer) nodeMoved(n *nodeset.Node, host string) {
+	if o.log != nil {
+		o.log.Warn("redlock: node moved: its host name leads to another server", "node", n.Name, "host", host)
+	}
+}
+
 func (o *observer) nodeUnguarded(n *nodeset.Node, why error) {
 	if o.log != nil {
 		o.log.Warn("redlock: the node's restarts go unnoticed, so it may grant a lock that is still held: "+

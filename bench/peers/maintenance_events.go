@@ -200,7 +200,6 @@ func clusterShrinks(s *stage) {
 	c.MoveSlot(moved.tags[0], leaver, func(string) {})
 	s.measure(entrants, append(byShard(c), moved), func() {
 		c.MoveSlot(moved.tags[0], 0, func(string) {})
-		s.sleep(stepPause) // or chance would decide which clients hear of the move in time
 		c.RemovePrimary(leaver)
 	})
 }

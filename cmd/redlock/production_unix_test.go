@@ -69,7 +69,6 @@ func (p *production) requireStatus(want int, args ...string) (output string) {
 type service struct {
 	*production
 	key, mark       string
-	settling        string // how long a rival is refused before the holder releases
 	holder, standby *instance
 }
 
@@ -85,7 +84,7 @@ type instance struct {
 const exclusiveJob = `mkdir "$0" && ! env | grep 'REDLOCK.*PASSWORD' && echo working && cat && rmdir "$0"`
 
 func (p *production) startService(key string) *service {
-	s := &service{production: p, key: key, settling: "6s", mark: filepath.Join(p.t.TempDir(), "working")}
+	s := &service{production: p, key: key, mark: filepath.Join(p.t.TempDir(), "working")}
 	s.standby = s.startInstance()
 	s.promoteStandby()
 	return s
@@ -122,13 +121,8 @@ func (s *service) promoteStandby() {
 	require.Equal(s.t, "working\n", line)
 	s.standby = s.startInstance()
 	waits := regexp.MustCompile(`"writers": ?1`)
-	for begin := time.Now(); ; {
-		state, _ := s.command("status", "--json", s.key).CombinedOutput() // it can fail while a server of a Cluster hangs
-		s.requireNoPassword(string(state))
-		if waits.Match(state) {
-			return
-		}
-		require.Less(s.t, time.Since(begin), time.Minute, "the standby does not wait: %s", state)
+	for begin := time.Now(); !waits.MatchString(s.requireStatus(0, "status", "--json", s.key)); {
+		require.Less(s.t, time.Since(begin), time.Minute, "the standby does not wait")
 	}
 }
 
@@ -137,7 +131,7 @@ func (s *service) requireWorks(when string) {
 	s.t.Helper()
 	s.t.Log(when)
 	s.requireStatus(0, "run", "--wait", "1m", "{"+s.key+"}free", "--", "true")
-	s.requireStatus(cli.ExitHeld, "run", "--wait", s.settling, s.key, "--", "true")
+	s.requireStatus(cli.ExitHeld, "run", "--wait", "6s", s.key, "--", "true")
 	require.NoError(s.t, s.holder.input.Close())
 	require.NoError(s.t, s.holder.Wait())
 	s.promoteStandby()
@@ -185,6 +179,5 @@ func TestRealProductionClusterKeepsOneHolderThroughFailoversAndNewSecrets(t *tes
 	first.requireWorks("with new secrets")
 	cluster.Hang(1)
 	cluster.Promote(1)
-	second.settling = "15s" // the holder may need six node timeouts and 2 s to find the successor (docs/nodes.md)
 	second.requireWorks("after a hang")
 }

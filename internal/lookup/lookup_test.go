@@ -25,14 +25,14 @@ import (
 func TestMain(m *testing.M) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
-		go answerSlowly(far)
+		go answer(far)
 		return near, nil
 	}}
 	m.Run()
 }
 
-// answerSlowly is a name server for one question. Every name is 127.0.0.1, after more than ten node timeouts.
-func answerSlowly(conn net.Conn) {
+// answer is a name server for one question. A name without a record is 127.0.0.1, after more than ten node timeouts.
+func answer(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	const length, header, typeA = 2, 12, 1
 	message := make([]byte, 512)
@@ -44,9 +44,17 @@ func answerSlowly(conn net.Conn) {
 	reply := message[:endOfName+5]
 	copy(reply[2:], []byte{0x81, 0x80, 0, 1, 0, 0, 0, 0, 0, 0})
 	if reply[endOfName+2] == typeA {
-		reply[7] = 1 // answer
-		reply = append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
-		time.Sleep(2500 * time.Millisecond)
+		last := int32(1)
+		if r, ok := records.Load(string(message[header+1:][:message[header]])); ok {
+			r.(*record).lookUps.Add(1)
+			last = r.(*record).last.Load()
+		} else {
+			time.Sleep(2500 * time.Millisecond)
+		}
+		if last != 0 {
+			reply[7] = 1 // answer
+			reply = append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, byte(last))
+		}
 	}
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
 }
@@ -66,6 +74,7 @@ func TestDialToADeadAddressEndsAtItsLimit(t *testing.T) {
 
 func TestEveryKindOfNodeConnectsWithASlowNameServer(t *testing.T) {
 	long.Test(t)
+	t.Parallel()
 	set, cluster := redistest.SentinelSetForTest(t), redistest.ClusterForTest(t)
 	named := strings.NewReplacer("127.0.0.1", "slow.test").Replace
 	primary, seed := named(set.Primary().Addr()), named(cluster.Options().Addrs[0])
@@ -101,6 +110,18 @@ func TestEveryKindOfNodeConnectsWithASlowNameServer(t *testing.T) {
 		})
 	}
 	group.Wait()
+}
+
+// The look-up takes more than the two node timeouts of a pipeline, and less than the five of a first contact.
+func TestTheFirstCallToAClusterOutlastsASlowLookUp(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	seed := strings.Replace(redistest.OneShardClusterForTest(t).Options().Addrs[0], "127.0.0.1", "slower.test", 1)
+	l, err := redlock.Open([]string{"redis+cluster://" + seed}, redlock.WithNodeTimeout(time.Second))
+	require.NoError(t, err)
+	defer func() { _ = l.Close() }()
+	_, err = l.TryAcquire(t.Context(), "key", time.Minute)
+	require.NoError(t, err)
 }
 
 // sentinelNaming returns the URL of a Sentinel that names addr. A real one would have to look it up.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -104,7 +105,8 @@ func (t *topology) youngest() primary {
 // identity returns the identity of the single server that the cluster poses as. serving tells whether the youngest
 // primary accepts commands with keys.
 func (t *topology) identity(serving bool) identity {
-	info := wire.Value{Kind: wire.Text, Text: t.youngest().info}
+	text, _, _ := strings.Cut(t.youngest().info, "# Commandstats") // the identity is read again with each vote
+	info := wire.Value{Kind: wire.Text, Text: text}
 	id := identity{server: info, replication: info}
 	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.
 	id.server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -15,10 +16,10 @@ import (
 
 // runIDScript returns the run of the server that executes it. It is sent after a command, with the same key, so that it
 // follows the same redirections as the command. The script also returns the server's role, because a former primary
-// does not redirect the script if the client reads from replicas.
+// does not redirect the script if the client reads from replicas. The key comes last, as a hook may have renamed it.
 const runIDScript = `local info = redis.call('INFO', 'server') .. redis.call('INFO', 'replication')
 local function line(name) return (string.match(info, name .. ':%S+') or '') .. '\n' end
-return line('run_id') .. line('process_id') .. line('role')`
+return line('run_id') .. line('process_id') .. line('role') .. 'key:' .. KEYS[1]`
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
@@ -147,17 +148,27 @@ func (cb *clusterBridge) checkVotes(ctx context.Context, votes []*keyedCommand) 
 	votes = slices.DeleteFunc(slices.Clone(votes), cb.needsNoCheck)
 	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
 	if cb.client.showsPrimaries() && slices.ContainsFunc(votes, refused) {
+		cb.client.node.Dates.Abandon()
 		cb.asksDirectly.Store(true)
 	}
 	if cb.asksDirectly.Load() {
 		return cb.checkDirectly(ctx, votes)
 	}
 	for _, v := range votes {
-		if v.runID.Kind != wire.Text || !cb.topology.has(v.runID.Text) {
+		if info, _ := v.servedBy(); v.runID.Kind != wire.Text || !cb.topology.has(info) {
 			return errClusterChanged
 		}
 	}
+	for _, v := range votes { // not before, or the first vote of a successor would cost its slot the date
+		cb.client.noteVote(v)
+	}
 	return nil
+}
+
+// servedBy reads the reply to [runIDScript]: what the server has said about itself, and the key that it has seen.
+func (v *keyedCommand) servedBy() (info, key string) {
+	info, key, _ = strings.Cut(v.runID.Text, "\nkey:")
+	return info, key
 }
 
 // needsNoCheck reports whether a reply means the same whichever server has given it. This is true of an error, which is
@@ -201,7 +212,7 @@ func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedComman
 func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
 	up := cb.topology.up()
 	return allAgree(&cb.client.group, len(up), func(i int) (bool, error) {
-		info, err := cb.client.infoOf(ctx, up[i].route)
+		info, err := cb.client.infoOf(ctx, up[i].route, withoutCounts)
 		return err == nil && up[i].isStill(info.Text), err
 	})
 }

@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"sync"
-	"time"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -25,7 +23,10 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	n := o.node
 	c := newConn(n, nil)
 	c.asked = n.Pulse.moment()
-	found, discoveryErr := o.discoverTopology(ctx, &o.group)
+	if wasGreeted := o.isCluster.Swap(true); wasGreeted {
+		o.reload() // whatever has gone wrong since, the client's map may lead to a server that is gone
+	}
+	found, discoveryErr := o.discoverTopology(ctx)
 	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
 		return nil, discoveryErr
 	}
@@ -51,8 +52,13 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	c.identity.asked = c.asked.clock
 	cb.identity = c.identity
 	c.bridgeOver(o, cb.pipeline)
+	if c.identity.inClusterMode() && !n.Trusted && ctx.Err() == nil {
+		o.noteDates(c.bridge.ctx, found)
+	}
 	if found == nil || found.isDegraded() {
 		o.group.Go(func() { o.awaitChange(c.bridge, found) })
+	} else {
+		o.group.Go(func() { o.refreshDates(c.bridge, found) })
 	}
 	c.clustered = true
 	c.out.single.Store(true) // the keys of several locks may lie on different servers
@@ -89,18 +95,15 @@ func (o *opaqueClient) awaitChange(b *bridge, was *topology) {
 	if was == nil {
 		period = idlePeriod
 	}
-	for {
-		select {
-		case <-time.After(period):
-		case <-b.ctx.Done():
-			return
+	for sleep(b.ctx, period) {
+		if was != nil {
+			o.reload()
 		}
-		var questions sync.WaitGroup
-		if found, err := o.discoverTopology(b.ctx, &questions); err == nil {
-			if was == nil || !found.isLike(was) {
-				b.conn.fail(errClusterChanged)
-			}
+		if int(o.busy.Load()) >= maxDials/2 { // the questions for a hung server must leave room for a dial
+			continue
 		}
-		questions.Wait() // otherwise the questions would pile up on a hung server
+		if found, err := o.discoverTopology(b.ctx); err == nil && (was == nil || !found.isLike(was)) {
+			b.conn.fail(errClusterChanged)
+		}
 	}
 }

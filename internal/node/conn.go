@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -19,6 +20,7 @@ type conn struct {
 	socket     net.Conn // nil with a bridge
 	bridge     *bridge  // nil with a socket
 	login      login
+	origin     lookup.Origin // of the socket
 	identity   identity      // as told in the greeting
 	greetedIn  time.Duration // the round trip of the greeting
 	clustered  bool          // it is a bridge to the primaries of a topology

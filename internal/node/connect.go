@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -18,11 +19,17 @@ import (
 func (n *Node) connect(ctx context.Context, limit time.Duration) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	socket, err := dialSafely(ctx, n.settings.Dialer, cmp.Or(n.settings.Network, "tcp"), n.settings.Addr)
+	var presumed string
+	if n.tracker != nil && n.settings.TLSConfig != nil { // with TLS, the client library's dialer drops the ctx
+		presumed = n.settings.Addr
+	}
+	traced, originOf := lookup.Trace(ctx, presumed)
+	socket, err := dialSafely(traced, n.settings.Dialer, cmp.Or(n.settings.Network, "tcp"), n.settings.Addr)
 	if err != nil {
 		return nil, late(wire.Redact(err), limit) // the dialer may have logged in to a Sentinel
 	}
 	c := newConn(n, socket)
+	c.origin = originOf(socket)
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	err = c.logIn(ctx)
 	if !stop() { // it has closed the connection, so err says nothing about the node

@@ -42,7 +42,9 @@
 // the node is given up.
 //
 // The rest can wait. opaque.go connects through a client, bridge.go sends a batch through it as a pipeline, and
-// overlap.go keeps several pipelines open at a time. lane.go, suspects.go and renaming.go are about its hooks. For a cluster, topology.go discovers the primaries, route.go
-// reaches each of them, cluster.go lets them pose as one server, clustergreeting.go makes a bridge to them, and
-// clusterbridge.go checks their votes. track.go and replica.go leave a server that is no longer the right one.
+// overlap.go keeps several pipelines open at a time. lane.go, suspects.go and renaming.go are about its hooks. For a
+// cluster, topology.go discovers the primaries, route.go reaches each of them, reload.go renews the client's map of
+// slots, cluster.go lets the primaries pose as one server, clustergreeting.go makes a bridge to them, clusterbridge.go
+// checks their votes, and clusterdates.go finds out which slots may lack keys. track.go, replica.go and hostname.go
+// leave a server that is no longer the right one.
 package node

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -31,6 +33,7 @@ type Options struct {
 	Closed  error         // the answer to calls after Stop
 	Trusted bool          // a restart of the server does not matter
 	Hooks   Hooks
+	Dates   *slotdate.Book // is kept up to date if the node is a Redis Cluster, and not Trusted
 
 	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
 	Explain func(err error) error
@@ -50,6 +53,7 @@ type Hooks struct {
 	Down       func(err error)          // calls fail from now on
 	Up         func(down time.Duration) // calls are carried again
 	Refusing   func(err error)          // the server refuses every acquire and renewal with this error; nil: no more
+	Moved      func(host string)        // the node has left its server, because this name leads to another
 	Paid       func(key string)         // the server has paid a debt
 
 	// Sent reports a batch of calls. err is nil if it was answered, else the reason why not.
@@ -67,9 +71,13 @@ type Node struct {
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act
 
+	life    context.Context // ends when the worker is about to exit
+	endLife context.CancelFunc
+
 	contact   atomic.Int64  // when the first contact ended, by the pulse; 0 before
 	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
 	roundTrip atomic.Int64  // smoothed
+	nameMoves atomic.Int32  // see minAbsences
 	ended     atomic.Uint32 // connections that have ended
 	stopping  atomic.Bool
 	watched   atomic.Bool
@@ -100,6 +108,7 @@ func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe)
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
 	n.oldest.Store(int64(never))
+	n.life, n.endLife = context.WithCancel(context.Background())
 	return n
 }
 
@@ -192,7 +201,9 @@ func (n *Node) Exited() <-chan struct{} { return n.exited }
 
 // InClient reports whether a call of the client has not come back. If all have, and the worker
 // still does not exit, it is in one of the hooks.
-func (n *Node) InClient() bool { return n.client != nil && n.client.busy.Load() > 0 }
+func (n *Node) InClient() bool {
+	return n.client != nil && n.client.busy.Load()+n.client.reloads.open.Load() > 0
+}
 
 // Ended returns how many connections to the server have ended. After a change the server may have
 // restarted.

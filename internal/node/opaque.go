@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -28,9 +29,12 @@ type opaqueClient struct {
 	vetted   vetted   // see renaming.go
 
 	// These are for a cluster.
+	isCluster   atomic.Bool              // the client has been greeted as one
 	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
 	discoveries atomic.Uint32            // counts the discoveries, so that each discovery uses different routes
 	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; if nil, routes begin with Prefix
+	witnesses   witnesses                // see clusterdates.go
+	reloads     reloader                 // see reload.go
 }
 
 // full reports whether so many pipelines are stuck in the client that the node must not dial. The pipelines of suspects
@@ -41,7 +45,7 @@ func (o *opaqueClient) full() bool {
 	if busy >= maxDials {
 		return true
 	}
-	return busy >= maxStuck && !o.node.watched.Load()
+	return busy >= maxStuck && !o.node.watched.Load() && !o.isCluster.Load() // the other servers of a cluster may answer
 }
 
 func (o *opaqueClient) send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
@@ -106,7 +110,9 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 			return c, nil
 		}
 		metDeadIdle := idleMayBeDead && wasClosed(err)
-		if !metDeadIdle || tries == maxStuck {
+		// A slow look-up outlasts a pipeline, but the client keeps the connection for the next one.
+		mayBeLookingUp := !o.node.Introduced() && errors.Is(err, context.DeadlineExceeded)
+		if !metDeadIdle && !mayBeLookingUp || tries == maxStuck {
 			return c, err
 		}
 	}
@@ -125,6 +131,15 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 	if o.showsPrimaries() || o.topology.Load() != nil {
 		return o.greetCluster(ctx)
 	}
+	if o.node.latestRunID() == "" && o.spreadsKeys(ctx) { // a greeting would need an answer from all its servers
+		info, err := o.askAny(ctx, func() (wire.Value, error) { return o.ask(ctx, o.Client, infoServer) })
+		if errors.Is(err, context.DeadlineExceeded) {
+			return nil, err
+		}
+		if id := (identity{server: info}); id.inClusterMode() {
+			return o.greetCluster(ctx)
+		}
+	}
 	single, err := o.greetServer(ctx)
 	if err != nil || !single.identity.inClusterMode() {
 		return single, err
@@ -138,6 +153,18 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 	}
 	single.hangUp()
 	return c, err
+}
+
+// spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those refuse a transaction without keys,
+// and no client sends anything for an empty one.
+func (o *opaqueClient) spreadsKeys(ctx context.Context) bool {
+	client, ok := o.Client.(redis.UniversalClient)
+	refuses := false
+	_ = safely("the client", func() error {
+		refuses = ok && client.Watch(ctx, func(*redis.Tx) error { return nil }) != nil
+		return nil
+	})
+	return refuses
 }
 
 func (o *opaqueClient) greetServer(ctx context.Context) (*conn, error) {

@@ -19,27 +19,70 @@ import (
 // clusterClient is a *redis.ClusterClient, or a type that embeds one.
 type clusterClient interface {
 	MasterForKey(ctx context.Context, key string) (*redis.Client, error)
-	ReloadState(ctx context.Context)
+	ForEachMaster(ctx context.Context, fn func(context.Context, *redis.Client) error) error
 	Options() *redis.ClusterOptions
 }
 
 // infoDefault asks for the default sections of INFO, which include all sections that an [identity] needs.
 var infoDefault = []any{"info"}
 
-const infoScript = `return redis.call('INFO')`
+// infoQuestion asks a server about itself, either with commands or with a script. Only the first command must succeed.
+type infoQuestion struct {
+	commands [][]any
+	script   string
+}
 
-// infoOf sends INFO to the primary that serves key, and returns the reply.
-func (o *opaqueClient) infoOf(ctx context.Context, key string) (wire.Value, error) {
+var (
+	withoutCounts = infoQuestion{[][]any{infoDefault}, `return redis.call('INFO')`}
+
+	// withCounts adds the statistics that the dates of the slots need.
+	withCounts = infoQuestion{
+		[][]any{infoDefault, {"info", "commandstats"}},
+		`local info, counts = redis.call('INFO'), redis.pcall('INFO', 'commandstats')
+return info .. (type(counts) == 'string' and counts or '')`,
+	}
+)
+
+// infoOf asks the primary that serves key, and returns the reply.
+func (o *opaqueClient) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
+	script := []any{"eval", q.script, 1, key}
 	if !o.showsPrimaries() {
-		reply, err := o.ask(ctx, o.Client, []any{"eval", infoScript, 1, key})
+		reply, err := o.ask(ctx, o.Client, script)
 		return reply, refusalOf(err, "INFO in scripts, which a wrapped ClusterClient needs (give the client itself to New)")
 	}
 	client, err := o.primaryOf(ctx, key)
 	if err != nil {
 		return wire.Value{}, err
 	}
-	reply, err := o.ask(ctx, client, infoDefault)
-	return reply, refusalOf(err, "INFO")
+	reply, err := o.infoFrom(ctx, client, q)
+	if err != nil {
+		return reply, refusalOf(err, "INFO")
+	}
+	if o.topology.Load() == nil || o.node.Dates.HasDates() {
+		o.witnesses.add(wire.RunOf(reply.Text), client)
+	}
+	if isFromReplica(reply.Text) { // the client's map is out of date, but the script follows a redirection
+		o.reload()
+		if redirected, err := o.ask(ctx, o.Client, script); err == nil {
+			return redirected, nil
+		}
+	}
+	return reply, nil
+}
+
+// infoFrom asks one server directly, and joins its replies. It returns an error reply as an error, which is not redacted.
+func (o *opaqueClient) infoFrom(ctx context.Context, server Client, q infoQuestion) (wire.Value, error) {
+	replies, err := o.sendBy(ctx, server, q.commands...)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	info := replies[0]
+	for _, more := range replies[1:] {
+		if info.Kind == wire.Text && more.Kind == wire.Text {
+			info.Text += "\r\n" + more.Text
+		}
+	}
+	return info, info.Err()
 }
 
 func (o *opaqueClient) showsPrimaries() bool {

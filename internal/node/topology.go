@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -95,9 +96,9 @@ func isRefusedTopology(err error) bool {
 
 // discoverTopology finds the current primaries, and asks each primary who it is: directly if the client shows its
 // servers, and otherwise with a script whose key routes it to the primary (route.go). The discovery succeeds even if
-// some primaries are down. When it returns, goroutines in group may still be waiting for these primaries.
-func (o *opaqueClient) discoverTopology(ctx context.Context, group *sync.WaitGroup) (*topology, error) {
-	slots, err := o.listSlots(ctx, group)
+// some primaries are down. When it returns, goroutines in o.group may still be waiting for these primaries.
+func (o *opaqueClient) discoverTopology(ctx context.Context) (*topology, error) {
+	slots, err := o.listSlots(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -106,47 +107,72 @@ func (o *opaqueClient) discoverTopology(ctx context.Context, group *sync.WaitGro
 		return nil, errors.New("the cluster serves no slots")
 	}
 	o.route(t)
-	o.describeAll(ctx, group, t)
-	err = t.check()
-	mapMayBeStale := err != nil || t.isDegraded()
-	if mapMayBeStale && !isRefusedTopology(err) {
-		o.reload(ctx, group, t)
-	}
-	if err != nil {
+	o.describeAll(ctx, t)
+	if err := t.check(); err != nil {
 		return nil, err
 	}
 	o.topology.Store(t)
 	return t, nil
 }
 
-// slotQuestions is how many times a discovery asks for the slots. The client sends each question to a different server,
-// and any of these servers may be dead.
-const slotQuestions = 3
-
 // listSlots returns which primary serves which slots. It uses no script, because CLUSTER SLOTS in a script crashes
 // Valkey 8.0.0.
-func (o *opaqueClient) listSlots(ctx context.Context, group *sync.WaitGroup) (slots []redis.ClusterSlot, err error) {
+func (o *opaqueClient) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
 	defer rescue("the client", &err)
 	if client, ok := o.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
 		slots, err = client.Options().ClusterSlots(ctx)
 		return slots, wire.Redact(err)
 	}
-	results := askEach(group, slotQuestions, func(int) (wire.Value, error) {
-		return o.ask(ctx, o.Client, []any{"cluster", "slots"})
-	})
-	var failures []error
-	for range slotQuestions {
-		r := <-results
-		switch {
-		case r.err != nil:
-		case r.reply.Kind == wire.List:
-			return readSlots(r.reply), nil
-		default:
-			r.err = wire.Error("ERR unsupported command: the reply is not a list")
+	reply, err := o.askAny(ctx, func() (wire.Value, error) {
+		reply, err := o.ask(ctx, o.Client, []any{"cluster", "slots"})
+		if err == nil && reply.Kind != wire.List {
+			err = wire.Error("ERR unsupported command: the reply is not a list")
 		}
-		failures = append(failures, refusalOf(r.err, "CLUSTER SLOTS"))
+		return reply, refusalOf(err, "CLUSTER SLOTS")
+	})
+	return readSlots(reply), err
+}
+
+const (
+	firstQuestions = 3 // see askAny
+	laterQuestions = 5
+)
+
+// askAny returns the first reply to a question without a key. It asks several times at once, because the client sends
+// each question to a different server, and any of these may be dead. A new client also has questions of its own for
+// random servers, on which all of ours can get stuck. So until the cluster is known, more follow while none is answered.
+func (o *opaqueClient) askAny(ctx context.Context, ask func() (wire.Value, error)) (wire.Value, error) {
+	asked, most := firstQuestions, firstQuestions+laterQuestions
+	if t := o.topology.Load(); t != nil {
+		asked = min(asked, len(t.primaries))
+		most = asked
 	}
-	return nil, worstOf(failures)
+	results := make(chan result, most)
+	question := func() {
+		reply, err := ask()
+		results <- result{reply: reply, err: err}
+	}
+	for range asked {
+		o.group.Go(question)
+	}
+	var failures []error
+	for len(failures) < asked {
+		var more <-chan time.Time
+		if asked < most && ctx.Err() == nil {
+			more = time.After(min(o.node.Timeout/4, watchedProbe))
+		}
+		select {
+		case r := <-results:
+			if r.err == nil {
+				return r.reply, nil
+			}
+			failures = append(failures, r.err)
+		case <-more:
+			asked++
+			o.group.Go(question)
+		}
+	}
+	return wire.Value{}, worstOf(failures)
 }
 
 // refusalOf takes the error of a command that asks about a cluster, and returns it redacted. If the error is permanent,
@@ -186,7 +212,7 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 
 // describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
-func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t *topology) {
+func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 	patience := min(o.node.Timeout/2, WatchedPeriod)
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
 		patience *= 4 // the client must connect first
@@ -196,7 +222,9 @@ func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t
 		routes[i] = t.primaries[i].route
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
-	results := askEach(group, len(routes), func(i int) (wire.Value, error) { return o.infoOf(ctx, routes[i]) })
+	results := askEach(&o.group, len(routes), func(i int) (wire.Value, error) {
+		return o.infoOf(ctx, routes[i], withCounts)
+	})
 	limit := new(Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
 	for pending := len(routes); pending > 0; {
 		select {
@@ -216,25 +244,6 @@ func (o *opaqueClient) describeAll(ctx context.Context, group *sync.WaitGroup, t
 			}
 		}
 	}
-}
-
-// reload makes the client read its map of slots again. Left alone, the client may reload only once a minute or after a
-// redirection, and a dead primary sends no redirection. A client behind a wrapper cannot be told to reload, so reload
-// has a working primary answer a script with a redirection.
-func (o *opaqueClient) reload(ctx context.Context, group *sync.WaitGroup, t *topology) {
-	if client, ok := o.Client.(clusterClient); ok {
-		_ = safely("the client", func() error { client.ReloadState(ctx); return nil })
-		return
-	}
-	i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil })
-	if i < 0 {
-		return
-	}
-	from := t.primaries[i]
-	to := t.primaries[(i+1)%len(t.primaries)] // a client may close a connection that redirects to itself
-	moved := fmt.Sprintf("MOVED %d %s", wire.Slot(to.route), to.slots[0].Nodes[0].Addr)
-	ctx = context.WithoutCancel(ctx) // the end of the dial must not cancel the script
-	group.Go(func() { _, _ = o.send(ctx, []any{"eval", "return redis.error_reply(ARGV[1])", 1, from.route, moved}) })
 }
 
 // result is the outcome of one of several questions.

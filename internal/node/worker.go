@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,8 +13,9 @@ import (
 // worker is the state of the goroutine that connects and sends. Its times are by the pulse.
 type worker struct {
 	*Node
-	dialer dialer
-	calls  []*Call // on their way from the queue into a batch
+	dialer  dialer
+	calls   []*Call        // on their way from the queue into a batch
+	lookUps sync.WaitGroup // the goroutines of followName
 
 	failures  int           // dials and connections in a row that failed soon
 	upSince   time.Duration // when the latest connection was made
@@ -92,6 +95,11 @@ func (w *worker) begin(c *conn) {
 // serve sends batches until the connection is of no more use, and closes it. If a second connection
 // has proved better, serve returns that one.
 func (w *worker) serve(c *conn) (next *conn) {
+	if c.origin.Host != "" {
+		ctx, cancel := context.WithCancel(w.life)
+		defer cancel()
+		w.lookUps.Go(func() { w.followName(ctx, c) })
+	}
 	for {
 		now := w.look()
 		w.track(now)
@@ -183,7 +191,9 @@ func (w *worker) end() {
 	w.ledger, w.holds = ledger{}, ledger{}
 	w.mu.Unlock()
 	w.introduce()
+	w.endLife()
 	w.dialer.stop()
+	w.lookUps.Wait()
 	if w.tracker != nil && w.tracker.open {
 		w.tracker.cancel()
 	}

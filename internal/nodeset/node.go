@@ -91,6 +91,7 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance, Hooks: s.hooksOf(n),
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
 		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Explain: n.lookUps.Explain,
+		Dates: s.Guard.Slots(i),
 	}
 	if e.Sentinels != nil {
 		n.sentinels, n.ownClient = e.Sentinels, e.Sentinels
@@ -136,6 +137,7 @@ func (s *Set) hooksOf(n *Node) node.Hooks {
 		Introduced: s.endFirstContact,
 		Down:       func(err error) { h.Down(n, err) },
 		Up:         func(down time.Duration) { h.Up(n, down) },
+		Moved:      func(host string) { h.Moved(n, host) },
 		Refusing:   func(err error) { h.Refusing(n, err) },
 	}
 	if h.Paid != nil {

@@ -43,6 +43,7 @@ type Hooks struct {
 	Up         func(n *Node, down time.Duration) // n takes calls again
 	Refusing   func(n *Node, err error)          // n answers every command with err
 	Duplicate  func(n *Node, err error)          // n leads to the same server as another node
+	Moved      func(n *Node, host string)        // n has followed its host name to another server
 	Unguarded  func(n *Node, why error)          // n hides its run_id, but still votes; called once
 	NoSentinel func(n *Node, err error)          // none of n's Sentinels names the primary
 	Paid       func(n *Node, key string)         // a release that n had missed has reached it

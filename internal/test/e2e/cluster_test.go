@@ -98,9 +98,6 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 	}
 	for i, names := range kinds {
 		t.Run(fmt.Sprint("primary ", i), func(t *testing.T) {
-			if !slices.Contains(names, "wrapper") {
-				long.Test(t)
-			}
 			t.Parallel()
 			cluster := redistest.ReplicatedClusterForTest(t)
 			clients := clusterClients(cluster)
@@ -115,12 +112,14 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 	}
 }
 
-func TestClusterHasNoVoteForAWhileAfterAPlannedFailoverOfAnyPrimary(t *testing.T) {
+func TestClusterPausesAShardAfterAPlannedFailoverBehindAWrapper(t *testing.T) {
 	t.Parallel()
-	forEachPrimary(t, true, (*redistest.Cluster).FailOver)
+	cluster := redistest.ReplicatedClusterForTest(t)
+	failover := upset{happen: func() { cluster.FailOver(2) }, failover: true, hit: tagOn(cluster, 2), spared: tagOn(cluster, 0)}
+	isGuardedAgainst(t, failover, map[string]newClient{"wrapper": clusterClients(cluster)["wrapper"]})
 }
 
-func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
+func TestClusterPausesTheShardOfAnyPrimaryThatCrashes(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	forEachPrimary(t, true, func(cluster *redistest.Cluster, i int) {
@@ -129,7 +128,7 @@ func TestClusterHasNoVoteForAWhileAfterACrashOfAnyPrimary(t *testing.T) {
 	})
 }
 
-func TestClusterHasNoVoteForAWhileAfterARestartOfAnyPrimary(t *testing.T) {
+func TestClusterPausesTheShardOfAnyPrimaryThatRestarts(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	forEachPrimary(t, false, (*redistest.Cluster).Restart)

@@ -72,7 +72,7 @@ func newWitness(t *testing.T, u upset, node newClient) *witness {
 func (w *witness) testify(t *testing.T, watch stopwatch) {
 	w.awaitWithheld(t, w.forgotten)
 	if w.upset.spared != "" {
-		w.awaitWithheld(t, unused(w.upset.spared))
+		awaitGrant(t, w.strict, w.upset.spared, ampleTTL)
 	}
 
 	awaitGrant(t, w.brief, w.upset.hit, time.Hour)

@@ -1,0 +1,44 @@
+package lookup
+
+import (
+	"context"
+	"net"
+	"net/http/httptrace"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+)
+
+// Origin is the host name by which a connection was made, and the address that the name had then. It is zero if the
+// connection was made in any other way.
+type Origin struct {
+	Host string
+	ip   net.IP
+}
+
+// Trace returns a ctx for one dial, and a function that tells the origin of the resulting connection. presumed is the
+// host:port to assume if the dialer does not pass the ctx on, or "".
+func Trace(ctx context.Context, presumed string) (_ context.Context, originOf func(net.Conn) Origin) {
+	var latest atomic.Pointer[string]
+	host, _, _ := net.SplitHostPort(presumed)
+	latest.Store(&host)
+	trace := &httptrace.ClientTrace{DNSStart: func(info httptrace.DNSStartInfo) { latest.Store(&info.Host) }}
+	return httptrace.WithClientTrace(ctx, trace), func(conn net.Conn) Origin {
+		host := *latest.Load()
+		if _, err := netip.ParseAddr(host); err == nil || host == "" {
+			return Origin{}
+		}
+		if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+			return Origin{Host: host, ip: peer.IP}
+		}
+		return Origin{}
+	}
+}
+
+// IsListed looks the host up again, for at most [Limit], and reports whether it still has the address.
+func (o Origin) IsListed(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, Limit)
+	defer cancel()
+	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", o.Host)
+	return slices.ContainsFunc(ips, o.ip.Equal), err
+}
