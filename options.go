@@ -169,7 +169,7 @@ const (
 	// GuardBrief withholds a vote for only two seconds after any restart or failover, and calls wait for
 	// that. Holders restore their keys meanwhile; one that is paused or cut off for longer is not
 	// protected. It is for a single Sentinel set, Cluster or managed server, where GuardAuto would refuse
-	// all locks for a TTL. Independent nodes do not need it.
+	// locks for a TTL. Independent nodes do not need it.
 	//
 	// The two seconds begin when the server has loaded its data, and a server does not tell when that
 	// was. If it may have loaded any, each new Locker therefore waits up to two seconds once, until the
@@ -185,6 +185,9 @@ const (
 // for which a client may still hold a lost key: the longer of the call's TTL and WithMaxTTL, plus
 // twice the drift allowance. A Locker also restores the keys of its held locks on a node that has
 // restarted.
+//
+// In a Cluster, the guard withholds only the votes on slots that may have lost keys, and a planned failover
+// normally loses none. docs/nodes.md says what each kind of maintenance costs.
 //
 // The guard recognises a node by its run_id. It reads the run_id from INFO on every new connection.
 // If a client given to New hides its connections (see New), the guard reads it with every batch of
