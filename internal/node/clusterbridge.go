@@ -122,6 +122,9 @@ func (cb *clusterBridge) send(
 		return nil, nil
 	}
 	answers, err := cb.client.send(ctx, pipeline...)
+	if err != nil && !isHookError(err) {
+		cb.client.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
+	}
 	for i, answer := range answers {
 		*into[i] = answer
 	}

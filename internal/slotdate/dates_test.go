@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -96,6 +97,21 @@ func TestOnlyTheSlotsThatMayLackKeysPause(t *testing.T) {
 			require.Empty(t, l.pausedSlots())
 		})
 	}
+}
+
+func TestOnlyTheCallersOfItsShardWaitAMomentForTheProofOfAFailover(t *testing.T) {
+	c := newCluster()
+	l := newLocker(c)
+	waits := func(slot int) time.Duration {
+		return max(0, l.guard.Opens(guard.Request{TTL: ttl, Key: wire.KeyIn(slot)}, l.now()).Left(l.now()))
+	}
+	l.look()
+	c.failOver(c.shards[0], 0, lossless)
+	l.look()
+	require.Equal(t, 100*time.Millisecond, waits(0))
+	require.Zero(t, waits(1))
+	l.seekProofs()
+	require.Zero(t, waits(0))
 }
 
 func TestAnAbandonedBookStaysWithoutDates(t *testing.T) {

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"io"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,8 +20,9 @@ import (
 // stuckReload is a hook for a cluster client's servers. It holds up the client's next reloads of its map of slots
 // until the test ends, as a dead address does for a long time.
 type stuckReload struct {
-	next atomic.Int32 // how many
-	done <-chan struct{}
+	next  atomic.Int32 // how many
+	fails atomic.Bool  // all reloads fail at once
+	done  <-chan struct{}
 }
 
 func (*stuckReload) DialHook(next redis.DialHook) redis.DialHook { return next }
@@ -31,6 +33,9 @@ func (*stuckReload) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Pr
 
 func (s *stuckReload) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
+		if cmd.Name() == "cluster" && s.fails.Load() {
+			return io.EOF
+		}
 		if cmd.Name() == "cluster" && s.next.Add(-1) >= 0 {
 			<-s.done
 		}
@@ -94,11 +99,24 @@ func TestClusterIsFollowedWhenASlotHasLeftAPrimaryThatIsGone(t *testing.T) {
 	tag, leaver := tagOn(cluster, 0), cluster.AddPrimary(redistest.ForTest)
 	cluster.MoveSlot(tag, leaver, func(string) {})
 	lockers := openStuck(t, cluster)
+	node, hook := withStuckReloads(t, cluster, "ClusterClient")
+	late := deployment{node}.open(t, redlock.WithRestartGuard(redlock.GuardOff))
+	hook.fails.Store(true)
 	cluster.MoveSlot(tag, 0, func(string) {})
 	cluster.RemovePrimary(leaver)
 	for _, l := range lockers {
 		awaitGrant(t, l, tag, ampleTTL)
 	}
+
+	acquire := func() error {
+		_, err := late.TryAcquire(t.Context(), tag, ampleTTL)
+		return err
+	}
+	for range 2 { // by then the key is in a lane, and the node counts as healthy
+		require.ErrorIs(t, acquire(), redlock.ErrNoQuorum)
+	}
+	hook.fails.Store(false)
+	awaitQuorum(t, acquire)
 }
 
 func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.T) {
