@@ -112,18 +112,6 @@ func TestEveryKindOfNodeConnectsWithASlowNameServer(t *testing.T) {
 	group.Wait()
 }
 
-// The look-up takes more than the two node timeouts of a pipeline, and less than the five of a first contact.
-func TestTheFirstCallToAClusterOutlastsASlowLookUp(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	seed := strings.Replace(redistest.OneShardClusterForTest(t).Options().Addrs[0], "127.0.0.1", "slower.test", 1)
-	l, err := redlock.Open([]string{"redis+cluster://" + seed}, redlock.WithNodeTimeout(time.Second))
-	require.NoError(t, err)
-	defer func() { _ = l.Close() }()
-	_, err = l.TryAcquire(t.Context(), "key", time.Minute)
-	require.NoError(t, err)
-}
-
 // sentinelNaming returns the URL of a Sentinel that names addr. A real one would have to look it up.
 func sentinelNaming(t *testing.T, addr string) string {
 	s, err := server.NewServer("127.0.0.1:0")

@@ -134,17 +134,19 @@ func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove
 		deployment{hooked}.open(t): name, deployment{managed}.open(t): name, idle: name,
 	}
 
+	late := deployment{hooked}.open(t)
 	cluster.Restart(0)
 	eventually(t, func() bool { return idle.Stats().Nodes[0].Restarts > 0 })
 	for l, key := range keys {
 		awaitPause(t, l, key)
 	}
 	for _, l := range []*redlock.Locker{plain, wrapped} {
-		awaitPause(t, l, keys[l], redlock.Shared())
-		awaitPause(t, l, keys[l], redlock.Permits(2))
+		awaitPause(t, l, unused("{"+keys[l]+"}"), redlock.Shared())
+		awaitPause(t, l, unused("{"+keys[l]+"}"), redlock.Permits(2))
 		grantsEveryKind(t, l, tagOn(cluster, 1))
 	}
-	cluster.MoveSlot("app:"+name, 2, func(string) {})
+	cluster.MoveSlot("app:"+name, 1, func(string) {})
+	keys[late] = name // its vote comes from the owner of the slot that the guard would work out
 	for l, key := range keys {
 		awaitPause(t, l, key)
 	}

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// firstLockOfACluster returns how long the first lock takes if dial number i of a new ClusterClient takes delay(i).
+func firstLockOfACluster(t *testing.T, w *world.World, delay func(i int32) time.Duration) time.Duration {
+	w.Nodes[0].Answer(func(c *server.Peer, command string) bool {
+		asksForSlots := strings.EqualFold(command, "CLUSTER SLOTS")
+		if asksForSlots {
+			c.WriteRaw("*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$9\r\n127.0.0.1\r\n:1\r\n")
+		}
+		return asksForSlots
+	})
+	var dials atomic.Int32
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: []string{"127.0.0.1:1"}, PoolSize: 1000, PipelinePoolSize: -1, Protocol: 2,
+		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			time.Sleep(delay(dials.Add(1)))
+			return w.Nodes[0].Dial(ctx, network, addr)
+		},
+	})
+	t.Cleanup(func() {
+		_ = client.Close()
+		time.Sleep(2 * time.Minute) // its dials must end before the bubble does
+	})
+	l, err := w.New([]redis.UniversalClient{client})
+	require.NoError(t, err)
+	w.CloseAtEnd(l)
+	begin := time.Now()
+	_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+	require.NoError(t, err)
+	return time.Since(begin)
+}
+
+func TestTheFirstLockOfAClusterDoesNotWaitForQuestionsThatHang(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		took := firstLockOfACluster(t, w, func(i int32) time.Duration {
+			if i <= 4 {
+				return time.Minute
+			}
+			return 0
+		})
+		require.Less(t, took, 200*time.Millisecond)
+	})
+}
+
+func TestTheFirstLockOfAClusterOutlastsALookUpOfFourNodeTimeouts(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		answered := time.Now().Add(800 * time.Millisecond)
+		firstLockOfACluster(t, w, func(int32) time.Duration { return time.Until(answered) })
+	})
+}
