@@ -18,6 +18,7 @@ import (
 var (
 	errClusterChanged = errors.New("the primaries of the cluster have changed")
 	errStaleSlots     = errors.New("the client's map of slots is out of date")
+	errNoSlots        = errors.New("the cluster serves no slots")
 	errLoading        = wire.Error("LOADING")
 	errNoRunID        = refusedTopology{errors.New(wire.ClusterRefuses + "to tell the run_id of its primaries")}
 )
@@ -42,6 +43,14 @@ func isFromReplica(info string) bool { return wire.InfoField(info, "role") == "s
 
 // isUnmet reports whether p has never reported its run_id.
 func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
+
+// isUnreachedSuccessor reports whether p is down, and still has the run of its predecessor.
+func (p primary) isUnreachedSuccessor() bool {
+	return !strings.HasPrefix(p.run, wire.PrimaryRun(p.name, ""))
+}
+
+// addr returns the address that the cluster has announced for p.
+func (p primary) addr() string { return p.slots[0].Nodes[0].Addr }
 
 // isStill reports whether a reply to INFO comes from a working primary whose run is still p.run.
 func (p primary) isStill(info string) bool {

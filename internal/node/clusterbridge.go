@@ -122,7 +122,8 @@ func (cb *clusterBridge) send(
 		return nil, nil
 	}
 	answers, err := cb.client.send(ctx, pipeline...)
-	if err != nil && (ctx.Err() != nil || !isHookError(err)) { // a pipeline that is given up ends with its ctx
+	isUnanswered := err != nil && (ctx.Err() != nil || !isHookError(err)) // a pipeline that is given up ends with its ctx
+	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
 		cb.client.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
 	}
 	for i, answer := range answers {

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -31,19 +33,19 @@ const (
 // those of the present primaries, whereas a proof needs that of a former one.
 type witnesses struct {
 	mu    sync.Mutex
-	byRun map[string]Client
+	byRun map[string]*redis.Client
 }
 
-func (w *witnesses) add(run string, client Client) {
+func (w *witnesses) add(run string, client *redis.Client) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.byRun == nil {
-		w.byRun = make(map[string]Client)
+		w.byRun = make(map[string]*redis.Client)
 	}
 	w.byRun[strings.Clone(run)] = client
 }
 
-func (w *witnesses) of(run string) Client {
+func (w *witnesses) of(run string) *redis.Client {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.byRun[run]
@@ -52,7 +54,7 @@ func (w *witnesses) of(run string) Client {
 func (w *witnesses) keepOnly(runs []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.DeleteFunc(w.byRun, func(run string, _ Client) bool { return !slices.Contains(runs, run) })
+	maps.DeleteFunc(w.byRun, func(run string, _ *redis.Client) bool { return !slices.Contains(runs, run) })
 }
 
 // noteDates enters a discovery into the dates, and seeks the proof of any recent failover until ctx ends.

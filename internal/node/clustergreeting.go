@@ -54,6 +54,8 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	c.bridgeOver(o, cb.pipeline)
 	if c.identity.inClusterMode() && !n.Trusted && ctx.Err() == nil {
 		o.noteDates(c.bridge.ctx, found)
+	} else if !n.Dates.HasDates() {
+		o.witnesses.keepOnly(nil)
 	}
 	if found == nil || found.isDegraded() {
 		o.group.Go(func() { o.awaitChange(c.bridge, found) })
@@ -96,9 +98,6 @@ func (o *opaqueClient) awaitChange(b *bridge, was *topology) {
 		period = idlePeriod
 	}
 	for sleep(b.ctx, period) {
-		if was != nil {
-			o.reload()
-		}
 		if int(o.busy.Load()) >= maxDials/2 { // the questions for a hung server must leave room for a dial
 			continue
 		}

@@ -145,8 +145,12 @@ func (e lateError) Error() string {
 
 // late returns err, or a lateError if err is the end of a time limit.
 func late(err error, limit time.Duration) error {
-	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+	if isLate(err) {
 		return lateError{limit}
 	}
 	return err
+}
+
+func isLate(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }

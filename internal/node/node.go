@@ -201,9 +201,7 @@ func (n *Node) Exited() <-chan struct{} { return n.exited }
 
 // InClient reports whether a call of the client has not come back. If all have, and the worker
 // still does not exit, it is in one of the hooks.
-func (n *Node) InClient() bool {
-	return n.client != nil && n.client.busy.Load()+n.client.reloads.open.Load() > 0
-}
+func (n *Node) InClient() bool { return n.client != nil && n.client.busy.Load() > 0 }
 
 // Ended returns how many connections to the server have ended. After a change the server may have
 // restarted.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -111,7 +110,7 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 		}
 		metDeadIdle := idleMayBeDead && wasClosed(err)
 		// A slow look-up outlasts a pipeline, but the client keeps the connection for the next one.
-		mayBeLookingUp := !o.node.Introduced() && errors.Is(err, context.DeadlineExceeded)
+		mayBeLookingUp := !o.node.Introduced() && isLate(err)
 		if !metDeadIdle && !mayBeLookingUp || tries == maxStuck {
 			return c, err
 		}
@@ -133,7 +132,7 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 	}
 	if o.node.latestRunID() == "" && o.spreadsKeys(ctx) { // a greeting would need an answer from all its servers
 		info, err := o.askAny(ctx, func() (wire.Value, error) { return o.ask(ctx, o.Client, infoServer) })
-		if errors.Is(err, context.DeadlineExceeded) {
+		if isLate(err) {
 			return nil, err
 		}
 		if id := (identity{server: info}); id.inClusterMode() {

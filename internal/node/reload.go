@@ -2,20 +2,27 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // A cluster client reads its map of slots again only once a minute or after a redirection, and a dead primary sends no
 // redirection. That reload, which ReloadState also starts, asks one server after the other in random order, so a
-// single dead address holds it up for half a minute. The node therefore runs reloads of its own beside it.
+// single dead address holds it up for half a minute. The node therefore runs reloads of its own. In go-redis 9.23 they
+// run side by side. Later versions let all callers share one reload, and the next takes over when its ctx ends.
 
 const (
 	reloadPause = 200 * time.Millisecond // between the starts of two reloads
 	reloadTries = 5                      // how many reloads begin unless one comes back
 	maxReloads  = 128                    // how many may wait for dead servers
+	reloadLimit = 7 * time.Second        // more than the default ReadTimeout, after which a reload asks the next server
 )
 
 // reloader is the state of [opaqueClient.reload].
@@ -36,7 +43,7 @@ func (o *opaqueClient) reload() {
 		defer r.running.Store(false)
 		for r.wanted.Add(-1) >= 0 && r.open.Load() < maxReloads {
 			r.open.Add(1)
-			o.group.Go(o.reloadOnce)
+			go o.reloadOnce()
 			if !sleep(o.node.life, reloadPause) {
 				return
 			}
@@ -44,10 +51,15 @@ func (o *opaqueClient) reload() {
 	})
 }
 
-// reloadOnce calls a method that begins by reading the map. It sets no time limit, because the client would conclude
-// that all servers are dead, and go back to every address that it has ever known.
+// reloadOnce calls a method that begins by reading the map. As with the client's own reloads, the node does not wait
+// for it at its end, or a hung replica would make Close fail.
 func (o *opaqueClient) reloadOnce() {
 	ctx := o.node.life
+	if !strings.HasPrefix(redis.Version(), "9.23.") { // at a limit, that one goes back to all addresses it has ever known
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, reloadLimit)
+		defer cancel()
+	}
 	_ = safely("the client", func() error {
 		switch client := o.Client.(type) {
 		case clusterClient:
@@ -59,6 +71,29 @@ func (o *opaqueClient) reloadOnce() {
 	})
 	o.reloads.wanted.Store(0)
 	o.reloads.open.Add(-1)
+}
+
+// reloadDegraded is reload while a primary of t is down. Through a wrapper, each DBSIZE would then fail before the eyes
+// of its hooks, and a hook may also refuse that command. So a working primary answers a script with a redirection,
+// which starts the client's own reload, and DBSIZE is added only once there is a successor to find.
+func (o *opaqueClient) reloadDegraded(t *topology) {
+	if o.showsPrimaries() || slices.ContainsFunc(t.primaries, primary.isUnreachedSuccessor) {
+		o.reload()
+	}
+	if o.showsPrimaries() {
+		return
+	}
+	i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil })
+	from := t.primaries[i]
+	to := t.primaries[(i+1)%len(t.primaries)] // a client may close a connection that redirects to itself
+	moved := fmt.Sprintf("MOVED %d %s", wire.Slot(to.route), to.addr())
+	script := []any{"eval", "return redis.error_reply(ARGV[1])", 1, from.route, moved}
+	o.group.Go(func() { _, _ = o.send(o.node.life, script) })
+}
+
+// isFromRemovedServer reports whether a reply may come from a server that has left the cluster, and so cannot redirect.
+func isFromRemovedServer(reply wire.Value) bool {
+	return reply.Kind == wire.Failure && strings.HasPrefix(reply.Text, "CLUSTERDOWN Hash slot not served")
 }
 
 // sleep waits for d, and returns false if ctx ends first.

@@ -58,9 +58,7 @@ func (o *opaqueClient) infoOf(ctx context.Context, key string, q infoQuestion) (
 	if err != nil {
 		return reply, refusalOf(err, "INFO")
 	}
-	if o.topology.Load() == nil || o.node.Dates.HasDates() {
-		o.witnesses.add(wire.RunOf(reply.Text), client)
-	}
+	o.witnesses.add(wire.RunOf(reply.Text), client)
 	if isFromReplica(reply.Text) { // the client's map is out of date, but the script follows a redirection
 		o.reload()
 		if redirected, err := o.ask(ctx, o.Client, script); err == nil {

@@ -104,12 +104,15 @@ func (o *opaqueClient) discoverTopology(ctx context.Context) (*topology, error) 
 	}
 	t := newTopology(slots, o.topology.Load())
 	if len(t.primaries) == 0 {
-		return nil, errors.New("the cluster serves no slots")
+		return nil, errNoSlots
 	}
 	o.route(t)
 	o.describeAll(ctx, t)
 	if err := t.check(); err != nil {
 		return nil, err
+	}
+	if t.isDegraded() {
+		o.reloadDegraded(t)
 	}
 	o.topology.Store(t)
 	return t, nil
@@ -128,6 +131,9 @@ func (o *opaqueClient) listSlots(ctx context.Context) (slots []redis.ClusterSlot
 		if err == nil && reply.Kind != wire.List {
 			err = wire.Error("ERR unsupported command: the reply is not a list")
 		}
+		if err == nil && len(reply.List) == 0 { // a server that has been removed; the others may know better
+			return reply, errNoSlots
+		}
 		return reply, refusalOf(err, "CLUSTER SLOTS")
 	})
 	return readSlots(reply), err
@@ -141,6 +147,7 @@ const (
 // askAny returns the first reply to a question without a key. It asks several times at once, because the client sends
 // each question to a different server, and any of these may be dead. A new client also has questions of its own for
 // random servers, on which all of ours can get stuck. So until the cluster is known, more follow while none is answered.
+// The node does not wait for the others at its end, or a hung server would make Close fail although all work is done.
 func (o *opaqueClient) askAny(ctx context.Context, ask func() (wire.Value, error)) (wire.Value, error) {
 	asked, most := firstQuestions, firstQuestions+laterQuestions
 	if t := o.topology.Load(); t != nil {
@@ -153,7 +160,7 @@ func (o *opaqueClient) askAny(ctx context.Context, ask func() (wire.Value, error
 		results <- result{reply: reply, err: err}
 	}
 	for range asked {
-		o.group.Go(question)
+		go question()
 	}
 	var failures []error
 	for len(failures) < asked {
@@ -169,7 +176,7 @@ func (o *opaqueClient) askAny(ctx context.Context, ask func() (wire.Value, error
 			failures = append(failures, r.err)
 		case <-more:
 			asked++
-			o.group.Go(question)
+			go question()
 		}
 	}
 	return wire.Value{}, worstOf(failures)
@@ -232,6 +239,9 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 			pending--
 			p := &t.primaries[r.index]
 			p.err = r.err
+			if p.err == nil && o.isFromAnother(t, p, r.reply.Text) {
+				p.err = errStaleSlots
+			}
 			if p.err == nil {
 				p.err = p.describe(r.reply.Text)
 			}
@@ -244,6 +254,19 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 			}
 		}
 	}
+}
+
+// isFromAnother reports whether the reply to a question for p comes from the address of another primary of t. A client
+// picks any server for a slot that its map lacks, as it may while the slot's primary has failed.
+func (o *opaqueClient) isFromAnother(t *topology, p *primary, info string) bool {
+	server := o.witnesses.of(wire.RunOf(info))
+	if server == nil {
+		return false
+	}
+	isAt := func(q primary) bool {
+		return q.addr() == server.Options().Addr || q.addr() == server.Options().NodeAddress
+	}
+	return !isAt(*p) && slices.ContainsFunc(t.primaries, isAt)
 }
 
 // result is the outcome of one of several questions.

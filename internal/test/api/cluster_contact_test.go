@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // firstLockOfACluster returns how long the first lock takes if dial number i of a new ClusterClient takes delay(i).
@@ -46,6 +47,9 @@ func firstLockOfACluster(t *testing.T, w *world.World, delay func(i int32) time.
 }
 
 func TestTheFirstLockOfAClusterDoesNotWaitForQuestionsThatHang(t *testing.T) {
+	if !strings.HasPrefix(redis.Version(), "9.23.") {
+		t.Skip("this client lets all questions wait for one reload")
+	}
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		took := firstLockOfACluster(t, w, func(i int32) time.Duration {
 			if i <= 4 {
@@ -61,5 +65,35 @@ func TestTheFirstLockOfAClusterOutlastsALookUpOfFourNodeTimeouts(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		answered := time.Now().Add(800 * time.Millisecond)
 		firstLockOfACluster(t, w, func(int32) time.Duration { return time.Until(answered) })
+	})
+}
+
+func TestAPrimaryThatTheClientsMapLacksLeavesTheOthersTheirVotes(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var reads atomic.Int32
+		client := redis.NewClusterClient(&redis.ClusterOptions{
+			PoolSize: 1000, Protocol: 2, Dialer: w.Nodes[0].Dial,
+			ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
+				slots := []redis.ClusterSlot{
+					{End: 99, Nodes: []redis.ClusterNode{{Addr: "127.0.0.1:1"}}},
+					{Start: 100, End: wire.Slots - 1, Nodes: []redis.ClusterNode{{Addr: "127.0.0.1:2"}}},
+				}
+				if reads.Add(1) > 1 { // only the Locker learns of the second
+					slots = slots[:1]
+				}
+				return slots, nil
+			},
+		})
+		t.Cleanup(func() {
+			_ = client.Close()
+			time.Sleep(2 * time.Minute)
+		})
+		l, err := w.New([]redis.UniversalClient{client})
+		require.NoError(t, err)
+		w.CloseAtEnd(l)
+		_, err = l.TryAcquire(t.Context(), wire.KeyIn(100), time.Minute)
+		require.ErrorContains(t, err, "the primary of slot 100")
+		_, err = l.TryAcquire(t.Context(), wire.KeyIn(0), time.Minute)
+		require.NoError(t, err)
 	})
 }

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -37,9 +38,18 @@ func (s *stuckReload) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 			return io.EOF
 		}
 		if cmd.Name() == "cluster" && s.next.Add(-1) >= 0 {
-			<-s.done
+			s.wait()
 		}
 		return next(ctx, cmd)
+	}
+}
+
+// wait holds up a reload. After go-redis 9.23 all callers share it, so the Locker needs it to end.
+func (s *stuckReload) wait() {
+	if strings.HasPrefix(redis.Version(), "9.23.") {
+		<-s.done
+	} else {
+		time.Sleep(time.Second)
 	}
 }
 
@@ -127,7 +137,32 @@ func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.
 	hook.next.Store(1_000_000)
 	cluster.FailOver(0)
 	awaitGrant(t, l, "free", ampleTTL)
+	require.NoError(t, l.Close(), "it does not wait for the reloads")
 }
+
+func TestClusterIsFollowedWhenARemovedPrimaryStaysUpAndKnowsNoSlots(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	tag := tagOn(cluster, 0)
+	var isRemoved atomic.Bool // until the client reloads
+	relay := redistest.RelayForTest(t, func(command []string) (v redistest.Verdict) {
+		if command[0] == "cluster" {
+			isRemoved.Store(false)
+		} else if command[0] == "set" && isRemoved.Load() {
+			v.Error = "CLUSTERDOWN Hash slot not served"
+		}
+		return v
+	})
+	l := deployment{relayedCluster(cluster, "ClusterClient", relay)}.open(t, redlock.WithRestartGuard(redlock.GuardOff))
+	isRemoved.Store(true)
+	awaitGrant(t, l, tag, ampleTTL)
+}
+
+// withoutDBSize is a wrapper that forbids that command.
+type withoutDBSize struct{ redis.UniversalClient }
+
+func (withoutDBSize) DBSize(context.Context) *redis.IntCmd { return redis.NewIntResult(0, io.EOF) }
 
 func TestClusterGrantsTheFirstLockAlthoughAPrimaryAndTheFirstQuestionsHang(t *testing.T) {
 	long.Test(t)

@@ -181,7 +181,7 @@ func TestClusterIsFollowedToTheSuccessorOfAPrimaryThatHasBeenDownForAWhile(t *te
 				options.PoolSize = 1 // the client stops dialing after so many failures, and may reload until then
 				return redis.NewClusterClient(options)
 			}
-			wrapped := func() redis.UniversalClient { return wrapper{plain()} }
+			wrapped := func() redis.UniversalClient { return withoutDBSize{plain()} }
 			brief := redlock.WithRestartGuard(redlock.GuardBrief)
 			lockers := []*redlock.Locker{deployment{plain}.open(t, brief), deployment{wrapped}.open(t, brief)}
 			tag := tagOn(cluster, 0)
