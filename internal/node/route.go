@@ -68,6 +68,21 @@ func (o *opaqueClient) infoOf(ctx context.Context, key string, q infoQuestion) (
 	return reply, nil
 }
 
+// identify returns the reply of p to INFO, with its statistics. A client picks any server for a slot that its map lacks,
+// as it may while the slot's primary has failed. So a server at another address must not redirect the route.
+func (o *opaqueClient) identify(ctx context.Context, p primary) (wire.Value, error) {
+	info, err := o.infoOf(ctx, p.route, withCounts)
+	server := o.witnesses.of(wire.RunOf(info.Text))
+	if err != nil || server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
+		return info, err
+	}
+	reply, _ := o.ask(ctx, server, []any{"exists", p.route}) // any other failure says nothing about the slot
+	if strings.HasPrefix(reply.Text, "MOVED ") || isFromRemovedServer(reply) {
+		return info, errStaleSlots
+	}
+	return info, nil
+}
+
 // infoFrom asks one server directly, and joins its replies. It returns an error reply as an error, which is not redacted.
 func (o *opaqueClient) infoFrom(ctx context.Context, server Client, q infoQuestion) (wire.Value, error) {
 	replies, err := o.sendBy(ctx, server, q.commands...)

@@ -224,24 +224,18 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
 		patience *= 4 // the client must connect first
 	}
-	routes := make([]string, len(t.primaries))
+	asked := slices.Clone(t.primaries)
 	for i := range t.primaries {
-		routes[i] = t.primaries[i].route
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
-	results := askEach(&o.group, len(routes), func(i int) (wire.Value, error) {
-		return o.infoOf(ctx, routes[i], withCounts)
-	})
+	results := askEach(&o.group, len(asked), func(i int) (wire.Value, error) { return o.identify(ctx, asked[i]) })
 	limit := new(Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
-	for pending := len(routes); pending > 0; {
+	for pending := len(asked); pending > 0; {
 		select {
 		case r := <-results:
 			pending--
 			p := &t.primaries[r.index]
 			p.err = r.err
-			if p.err == nil && o.isFromAnother(t, p, r.reply.Text) {
-				p.err = errStaleSlots
-			}
 			if p.err == nil {
 				p.err = p.describe(r.reply.Text)
 			}
@@ -254,19 +248,6 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 			}
 		}
 	}
-}
-
-// isFromAnother reports whether the reply to a question for p comes from the address of another primary of t. A client
-// picks any server for a slot that its map lacks, as it may while the slot's primary has failed.
-func (o *opaqueClient) isFromAnother(t *topology, p *primary, info string) bool {
-	server := o.witnesses.of(wire.RunOf(info))
-	if server == nil {
-		return false
-	}
-	isAt := func(q primary) bool {
-		return q.addr() == server.Options().Addr || q.addr() == server.Options().NodeAddress
-	}
-	return !isAt(*p) && slices.ContainsFunc(t.primaries, isAt)
 }
 
 // result is the outcome of one of several questions.

@@ -70,6 +70,7 @@ func TestTheFirstLockOfAClusterOutlastsALookUpOfFourNodeTimeouts(t *testing.T) {
 
 func TestAPrimaryThatTheClientsMapLacksLeavesTheOthersTheirVotes(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		refuse(w.Nodes[0], "EXISTS", "MOVED 100 127.0.0.1:2")
 		var reads atomic.Int32
 		client := redis.NewClusterClient(&redis.ClusterOptions{
 			PoolSize: 1000, Protocol: 2, Dialer: w.Nodes[0].Dial,
