@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -33,7 +34,7 @@ type Options struct {
 	Closed  error         // the answer to calls after Stop
 	Trusted bool          // a restart of the server does not matter
 	Hooks   Hooks
-	Dates   *slotdate.Book // is kept up to date if the node is a Redis Cluster, and not Trusted
+	Dates   *slotdate.Book // is kept up to date if the node is a Redis Cluster, and not Trusted; may be nil
 
 	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
 	Explain func(err error) error
@@ -106,6 +107,7 @@ type Node struct {
 // reads the connection directly. It does nothing before Run.
 func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe)
+	o.Dates = cmp.Or(o.Dates, new(slotdate.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
 	n.oldest.Store(int64(never))
 	n.life, n.endLife = context.WithCancel(context.Background())
