@@ -12,12 +12,14 @@ spec:
       template:
         spec:
           restartPolicy: Never
+          securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}}
           containers:
             - name: report
               image: example.com/report # with redlock and report
               # Without --max-hold, a job that hangs would block all later ones.
               command: [redlock, run, --exit-held, "0", --min-hold, 5m, --max-hold, 1h, report, --,
                         report, --all]
+              securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
               envFrom: [{configMapRef: {name: redlock}}]
               volumeMounts: [{name: secret, mountPath: /etc/redlock-secret, readOnly: true}]
           volumes: [{name: secret, secret: {secretName: redlock}}]

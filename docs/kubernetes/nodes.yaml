@@ -32,7 +32,7 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector: {matchLabels: {app: redlock}}
-      securityContext: {runAsNonRoot: true, runAsUser: 999}
+      securityContext: {runAsNonRoot: true, runAsUser: 999, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: redis
           image: redis:8-alpine
@@ -42,6 +42,7 @@ spec:
             - >-
               exec redis-server --port 6379 --requirepass "$REDISCLI_AUTH"
               --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly no
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           env:
             - name: REDISCLI_AUTH
               valueFrom: {secretKeyRef: {name: redlock, key: password}}
@@ -50,7 +51,8 @@ spec:
           # minute. Updates and drains wait for readiness, so the delay must be longer than that.
           # minReadySeconds would not do: drains ignore it, and with Parallel so may updates.
           readinessProbe:
-            exec: {command: [sh, -c, "redis-cli -p 6379 PING | grep -q PONG"]}
+            # It does not log in, because the password may have changed since the pod's start.
+            exec: {command: [sh, -c, "unset REDISCLI_AUTH; redis-cli -p 6379 PING | grep -qE 'PONG|NOAUTH'"]}
             initialDelaySeconds: 70
             periodSeconds: 5
             timeoutSeconds: 3
