@@ -42,7 +42,7 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if err := q.checkTry(); err != nil {
 		return nil, err
 	}
-	if q.scheduled {
+	if q.scheduled || q.job != nil {
 		return l.tryScheduled(ctx, q)
 	}
 	return l.tryOnce(ctx, q)
@@ -97,13 +97,16 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *le
 	if failure != nil {
 		again, err := l.awaitVoters(ctx, q.forGuard(), contact, failure)
 		failure = failure.WithCause(err)
+		if again && q.retriedAfter > 0 {
+			q.retriedAfter += l.nodes.Now().Since(begin)
+		}
 		if again {
 			k, failure = l.take(ctx, q, via)
 		}
 	}
 	elapsed := l.nodes.Now().Latency(begin)
 	if failure != nil {
-		failure.Complete(elapsed, l.nodes.QuorumIn(q.forGuard()))
+		failure.Elapsed = elapsed
 	}
 	l.attemptDone(ctx, q, elapsed, failure)
 	return k, failure

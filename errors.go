@@ -90,6 +90,8 @@ func (e *hidingError) Is(target error) bool {
 // errAwaited is the class of an acquire that asked no node, because other callers came first.
 var errAwaited error = &kind{"the key is held or awaited by this process", ErrHeld}
 
+var errWasWithheld = errors.New("vote withheld after a restart, until a moment ago")
+
 // errNoLocker is the error of a zero Locker.
 var errNoLocker = fmt.Errorf("redlock: a Locker that was not made by Open or New: %w", ErrClosed)
 
@@ -108,6 +110,9 @@ type QuorumError struct {
 	lasts time.Duration // how long the restart guard leaves no quorum
 	class error         // ErrHeld, ErrNoQuorum, ErrLost …
 	cause error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
+
+	waited   bool     // the call has waited, and has now given up
+	wereDown []string // the nodes that were down before the call began, so their errors are older than the call
 }
 
 // NodeError is the outcome of one node. If Err is nil, the node granted.
@@ -141,11 +146,13 @@ func classOf(f *lease.Failure) error {
 }
 
 // quorumError returns a failure as users get it. It keeps keys.
-func (l *Locker) quorumError(keys []string, f *lease.Failure) error {
+func (l *Locker) quorumError(keys []string, f *lease.Failure) error { return l.describe(keys, f) }
+
+func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 	e := &QuorumError{
 		Op: string(f.Op), Keys: keys, Quorum: l.nodes.Quorum,
 		Granted: f.Tally.Granted, Refused: f.Tally.Refused, Failed: f.Tally.Failed,
-		Elapsed: f.Elapsed, TTL: f.TTL, lasts: f.QuorumIn, class: classOf(f), cause: f.Cause,
+		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause,
 	}
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
@@ -155,6 +162,9 @@ func (l *Locker) quorumError(keys []string, f *lease.Failure) error {
 	}
 	for i, reason := range f.Reasons {
 		e.Nodes[i] = NodeError{Node: l.nodes.Node(i).Name, Err: reason}
+		if e.class == ErrNoQuorum && l.nodes.Node(i).Stats().DownFor > f.Elapsed {
+			e.wereDown = append(e.wereDown, e.Nodes[i].Node)
+		}
 	}
 	return e
 }
@@ -171,13 +181,36 @@ func ownerAtGate(token string) string {
 	return keyname.Shorten(owner)
 }
 
-// requestError is quorumError for the keys of a request, which belong to the caller.
-func (l *Locker) requestError(q *request, f *lease.Failure) error {
-	return l.quorumError(slices.Clone(q.keys), f)
+// requestError is quorumError for the keys of a request, which belong to the caller. The call may have waited since
+// its last round, so all times of the restart guard are worked out again.
+func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
+	e := l.describe(slices.Clone(q.keys), f)
+	if f.Op != lease.OpAcquire || e.class != ErrNoQuorum {
+		return e
+	}
+	now := l.nodes.Now()
+	e.lasts = l.nodes.QuorumIn(q.forGuard(), now)
+	for i, n := range e.Nodes {
+		if _, isYoung := errors.AsType[nodeset.WithheldError](n.Err); isYoung {
+			e.Nodes[i].Err = nodeset.WithheldError{Reason: cmp.Or(l.nodes.Guard.Withheld(i, q.forGuard(), now), errWasWithheld)}
+		}
+	}
+	return e
 }
 
 // Error names the operation and the keys, says what happened, and then who holds the key or why nodes have failed.
+// After a wait, it ends with how long that was.
 func (e *QuorumError) Error() string {
+	switch {
+	case !e.waited:
+		return e.outcome()
+	case e.cause != nil:
+		return fmt.Sprintf("%s; waited %v", e.outcome(), clock.Rounded(e.Elapsed))
+	}
+	return fmt.Sprintf("%s; waited %v (allow more with redlock.Wait)", e.outcome(), clock.Rounded(e.Elapsed))
+}
+
+func (e *QuorumError) outcome() string {
 	parts := []string{"redlock", e.Op + " " + keyname.List(e.Keys)}
 	if e.cause != nil {
 		parts = append(parts, e.cause.Error())
@@ -185,7 +218,7 @@ func (e *QuorumError) Error() string {
 	if verdict := e.verdict(); verdict != "" {
 		parts = append(parts, verdict)
 	}
-	if e.Nodes == nil {
+	if e.Nodes == nil && e.class != errAwaited {
 		return strings.Join(append(parts, "no node was asked"), ": ")
 	}
 	text, faults := strings.Join(parts, ": "), wire.TellFaults(e.faults())
@@ -241,11 +274,20 @@ func (e *QuorumError) faults() (faults []wire.Fault) {
 		default:
 			isImplied := n.Err == lease.ErrOtherToken && errors.Is(e.class, ErrHeld)
 			if !isImplied {
-				faults = append(faults, wire.Fault{Node: n.Node, Cause: n.Err.Error()})
+				faults = append(faults, wire.Fault{Node: n.Node, Cause: e.causeOf(n)})
 			}
 		}
 	}
 	return faults
+}
+
+// causeOf tells a time limit that an earlier call has met from one that this call has waited for.
+func (e *QuorumError) causeOf(n NodeError) string {
+	text := n.Err.Error()
+	if slices.Contains(e.wereDown, n.Node) && strings.Contains(text, " within ") {
+		return "down since an earlier try: " + text
+	}
+	return text
 }
 
 // Unwrap returns the class and the cause. It leaves out the nodes' errors, because a node's timeout

@@ -201,7 +201,8 @@ func (l *Locker) nodeHooks() nodeset.Hooks {
 // Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held
 // lock ends as lost: its Err is both ErrLost and ErrClosed. Its key stays for the rest of the TTL,
 // so release locks first if their keys should become free immediately. Close still sends owed
-// releases, and the holds of MinHold, to the nodes that answer.
+// releases, and the holds of MinHold, to the nodes that answer. So close the Locker before the clients
+// that you gave to New.
 //
 // The functions of Do, TryDo and Lead get a moment to return; see the [time limits]. The lock of one
 // that does is released, and the key of one that does not stays for its TTL. If the ctx of such a call

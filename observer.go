@@ -42,6 +42,7 @@ func newObserver(t Trace, log *slog.Logger) *observer {
 	t.NodeUp = shielded2(named("NodeUp"), t.NodeUp)
 	t.VoteWithheld = shielded3(named("VoteWithheld"), t.VoteWithheld)
 	t.DebtPaid = shielded2(named("DebtPaid"), t.DebtPaid)
+	t.ScheduledDone = shielded2(named("ScheduledDone"), t.ScheduledDone)
 	if log == nil {
 		return &observer{trace: t}
 	}

@@ -265,24 +265,24 @@ func (c *config) check() error {
 		return fmt.Errorf("redlock: WithDrift: factor %v is outside %v ≤ factor < 1", c.drift.factor, least.factor)
 	case c.drift.constant < least.constant || c.drift.constant > maxTTL:
 		return fmt.Errorf("redlock: WithDrift: constant %v is outside %v … %v",
-			c.drift.constant, least.constant, maxTTL)
+			c.drift.constant, least.constant, limitInWords(maxTTL))
 	case c.nodeTimeout < time.Millisecond || c.nodeTimeout > maxTTL:
-		return fmt.Errorf("redlock: WithNodeTimeout: %v is outside 1ms … %v", c.nodeTimeout, maxTTL)
+		return fmt.Errorf("redlock: WithNodeTimeout: %v is outside 1ms … %v", c.nodeTimeout, limitInWords(maxTTL))
 	case c.backoffBase < time.Millisecond:
 		return fmt.Errorf("redlock: WithBackoff: base %v is below 1ms", c.backoffBase)
 	case c.backoffMax < c.backoffBase || c.backoffMax > maxTTL:
-		return fmt.Errorf("redlock: WithBackoff: max %v is outside base (%v) … %v", c.backoffMax, c.backoffBase, maxTTL)
+		return fmt.Errorf("redlock: WithBackoff: max %v is outside base (%v) … %v", c.backoffMax, c.backoffBase, limitInWords(maxTTL))
 	case c.guard > GuardBrief:
 		return fmt.Errorf("redlock: WithRestartGuard: %d is none of GuardAuto, GuardStrict, GuardBrief and GuardOff",
 			c.guard)
 	case c.maxTTLSet && (c.maxTTL < minTTL || c.maxTTL > maxTTL):
-		return fmt.Errorf("redlock: WithMaxTTL: %v is outside %v … %v", c.maxTTL, minTTL, maxTTL)
+		return fmt.Errorf("redlock: WithMaxTTL: %v is outside %v … %v", c.maxTTL, minTTL, limitInWords(maxTTL))
 	case c.fenceLifeSet && !c.fencing:
 		return fmt.Errorf("redlock: WithFenceLife: %v does nothing without WithFencing", c.fenceLife)
 	case c.fenceLife < time.Second || c.fenceLife > maxTTL:
-		return fmt.Errorf("redlock: WithFenceLife: %v is outside 1s … %v", c.fenceLife, maxTTL)
+		return fmt.Errorf("redlock: WithFenceLife: %v is outside 1s … %v", c.fenceLife, limitInWords(maxTTL))
 	case c.wait < 0 || c.wait > maxTTL:
-		return fmt.Errorf("redlock: WithWait: %v is outside 0 (no limit) … %v", c.wait, maxTTL)
+		return fmt.Errorf("redlock: WithWait: %v is outside 0 (no limit) … %v", c.wait, limitInWords(maxTTL))
 	}
 	return checkOwner("WithOwner", c.owner)
 }
@@ -302,7 +302,7 @@ func checkOwner(option, owner string) error {
 // milliseconds.
 func (c *config) checkTTL(ttl time.Duration) (time.Duration, error) {
 	if ttl < minTTL || ttl > maxTTL {
-		return 0, fmt.Errorf("redlock: ttl %v is outside %v … %v", ttl, minTTL, maxTTL)
+		return 0, fmt.Errorf("redlock: ttl %v is outside %v … %v", ttl, minTTL, limitInWords(maxTTL))
 	}
 	if c.maxTTLSet && ttl > c.maxTTL {
 		return 0, fmt.Errorf("redlock: ttl %v is above the %v of WithMaxTTL", ttl, c.maxTTL)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/jobretry"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/lease"
 )
@@ -73,9 +74,14 @@ func (q *request) checkTry() error {
 // terms returns what the lease needs to know of a request.
 func (q *request) terms() lease.Terms {
 	return lease.Terms{
-		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.minHold - q.retriedAfter, MaxHold: q.maxHold,
+		Keys: q.keys, Owner: q.owner, TTL: q.ttl, MinHold: q.restOfHold(), MaxHold: q.maxHold,
 		AutoRenew: q.autoRenew, Shared: q.shared, Repeats: q.value != nil,
 	}
+}
+
+// restOfHold returns the MinHold of this attempt, which ends when that of the job's first attempt would have.
+func (q *request) restOfHold() time.Duration {
+	return max(q.minHold-q.retriedAfter, min(q.minHold, time.Millisecond))
 }
 
 // forGuard returns what the restart guard needs to know of a request.
@@ -92,6 +98,7 @@ func (q *request) notAsked(cause error) *lease.Failure {
 type AcquireOption func(*acquireConfig)
 
 type acquireConfig struct {
+	job       *jobretry.Call // set only by the command
 	wait      time.Duration
 	waitSet   bool
 	owner     string
@@ -214,12 +221,31 @@ func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireCon
 	case a.onWait != nil && *a.onWait == nil:
 		return a, errors.New("redlock: OnWait: nil; leave the option out")
 	case a.waitSet && (a.wait < 0 || a.wait > maxTTL):
-		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, maxTTL)
+		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, limitInWords(maxTTL))
 	case a.holdSet && (a.maxHold < ttl || a.maxHold > maxTTL):
-		return a, fmt.Errorf("redlock: MaxHold: %v is outside ttl (%v) … %v", a.maxHold, ttl, maxTTL)
+		return a, checkMaxHold("MaxHold:", a.maxHold, ttl)
 	}
 	if most := c.longestTTL(); a.minSet && (a.minHold < time.Millisecond || a.minHold > most) {
-		return a, fmt.Errorf("redlock: MinHold: %v is outside 1ms … %v", a.minHold, most)
+		return a, fmt.Errorf("redlock: MinHold: %v is outside 1ms … %v", a.minHold, limitInWords(most))
 	}
 	return a, checkOwner("Owner", a.owner)
+}
+
+// checkMaxHold refuses a time limit for a lock that does not suit its TTL. name is what the caller knows the limit as.
+func checkMaxHold(name string, maxHold, ttl time.Duration) error {
+	switch {
+	case maxHold < ttl:
+		return fmt.Errorf("redlock: %s %v is below the ttl of %v; raise it, or use a shorter ttl", name, maxHold, ttl)
+	case maxHold > maxTTL:
+		return fmt.Errorf("redlock: %s %v is above %s", name, maxHold, limitInWords(maxTTL))
+	}
+	return nil
+}
+
+// limitInWords returns the upper end of a range for an error.
+func limitInWords(d time.Duration) string {
+	if d == maxTTL {
+		return "366 days"
+	}
+	return d.String()
 }

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/jobretry"
 )
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
@@ -18,8 +21,9 @@ import (
 // outage never does. The call does not wait for a running job. But if it has met an outage itself, or the key is about to
 // expire, it watches another instance's token for up to a second, and retries if that goes without leaving a hold.
 //
-// While it finds neither a run nor a free key, the call retries for a quarter of minHold, and ten seconds at most. The
-// retries do not move the end of the hold. After that the job may have run nowhere, and the error is an
+// While it finds neither a run nor a free key, the call retries for ten seconds. If the restart guard is in the way,
+// these count from the end of its pause. The retries never take more than a quarter of minHold, so a longer pause is not
+// waited for, and they do not move the end of the hold. After that the job may have run nowhere, and the error is an
 // [ErrNotAcquired] that gives the reason, such as [ErrNoQuorum], readers, or an attempt that timed out. A lock of another
 // library gives such an error without retries, because it may be the same job; errors.As then finds the refusal.
 //
@@ -29,10 +33,11 @@ func Scheduled(minHold, maxHold time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.scheduled, c.minHold, c.maxHold = true, minHold, maxHold }
 }
 
-const (
-	retryLimit = 10 * time.Second
-	retryPause = 250 * time.Millisecond
-)
+const retryPause = 250 * time.Millisecond
+
+func init() {
+	jobretry.Option = func(call *jobretry.Call) any { return AcquireOption(func(c *acquireConfig) { c.job = call }) }
+}
 
 var errScheduledWaits = errors.New("redlock: Scheduled: a call that waits would run the job on every instance in turn; " +
 	"use TryDo or TryAcquire")
@@ -53,48 +58,75 @@ func (c *acquireConfig) checkScheduled(keys int, ttl, longest time.Duration) err
 	case keys > 1:
 		return errors.New("redlock: Scheduled: a job has one key; lock the others inside the job")
 	case c.minHold != 0 && (c.minHold < time.Millisecond || c.minHold > longest):
-		return fmt.Errorf("redlock: Scheduled: minHold %v is neither 0 nor within 1ms … %v", c.minHold, longest)
-	case c.maxHold != 0 && (c.maxHold < ttl || c.maxHold > maxTTL):
-		return fmt.Errorf("redlock: Scheduled: maxHold %v is neither 0 nor within ttl (%v) … %v", c.maxHold, ttl, maxTTL)
+		return fmt.Errorf("redlock: Scheduled: minHold %v is neither 0 nor within 1ms … %v", c.minHold, limitInWords(longest))
+	case c.maxHold != 0:
+		return checkMaxHold("Scheduled: maxHold", c.maxHold, ttl)
 	}
 	return nil
 }
 
-// tryScheduled repeats tryOnce until it has the lock, has seen a run of the job, or is out of time.
+// tryScheduled acquires the lock of a job, and reports the outcome.
 func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
-	begin, limit := l.nodes.Now(), min(retryLimit, q.minHold/4)
-	retries, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+	if q.job != nil {
+		q.retriedAfter = q.job.Late
+		defer func() { q.job.Late = q.retriedAfter }()
+	}
+	k, err := l.retryJob(ctx, q)
+	if done := l.observer.trace.ScheduledDone; done != nil {
+		done(ctx, ScheduledInfo{Key: q.keys[0], Err: err})
+	}
+	return k, err
+}
 
+// retryJob repeats tryOnce until it has the lock, has seen a run of the job, or is out of time.
+func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
+	begin, limit := l.nodes.Now().Add(-q.retriedAfter), jobretry.Limit(q.minHold, 0)
+	left := func() time.Duration {
+		now := l.nodes.Now()
+		if pause := l.nodes.QuorumIn(q.forGuard(), now); pause > 0 {
+			limit = max(limit, jobretry.Limit(q.minHold, now.Since(begin)+pause))
+		}
+		return limit - now.Since(begin)
+	}
 	k, err := l.tryOnce(ctx, q)
-	for {
-		retry := false
-		switch {
-		case errors.Is(err, ErrNoQuorum):
-			q.metOutage = true
-			retry = !l.hidesForeignLock(ctx, q, err)
-		case errors.Is(err, ErrHeld):
-			retry, err = l.explainRefusal(ctx, q, err, begin.Add(limit))
-		}
-		if !retry {
-			return k, err
-		}
-		if l.nodes.Sleep(retries, retryPause) != nil {
-			break
+	retry, err := l.judgeAttempt(ctx, q, err, begin.Add(limit))
+	for retry {
+		// The time is checked after the pause too, because timers stand still while the machine is suspended.
+		if l.nodes.Sleep(ctx, min(retryPause, left())) != nil || left() <= 0 {
+			return nil, l.lastJobError(ctx, err)
 		}
 		q.retriedAfter = l.nodes.Now().Since(begin)
-		if q.retriedAfter > limit { // timers stand still while the machine is suspended
-			break
-		}
-		previous := err
-		k, err = l.tryOnce(retries, q)
-		if err != nil && retries.Err() != nil {
-			err = previous // an attempt that was cut off does not tell the reason
-			break
+		limited, cancel := context.WithTimeout(ctx, left())
+		var failure error
+		k, failure = l.tryOnce(limited, q)
+		isCutOff := failure != nil && limited.Err() != nil // then it does not tell the reason
+		cancel()
+		if !isCutOff {
+			retry, err = l.judgeAttempt(ctx, q, failure, begin.Add(limit))
 		}
 	}
+	return k, err
+}
+
+// judgeAttempt reports whether an attempt of a job should be repeated, and returns the job's error if it is not. end is
+// when the time for retries is over.
+func (l *Locker) judgeAttempt(ctx context.Context, q *request, err error, end clock.Instant) (retry bool, _ error) {
+	switch {
+	case errors.Is(err, ErrNoQuorum):
+		q.metOutage = true
+		return !l.hidesForeignLock(ctx, q, err), err
+	case !errors.Is(err, ErrHeld):
+		return false, err
+	case q.job != nil:
+		return q.job.IsOutage(err), err
+	}
+	return l.explainRefusal(ctx, q, err, end)
+}
+
+// lastJobError adds to the error of a job's last attempt that ctx or Close has ended the retries, if so.
+func (l *Locker) lastJobError(ctx context.Context, err error) error {
 	if ended := l.nodes.Err(ctx); ended != nil && !errors.Is(err, ended) {
-		err = fmt.Errorf("%w; no more retries: %w", err, ended)
+		return fmt.Errorf("%w; no more retries: %w", err, ended)
 	}
-	return nil, err
+	return err
 }

@@ -36,6 +36,8 @@ type Trace struct {
 	NodeUp       func(node string, down time.Duration)            // useful again; down is 0 unless it was unreachable
 	VoteWithheld func(node, key string, err error)                // see WithRestartGuard
 	DebtPaid     func(node, key string)                           // an owed release reached its node
+
+	ScheduledDone func(ctx context.Context, info ScheduledInfo) // an acquire with Scheduled is over, with all its retries
 }
 
 // AttemptInfo is one attempt to acquire. Err is nil if the attempt was won.
@@ -43,6 +45,13 @@ type AttemptInfo struct {
 	Key     string
 	Elapsed time.Duration
 	Err     error // a *QuorumError
+}
+
+// ScheduledInfo is one acquire with [Scheduled]. Err is nil if the job runs here, and ErrHeld if it runs or has run
+// elsewhere. After any other error it may have run nowhere.
+type ScheduledInfo struct {
+	Key string
+	Err error
 }
 
 // WaitInfo is one stretch of waiting. The next attempt comes after Delay at the latest. It comes
@@ -131,6 +140,7 @@ func JoinTraces(traces ...*Trace) *Trace {
 			j.VoteWithheld = func(node, key string, err error) { defer b(node, key, err); a(node, key, err) }
 		}
 		j.DebtPaid = both(j.DebtPaid, t.DebtPaid)
+		j.ScheduledDone = both(j.ScheduledDone, t.ScheduledDone)
 	}
 	return &j
 }

@@ -55,7 +55,9 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 	w := l.newWaiter(ctx, q)
 	k, failure := w.acquire()
 	if failure != nil {
-		err = l.requestError(q, failure)
+		e := l.requestError(q, failure)
+		e.waited = w.announced
+		err = e
 	}
 	if w.announced {
 		info := WaitedInfo{Key: q.keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Latency(w.begin), Err: err}

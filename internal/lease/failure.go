@@ -54,14 +54,6 @@ type Failure struct {
 	Key       string        // the key that was not free, or else the first key, as stored on the nodes
 	Gate      *wire.Result  // the gate's answer; nil unless an acquire went through the gate
 	RoundTime time.Duration // how long the last round took
-	QuorumIn  time.Duration // how much longer the restart guard withholds too many votes for a quorum
-}
-
-// Complete turns the failure of a round into the failure of a whole attempt. The attempt calls Complete before it
-// returns the failure.
-func (f *Failure) Complete(elapsed, quorumIn time.Duration) {
-	f.Elapsed = elapsed
-	f.QuorumIn = quorumIn
 }
 
 // WithCause returns a copy of the failure with this cause, or f itself if cause is nil.

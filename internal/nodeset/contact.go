@@ -114,11 +114,11 @@ func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reaso
 
 // QuorumIn returns how long it will take until a quorum of the nodes that are up is old enough to vote. It returns 0 if
 // a quorum is old enough already, or if fewer than a quorum are up.
-func (s *Set) QuorumIn(r guard.Request) time.Duration {
+func (s *Set) QuorumIn(r guard.Request, now clock.Instant) time.Duration {
 	var waits []time.Duration
 	for i, n := range s.nodes {
 		if !n.IsDown() {
-			waits = append(waits, s.Guard.VotesIn(i, r, s.Now()))
+			waits = append(waits, s.Guard.VotesIn(i, r, now))
 		}
 	}
 	if len(waits) < s.Quorum {

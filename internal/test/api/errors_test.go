@@ -134,7 +134,7 @@ func TestAWaiterIsToldWhoHoldsTheKeyButNotItsToken(t *testing.T) {
 		l := w.Open()
 		for key, holder := range map[string]string{"orders": "web1:4711", "foreign": "another caller", "forged": "another caller"} {
 			_, err := l.Acquire(t.Context(), key, time.Minute)
-			require.EqualError(t, err, fmt.Sprintf("redlock: acquire %q: the key is held by %s", key, holder))
+			require.EqualError(t, err, fmt.Sprintf("redlock: acquire %q: the key is held by %s", key, holder)+waitedInVain)
 		}
 	})
 }

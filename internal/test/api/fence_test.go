@@ -501,7 +501,7 @@ func TestFenceOfTheFirstFormatIsContinued(t *testing.T) {
 func TestTheLifeOfNumbersIsBounded(t *testing.T) {
 	for _, d := range []time.Duration{0, -1, time.Second - 1, maxTTL + 1} {
 		_, err := redlock.New(nil, redlock.WithFencing(), redlock.WithFenceLife(d))
-		requireNames(t, err, "WithFenceLife", d.String(), "1s … 8784h0m0s")
+		requireNames(t, err, "WithFenceLife", d.String(), "1s … 366 days")
 		_, err = redlock.New(nil, redlock.WithFenceLife(d))
 		requireNames(t, err, "WithFenceLife", "without WithFencing")
 	}

@@ -31,7 +31,7 @@ func requireNames(t *testing.T, err error, parts ...string) {
 }
 
 func TestEveryOptionOutOfRangeIsAnErrorThatNamesItAndItsRange(t *testing.T) {
-	const year = "8784h0m0s"
+	const year = "366 days"
 	for _, c := range []struct {
 		name  string
 		bad   redlock.Option
@@ -63,7 +63,7 @@ func TestEveryOptionOutOfRangeIsAnErrorThatNamesItAndItsRange(t *testing.T) {
 			[]string{"WithBackoff", "max", "base (1s) … " + year}},
 		{"fence life without fences", redlock.WithFenceLife(time.Hour),
 			[]string{"WithFenceLife", "1h0m0s", "without WithFencing"}},
-		{"negative wait", redlock.WithWait(-1), []string{"WithWait", "-1ns", "0 (no limit) … 8784h0m0s"}},
+		{"negative wait", redlock.WithWait(-1), []string{"WithWait", "-1ns", "0 (no limit) … 366 days"}},
 		{"empty owner", redlock.WithOwner(""),
 			[]string{"WithOwner", `""`, "non-empty, without spaces and control characters"}},
 		{"owner with space", redlock.WithOwner("a b"), []string{"WithOwner", `"a b"`, "without spaces"}},
@@ -163,7 +163,7 @@ func openSilent(w *world.World, opts ...redlock.Option) *redlock.Locker {
 
 func TestEveryBadArgumentOfAnAcquireIsNamedAndNothingIsSent(t *testing.T) {
 	const ttl = 10 * time.Second
-	const ttlRange = "10ms … 8784h0m0s"
+	const ttlRange = "10ms … 366 days"
 	for _, c := range []struct {
 		name    string
 		locker  []redlock.Option
@@ -188,14 +188,14 @@ func TestEveryBadArgumentOfAnAcquireIsNamedAndNothingIsSent(t *testing.T) {
 		{"ttl mostly drift", []redlock.Option{redlock.WithDrift(0.9, time.Second)}, "k", 10 * time.Second, nil,
 			[]string{"ttl 10s", "above the drift allowance of 10s"}},
 		{"negative Wait", nil, "k", ttl, []redlock.AcquireOption{redlock.Wait(-1)},
-			[]string{"Wait", "-1ns", "0 (no limit) … 8784h0m0s"}},
+			[]string{"Wait", "-1ns", "0 (no limit) … 366 days"}},
 		{"MaxHold below ttl", nil, "k", ttl, []redlock.AcquireOption{redlock.MaxHold(ttl - 1)},
-			[]string{"MaxHold", "9.999999999s", "ttl (10s) … 8784h0m0s"}},
-		{"MaxHold 0", nil, "k", ttl, []redlock.AcquireOption{redlock.MaxHold(0)}, []string{"MaxHold", "0s", "ttl (10s) …"}},
+			[]string{"MaxHold", "9.999999999s", "below the ttl of 10s", "use a shorter ttl"}},
+		{"MaxHold 0", nil, "k", ttl, []redlock.AcquireOption{redlock.MaxHold(0)}, []string{"MaxHold", "0s", "below the ttl of 10s"}},
 		{"negative MaxHold", nil, "k", ttl, []redlock.AcquireOption{redlock.MaxHold(-ttl)},
-			[]string{"MaxHold", "-10s", "ttl (10s) …"}},
+			[]string{"MaxHold", "-10s", "below the ttl of 10s"}},
 		{"huge MaxHold", nil, "k", ttl, []redlock.AcquireOption{redlock.MaxHold(maxTTL + 1)},
-			[]string{"MaxHold", "… 8784h0m0s"}},
+			[]string{"MaxHold", "above 366 days"}},
 		{"empty Owner", nil, "k", ttl, []redlock.AcquireOption{redlock.Owner("")}, []string{"Owner", `""`, "non-empty"}},
 		{"Owner with tab", nil, "k", ttl, []redlock.AcquireOption{redlock.Owner("a\tb")},
 			[]string{"Owner", `"a\tb"`, "control characters"}},
@@ -238,7 +238,7 @@ func TestABadTTLOfARenewalIsNamedAndNothingIsSent(t *testing.T) {
 		k := w.Hold(l, "k", time.Second)
 		expectSilence(w)
 		for ttl, part := range map[time.Duration]string{
-			0: "10ms … 8784h0m0s", maxTTL + 1: "10ms … 8784h0m0s", minTTL: "node timeout of 50ms",
+			0: "10ms … 366 days", maxTTL + 1: "10ms … 366 days", minTTL: "node timeout of 50ms",
 		} {
 			requireNames(t, k.Renew(t.Context(), ttl), "ttl", part)
 		}

@@ -407,7 +407,7 @@ func TestEveryTraceFunctionMayPanic(t *testing.T) {
 			traceCalling(func(name string) { _, _ = second.Write([]byte("<" + name + ">")) }))
 		l := w.Open(redlock.WithTrace(joined), redlock.WithLogger(book.logger()))
 		for range 2 {
-			w.Hold(l, "auto", 10*time.Second, redlock.AutoRenew())
+			w.Hold(l, "auto", 10*time.Second, redlock.AutoRenew(), redlock.Scheduled(0, 0))
 			eventful(w, l, w.Hold(l, "orders", time.Minute))
 			w.Each(func(f *world.Node) { f.Refuse(nil) })
 			time.Sleep(2 * time.Minute) // the keys expire, and the node that has restarted votes again

@@ -537,7 +537,7 @@ func TestWhoGivesUpInTheLocalQueueIsToldSo(t *testing.T) {
 		require.Equal(t, 750*time.Millisecond, time.Since(begin))
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.ErrorIs(t, err, redlock.ErrNotAcquired)
-		require.EqualError(t, err, `redlock: acquire "orders": the key is held or awaited by this process: no node was asked`)
+		require.EqualError(t, err, `redlock: acquire "orders": the key is held or awaited by this process`+waitedInVain)
 
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+const waitedInVain = "; waited 750ms (allow more with redlock.Wait)"
+
+func TestTheErrorOfAWaitSaysHowLongItWasAndWhatAllowsMore(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		holder, rival := w.OpenDefault(), w.OpenDefault()
+		_, err := holder.Acquire(t.Context(), "orders", time.Minute)
+		require.NoError(t, err)
+		for _, l := range []*redlock.Locker{holder, rival} {
+			_, err = l.Acquire(t.Context(), "orders", time.Minute)
+			require.Regexp(t, `the key is held [^;]*; waited 7\d\dms \(allow more with redlock.Wait\)$`, err.Error())
+
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			_, err = l.Acquire(ctx, "orders", time.Minute)
+			cancel()
+			require.Regexp(t, `deadline exceeded: .*; waited 2s$`, err.Error())
+		}
+	})
+}
+
+func TestAllTimesOfTheGuardInAnErrorCountFromTheEndOfTheCall(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].RestartEmpty()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := w.OpenNow().TryAcquire(ctx, "orders", time.Minute)
+		times := regexp.MustCompile(`no quorum for (\S+): .* its vote counts in (\S+)$`).FindStringSubmatch(err.Error())
+		require.Len(t, times, 3, err)
+		require.Equal(t, times[1], times[2])
+	})
+}
+
+func TestACallThatFailsAtOnceDoesNotClaimToHaveWaitedForTheNode(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.OpenDefault()
+		w.Nodes[0].Hang()
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.NotContains(t, err.Error(), "earlier")
+		time.Sleep(100 * time.Millisecond)
+		_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorContains(t, err, "down since an earlier try: no answer within 200ms")
+	})
+}
