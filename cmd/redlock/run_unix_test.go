@@ -305,10 +305,12 @@ func readPID(t *testing.T, output *bufio.Reader) int {
 // awaitEnd waits until a process has ended, whether or not anybody has waited for it since.
 func awaitEnd(t *testing.T, pid int) {
 	t.Helper()
-	require.Eventually(t, func() bool {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // Linux alone
-		return syscall.Kill(pid, 0) == syscall.ESRCH || bytes.Contains(stat, []byte(") Z "))
-	}, roletest.Patience, time.Millisecond)
+	require.Eventually(t, func() bool { return !isRunning(pid) }, roletest.Patience, time.Millisecond)
+}
+
+func isRunning(pid int) bool {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // Linux alone
+	return syscall.Kill(pid, 0) != syscall.ESRCH && !bytes.Contains(stat, []byte(") Z "))
 }
 
 func TestRunEndsThoughNobodyReadsItsMessages(t *testing.T) {

@@ -104,7 +104,8 @@ const jobsTopic = `To run a scheduled job on one machine, give it these three fl
 
 --min-hold keeps the key for 5m from the start, so that a machine that starts late skips the job.
 --max-hold stops a job that hangs. Keep both below the interval between runs. --exit-held 0 makes
-a skip a success.
+a skip a success. If the nodes are down or have just restarted, redlock retries for up to a quarter
+of --min-hold; -n limits that to 2s.
 
 Give each job a key of its own. If the job needs a key that others use too, lock it inside the job:
 
@@ -136,6 +137,11 @@ At a terminal, CONT, TTIN and TTOU serve the shell's job control instead.
 TERM, INT, QUIT and ABRT ask the command to end. Once it has exited, the processes that it started
 have --grace before they are killed, and then the lock is released. These four also end a wait for
 the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait.
+
+With --single-child, only the command gets the signals, so a worker can let its tasks finish. The
+processes that remain when it has stopped get TERM, and --grace as above. A lost lock, --max-hold,
+TSTP, CONT and the keys of a terminal still reach all processes. On Windows the flag has no effect,
+because Ctrl-Break always reaches the whole group.
 
 If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
 started. If the keeper is killed, redlock does the same. If both are killed at once, processes

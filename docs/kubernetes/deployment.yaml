@@ -8,14 +8,16 @@ spec:
   template:
     metadata: {labels: {app: worker}}
     spec:
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 30 # longer than the worker's longest task
+      securityContext: {runAsNonRoot: true, runAsUser: 1000, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: worker
           image: example.com/worker # with redlock, worker, sh and curl
           # /tmp/active marks the pod that works. Keep it off volumes, so that a restart removes it.
           # strict: if all nodes are replaced at once, the holder may be slow to find their addresses.
-          command: [redlock, run, -v, --restart-guard=strict, --wait, forever, worker, --,
+          command: [redlock, run, -v, --restart-guard=strict, --single-child, --wait, forever, worker, --,
                     sh, -c, "touch /tmp/active && exec worker"]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           envFrom: [{configMapRef: {name: redlock}}]
           volumeMounts: [{name: secret, mountPath: /etc/redlock-secret, readOnly: true}]
           # Ready: this pod reaches the nodes, and some pod holds the lock. So an update with a wrong

@@ -20,6 +20,9 @@ type Config struct {
 	// Grace is how long processes may outlive the command after it was asked to end; 0: no limit.
 	Grace time.Duration
 
+	// SingleChild makes Forward signal only the command itself. It has no effect on Windows.
+	SingleChild bool
+
 	Keeper *exec.Cmd     // this program, calling Keep; nil: none
 	GoOn   time.Duration // for how long the keeper lets the command run before the first call of Child.GoOn
 }

@@ -23,6 +23,7 @@ type Child struct {
 	pgid     int    // of the group, and the command's process id
 	mark     string // finds processes outside the group
 	grace    time.Duration
+	single   bool // see Config.SingleChild
 	keeper   *keeper
 	mayGoOn  func() bool
 	terminal *terminal
@@ -35,6 +36,8 @@ type Child struct {
 	free      bool       // the command has ended by itself: its background processes run on
 	suspended bool       // whether the command goes on is decided when we do
 	ending    bool       // somebody wants the command to end, with all its processes
+	allAsked  bool       // all its processes have got a signal to end
+	exited    bool       // the command itself was waited for, so its id is no longer ours
 	killed    bool
 	unkept    bool // the keeper is gone
 	exit      int
@@ -48,6 +51,7 @@ func Start(config Config) (*Child, error) {
 	c := &Child{
 		mark:    config.Mark,
 		grace:   config.Grace,
+		single:  config.SingleChild,
 		mayGoOn: config.MayGoOn,
 		changes: make(chan os.Signal, 1),
 		control: make(chan os.Signal, 8),
@@ -169,7 +173,7 @@ func (c *Child) watch() {
 				// Its id is still ours, because only this loop waits for it.
 				_ = syscall.Kill(c.pgid, s.(syscall.Signal))
 			default:
-				_ = c.Forward(s) // if it stops, so do we
+				_ = c.signalGroup(s.(syscall.Signal)) // if it stops, so do we, and then no process may run on
 			}
 		case <-c.changes:
 			switch status := c.look(); {
@@ -215,6 +219,7 @@ func (c *Child) look() syscall.WaitStatus {
 	default:
 		return status
 	}
+	c.exited = true
 	c.free = !c.ending
 	c.gone = c.free
 	return status
@@ -235,6 +240,12 @@ func (c *Child) hasEndedByItself() bool {
 // group's id cannot pass to another group meanwhile, unless somebody uses up all process numbers
 // between two looks.
 func (c *Child) awaitRest() {
+	c.mu.Lock()
+	allAsked := c.allAsked
+	c.mu.Unlock()
+	if !allAsked {
+		_ = c.Terminate() // the kill follows
+	}
 	if c.grace != 0 {
 		defer time.AfterFunc(c.grace, func() { _ = c.Kill() }).Stop()
 	}
@@ -276,22 +287,6 @@ func (c *Child) lookForGroup() (gone, killed bool) {
 	return c.gone, c.killed
 }
 
-// Forward sends a signal to the group. A signal to end goes to all processes of the command, and
-// Done waits for all of them. Once the command has ended Forward does nothing, like Terminate and
-// Kill.
-func (c *Child) Forward(s os.Signal) error {
-	number, ok := s.(syscall.Signal)
-	switch {
-	case !ok:
-		return fmt.Errorf("there is no signal %v here", s)
-	case number == syscall.SIGTERM, number == syscall.SIGINT, number == syscall.SIGQUIT, number == syscall.SIGABRT:
-		return c.end(number)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.signal(number)
-}
-
 // Terminate asks all processes of the command to end (SIGTERM). It wakes stopped
 // processes for that, and does not wait. From now on Done waits for all of them.
 func (c *Child) Terminate() error {
@@ -310,6 +305,7 @@ func (c *Child) end(s syscall.Signal) error {
 		c.mu.Unlock()
 		return nil
 	}
+	c.allAsked = true
 	c.ending, c.killed = true, c.killed || s == syscall.SIGKILL
 	err := c.signal(s)
 	if err == nil && s == syscall.SIGTERM && !c.suspended {

@@ -60,14 +60,14 @@ func (w *Wait) Option() redlock.AcquireOption {
 // patienceWithNodes is how long TryAcquire repeats an attempt if too few nodes answer.
 const patienceWithNodes = 2 * time.Second
 
-// TryAcquire does not wait for a holder, but it has patience with the nodes. A scheduled job has
-// only this one chance, and a busy machine or network may be slow for a moment.
+// TryAcquire does not wait for a holder, but it has patience with the nodes. A busy
+// machine or network may be slow for a moment.
 func TryAcquire(
 	ctx context.Context, l *redlock.Locker, keys []string, h Holders, ttl time.Duration, opts ...redlock.AcquireOption,
 ) (*redlock.Lock, error) {
 	for begun := time.Now(); ; {
 		lock, err := l.TryAcquireAll(ctx, keys, ttl, opts...)
-		isOutage := errors.Is(err, redlock.ErrNoQuorum) || mayBeOwnRefusal(l, keys, h, err)
+		isOutage := errors.Is(err, redlock.ErrNoQuorum) || MayBeOwnRefusal(l, keys, h, err)
 		if !isOutage || time.Since(begun) > patienceWithNodes {
 			return lock, err
 		}

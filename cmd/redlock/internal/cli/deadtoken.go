@@ -10,9 +10,9 @@ import (
 	"github.com/redlock-go/redlock/internal/deadtoken"
 )
 
-// mayBeOwnRefusal reports whether err may be a refusal by the token of an earlier attempt of l, which a node has executed
+// MayBeOwnRefusal reports whether err may be a refusal by the token of an earlier attempt of l, which a node has executed
 // although the attempt timed out. The token may be gone by now, so only another holder rules that out.
-func mayBeOwnRefusal(l *redlock.Locker, keys []string, h Holders, err error) bool {
+func MayBeOwnRefusal(l *redlock.Locker, keys []string, h Holders, err error) bool {
 	if !errors.Is(err, redlock.ErrHeld) || deadtoken.Of(l).IsEmpty() {
 		return false
 	}

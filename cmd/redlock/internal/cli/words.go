@@ -16,7 +16,7 @@ var inOurWords = strings.NewReplacer(append([]string{
 	"GuardAuto", "--restart-guard auto", "GuardStrict", "--restart-guard strict", "GuardOff", "--restart-guard off",
 	"GuardBrief", "--restart-guard brief",
 	"MaxHold", "--max-hold", "MinHold", "--min-hold", "WithOwner", "--owner", "WithWait", "--wait", "WithTLS", "TLS",
-	"8784h", "366 days",
+	"8784h", "366 days", "redlock.Wait", "--wait",
 	wire.GivePassword, "set REDLOCK_PASSWORD, or REDLOCK_PASSWORD_FILE",
 	wire.CheckPassword, config.CheckPassword,
 }, config.SentinelAdvice...)...)

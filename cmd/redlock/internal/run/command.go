@@ -44,6 +44,7 @@ type run struct {
 	maxHold   time.Duration
 	minHold   time.Duration
 	scheduled bool // minHold is shortHold because nobody chose it
+	retries   bool // an outage is retried as with redlock.Scheduled
 	grace     time.Duration
 	fence     bool
 	owner     string
@@ -51,6 +52,8 @@ type run struct {
 	passNodes bool
 	nonblock  bool
 	exclusive bool
+
+	singleChild bool
 
 	exitHeld, exitNoQuorum, exitLost int
 }
@@ -79,6 +82,7 @@ func Command(a *cli.App) *cobra.Command {
 	flags.DurationVar(&r.maxHold, "max-hold", 0, "stop the command and end the lock within this `time` (default: no limit)")
 	flags.DurationVar(&r.grace, "grace", 0, "`time` from asking the command to stop until killing it, at most ttl/3 "+
 		"(default ttl/4)")
+	flags.BoolVar(&r.singleChild, "single-child", false, "pass signals only to the command, not to the processes it starts")
 	flags.BoolVar(&r.fence, "fence", false, "set REDLOCK_FENCE to a number that grows with each lock on the key")
 	flags.StringVar(&r.owner, "owner", "", "`name` of the holder, shown to others (default host:pid)")
 	flags.BoolVar(&r.passNodes, "pass-nodes", false,
@@ -120,6 +124,7 @@ func (r *run) settings(given func(flag string) bool) error {
 	if !given("grace") {
 		r.grace = r.ttl / 4
 	}
+	r.retries = r.minHold > 0 && !r.nonblock && !given("wait")
 	reader := bool(r.shared)
 	if r.exitHeld == 0 && r.wait.Option() == nil && !given("min-hold") && !reader {
 		r.minHold, r.scheduled = shortHold, true

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/jobretry"
 )
 
 // try acquires the lock without waiting for a running command. It does wait out the last moment of
@@ -16,10 +17,9 @@ import (
 // tries again for a moment if it is refused but finds no holder, or else the job might run nowhere.
 func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 	begun := time.Now()
-	options := r.options()
 	var firstRefusal time.Time
 	for {
-		lock, err := cli.TryAcquire(ctx, r.locker, r.keys, r.holders, r.ttl, options...)
+		lock, err := r.tryThroughOutage(ctx, begun)
 		if !errors.Is(err, redlock.ErrHeld) || r.minHold == 0 {
 			return lock, err
 		}
@@ -37,10 +37,28 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 			return nil, err
 		case <-time.After(cmp.Or(rest, tiePause) + 2*time.Millisecond): // the nodes round down
 		}
-		if !r.keptUntil.IsZero() {
-			options = append(r.options(), redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
-		}
 	}
+}
+
+// tryThroughOutage asks for the lock until the nodes decide, or the time for retries is over. If r.keptUntil is set, the
+// hold ends then.
+func (r *run) tryThroughOutage(ctx context.Context, begun time.Time) (*redlock.Lock, error) {
+	options, isLate := r.options(), !r.keptUntil.IsZero()
+	if !r.retries {
+		if isLate {
+			options = append(options, redlock.MinHold(max(time.Millisecond, time.Until(r.keptUntil))))
+		}
+		return cli.TryAcquire(ctx, r.locker, r.keys, r.holders, r.ttl, options...)
+	}
+	call := jobretry.Call{IsOutage: func(err error) bool { return cli.MayBeOwnRefusal(r.locker, r.keys, r.holders, err) }}
+	if isLate {
+		call.Late = time.Since(begun)
+	}
+	lock, err := r.locker.TryAcquireAll(ctx, r.keys, r.ttl, append(options, jobretry.Option(&call).(redlock.AcquireOption))...)
+	if call.Late > 0 {
+		r.keptUntil = begun.Add(r.minHold)
+	}
+	return lock, err
 }
 
 // moment is how long [run.try] goes on. It is a small part of the hold, so a start earlier in a hold counts

@@ -45,9 +45,14 @@ func TestStartTriesAgainForAMomentIfNobodyHoldsTheKey(t *testing.T) {
 }
 
 func TestStartDoesNotTakeItsOwnDeadTokenForARun(t *testing.T) {
+	meetOwnDeadToken(t, false)
+	meetOwnDeadToken(t, true)
+}
+
+func meetOwnDeadToken(t *testing.T, retries bool) {
 	for stays, want := range map[time.Duration]error{1500 * time.Millisecond: nil, time.Minute: redlock.ErrNoQuorum} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
-			r := &run{locker: w.OpenDefault(), keys: []string{"job"}, ttl: time.Minute, minHold: time.Minute}
+			r := &run{locker: w.OpenDefault(), keys: []string{"job"}, ttl: time.Minute, minHold: time.Minute, retries: retries}
 			node := w.Nodes[0]
 			var token atomic.Pointer[string]
 			node.Fail(func(command string) string {
