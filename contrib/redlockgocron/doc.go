@@ -50,7 +50,8 @@
 //	defer scheduler.Shutdown()
 //	_, err = scheduler.NewJob(anySchedule, elector.Task(report))
 //
-// A new leader follows its own schedule, so a change of leader may skip or repeat a tick.
+// A new leader follows its own schedule, so a change of leader may skip or repeat a tick. A leader that
+// shuts down keeps the key until its running tasks have returned, and no instance starts any job meanwhile.
 //
 // # Failures
 //

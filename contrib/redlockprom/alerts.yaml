@@ -20,6 +20,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot acquire locks: too few nodes vote. Run redlock check."
       # increase() does not see the first sample of a series, so `unless … offset` adds the new ones.
+      # The second half is for Scheduled, whose attempts count as held if readers or a stuck key are in the way.
       - alert: RedlockRunMissed
         expr: >-
           sum by (namespace, job, locker, key) (
@@ -28,11 +29,17 @@ groups:
           ) unless sum by (namespace, job, locker, key) (
             increase(redlock:attempts:count{result=~"acquired|held"}[12m]) > 0
             or (redlock:attempts:count{result=~"acquired|held"} > 0 unless redlock:attempts:count offset 12m)
+          ) or sum by (namespace, job, locker, key) (
+            increase(redlock_scheduled_total{result="missed"}[10m]) > 0
+            or (redlock_scheduled_total{result="missed"} unless redlock_scheduled_total offset 10m)
+          ) unless sum by (namespace, job, locker, key) (
+            increase(redlock_scheduled_total{result!="missed"}[12m]) > 0
+            or (redlock_scheduled_total{result!="missed"} unless redlock_scheduled_total offset 12m)
           )
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "No instance of {{ $labels.job }} found a quorum for {{ or $labels.key `a lock` }}, so its work did not run."
+          summary: "No instance of {{ $labels.job }} could get {{ or $labels.key `a lock` }}, so its work may not have run."
       - alert: RedlockLost
         expr: >-
           increase(redlock_lost_total[5m]) > 0

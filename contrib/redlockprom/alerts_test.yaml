@@ -119,14 +119,37 @@ tests:
         alertname: RedlockRunMissed
         exp_alerts:
           - exp_labels: {severity: warning, job: app, key: report}
-            exp_annotations: {summary: "No instance of app found a quorum for report, so its work did not run."}
+            exp_annotations: {summary: "No instance of app could get report, so its work may not have run."}
           - exp_labels: {severity: warning, job: app, key: first}
-            exp_annotations: {summary: "No instance of app found a quorum for first, so its work did not run."}
+            exp_annotations: {summary: "No instance of app could get first, so its work may not have run."}
           - exp_labels: {severity: warning, job: app, key: again}
-            exp_annotations: {summary: "No instance of app found a quorum for again, so its work did not run."}
+            exp_annotations: {summary: "No instance of app could get again, so its work may not have run."}
       - {eval_time: 31m, alertname: RedlockRunMissed}
     promql_expr_test:
       - {eval_time: 40m, expr: 'count_over_time(ALERTS{alertstate="firing",severity="critical"}[40m])', exp_samples: []}
+
+  - name: a job that readers or a stuck key keep from running is missed, unless another instance runs it
+    interval: 30s
+    input_series:
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="a",key="read",result="held"}', values: "0x39 40x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{job="app",instance="b",key="read",result="acquired"}', values: "0+5x80"}
+      - {series: 'redlock_scheduled_total{job="app",instance="a",key="read",result="acquired"}', values: "7x80"}
+      - {series: 'redlock_scheduled_total{job="app",instance="a",key="read",result="missed"}', values: "_x40 1x40"}
+      - {series: 'redlock_scheduled_total{job="app",instance="a",key="stuck",result="missed"}', values: "1x39 2x40"}
+      - {series: 'redlock_scheduled_total{job="app",instance="a",key="ran",result="missed"}', values: "_x40 1x40"}
+      - {series: 'redlock_scheduled_total{job="app",instance="b",key="ran",result="acquired"}', values: "_x41 1x39"}
+      - {series: 'redlock_scheduled_total{job="app",instance="a",key="seen",result="missed"}', values: "_x40 1x40"}
+      - {series: 'redlock_scheduled_total{job="app",instance="b",key="seen",result="held"}', values: "3x39 4x40"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: RedlockRunMissed}
+      - eval_time: 23m
+        alertname: RedlockRunMissed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: app, key: read}
+            exp_annotations: {summary: "No instance of app could get read, so its work may not have run."}
+          - exp_labels: {severity: warning, job: app, key: stuck}
+            exp_annotations: {summary: "No instance of app could get stuck, so its work may not have run."}
+      - {eval_time: 31m, alertname: RedlockRunMissed}
 
   - name: a loss before the first scrape counts, but an old one after a gap does not
     interval: 30s

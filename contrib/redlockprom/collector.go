@@ -19,6 +19,7 @@ type Collector struct {
 
 	attempts, waits, holds *histogram
 	renewals, lost         *prometheus.CounterVec
+	scheduled              *prometheus.CounterVec
 	withheld, paid         *prometheus.CounterVec
 }
 
@@ -35,13 +36,14 @@ func New(opts ...Option) *Collector {
 	short := []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 	long := []float64{.001, .01, .1, 1, 10, 60, 600, 3600, 36000}
 	c := &Collector{
-		attempts: newHistogram("redlock_attempt_duration_seconds", "Time of one attempt to acquire.", short, results),
-		waits:    newHistogram("redlock_wait_duration_seconds", "Time of an Acquire that had to wait.", short, results),
-		holds:    newHistogram("redlock_hold_duration_seconds", "Time from acquire to release.", long, ends),
-		renewals: counter("redlock_renewals_total", "Renewals, by hand or automatic.", "result", "key"),
-		lost:     counter("redlock_lost_total", "Lost locks.", "key"),
-		withheld: counter("redlock_votes_withheld_total", "Votes not counted by the restart guard.", "node"),
-		paid:     counter("redlock_debts_paid_total", "Releases delivered late.", "node"),
+		attempts:  newHistogram("redlock_attempt_duration_seconds", "Time of one attempt to acquire.", short, results),
+		waits:     newHistogram("redlock_wait_duration_seconds", "Time of an Acquire that had to wait.", short, results),
+		holds:     newHistogram("redlock_hold_duration_seconds", "Time from acquire to release.", long, ends),
+		renewals:  counter("redlock_renewals_total", "Renewals, by hand or automatic.", "result", "key"),
+		lost:      counter("redlock_lost_total", "Lost locks.", "key"),
+		scheduled: counter("redlock_scheduled_total", "Starts of scheduled jobs.", "result", "key"),
+		withheld:  counter("redlock_votes_withheld_total", "Votes not counted by the restart guard.", "node"),
+		paid:      counter("redlock_debts_paid_total", "Releases delivered late.", "node"),
 	}
 	for _, opt := range opts {
 		opt(c)
@@ -84,6 +86,9 @@ func (c *Collector) Trace() *redlock.Trace {
 	return &redlock.Trace{
 		AttemptDone: func(_ context.Context, a redlock.AttemptInfo) {
 			c.attempts.observe(resultOfAttempt(a.Err), c.keyOf(a.Key), a.Elapsed)
+		},
+		ScheduledDone: func(_ context.Context, s redlock.ScheduledInfo) {
+			c.scheduled.WithLabelValues(resultOfJob(s.Err), c.keyOf(s.Key)).Inc()
 		},
 		Waited: func(_ context.Context, w redlock.WaitedInfo) {
 			c.waits.observe(resultOf(w.Err), c.keyOf(w.Key), w.Elapsed)
@@ -139,6 +144,17 @@ func resultOf(err error) int {
 		return 3
 	default:
 		return 2
+	}
+}
+
+func resultOfJob(err error) string {
+	switch {
+	case err == nil:
+		return "acquired"
+	case errors.Is(err, redlock.ErrHeld):
+		return "held"
+	default:
+		return "missed"
 	}
 }
 

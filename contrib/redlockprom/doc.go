@@ -15,6 +15,7 @@
 // Counters:
 //
 //	redlock_renewals_total{result,key}             renewed, failed
+//	redlock_scheduled_total{result,key}            a start with redlock.Scheduled: acquired, held, missed
 //	redlock_lost_total{key}                        lost locks
 //	redlock_votes_withheld_total{node}             votes that the restart guard did not count
 //	redlock_debts_paid_total{node}                 releases delivered late
@@ -42,7 +43,8 @@
 // evaluation at least once a minute.
 //
 // Critical alerts mean an outage that has lasted a minute or more. RedlockRunMissed warns if an attempt
-// found no quorum, and no instance got the key or found it held in the minutes around it. Give each
+// found no quorum, and no instance got the key or found it held in the minutes around it. It also
+// warns if redlock.Scheduled reports that a job may have run nowhere, and no instance has seen it run. Give each
 // scheduled job a KeyLabel of its own, or other locks will hide a missed run. For a key that must
 // always have a leader, add a rule like this:
 //

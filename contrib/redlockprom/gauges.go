@@ -55,7 +55,7 @@ func oneIf(condition bool) float64 {
 }
 
 func (c *Collector) collectors() []prometheus.Collector {
-	return []prometheus.Collector{c.attempts, c.waits, c.holds, c.renewals, c.lost, c.withheld, c.paid}
+	return []prometheus.Collector{c.attempts, c.waits, c.holds, c.renewals, c.lost, c.scheduled, c.withheld, c.paid}
 }
 
 // Describe is for prometheus.
