@@ -19,6 +19,7 @@ type metrics struct {
 	labels                 labels
 	attempts, waits, holds histogram
 	renewals, lost         metric.Int64Counter
+	scheduled              metric.Int64Counter
 	withheld, paid         metric.Int64Counter
 }
 
@@ -43,6 +44,7 @@ func newMetrics(meter metric.Meter, attributes []attribute.KeyValue, label func(
 	m.holds = durations("redlock.hold.duration", "Time from acquire to release.", ends, long...)
 	m.renewals = count("redlock.renewals", "Renewals, by hand or automatic.")
 	m.lost = count("redlock.lost", "Lost locks.")
+	m.scheduled = count("redlock.scheduled", "Starts of scheduled jobs.")
 	m.withheld = count("redlock.votes_withheld", "Votes not counted by the restart guard.")
 	m.paid = count("redlock.debts_paid", "Releases delivered late.")
 	if err := errors.Join(errs...); err != nil || label != nil {

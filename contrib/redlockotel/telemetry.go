@@ -114,6 +114,13 @@ func (t *Telemetry) Trace() *redlock.Trace {
 			s.past(ctx, "redlock.lost", key, 0, err)
 			m.lost.Add(ctx, 1, m.with(keyed(m.keyOf(key))))
 		},
+		ScheduledDone: func(ctx context.Context, job redlock.ScheduledInfo) {
+			result := "missed"
+			if job.Err == nil || errors.Is(job.Err, redlock.ErrHeld) {
+				result = results[resultOf(job.Err)]
+			}
+			m.scheduled.Add(ctx, 1, m.with(attribute.String("result", result), keyed(m.keyOf(job.Key))))
+		},
 		VoteWithheld: func(node, _ string, _ error) {
 			m.withheld.Add(context.Background(), 1, m.with(attribute.String("node", node)))
 		},

@@ -297,3 +297,17 @@ func TestGaugesShowWhatWouldGoUnnoticed(t *testing.T) {
 		}, time.Minute, time.Millisecond)
 	}
 }
+
+func TestEachStartOfAScheduledJobIsCountedOnceByItsOutcome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newLab(t)
+		l := redlocktest.Nodes(t, 1).Locker(redlock.WithTrace(b.Trace()))
+		_, err := l.TryAcquire(t.Context(), "read", time.Hour, redlock.Shared())
+		require.NoError(t, err)
+		for _, key := range []string{"free", "free", "read"} {
+			_, _ = l.TryAcquire(t.Context(), key, ttl, redlock.Scheduled(time.Minute, 0))
+		}
+		require.Equal(t, map[string]int64{"result=acquired": 1, "result=held": 1, "result=missed": 1},
+			b.values(t, "redlock.scheduled"))
+	})
+}
