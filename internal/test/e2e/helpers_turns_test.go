@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,8 +19,9 @@ import (
 
 // waiter is the only caller of a Locker that never polls, so it asks only when it is woken.
 type waiter struct {
-	askedAt atomic.Pointer[time.Time] // when its last finished attempt began
-	grant   atomic.Pointer[grantedLock]
+	askedAt      atomic.Pointer[time.Time] // when its last finished attempt began
+	passedGateAt atomic.Pointer[time.Time] // when the first attempt of its wait began that only another node refused
+	grant        atomic.Pointer[grantedLock]
 }
 
 type grantedLock struct {
@@ -45,6 +48,9 @@ func startWaiter(t *testing.T, open opener, admins []*redis.Client, key string, 
 			if info.Key == key {
 				began := time.Now().Add(-info.Elapsed)
 				w.askedAt.Store(&began)
+				if queued.Load() && isRefusedPastGate(info.Err) {
+					w.passedGateAt.CompareAndSwap(nil, &began)
+				}
 				t.Logf("%s waiter %p: after %v: %v", began.Format("04:05.000"), w, info.Elapsed, info.Err)
 			}
 		},
@@ -65,6 +71,12 @@ func startWaiter(t *testing.T, open opener, admins []*redis.Client, key string, 
 	return w
 }
 
+// isRefusedPastGate relies on the gate being the only node that names the holder.
+func isRefusedPastGate(err error) bool {
+	votes, ok := errors.AsType[*redlock.QuorumError](err)
+	return ok && len(votes.Nodes) > 1 && strings.HasSuffix(err.Error(), "held by another caller")
+}
+
 // awaitWakeUp waits for the effect of a wake-up. It gives up well before 30 s, when the list expires and every waiter
 // asks again.
 func awaitWakeUp(t *testing.T, happened func() bool) {
@@ -76,7 +88,8 @@ func awaitWakeUp(t *testing.T, happened func() bool) {
 // have released it.
 //
 // A turn is kept only for wire.ReservationTTL, which a busy machine may need for one attempt. So a waiter may be overtaken
-// after that time, provided that it was woken. The later turns are then unknown, and the result is false.
+// after that time, provided that it was woken. It also loses its turn if the gate has woken it so quickly that
+// it reaches another node before the release does. The later turns are then unknown, and the result is false.
 func requireTurns(t *testing.T, k *redlock.Lock, turns ...[]*waiter) (complete bool) {
 	t.Helper()
 	holders := []*redlock.Lock{k}
@@ -87,12 +100,19 @@ func requireTurns(t *testing.T, k *redlock.Lock, turns ...[]*waiter) (complete b
 			require.NoError(t, holder.Release(t.Context()))
 		}
 		holders = nil
+		confirmed := time.Now()
+		outranRelease := func(w *waiter) bool {
+			at := w.passedGateAt.Load()
+			return at != nil && at.Before(confirmed)
+		}
 		later := slices.Concat(turns[i+1:]...)
 		for _, w := range turn {
 			awaitWakeUp(t, func() bool { return w.isGranted() || slices.ContainsFunc(later, (*waiter).isGranted) })
 			if j := slices.IndexFunc(later, (*waiter).isGranted); j >= 0 {
 				kept := later[j].grant.Load().at.Sub(released)
-				require.GreaterOrEqual(t, kept, wire.ReservationTTL, "turn %d was not kept", i)
+				eventually(t, func() bool {
+					return kept >= wire.ReservationTTL || slices.ContainsFunc(turn, outranRelease)
+				}, "turn %d was kept for only %v", i, kept)
 				awaitWakeUp(t, func() bool { return w.askedAt.Load().After(released) })
 				t.Logf("turn %d was too slow, and was overtaken after %v", i, kept)
 				return false
