@@ -271,7 +271,8 @@ func (c *config) check() error {
 	case c.backoffBase < time.Millisecond:
 		return fmt.Errorf("redlock: WithBackoff: base %v is below 1ms", c.backoffBase)
 	case c.backoffMax < c.backoffBase || c.backoffMax > maxTTL:
-		return fmt.Errorf("redlock: WithBackoff: max %v is outside base (%v) … %v", c.backoffMax, c.backoffBase, limitInWords(maxTTL))
+		return fmt.Errorf("redlock: WithBackoff: max %v is outside base (%v) … %v",
+			c.backoffMax, c.backoffBase, limitInWords(maxTTL))
 	case c.guard > GuardBrief:
 		return fmt.Errorf("redlock: WithRestartGuard: %d is none of GuardAuto, GuardStrict, GuardBrief and GuardOff",
 			c.guard)

@@ -111,7 +111,8 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 
 // votesIn is the rule of age. It returns how long a node has no vote yet; 0 or less if it has one.
 func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Duration {
-	left := s.window(s.longest(r)) - now.Ago(n.Started)
+	age := now.Ago(n.Started)
+	left := s.window(s.longest(r)) - age
 	if s.Brief && !n.loading {
 		return min(left, Grace-now.Ago(n.ready))
 	}

@@ -54,7 +54,8 @@ func (r *run) tryThroughOutage(ctx context.Context, begun time.Time) (*redlock.L
 	if isLate {
 		call.Late = time.Since(begun)
 	}
-	lock, err := r.locker.TryAcquireAll(ctx, r.keys, r.ttl, append(options, jobretry.Option(&call).(redlock.AcquireOption))...)
+	options = append(options, jobretry.Option(&call).(redlock.AcquireOption))
+	lock, err := r.locker.TryAcquireAll(ctx, r.keys, r.ttl, options...)
 	if call.Late > 0 {
 		r.keptUntil = begun.Add(r.minHold)
 	}
