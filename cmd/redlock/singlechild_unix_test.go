@@ -64,6 +64,17 @@ func TestRealSingleChildStillEndsAllProcessesBeforeTheLockDoes(t *testing.T) {
 	}
 }
 
+func TestRealSingleChildEndsTheRestIfAnotherSignalKillsTheCommand(t *testing.T) {
+	t.Parallel()
+	server := redistest.ForTest(t, 1)[0]
+	c := redlockCommand(server.Addr(), "", "run", "--single-child", "job", "--", "sh", "-c", `sleep 60 & echo $!; wait`)
+	pid := readPID(t, startWithOutput(t, c))
+	require.NoError(t, c.Process.Signal(syscall.SIGUSR1))
+	requireEndBeforeTheLock(t, server, []int{pid})
+	awaitExit(t, c)
+	require.Equal(t, 128+int(syscall.SIGUSR1), c.ProcessState.ExitCode())
+}
+
 // requireEndBeforeTheLock waits until the key is free, and checks that none of the processes runs then.
 func requireEndBeforeTheLock(t *testing.T, server *redistest.Server, pids []int) {
 	observer := client(t, server.Addr())

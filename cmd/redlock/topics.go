@@ -139,12 +139,13 @@ have --grace before they are killed, and then the lock is released. These four a
 the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait.
 
 With --single-child, only the command gets the signals, so a worker can let its tasks finish. The
-processes that remain when it has stopped get TERM, and --grace as above. A lost lock, --max-hold,
+processes that remain when it exits always get TERM, and --grace as above. A lost lock, --max-hold,
 TSTP, CONT and the keys of a terminal still reach all processes. On Windows the flag has no effect,
 because Ctrl-Break always reaches the whole group.
 
 If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
 started. If the keeper is killed, redlock does the same. If both are killed at once, processes
 can run on without the lock. When the command ends by itself, its background processes run
-on without the lock. On Windows they end with it, and the command survives a killed keeper.
+on without the lock, unless you give --single-child. On Windows they always end with it, and the
+command survives a killed keeper.
 Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`

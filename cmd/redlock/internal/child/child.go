@@ -20,7 +20,8 @@ type Config struct {
 	// Grace is how long processes may outlive the command after it was asked to end; 0: no limit.
 	Grace time.Duration
 
-	// SingleChild makes Forward signal only the command itself. It has no effect on Windows.
+	// SingleChild makes Forward signal only the command itself, and ends the other processes when the command has
+	// exited. It has no effect on Windows.
 	SingleChild bool
 
 	Keeper *exec.Cmd     // this program, calling Keep; nil: none

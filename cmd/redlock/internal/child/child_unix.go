@@ -220,7 +220,7 @@ func (c *Child) look() syscall.WaitStatus {
 		return status
 	}
 	c.exited = true
-	c.free = !c.ending
+	c.free = !c.ending && !c.single // any signal may have ended the command, and the others did not get it
 	c.gone = c.free
 	return status
 }
@@ -350,8 +350,8 @@ func (c *Child) Unkept() bool {
 }
 
 // Done is closed when the command has ended and was waited for, and the terminal is ours again.
-// Background processes of the command run on, unless somebody wanted the command to end: then Done
-// waits for them too.
+// Background processes of the command run on, unless somebody wanted the command to end, or
+// [Config.SingleChild] is set: then Done waits for them too.
 func (c *Child) Done() <-chan struct{} { return c.over }
 
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.

@@ -9,8 +9,8 @@ import (
 )
 
 // Forward sends a signal to the group. A signal to end goes to all processes of the command, and Done waits for all of
-// them. With [Config.SingleChild] only the command gets the signal, and after a signal to end, the others get SIGTERM
-// once the command has exited. When the command has ended Forward does nothing, like Terminate and Kill.
+// them. With [Config.SingleChild] only the command gets the signal, and the others get SIGTERM once the command has
+// exited for any reason. When the command has ended Forward does nothing, like Terminate and Kill.
 func (c *Child) Forward(s os.Signal) error {
 	number, ok := s.(syscall.Signal)
 	ends := number == syscall.SIGTERM || number == syscall.SIGINT || number == syscall.SIGQUIT || number == syscall.SIGABRT
@@ -18,7 +18,7 @@ func (c *Child) Forward(s os.Signal) error {
 	case !ok:
 		return fmt.Errorf("there is no signal %v here", s)
 	case c.single:
-		return c.signalCommand(number, ends)
+		return c.signalCommand(number)
 	case ends:
 		return c.end(number)
 	}
@@ -31,13 +31,12 @@ func (c *Child) signalGroup(s syscall.Signal) error {
 	return c.signal(s)
 }
 
-func (c *Child) signalCommand(s syscall.Signal, ends bool) error {
+func (c *Child) signalCommand(s syscall.Signal) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.exited {
 		return nil
 	}
-	c.ending = c.ending || ends
 	if err := syscall.Kill(c.pgid, s); err != nil {
 		return fmt.Errorf("send %v to process %d: %w", s, c.pgid, err)
 	}
