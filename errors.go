@@ -204,7 +204,7 @@ func (e *QuorumError) Error() string {
 	switch {
 	case !e.waited:
 		return e.outcome()
-	case e.cause != nil:
+	case e.cause != nil, e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
 		return fmt.Sprintf("%s; waited %v", e.outcome(), clock.Rounded(e.Elapsed))
 	}
 	return fmt.Sprintf("%s; waited %v (allow more with redlock.Wait)", e.outcome(), clock.Rounded(e.Elapsed))

@@ -31,6 +31,15 @@ func TestTheErrorOfAWaitSaysHowLongItWasAndWhatAllowsMore(t *testing.T) {
 	})
 }
 
+func TestTheErrorOfAWaitDoesNotAdviseALongerOneAgainstAFault(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.OpenDefault()
+		w.Nodes[0].Stop()
+		_, err := l.Acquire(t.Context(), "orders", time.Minute)
+		require.Regexp(t, `no quorum.*; waited \d+ms$`, err.Error())
+	})
+}
+
 func TestAllTimesOfTheGuardInAnErrorCountFromTheEndOfTheCall(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		w.Nodes[0].RestartEmpty()
