@@ -25,6 +25,11 @@ const (
 	reloadLimit = 7 * time.Second        // more than the default ReadTimeout, after which a reload asks the next server
 )
 
+// primaryVisitor is not a part of [clusterClient], because a wrapper may pass on only the methods of that.
+type primaryVisitor interface {
+	ForEachMaster(ctx context.Context, fn func(context.Context, *redis.Client) error) error
+}
+
 // reloader is the state of [opaqueClient.reload].
 type reloader struct {
 	running atomic.Bool  // a goroutine starts the reloads
@@ -62,8 +67,10 @@ func (o *opaqueClient) reloadOnce() {
 	}
 	_ = safely("the client", func() error {
 		switch client := o.Client.(type) {
-		case clusterClient:
+		case primaryVisitor:
 			return client.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil })
+		case clusterClient:
+			client.ReloadState(ctx)
 		case redis.UniversalClient:
 			return client.DBSize(ctx).Err()
 		}

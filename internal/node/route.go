@@ -19,7 +19,7 @@ import (
 // clusterClient is a *redis.ClusterClient, or a type that embeds one.
 type clusterClient interface {
 	MasterForKey(ctx context.Context, key string) (*redis.Client, error)
-	ForEachMaster(ctx context.Context, fn func(context.Context, *redis.Client) error) error
+	ReloadState(ctx context.Context)
 	Options() *redis.ClusterOptions
 }
 
