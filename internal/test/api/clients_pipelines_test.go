@@ -124,7 +124,7 @@ func TestNoCallFailsWhileTheClientFillsItsPoolOrHasOnlyOneConnection(t *testing.
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			f := w.Nodes[0]
 			f.Delay(c.trip)
-			mayExhaustPool(w)
+			w.MayExhaustPool()
 			var dialTime atomic.Int64
 			dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 				time.Sleep(time.Duration(dialTime.Load()))

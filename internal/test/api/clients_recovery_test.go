@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -37,21 +36,10 @@ type busyService struct {
 	pipelines, open, most int // all pipelines, those that are in the client, and the most of those
 }
 
-// mayExhaustPool must be called by a test whose client waits for a connection. go-redis keeps the timer for that in a
-// global sync.Pool, and a timer from another bubble ends the process. Two collections empty that pool.
-func mayExhaustPool(w *world.World) {
-	empty := func() {
-		runtime.GC()
-		runtime.GC()
-	}
-	empty()
-	w.T.Cleanup(empty)
-}
-
 func newBusyService(w *world.World, keys int, trip time.Duration) *busyService {
 	s, f := &busyService{w: w, keys: keys, hook: passOn}, w.Nodes[0]
 	f.Delay(trip)
-	mayExhaustPool(w)
+	w.MayExhaustPool()
 	client := redis.NewClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial, PoolSize: smallPool, PipelinePoolSize: -1})
 	client.AddHook(pipelineHook(s.count))
 	s.locker = openThrough(w, []redis.UniversalClient{client})

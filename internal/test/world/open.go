@@ -1,6 +1,7 @@
 package world
 
 import (
+	"runtime"
 	"strconv"
 	"testing/synctest"
 	"time"
@@ -91,7 +92,21 @@ type HiddenClient struct{ redis.UniversalClient }
 // OpenHidden is OpenDefault with each client in a HiddenClient.
 func (w *World) OpenHidden(opts ...redlock.Option) *redlock.Locker {
 	w.T.Helper()
+	w.MayExhaustPool() // if a node hangs for some seconds
 	return w.openOver(func(c *redis.Client) redis.UniversalClient { return HiddenClient{c} }, opts)
+}
+
+// MayExhaustPool must be called by a test whose client waits for a connection. go-redis keeps the timer for that in a
+// global sync.Pool, and a timer from another bubble ends the process. Two collections empty that pool.
+func (w *World) MayExhaustPool() {
+	empty := func() {
+		runtime.GC()
+		runtime.GC()
+	}
+	w.emptiesTimers.Do(func() {
+		empty()
+		w.T.Cleanup(empty)
+	})
 }
 
 func (w *World) openOver(wrap func(*redis.Client) redis.UniversalClient, opts []redlock.Option) *redlock.Locker {

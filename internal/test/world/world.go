@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -49,6 +50,8 @@ type World struct {
 	T     *testing.T
 	Nodes []*Node
 	Dice  *seeded.Dice // for all that the test leaves to chance
+
+	emptiesTimers sync.Once // see MayExhaustPool
 }
 
 // Run runs test in virtual time with n nodes, and closes what it opened. A failure prints its seed.
