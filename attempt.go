@@ -42,7 +42,7 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if err := q.checkTry(); err != nil {
 		return nil, err
 	}
-	if q.scheduled || q.job != nil {
+	if q.isJob() {
 		return l.tryScheduled(ctx, q)
 	}
 	return l.tryOnce(ctx, q)
@@ -97,8 +97,8 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *le
 	if failure != nil {
 		again, err := l.awaitVoters(ctx, q.forGuard(), contact, failure)
 		failure = failure.WithCause(err)
-		if again && q.retriedAfter > 0 {
-			q.retriedAfter += l.nodes.Now().Since(begin)
+		if again && q.isJob() { // most of a short hold must remain, because the other instances have waited too
+			q.retriedAfter = min(q.retriedAfter+l.nodes.Now().Since(begin), q.minHold/4)
 		}
 		if again {
 			k, failure = l.take(ctx, q, via)

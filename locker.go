@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -27,6 +28,7 @@ type Locker struct {
 	leases   *lease.Table   // of the locks that are held
 	lines    *waiting.Lines // of the callers that wait
 	observer *observer
+	retrying *atomic.Int32 // how many scheduled jobs
 }
 
 // Open makes a Locker and its own clients, tuned for locks. Each URL names one node:
@@ -138,7 +140,7 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 
 // newLocker joins the layers, and starts the nodes.
 func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
-	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger)}
+	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger), retrying: new(atomic.Int32)}
 	channel := wire.NewToken("redlock")
 	l.lines = waiting.New(waiting.Config{
 		Now: cfg.now, Backoff: cfg.backoffMax, Channel: channel,

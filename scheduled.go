@@ -33,7 +33,13 @@ func Scheduled(minHold, maxHold time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.scheduled, c.minHold, c.maxHold = true, minHold, maxHold }
 }
 
-const retryPause = 250 * time.Millisecond
+const (
+	retryPause = 250 * time.Millisecond
+
+	// Each other job that is retrying adds up to pausePerJob, so that a Locker makes about 1,000 retries a second however
+	// many jobs an outage has held up. Otherwise they would keep making each other time out.
+	pausePerJob = 2 * time.Millisecond
+)
 
 func init() {
 	jobretry.Option = func(call *jobretry.Call) any { return AcquireOption(func(c *acquireConfig) { c.job = call }) }
@@ -65,6 +71,8 @@ func (c *acquireConfig) checkScheduled(keys int, ttl, longest time.Duration) err
 	return nil
 }
 
+func (c *acquireConfig) isJob() bool { return c.scheduled || c.job != nil }
+
 // tryScheduled acquires the lock of a job, and reports the outcome.
 func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 	if q.job != nil {
@@ -90,10 +98,14 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 	}
 	k, err := l.tryOnce(ctx, q)
 	retry, err := l.judgeAttempt(ctx, q, err, begin.Add(limit))
+	if retry {
+		l.retrying.Add(1)
+		defer l.retrying.Add(-1)
+	}
 	for retry {
 		// The time is checked after the pause too, because timers stand still while the machine is suspended.
-		if l.nodes.Sleep(ctx, min(retryPause, left())) != nil || left() <= 0 {
-			return nil, l.lastJobError(ctx, err)
+		if l.nodes.Sleep(ctx, l.pauseBeforeRetry(q, left())) != nil || left() <= 0 {
+			return nil, l.lastJobError(ctx, q, err)
 		}
 		q.retriedAfter = l.nodes.Now().Since(begin)
 		limited, cancel := context.WithTimeout(ctx, left())
@@ -108,13 +120,18 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 	return k, err
 }
 
+// pauseBeforeRetry returns how long a job should pause if it has so much time left.
+func (l *Locker) pauseBeforeRetry(q *request, left time.Duration) time.Duration {
+	spread := min(time.Duration(l.retrying.Load()-1)*pausePerJob, left/2)
+	return min(retryPause+time.Duration(l.nodes.Chance.Float64(q.owner)*float64(spread)), left)
+}
+
 // judgeAttempt reports whether an attempt of a job should be repeated, and returns the job's error if it is not. end is
 // when the time for retries is over.
 func (l *Locker) judgeAttempt(ctx context.Context, q *request, err error, end clock.Instant) (retry bool, _ error) {
 	switch {
 	case errors.Is(err, ErrNoQuorum):
-		q.metOutage = true
-		return !l.hidesForeignLock(ctx, q, err), err
+		return l.explainOutage(ctx, q, err)
 	case !errors.Is(err, ErrHeld):
 		return false, err
 	case q.job != nil:
@@ -123,10 +140,14 @@ func (l *Locker) judgeAttempt(ctx context.Context, q *request, err error, end cl
 	return l.explainRefusal(ctx, q, err, end)
 }
 
-// lastJobError adds to the error of a job's last attempt that ctx or Close has ended the retries, if so.
-func (l *Locker) lastJobError(ctx context.Context, err error) error {
+// lastJobError adds to the error of a job's last complete attempt why there are no more, unless time has simply run out.
+func (l *Locker) lastJobError(ctx context.Context, q *request, err error) error {
 	if ended := l.nodes.Err(ctx); ended != nil && !errors.Is(err, ended) {
 		return fmt.Errorf("%w; no more retries: %w", err, ended)
+	}
+	if pause := l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()); pause > 0 && q.minHold > 0 {
+		return fmt.Errorf("%w; no more retries: the restart guard ends in %v, and a job waits for it only within a quarter "+
+			"of its hold", err, clock.Rounded(pause))
 	}
 	return err
 }

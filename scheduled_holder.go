@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/deadtoken"
+	"github.com/redlock-go/redlock/internal/jobretry"
 	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -65,14 +66,26 @@ func (l *Locker) explainRefusal(ctx context.Context, q *request, refusal error, 
 	return retry, fmt.Errorf("redlock: job %s: %w, and may have run nowhere: %w", keyname.Quote(q.keys[0]), ErrNotAcquired, err)
 }
 
-// hidesForeignLock reports whether an ErrNoQuorum may stand for another library's lock, of which some nodes are down.
-func (l *Locker) hidesForeignLock(ctx context.Context, q *request, outage error) bool {
-	if votes, ok := errors.AsType[*QuorumError](outage); !ok || votes.Refused == 0 {
-		return false
+// explainOutage asks the remaining nodes what an ErrNoQuorum hides. The other nodes may come back empty, so a retry
+// could repeat the job if one of the remaining nodes has its hold, or another library's lock.
+func (l *Locker) explainOutage(ctx context.Context, q *request, outage error) (retry bool, _ error) {
+	votes, ok := errors.AsType[*QuorumError](outage)
+	isRefused, isFirst := ok && votes.Refused > 0, !q.metOutage
+	q.metOutage = true
+	seeksHold := l.nodes.Len() > 1 && q.minHold > 0 && len(q.keys) == 1 && q.permits == 1
+	if shouldAsk := isRefused || seeksHold && isFirst; !shouldAsk { // a round may end before the refusal arrives
+		return true, outage
 	}
 	state, _ := l.Inspect(ctx, q.keys[0]) // the answers of a minority count too
-	return l.mayBeForeign(state)
+	if seeksHold && state != nil && slices.ContainsFunc(state.Nodes, hasLastingHold) {
+		return false, fmt.Errorf("redlock: job %s: %w: %w (%w)",
+			keyname.Quote(q.keys[0]), ErrHeld, jobretry.ErrHasRun, hide(outage, ErrNoQuorum))
+	}
+	return !isRefused || !l.mayBeForeign(state), outage
 }
+
+// hasLastingHold ignores the last second of a hold, in which the next run may be due.
+func hasLastingHold(n NodeState) bool { return wire.IsReleased(n.Token) && n.TTL > time.Second }
 
 // mayBeForeign reports whether a node has another library's lock, and a quorum may have it. state may be nil.
 func (l *Locker) mayBeForeign(state *State) bool {

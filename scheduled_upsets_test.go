@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
@@ -58,6 +59,64 @@ func TestAJobWaitsOutTheGuardOnlyWithinAQuarterOfItsHold(t *testing.T) {
 				assert.Equal(t, test.takes, time.Since(begun).Truncate(s), key)
 			})
 		}
+		group.Wait()
+	})
+}
+
+func TestALateStartSkipsAJobThatOnlyTheRemainingNodeRemembers(t *testing.T) {
+	for due, want := range map[time.Duration]outcome{time.Second: {}, hold - time.Second/2: ranOnce} {
+		for _, sinceCrash := range []time.Duration{time.Second, 6 * time.Second} {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				first, late := connect(t, 1, w.OpenDefault), connect(t, 1, w.OpenDefault)
+				require.Equal(t, ranOnce, tick(t.Context(), first, "report", time.Hour, succeed))
+				require.NoError(t, first[0].Close())
+				time.Sleep(due - sinceCrash)
+				w.Nodes[0].Delay(10 * time.Millisecond)
+				world.Upsets["restart"].Happen(w.Nodes[1])
+				world.Upsets["restart"].Happen(w.Nodes[2])
+				time.Sleep(sinceCrash)
+				require.Equal(t, want, tick(t.Context(), late, "report", time.Hour, succeed), "%v, %v", due, sinceCrash)
+			})
+		}
+	}
+}
+
+func TestAFirstAttemptThatWaitsForAStartTakesUpToAQuarterOffTheHold(t *testing.T) {
+	for minHold, want := range map[time.Duration]time.Duration{time.Minute: 58 * time.Second, time.Second: 750 * time.Millisecond} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			w.Nodes[0].RestartEmpty()
+			require.NoError(t, w.OpenDefault().TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(minHold, 0)))
+			require.InDelta(t, want, w.Nodes[0].TTL("report"), float64(100*time.Millisecond))
+		})
+	}
+}
+
+func TestAJobThatRunsOutOfTimeDuringTheGuardSaysSo(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.OpenDefault()
+		world.Upsets["restart"].Happen(w.Nodes[0])
+		err := l.TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(22*time.Second, 0))
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		require.ErrorContains(t, err, "the restart guard ends in")
+	})
+}
+
+func TestManyJobsSpreadTheirRetriesAndAllRun(t *testing.T) {
+	const jobs = 1000
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.OpenDefault()
+		w.Nodes[0].Refuse(fakenode.ErrRefused)
+		var group sync.WaitGroup
+		for i := range jobs {
+			group.Go(func() {
+				assert.NoError(t, l.TryDo(t.Context(), fmt.Sprint(i), jobTTL, succeed, redlock.Scheduled(hold, 0)))
+			})
+		}
+		time.Sleep(2 * time.Second)
+		before := l.Stats().Attempts
+		time.Sleep(4 * time.Second)
+		assert.Less(t, int(l.Stats().Attempts-before)/4, 1000, "attempts a second")
+		w.Nodes[0].Refuse(nil)
 		group.Wait()
 	})
 }

@@ -1,7 +1,13 @@
 // Package jobretry says for how long a scheduled job retries, and lets the command use the library's retries.
 package jobretry
 
-import "time"
+import (
+	"errors"
+	"time"
+)
+
+// ErrHasRun is in the ErrHeld of a job whose hold was found during an outage, and so perhaps on one node only.
+var ErrHasRun = errors.New("a node shows that the job has run")
 
 // patience is how long a job retries while nothing tells when the obstacle will go.
 const patience = 10 * time.Second

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/jobretry"
 )
 
 // askHolder is how long the question for the holder may take.
@@ -17,6 +18,9 @@ const askHolder = 2 * time.Second
 // returns an error that says so: waiting would not help. A refusal by a failed attempt of l becomes an
 // ErrNoQuorum. Other errors stay as they are. IsSameJob tells more about the result.
 func NameHolder(l *redlock.Locker, keys []string, h Holders, reader Shared, outer Outer, err error) error {
+	if errors.Is(err, jobretry.ErrHasRun) {
+		return sameJobError{err}
+	}
 	if !errors.Is(err, redlock.ErrHeld) {
 		return err
 	}

@@ -20,7 +20,7 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 	var firstRefusal time.Time
 	for {
 		lock, err := r.tryThroughOutage(ctx, begun)
-		if !errors.Is(err, redlock.ErrHeld) || r.minHold == 0 {
+		if !errors.Is(err, redlock.ErrHeld) || r.minHold == 0 || errors.Is(err, jobretry.ErrHasRun) {
 			return lock, err
 		}
 		firstRefusal = cmp.Or(firstRefusal, time.Now())

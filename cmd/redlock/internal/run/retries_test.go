@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -61,4 +62,20 @@ func TestOnlyAChosenHoldWithoutAFlagAboutWaitingSetsTheTimeForRetries(t *testing
 			require.Equal(t, test.retries, time.Since(begun).Truncate(time.Second), "%+v", test)
 		})
 	}
+}
+
+func TestAJobThatOnlyTheRemainingNodeRemembersIsSkippedSilently(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		first := w.OpenDefault()
+		require.NoError(t, w.Hold(first, "job", defaultTTL, redlock.MinHold(time.Hour)).Release(t.Context()))
+		require.NoError(t, first.Close())
+		w.Nodes[1].RestartEmpty()
+		w.Nodes[2].RestartEmpty()
+		time.Sleep(defaultTTL) // the guard is about to end
+		r := job(t, w.OpenDefault(), time.Hour, "min-hold")
+		_, err := r.try(t.Context())
+		err = cli.NameHolder(r.locker, r.keys, r.holders, false, r.outer, err)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.True(t, cli.IsSameJob(err), "%v", err)
+	})
 }
