@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -29,7 +30,7 @@ type batch struct {
 	requests []request
 	own      int // how many of them the node itself has made
 	answered int
-	sent     moment
+	sent     pulse.Moment
 
 	identifies bool // it asks who the server is
 	unsent     bool // a hook has refused it, and none of its commands has run

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -22,21 +23,21 @@ const (
 func (w *worker) down() bool { return w.fault != nil }
 
 // goDown opens the breaker: all calls fail until there is a new connection.
-func (w *worker) goDown(why error, now moment) {
+func (w *worker) goDown(why error, now pulse.Moment) {
 	why = wire.Explain(why)
 	if w.Explain != nil {
 		why = w.Explain(why)
 	}
 	wasUp := !w.down()
-	if wasUp && now.pulse-w.upSince >= steadyPeriod {
+	if wasUp && now.Pulse-w.upSince >= steadyPeriod {
 		w.failures = 0
 	}
 	w.backOff(now)
 	w.mu.Lock()
 	if w.fault = why; wasUp {
-		w.downAt = now.clock
+		w.downAt = now.Clock
 	}
-	w.faultAt = now.clock
+	w.faultAt = now.Clock
 	w.mu.Unlock()
 	w.rechecking = false
 	w.introduce()
@@ -75,9 +76,9 @@ func (w *worker) rejectQueued(why error) {
 // connectionLost plans the next dial. The end of a connection that was good for a while says little
 // about the node, so the next one is made at once. If connections keep breaking, the delays grow, and
 // the node is down when a delay is too long for the calls that wait.
-func (w *worker) connectionLost(why error, now moment) {
+func (w *worker) connectionLost(why error, now pulse.Moment) {
 	w.dialer.noteLoss()
-	if now.pulse-w.upSince >= steadyPeriod || w.failures == 0 {
+	if now.Pulse-w.upSince >= steadyPeriod || w.failures == 0 {
 		w.failures, w.lastDial = 0, true // after Stop, the releases that were cut off need that dial
 	}
 	if probeDelay(w.failures, 0) >= w.Timeout/2 {
@@ -90,9 +91,9 @@ func (w *worker) connectionLost(why error, now moment) {
 
 // dialFailed takes the node down, unless a later dial may still succeed, or this process stood still
 // meanwhile: the time limits of the client library do not allow for that.
-func (w *worker) dialFailed(why error, now moment) {
-	took := now.pulse - w.dialer.began.pulse
-	stoodStill := now.clock.Since(w.dialer.began.clock)-took >= w.Timeout
+func (w *worker) dialFailed(why error, now pulse.Moment) {
+	took := now.Pulse - w.dialer.began.Pulse
+	stoodStill := now.Clock.Since(w.dialer.began.Clock)-took >= w.Timeout
 	if w.blamed() || !w.dialer.busy && !stoodStill {
 		w.goDown(w.advised(why), now)
 		w.dialAt -= took
@@ -100,12 +101,12 @@ func (w *worker) dialFailed(why error, now moment) {
 }
 
 // checkConnectBy takes the node down if connecting takes too long, or else returns the time left.
-func (w *worker) checkConnectBy(now moment) (left time.Duration) {
+func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	switch {
 	case w.blamed():
 		return probeMax // for reviewFault, even if no dial can begin
-	case now.pulse < w.connectBy:
-		return w.connectBy - now.pulse
+	case now.Pulse < w.connectBy:
+		return w.connectBy - now.Pulse
 	case w.Introduced():
 		w.goDown(lateError{w.Timeout}, now)
 	default:
@@ -129,29 +130,29 @@ func (w *worker) advised(err error) error {
 }
 
 // untilDial returns the time until a node without a connection should dial.
-func (w *worker) untilDial(now moment) time.Duration {
+func (w *worker) untilDial(now pulse.Moment) time.Duration {
 	if w.dialer.full() || w.stopped() && !w.lastDial {
 		return never
 	}
-	wait, began := w.dialAt-now.pulse, w.dialer.began
+	wait, began := w.dialAt-now.Pulse, w.dialer.began
 	if w.dialer.busy {
-		wait = began.pulse + probeMax - now.pulse
+		wait = began.Pulse + probeMax - now.Pulse
 	}
 	if w.watched.Load() {
-		wait = min(wait, watchedProbe-now.clock.Since(began.clock))
+		wait = min(wait, watchedProbe-now.Clock.Since(began.Clock))
 	}
 	return wait
 }
 
-func (w *worker) dial(now moment) {
+func (w *worker) dial(now pulse.Moment) {
 	if !w.blamed() {
-		w.Pulse.touch(now.clock)
+		w.Pulse.Touch(now.Clock)
 	}
 	w.dialer.start(now)
 }
 
-func (w *worker) backOff(now moment) {
-	w.dialAt = now.pulse + probeDelay(w.failures, w.Chance.Float64(""))
+func (w *worker) backOff(now pulse.Moment) {
+	w.dialAt = now.Pulse + probeDelay(w.failures, w.Chance.Float64(""))
 	w.failures++
 }
 
@@ -172,7 +173,7 @@ const maxErrors = 3
 // countAnswer is countRefusal for the reply to a call. An error about its key says nothing of the server if that has
 // lately accepted another key.
 func (c *conn) countAnswer(call *Call, err error) {
-	now := c.arrival.clock
+	now := c.arrival.Clock
 	isAnotherKey := call.Key != c.accepted || call.Key == AnyKey
 	switch {
 	case err == nil:

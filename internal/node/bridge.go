@@ -111,7 +111,7 @@ func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 	if err == nil {
 		return outcome{replies: replies, err: mayHaveRun(br.checkNames(p))}
 	}
-	if br.conn.node.Pulse.Now()-b.sent.pulse > promptRefusal {
+	if br.conn.node.Pulse.Now()-b.sent.Pulse > promptRefusal {
 		err = mayHaveRun(err)
 	}
 	willSplit := isHookError(err) && calls > 1 && ctx.Err() == nil

@@ -22,7 +22,7 @@ const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the 
 func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	n := o.node
 	c := newConn(n, nil)
-	c.asked = n.Pulse.moment()
+	c.asked = n.Pulse.Moment()
 	if wasGreeted := o.isCluster.Swap(true); wasGreeted {
 		o.reload() // whatever has gone wrong since, the client's map may lead to a server that is gone
 	}
@@ -39,7 +39,7 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 		return nil, err
 	}
 
-	cb := &clusterBridge{client: o, topology: found, checked: c.asked.clock}
+	cb := &clusterBridge{client: o, topology: found, checked: c.asked.Clock}
 	switch {
 	case found != nil:
 		c.identity = found.identity(serving)
@@ -49,7 +49,7 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	default:
 		c.identity = refusing(wire.Error(discoveryErr.Error()))
 	}
-	c.identity.asked = c.asked.clock
+	c.identity.asked = c.asked.Clock
 	cb.identity = c.identity
 	c.bridgeOver(o, cb.pipeline)
 	if c.identity.inClusterMode() && !n.Trusted && ctx.Err() == nil {
@@ -77,12 +77,12 @@ func (o *opaqueClient) tryScripts(ctx context.Context, c *conn, key string) (ser
 	n := o.node
 	send := o.greeter(ctx)
 	trial := n.Release.Trial(key)
-	sent := n.Pulse.moment()
+	sent := n.Pulse.Moment()
 	replies, err := send(trial)
 	if err != nil {
 		return false, err
 	}
-	c.greetedIn = n.Pulse.moment().latency(sent)
+	c.greetedIn = n.Pulse.Moment().Latency(sent)
 	failure := replies[0].Err()
 	c.out.scripting, err = wire.ScriptingOf(errNoLoad, failure, n.tryEval(send, trial))
 	refusesOnlyScript := wire.UnknownScript(replies[0]) || wire.IsLasting(failure)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lookup"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -37,26 +38,26 @@ type conn struct {
 
 	// These belong to the worker.
 	out         encoder
-	asked       moment // for the identity, the last time
+	asked       pulse.Moment // for the identity, the last time
 	askedRole   clock.Instant
 	deadlineSet time.Time
 
 	mu         sync.Mutex
 	batches    fifo[*batch] // written, and not fully answered
 	handedBack []request
-	arrival    moment // of the latest reply
+	arrival    pulse.Moment // of the latest reply
 	connState
 }
 
 // connState is what the worker needs to know of the reader.
 type connState struct {
-	err         error  // why the connection has ended
-	open        int    // requests in the batches that are not fully answered
-	silentSince moment // the last arrival, or the first write after all had been answered; see also pop
-	overlapped  bool   // the oldest open batch was sent beside others
-	answered    bool   // something has arrived since the greeting
-	rewrites    bool   // there are requests that were handed back
-	lanes       bool   // there are calls in lanes
+	err         error        // why the connection has ended
+	open        int          // requests in the batches that are not fully answered
+	silentSince pulse.Moment // the last arrival, or the first write after all had been answered; see also pop
+	overlapped  bool         // the oldest open batch was sent beside others
+	answered    bool         // something has arrived since the greeting
+	rewrites    bool         // there are requests that were handed back
+	lanes       bool         // there are calls in lanes
 }
 
 func newConn(n *Node, socket net.Conn) *conn {
@@ -75,7 +76,7 @@ func (c *conn) state() connState {
 }
 
 // prepare begins a batch with what must come before these calls.
-func (c *conn) prepare(calls []*Call, rewrites bool, now moment) {
+func (c *conn) prepare(calls []*Call, rewrites bool, now pulse.Moment) {
 	if c.login.fresh.Load() != nil {
 		c.out.addOwn(*c.login.fresh.Swap(nil), func(Answer) {}) // if it fails, so do the calls that need it
 	}
@@ -88,7 +89,7 @@ func (c *conn) prepare(calls []*Call, rewrites bool, now moment) {
 }
 
 // flush writes the batch, unless it is empty.
-func (c *conn) flush(now moment) (sent bool) {
+func (c *conn) flush(now pulse.Moment) (sent bool) {
 	if len(c.out.batch.requests) == 0 {
 		return false
 	}
@@ -111,13 +112,13 @@ func (c *conn) flush(now moment) (sent bool) {
 }
 
 // push adds an open batch. The pulse beats for as long as there is one.
-func (c *conn) push(b *batch, now moment) {
+func (c *conn) push(b *batch, now pulse.Moment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if b.sent = now; c.open == 0 {
 		c.silentSince, c.overlapped = now, b.overlaps
-		c.node.oldest.Store(int64(now.pulse))
-		c.node.Pulse.hold()
+		c.node.oldest.Store(int64(now.Pulse))
+		c.node.Pulse.Hold()
 	}
 	c.open += len(b.requests)
 	c.batches.push(b)
@@ -142,10 +143,10 @@ func (c *conn) pop(b *batch, err error) {
 	} else {
 		c.remove(b)
 	}
-	elapsed := c.arrival.latency(b.sent)
+	elapsed := c.arrival.Latency(b.sent)
 	c.mu.Unlock()
 	if err != nil {
-		elapsed = n.Pulse.moment().latency(b.sent)
+		elapsed = n.Pulse.Moment().Latency(b.sent)
 	} else if !b.inLane() {
 		n.measured(elapsed)
 	}
@@ -165,13 +166,13 @@ func (c *conn) remove(b *batch) {
 	}
 	if c.open -= len(b.requests); c.open > 0 {
 		oldest := c.batches.first()
-		n.oldest.Store(int64(oldest.sent.pulse))
+		n.oldest.Store(int64(oldest.sent.Pulse))
 		if c.bridge != nil {
 			c.silentSince, c.overlapped = oldest.sent, oldest.overlaps
 		}
 	} else {
 		n.oldest.Store(int64(never))
-		n.Pulse.letGo()
+		n.Pulse.LetGo()
 	}
 }
 
@@ -186,7 +187,7 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // noteArrival notes that replies have arrived. Those in a lane say nothing of the open batches.
 func (c *conn) noteArrival(endsSilence bool) {
-	now := c.node.Pulse.moment()
+	now := c.node.Pulse.Moment()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.arrival, c.answered = now, true
@@ -283,10 +284,10 @@ func (c *conn) leave(why error) {
 // drain gives the reader a last moment for data that has arrived. The reader of a socket has failed after that.
 func (c *conn) drain() {
 	if c.bridge != nil {
-		time.Sleep(beatPeriod)
+		time.Sleep(pulse.Period)
 		return
 	}
-	if c.socket.SetReadDeadline(time.Now().Add(beatPeriod)) != nil {
+	if c.socket.SetReadDeadline(time.Now().Add(pulse.Period)) != nil {
 		_ = c.socket.Close()
 	}
 	<-c.exited

@@ -50,7 +50,7 @@ func (c *conn) logIn(ctx context.Context) error {
 	client := safeClient(settings,
 		func(context.Context, string, string) (net.Conn, error) { return g, nil },
 		func(ctx context.Context) (string, string, error) { return c.login.begin(ctx, c.node.settings) },
-		func() { c.asked = c.node.Pulse.moment() }) // authentication is not a part of the round trip
+		func() { c.asked = c.node.Pulse.Moment() }) // authentication is not a part of the round trip
 	defer func() { _ = client.Close() }()
 	held := client.EphemeralConn()
 	defer func() { _ = held.Close() }()
@@ -79,7 +79,7 @@ func (c *conn) greet(send sender) error {
 		commands = append(commands, s.Load())
 	}
 	trial := n.Release.Trial(n.Prefix + greetingKey)
-	c.asked = n.Pulse.moment()
+	c.asked = n.Pulse.Moment()
 	replies, err := send(append(commands, trial)...)
 	if err != nil {
 		if len(replies) > 0 && replies[0].Kind == wire.Failure { // the server has said why it hangs up
@@ -87,7 +87,7 @@ func (c *conn) greet(send sender) error {
 		}
 		return err
 	}
-	c.greetedIn, c.identity = n.Pulse.moment().latency(c.asked), identity{replies[0], replies[1], replies[2], c.asked.clock}
+	c.greetedIn, c.identity = n.Pulse.Moment().Latency(c.asked), identity{replies[0], replies[1], replies[2], c.asked.Clock}
 	// Without the guard, an error that is not known here keeps no server out.
 	if doubt := c.identity.doubt(); doubt != nil && (!n.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}

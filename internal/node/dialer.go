@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/pulse"
 )
 
 // maxDials bounds the open dials if the application ignores their ctx. Others end before there are so many.
@@ -18,10 +19,10 @@ type dialer struct {
 	ctx     context.Context // of the dials since the last success
 	cancel  context.CancelFunc
 
-	open   int    // dials whose result has not been taken
-	busy   bool   // the latest dial is under way, and began after the latest loss
-	began  moment // of the latest dial
-	losses int    // see noteLoss
+	open   int          // dials whose result has not been taken
+	busy   bool         // the latest dial is under way, and began after the latest loss
+	began  pulse.Moment // of the latest dial
+	losses int          // see noteLoss
 }
 
 // dialed is the result of a dial.
@@ -29,7 +30,7 @@ type dialed struct {
 	conn   *conn
 	err    error
 	ctx    context.Context
-	began  moment
+	began  pulse.Moment
 	losses int // of the dialer, when the dial began
 }
 
@@ -44,7 +45,7 @@ func (d *dialer) full() bool {
 }
 
 // start begins a dial. It wakes the worker when there is a result.
-func (d *dialer) start(now moment) {
+func (d *dialer) start(now pulse.Moment) {
 	n, r, limit := d.node, dialed{ctx: d.ctx, began: now, losses: d.losses}, address.ConnectLimit
 	if d.open == 0 {
 		limit = max(limit, 2*contactTimeouts*n.Timeout)

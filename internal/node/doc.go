@@ -22,7 +22,7 @@
 //     that is checked for each batch, and one that only Deletes is not Known.
 //   - A server that has said that it is a replica grants no acquire or renewal.
 //   - A node refuses acquires while an older call has had no answer for a node timeout.
-//   - A server is blamed only for its own silence: timeouts count by a [Pulse], which stands still
+//   - A server is blamed only for its own silence: timeouts count by a [pulse.Pulse], which stands still
 //     while this process does. The periods of [Node.Watch] blame no server, and count by the clock.
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
 //     command can set it again. It is sent once more two node timeouts later. A server that refuses

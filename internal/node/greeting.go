@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -39,7 +40,7 @@ func (g *greeting) Read(p []byte) (int, error) {
 func (g *greeting) Write(p []byte) (int, error) {
 	n, err := g.Conn.Write(p)
 	if err != nil {
-		_ = g.SetReadDeadline(time.Now().Add(beatPeriod))
+		_ = g.SetReadDeadline(time.Now().Add(pulse.Period))
 		var words [maxWords]byte
 		_, unread := g.Read(words[:])
 		if alert, ok := errors.AsType[*net.OpError](unread); ok && alert.Op == "remote error" { // a TLS alert

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -72,7 +73,7 @@ func (n *Node) Watch(on bool) {
 }
 
 // untilInfo returns the time until the server should be asked who it is.
-func (c *conn) untilInfo(now moment) time.Duration {
+func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 	period := idlePeriod
 	switch watched, known := c.node.watched.Load(), c.known.Load(); {
 	case c.node.stopping.Load():
@@ -88,12 +89,12 @@ func (c *conn) untilInfo(now moment) time.Duration {
 	case c.node.Opaque():
 		period = opaquePeriod
 	}
-	return min(period-now.clock.Since(c.asked.clock), idlePeriod-now.clock.Since(c.askedRole))
+	return min(period-now.Clock.Since(c.asked.Clock), idlePeriod-now.Clock.Since(c.askedRole))
 }
 
 // needsInfo reports whether a batch that begins with these calls must ask who the server is. A server
 // that has turned commands away may have lost its scripts in a restart.
-func (c *conn) needsInfo(calls []*Call, rewrites bool, now moment) bool {
+func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
 	if c.node.Opaque() && !c.node.Trusted {
 		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, (*Call).dependsOnRun) { // a full chunk may not be the last
 			return true
@@ -104,10 +105,10 @@ func (c *conn) needsInfo(calls []*Call, rewrites bool, now moment) bool {
 }
 
 // askInfo adds the question who the server is to the batch.
-func (c *conn) askInfo(now moment) {
+func (c *conn) askInfo(now pulse.Moment) {
 	c.asked, c.out.batch.identifies = now, true
 	c.asking.Add(1)
-	id := &identity{asked: now.clock}
+	id := &identity{asked: now.Clock}
 	last, reply := infoServer, &id.server
 	add := func(next []any, nextReply *wire.Value) {
 		into := reply
@@ -118,8 +119,8 @@ func (c *conn) askInfo(now moment) {
 	if !known {
 		add(infoPersistence, &id.persistence)
 	}
-	if !known || now.clock.Since(c.askedRole) >= idlePeriod {
-		c.askedRole = now.clock
+	if !known || now.Clock.Since(c.askedRole) >= idlePeriod {
+		c.askedRole = now.Clock
 		add(infoReplication, &id.replication)
 	}
 	c.out.addOwn(last, func(a Answer) {

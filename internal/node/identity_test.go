@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -19,7 +20,8 @@ func TestAWatchedNodeIsAskedTwiceASecondWhileThePulseRests(t *testing.T) {
 			b.node.Watch(true)
 			time.Sleep(2250 * time.Millisecond)
 			require.Equal(t, before+5, b.meetings())
-			require.False(t, b.node.Pulse.armed.Load())
+			later := b.node.Pulse.At(b.node.Clock().Add(time.Second))
+			require.Equal(t, time.Second, later-b.node.Pulse.Now(), "a beating pulse would miss its next beat")
 			b.node.Watch(false)
 			time.Sleep(2 * time.Second)
 			require.Equal(t, before+5, b.meetings())
@@ -42,11 +44,11 @@ func TestWatchedNodeIsAskedWhateverTheTraffic(t *testing.T) {
 
 // starve lets d pass while every beat of the pulse comes 90 ms late, as under a CPU quota.
 func (b *bench) starve(d time.Duration) {
-	for range d / (10 * beatPeriod) {
-		b.node.Pulse.touch(b.node.Clock())
-		b.stopped.Add(int64(9 * beatPeriod))
+	for range d / (10 * pulse.Period) {
+		b.node.Pulse.Touch(b.node.Clock())
+		b.stopped.Add(int64(9 * pulse.Period))
 		b.node.rouse() // in place of its timer, which does not follow this clock
-		time.Sleep(beatPeriod)
+		time.Sleep(pulse.Period)
 	}
 }
 

@@ -40,16 +40,16 @@ func (br *bridge) divert(requests []request) (others []request) {
 	if keys, open := suspects.count(c.node.Clock); keys+open+br.lanes == 0 || len(requests) == 0 {
 		return requests
 	}
-	now, busy := c.node.Pulse.moment(), br.keysInLanes()
+	now, busy := c.node.Pulse.Moment(), br.keysInLanes()
 	for _, d := range br.waiting {
 		busy[d.id] = true
 	}
 	defer br.addLane()
 	return slices.DeleteFunc(requests, func(r request) bool {
 		id := r.keyID()
-		if busy[id] || suspects.groupOf(id, now.clock) != cleared {
+		if busy[id] || suspects.groupOf(id, now.Clock) != cleared {
 			busy[id] = true
-			br.waiting = append(br.waiting, &diverted{r, id, now.pulse})
+			br.waiting = append(br.waiting, &diverted{r, id, now.Pulse})
 		}
 		return busy[id]
 	})
@@ -93,26 +93,26 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 	c, n, suspects := br.conn, br.conn.node, &br.client.suspects
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, mustWait, keys := n.Pulse.moment(), br.keysInLanes(), make(map[keyID]bool)
+	now, mustWait, keys := n.Pulse.Moment(), br.keysInLanes(), make(map[keyID]bool)
 	var requests []request
 	var first group
 	ofCulprits := slices.DeleteFunc(slices.Clone(br.laneBatches.all()), func(b *batch) bool { return !b.ofCulprits })
 	br.waiting = slices.DeleteFunc(br.waiting, func(d *diverted) bool {
 		switch {
-		case isDropped(d.call) || now.pulse-d.since > n.Timeout:
+		case isDropped(d.call) || now.Pulse-d.since > n.Timeout:
 			stale = append(stale, d.call)
 			return true
 		case c.err != nil || mustWait[d.id] || len(requests) == maxBatch:
 			return false
 		case requests == nil:
-			first = suspects.groupOf(d.id, now.clock)
+			first = suspects.groupOf(d.id, now.Clock)
 			if first.isCulprit && len(ofCulprits) >= culpritLanes {
 				mustWait[d.id] = true
 				return false
 			}
 		case !keys[d.id] && len(keys) >= first.width:
 			return false
-		case suspects.groupOf(d.id, now.clock) != first, first.width == oneClass && d.call.Class != requests[0].call.Class:
+		case suspects.groupOf(d.id, now.Clock) != first, first.width == oneClass && d.call.Class != requests[0].call.Class:
 			mustWait[d.id] = true
 			return false
 		}
@@ -172,7 +172,7 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 		return result
 	}
 	c.mu.Lock()
-	othersAreAnswered := c.arrival.pulse > b.sent.pulse
+	othersAreAnswered := c.arrival.Pulse > b.sent.Pulse
 	c.mu.Unlock()
 	if othersAreAnswered {
 		return outcome{err: hookError{error: broken(errors.New("the client has held up the commands for this key")), silent: true}}

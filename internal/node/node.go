@@ -14,6 +14,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -25,7 +26,7 @@ type Options struct {
 	Index   int // among the nodes
 	Timeout time.Duration
 	Clock   func() clock.Instant
-	Pulse   *Pulse
+	Pulse   *pulse.Pulse
 	Chance  chance.Source
 	Scripts []wire.Script // every server must have them
 	Release wire.Script   // one of them
@@ -38,6 +39,11 @@ type Options struct {
 
 	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
 	Explain func(err error) error
+}
+
+// NewPulse returns a Pulse for nodes with this timeout. It beats through a first contact.
+func NewPulse(now func() clock.Instant, timeout time.Duration) *pulse.Pulse {
+	return pulse.New(now, max(time.Second, 2*contactTimeouts*timeout))
 }
 
 // Hooks report events, on the goroutine of the event and without a lock held. Sent, Paid and
@@ -140,7 +146,7 @@ func (n *Node) IsCluster() bool { return n.clustered.Load() }
 // Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is
 // down, unless that is stale, and no acquires while it is overdue.
 func (n *Node) Submit(c *Call, now clock.Instant) error {
-	n.Pulse.touch(now)
+	n.Pulse.Touch(now)
 	c.at = n.Pulse.At(now)
 	n.mu.Lock()
 	defer n.mu.Unlock()

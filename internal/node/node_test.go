@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -214,7 +214,7 @@ func TestAServerThatReadsNothingIsDownAfterTheNodeTimeout(t *testing.T) {
 			b.submit(Release, "release", "k")
 			time.Sleep(time.Millisecond)
 		}
-		time.Sleep(2*nodeTimeout + beatPeriod)
+		time.Sleep(2*nodeTimeout + pulse.Period)
 		synctest.Wait()
 		require.Len(t, b.faults(), 1)
 		b.note(func() { b.full = false })
@@ -366,7 +366,7 @@ func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 			n.Owe(Debt{Key: fmt.Sprint(i), Late: true})
 		}
 		w := worker{Node: n}
-		w.collect(n.Pulse.moment())
+		w.collect(n.Pulse.Moment())
 		require.Len(t, w.calls, maxChunk/2+5, "debts take half of a batch")
 		var order []int32
 		for _, c := range w.calls[maxChunk/2:] {
@@ -518,21 +518,6 @@ func TestStopPaysAllDebts(t *testing.T) {
 			paid += n
 		}
 		require.GreaterOrEqual(t, paid, 5000)
-	})
-}
-
-func TestThePulseStandsStillWhileTheProcessDoes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var slept atomic.Int64
-		now := func() clock.Instant { return clock.At(time.Now(), time.Duration(slept.Load())) }
-		p := NewPulse(now, nodeTimeout)
-		p.touch(now())
-		time.Sleep(25 * time.Millisecond)
-		require.Equal(t, 25*time.Millisecond, p.Now())
-		slept.Store(int64(300 * time.Millisecond)) // as after a stop: the beat that is due comes late
-		require.InDelta(t, 30*time.Millisecond, p.Now(), float64(6*time.Millisecond))
-		time.Sleep(50 * time.Millisecond)
-		require.InDelta(t, 75*time.Millisecond, p.Now(), float64(6*time.Millisecond))
 	})
 }
 

@@ -3,6 +3,8 @@ package node
 import (
 	"slices"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/pulse"
 )
 
 // A call should not wait a whole round trip for the previous pipeline, so a bridge to a distant server keeps several
@@ -21,7 +23,7 @@ type keySet map[string]bool
 
 // overlap sends another batch while a bridge has batches open, if the rules above allow it. It returns the time until
 // the worker should try again. Whatever that time is, the worker is also woken when the next batch ends.
-func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
+func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	c.bridge.awaited.Store(true)
 	if c.first() == nil { // the last open batch may have ended before awaited was set, without waking the worker
 		return 0
@@ -35,7 +37,7 @@ func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
 	if busy == nil {
 		return never
 	}
-	if wait := latest.pulse + trip/maxOverlap - now.pulse; wait > 0 { // evenly spaced batches keep waits short
+	if wait := latest.Pulse + trip/maxOverlap - now.Pulse; wait > 0 { // evenly spaced batches keep waits short
 		return wait
 	}
 	w.collectBeside(busy, now)
@@ -52,7 +54,7 @@ func (w *worker) overlap(c *conn, now moment) (wait time.Duration) {
 
 // openKeys returns the keys of the open batches, and when the latest batch was sent. busy is nil if no further batch
 // may be sent while these batches are open.
-func (c *conn) openKeys() (busy keySet, latest moment) {
+func (c *conn) openKeys() (busy keySet, latest pulse.Moment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.batches.len() >= maxOverlap || len(c.handedBack) > 0 {
@@ -74,7 +76,7 @@ func (c *conn) openKeys() (busy keySet, latest moment) {
 // collectBeside moves the queued calls whose keys are not in busy to w.calls. It takes no calls while a debt is due or
 // a call for [AnyKey] is queued: both are sent only when the bridge is idle, and further batches could keep the bridge
 // busy forever.
-func (w *worker) collectBeside(busy keySet, now moment) {
+func (w *worker) collectBeside(busy keySet, now pulse.Moment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.calls = w.calls[:0]
@@ -85,7 +87,7 @@ func (w *worker) collectBeside(busy keySet, now moment) {
 			return
 		}
 	}
-	if w.untilDebt(now.clock) <= 0 {
+	if w.untilDebt(now.Clock) <= 0 {
 		return
 	}
 	for _, list := range lists {

@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/pulse"
 )
 
 // A connection may die without a word, and the node timeout is too late to find that out. So the
@@ -17,9 +19,9 @@ const (
 var errSilent = errors.New("the connection died without a word")
 
 // watchSilence dials beside the connection if that is due. It returns when to look again.
-func (w *worker) watchSilence(s connState, now moment) (wait time.Duration) {
+func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration) {
 	if wait = w.untilBeside(s, now); wait <= 0 {
-		w.besideAt = now.pulse + besidePeriod
+		w.besideAt = now.Pulse + besidePeriod
 		w.dial(now)
 		wait = w.untilBeside(s, now)
 	}
@@ -27,15 +29,15 @@ func (w *worker) watchSilence(s connState, now moment) (wait time.Duration) {
 }
 
 // untilTimeout returns how much more silence takes the node down.
-func (w *worker) untilTimeout(s connState, now moment) time.Duration {
+func (w *worker) untilTimeout(s connState, now pulse.Moment) time.Duration {
 	if s.open == 0 {
 		return never
 	}
-	return s.silentSince.pulse + w.Timeout - now.pulse
+	return s.silentSince.Pulse + w.Timeout - now.Pulse
 }
 
 // untilBeside returns the time until a second connection should be made.
-func (w *worker) untilBeside(s connState, now moment) time.Duration {
+func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	if w.dialer.full() {
 		return never
 	}
@@ -45,7 +47,7 @@ func (w *worker) untilBeside(s connState, now moment) time.Duration {
 		if w.replica.Load() {
 			period = besidePeriod
 		}
-		wait = max(w.besideAt, w.upSince+period) - now.pulse
+		wait = max(w.besideAt, w.upSince+period) - now.Pulse
 	}
 	if s.open == 0 {
 		return wait
@@ -54,21 +56,21 @@ func (w *worker) untilBeside(s connState, now moment) time.Duration {
 	if w.Opaque() {
 		extra = time.Duration(s.open) * pipelineCost
 	}
-	due := s.silentSince.pulse + w.patience() + extra
+	due := s.silentSince.Pulse + w.patience() + extra
 	if s.overlapped {
-		due = max(due, s.silentSince.pulse+dialTrips*w.RoundTrip())
+		due = max(due, s.silentSince.Pulse+dialTrips*w.RoundTrip())
 	}
 	if s.lanes {
-		due = max(due, s.silentSince.pulse+w.patienceBesideLanes())
+		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
 	}
-	if !s.answered || w.dialer.began.pulse >= w.upSince { // the last dial has not helped
+	if !s.answered || w.dialer.began.Pulse >= w.upSince { // the last dial has not helped
 		due = max(due, w.besideAt)
 	}
 	if w.watched.Load() { // neither a long node timeout nor a starved process may hide a restart
-		silent := max(watchedProbe, slowRounds*w.RoundTrip(), extra) - now.clock.Since(s.silentSince.clock)
-		wait = min(wait, max(silent, watchedProbe-now.clock.Since(w.dialer.began.clock)))
+		silent := max(watchedProbe, slowRounds*w.RoundTrip(), extra) - now.Clock.Since(s.silentSince.Clock)
+		wait = min(wait, max(silent, watchedProbe-now.Clock.Since(w.dialer.began.Clock)))
 	}
-	return min(wait, due-now.pulse)
+	return min(wait, due-now.Pulse)
 }
 
 // patience returns how long a connection may be silent before another is made beside it. The usual
@@ -88,7 +90,7 @@ func (w *worker) replacement(s connState) *conn {
 		case !ok:
 			return nil
 		case d.err != nil:
-		case w.seeksAnotherServer(), s.open > 0 && d.began.clock.Ago(s.silentSince.clock) >= 0:
+		case w.seeksAnotherServer(), s.open > 0 && d.began.Clock.Ago(s.silentSince.Clock) >= 0:
 			return d.conn
 		default:
 			d.conn.hangUp() // the present one was only slow

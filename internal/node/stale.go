@@ -1,6 +1,9 @@
 package node
 
-import "github.com/redlock-go/redlock/internal/clock"
+import (
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pulse"
+)
 
 // A node that is down may come back while this process is frozen; cloud platforms freeze a function between requests.
 // The first call after the freeze would arrive before any dial could finish, so the call waits for a dial instead of
@@ -19,17 +22,17 @@ func (w *worker) blamed() bool { return w.down() && !w.rechecking }
 
 // reviewFault updates faultAt while the node is down, so that the fault does not become stale. If the fault is already
 // stale, reviewFault starts a recheck instead: the node gets one node timeout to connect, and calls wait meanwhile.
-func (w *worker) reviewFault(now moment) {
+func (w *worker) reviewFault(now pulse.Moment) {
 	switch {
 	case !w.blamed():
-	case !w.faultIsStale(now.clock):
+	case !w.faultIsStale(now.Clock):
 		w.mu.Lock()
-		w.faultAt = now.clock
+		w.faultAt = now.Clock
 		w.mu.Unlock()
 	default:
 		w.rechecking = true
-		w.dialAt = now.pulse
-		w.connectBy = now.pulse + w.Timeout
+		w.dialAt = now.Pulse
+		w.connectBy = now.Pulse + w.Timeout
 		if !w.dialer.full() {
 			w.dial(now) // an earlier dial may still be open, but its failure no longer counts
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -229,7 +230,7 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
 	results := askEach(&o.group, len(asked), func(i int) (wire.Value, error) { return o.identify(ctx, asked[i]) })
-	limit := new(Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
+	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
 	for pending := len(asked); pending > 0; {
 		select {
 		case r := <-results:

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -33,7 +34,7 @@ type tracker struct {
 	reached string
 
 	open           bool               // a question was asked, and its answer has not been taken
-	asked          moment             // when the latest question was asked
+	asked          pulse.Moment       // when the latest question was asked
 	cancel         context.CancelFunc // cancels the latest question; not nil while a question is open
 	delaysAcquires bool               // acquires wait for the open question, because the client's pool has changed
 	shouldRetry    bool               // the latest question has failed, for a reason that may be temporary
@@ -75,27 +76,27 @@ func countsOf(client *redis.Client) poolCounts {
 
 // track takes the answer to the open question if it has arrived, and asks the client which server it reaches if a new
 // question is due.
-func (w *worker) track(now moment) {
+func (w *worker) track(now pulse.Moment) {
 	t := w.tracker
 	if t == nil || w.Opaque() {
 		return
 	}
 	t.takeAnswer(now)
-	if t.open || now.pulse < t.nextAt {
+	if t.open || now.Pulse < t.nextAt {
 		return
 	}
 	if w.stopped() {
 		return
 	}
-	if !w.hasAcquires() && now.clock.Since(t.lookedAt) < watchedProbe {
+	if !w.hasAcquires() && now.Clock.Since(t.lookedAt) < watchedProbe {
 		return
 	}
-	t.lookedAt = now.clock
+	t.lookedAt = now.Clock
 	counts := countsOf(t.client)
 	poolChanged := counts.changes != t.seen.changes
 	t.delaysAcquires = poolChanged
 	mayHaveMoved := t.shouldRetry || counts.uses != t.seen.uses
-	periodicCheckIsDue := mayHaveMoved && now.clock.Since(t.asked.clock) >= opaquePeriod
+	periodicCheckIsDue := mayHaveMoved && now.Clock.Since(t.asked.Clock) >= opaquePeriod
 	if !poolChanged && !periodicCheckIsDue {
 		return
 	}
@@ -107,7 +108,7 @@ func (w *worker) track(now moment) {
 }
 
 // takeAnswer closes the open question if its answer has arrived.
-func (t *tracker) takeAnswer(now moment) {
+func (t *tracker) takeAnswer(now pulse.Moment) {
 	answer := t.answer.Swap(nil)
 	if answer == nil {
 		return
@@ -117,7 +118,7 @@ func (t *tracker) takeAnswer(now moment) {
 	t.seen = countsOf(t.client)
 	t.reached = cmp.Or(answer.runID, t.reached)
 	t.shouldRetry = answer.err != nil && !wire.IsLasting(answer.err)
-	t.nextAt = now.pulse + min(10*(now.pulse-t.asked.pulse), time.Second) // some pools dial all the time
+	t.nextAt = now.Pulse + min(10*(now.Pulse-t.asked.Pulse), time.Second) // some pools dial all the time
 }
 
 // hasMoved reports whether the client has reached another server than the node's own connection.
@@ -135,7 +136,7 @@ func (w *worker) hasMoved() bool {
 // untilTracked returns how long the next batch should wait for the answer to the open question. Acquires wait if the
 // client has a new connection, because that connection may lead to a different server. The wait is short even if the
 // client is slow to answer.
-func (w *worker) untilTracked(now moment) time.Duration {
+func (w *worker) untilTracked(now pulse.Moment) time.Duration {
 	t := w.tracker
 	if t == nil || !t.open {
 		return 0
@@ -143,7 +144,7 @@ func (w *worker) untilTracked(now moment) time.Duration {
 	if !t.delaysAcquires || !w.hasAcquires() {
 		return 0
 	}
-	return max(t.asked.pulse, w.upSince) + min(w.patience(), watchedProbe) - now.pulse
+	return max(t.asked.Pulse, w.upSince) + min(w.patience(), watchedProbe) - now.Pulse
 }
 
 func (n *Node) hasAcquires() bool {

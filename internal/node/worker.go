@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pulse"
 )
 
 // worker is the state of the goroutine that connects and sends. Its times are by the pulse.
@@ -53,7 +54,7 @@ func (n *Node) Run() error {
 func (w *worker) open() *conn {
 	for {
 		now := w.look()
-		if w.stopped() && (now.pulse >= w.exitBy || !w.hasWork() || !w.lastDial && !w.dialer.busy) {
+		if w.stopped() && (now.Pulse >= w.exitBy || !w.hasWork() || !w.lastDial && !w.dialer.busy) {
 			return nil
 		}
 		w.reviewFault(now)
@@ -81,11 +82,11 @@ func (w *worker) begin(c *conn) {
 		w.tracker.reached = ""
 	}
 	w.clustered.Store(c.clustered)
-	c.askedRole = c.asked.clock
+	c.askedRole = c.asked.Clock
 	w.measured(c.greetedIn)
 	w.goUp()
 	c.meet(c.identity, true)
-	w.Pulse.touch(w.Clock())
+	w.Pulse.Touch(w.Clock())
 	w.introduce()
 	if c.bridge == nil {
 		go c.read()
@@ -123,7 +124,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 			c.close(why)
 			w.goDown(why, now)
 			return nil
-		case w.stopped() && (now.pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
+		case w.stopped() && (now.Pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
 			c.close(w.Closed)
 			return nil
 		}
@@ -140,7 +141,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 }
 
 // send writes what is due as one batch, and returns the time until more is due.
-func (w *worker) send(c *conn, s connState, now moment) (wait time.Duration) {
+func (w *worker) send(c *conn, s connState, now pulse.Moment) (wait time.Duration) {
 	if c.bridge != nil && c.bridge.doubted.Swap(false) { // alone, so that no call can keep a restart from being noticed
 		c.askInfo(now)
 		c.flush(now)
@@ -164,18 +165,18 @@ func (w *worker) send(c *conn, s connState, now moment) (wait time.Duration) {
 
 // collect fills w.calls with due debts and queued calls, and returns the time until there are more.
 // Debts leave half of the room to calls.
-func (w *worker) collect(now moment) (wait time.Duration) {
+func (w *worker) collect(now pulse.Moment) (wait time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	room := maxChunk
 	if w.queue.len() > 0 {
 		room /= 2
 	}
-	w.calls = w.queue.take(w.takeDebts(w.calls[:0], room, now.clock), maxChunk)
+	w.calls = w.queue.take(w.takeDebts(w.calls[:0], room, now.Clock), maxChunk)
 	if w.queue.len() > 0 {
 		return 0
 	}
-	return w.untilDebt(now.clock)
+	return w.untilDebt(now.Clock)
 }
 
 func (w *worker) hasWork() bool {
@@ -203,10 +204,10 @@ func (w *worker) end() {
 }
 
 // look begins a turn of the worker: it reads the time, and notices Stop.
-func (w *worker) look() moment {
-	now := w.Pulse.moment()
+func (w *worker) look() pulse.Moment {
+	now := w.Pulse.Moment()
 	if !w.stopped() && w.stopping.Load() {
-		w.exitBy, w.dialAt, w.lastDial = now.pulse+2*w.Timeout, now.pulse, true
+		w.exitBy, w.dialAt, w.lastDial = now.Pulse+2*w.Timeout, now.Pulse, true
 	}
 	return now
 }
@@ -215,10 +216,10 @@ func (w *worker) stopped() bool { return w.exitBy != never }
 
 // sleep waits for rouse, at most until wait has passed since now. Waking too early does no harm, so
 // a running timer is only ever brought forward, which most batches need not do.
-func (w *worker) sleep(now moment, wait time.Duration) {
-	if wait = min(wait, w.exitBy-now.pulse, time.Hour); wait > 0 {
-		if !w.timerSet.Load() || w.timerAt.Ago(now.clock) > wait {
-			w.timerAt = now.clock.Add(wait)
+func (w *worker) sleep(now pulse.Moment, wait time.Duration) {
+	if wait = min(wait, w.exitBy-now.Pulse, time.Hour); wait > 0 {
+		if !w.timerSet.Load() || w.timerAt.Ago(now.Clock) > wait {
+			w.timerAt = now.Clock.Add(wait)
 			w.timerSet.Store(true)
 			w.timer.Reset(w.timerAt.Ago(w.Clock()))
 		}

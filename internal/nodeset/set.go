@@ -16,6 +16,7 @@ import (
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -99,7 +100,7 @@ func (e Endpoint) sentinelWait() time.Duration {
 type Set struct {
 	Quorum int
 	Guard  *guard.Guard  // knows which votes must not count
-	Pulse  *node.Pulse   // the clock for timeouts; it stands still while this process is stopped
+	Pulse  *pulse.Pulse  // the clock for timeouts; it stands still while this process is stopped
 	Chance chance.Source // for jitter
 
 	// Workers is the group that Stop waits for. The owner of the Set starts each node's Run in it.

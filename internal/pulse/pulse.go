@@ -1,4 +1,11 @@
-package node
+// Package pulse has the clock for time limits on servers, which stands still while this process does.
+//
+// # Promises
+//
+//   - A [Pulse] leaves out the time that the process loses while it beats, apart from one [Period].
+//   - A Pulse that is neither touched nor held stops beating. It then costs nothing, and runs like its clock.
+//   - The methods of a Pulse never block, and are safe for concurrent use.
+package pulse
 
 import (
 	"sync/atomic"
@@ -8,8 +15,8 @@ import (
 )
 
 const (
-	beatPeriod = 10 * time.Millisecond // between two beats; a late beat shows how late timers are
-	beatSlack  = 3 * time.Millisecond  // a timer may be this late on a healthy machine
+	Period    = 10 * time.Millisecond // between two beats; a late beat shows how late timers are
+	beatSlack = 3 * time.Millisecond  // a timer may be this late on a healthy machine
 )
 
 // Pulse is a clock for limits on servers. It stands still while this process does: after it was
@@ -33,9 +40,9 @@ type beat struct {
 	lost time.Duration // time that this process has lost so far
 }
 
-// NewPulse returns a Pulse for a node timeout of limit. It beats through a first contact.
-func NewPulse(now func() clock.Instant, limit time.Duration) *Pulse {
-	p := &Pulse{clock: now, base: now(), keep: max(time.Second, 2*contactTimeouts*limit)}
+// New returns a Pulse that beats for keep after each Touch.
+func New(now func() clock.Instant, keep time.Duration) *Pulse {
+	p := &Pulse{clock: now, base: now(), keep: keep}
 	p.state.Store(&beat{})
 	return p
 }
@@ -51,20 +58,21 @@ func (p *Pulse) At(now clock.Instant) time.Duration {
 	return max(b.at, elapsed-b.lost-b.late(elapsed))
 }
 
-// moment is one reading of both the clock and the pulse.
-type moment struct {
-	clock clock.Instant
-	pulse time.Duration
+// Moment is one reading of both the clock and the pulse.
+type Moment struct {
+	Clock clock.Instant
+	Pulse time.Duration
 }
 
-func (p *Pulse) moment() moment {
+// Moment reads the clock and the pulse.
+func (p *Pulse) Moment() Moment {
 	now := p.clock()
-	return moment{now, p.At(now)}
+	return Moment{now, p.At(now)}
 }
 
-// latency returns the time since an earlier moment by the pulse, without the steps of the clock.
-func (m moment) latency(earlier moment) time.Duration {
-	return max(0, m.pulse-earlier.pulse+m.clock.Latency(earlier.clock)-m.clock.Since(earlier.clock))
+// Latency returns the time since an earlier moment by the pulse, without the steps of the clock.
+func (m Moment) Latency(earlier Moment) time.Duration {
+	return max(0, m.Pulse-earlier.Pulse+m.Clock.Latency(earlier.Clock)-m.Clock.Since(earlier.Clock))
 }
 
 // late returns the time lost since the beat.
@@ -75,8 +83,8 @@ func (b *beat) late(elapsed time.Duration) time.Duration {
 	return elapsed - b.due
 }
 
-// touch keeps the pulse beating for a while.
-func (p *Pulse) touch(now clock.Instant) {
+// Touch keeps the pulse beating for a while.
+func (p *Pulse) Touch(now clock.Instant) {
 	until := int64(now.Since(p.base) + p.keep)
 	if until-p.until.Load() > int64(p.keep/4) {
 		p.until.Store(until)
@@ -87,13 +95,14 @@ func (p *Pulse) touch(now clock.Instant) {
 // Rest ends the beats that wait for a next call. Open batches keep the pulse beating.
 func (p *Pulse) Rest() { p.until.Store(0) }
 
-// hold keeps the pulse beating until letGo.
-func (p *Pulse) hold() {
+// Hold keeps the pulse beating until LetGo.
+func (p *Pulse) Hold() {
 	p.holds.Add(1)
 	p.start()
 }
 
-func (p *Pulse) letGo() { p.holds.Add(-1) }
+// LetGo ends one Hold.
+func (p *Pulse) LetGo() { p.holds.Add(-1) }
 
 func (p *Pulse) needed(elapsed time.Duration) bool {
 	return int64(elapsed) < p.until.Load() || p.holds.Load() > 0
@@ -107,8 +116,8 @@ func (p *Pulse) start() {
 
 func (p *Pulse) arm(lost time.Duration) {
 	elapsed := p.clock().Since(p.base)
-	p.state.Store(&beat{at: max(0, elapsed-lost), due: elapsed + beatPeriod, lost: lost})
-	time.AfterFunc(beatPeriod, p.beat)
+	p.state.Store(&beat{at: max(0, elapsed-lost), due: elapsed + Period, lost: lost})
+	time.AfterFunc(Period, p.beat)
 }
 
 func (p *Pulse) beat() {
@@ -137,7 +146,7 @@ type Timer struct {
 // Timer returns a Timer for d. It is over when this process has run for so long.
 func (p *Pulse) Timer(d time.Duration) *Timer {
 	now := p.clock()
-	p.touch(now)
+	p.Touch(now)
 	timer := time.NewTimer(d)
 	return &Timer{C: timer.C, pulse: p, timer: timer, end: p.At(now) + d}
 }
