@@ -5,6 +5,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -108,9 +109,9 @@ func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	case now.Pulse < w.connectBy:
 		return w.connectBy - now.Pulse
 	case w.Introduced():
-		w.goDown(lateError{w.Timeout}, now)
+		w.goDown(handshake.LateError{After: w.Timeout}, now)
 	default:
-		w.goDown(w.advised(lateError{contactTimeouts * w.Timeout}), now)
+		w.goDown(w.advised(handshake.LateError{After: contactTimeouts * w.Timeout}), now)
 	}
 	return never
 }
@@ -121,10 +122,10 @@ func (w *worker) advised(err error) error {
 	case w.Ended() > 0:
 		return err
 	case !w.Opaque():
-		return mismatch(err, w.settings.TLSConfig != nil, "")
+		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "")
 	}
 	if cluster, ok := w.client.Client.(*redis.ClusterClient); ok && cluster.Options().ClusterSlots == nil {
-		return mismatch(late(err, 2*w.Timeout), cluster.Options().TLSConfig != nil, "+cluster")
+		return handshake.AdviseOnTLS(handshake.Late(err, 2*w.Timeout), cluster.Options().TLSConfig != nil, "+cluster")
 	}
 	return err
 }

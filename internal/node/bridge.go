@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -81,7 +82,7 @@ func (br *bridge) send(b *batch) {
 	select {
 	case br.carriers <- b:
 	default:
-		br.client.group.Go(func() { br.runCarrier(b) })
+		br.client.Go(func() { br.runCarrier(b) })
 	}
 }
 
@@ -109,15 +110,15 @@ func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 	sections, commands := splitInfo(b.commands)
 	replies, err := br.pipeline(p, sections, commands)
 	if err == nil {
-		return outcome{replies: replies, err: mayHaveRun(br.checkNames(p))}
+		return outcome{replies: replies, err: pipeline.MayHaveRun(br.checkNames(p))}
 	}
 	if br.conn.node.Pulse.Now()-b.sent.Pulse > promptRefusal {
-		err = mayHaveRun(err)
+		err = pipeline.MayHaveRun(err)
 	}
-	willSplit := isHookError(err) && calls > 1 && ctx.Err() == nil
+	willSplit := pipeline.IsHookError(err) && calls > 1 && ctx.Err() == nil
 	if willSplit && (!b.inLane() || br.splits.Add(1)%splitsPerProbe == 0) {
-		_, again := br.client.send(ctx, infoServer)
-		return outcome{err: err, keyless: isHookError(again)}
+		_, again := br.client.Send(ctx, wire.InfoServer)
+		return outcome{err: err, keyless: pipeline.IsHookError(again)}
 	}
 	return outcome{err: err, keyless: calls == 0}
 }
@@ -131,7 +132,7 @@ func (br *bridge) deliver(b *batch, result outcome) {
 	case <-br.ctx.Done():
 		return
 	}
-	refusal, byHook := errors.AsType[hookError](result.err)
+	refusal, byHook := errors.AsType[pipeline.HookError](result.err)
 	switch {
 	case br.ctx.Err() != nil && result.err != nil: // the worker is about to answer the calls
 		return
@@ -139,7 +140,7 @@ func (br *bridge) deliver(b *batch, result outcome) {
 		br.intercepted(b, refusal)
 		return
 	case result.err != nil:
-		b.unsent = refusal.unsent
+		b.unsent = refusal.Unsent
 		br.client.suspects.merge()
 		br.client.refused.Store(byHook)
 		c.fail(result.err)
@@ -149,7 +150,7 @@ func (br *bridge) deliver(b *batch, result outcome) {
 	}
 	c.noteArrival(!b.inLane())
 	for _, v := range result.replies {
-		c.login.redact(&v)
+		c.login.Redact(&v)
 		c.hear(b, v)
 	}
 	c.out.recycle(b)
@@ -178,7 +179,7 @@ func (o *opaqueClient) pipelineToServer(ctx context.Context, sections []string, 
 	for _, section := range sections {
 		all = append(all, []any{"info", section})
 	}
-	replies, err := o.send(ctx, all...)
+	replies, err := o.Send(ctx, all...)
 	if err != nil || len(sections) == 0 {
 		return replies, err
 	}

@@ -29,7 +29,7 @@ func (p *primary) describe(info string) error {
 	switch {
 	case wire.InfoField(info, "loading") == "1":
 		return errLoading
-	case isFromReplica(info):
+	case wire.IsReplicasInfo(info):
 		return errStaleSlots
 	case wire.RunOf(info) == "":
 		return errNoRunID
@@ -38,8 +38,6 @@ func (p *primary) describe(info string) error {
 	p.run = wire.PrimaryRun(p.name, wire.RunOf(info))
 	return nil
 }
-
-func isFromReplica(info string) bool { return wire.InfoField(info, "role") == "slave" }
 
 // isUnmet reports whether p has never reported its run_id.
 func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
@@ -113,18 +111,18 @@ func (t *topology) youngest() primary {
 
 // identity returns the identity of the single server that the cluster poses as. serving tells whether the youngest
 // primary accepts commands with keys.
-func (t *topology) identity(serving bool) identity {
+func (t *topology) identity(serving bool) wire.Identity {
 	text, _, _ := strings.Cut(t.youngest().info, "# Commandstats") // the identity is read again with each vote
 	info := wire.Value{Kind: wire.Text, Text: text}
-	id := identity{server: info, replication: info}
+	id := wire.Identity{Server: info, Replication: info}
 	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.
-	id.server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"
+	id.Server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"
 	switch {
-	case !id.inClusterMode():
+	case !id.InClusterMode():
 	case serving:
-		id.server.Text += "cluster_state:ok\r\n"
+		id.Server.Text += "cluster_state:ok\r\n"
 	default:
-		id.server.Text += "cluster_state:fail\r\n"
+		id.Server.Text += "cluster_state:fail\r\n"
 	}
 	return id
 }
@@ -132,7 +130,7 @@ func (t *topology) identity(serving bool) identity {
 // has reports whether a reply to INFO comes from a primary that is up.
 func (t *topology) has(info string) bool {
 	runID := wire.RunOf(info)
-	return !isFromReplica(info) && slices.ContainsFunc(t.primaries, func(p primary) bool {
+	return !wire.IsReplicasInfo(info) && slices.ContainsFunc(t.primaries, func(p primary) bool {
 		return p.err == nil && p.run == wire.PrimaryRun(p.name, runID)
 	})
 }

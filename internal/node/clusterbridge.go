@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -27,9 +28,9 @@ var errFoundRoute = errors.New("the cluster can be asked who it is now")
 type clusterBridge struct {
 	// These are set by the greeting, and do not change afterwards.
 	client   *opaqueClient
-	topology *topology // nil if the primaries refuse to be discovered
-	identity identity  // what the cluster answers to INFO
-	seeksKey bool      // the discovery has failed only because the user has no right to the keys of the routes
+	topology *topology     // nil if the primaries refuse to be discovered
+	identity wire.Identity // what the cluster answers to INFO
+	seeksKey bool          // the discovery has failed only because the user has no right to the keys of the routes
 
 	// asksDirectly means that votes are checked by [clusterBridge.checkDirectly]. It is set permanently once a primary
 	// has refused runIDScript, provided that the client shows its primaries.
@@ -53,7 +54,7 @@ type keyedCommand struct {
 func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
 	for i, section := range sections {
-		replies[i] = cb.identity.section(section)
+		replies[i] = cb.identity.Section(section)
 	}
 	identifies := sections != nil && cb.topology != nil
 	awaitOthers := func() error { return nil }
@@ -63,7 +64,7 @@ func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, comman
 	byScript := identifies && !cb.asksDirectly.Load()
 	votes, err := cb.send(ctx, commands, replies[len(sections):], byScript)
 	if err == nil && identifies {
-		err = mayHaveRun(cb.checkVotes(ctx, votes))
+		err = pipeline.MayHaveRun(cb.checkVotes(ctx, votes))
 	}
 	if err == nil && cb.seeksKey {
 		err = cb.findKey(votes)
@@ -74,7 +75,7 @@ func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, comman
 	for i := len(sections); i < len(replies); i++ { // after a redirection, a refused login looks like a reply
 		replies[i] = wire.RedactUnknown(replies[i])
 	}
-	return replies, mayHaveRun(awaitOthers())
+	return replies, pipeline.MayHaveRun(awaitOthers())
 }
 
 // takeCheck reports whether it is time to ask all primaries who they are. If so, it records the check as done, and the
@@ -95,10 +96,10 @@ func (cb *clusterBridge) takeCheck() bool {
 func (cb *clusterBridge) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
-	var pipeline [][]any
+	var sent [][]any
 	var into []*wire.Value // where the reply to each command of the pipeline goes
 	for i, args := range commands {
-		if cb.identity.inClusterMode() {
+		if cb.identity.InClusterMode() {
 			args = wire.Colocated(args)
 		}
 		keys := wire.KeysOf(args)
@@ -106,7 +107,7 @@ func (cb *clusterBridge) send(
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
-		pipeline = append(pipeline, args)
+		sent = append(sent, args)
 		into = append(into, &replies[i])
 		if len(keys) == 0 || callsScript(args, cb.client.node.Release) {
 			continue
@@ -114,15 +115,15 @@ func (cb *clusterBridge) send(
 		vote := &keyedCommand{args: args, key: keys[0], reply: &replies[i]}
 		votes = append(votes, vote)
 		if byScript {
-			pipeline = append(pipeline, []any{"eval", runIDScript, 1, vote.key})
+			sent = append(sent, []any{"eval", runIDScript, 1, vote.key})
 			into = append(into, &vote.runID)
 		}
 	}
-	if pipeline == nil {
+	if sent == nil {
 		return nil, nil
 	}
-	answers, err := cb.client.send(ctx, pipeline...)
-	isUnanswered := err != nil && (ctx.Err() != nil || !isHookError(err)) // a pipeline that is given up ends with its ctx
+	answers, err := cb.client.Send(ctx, sent...)
+	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a pipeline that is given up ends with its ctx
 	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
 		cb.client.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
 	}
@@ -201,8 +202,8 @@ func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedComman
 		}
 		questions[primary] = append(questions[primary], []any{"exists", v.key})
 	}
-	return allAgree(&cb.client.group, len(primaries), func(i int) (bool, error) {
-		replies, err := cb.client.sendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
+	return allAgree(&cb.client.Sender, len(primaries), func(i int) (bool, error) {
+		replies, err := cb.client.SendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
 		if err != nil {
 			return false, err
 		}
@@ -215,7 +216,7 @@ func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedComman
 // returns an error unless each is from a working primary with an unchanged run.
 func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
 	up := cb.topology.up()
-	return allAgree(&cb.client.group, len(up), func(i int) (bool, error) {
+	return allAgree(&cb.client.Sender, len(up), func(i int) (bool, error) {
 		info, err := cb.client.infoOf(ctx, up[i].route, withoutCounts)
 		return err == nil && up[i].isStill(info.Text), err
 	})
@@ -223,7 +224,7 @@ func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
 
 // allAgree calls confirms concurrently for n primaries, to learn whether the topology is still correct. The returned
 // function waits for the results, and returns an error as soon as a primary fails to confirm the topology.
-func allAgree(group *sync.WaitGroup, n int, confirms func(i int) (bool, error)) (await func() error) {
+func allAgree(group *pipeline.Sender, n int, confirms func(i int) (bool, error)) (await func() error) {
 	results := askEach(group, n, func(i int) (wire.Value, error) {
 		ok, err := confirms(i)
 		if err == nil && !ok {

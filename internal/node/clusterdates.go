@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -74,7 +75,7 @@ func (o *opaqueClient) noteDates(ctx context.Context, t *topology) {
 		run, at := o.node.Dates.Predecessor(p.Server)
 		needed = append(needed, p.Run, run)
 		if former := o.witnesses.of(run); former != nil {
-			o.group.Go(func() { o.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
+			o.Go(func() { o.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
 		}
 	}
 	if !seen.Degraded { // a primary that is down may turn out to have a successor
@@ -109,7 +110,7 @@ func (o *opaqueClient) noteVote(v *keyedCommand) {
 
 // seekProof asks a former primary, and then its successor at route, whether their failover has lost keys. It goes on
 // after the first proof, because a slow reply makes their clocks look further apart than they are.
-func (o *opaqueClient) seekProof(ctx context.Context, former Client, route string, by clock.Instant) {
+func (o *opaqueClient) seekProof(ctx context.Context, former pipeline.Client, route string, by clock.Instant) {
 	for pause := minProofPause; !by.Over(o.node.Clock()); pause += pause / 2 {
 		if before, err := o.infoFrom(ctx, former, withCounts); err == nil {
 			if after, err := o.infoOf(ctx, route, withCounts); err == nil {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -21,8 +22,7 @@ const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the 
 // refuse the discovery, the cluster poses as a server that refuses INFO.
 func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	n := o.node
-	c := newConn(n, nil)
-	c.asked = n.Pulse.Moment()
+	greeting := handshake.Greeting{Asked: n.Pulse.Moment()}
 	if wasGreeted := o.isCluster.Swap(true); wasGreeted {
 		o.reload() // whatever has gone wrong since, the client's map may lead to a server that is gone
 	}
@@ -30,37 +30,37 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
 		return nil, discoveryErr
 	}
-	key := n.Prefix + greetingKey
+	key := n.Prefix + handshake.GreetingKey
 	if found != nil {
 		key = found.youngest().route
 	}
-	serving, err := o.tryScripts(ctx, c, key)
+	serving, err := o.tryScripts(ctx, &greeting, key)
 	if err != nil {
 		return nil, err
 	}
 
-	cb := &clusterBridge{client: o, topology: found, checked: c.asked.Clock}
+	cb := &clusterBridge{client: o, topology: found, checked: greeting.Asked.Clock}
 	switch {
 	case found != nil:
-		c.identity = found.identity(serving)
+		greeting.Identity = found.identity(serving)
 	case wire.DeniesKey(discoveryErr) && o.allowedKey.Load() == nil:
-		c.identity = refusing(errNoRoute)
+		greeting.Identity = refusing(errNoRoute)
 		cb.seeksKey = true
 	default:
-		c.identity = refusing(wire.Error(discoveryErr.Error()))
+		greeting.Identity = refusing(wire.Error(discoveryErr.Error()))
 	}
-	c.identity.asked = c.asked.Clock
-	cb.identity = c.identity
+	c := newConn(n, greeting, new(handshake.Login))
+	cb.identity = greeting.Identity
 	c.bridgeOver(o, cb.pipeline)
-	if c.identity.inClusterMode() && !n.Trusted && ctx.Err() == nil {
+	if greeting.Identity.InClusterMode() && !n.Trusted && ctx.Err() == nil {
 		o.noteDates(c.bridge.ctx, found)
 	} else if !n.Dates.HasDates() {
 		o.witnesses.keepOnly(nil)
 	}
 	if found == nil || found.isDegraded() {
-		o.group.Go(func() { o.awaitChange(c.bridge, found) })
+		o.Go(func() { o.awaitChange(c.bridge, found) })
 	} else {
-		o.group.Go(func() { o.refreshDates(c.bridge, found) })
+		o.Go(func() { o.refreshDates(c.bridge, found) })
 	}
 	c.clustered = true
 	c.out.single.Store(true) // the keys of several locks may lie on different servers
@@ -68,23 +68,23 @@ func (o *opaqueClient) greetCluster(ctx context.Context) (*conn, error) {
 }
 
 // refusing returns the identity of a server that answers INFO with an error.
-func refusing(why wire.Error) identity {
-	return identity{server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
+func refusing(why wire.Error) wire.Identity {
+	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
 }
 
-// tryScripts finds out how c can call scripts, and whether the primary of a key takes commands now.
-func (o *opaqueClient) tryScripts(ctx context.Context, c *conn, key string) (serving bool, err error) {
+// tryScripts notes in g how scripts can be called, and reports whether the primary of a key takes commands now.
+func (o *opaqueClient) tryScripts(ctx context.Context, g *handshake.Greeting, key string) (serving bool, err error) {
 	n := o.node
-	send := o.greeter(ctx)
+	send := handshake.Through(ctx, &o.Sender)
 	trial := n.Release.Trial(key)
 	sent := n.Pulse.Moment()
 	replies, err := send(trial)
 	if err != nil {
 		return false, err
 	}
-	c.greetedIn = n.Pulse.Moment().Latency(sent)
+	g.RoundTrip = n.Pulse.Moment().Latency(sent)
 	failure := replies[0].Err()
-	c.out.scripting, err = wire.ScriptingOf(errNoLoad, failure, n.tryEval(send, trial))
+	g.Scripting, err = wire.ScriptingOf(errNoLoad, failure, n.greeter().TryEval(send, trial))
 	refusesOnlyScript := wire.UnknownScript(replies[0]) || wire.IsLasting(failure)
 	return failure == nil || refusesOnlyScript, err
 }
@@ -98,7 +98,7 @@ func (o *opaqueClient) awaitChange(b *bridge, was *topology) {
 		period = idlePeriod
 	}
 	for sleep(b.ctx, period) {
-		if int(o.busy.Load()) >= maxDials/2 { // the questions for a hung server must leave room for a dial
+		if o.Busy() >= maxDials/2 { // the questions for a hung server must leave room for a dial
 			continue
 		}
 		if found, err := o.discoverTopology(b.ctx); err == nil && (was == nil || !found.isLike(was)) {

@@ -3,13 +3,12 @@ package node
 import (
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lookup"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -18,12 +17,10 @@ import (
 // reader, delivers the replies. With a bridge, the goroutines of its pipelines take turns as the reader.
 type conn struct {
 	node       *Node
-	socket     net.Conn // nil with a bridge
-	bridge     *bridge  // nil with a socket
-	login      login
-	origin     lookup.Origin // of the socket
-	identity   identity      // as told in the greeting
-	greetedIn  time.Duration // the round trip of the greeting
+	socket     *handshake.Socket // nil with a bridge
+	bridge     *bridge           // nil with a socket
+	login      *handshake.Login  // never nil
+	greeting   handshake.Greeting
 	clustered  bool          // it is a bridge to the primaries of a topology
 	likeClient bool          // it was found to lead where the client of the node does
 	exited     chan struct{} // closed by the reader of a socket as its last act
@@ -60,10 +57,13 @@ type connState struct {
 	lanes       bool         // there are calls in lanes
 }
 
-func newConn(n *Node, socket net.Conn) *conn {
+func newConn(n *Node, greeting handshake.Greeting, login *handshake.Login) *conn {
 	return &conn{
-		node: n, socket: socket, login: login{rotated: n.rouse}, exited: make(chan struct{}),
-		out: encoder{node: n, batch: new(batch), spare: make(chan *batch, maxSpare), evaled: map[string]bool{}},
+		node: n, login: login, greeting: greeting, asked: greeting.Asked, exited: make(chan struct{}),
+		out: encoder{
+			node: n, batch: new(batch), spare: make(chan *batch, maxSpare),
+			scripting: greeting.Scripting, evaled: map[string]bool{},
+		},
 	}
 }
 
@@ -77,8 +77,8 @@ func (c *conn) state() connState {
 
 // prepare begins a batch with what must come before these calls.
 func (c *conn) prepare(calls []*Call, rewrites bool, now pulse.Moment) {
-	if c.login.fresh.Load() != nil {
-		c.out.addOwn(*c.login.fresh.Swap(nil), func(Answer) {}) // if it fails, so do the calls that need it
+	if auth := c.login.TakeAuth(); auth != nil {
+		c.out.addOwn(auth, func(Answer) {}) // if it fails, so do the calls that need it
 	}
 	if c.needsInfo(calls, rewrites, now) {
 		c.askInfo(now)
@@ -208,13 +208,13 @@ func (c *conn) read() {
 			}
 		}
 		if err != nil {
-			if c.login.hasPassword() {
+			if c.login.HasPassword() {
 				err = wire.Redact(err)
 			}
 			c.fail(err)
 			return
 		}
-		c.login.redact(&v)
+		c.login.Redact(&v)
 		if last := c.hear(b, v); last {
 			c.out.recycle(b)
 			if b = nil; c.node.stopping.Load() {
@@ -324,8 +324,7 @@ func (c *conn) hangUp() {
 		c.bridge.cancel()
 		return
 	}
-	_ = c.socket.Close()
-	c.login.end()
+	c.socket.HangUp()
 }
 
 func broken(why error) error { return fmt.Errorf("%w: %w", ErrBroken, wire.Explain(why)) }

@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/pulse"
 )
 
@@ -113,4 +115,25 @@ func (d *dialer) stop() {
 	for d.open > 0 {
 		d.take()
 	}
+}
+
+func (n *Node) greeter() *handshake.Greeter {
+	return &handshake.Greeter{Pulse: n.Pulse, Scripts: n.Scripts, Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted}
+}
+
+// Dial makes a connection like the node's own, which the caller must hang up. The node must not come from Over.
+func (n *Node) Dial(ctx context.Context, limit time.Duration) (*handshake.Socket, error) {
+	d := handshake.Dialer{Greeter: *n.greeter(), Settings: n.settings, Borrowed: n.tracker != nil, Rotated: n.rouse}
+	return d.Dial(ctx, limit)
+}
+
+// connect makes a connection of the node's own, which is good for every call.
+func (n *Node) connect(ctx context.Context, limit time.Duration) (*conn, error) {
+	socket, err := n.Dial(ctx, limit)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(n, socket.Greeting, &socket.Login)
+	c.socket = socket
+	return c, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/test/seeded"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -112,7 +113,7 @@ func (f *fakeServer) answer(conn net.Conn, args []string) []byte {
 	return []byte("+OK\r\n")
 }
 
-func isTrial(args []string) bool { return args[len(args)-1] == greetingKey }
+func isTrial(args []string) bool { return args[len(args)-1] == handshake.GreetingKey }
 
 func (f *fakeServer) isFull() bool {
 	f.mu.Lock()

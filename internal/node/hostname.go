@@ -34,7 +34,7 @@ func (n *Node) followName(ctx context.Context, c *conn) {
 		}
 		formerUse := use
 		use = n.clientsUse()
-		isListed, err := c.origin.IsListed(ctx)
+		isListed, err := c.socket.Origin.IsListed(ctx)
 		switch {
 		case isListed, use != formerUse: // a client that the application uses decides where the node goes (track.go)
 			absences = 0
@@ -43,7 +43,7 @@ func (n *Node) followName(ctx context.Context, c *conn) {
 			if absences >= minAbsences<<n.nameMoves.Load() && n.leadsToAnotherPrimary(ctx, c) {
 				n.nameMoves.Add(1)
 				c.fail(errNameMoved)
-				n.Hooks.Moved(c.origin.Host)
+				n.Hooks.Moved(c.socket.Origin.Host)
 				return
 			}
 		}
@@ -64,6 +64,6 @@ func (n *Node) leadsToAnotherPrimary(ctx context.Context, c *conn) bool {
 		return false
 	}
 	trial.hangUp()
-	isLoading := wire.InfoField(trial.identity.persistence.Text, "loading") == "1"
-	return trial.runID() != c.runID() && !trial.identity.isReplica() && !isLoading
+	isLoading := wire.InfoField(trial.greeting.Identity.Persistence.Text, "loading") == "1"
+	return trial.runID() != c.runID() && !trial.greeting.Identity.IsReplica() && !isLoading
 }

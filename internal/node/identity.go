@@ -22,48 +22,6 @@ const (
 	idlePeriod    = 10 * time.Second
 )
 
-// These are three commands, because INFO takes only one section before Redis 7.
-var (
-	infoServer      = []any{"info", "server"}
-	infoPersistence = []any{"info", "persistence"}
-	infoReplication = []any{"info", "replication"}
-)
-
-// identity is what a server has said about itself.
-type identity struct {
-	server, persistence, replication wire.Value
-	asked                            clock.Instant
-}
-
-func (id *identity) section(name string) wire.Value {
-	switch name {
-	case "persistence":
-		return id.persistence
-	case "replication":
-		return id.replication
-	}
-	return id.server
-}
-
-// doubt returns an error with which the server has answered, unless it will always answer so.
-func (id *identity) doubt() error {
-	for _, reply := range []wire.Value{id.server, id.persistence, id.replication} {
-		if err := reply.Err(); err != nil && !wire.IsLasting(err) {
-			return err
-		}
-	}
-	return nil
-}
-
-func (id *identity) isReplica() bool { return isFromReplica(id.replication.Text) }
-
-// inClusterMode looks for the field redis_mode, or server_mode in Valkey.
-func (id *identity) inClusterMode() bool { return strings.Contains(id.server.Text, "_mode:cluster") }
-
-func (id *identity) isSentinel() bool { return strings.Contains(id.server.Text, "_mode:sentinel") }
-
-func (id *identity) role() string { return wire.InfoField(id.replication.Text, "role") }
-
 // Watch says whether a restart of the server must be noticed at once. While it is on, the server is
 // asked who it is every 500 ms, and dialed every 250 ms if it is down or silent. Watch calls no hook.
 func (n *Node) Watch(on bool) {
@@ -108,8 +66,8 @@ func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
 func (c *conn) askInfo(now pulse.Moment) {
 	c.asked, c.out.batch.identifies = now, true
 	c.asking.Add(1)
-	id := &identity{asked: now.Clock}
-	last, reply := infoServer, &id.server
+	id, asked := new(wire.Identity), now.Clock
+	last, reply := wire.InfoServer, &id.Server
 	add := func(next []any, nextReply *wire.Value) {
 		into := reply
 		c.out.addOwn(last, func(a Answer) { *into = a.Reply })
@@ -117,18 +75,18 @@ func (c *conn) askInfo(now pulse.Moment) {
 	}
 	known := c.known.Load()
 	if !known {
-		add(infoPersistence, &id.persistence)
+		add(wire.InfoPersistence, &id.Persistence)
 	}
 	if !known || now.Clock.Since(c.askedRole) >= idlePeriod {
 		c.askedRole = now.Clock
-		add(infoReplication, &id.replication)
+		add(wire.InfoReplication, &id.Replication)
 	}
 	c.out.addOwn(last, func(a Answer) {
 		if *reply = a.Reply; a.Err == nil {
-			c.meetAgain(*id)
+			c.meetAgain(*id, asked)
 		}
 		c.asking.Add(-1)
-		if !c.known.Load() || c.node.Clock().Since(id.asked) >= watchedProbe {
+		if !c.known.Load() || c.node.Clock().Since(asked) >= watchedProbe {
 			c.node.rouse() // the next question may be due before it looks again
 		}
 	})
@@ -138,33 +96,33 @@ var errNewRun = errors.New("the server has restarted, or another one has taken i
 
 // meetAgain takes the answer to askInfo. A proxy or a client may carry a connection over to a new run. That ends the
 // connection, because only a greeting finds out all that the guard must know, such as whether the server is loading.
-func (c *conn) meetAgain(id identity) {
-	n, runID := c.node, wire.RunOf(id.server.Text)
+func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
+	n, runID := c.node, id.Run()
 	switch {
 	case c.left != nil:
 	case runID != "" && runID != n.latestRunID() && !n.Trusted:
 		c.leave(errNewRun)
 	default:
-		c.meet(id, false)
+		c.meet(id, asked, false)
 	}
 }
 
 // meet gives an identity to the hook Met, which decides whether the replies from now on are Known. A replica
 // is left out until it is promoted: it grants nothing, so meeting it says nothing about the keys of the primary.
-func (c *conn) meet(id identity, greeting bool) {
-	n, info, err := c.node, "", cmp.Or(id.doubt(), id.server.Err())
+func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
+	n, info, err := c.node, "", cmp.Or(id.Doubt(), id.Server.Err())
 	if err == nil {
-		if info = id.server.Text; id.persistence.Err() == nil {
-			info += id.persistence.Text
+		if info = id.Server.Text; id.Persistence.Err() == nil {
+			info += id.Persistence.Text
 		}
 	}
-	if runID := wire.RunOf(id.server.Text); runID != "" && runID != n.latestRunID() {
+	if runID := id.Run(); runID != "" && runID != n.latestRunID() {
 		n.runID.Store(new(strings.Clone(runID)))
 	}
-	isStillReplica := !greeting && id.role() == "" && n.replica.Load()
+	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
 	told := false
-	if !id.isReplica() && !isStillReplica {
-		told = n.Hooks.Met(info, err, id.asked) || n.Trusted
+	if !id.IsReplica() && !isStillReplica {
+		told = n.Hooks.Met(info, err, asked) || n.Trusted
 	}
 	c.noteRole(&id, greeting)
 	c.known.Store(told) // so a replica is asked again before each call
@@ -179,4 +137,4 @@ func (n *Node) latestRunID() string {
 }
 
 // runID returns what the server has told in the greeting.
-func (c *conn) runID() string { return wire.RunOf(c.identity.server.Text) }
+func (c *conn) runID() string { return c.greeting.Identity.Run() }

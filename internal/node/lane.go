@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -68,7 +69,7 @@ func (br *bridge) keysInLanes() map[keyID]bool {
 func (br *bridge) addLane() {
 	if len(br.waiting) > 0 && br.lanes < maxLanes {
 		br.lanes++
-		br.client.group.Go(br.runLane)
+		br.client.Go(br.runLane)
 	}
 }
 
@@ -128,7 +129,7 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 	out := encoder{node: n, batch: b, keepsArgs: true, scripting: c.out.scripting, evaled: map[string]bool{}}
 	out.single.Store(c.out.single.Load())
 	if !n.Trusted && slices.ContainsFunc(requests, func(r request) bool { return r.call.dependsOnRun() }) {
-		out.addOwn(infoServer, func(a Answer) { c.confirmRun(b, a) })
+		out.addOwn(wire.InfoServer, func(a Answer) { c.confirmRun(b, a) })
 	}
 	out.add(requests)
 	br.laneBatches.push(b)
@@ -162,7 +163,7 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 	ctx, cancel := context.WithCancel(br.ctx)
 	defer cancel()
 	done := make(chan outcome, 1)
-	br.client.group.Go(func() {
+	br.client.Go(func() {
 		result := br.exchange(ctx, b)
 		suspects.leave(only)
 		done <- result
@@ -175,12 +176,12 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 	othersAreAnswered := c.arrival.Pulse > b.sent.Pulse
 	c.mu.Unlock()
 	if othersAreAnswered {
-		return outcome{err: hookError{error: broken(errors.New("the client has held up the commands for this key")), silent: true}}
+		return outcome{err: pipeline.HookError{Err: broken(errors.New("the client has held up the commands for this key")), Silent: true}}
 	}
 	if result, ok := br.await(done, n.Timeout-patience); ok {
 		return result
 	}
-	return outcome{err: hookError{error: fmt.Errorf("no answer within %v", n.Timeout), silent: true}}
+	return outcome{err: pipeline.HookError{Err: fmt.Errorf("no answer within %v", n.Timeout), Silent: true}}
 }
 
 // patienceBesideLanes returns the longer limit that replaces [Node.patience] while there are lanes. Each lane may need
@@ -210,13 +211,13 @@ func (br *bridge) await(done <-chan outcome, d time.Duration) (outcome, bool) {
 // have the same key and class, they fail with the hook's error. Otherwise each call gets another try: if nothing was
 // sent, the calls wait for a lane, and if they may have run, they fail with [ErrBroken] so that their
 // owners retry. The reader calls intercepted.
-func (br *bridge) intercepted(b *batch, why hookError) {
+func (br *bridge) intercepted(b *batch, why pipeline.HookError) {
 	c := br.conn
 	calls, own := b.split()
 	a := Answer{Err: broken(why)}
-	if areAlike := br.suspect(calls, !b.inLane() || why.silent); areAlike {
-		a = Answer{Err: why, Unsent: why.unsent, Intercepted: true}
-	} else if why.unsent {
+	if areAlike := br.suspect(calls, !b.inLane() || why.Silent); areAlike {
+		a = Answer{Err: why, Unsent: why.Unsent, Intercepted: true}
+	} else if why.Unsent {
 		br.putBack(calls)
 		calls = nil
 	}

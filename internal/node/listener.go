@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -136,13 +137,13 @@ func (s *Listener) listen() (heard bool, err error) {
 func (s *Listener) subscribe(
 	ctx context.Context, channel string, receive func(*redis.PubSub) (bool, error),
 ) (heard bool, err error) {
-	defer rescue("the client", &err)
+	defer pipeline.Rescue("the client", &err)
 	client := s.Client
 	if f := s.Node.tracker; f != nil && s.Node.Opaque() {
 		client = f.client
 	}
 	sub := client.Subscribe(ctx, channel)
-	end := func() { _ = safely("the client", sub.Close) }
+	end := func() { _ = pipeline.Safely("the client", sub.Close) }
 	// A read ignores its ctx, so only Close ends it. After a panic Close must run on another goroutine
 	// too, because the subscription may have kept its mutex.
 	ctx, cancel := context.WithCancel(ctx)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -121,9 +122,9 @@ func Open(o Options, settings *redis.Options) *Node {
 }
 
 // Over makes a node over a client that hides its connections. It does nothing before Run.
-func Over(o Options, client Client) *Node {
+func Over(o Options, client pipeline.Client) *Node {
 	n := Open(o, nil)
-	n.client = &opaqueClient{Client: client, node: n}
+	n.client = newOpaqueClient(n, client)
 	n.opaque.Store(true)
 	return n
 }
@@ -132,7 +133,7 @@ func Over(o Options, client Client) *Node {
 // its own leads there, it sends through the client, as with Over.
 func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 	n := Open(o, settings)
-	n.client = &opaqueClient{Client: client, node: n}
+	n.client = newOpaqueClient(n, client)
 	n.tracker = &tracker{client: client}
 	return n
 }
@@ -209,7 +210,7 @@ func (n *Node) Exited() <-chan struct{} { return n.exited }
 
 // InClient reports whether a call of the client has not come back. If all have, and the worker
 // still does not exit, it is in one of the hooks.
-func (n *Node) InClient() bool { return n.client != nil && n.client.busy.Load() > 0 }
+func (n *Node) InClient() bool { return n.client != nil && n.client.Busy() > 0 }
 
 // Ended returns how many connections to the server have ended. After a change the server may have
 // restarted.

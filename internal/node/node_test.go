@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -18,11 +19,6 @@ import (
 func both(t *testing.T, test func(t *testing.T, b *bench)) {
 	t.Run("Open", func(t *testing.T) { inBubble(t, false, test) })
 	t.Run("Over", func(t *testing.T) { inBubble(t, true, test) })
-}
-
-// A SET NX that go-redis retried would meet its own key and look like a refusal.
-func TestNoCommandIsSentAgainByTheClient(t *testing.T) {
-	require.True(t, new(command).NoRetry())
 }
 
 func TestACallTakesOneRoundTripWhateverElseIsUnderWay(t *testing.T) {
@@ -173,7 +169,7 @@ func TestAClientThatSitsOnAPipelineHoldsUpTheOthersForAMoment(t *testing.T) {
 func TestTheDeadConnectionsOfAClientAreUsedUpTogether(t *testing.T) {
 	inBubble(t, true, func(t *testing.T, b *bench) {
 		for range 8 {
-			go func() { _, _ = b.node.client.send(t.Context(), []any{"ping"}) }()
+			go func() { _, _ = b.node.client.Send(t.Context(), []any{"ping"}) }()
 		}
 		time.Sleep(100 * time.Millisecond)
 		b.note(func() {
@@ -382,7 +378,7 @@ func TestReleasesComeFirstInABatch(t *testing.T) {
 		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
 		require.NoError(t, n.Submit(&Call{Owner: &told{args: []any{"set"}}, Class: Acquire}, clock.Now()))
 		n.Withdraw("orders", "channel")
-		c := newConn(n, nil)
+		c := newConn(n, handshake.Greeting{}, nil)
 		c.out.addCalls(n.queue.take(nil, maxChunk))
 		_, sent := c.out.take()
 		require.Regexp(t, `(?s)evalsha.*set`, string(sent))
@@ -538,5 +534,20 @@ func TestANodeWithNothingLeftToSendExits(t *testing.T) {
 		b.node.Owe(Debt{Key: "k", Token: "x", Expires: clock.Now()})
 		b.node.Stop()
 		<-b.node.Exited()
+	})
+}
+
+// The client's own limit and that of the node end together, and either may close the connection.
+func TestANodeThatNeverGreetsIsToldAsNotConnected(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, b *bench) {
+		b.set(func([]string) []byte { return []byte{} })
+		b.cut()
+		for range 50 {
+			time.Sleep(time.Second)
+			for _, a := range b.submit(Acquire, "set", "k").all() {
+				require.Regexp(t, "not connected within |no answer for ", a.Err)
+			}
+		}
+		require.Error(t, b.node.Submit(&Call{Class: Acquire}, b.node.Clock()))
 	})
 }

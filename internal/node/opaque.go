@@ -2,11 +2,12 @@ package node
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -17,12 +18,10 @@ const maxStuck = 8
 // settings allow, so each pipeline runs on a separate goroutine. The worker, the dials and the pipelines' goroutines
 // share the opaqueClient, so every field that changes is safe for concurrent use.
 type opaqueClient struct {
-	Client
+	pipeline.Sender
 	node    *Node
-	group   sync.WaitGroup // the goroutines that use the client; the worker waits for them before it exits
-	busy    atomic.Int32   // how many pipelines have not come back
-	ended   atomic.Uint32  // the result of [Node.Ended] at the latest connect
-	refused atomic.Bool    // a hook has ended the latest connection, so pings would only use up what the hook allows
+	ended   atomic.Uint32 // the result of [Node.Ended] at the latest connect
+	refused atomic.Bool   // a hook has ended the latest connection, so pings would only use up what the hook allows
 
 	suspects suspects // see lane.go
 	vetted   vetted   // see renaming.go
@@ -40,57 +39,11 @@ type opaqueClient struct {
 // are not counted, because they have their own limit, [maxAllHeldUp].
 func (o *opaqueClient) full() bool {
 	_, inLanes := o.suspects.count(o.node.Clock)
-	busy := int(o.busy.Load()) - inLanes
+	busy := o.Busy() - inLanes
 	if busy >= maxDials {
 		return true
 	}
 	return busy >= maxStuck && !o.node.watched.Load() && !o.isCluster.Load() // the other servers of a cluster may answer
-}
-
-func (o *opaqueClient) send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
-	return o.sendBy(ctx, o.Client, commands...)
-}
-
-// sendBy sends the commands as one pipeline through client, which is either o.Client or the client that o.Client keeps
-// for one server of a cluster.
-func (o *opaqueClient) sendBy(ctx context.Context, client Client, commands ...[]any) ([]wire.Value, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*o.node.Timeout)
-	defer cancel()
-	o.busy.Add(1)
-	replies, unsent, err := pipeline(ctx, client, commands)
-	if o.busy.Add(-1) >= maxStuck-1 {
-		o.node.rouse() // the worker may be waiting for room to dial
-	}
-	return replies, blameHook(wire.Redact(err), unsent)
-}
-
-// ask is [opaqueClient.sendBy] for one command. It returns an error reply as an error, which is not redacted.
-func (o *opaqueClient) ask(ctx context.Context, client Client, command []any) (wire.Value, error) {
-	replies, err := o.sendBy(ctx, client, command)
-	if err != nil {
-		return wire.Value{}, err
-	}
-	return replies[0], replies[0].Err()
-}
-
-// keyDenied is used as the reply to the trial script of a greeting if a hook has refused the script's key. An ACL that
-// denies the key would reply the same way.
-var keyDenied = wire.Value{Kind: wire.Failure, Text: "NOPERM no permissions to access this key"}
-
-// greeter returns the [sender] for a greeting. Only the last command of each pipeline may have a key. If a hook stops a
-// pipeline with a key, the sender repeats it without the last command, whose reply is then [keyDenied].
-func (o *opaqueClient) greeter(ctx context.Context) sender {
-	return func(commands ...[]any) ([]wire.Value, error) {
-		replies, err := o.send(ctx, commands...)
-		last := len(commands) - 1
-		if isHookError(err) && wire.FirstKeyIndex(commands[last]) > 0 {
-			if replies, err = o.send(ctx, commands[:last]...); err == nil {
-				replies = append(replies, keyDenied)
-			}
-		}
-		new(login).redactAll(replies)
-		return replies, err
-	}
 }
 
 // connect greets the server, and returns a connection over a new bridge. After one of the client's connections has
@@ -108,9 +61,9 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 		if err == nil {
 			return c, nil
 		}
-		metDeadIdle := idleMayBeDead && wasClosed(err)
+		metDeadIdle := idleMayBeDead && pipeline.WasClosed(err)
 		// A slow look-up outlasts a pipeline, but the client keeps the connection for the next one.
-		mayBeLookingUp := !o.node.Introduced() && isLate(err)
+		mayBeLookingUp := !o.node.Introduced() && handshake.IsLate(err)
 		if !metDeadIdle && !mayBeLookingUp || tries == maxStuck {
 			return c, err
 		}
@@ -121,7 +74,7 @@ func (o *opaqueClient) connect(ctx context.Context) (*conn, error) {
 // not be known to lead to a cluster. A cluster needs no pings, because a discovery succeeds even if some of the
 // cluster's servers are dead.
 func (o *opaqueClient) shouldUseUpIdle() bool {
-	return o.busy.Load() < maxStuck && o.topology.Load() == nil
+	return o.Busy() < maxStuck && o.topology.Load() == nil
 }
 
 // greet greets a cluster or a single server, and returns the connection. A wrapped client does not show which of the
@@ -131,21 +84,21 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 		return o.greetCluster(ctx)
 	}
 	if o.node.latestRunID() == "" && o.spreadsKeys(ctx) { // a greeting would need an answer from all its servers
-		info, err := o.askAny(ctx, func() (wire.Value, error) { return o.ask(ctx, o.Client, infoServer) })
-		if isLate(err) {
+		info, err := o.askAny(ctx, func() (wire.Value, error) { return o.Ask(ctx, o.Client, wire.InfoServer) })
+		if handshake.IsLate(err) {
 			return nil, err
 		}
-		if id := (identity{server: info}); id.inClusterMode() {
+		if id := (wire.Identity{Server: info}); id.InClusterMode() {
 			return o.greetCluster(ctx)
 		}
 	}
 	single, err := o.greetServer(ctx)
-	if err != nil || !single.identity.inClusterMode() {
+	if err != nil || !single.greeting.Identity.InClusterMode() {
 		return single, err
 	}
 	c, err := o.greetCluster(ctx)
 	_, isOneServer := o.Client.(*redis.Client)
-	discoveryRefused := err == nil && c.identity.server.Kind == wire.Failure
+	discoveryRefused := err == nil && c.greeting.Identity.Server.Kind == wire.Failure
 	if isOneServer && discoveryRefused {
 		c.hangUp() // this client needs no topology to reach the server that it has asked
 		return single, nil
@@ -159,7 +112,7 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 func (o *opaqueClient) spreadsKeys(ctx context.Context) bool {
 	client, ok := o.Client.(redis.UniversalClient)
 	refuses := false
-	_ = safely("the client", func() error {
+	_ = pipeline.Safely("the client", func() error {
 		refuses = ok && client.Watch(ctx, func(*redis.Tx) error { return nil }) != nil
 		return nil
 	})
@@ -167,10 +120,11 @@ func (o *opaqueClient) spreadsKeys(ctx context.Context) bool {
 }
 
 func (o *opaqueClient) greetServer(ctx context.Context) (*conn, error) {
-	c := newConn(o.node, nil)
-	if err := c.greet(o.greeter(ctx)); err != nil {
+	greeting, err := o.node.greeter().Greet(handshake.Through(ctx, &o.Sender))
+	if err != nil {
 		return nil, err
 	}
+	c := newConn(o.node, greeting, new(handshake.Login))
 	c.bridgeOver(o, o.pipelineToServer)
 	return c, nil
 }
@@ -180,8 +134,8 @@ func (o *opaqueClient) greetServer(ctx context.Context) (*conn, error) {
 // failed.
 func (o *opaqueClient) useUpIdle(ctx context.Context) {
 	const pings = maxStuck - 1
-	results := askEach(&o.group, pings, func(int) (wire.Value, error) {
-		_, err := o.send(ctx, []any{"ping"})
+	results := askEach(&o.Sender, pings, func(int) (wire.Value, error) {
+		_, err := o.Send(ctx, []any{"ping"})
 		return wire.Value{}, err
 	})
 	for range pings {
@@ -189,4 +143,15 @@ func (o *opaqueClient) useUpIdle(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func newOpaqueClient(n *Node, client pipeline.Client) *opaqueClient {
+	returned := func(busy int) {
+		if busy >= maxStuck-1 {
+			n.rouse() // the worker may be waiting for room to dial
+		}
+	}
+	return &opaqueClient{node: n, Sender: pipeline.Sender{
+		Client: client, Timeout: 2 * n.Timeout, Observe: noteNames, Returned: returned,
+	}}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -44,7 +45,7 @@ func (o *opaqueClient) reload() {
 	if r.running.Swap(true) {
 		return
 	}
-	o.group.Go(func() {
+	o.Go(func() {
 		defer r.running.Store(false)
 		for r.wanted.Add(-1) >= 0 && r.open.Load() < maxReloads {
 			r.open.Add(1)
@@ -65,7 +66,7 @@ func (o *opaqueClient) reloadOnce() {
 		ctx, cancel = context.WithTimeout(ctx, reloadLimit)
 		defer cancel()
 	}
-	_ = safely("the client", func() error {
+	_ = pipeline.Safely("the client", func() error {
 		switch client := o.Client.(type) {
 		case primaryVisitor:
 			return client.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil })
@@ -95,7 +96,7 @@ func (o *opaqueClient) reloadDegraded(t *topology) {
 	to := t.primaries[(i+1)%len(t.primaries)] // a client may close a connection that redirects to itself
 	moved := fmt.Sprintf("MOVED %d %s", wire.Slot(to.route), to.addr())
 	script := []any{"eval", "return redis.error_reply(ARGV[1])", 1, from.route, moved}
-	o.group.Go(func() { _, _ = o.send(o.node.life, script) })
+	o.Go(func() { _, _ = o.Send(o.node.life, script) })
 }
 
 // isFromRemovedServer reports whether a reply may come from a server that has left the cluster, and so cannot redirect.

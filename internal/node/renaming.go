@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -83,7 +84,7 @@ func (p *pipelineCtx) watch(c *caller, valueKey any) {
 
 // noteNames records the name that the hooks have given to the watched key. commands has the arguments as they were
 // before the hooks ran, and sent has the same commands afterwards.
-func noteNames(ctx context.Context, commands [][]any, sent []command) {
+func noteNames(ctx context.Context, commands [][]any, sent []pipeline.Command) {
 	p, ok := ctx.Value(pipelineKey{}).(*pipelineCtx)
 	if !ok {
 		return

@@ -14,12 +14,12 @@ var readOnly = wire.Value{Kind: wire.Failure, Text: "READONLY The server is a re
 
 // noteRole records whether the server has reported that it is a replica. If the server was demoted after the greeting,
 // noteRole ends the connection. Any other replica counts as refusing every acquire and renewal.
-func (c *conn) noteRole(id *identity, greeting bool) {
-	if !greeting && id.role() == "" {
+func (c *conn) noteRole(id *wire.Identity, greeting bool) {
+	if !greeting && id.Role() == "" {
 		return
 	}
 	n := c.node
-	isReplica := id.isReplica()
+	isReplica := id.IsReplica()
 	wasReplica := n.replica.Swap(isReplica)
 	demoted := isReplica && !wasReplica
 	switch {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -23,7 +25,7 @@ type clusterClient interface {
 	Options() *redis.ClusterOptions
 }
 
-// infoDefault asks for the default sections of INFO, which include all sections that an [identity] needs.
+// infoDefault asks for the default sections of INFO, which include all sections that an [wire.Identity] needs.
 var infoDefault = []any{"info"}
 
 // infoQuestion asks a server about itself, either with commands or with a script. Only the first command must succeed.
@@ -47,7 +49,7 @@ return info .. (type(counts) == 'string' and counts or '')`,
 func (o *opaqueClient) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
 	script := []any{"eval", q.script, 1, key}
 	if !o.showsPrimaries() {
-		reply, err := o.ask(ctx, o.Client, script)
+		reply, err := o.Ask(ctx, o.Client, script)
 		return reply, refusalOf(err, "INFO in scripts, which a wrapped ClusterClient needs (give the client itself to New)")
 	}
 	client, err := o.primaryOf(ctx, key)
@@ -59,9 +61,9 @@ func (o *opaqueClient) infoOf(ctx context.Context, key string, q infoQuestion) (
 		return reply, refusalOf(err, "INFO")
 	}
 	o.witnesses.add(wire.RunOf(reply.Text), client)
-	if isFromReplica(reply.Text) { // the client's map is out of date, but the script follows a redirection
+	if wire.IsReplicasInfo(reply.Text) { // the client's map is out of date, but the script follows a redirection
 		o.reload()
-		if redirected, err := o.ask(ctx, o.Client, script); err == nil {
+		if redirected, err := o.Ask(ctx, o.Client, script); err == nil {
 			return redirected, nil
 		}
 	}
@@ -76,7 +78,7 @@ func (o *opaqueClient) identify(ctx context.Context, p primary) (wire.Value, err
 	if err != nil || server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
 		return info, err
 	}
-	reply, _ := o.ask(ctx, server, []any{"exists", p.route}) // any other failure says nothing about the slot
+	reply, _ := o.Ask(ctx, server, []any{"exists", p.route}) // any other failure says nothing about the slot
 	if strings.HasPrefix(reply.Text, "MOVED ") || isFromRemovedServer(reply) {
 		return info, errStaleSlots
 	}
@@ -84,8 +86,8 @@ func (o *opaqueClient) identify(ctx context.Context, p primary) (wire.Value, err
 }
 
 // infoFrom asks one server directly, and joins its replies. It returns an error reply as an error, which is not redacted.
-func (o *opaqueClient) infoFrom(ctx context.Context, server Client, q infoQuestion) (wire.Value, error) {
-	replies, err := o.sendBy(ctx, server, q.commands...)
+func (o *opaqueClient) infoFrom(ctx context.Context, server pipeline.Client, q infoQuestion) (wire.Value, error) {
+	replies, err := o.SendBy(ctx, server, q.commands...)
 	if err != nil {
 		return wire.Value{}, err
 	}
@@ -106,7 +108,7 @@ func (o *opaqueClient) showsPrimaries() bool {
 // primaryOf returns the client for the primary of a key, by the client's own map of slots. The caller has
 // checked [opaqueClient.showsPrimaries].
 func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis.Client, err error) {
-	defer rescue("the client", &err)
+	defer pipeline.Rescue("the client", &err)
 	client, err = o.Client.(clusterClient).MasterForKey(ctx, key)
 	if err != nil {
 		return nil, &wire.Unreached{Err: wire.Redact(err)}
@@ -117,7 +119,7 @@ func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis
 // route gives each primary of t its route. Each discovery uses new keys as routes, because a key whose slot is moving
 // leads to two primaries.
 func (o *opaqueClient) route(t *topology) {
-	stem := o.node.Prefix + greetingKey
+	stem := o.node.Prefix + handshake.GreetingKey
 	if allowed := o.allowedKey.Load(); allowed != nil {
 		stem = *allowed
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/handshake"
 )
 
 // sampleTimeouts is how long [Listener.Sample] waits, in node timeouts.
@@ -61,13 +62,13 @@ func (n *Node) visit(ctx context.Context, told chan<- string) {
 		return
 	}
 	defer c.hangUp()
-	told <- c.identity.server.Text
+	told <- c.greeting.Identity.Server.Text
 	<-ctx.Done()
 }
 
 // trySubscription returns why a subscription fails. A timeout proves nothing, so it is not an error.
 func (s *Listener) trySubscription(ctx context.Context) error {
-	ctx = Subscribing(ctx)
+	ctx = handshake.Subscribing(ctx)
 	_, err := s.subscribe(ctx, s.Channel+"-check", func(sub *redis.PubSub) (bool, error) {
 		_, err := sub.ReceiveTimeout(ctx, ListenPeriod)
 		return err == nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -167,7 +168,7 @@ func (s *suspects) enter(id keyID) error {
 	own := slices.DeleteFunc(slices.Clone(s.open), func(other keyID) bool { return other != id || id == 0 })
 	isFull := len(s.open) == maxAllHeldUp
 	if len(own) == maxHeldUp || len(own) > 0 && isFull {
-		return hookError{error: errHeldUp, unsent: true}
+		return pipeline.HookError{Err: errHeldUp, Unsent: true}
 	}
 	if isFull {
 		return errHeldUp // this ends the connection, and the next one takes the calls without lanes

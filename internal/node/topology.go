@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -122,13 +122,13 @@ func (o *opaqueClient) discoverTopology(ctx context.Context) (*topology, error) 
 // listSlots returns which primary serves which slots. It uses no script, because CLUSTER SLOTS in a script crashes
 // Valkey 8.0.0.
 func (o *opaqueClient) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
-	defer rescue("the client", &err)
+	defer pipeline.Rescue("the client", &err)
 	if client, ok := o.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
 		slots, err = client.Options().ClusterSlots(ctx)
 		return slots, wire.Redact(err)
 	}
 	reply, err := o.askAny(ctx, func() (wire.Value, error) {
-		reply, err := o.ask(ctx, o.Client, []any{"cluster", "slots"})
+		reply, err := o.Ask(ctx, o.Client, []any{"cluster", "slots"})
 		if err == nil && reply.Kind != wire.List {
 			err = wire.Error("ERR unsupported command: the reply is not a list")
 		}
@@ -229,7 +229,7 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 	for i := range t.primaries {
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
-	results := askEach(&o.group, len(asked), func(i int) (wire.Value, error) { return o.identify(ctx, asked[i]) })
+	results := askEach(&o.Sender, len(asked), func(i int) (wire.Value, error) { return o.identify(ctx, asked[i]) })
 	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
 	for pending := len(asked); pending > 0; {
 		select {
@@ -260,7 +260,7 @@ type result struct {
 
 // askEach calls ask concurrently for n questions, so that a dead server does not delay the replies of the other
 // servers. The returned channel receives one result for each question.
-func askEach(group *sync.WaitGroup, n int, ask func(i int) (wire.Value, error)) <-chan result {
+func askEach(group *pipeline.Sender, n int, ask func(i int) (wire.Value, error)) <-chan result {
 	results := make(chan result, n)
 	for i := range n {
 		group.Go(func() {

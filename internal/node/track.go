@@ -104,7 +104,7 @@ func (w *worker) track(now pulse.Moment) {
 	t.asked = now
 	ctx, cancel := context.WithTimeout(context.Background(), contactTimeouts*w.Timeout)
 	t.cancel = cancel
-	w.client.group.Go(func() { w.askClient(ctx, t) })
+	w.client.Go(func() { w.askClient(ctx, t) })
 }
 
 // takeAnswer closes the open question if its answer has arrived.
@@ -155,11 +155,7 @@ func (n *Node) hasAcquires() bool {
 
 // askClient sends INFO server through the application's client, stores the answer in t, and wakes the worker.
 func (n *Node) askClient(ctx context.Context, t *tracker) {
-	n.client.busy.Add(1)
-	defer n.client.busy.Add(-1)
-	info := &command{redis.NewCmd(ctx, infoServer...)}
-	err := safely("the client", func() error { return t.client.Process(ctx, info) })
-	reply, _ := wire.Of(info.Val())
+	reply, err := n.client.Process(ctx, t.client, wire.InfoServer)
 	t.answer.Store(&clientsAnswer{wire.RunOf(reply.Text), err})
 	n.rouse()
 }

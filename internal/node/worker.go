@@ -83,9 +83,9 @@ func (w *worker) begin(c *conn) {
 	}
 	w.clustered.Store(c.clustered)
 	c.askedRole = c.asked.Clock
-	w.measured(c.greetedIn)
+	w.measured(c.greeting.RoundTrip)
 	w.goUp()
-	c.meet(c.identity, true)
+	c.meet(c.greeting.Identity, c.asked.Clock, true)
 	w.Pulse.Touch(w.Clock())
 	w.introduce()
 	if c.bridge == nil {
@@ -96,7 +96,7 @@ func (w *worker) begin(c *conn) {
 // serve sends batches until the connection is of no more use, and closes it. If a second connection
 // has proved better, serve returns that one.
 func (w *worker) serve(c *conn) (next *conn) {
-	if c.origin.Host != "" {
+	if c.socket != nil && c.socket.Origin.Host != "" {
 		ctx, cancel := context.WithCancel(w.life)
 		defer cancel()
 		w.lookUps.Go(func() { w.followName(ctx, c) })
@@ -199,7 +199,7 @@ func (w *worker) end() {
 		w.tracker.cancel()
 	}
 	if w.client != nil {
-		w.client.group.Wait()
+		w.client.Wait()
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/sentinel"
@@ -109,7 +110,7 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 		if e.Settings.Dialer == nil {
 			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)
 		}
-		own := node.NewSubscriber(e.Settings)
+		own := handshake.NewSubscriber(e.Settings)
 		e.Settings.Dialer = n.lookUps.Watch(e.Settings.Dialer)
 		s.subscribers = append(s.subscribers, own)
 		subscriber = own
@@ -121,7 +122,7 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 	}
 	hooks := s.cfg.Hooks
 	n.Listener = &node.Listener{
-		Node: n.Node, Client: subscriber, Ctx: node.Subscribing(s.ctx), Channel: s.cfg.Channel,
+		Node: n.Node, Client: subscriber, Ctx: handshake.Subscribing(s.ctx), Channel: s.cfg.Channel,
 		Wake:   func(message string) { hooks.Wake(n, message) },
 		Missed: func() { hooks.Missed(n) },
 		Polls:  func(cause error) { hooks.Polling(n, cause) },

@@ -14,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/pulse"
@@ -81,7 +82,7 @@ func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration
 	}
 	settings := address.Tuned(address.SettingsOf(single), timeout)
 	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // the application has turned deadlines off with -2
-		settings.Dialer = node.WithDeadlines(settings.Dialer)
+		settings.Dialer = handshake.WithDeadlines(settings.Dialer)
 	}
 	return Endpoint{Name: name, Settings: settings, Follows: single}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/test/seam"
 )
 
@@ -44,7 +44,7 @@ func (w *World) OpenWithClock(now func() clock.Instant, opts ...redlock.Option) 
 // Endpoint is a node as one Locker knows it.
 type Endpoint struct {
 	Addr string // only a name: it is never looked up
-	Dial node.DialFunc
+	Dial handshake.DialFunc
 }
 
 // Endpoints returns the nodes under their own addresses, in a new slice.

@@ -1,4 +1,4 @@
-package node
+package handshake
 
 import (
 	"context"
@@ -9,12 +9,13 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/auth"
 
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// login gets the credentials of one connection, and follows a provider that streams them. The client
-// library would only pass new ones to connections that rest in its pool.
-type login struct {
+// Login gets the credentials of one connection, and follows a provider that streams them. The client
+// library would only pass new ones to connections that rest in its pool. The zero Login knows no password.
+type Login struct {
 	rotated     func()                // fresh has been set
 	fresh       atomic.Pointer[[]any] // an AUTH command that the server has yet to get
 	unsubscribe auth.UnsubscribeFunc
@@ -26,8 +27,8 @@ type login struct {
 const provider = "the credentials provider"
 
 // begin returns the present credentials. The options take precedence as in the client library.
-func (l *login) begin(ctx context.Context, o *redis.Options) (user, password string, err error) {
-	defer rescue(provider, &err)
+func (l *Login) begin(ctx context.Context, o *redis.Options) (user, password string, err error) {
+	defer pipeline.Rescue(provider, &err)
 	switch {
 	case o.StreamingCredentialsProvider != nil:
 		var c auth.Credentials
@@ -46,8 +47,8 @@ func (l *login) begin(ctx context.Context, o *redis.Options) (user, password str
 }
 
 // OnNext takes new credentials from the provider.
-func (l *login) OnNext(c auth.Credentials) {
-	_ = safely(provider, func() error { // as in OnError
+func (l *Login) OnNext(c auth.Credentials) {
+	_ = pipeline.Safely(provider, func() error { // as in OnError
 		user, password := c.BasicAuth()
 		l.remember(password)
 		command := []any{"auth", user, password}
@@ -62,22 +63,30 @@ func (l *login) OnNext(c auth.Credentials) {
 
 // OnError does nothing. The connection works for as long as the server accepts the old credentials,
 // and the next connection reports the provider's error.
-func (l *login) OnError(error) {}
+func (l *Login) OnError(error) {}
 
-func (l *login) end() {
+// TakeAuth returns the AUTH command for credentials that the server has yet to get, or nil. Only one goroutine may call it.
+func (l *Login) TakeAuth() []any {
+	if l.fresh.Load() == nil {
+		return nil
+	}
+	return *l.fresh.Swap(nil)
+}
+
+func (l *Login) end() {
 	if l.unsubscribe != nil {
-		_ = safely(provider, l.unsubscribe)
+		_ = pipeline.Safely(provider, l.unsubscribe)
 	}
 }
 
-func (l *login) remember(password string) {
+func (l *Login) remember(password string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.passwords = [2]string{password, l.passwords[0]}
 }
 
-// hasPassword reports whether the server may have been given a password.
-func (l *login) hasPassword() bool {
+// HasPassword reports whether the server may have been given a password.
+func (l *Login) HasPassword() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.passwords != [2]string{}
@@ -87,8 +96,8 @@ func (l *login) hasPassword() bool {
 // decide what the node does next, so they must stay.
 const minDistinct = 9
 
-// redact removes credentials from the reply to a command other than the login.
-func (l *login) redact(v *wire.Value) {
+// Redact removes credentials from the reply to a command other than the login.
+func (l *Login) Redact(v *wire.Value) {
 	l.redactAll(v.List)
 	if v.Kind != wire.Failure {
 		return
@@ -103,8 +112,8 @@ func (l *login) redact(v *wire.Value) {
 	}
 }
 
-func (l *login) redactAll(replies []wire.Value) {
+func (l *Login) redactAll(replies []wire.Value) {
 	for i := range replies {
-		l.redact(&replies[i])
+		l.Redact(&replies[i])
 	}
 }

@@ -1,37 +1,20 @@
-package node
+package handshake
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/pipeline"
 )
-
-// rescue turns a panic in the application's code into an error. It must be deferred. That code runs
-// on our goroutines, where the application cannot recover.
-func rescue(culprit string, err *error) {
-	if value := recover(); value != nil {
-		*err = panicError(fmt.Sprintf("%s panicked: %v", culprit, value))
-	}
-}
-
-type panicError string
-
-func (e panicError) Error() string { return string(e) }
-
-// safely calls code of the application.
-func safely(culprit string, f func() error) (err error) {
-	defer rescue(culprit, &err)
-	return f()
-}
 
 // DialFunc makes a network connection, like the Dialer in the client library's options.
 type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // dialSafely returns a connection whose methods do not panic.
 func dialSafely(ctx context.Context, dial DialFunc, network, addr string) (_ net.Conn, err error) {
-	defer rescue("the dialer", &err)
+	defer pipeline.Rescue("the dialer", &err)
 	conn, err := dial(ctx, network, addr)
 	if err != nil {
 		return nil, err
@@ -43,32 +26,32 @@ func dialSafely(ctx context.Context, dial DialFunc, network, addr string) (_ net
 type safeConn struct{ conn net.Conn }
 
 func (c safeConn) Read(p []byte) (_ int, err error) {
-	defer rescue("the connection", &err)
+	defer pipeline.Rescue("the connection", &err)
 	return c.conn.Read(p)
 }
 
 func (c safeConn) Write(p []byte) (_ int, err error) {
-	defer rescue("the connection", &err)
+	defer pipeline.Rescue("the connection", &err)
 	return c.conn.Write(p)
 }
 
 func (c safeConn) Close() (err error) {
-	defer rescue("the connection", &err)
+	defer pipeline.Rescue("the connection", &err)
 	return c.conn.Close()
 }
 
 func (c safeConn) SetDeadline(t time.Time) (err error) {
-	defer rescue("the connection", &err)
+	defer pipeline.Rescue("the connection", &err)
 	return c.conn.SetDeadline(t)
 }
 
 func (c safeConn) SetReadDeadline(t time.Time) (err error) {
-	defer rescue("the connection", &err)
+	defer pipeline.Rescue("the connection", &err)
 	return c.conn.SetReadDeadline(t)
 }
 
 func (c safeConn) SetWriteDeadline(t time.Time) (err error) {
-	defer rescue("the connection", &err)
+	defer pipeline.Rescue("the connection", &err)
 	return c.conn.SetWriteDeadline(t)
 }
 

@@ -1,25 +1,27 @@
-package node
+package handshake
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
+	"os"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// greeting records the server's first bytes while the client greets. A server may explain why it
+// recorder records the server's first bytes while the client greets. A server may explain why it
 // closes the connection, but the client reads this only after a successful write.
-type greeting struct {
+type recorder struct {
 	net.Conn
 	mu    sync.Mutex
 	words []byte // the first bytes from the server
@@ -27,7 +29,7 @@ type greeting struct {
 
 const maxWords = 256
 
-func (g *greeting) Read(p []byte) (int, error) {
+func (g *recorder) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
 	g.mu.Lock()
 	if room := maxWords - len(g.words); n > 0 && room > 0 {
@@ -37,7 +39,7 @@ func (g *greeting) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (g *greeting) Write(p []byte) (int, error) {
+func (g *recorder) Write(p []byte) (int, error) {
 	n, err := g.Conn.Write(p)
 	if err != nil {
 		_ = g.SetReadDeadline(time.Now().Add(pulse.Period))
@@ -51,11 +53,11 @@ func (g *greeting) Write(p []byte) (int, error) {
 }
 
 // Close leaves the connection open, because it outlives the client that greets.
-func (g *greeting) Close() error { return nil }
+func (g *recorder) Close() error { return nil }
 
 // explain returns a better reason than err if the server's first line tells one. If the server was
 // given a secret, a line of another protocol is not quoted.
-func (g *greeting) explain(err error, secret bool) error {
+func (g *recorder) explain(err error, secret bool) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	line, _, _ := strings.Cut(string(g.words), "\n")
@@ -88,30 +90,42 @@ func tellsMore(hello wire.Error, err error) bool {
 
 const tlsAlert = 0x15 // begins the answer of a TLS server to plain text
 
-// mismatch adds advice if the first connection fails without an explanation: perhaps only one side
+// AdviseOnTLS adds advice if the first connection fails without an explanation: perhaps only one side
 // speaks TLS. kind ends the scheme of the node's URL.
-func mismatch(err error, speaksTLS bool, kind string) error {
-	late, timed := errors.AsType[interface {
+func AdviseOnTLS(err error, speaksTLS bool, kind string) error {
+	limit, timed := errors.AsType[interface {
 		error
 		Timeout() bool
 	}](err)
 	_, alien := errors.AsType[tls.RecordHeaderError](err)
 	switch {
-	case speaksTLS && (timed && late.Timeout() || alien):
+	case speaksTLS && (timed && limit.Timeout() || alien):
 		return fmt.Errorf("%w (if the node does not speak TLS, use redis%s://)", err, kind)
-	case !speaksTLS && wasClosed(err):
+	case !speaksTLS && pipeline.WasClosed(err):
 		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://; "+
 			"if it is a proxy such as twemproxy, use the servers behind it)", err, kind)
 	}
 	return err
 }
 
-// wasClosed reports whether the other side closed an established connection.
-func wasClosed(err error) bool {
-	if op, ok := errors.AsType[*net.OpError](err); ok && (op.Op == "dial" || op.Timeout()) {
-		return false
+// LateError is the fault of a node not connected in time.
+type LateError struct{ After time.Duration }
+
+func (e LateError) Timeout() bool { return true }
+
+func (e LateError) Error() string {
+	return fmt.Sprintf("not connected within %v", clock.Rounded(e.After))
+}
+
+// Late returns err, or a LateError if err is the end of a time limit.
+func Late(err error, limit time.Duration) error {
+	if IsLate(err) {
+		return LateError{limit}
 	}
-	code, system := errors.AsType[syscall.Errno](err)
-	return system && !code.Timeout() || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, io.ErrClosedPipe)
+	return err
+}
+
+// IsLate reports whether err is the end of a time limit.
+func IsLate(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }

@@ -1,0 +1,13 @@
+// Package handshake dials one server, logs in and greets it. The greeting finds out who the server is and how it takes
+// scripts. A [Dialer] does all of that and returns a [Socket], whereas a [Greeter] only greets, through a client that
+// has its own connections.
+//
+// # Promises
+//
+//   - A dial fails unless the login has finished, and the server has said who it is or has refused that for good.
+//     A Trusted server may also answer with an error that is not known to pass.
+//   - A greeting fails if there is no way to call scripts.
+//   - A Socket logs in as a go-redis client with the same options would, and follows credentials that change.
+//   - A panic in a dialer, connection or provider is an error.
+//   - No error quotes credentials: see [wire.Redact].
+package handshake

@@ -1,0 +1,91 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Client is all that a pipeline needs of a client.
+type Client interface{ Pipeline() redis.Pipeliner }
+
+// Command is a command that the client library sends only once.
+type Command struct{ *redis.Cmd }
+
+// NoRetry keeps the client library from sending a command again after a lost reply. The second SET
+// NX would find the key of the first, and look like a refusal by another holder.
+func (*Command) NoRetry() bool { return true }
+
+func (c Command) isTouched() bool {
+	_, isUnanswered := c.Val().(unanswered)
+	return !isUnanswered || c.Err() != nil
+}
+
+// unanswered is the value of a command until the client reads a reply to it. Only this tells a server's error in
+// reply to the command from one in reply to the client's login, which the client may put on every command.
+type unanswered struct{}
+
+func newCmd(ctx context.Context, args []any) *redis.Cmd {
+	cmd := redis.NewCmd(ctx, slices.Clone(args)...) // other nodes send the arguments too, and a hook may change them
+	cmd.SetVal(unanswered{})
+	return cmd
+}
+
+// Observer gets the arguments of a pipeline as they were before the hooks ran, and the same commands afterwards.
+type Observer func(ctx context.Context, commands [][]any, sent []Command)
+
+// Run sends commands through a client. It returns the replies up to the first that is missing, and
+// why that one is. unsent means that a hook has returned that error without touching any command, whereas the client
+// library gives each a reply or an error, unless the server has refused its login.
+func Run(
+	ctx context.Context, client Client, commands [][]any, observe Observer,
+) (replies []wire.Value, unsent bool, err error) {
+	defer Rescue("the client", &err)
+	pipe, cmds := client.Pipeline(), make([]Command, len(commands))
+	for i, args := range commands {
+		cmds[i].Cmd = newCmd(ctx, args)
+		_ = pipe.Process(ctx, &cmds[i]) // only queues
+	}
+	_, execErr := pipe.Exec(ctx)
+	if observe != nil {
+		observe(ctx, commands, cmds)
+	}
+	unsent = execErr != nil && !wire.IsReply(execErr) && !slices.ContainsFunc(cmds, Command.isTouched)
+	replies = make([]wire.Value, 0, len(cmds))
+	for _, cmd := range cmds {
+		reply, err := replyOf(cmd.Cmd, execErr)
+		if err != nil {
+			return replies, unsent, err
+		}
+		replies = append(replies, reply)
+	}
+	return replies, false, nil
+}
+
+// replyOf returns the server's reply to a command, which may be an error, or why there is none. execErr is the
+// error of its pipeline.
+func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
+	reply, err := cmd.Result()
+	_, isUnanswered := reply.(unanswered)
+	switch {
+	case errors.Is(err, redis.Nil) && !isUnanswered: // OnConnect or a provider of credentials may return it too
+		return wire.Value{Kind: wire.Nil}, nil
+	case err != nil && !wire.IsReply(err):
+		return wire.Value{}, err
+	case isUnanswered:
+		return wire.Value{}, &wire.Unreached{Err: cmp.Or(err, execErr, errors.New("no reply"))}
+	case err != nil:
+		reply = err
+	}
+	v, ok := wire.Of(reply)
+	if !ok {
+		v = wire.Value{Kind: wire.Failure, Text: fmt.Sprintf("unexpected reply of type %T", reply)}
+	}
+	return v, nil
+}

@@ -1,0 +1,70 @@
+package pipeline
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Sender sends pipelines through a client of the application. The client may block on a pipeline for as long as its own
+// settings allow, so the Sender counts the open pipelines, and owns the goroutines that use the client. Its fields are
+// set once, and its methods are safe for concurrent use.
+type Sender struct {
+	Client   Client
+	Timeout  time.Duration  // of the ctx of each pipeline, which the client may ignore
+	Observe  Observer       // may be nil
+	Returned func(busy int) // a pipeline has come back, and so many have not
+
+	group sync.WaitGroup
+	busy  atomic.Int32
+}
+
+// Send sends the commands as one pipeline. It returns the replies up to the first that is missing, and why that one is.
+// The error is redacted, and may be a [HookError].
+func (s *Sender) Send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
+	return s.SendBy(ctx, s.Client, commands...)
+}
+
+// SendBy sends the commands as one pipeline through client, which is either s.Client or the client that s.Client keeps
+// for one server of a cluster.
+func (s *Sender) SendBy(ctx context.Context, client Client, commands ...[]any) ([]wire.Value, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	s.busy.Add(1)
+	replies, unsent, err := Run(ctx, client, commands, s.Observe)
+	s.Returned(int(s.busy.Add(-1)))
+	return replies, blameHook(wire.Redact(err), unsent)
+}
+
+// Ask is [Sender.SendBy] for one command. It returns an error reply as an error, which is not redacted.
+func (s *Sender) Ask(ctx context.Context, client Client, command []any) (wire.Value, error) {
+	replies, err := s.SendBy(ctx, client, command)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	return replies[0], replies[0].Err()
+}
+
+// Process sends one command through client, outside any pipeline and without a timeout. The error is not redacted.
+func (s *Sender) Process(ctx context.Context, client *redis.Client, args []any) (wire.Value, error) {
+	s.busy.Add(1)
+	defer s.busy.Add(-1)
+	cmd := &Command{redis.NewCmd(ctx, args...)}
+	err := Safely("the client", func() error { return client.Process(ctx, cmd) })
+	reply, _ := wire.Of(cmd.Val())
+	return reply, err
+}
+
+// Busy returns how many pipelines and commands have not come back.
+func (s *Sender) Busy() int { return int(s.busy.Load()) }
+
+// Go runs f, which uses the client, on a new goroutine.
+func (s *Sender) Go(f func()) { s.group.Go(f) }
+
+// Wait waits for the goroutines of Go.
+func (s *Sender) Wait() { s.group.Wait() }
