@@ -153,8 +153,13 @@ func (w *worker) dial(now pulse.Moment) {
 }
 
 func (w *worker) backOff(now pulse.Moment) {
-	w.dialAt = now.Pulse + probeDelay(w.failures, w.Chance.Float64(""))
+	w.dialAt = now.Pulse + w.RetryDelay(w.failures)
 	w.failures++
+}
+
+// RetryDelay returns how long to wait before connecting again after so many failures in a row.
+func (n *Node) RetryDelay(failures int) time.Duration {
+	return probeDelay(failures, n.Chance.Float64(""))
 }
 
 // probeDelay returns how long to wait before the next probe. The first probe comes at once: one cut

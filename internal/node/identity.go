@@ -100,7 +100,7 @@ func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
 	n, runID := c.node, id.Run()
 	switch {
 	case c.left != nil:
-	case runID != "" && runID != n.latestRunID() && !n.Trusted:
+	case runID != "" && runID != n.LatestRunID() && !n.Trusted:
 		c.leave(errNewRun)
 	default:
 		c.meet(id, asked, false)
@@ -116,7 +116,7 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 			info += id.Persistence.Text
 		}
 	}
-	if runID := id.Run(); runID != "" && runID != n.latestRunID() {
+	if runID := id.Run(); runID != "" && runID != n.LatestRunID() {
 		n.runID.Store(new(strings.Clone(runID)))
 	}
 	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
@@ -128,8 +128,8 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	c.known.Store(told) // so a replica is asked again before each call
 }
 
-// latestRunID returns the last run_id that a server has told, or "".
-func (n *Node) latestRunID() string {
+// LatestRunID returns the last run_id that a server has told, or "".
+func (n *Node) LatestRunID() string {
 	if runID := n.runID.Load(); runID != nil {
 		return *runID
 	}

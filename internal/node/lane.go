@@ -142,7 +142,7 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 // what the node knows of the server, so the connection's own INFO questions do not depend on any lane.
 func (c *conn) confirmRun(b *batch, a Answer) {
 	runID := wire.RunOf(a.Reply.Text)
-	b.identifies = a.Err == nil && runID == c.node.latestRunID()
+	b.identifies = a.Err == nil && runID == c.node.LatestRunID()
 	if !b.identifies && runID != "" && c.left == nil {
 		c.leave(errNewRun)
 	}

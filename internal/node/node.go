@@ -138,6 +138,14 @@ func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 	return n
 }
 
+// TrackedClient returns the client that was given to Beside, or nil.
+func (n *Node) TrackedClient() *redis.Client {
+	if n.tracker == nil {
+		return nil
+	}
+	return n.tracker.client
+}
+
 // Opaque reports whether the node sends through a client, so that connections may end unnoticed.
 func (n *Node) Opaque() bool { return n.opaque.Load() }
 

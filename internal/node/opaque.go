@@ -83,7 +83,7 @@ func (o *opaqueClient) greet(ctx context.Context) (*conn, error) {
 	if o.showsPrimaries() || o.topology.Load() != nil {
 		return o.greetCluster(ctx)
 	}
-	if o.node.latestRunID() == "" && o.spreadsKeys(ctx) { // a greeting would need an answer from all its servers
+	if o.node.LatestRunID() == "" && o.spreadsKeys(ctx) { // a greeting would need an answer from all its servers
 		info, err := o.askAny(ctx, func() (wire.Value, error) { return o.Ask(ctx, o.Client, wire.InfoServer) })
 		if handshake.IsLate(err) {
 			return nil, err

@@ -127,7 +127,7 @@ func (w *worker) hasMoved() bool {
 	if t == nil || w.Opaque() {
 		return false
 	}
-	if t.reached == w.latestRunID() {
+	if t.reached == w.LatestRunID() {
 		t.reached = ""
 	}
 	return t.reached != ""

@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/listener"
 	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/sentinel"
@@ -22,7 +23,7 @@ import (
 type Node struct {
 	*node.Node
 	Name     string
-	Listener *node.Listener // receives the wake-ups that the node publishes
+	Listener *listener.Listener // receives the wake-ups that the node publishes
 
 	hash         uint64 // the hash of the node's address, which GateAmong uses to order the nodes
 	guard        *guard.Guard
@@ -121,7 +122,7 @@ func (s *Set) newNode(i int, e Endpoint) *Node {
 		}
 	}
 	hooks := s.cfg.Hooks
-	n.Listener = &node.Listener{
+	n.Listener = &listener.Listener{
 		Node: n.Node, Client: subscriber, Ctx: handshake.Subscribing(s.ctx), Channel: s.cfg.Channel,
 		Wake:   func(message string) { hooks.Wake(n, message) },
 		Missed: func() { hooks.Missed(n) },

@@ -1,4 +1,4 @@
-package node
+package listener
 
 import (
 	"context"
@@ -28,7 +28,7 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe
 	told := make(chan string, n)
 	subscribed := make(chan error, 1) // nil once the result has been taken
 	for range n {
-		go s.Node.visit(ctx, told)
+		go s.visit(ctx, told)
 	}
 	go func() { subscribed <- s.trySubscription(ctx) }()
 	limit := s.Node.Pulse.Timer(sampleTimeouts * s.Node.Timeout)
@@ -55,14 +55,14 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe
 // visit opens a new connection, and sends the server's reply to INFO server on the channel told, or "" if it cannot
 // connect. The connection stays open until ctx ends, so that a load balancer that counts connections chooses another
 // server for the next connection.
-func (n *Node) visit(ctx context.Context, told chan<- string) {
-	c, err := n.connect(ctx, address.ConnectLimit)
+func (s *Listener) visit(ctx context.Context, told chan<- string) {
+	c, err := s.Node.Dial(ctx, address.ConnectLimit)
 	if err != nil {
 		told <- ""
 		return
 	}
-	defer c.hangUp()
-	told <- c.greeting.Identity.Server.Text
+	defer c.HangUp()
+	told <- c.Greeting.Identity.Server.Text
 	<-ctx.Done()
 }
 

@@ -1,4 +1,4 @@
-package node
+package listener
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -18,6 +19,9 @@ import (
 // ListenPeriod is how long a connection may be silent. Then it is tested. If nobody waits, it is
 // closed.
 const ListenPeriod = 3 * time.Second
+
+// maxInVain is how many subscriptions in a row must fail while the node is up before that is reported.
+const maxInVain = 3
 
 // Subscriber is all a Listener needs of a client.
 type Subscriber interface {
@@ -28,7 +32,7 @@ type Subscriber interface {
 // there, and disconnects when there has been none for a while. Nothing depends on it: without a
 // wake-up, a waiter tries again at its next poll.
 type Listener struct {
-	Node    *Node
+	Node    *node.Node
 	Client  Subscriber
 	Ctx     context.Context // ends the listening
 	Channel string
@@ -103,11 +107,11 @@ func (s *Listener) run(exited chan struct{}) {
 		case s.Ctx.Err() != nil || !s.Node.Answers(s.Node.Clock()):
 			inVain = 0
 		default:
-			if inVain++; inVain >= maxErrors || wire.Barred(err) {
+			if inVain++; inVain >= maxInVain || wire.Barred(err) {
 				s.note(&s.deaf, fmt.Errorf("cannot subscribe to the channels redlock/*: %w", err))
 			}
 		}
-		delay := time.NewTimer(probeDelay(failures+1, s.Node.Chance.Float64("")))
+		delay := time.NewTimer(s.Node.RetryDelay(failures + 1))
 		select {
 		case <-delay.C:
 		case <-s.Ctx.Done():
@@ -139,8 +143,8 @@ func (s *Listener) subscribe(
 ) (heard bool, err error) {
 	defer pipeline.Rescue("the client", &err)
 	client := s.Client
-	if f := s.Node.tracker; f != nil && s.Node.Opaque() {
-		client = f.client
+	if tracked := s.Node.TrackedClient(); tracked != nil && s.Node.Opaque() {
+		client = tracked
 	}
 	sub := client.Subscribe(ctx, channel)
 	end := func() { _ = pipeline.Safely("the client", sub.Close) }
@@ -157,9 +161,9 @@ func (s *Listener) subscribe(
 
 // receive also ends when the node has gone to another server than that of the subscription.
 func (s *Listener) receive(sub *redis.PubSub) (heard bool, _ error) {
-	runID := s.Node.latestRunID()
+	runID := s.Node.LatestRunID()
 	for tested := false; ; {
-		if heard && runID != "" && runID != s.Node.latestRunID() {
+		if heard && runID != "" && runID != s.Node.LatestRunID() {
 			return heard, nil
 		}
 		message, err := sub.ReceiveTimeout(s.Ctx, ListenPeriod)
