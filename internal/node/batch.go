@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/redlock-go/redlock/internal/opaque"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -37,12 +38,12 @@ type batch struct {
 
 	// These are for a bridge, and do not change once the batch is open.
 	commands   [][]any
-	args       int            // in all commands
-	keys       []string       // of the calls
-	callers    []caller       // of the calls that have a ctx
-	laneKeys   map[keyID]bool // nil unless a lane sends it
-	ofCulprits bool           // each of those keys has been stopped alone
-	overlaps   bool           // it was sent beside others, so the client may have had to connect for it
+	args       int             // in all commands
+	keys       []string        // of the calls
+	callers    []opaque.Caller // of the calls that have a ctx
+	laneKeys   map[keyID]bool  // nil unless a lane sends it
+	ofCulprits bool            // each of those keys has been stopped alone
+	overlaps   bool            // it was sent beside others, so the client may have had to connect for it
 }
 
 func (b *batch) inLane() bool { return b.laneKeys != nil }
@@ -202,13 +203,13 @@ func (b *batch) noteCalls(requests []request) {
 		if !ok || owner.Context() == nil {
 			continue
 		}
-		c := caller{ctx: owner.Context()}
+		c := opaque.Caller{Ctx: owner.Context()}
 		switch {
 		case r.call.Class != Acquire:
 		case r.cmd.Args == nil:
-			c.key = r.cmd.Set.Key.(string)
+			c.Key = r.cmd.Set.Key.(string)
 		default:
-			c.key = r.cmd.Args[wire.FirstKeyIndex(r.cmd.Args)].(string)
+			c.Key = r.cmd.Args[wire.FirstKeyIndex(r.cmd.Args)].(string)
 		}
 		b.callers = append(b.callers, c)
 	}

@@ -3,8 +3,6 @@ package node
 import (
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -124,10 +122,7 @@ func (w *worker) advised(err error) error {
 	case !w.Opaque():
 		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "")
 	}
-	if cluster, ok := w.client.Client.(*redis.ClusterClient); ok && cluster.Options().ClusterSlots == nil {
-		return handshake.AdviseOnTLS(handshake.Late(err, 2*w.Timeout), cluster.Options().TLSConfig != nil, "+cluster")
-	}
-	return err
+	return w.client.Advise(err)
 }
 
 // untilDial returns the time until a node without a connection should dial.

@@ -3,10 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/opaque"
 	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -21,17 +22,17 @@ import (
 //   - Pipelines take different connections, and may overtake each other. So those that are open together have no
 //     key in common (overlap.go).
 //
-// The client's hooks see each pipeline. lane.go keeps what they do to one call from the others, and renaming.go
+// The client's hooks see each pipeline. lane.go keeps what they do to one call from the others, and package opaque
 // notices if they name keys by the ctx.
 
 // bridge takes the place of a connection's socket. The worker hands each batch to a carrier: a goroutine that sends
-// the batch, delivers its replies, and then waits for another. Carriers belong to the client's group, and end with ctx.
+// the batch, delivers its replies, and then waits for another. Carriers belong to the client, and end with ctx.
 type bridge struct {
 	conn     *conn
-	client   *opaqueClient
-	pipeline pipelineFunc
-	ctx      context.Context // cancelled when the connection is closed
-	cancel   context.CancelFunc
+	client   *opaque.Client
+	link     *opaque.Link
+	suspects *suspects
+	ctx      context.Context // of the link, which is closed with the connection
 
 	// reader is a lock with room for one. The carrier that holds it is the reader of the connection. The worker takes
 	// it when it closes the connection, and never gives it back.
@@ -63,18 +64,21 @@ const splitsPerProbe = 8
 // nothing, because some hooks pass the pipeline on from another goroutine, and stop waiting for it after a time limit.
 const promptRefusal = 20 * time.Millisecond
 
-// pipelineFunc sends one pipeline, and returns the replies to the questions for these sections of INFO, followed by
-// those to the commands. It asks the questions last, and is safe for concurrent use.
-type pipelineFunc func(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error)
-
-// bridgeOver makes c send through a client.
-func (c *conn) bridgeOver(o *opaqueClient, send pipelineFunc) {
+// connectThroughClient greets the server, and returns a connection over a new bridge.
+func (n *Node) connectThroughClient(ctx context.Context) (*conn, error) {
+	link, err := n.client.Connect(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(n, link.Greeting, new(handshake.Login))
 	c.bridge = &bridge{
-		conn: c, client: o, pipeline: send,
+		conn: c, client: n.client, link: link, suspects: &n.suspects, ctx: link.Context(),
 		reader: make(chan struct{}, 1), carriers: make(chan *batch),
 	}
-	c.bridge.ctx, c.bridge.cancel = context.WithCancel(context.Background())
 	c.out.keepsArgs, c.out.divert = true, c.bridge.divert
+	c.out.single.Store(link.IsCluster())
+	link.Watch(c.fail)
+	return c, nil
 }
 
 // send begins the pipeline for an open batch.
@@ -104,21 +108,18 @@ func (br *bridge) runCarrier(b *batch) {
 func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 	calls := len(b.requests) - b.own
 	if calls == 1 && len(b.callers) == 1 {
-		b.callers[0].isLender = true
+		b.callers[0].IsLender = true
 	}
-	p := &pipelineCtx{Context: ctx, client: br.client, callers: b.callers}
-	sections, commands := splitInfo(b.commands)
-	replies, err := br.pipeline(p, sections, commands)
-	if err == nil {
-		return outcome{replies: replies, err: pipeline.MayHaveRun(br.checkNames(p))}
+	replies, err := br.link.Send(ctx, b.commands, b.callers)
+	if replies != nil {
+		return outcome{replies: replies, err: err}
 	}
 	if br.conn.node.Pulse.Now()-b.sent.Pulse > promptRefusal {
 		err = pipeline.MayHaveRun(err)
 	}
 	willSplit := pipeline.IsHookError(err) && calls > 1 && ctx.Err() == nil
 	if willSplit && (!b.inLane() || br.splits.Add(1)%splitsPerProbe == 0) {
-		_, again := br.client.Send(ctx, wire.InfoServer)
-		return outcome{err: err, keyless: pipeline.IsHookError(again)}
+		return outcome{err: err, keyless: br.client.RefusesAll(ctx)}
 	}
 	return outcome{err: err, keyless: calls == 0}
 }
@@ -141,12 +142,12 @@ func (br *bridge) deliver(b *batch, result outcome) {
 		return
 	case result.err != nil:
 		b.unsent = refusal.Unsent
-		br.client.suspects.merge()
-		br.client.refused.Store(byHook)
+		br.suspects.merge()
+		br.client.NoteFailure(result.err)
 		c.fail(result.err)
 		return
 	case b.inLane():
-		br.client.suspects.acquit(b.requests[b.own:])
+		br.suspects.acquit(b.requests[b.own:])
 	}
 	c.noteArrival(!b.inLane())
 	for _, v := range result.replies {
@@ -161,27 +162,3 @@ func (br *bridge) deliver(b *batch, result outcome) {
 
 // awaitReader is called after the connection has ended. It returns when no reply is being delivered, or will be.
 func (br *bridge) awaitReader() { br.reader <- struct{}{} }
-
-// splitInfo takes the questions for sections of INFO off the front of a batch's commands.
-func splitInfo(commands [][]any) (sections []string, rest [][]any) {
-	for len(commands) > 0 && asksForSection(commands[0]) {
-		sections = append(sections, commands[0][1].(string))
-		commands = commands[1:]
-	}
-	return sections, commands
-}
-
-func asksForSection(command []any) bool { return len(command) == 2 && command[0] == "info" }
-
-// pipelineToServer is the [pipelineFunc] for a single server.
-func (o *opaqueClient) pipelineToServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
-	all := slices.Clip(commands)
-	for _, section := range sections {
-		all = append(all, []any{"info", section})
-	}
-	replies, err := o.Send(ctx, all...)
-	if err != nil || len(sections) == 0 {
-		return replies, err
-	}
-	return slices.Concat(replies[len(commands):], replies[:len(commands)]), nil
-}

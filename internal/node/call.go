@@ -90,3 +90,6 @@ func newQuestion(args []any, heed func(Answer)) *Call {
 
 func (q *question) Take(*Call) (wire.Command, bool) { return wire.Command{Args: q.args}, true }
 func (q *question) Answer(_ *Call, a Answer)        { q.heed(a) }
+
+var errRenames = errors.New("a hook of the client names keys by a value in the ctx, which calls that share a pipeline " +
+	"do not have, so a lock could get two holders: put that value, such as the tenant, into the name of the lock")

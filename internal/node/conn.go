@@ -21,7 +21,6 @@ type conn struct {
 	bridge     *bridge           // nil with a socket
 	login      *handshake.Login  // never nil
 	greeting   handshake.Greeting
-	clustered  bool          // it is a bridge to the primaries of a topology
 	likeClient bool          // it was found to lead where the client of the node does
 	exited     chan struct{} // closed by the reader of a socket as its last act
 
@@ -321,7 +320,7 @@ func (c *conn) abandon(b *batch, why error) {
 
 func (c *conn) hangUp() {
 	if c.bridge != nil {
-		c.bridge.cancel()
+		c.bridge.link.Close()
 		return
 	}
 	c.socket.HangUp()

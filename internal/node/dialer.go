@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/opaque"
 	"github.com/redlock-go/redlock/internal/pulse"
 )
 
@@ -43,7 +44,19 @@ func newDialer(n *Node) dialer {
 
 // full reports whether the next dial must wait until an earlier one, or a pipeline, has come back.
 func (d *dialer) full() bool {
-	return d.open >= maxDials || d.node.client != nil && d.node.client.full()
+	return d.open >= maxDials || d.node.client != nil && d.clientIsFull()
+}
+
+// clientIsFull reports whether too many pipelines are stuck in the client. The pipelines of suspects are not counted,
+// because they have their own limit, [maxAllHeldUp].
+func (d *dialer) clientIsFull() bool {
+	n := d.node
+	_, inLanes := n.suspects.count(n.Clock)
+	busy := n.client.Busy() - inLanes
+	if busy >= maxDials {
+		return true
+	}
+	return busy >= opaque.MaxStuck && !n.watched.Load() && !n.client.IsCluster() // the other servers of a cluster may answer
 }
 
 // start begins a dial. It wakes the worker when there is a result.
@@ -61,7 +74,7 @@ func (d *dialer) start(now pulse.Moment) {
 	go func() {
 		switch {
 		case n.settings == nil:
-			r.conn, r.err = n.client.connect(r.ctx)
+			r.conn, r.err = n.connectThroughClient(r.ctx)
 		case reached != "":
 			r.conn, r.err = n.connectLikeClient(r.ctx, reached)
 		default:
@@ -117,13 +130,9 @@ func (d *dialer) stop() {
 	}
 }
 
-func (n *Node) greeter() *handshake.Greeter {
-	return &handshake.Greeter{Pulse: n.Pulse, Scripts: n.Scripts, Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted}
-}
-
 // Dial makes a connection like the node's own, which the caller must hang up. The node must not come from Over.
 func (n *Node) Dial(ctx context.Context, limit time.Duration) (*handshake.Socket, error) {
-	d := handshake.Dialer{Greeter: *n.greeter(), Settings: n.settings, Borrowed: n.tracker != nil, Rotated: n.rouse}
+	d := handshake.Dialer{Greeter: n.greeter(), Settings: n.settings, Borrowed: n.tracker != nil, Rotated: n.rouse}
 	return d.Dial(ctx, limit)
 }
 

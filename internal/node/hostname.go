@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -28,7 +29,7 @@ var errNameMoved = errors.New("the host name leads to another server")
 // look-up or trial connection changes nothing. followName returns when ctx ends.
 func (n *Node) followName(ctx context.Context, c *conn) {
 	begin, absences, use := n.Clock(), 0, n.clientsUse()
-	for sleep(ctx, lookUpPeriod) {
+	for clock.Sleep(ctx, lookUpPeriod) {
 		if n.Clock().Since(begin) >= settledAfter {
 			n.nameMoves.Store(0)
 		}

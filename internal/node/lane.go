@@ -35,7 +35,7 @@ type diverted struct {
 
 // divert takes out the requests for suspects, and those that would overtake them. The worker calls it.
 func (br *bridge) divert(requests []request) (others []request) {
-	c, suspects := br.conn, &br.client.suspects
+	c, suspects := br.conn, br.suspects
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if keys, open := suspects.count(c.node.Clock); keys+open+br.lanes == 0 || len(requests) == 0 {
@@ -91,7 +91,7 @@ func (br *bridge) runLane() {
 // its pipeline. If there is none, it ends the lane and returns nil. It also takes out the calls that were dropped or
 // have waited for a node timeout, so that no backlog builds up.
 func (br *bridge) nextBatch() (b *batch, stale []*Call) {
-	c, n, suspects := br.conn, br.conn.node, &br.client.suspects
+	c, n, suspects := br.conn, br.conn.node, br.suspects
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, mustWait, keys := n.Pulse.Moment(), br.keysInLanes(), make(map[keyID]bool)
@@ -152,7 +152,7 @@ func (c *conn) confirmRun(b *batch, a Answer) {
 // exchangeInLane gives up early, so that there is time to ask again: the client may merely have sent the pipeline on a
 // dead connection.
 func (br *bridge) exchangeInLane(b *batch) outcome {
-	c, n, suspects := br.conn, br.conn.node, &br.client.suspects
+	c, n, suspects := br.conn, br.conn.node, br.suspects
 	var only keyID
 	if len(b.laneKeys) == 1 {
 		only = slices.Collect(maps.Keys(b.laneKeys))[0]
@@ -250,7 +250,7 @@ func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
 	if singly {
 		few = int(min(maxSingles, maxLanes*max(1, n.Timeout/4/n.RoundTrip())))
 	}
-	return br.client.suspects.add(calls, few, n.Clock())
+	return br.suspects.add(calls, few, n.Clock())
 }
 
 // suspectOldest makes suspects of the keys in the oldest open batch, which has been silent for too long. Unless the
@@ -262,7 +262,7 @@ func (c *conn) suspectOldest(serverAnswers bool) {
 		calls, _ := c.batches.first().split()
 		c.bridge.suspect(calls, true)
 		if !serverAnswers {
-			c.bridge.client.suspects.merge()
+			c.bridge.suspects.merge()
 		}
 	}
 }

@@ -14,6 +14,9 @@ import (
 
 	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/cluster"
+	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/opaque"
 	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/slotdate"
@@ -73,8 +76,9 @@ type Hooks struct {
 type Node struct {
 	Options
 	settings *redis.Options // with Open and Beside
-	client   *opaqueClient  // with Over and Beside
+	client   *opaque.Client // with Over and Beside
 	tracker  *tracker       // with Beside
+	suspects suspects       // with a bridge; see lane.go
 
 	wake   chan struct{} // 1 place; see rouse
 	exited chan struct{} // closed by the worker as its last act
@@ -91,7 +95,7 @@ type Node struct {
 	watched   atomic.Bool
 	refusing  atomic.Pointer[error]  // why the server refuses every acquire and renewal
 	runID     atomic.Pointer[string] // the latest that a server has told
-	opaque    atomic.Bool            // the latest connection is a bridge
+	bridged   atomic.Bool            // the latest connection is a bridge
 	clustered atomic.Bool            // … to a cluster
 	replica   atomic.Bool            // the server has told that it is one
 	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire is safe
@@ -124,8 +128,8 @@ func Open(o Options, settings *redis.Options) *Node {
 // Over makes a node over a client that hides its connections. It does nothing before Run.
 func Over(o Options, client pipeline.Client) *Node {
 	n := Open(o, nil)
-	n.client = newOpaqueClient(n, client)
-	n.opaque.Store(true)
+	n.client = n.newClient(client)
+	n.bridged.Store(true)
 	return n
 }
 
@@ -133,9 +137,26 @@ func Over(o Options, client pipeline.Client) *Node {
 // its own leads there, it sends through the client, as with Over.
 func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 	n := Open(o, settings)
-	n.client = newOpaqueClient(n, client)
+	n.client = n.newClient(client)
 	n.tracker = &tracker{client: client}
 	return n
+}
+
+func (n *Node) greeter() handshake.Greeter {
+	return handshake.Greeter{Pulse: n.Pulse, Scripts: n.Scripts, Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted}
+}
+
+func (n *Node) newClient(client pipeline.Client) *opaque.Client {
+	return opaque.New(opaque.Config{HasRoom: n.rouse, Renames: n.noteRenaming, Config: cluster.Config{
+		Greeter: n.greeter(), Renew: n.Renew, Timeout: n.Timeout, Clock: n.Clock, Dates: n.Dates, Life: n.life,
+		CheckPeriod: watchedProbe, RefusedPeriod: idlePeriod, MaxPatience: WatchedPeriod, MaxBusy: maxDials / 2,
+	}}, client)
+}
+
+func (n *Node) noteRenaming() {
+	if !n.misnamed.Swap(true) && n.Hooks.Refusing != nil {
+		n.Hooks.Refusing(errRenames)
+	}
 }
 
 // TrackedClient returns the client that was given to Beside, or nil.
@@ -147,7 +168,7 @@ func (n *Node) TrackedClient() *redis.Client {
 }
 
 // Opaque reports whether the node sends through a client, so that connections may end unnoticed.
-func (n *Node) Opaque() bool { return n.opaque.Load() }
+func (n *Node) Opaque() bool { return n.bridged.Load() }
 
 // IsCluster reports whether the node sends through a client that spreads its commands over several servers.
 func (n *Node) IsCluster() bool { return n.clustered.Load() }

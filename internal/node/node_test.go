@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/opaque"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -169,7 +170,7 @@ func TestAClientThatSitsOnAPipelineHoldsUpTheOthersForAMoment(t *testing.T) {
 func TestTheDeadConnectionsOfAClientAreUsedUpTogether(t *testing.T) {
 	inBubble(t, true, func(t *testing.T, b *bench) {
 		for range 8 {
-			go func() { _, _ = b.node.client.Send(t.Context(), []any{"ping"}) }()
+			go func() { b.node.client.RefusesAll(t.Context()) }()
 		}
 		time.Sleep(100 * time.Millisecond)
 		b.note(func() {
@@ -409,7 +410,7 @@ func TestAServerThatOnlyGreetsIsDownAndSeldomDialled(t *testing.T) {
 		})
 		time.Sleep(time.Minute)
 		require.Len(t, b.faults(), 1)
-		require.Less(t, b.dialled(), 60+maxStuck)
+		require.Less(t, b.dialled(), 60+opaque.MaxStuck)
 		b.set(nil)
 		time.Sleep(5 * time.Second)
 		require.NoError(t, b.node.Stats().Fault)

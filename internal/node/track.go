@@ -155,8 +155,8 @@ func (n *Node) hasAcquires() bool {
 
 // askClient sends INFO server through the application's client, stores the answer in t, and wakes the worker.
 func (n *Node) askClient(ctx context.Context, t *tracker) {
-	reply, err := n.client.Process(ctx, t.client, wire.InfoServer)
-	t.answer.Store(&clientsAnswer{wire.RunOf(reply.Text), err})
+	runID, err := n.client.RunID(ctx, t.client)
+	t.answer.Store(&clientsAnswer{runID, err})
 	n.rouse()
 }
 
@@ -166,13 +166,13 @@ func (n *Node) askClient(ctx context.Context, t *tracker) {
 func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, error) {
 	own, err := n.connect(ctx, contactTimeouts*n.Timeout)
 	if err != nil {
-		return n.client.connect(ctx)
+		return n.connectThroughClient(ctx)
 	}
 	own.likeClient = true
 	if own.runID() == runID {
 		return own, nil
 	}
-	bridged, err := n.client.connect(ctx)
+	bridged, err := n.connectThroughClient(ctx)
 	if err == nil && own.runID() == bridged.runID() { // the server has restarted meanwhile
 		bridged.hangUp()
 		return own, nil

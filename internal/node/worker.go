@@ -77,11 +77,11 @@ func (w *worker) open() *conn {
 
 // begin puts a new connection to use.
 func (w *worker) begin(c *conn) {
-	w.opaque.Store(c.bridge != nil)
+	w.bridged.Store(c.bridge != nil)
 	if c.likeClient {
 		w.tracker.reached = ""
 	}
-	w.clustered.Store(c.clustered)
+	w.clustered.Store(c.bridge != nil && c.bridge.link.IsCluster())
 	c.askedRole = c.asked.Clock
 	w.measured(c.greeting.RoundTrip)
 	w.goUp()

@@ -1,8 +1,7 @@
-package node
+package cluster
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -46,24 +45,24 @@ return info .. (type(counts) == 'string' and counts or '')`,
 )
 
 // infoOf asks the primary that serves key, and returns the reply.
-func (o *opaqueClient) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
+func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
 	script := []any{"eval", q.script, 1, key}
-	if !o.showsPrimaries() {
-		reply, err := o.Ask(ctx, o.Client, script)
+	if !c.showsPrimaries() {
+		reply, err := c.sender.Ask(ctx, c.sender.Client, script)
 		return reply, refusalOf(err, "INFO in scripts, which a wrapped ClusterClient needs (give the client itself to New)")
 	}
-	client, err := o.primaryOf(ctx, key)
+	client, err := c.primaryOf(ctx, key)
 	if err != nil {
 		return wire.Value{}, err
 	}
-	reply, err := o.infoFrom(ctx, client, q)
+	reply, err := c.infoFrom(ctx, client, q)
 	if err != nil {
 		return reply, refusalOf(err, "INFO")
 	}
-	o.witnesses.add(wire.RunOf(reply.Text), client)
+	c.witnesses.add(wire.RunOf(reply.Text), client)
 	if wire.IsReplicasInfo(reply.Text) { // the client's map is out of date, but the script follows a redirection
-		o.reload()
-		if redirected, err := o.Ask(ctx, o.Client, script); err == nil {
+		c.reload()
+		if redirected, err := c.sender.Ask(ctx, c.sender.Client, script); err == nil {
 			return redirected, nil
 		}
 	}
@@ -72,13 +71,13 @@ func (o *opaqueClient) infoOf(ctx context.Context, key string, q infoQuestion) (
 
 // identify returns the reply of p to INFO, with its statistics. A client picks any server for a slot that its map lacks,
 // as it may while the slot's primary has failed. So a server at another address must not redirect the route.
-func (o *opaqueClient) identify(ctx context.Context, p primary) (wire.Value, error) {
-	info, err := o.infoOf(ctx, p.route, withCounts)
-	server := o.witnesses.of(wire.RunOf(info.Text))
+func (c *Cluster) identify(ctx context.Context, p primary) (wire.Value, error) {
+	info, err := c.infoOf(ctx, p.route, withCounts)
+	server := c.witnesses.of(wire.RunOf(info.Text))
 	if err != nil || server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
 		return info, err
 	}
-	reply, _ := o.Ask(ctx, server, []any{"exists", p.route}) // any other failure says nothing about the slot
+	reply, _ := c.sender.Ask(ctx, server, []any{"exists", p.route}) // any other failure says nothing about the slot
 	if strings.HasPrefix(reply.Text, "MOVED ") || isFromRemovedServer(reply) {
 		return info, errStaleSlots
 	}
@@ -86,8 +85,8 @@ func (o *opaqueClient) identify(ctx context.Context, p primary) (wire.Value, err
 }
 
 // infoFrom asks one server directly, and joins its replies. It returns an error reply as an error, which is not redacted.
-func (o *opaqueClient) infoFrom(ctx context.Context, server pipeline.Client, q infoQuestion) (wire.Value, error) {
-	replies, err := o.SendBy(ctx, server, q.commands...)
+func (c *Cluster) infoFrom(ctx context.Context, server pipeline.Client, q infoQuestion) (wire.Value, error) {
+	replies, err := c.sender.SendBy(ctx, server, q.commands...)
 	if err != nil {
 		return wire.Value{}, err
 	}
@@ -100,16 +99,16 @@ func (o *opaqueClient) infoFrom(ctx context.Context, server pipeline.Client, q i
 	return info, info.Err()
 }
 
-func (o *opaqueClient) showsPrimaries() bool {
-	_, shows := o.Client.(clusterClient)
+func (c *Cluster) showsPrimaries() bool {
+	_, shows := c.sender.Client.(clusterClient)
 	return shows
 }
 
 // primaryOf returns the client for the primary of a key, by the client's own map of slots. The caller has
-// checked [opaqueClient.showsPrimaries].
-func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis.Client, err error) {
+// checked [Cluster.showsPrimaries].
+func (c *Cluster) primaryOf(ctx context.Context, key string) (client *redis.Client, err error) {
 	defer pipeline.Rescue("the client", &err)
-	client, err = o.Client.(clusterClient).MasterForKey(ctx, key)
+	client, err = c.sender.Client.(clusterClient).MasterForKey(ctx, key)
 	if err != nil {
 		return nil, &wire.Unreached{Err: wire.Redact(err)}
 	}
@@ -118,12 +117,12 @@ func (o *opaqueClient) primaryOf(ctx context.Context, key string) (client *redis
 
 // route gives each primary of t its route. Each discovery uses new keys as routes, because a key whose slot is moving
 // leads to two primaries.
-func (o *opaqueClient) route(t *topology) {
-	stem := o.node.Prefix + handshake.GreetingKey
-	if allowed := o.allowedKey.Load(); allowed != nil {
+func (c *Cluster) route(t *topology) {
+	stem := c.cfg.Prefix + handshake.GreetingKey
+	if allowed := c.allowedKey.Load(); allowed != nil {
 		stem = *allowed
 	}
-	stem += "-" + strconv.FormatUint(uint64(o.discoveries.Add(1)), 10) + "-"
+	stem += "-" + strconv.FormatUint(uint64(c.discoveries.Add(1)), 10) + "-"
 	for i := range t.primaries {
 		t.primaries[i].route = keyOn(&t.primaries[i], stem)
 	}
@@ -143,14 +142,10 @@ func keyOn(p *primary, stem string) string {
 	}
 }
 
-func (p *primary) serves(slot int) bool {
-	return slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End })
-}
-
 // maxStem is how many bytes of a lock's key are copied into a route at most. No key pattern in an ACL needs more.
 const maxStem = 256
 
 // noteAllowed records a key that the user has the right to, so that later routes begin like this key.
-func (o *opaqueClient) noteAllowed(key string) {
-	o.allowedKey.Store(new(key[:min(len(key), maxStem)]))
+func (c *Cluster) noteAllowed(key string) {
+	c.allowedKey.Store(new(key[:min(len(key), maxStem)]))
 }

@@ -1,8 +1,7 @@
-package node
+package opaque
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -18,28 +17,25 @@ import (
 // harmless command: with the caller's values if the pipeline lacked them, and otherwise without them. If the hooks give
 // the key a different name the second time, the node refuses all acquires from then on.
 
-var errRenames = errors.New("a hook of the client names keys by a value in the ctx, which calls that share a pipeline " +
-	"do not have, so a lock could get two holders: put that value, such as the tenant, into the name of the lock")
-
 // maxVetted is the most entries that [vetted] stores. For anything that does not fit, the names are compared again each
 // time.
 const maxVetted = 256
 
-// caller describes a call in a batch, if the call has a ctx from the application.
-type caller struct {
-	ctx      context.Context
-	key      string // the first key that the call's command declares; "" unless the call is an acquire
-	isLender bool   // this is the only call in the batch, so the pipeline has the values of ctx
+// Caller describes a call in a pipeline, if the call has a ctx from the application.
+type Caller struct {
+	Ctx      context.Context
+	Key      string // the first key that the call's command declares; "" unless the call is an acquire
+	IsLender bool   // this is the only call, so the pipeline has the values of Ctx
 }
 
 // pipelineCtx is the ctx of one pipeline. It is not cancelled when the ctx of a caller is.
 type pipelineCtx struct {
 	context.Context
-	client  *opaqueClient
-	callers []caller
+	client  *Client
+	callers []Caller
 
 	mu       sync.Mutex // hooks may run on several goroutines
-	watched  *caller    // the first acquire whose ctx has a value that a hook has asked for
+	watched  *Caller    // the first acquire whose ctx has a value that a hook has asked for
 	valueKey any        // the ctx key with which the hook has asked for the value
 	sentAs   string     // the name of the watched acquire's key after the hooks have run
 }
@@ -57,28 +53,28 @@ func (p *pipelineCtx) Value(key any) any {
 	}
 	for i := range p.callers {
 		c := &p.callers[i]
-		value := c.ctx.Value(key)
+		value := c.Ctx.Value(key)
 		if value == nil {
 			continue
 		}
-		if c.key != "" {
+		if c.Key != "" {
 			p.watch(c, key)
 		}
-		if c.isLender {
+		if c.IsLender {
 			return value
 		}
-		if c.key != "" {
+		if c.Key != "" {
 			break
 		}
 	}
 	return nil
 }
 
-func (p *pipelineCtx) watch(c *caller, valueKey any) {
+func (p *pipelineCtx) watch(c *Caller, valueKey any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.watched == nil && (c.isLender || !p.client.vetted.has(valueKey)) {
-		p.watched, p.valueKey, p.sentAs = c, valueKey, c.key
+	if p.watched == nil && (c.IsLender || !p.client.vetted.has(valueKey)) {
+		p.watched, p.valueKey, p.sentAs = c, valueKey, c.Key
 	}
 }
 
@@ -92,7 +88,7 @@ func noteNames(ctx context.Context, commands [][]any, sent []pipeline.Command) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := 0; p.watched != nil && i < len(commands); i++ {
-		if at := wire.FirstKeyIndex(commands[i]); at > 0 && commands[i][at] == p.watched.key && p.sentAs == p.watched.key {
+		if at := wire.FirstKeyIndex(commands[i]); at > 0 && commands[i][at] == p.watched.Key && p.sentAs == p.watched.Key {
 			p.sentAs = fmt.Sprint(sent[i].Args()[at])
 		}
 	}
@@ -100,7 +96,7 @@ func noteNames(ctx context.Context, commands [][]any, sent []pipeline.Command) {
 
 // seen is called when the pipeline is over. It returns the watched acquire, or nil, and the name under which the
 // acquire's key was sent.
-func (p *pipelineCtx) seen() (watched *caller, sentAs string) {
+func (p *pipelineCtx) seen() (watched *Caller, sentAs string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.watched, p.sentAs
@@ -110,32 +106,31 @@ func (p *pipelineCtx) seen() (watched *caller, sentAs string) {
 type affixes struct{ before, after string }
 
 // checkNames is called after a pipeline, before the replies count. If a ctx value may have changed the name of the
-// watched key, checkNames sends the key again and compares the two names. If they differ, it marks the node as
-// misnamed. It returns an error only if the second pipeline fails, so that the names cannot be compared.
-func (br *bridge) checkNames(p *pipelineCtx) error {
+// watched key, checkNames sends the key again and compares the two names. If they differ, it calls
+// Config.Renames. It returns an error only if the second pipeline fails, so that the names cannot be compared.
+func (l *Link) checkNames(p *pipelineCtx) error {
 	watched, sentAs := p.seen()
 	if watched == nil {
 		return nil
 	}
-	twin := &pipelineCtx{Context: p.Context, client: br.client, watched: watched, sentAs: watched.key}
+	twin := &pipelineCtx{Context: p.Context, client: l.client, watched: watched, sentAs: watched.Key}
 	harmless := p.valueKey // the entry to add to vetted if the names match
-	if watched.isLender {
-		before, after, _ := strings.Cut(sentAs, watched.key)
+	if watched.IsLender {
+		before, after, _ := strings.Cut(sentAs, watched.Key)
 		harmless = affixes{before, after}
-		if sentAs == watched.key || br.client.vetted.has(harmless) {
+		if sentAs == watched.Key || l.client.vetted.has(harmless) {
 			return nil
 		}
 	} else {
-		twin.callers = []caller{{ctx: watched.ctx, isLender: true}}
+		twin.callers = []Caller{{Ctx: watched.Ctx, IsLender: true}}
 	}
-	n := br.conn.node
-	if _, err := br.pipeline(twin, nil, [][]any{n.Release.Trial(watched.key)}); err != nil {
+	if _, err := l.pipeline(twin, nil, [][]any{l.client.cfg.Release.Trial(watched.Key)}); err != nil {
 		return err
 	}
 	if _, twinSentAs := twin.seen(); twinSentAs == sentAs {
-		br.client.vetted.add(harmless)
-	} else if !n.misnamed.Swap(true) && n.Hooks.Refusing != nil {
-		n.Hooks.Refusing(errRenames)
+		l.client.vetted.add(harmless)
+	} else {
+		l.client.cfg.Renames()
 	}
 	return nil
 }

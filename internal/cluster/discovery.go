@@ -1,7 +1,6 @@
-package node
+package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,74 +15,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// topology holds the primaries that one discovery has found behind a client that spreads keys over several servers.
-//
-// Only [opaqueClient.discoverTopology] writes to a topology. Once returned, a topology has at least one primary that is
-// up and never changes again, so goroutines share it without a lock.
-type topology struct{ primaries []primary }
-
-// primary is one server of a topology. It is up if it has said who it is, and otherwise down.
-type primary struct {
-	name  string              // unique within the topology
-	slots []redis.ClusterSlot // never empty
-	route string              // a key in one of the primary's slots
-	run   string              // made by [wire.PrimaryRun]; a primary that is down keeps the former topology's value
-	info  string              // the primary's reply to INFO, if the primary is up
-	err   error               // why the primary is down; nil if it is up
-}
-
-// newTopology returns a topology with the slots grouped by primary. Until a primary answers, it keeps the run that it
-// had in former, which may be nil; a new primary takes the run of its predecessor there. So a failover changes the
-// cluster's run only once the successor answers and holders can restore their keys on it.
-func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
-	t := new(topology)
-	for _, s := range slots {
-		if len(s.Nodes) == 0 || !isSlotRange(int64(s.Start), int64(s.End)) {
-			continue
-		}
-		name := cmp.Or(s.Nodes[0].ID, s.Nodes[0].Addr) // prefer the ID, because a server may not know its own address
-		if t.find(name) == nil {
-			t.primaries = append(t.primaries, primary{name: name, run: wire.PrimaryRun(name, "")})
-		}
-		p := t.find(name)
-		p.slots = append(p.slots, s)
-	}
-	if former == nil {
-		return t
-	}
-	for i := range t.primaries {
-		p := &t.primaries[i]
-		widest := slices.MaxFunc(p.slots, byWidth)
-		middle := (widest.Start + widest.End) / 2 // resharding usually takes slots from the ends of a range
-		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
-			p.run = was.run
-		}
-	}
-	return t
-}
-
-func byWidth(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) }
-
-func isSlotRange(first, last int64) bool { return 0 <= first && first <= last && last < wire.Slots }
-
-func (t *topology) find(name string) *primary {
-	for i := range t.primaries {
-		if t.primaries[i].name == name {
-			return &t.primaries[i]
-		}
-	}
-	return nil
-}
-
-func (t *topology) ownerOf(slot int) *primary {
-	for i := range t.primaries {
-		if t.primaries[i].serves(slot) {
-			return &t.primaries[i]
-		}
-	}
-	return nil
-}
-
 // refusedTopology is the error of a discovery that will fail for as long as the servers and the user's rights stay as
 // they are. Every other error of a discovery may be temporary.
 type refusedTopology struct{ error }
@@ -97,38 +28,38 @@ func isRefusedTopology(err error) bool {
 
 // discoverTopology finds the current primaries, and asks each primary who it is: directly if the client shows its
 // servers, and otherwise with a script whose key routes it to the primary (route.go). The discovery succeeds even if
-// some primaries are down. When it returns, goroutines in o.group may still be waiting for these primaries.
-func (o *opaqueClient) discoverTopology(ctx context.Context) (*topology, error) {
-	slots, err := o.listSlots(ctx)
+// some primaries are down. When it returns, goroutines of the sender may still be waiting for these primaries.
+func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
+	slots, err := c.listSlots(ctx)
 	if err != nil {
 		return nil, err
 	}
-	t := newTopology(slots, o.topology.Load())
+	t := newTopology(slots, c.topology.Load())
 	if len(t.primaries) == 0 {
 		return nil, errNoSlots
 	}
-	o.route(t)
-	o.describeAll(ctx, t)
+	c.route(t)
+	c.describeAll(ctx, t)
 	if err := t.check(); err != nil {
 		return nil, err
 	}
 	if t.isDegraded() {
-		o.reloadDegraded(t)
+		c.reloadDegraded(t)
 	}
-	o.topology.Store(t)
+	c.topology.Store(t)
 	return t, nil
 }
 
 // listSlots returns which primary serves which slots. It uses no script, because CLUSTER SLOTS in a script crashes
 // Valkey 8.0.0.
-func (o *opaqueClient) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
+func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
 	defer pipeline.Rescue("the client", &err)
-	if client, ok := o.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
+	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
 		slots, err = client.Options().ClusterSlots(ctx)
 		return slots, wire.Redact(err)
 	}
-	reply, err := o.askAny(ctx, func() (wire.Value, error) {
-		reply, err := o.Ask(ctx, o.Client, []any{"cluster", "slots"})
+	reply, err := c.askAny(ctx, func() (wire.Value, error) {
+		reply, err := c.sender.Ask(ctx, c.sender.Client, []any{"cluster", "slots"})
 		if err == nil && reply.Kind != wire.List {
 			err = wire.Error("ERR unsupported command: the reply is not a list")
 		}
@@ -149,9 +80,9 @@ const (
 // each question to a different server, and any of these may be dead. A new client also has questions of its own for
 // random servers, on which all of ours can get stuck. So until the cluster is known, more follow while none is answered.
 // The node does not wait for the others at its end, or a hung server would make Close fail although all work is done.
-func (o *opaqueClient) askAny(ctx context.Context, ask func() (wire.Value, error)) (wire.Value, error) {
+func (c *Cluster) askAny(ctx context.Context, ask func() (wire.Value, error)) (wire.Value, error) {
 	asked, most := firstQuestions, firstQuestions+laterQuestions
-	if t := o.topology.Load(); t != nil {
+	if t := c.topology.Load(); t != nil {
 		asked = min(asked, len(t.primaries))
 		most = asked
 	}
@@ -167,7 +98,7 @@ func (o *opaqueClient) askAny(ctx context.Context, ask func() (wire.Value, error
 	for len(failures) < asked {
 		var more <-chan time.Time
 		if asked < most && ctx.Err() == nil {
-			more = time.After(min(o.node.Timeout/4, watchedProbe))
+			more = time.After(min(c.cfg.Timeout/4, c.cfg.CheckPeriod))
 		}
 		select {
 		case r := <-results:
@@ -220,8 +151,8 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 
 // describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
-func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
-	patience := min(o.node.Timeout/2, WatchedPeriod)
+func (c *Cluster) describeAll(ctx context.Context, t *topology) {
+	patience := min(c.cfg.Timeout/2, c.cfg.MaxPatience)
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
 		patience *= 4 // the client must connect first
 	}
@@ -229,7 +160,7 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 	for i := range t.primaries {
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
-	results := askEach(&o.Sender, len(asked), func(i int) (wire.Value, error) { return o.identify(ctx, asked[i]) })
+	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) { return c.identify(ctx, asked[i]) })
 	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
 	for pending := len(asked); pending > 0; {
 		select {
@@ -241,7 +172,7 @@ func (o *opaqueClient) describeAll(ctx context.Context, t *topology) {
 				p.err = p.describe(r.reply.Text)
 			}
 			if p.err == nil && limit.C == nil {
-				limit = o.node.Pulse.Timer(patience)
+				limit = c.cfg.Pulse.Timer(patience)
 			}
 		case <-limit.C:
 			if limit.Over() {
@@ -260,10 +191,10 @@ type result struct {
 
 // askEach calls ask concurrently for n questions, so that a dead server does not delay the replies of the other
 // servers. The returned channel receives one result for each question.
-func askEach(group *pipeline.Sender, n int, ask func(i int) (wire.Value, error)) <-chan result {
+func askEach(sender *pipeline.Sender, n int, ask func(i int) (wire.Value, error)) <-chan result {
 	results := make(chan result, n)
 	for i := range n {
-		group.Go(func() {
+		sender.Go(func() {
 			reply, err := ask(i)
 			results <- result{i, reply, err}
 		})

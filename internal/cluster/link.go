@@ -1,4 +1,4 @@
-package node
+package cluster
 
 import (
 	"context"
@@ -11,9 +11,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
+
+// A Link to a cluster belongs to one topology, as a connection belongs to one run of a server. Any sign of a
+// different primary ends the Link, and the next greeting finds out what has changed.
 
 // runIDScript returns the run of the server that executes it. It is sent after a command, with the same key, so that it
 // follows the same redirections as the command. The script also returns the server's role, because a former primary
@@ -24,15 +28,16 @@ return line('run_id') .. line('process_id') .. line('role') .. 'key:' .. KEYS[1]
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
-// clusterBridge sends the pipelines of a [bridge] to a cluster. Several pipelines may be under way at a time.
-type clusterBridge struct {
+// Link sends pipelines to a cluster. Several pipelines may be under way at a time.
+type Link struct {
 	// These are set by the greeting, and do not change afterwards.
-	client   *opaqueClient
-	topology *topology     // nil if the primaries refuse to be discovered
-	identity wire.Identity // what the cluster answers to INFO
-	seeksKey bool          // the discovery has failed only because the user has no right to the keys of the routes
+	Greeting handshake.Greeting // its Identity is what the cluster answers to INFO
+	cluster  *Cluster
+	life     context.Context
+	topology *topology // nil if the primaries refuse to be discovered
+	seeksKey bool      // the discovery has failed only because the user has no right to the keys of the routes
 
-	// asksDirectly means that votes are checked by [clusterBridge.checkDirectly]. It is set permanently once a primary
+	// asksDirectly means that votes are checked by [Link.checkDirectly]. It is set permanently once a primary
 	// has refused runIDScript, provided that the client shows its primaries.
 	asksDirectly atomic.Bool
 
@@ -48,26 +53,26 @@ type keyedCommand struct {
 	runID wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent
 }
 
-// pipeline is the [pipelineFunc] for a cluster. It answers INFO from the stored topology, after verifying that the
-// topology is still correct. It verifies the primaries that have served the commands every time, and all primaries that
-// are up if they have not been asked for [watchedProbe].
-func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
+// Send sends one pipeline, and returns the replies for these sections of INFO, followed by those to the commands. It
+// answers INFO from the stored topology, after verifying that the topology is still correct. It verifies the primaries
+// that have served the commands every time, and all primaries that are up if they have not been asked for CheckPeriod.
+func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
 	for i, section := range sections {
-		replies[i] = cb.identity.Section(section)
+		replies[i] = l.Greeting.Identity.Section(section)
 	}
-	identifies := sections != nil && cb.topology != nil
+	identifies := sections != nil && l.topology != nil
 	awaitOthers := func() error { return nil }
-	if identifies && cb.takeCheck() {
-		awaitOthers = cb.checkAll(ctx)
+	if identifies && l.takeCheck() {
+		awaitOthers = l.checkAll(ctx)
 	}
-	byScript := identifies && !cb.asksDirectly.Load()
-	votes, err := cb.send(ctx, commands, replies[len(sections):], byScript)
+	byScript := identifies && !l.asksDirectly.Load()
+	votes, err := l.send(ctx, commands, replies[len(sections):], byScript)
 	if err == nil && identifies {
-		err = pipeline.MayHaveRun(cb.checkVotes(ctx, votes))
+		err = pipeline.MayHaveRun(l.checkVotes(ctx, votes))
 	}
-	if err == nil && cb.seeksKey {
-		err = cb.findKey(votes)
+	if err == nil && l.seeksKey {
+		err = l.findKey(votes)
 	}
 	if err != nil {
 		return nil, err
@@ -80,36 +85,36 @@ func (cb *clusterBridge) pipeline(ctx context.Context, sections []string, comman
 
 // takeCheck reports whether it is time to ask all primaries who they are. If so, it records the check as done, and the
 // caller must ask them.
-func (cb *clusterBridge) takeCheck() bool {
-	cb.mu.Lock()
-	defer cb.mu.Unlock()
-	now := cb.client.node.Clock()
-	if now.Since(cb.checked) < watchedProbe {
+func (l *Link) takeCheck() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.cluster.cfg.Clock()
+	if now.Since(l.checked) < l.cluster.cfg.CheckPeriod {
 		return false
 	}
-	cb.checked = now
+	l.checked = now
 	return true
 }
 
 // send sends the commands as one pipeline, and stores their replies in replies. It returns the commands whose replies
 // may be votes. If byScript is true, [runIDScript] is sent after each of the returned commands.
-func (cb *clusterBridge) send(
+func (l *Link) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
 	var sent [][]any
 	var into []*wire.Value // where the reply to each command of the pipeline goes
 	for i, args := range commands {
-		if cb.identity.InClusterMode() {
+		if l.Greeting.Identity.InClusterMode() {
 			args = wire.Colocated(args)
 		}
 		keys := wire.KeysOf(args)
-		if outage := cb.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
+		if outage := l.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
 		sent = append(sent, args)
 		into = append(into, &replies[i])
-		if len(keys) == 0 || callsScript(args, cb.client.node.Release) {
+		if len(keys) == 0 || callsScript(args, l.cluster.cfg.Release) {
 			continue
 		}
 		vote := &keyedCommand{args: args, key: keys[0], reply: &replies[i]}
@@ -122,10 +127,10 @@ func (cb *clusterBridge) send(
 	if sent == nil {
 		return nil, nil
 	}
-	answers, err := cb.client.Send(ctx, sent...)
+	answers, err := l.cluster.sender.Send(ctx, sent...)
 	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a pipeline that is given up ends with its ctx
 	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
-		cb.client.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
+		l.cluster.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
 	}
 	for i, answer := range answers {
 		*into[i] = answer
@@ -133,11 +138,11 @@ func (cb *clusterBridge) send(
 	return votes, err
 }
 
-func (cb *clusterBridge) outageOf(keys []string) error {
-	if cb.topology == nil || len(keys) == 0 {
+func (l *Link) outageOf(keys []string) error {
+	if l.topology == nil || len(keys) == 0 {
 		return nil
 	}
-	return cb.topology.outageOf(keys[0])
+	return l.topology.outageOf(keys[0])
 }
 
 // callsScript reports whether a command with keys is a call of s.
@@ -149,23 +154,23 @@ func callsScript(args []any, s wire.Script) bool {
 }
 
 // checkVotes returns an error unless all votes come from primaries of the topology.
-func (cb *clusterBridge) checkVotes(ctx context.Context, votes []*keyedCommand) error {
-	votes = slices.DeleteFunc(slices.Clone(votes), cb.needsNoCheck)
+func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
+	votes = slices.DeleteFunc(slices.Clone(votes), l.needsNoCheck)
 	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
-	if cb.client.showsPrimaries() && slices.ContainsFunc(votes, refused) {
-		cb.client.node.Dates.Abandon()
-		cb.asksDirectly.Store(true)
+	if l.cluster.showsPrimaries() && slices.ContainsFunc(votes, refused) {
+		l.cluster.cfg.Dates.Abandon()
+		l.asksDirectly.Store(true)
 	}
-	if cb.asksDirectly.Load() {
-		return cb.checkDirectly(ctx, votes)
+	if l.asksDirectly.Load() {
+		return l.checkDirectly(ctx, votes)
 	}
 	for _, v := range votes {
-		if info, _ := v.servedBy(); v.runID.Kind != wire.Text || !cb.topology.has(info) {
+		if info, _ := v.servedBy(); v.runID.Kind != wire.Text || !l.topology.has(info) {
 			return errClusterChanged
 		}
 	}
 	for _, v := range votes { // not before, or the first vote of a successor would cost its slot the date
-		cb.client.noteVote(v)
+		l.cluster.noteVote(v)
 	}
 	return nil
 }
@@ -179,21 +184,21 @@ func (v *keyedCommand) servedBy() (info, key string) {
 // needsNoCheck reports whether a reply means the same whichever server has given it. This is true of an error, which is
 // not a vote. It is also true of a successful renewal, because a server that still had the token has not lost it. That
 // server may be a new primary to which the key has just moved.
-func (cb *clusterBridge) needsNoCheck(v *keyedCommand) bool {
+func (l *Link) needsNoCheck(v *keyedCommand) bool {
 	if v.reply.Kind == wire.Failure {
 		return true
 	}
-	return callsScript(v.args, cb.client.node.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+	return callsScript(v.args, l.cluster.cfg.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
 }
 
-// checkDirectly does the work of [clusterBridge.checkVotes] without [runIDScript]: it asks the primaries for INFO,
+// checkDirectly does the work of [Link.checkVotes] without [runIDScript]: it asks the primaries for INFO,
 // which costs a second round trip. The client's map of slots may be out of date, so each primary must also show that it
 // serves the keys, by answering EXISTS for them without a redirection.
-func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
+func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 	var primaries []*redis.Client
 	questions := make(map[*redis.Client][][]any)
 	for _, v := range votes {
-		primary, err := cb.client.primaryOf(ctx, v.key)
+		primary, err := l.cluster.primaryOf(ctx, v.key)
 		if err != nil {
 			return err
 		}
@@ -202,30 +207,30 @@ func (cb *clusterBridge) checkDirectly(ctx context.Context, votes []*keyedComman
 		}
 		questions[primary] = append(questions[primary], []any{"exists", v.key})
 	}
-	return allAgree(&cb.client.Sender, len(primaries), func(i int) (bool, error) {
-		replies, err := cb.client.SendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
+	return allAgree(l.cluster.sender, len(primaries), func(i int) (bool, error) {
+		replies, err := l.cluster.sender.SendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
 		if err != nil {
 			return false, err
 		}
 		failed := slices.ContainsFunc(replies, func(v wire.Value) bool { return v.Kind == wire.Failure })
-		return !failed && cb.topology.has(replies[len(replies)-1].Text), nil
+		return !failed && l.topology.has(replies[len(replies)-1].Text), nil
 	})()
 }
 
 // checkAll asks each primary that is up in the topology who it is. The returned function waits for the answers, and
 // returns an error unless each is from a working primary with an unchanged run.
-func (cb *clusterBridge) checkAll(ctx context.Context) (await func() error) {
-	up := cb.topology.up()
-	return allAgree(&cb.client.Sender, len(up), func(i int) (bool, error) {
-		info, err := cb.client.infoOf(ctx, up[i].route, withoutCounts)
+func (l *Link) checkAll(ctx context.Context) (await func() error) {
+	up := l.topology.up()
+	return allAgree(l.cluster.sender, len(up), func(i int) (bool, error) {
+		info, err := l.cluster.infoOf(ctx, up[i].route, withoutCounts)
 		return err == nil && up[i].isStill(info.Text), err
 	})
 }
 
 // allAgree calls confirms concurrently for n primaries, to learn whether the topology is still correct. The returned
 // function waits for the results, and returns an error as soon as a primary fails to confirm the topology.
-func allAgree(group *pipeline.Sender, n int, confirms func(i int) (bool, error)) (await func() error) {
-	results := askEach(group, n, func(i int) (wire.Value, error) {
+func allAgree(sender *pipeline.Sender, n int, confirms func(i int) (bool, error)) (await func() error) {
+	results := askEach(sender, n, func(i int) (wire.Value, error) {
 		ok, err := confirms(i)
 		if err == nil && !ok {
 			err = errClusterChanged
@@ -244,13 +249,56 @@ func allAgree(group *pipeline.Sender, n int, confirms func(i int) (bool, error))
 
 // findKey looks for a command that has succeeded, which shows that the user has the right to the command's key. If
 // there is such a command, findKey records the key for the routes of the next discovery, and returns errFoundRoute to
-// end the bridge.
-func (cb *clusterBridge) findKey(votes []*keyedCommand) error {
+// end the Link.
+func (l *Link) findKey(votes []*keyedCommand) error {
 	for _, v := range votes {
 		if v.reply.Kind != wire.Failure {
-			cb.client.noteAllowed(v.key)
+			l.cluster.noteAllowed(v.key)
 			return errFoundRoute
 		}
 	}
 	return nil
+}
+
+// Watch looks for changes of the cluster in the background, until the Link's life ends. It calls changed once the Link
+// must be replaced, and perhaps again later.
+func (l *Link) Watch(changed func(why error)) {
+	if l.topology == nil || l.topology.isDegraded() {
+		l.cluster.sender.Go(func() { l.awaitChange(changed) })
+	} else {
+		l.cluster.sender.Go(func() { l.refreshDates(changed) })
+	}
+}
+
+// awaitChange repeats the discovery, and reports a topology that differs from the Link's. This happens when a primary
+// that was down is back or has been replaced. If the servers had refused the discovery, any success is a change.
+func (l *Link) awaitChange(changed func(error)) {
+	c, was := l.cluster, l.topology
+	period := c.cfg.CheckPeriod
+	if was == nil {
+		period = c.cfg.RefusedPeriod
+	}
+	for clock.Sleep(l.life, period) {
+		if c.sender.Busy() >= c.cfg.MaxBusy { // the questions for a hung server must leave room for a dial
+			continue
+		}
+		if found, err := c.discoverTopology(l.life); err == nil && (was == nil || !found.isLike(was)) {
+			changed(errClusterChanged)
+		}
+	}
+}
+
+// refreshDates repeats the discovery of a healthy cluster. It reports a change if a primary has joined, whose restarts
+// would otherwise go unnoticed.
+func (l *Link) refreshDates(changed func(error)) {
+	c, was := l.cluster, l.topology
+	for c.cfg.Dates.HasDates() && clock.Sleep(l.life, refreshPeriod) {
+		switch found, err := c.discoverTopology(l.life); {
+		case err != nil || found.isDegraded(): // Send has its own checks, and more patience
+		case found.isLike(was):
+			c.noteDates(l.life, found)
+		default:
+			changed(errClusterChanged)
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package node
+package cluster
 
 import (
 	"context"
@@ -59,7 +59,7 @@ func (w *witnesses) keepOnly(runs []string) {
 }
 
 // noteDates enters a discovery into the dates, and seeks the proof of any recent failover until ctx ends.
-func (o *opaqueClient) noteDates(ctx context.Context, t *topology) {
+func (c *Cluster) noteDates(ctx context.Context, t *topology) {
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
 		dated := slotdate.Primary{Server: slotdate.ReadServer(p.info)}
@@ -68,56 +68,42 @@ func (o *opaqueClient) noteDates(ctx context.Context, t *topology) {
 		}
 		seen.Primaries = append(seen.Primaries, dated)
 	}
-	o.node.Dates.Saw(seen, o.node.Clock())
+	c.cfg.Dates.Saw(seen, c.cfg.Clock())
 
 	var needed []string
 	for i, p := range seen.Primaries {
-		run, at := o.node.Dates.Predecessor(p.Server)
+		run, at := c.cfg.Dates.Predecessor(p.Server)
 		needed = append(needed, p.Run, run)
-		if former := o.witnesses.of(run); former != nil {
-			o.Go(func() { o.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
+		if former := c.witnesses.of(run); former != nil {
+			c.sender.Go(func() { c.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
 		}
 	}
 	if !seen.Degraded { // a primary that is down may turn out to have a successor
-		o.witnesses.keepOnly(needed)
-	}
-}
-
-// refreshDates repeats the discovery of a healthy cluster until b ends. It ends b if a primary has joined, whose
-// restarts would otherwise go unnoticed.
-func (o *opaqueClient) refreshDates(b *bridge, was *topology) {
-	for o.node.Dates.HasDates() && sleep(b.ctx, refreshPeriod) {
-		switch found, err := o.discoverTopology(b.ctx); {
-		case err != nil || found.isDegraded(): // the bridge has its own checks, and more patience
-		case found.isLike(was):
-			o.noteDates(b.ctx, found)
-		default:
-			b.conn.fail(errClusterChanged)
-		}
+		c.witnesses.keepOnly(needed)
 	}
 }
 
 // noteVote tells the dates which run has served a vote. The guard works out the slot from the name of the lock, so
 // dates are of no use with a hook that gives keys a name in another slot.
-func (o *opaqueClient) noteVote(v *keyedCommand) {
+func (c *Cluster) noteVote(v *keyedCommand) {
 	info, key := v.servedBy()
 	slot := wire.Slot(v.key)
 	if key != v.key && wire.Slot(key) != slot {
-		o.node.Dates.Abandon()
+		c.cfg.Dates.Abandon()
 	}
-	o.node.Dates.Voted(slot, wire.RunOf(info))
+	c.cfg.Dates.Voted(slot, wire.RunOf(info))
 }
 
 // seekProof asks a former primary, and then its successor at route, whether their failover has lost keys. It goes on
 // after the first proof, because a slow reply makes their clocks look further apart than they are.
-func (o *opaqueClient) seekProof(ctx context.Context, former pipeline.Client, route string, by clock.Instant) {
-	for pause := minProofPause; !by.Over(o.node.Clock()); pause += pause / 2 {
-		if before, err := o.infoFrom(ctx, former, withCounts); err == nil {
-			if after, err := o.infoOf(ctx, route, withCounts); err == nil {
-				o.node.Dates.Prove(slotdate.ReadServer(before.Text), slotdate.ReadServer(after.Text))
+func (c *Cluster) seekProof(ctx context.Context, former pipeline.Client, route string, by clock.Instant) {
+	for pause := minProofPause; !by.Over(c.cfg.Clock()); pause += pause / 2 {
+		if before, err := c.infoFrom(ctx, former, withCounts); err == nil {
+			if after, err := c.infoOf(ctx, route, withCounts); err == nil {
+				c.cfg.Dates.Prove(slotdate.ReadServer(before.Text), slotdate.ReadServer(after.Text))
 			}
 		}
-		if !sleep(ctx, pause) {
+		if !clock.Sleep(ctx, pause) {
 			return
 		}
 	}

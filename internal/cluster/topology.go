@@ -1,4 +1,4 @@
-package node
+package cluster
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -22,6 +24,20 @@ var (
 	errLoading        = wire.Error("LOADING")
 	errNoRunID        = refusedTopology{errors.New(wire.ClusterRefuses + "to tell the run_id of its primaries")}
 )
+
+// primary is one server of a topology. It is up if it has said who it is, and otherwise down.
+type primary struct {
+	name  string              // unique within the topology
+	slots []redis.ClusterSlot // never empty
+	route string              // a key in one of the primary's slots
+	run   string              // made by [wire.PrimaryRun]; a primary that is down keeps the former topology's value
+	info  string              // the primary's reply to INFO, if the primary is up
+	err   error               // why the primary is down; nil if it is up
+}
+
+func (p *primary) serves(slot int) bool {
+	return slices.ContainsFunc(p.slots, func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End })
+}
 
 // describe stores a reply to INFO in p, along with the run that the reply names. It returns an error instead if the
 // reply does not come from a working primary.
@@ -59,6 +75,64 @@ func (p primary) isStill(info string) bool {
 func (p primary) uptime() int {
 	seconds, _ := strconv.Atoi(wire.InfoField(p.info, "uptime_in_seconds"))
 	return seconds
+}
+
+// topology holds the primaries that one discovery has found behind a client that spreads keys over several servers.
+//
+// Only [Cluster.discoverTopology] writes to a topology. Once returned, a topology has at least one primary that is
+// up and never changes again, so goroutines share it without a lock.
+type topology struct{ primaries []primary }
+
+// newTopology returns a topology with the slots grouped by primary. Until a primary answers, it keeps the run that it
+// had in former, which may be nil; a new primary takes the run of its predecessor there. So a failover changes the
+// cluster's run only once the successor answers and holders can restore their keys on it.
+func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
+	t := new(topology)
+	for _, s := range slots {
+		if len(s.Nodes) == 0 || !isSlotRange(int64(s.Start), int64(s.End)) {
+			continue
+		}
+		name := cmp.Or(s.Nodes[0].ID, s.Nodes[0].Addr) // prefer the ID, because a server may not know its own address
+		if t.find(name) == nil {
+			t.primaries = append(t.primaries, primary{name: name, run: wire.PrimaryRun(name, "")})
+		}
+		p := t.find(name)
+		p.slots = append(p.slots, s)
+	}
+	if former == nil {
+		return t
+	}
+	for i := range t.primaries {
+		p := &t.primaries[i]
+		widest := slices.MaxFunc(p.slots, byWidth)
+		middle := (widest.Start + widest.End) / 2 // resharding usually takes slots from the ends of a range
+		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
+			p.run = was.run
+		}
+	}
+	return t
+}
+
+func byWidth(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b.Start) }
+
+func isSlotRange(first, last int64) bool { return 0 <= first && first <= last && last < wire.Slots }
+
+func (t *topology) find(name string) *primary {
+	for i := range t.primaries {
+		if t.primaries[i].name == name {
+			return &t.primaries[i]
+		}
+	}
+	return nil
+}
+
+func (t *topology) ownerOf(slot int) *primary {
+	for i := range t.primaries {
+		if t.primaries[i].serves(slot) {
+			return &t.primaries[i]
+		}
+	}
+	return nil
 }
 
 // up returns the primaries that have answered.

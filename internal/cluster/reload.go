@@ -1,4 +1,4 @@
-package node
+package cluster
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -31,7 +32,7 @@ type primaryVisitor interface {
 	ForEachMaster(ctx context.Context, fn func(context.Context, *redis.Client) error) error
 }
 
-// reloader is the state of [opaqueClient.reload].
+// reloader is the state of [Cluster.reload].
 type reloader struct {
 	running atomic.Bool  // a goroutine starts the reloads
 	wanted  atomic.Int32 // how many more it should start
@@ -39,18 +40,18 @@ type reloader struct {
 }
 
 // reload makes the client read its map of slots again soon. It does not wait.
-func (o *opaqueClient) reload() {
-	r := &o.reloads
+func (c *Cluster) reload() {
+	r := &c.reloads
 	r.wanted.Store(reloadTries)
 	if r.running.Swap(true) {
 		return
 	}
-	o.Go(func() {
+	c.sender.Go(func() {
 		defer r.running.Store(false)
 		for r.wanted.Add(-1) >= 0 && r.open.Load() < maxReloads {
 			r.open.Add(1)
-			go o.reloadOnce()
-			if !sleep(o.node.life, reloadPause) {
+			go c.reloadOnce()
+			if !clock.Sleep(c.cfg.Life, reloadPause) {
 				return
 			}
 		}
@@ -59,15 +60,15 @@ func (o *opaqueClient) reload() {
 
 // reloadOnce calls a method that begins by reading the map. As with the client's own reloads, the node does not wait
 // for it at its end, or a hung replica would make Close fail.
-func (o *opaqueClient) reloadOnce() {
-	ctx := o.node.life
+func (c *Cluster) reloadOnce() {
+	ctx := c.cfg.Life
 	if !strings.HasPrefix(redis.Version(), "9.23.") { // at a limit, that one goes back to all addresses it has ever known
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, reloadLimit)
 		defer cancel()
 	}
 	_ = pipeline.Safely("the client", func() error {
-		switch client := o.Client.(type) {
+		switch client := c.sender.Client.(type) {
 		case primaryVisitor:
 			return client.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil })
 		case clusterClient:
@@ -77,18 +78,18 @@ func (o *opaqueClient) reloadOnce() {
 		}
 		return nil
 	})
-	o.reloads.wanted.Store(0)
-	o.reloads.open.Add(-1)
+	c.reloads.wanted.Store(0)
+	c.reloads.open.Add(-1)
 }
 
 // reloadDegraded is reload while a primary of t is down. Through a wrapper, each DBSIZE would then fail before the eyes
 // of its hooks, and a hook may also refuse that command. So a working primary answers a script with a redirection,
 // which starts the client's own reload, and DBSIZE is added only once there is a successor to find.
-func (o *opaqueClient) reloadDegraded(t *topology) {
-	if o.showsPrimaries() || slices.ContainsFunc(t.primaries, primary.isUnreachedSuccessor) {
-		o.reload()
+func (c *Cluster) reloadDegraded(t *topology) {
+	if c.showsPrimaries() || slices.ContainsFunc(t.primaries, primary.isUnreachedSuccessor) {
+		c.reload()
 	}
-	if o.showsPrimaries() {
+	if c.showsPrimaries() {
 		return
 	}
 	i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil })
@@ -96,20 +97,10 @@ func (o *opaqueClient) reloadDegraded(t *topology) {
 	to := t.primaries[(i+1)%len(t.primaries)] // a client may close a connection that redirects to itself
 	moved := fmt.Sprintf("MOVED %d %s", wire.Slot(to.route), to.addr())
 	script := []any{"eval", "return redis.error_reply(ARGV[1])", 1, from.route, moved}
-	o.Go(func() { _, _ = o.Send(o.node.life, script) })
+	c.sender.Go(func() { _, _ = c.sender.Send(c.cfg.Life, script) })
 }
 
 // isFromRemovedServer reports whether a reply may come from a server that has left the cluster, and so cannot redirect.
 func isFromRemovedServer(reply wire.Value) bool {
 	return reply.Kind == wire.Failure && strings.HasPrefix(reply.Text, "CLUSTERDOWN Hash slot not served")
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

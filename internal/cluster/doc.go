@@ -1,0 +1,24 @@
+// Package cluster lets the primaries behind a client that spreads keys pose as one server. It knows no call, batch or
+// node. [Cluster.Greet] discovers the primaries, and returns a [Link] that lasts for as long as they stay the same.
+//
+// # Promises
+//
+//   - The run of that server changes when a primary restarts, fails over, joins or leaves.
+//   - If a pipeline asks for INFO, [Link.Send] fails unless each of its votes comes from a primary of the Link. A
+//     successful renewal counts from any server. This needs servers that allow the discovery.
+//   - If the greeting has found a primary down, commands for its keys fail at once, and the other keys are served.
+//   - Whatever fails, no slot gets an earlier date than package slotdate can justify.
+//
+// # Traffic
+//
+// Each acquire and renewal is followed by a script that names its server. A busy Link asks every primary who it is up
+// to four times a second, and sends about ten requests a second to each while another primary is down. Every 30 s it
+// asks for the slots and for each primary's statistics. INFO goes straight to the servers of a ClusterClient, so its
+// hooks do not see that. The search for a successor opens up to five connections a second, and 128 in all.
+//
+// # Reading order
+//
+// topology.go has the primaries as values, and discovery.go finds them. cluster.go greets them, and link.go checks
+// their votes. route.go reaches a single primary, reload.go renews the client's map of slots, and dates.go gathers the
+// facts about which slots may lack keys.
+package cluster
