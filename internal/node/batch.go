@@ -61,6 +61,28 @@ func (b *batch) split() (calls, own []request) {
 	return calls, own
 }
 
+// noteCalls records what a bridge needs to know of new requests, while their owners are sure to wait for the answers.
+func (b *batch) noteCalls(requests []request) {
+	b.callers = slices.Grow(b.callers, len(requests))
+	for i := range requests {
+		r := &requests[i]
+		b.keys = append(b.keys, r.call.Key)
+		owner, ok := r.call.Owner.(Caller)
+		if !ok || owner.Context() == nil {
+			continue
+		}
+		c := opaque.Caller{Ctx: owner.Context()}
+		switch {
+		case r.call.Class != Acquire:
+		case r.cmd.Args == nil:
+			c.Key = r.cmd.Set.Key.(string)
+		default:
+			c.Key = r.cmd.Args[wire.FirstKeyIndex(r.cmd.Args)].(string)
+		}
+		b.callers = append(b.callers, c)
+	}
+}
+
 // The order of commands within a chunk. Releases may safely overtake other calls: a command for a
 // released token is dropped, and other tokens only gain. Those that wake a waiter come after the
 // others, which may free the key.
@@ -81,6 +103,10 @@ func (r *request) rank() int {
 		return releasesAndWakes
 	}
 	return releases
+}
+
+func (r *request) callsScript() bool {
+	return !r.cmd.Own() || r.cmd.Args != nil && r.cmd.Args[0] == "evalsha"
 }
 
 // encoder builds the next batch of a connection. It belongs to the worker.
@@ -193,28 +219,6 @@ func (e *encoder) add(lists ...[]request) {
 	}
 }
 
-// noteCalls records what a bridge needs to know of new requests, while their owners are sure to wait for the answers.
-func (b *batch) noteCalls(requests []request) {
-	b.callers = slices.Grow(b.callers, len(requests))
-	for i := range requests {
-		r := &requests[i]
-		b.keys = append(b.keys, r.call.Key)
-		owner, ok := r.call.Owner.(Caller)
-		if !ok || owner.Context() == nil {
-			continue
-		}
-		c := opaque.Caller{Ctx: owner.Context()}
-		switch {
-		case r.call.Class != Acquire:
-		case r.cmd.Args == nil:
-			c.Key = r.cmd.Set.Key.(string)
-		default:
-			c.Key = r.cmd.Args[wire.FirstKeyIndex(r.cmd.Args)].(string)
-		}
-		b.callers = append(b.callers, c)
-	}
-}
-
 // joinReleases encodes the releases at the start of requests as one command, and returns their number.
 func (e *encoder) joinReleases(requests []request) int {
 	limit, misses := min(len(requests), maxChunk), requests[0].misses
@@ -236,4 +240,28 @@ func (e *encoder) joinReleases(requests []request) int {
 	}
 	clear(e.joined)
 	return len(e.joined)
+}
+
+// maxMisses is how often a command is rewritten after NOSCRIPT. Where SCRIPT LOAD works it is tried
+// first, because the user may lack the right to EVAL, and servers evict scripts that came by EVAL.
+// The last try is always EVAL: a proxy may have loaded the script on another server.
+const maxMisses = 2
+
+func (e *encoder) mayEval(misses uint8) bool {
+	return e.scripting != wire.Loaded || misses == maxMisses
+}
+
+// spell returns a command as it is sent: with EVAL in place of EVALSHA if the server may lack the
+// script. Waiting for a NOSCRIPT that is to be expected would let later calls overtake this one.
+func (e *encoder) spell(args []any, misses uint8) []any {
+	if !e.mayEval(misses) || args[0] != "evalsha" {
+		return args
+	}
+	for _, s := range e.node.Scripts {
+		if args[1] == s.SHA && (e.scripting == wire.EvalAlways || misses > 0 || !e.evaled[s.SHA]) {
+			e.evaled[s.SHA] = true
+			return s.ByEval(args)
+		}
+	}
+	return args
 }

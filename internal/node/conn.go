@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -261,6 +262,53 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 		call.Owner.Answer(call, a)
 	}
 	return last
+}
+
+var errDropped = errors.New("withdrawn before it could be sent")
+
+// handBack gives the requests of a failed command back to the worker, if the server may accept them in
+// another form. It reports whether it did.
+func (c *conn) handBack(requests []request, failure wire.Value) bool {
+	switch misses := requests[0].misses; {
+	case wire.UnknownScript(failure) && misses < maxMisses && requests[0].callsScript():
+		for i := range requests {
+			requests[i].misses++
+		}
+	case len(requests) > 1 && wire.RefusedTogether(failure):
+		c.out.single.Store(true)
+	case misses > 0 && wire.Barred(failure.Err()):
+		c.fail(failure.Err()) // the next greeting finds out whether any way to call scripts is left
+		return false
+	default:
+		return false
+	}
+	c.mu.Lock()
+	c.handedBack = append(c.handedBack, requests...)
+	c.mu.Unlock()
+	c.node.rouse()
+	return true
+}
+
+// rewrite adds the requests that were handed back to the batch, in their order, after the scripts.
+func (c *conn) rewrite() {
+	c.mu.Lock()
+	requests := c.handedBack
+	c.handedBack = nil
+	c.mu.Unlock()
+	if c.out.scripting == wire.Loaded && slices.ContainsFunc(requests, func(r request) bool { return r.misses > 0 }) {
+		for _, s := range c.node.Scripts {
+			c.out.addOwn(s.Load(), func(Answer) {}) // if it fails, so do the calls that need it
+		}
+	}
+	wanted := requests[:0]
+	for _, r := range requests {
+		if isDropped(r.call) {
+			r.call.reject(errDropped)
+		} else {
+			wanted = append(wanted, r)
+		}
+	}
+	c.out.add(wanted)
 }
 
 // fail marks the connection as ended. Only the first reason counts.

@@ -16,8 +16,7 @@
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take
 //     together) is rewritten on the same connection, unless its call was dropped. Only then can later
 //     calls overtake it.
-//   - A dial fails unless the login has finished, and the server has said who it is or has refused that
-//     for good. A connection ends when it turns out to lead to another run of the server.
+//   - A connection ends when it turns out to lead to another run of the server.
 //   - A reply is Known only after Hooks.Met has accepted the server behind its connection. With Over
 //     that is checked for each batch, and one that only Deletes is not Known.
 //   - A server that has said that it is a replica grants no acquire or renewal.
@@ -38,13 +37,10 @@
 //
 // A call (call.go) waits in the queue (queue.go) until the worker (worker.go) puts it into a batch
 // (batch.go) and writes that to the connection, whose reader delivers the answer (conn.go).
-// dialer.go and connect.go make connections, and silence.go and breaker.go decide when a connection or
-// the node is given up.
+// dialer.go makes connections with package handshake, and silence.go and breaker.go decide when a connection or the
+// node is given up. identity.go keeps asking the server who it is, and debt.go repeats releases.
 //
-// The rest can wait. opaque.go connects through a client, bridge.go sends a batch through it as a pipeline, and
-// overlap.go keeps several pipelines open at a time. lane.go, suspects.go and renaming.go are about its hooks. For a
-// cluster, topology.go discovers the primaries, route.go reaches each of them, reload.go renews the client's map of
-// slots, cluster.go lets the primaries pose as one server, clustergreeting.go makes a bridge to them, clusterbridge.go
-// checks their votes, and clusterdates.go finds out which slots may lack keys. track.go, replica.go and hostname.go
-// leave a server that is no longer the right one.
+// The rest can wait. bridge.go sends a batch through package opaque as a pipeline, and overlap.go keeps several
+// pipelines open at a time. lane.go and suspects.go are about the client's hooks. track.go follows a client or a host
+// name to another server.
 package node
