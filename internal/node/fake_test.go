@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/test/seeded"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -72,7 +73,7 @@ func (f *fakeServer) serve(conn net.Conn) {
 		}
 		in = append(in, buf[:n]...)
 		for {
-			args, rest, ok, _ := wire.ParseCommand(in)
+			args, rest, ok, _ := resp.ParseCommand(in)
 			if !ok {
 				break
 			}
@@ -108,7 +109,7 @@ func (f *fakeServer) answer(conn net.Conn, args []string) []byte {
 	case "ping":
 		return []byte("+PONG\r\n")
 	case "info":
-		return wire.AppendReply(nil, wire.Value{Kind: wire.Text, Text: "run_id:x\r\n"})
+		return resp.AppendReply(nil, wire.Value{Kind: wire.Text, Text: "run_id:x\r\n"})
 	}
 	return []byte("+OK\r\n")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/pulse"
+	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -105,7 +106,7 @@ func TestOpaqueClientIsAskedAfterALockCallAndMetBeforeItsAnswer(t *testing.T) {
 			var seen []string
 			b.set(func(args []string) []byte {
 				if seen = append(seen, args[0]); args[0] == "info" {
-					return wire.AppendReply(nil, wire.Value{Kind: wire.Text, Text: "redis_mode:" + mode})
+					return resp.AppendReply(nil, wire.Value{Kind: wire.Text, Text: "redis_mode:" + mode})
 				}
 				return nil
 			})

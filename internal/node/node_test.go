@@ -14,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/opaque"
 	"github.com/redlock-go/redlock/internal/pulse"
+	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -498,7 +499,7 @@ func TestStopPaysAllDebts(t *testing.T) {
 			for range n {
 				v.List = append(v.List, wire.Value{Kind: wire.Int, Int: 1})
 			}
-			return wire.AppendReply(nil, v)
+			return resp.AppendReply(nil, v)
 		})
 		for i := range 5000 {
 			b.node.Owe(Debt{Key: fmt.Sprint(i), Token: "t", Late: true})

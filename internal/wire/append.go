@@ -44,37 +44,3 @@ func appendInt(b []byte, i int64) []byte {
 	b = append(appendHead(b, '$', int64(len(digits))), digits...)
 	return append(b, "\r\n"...)
 }
-
-// AppendReply appends a server's reply to b. Line ends in a Status or Failure become spaces,
-// because they would end the reply.
-func AppendReply(b []byte, v Value) []byte {
-	switch v.Kind {
-	case Int:
-		return appendHead(b, ':', v.Int)
-	case Text:
-		return appendText(b, v.Text)
-	case Status:
-		return appendLine(b, '+', v.Text)
-	case Failure:
-		return appendLine(b, '-', v.Text)
-	case List:
-		b = appendHead(b, '*', int64(len(v.List)))
-		for _, e := range v.List {
-			b = AppendReply(b, e)
-		}
-		return b
-	}
-	return append(b, "$-1\r\n"...)
-}
-
-func appendLine(b []byte, kind byte, text string) []byte {
-	b = append(b, kind)
-	for i := range len(text) {
-		c := text[i]
-		if c == '\r' || c == '\n' {
-			c = ' '
-		}
-		b = append(b, c)
-	}
-	return append(b, "\r\n"...)
-}

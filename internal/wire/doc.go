@@ -1,8 +1,7 @@
 // Package wire has the messages between redlock and a server: the protocol, the arguments of each
 // command, and the meaning of each reply. It is pure: it keeps no connection, no time and no lock.
 //
-//   - Codec: [AppendCommand] and [AppendReply] write. [Reader] reads the replies of a server, and
-//     [ParseCommand] the commands of a client.
+//   - Codec: [AppendCommand] writes a command, and [Reader] reads the replies of a server.
 //   - Commands: [Set], [AcquireArgs], [RenewArgs], [ReleaseArgs] and others make the arguments.
 //     Many releases become one command; [ReplyToRelease] is the part of one. [Share] makes
 //     the commands of a reader.

@@ -61,7 +61,7 @@ func TestTheEndOfTheStreamIsToldFromTheEndWithinAReply(t *testing.T) {
 }
 
 func TestATextThatIsTooLongIsAFailureOfItsReplyAlone(t *testing.T) {
-	long := AppendReply(nil, Value{Kind: Text, Text: strings.Repeat("x", maxText+1)})
+	long := appendText(nil, strings.Repeat("x", maxText+1))
 	r := NewReader(bytes.NewReader(append(long, ":1\r\n"...)))
 	v, err := r.Read()
 	require.NoError(t, err)
@@ -85,65 +85,6 @@ func TestCommonRepliesCostNoAllocation(t *testing.T) {
 	}))
 }
 
-func anyValue(depth int) *rapid.Generator[Value] {
-	leaf := rapid.OneOf(
-		rapid.Just(Value{}),
-		rapid.Map(rapid.Int64(), func(i int64) Value { return Value{Kind: Int, Int: i} }),
-		rapid.Map(rapid.String(), func(s string) Value { return Value{Kind: Text, Text: s} }),
-		rapid.Map(rapid.StringMatching(`[A-Za-z ]{0,9}`), func(s string) Value { return Value{Kind: Status, Text: s} }),
-		rapid.Map(rapid.StringMatching(`[A-Z]{1,9} [a-z ]{0,9}`), func(s string) Value {
-			return Value{Kind: Failure,
-				Text: s}
-		}),
-	)
-	if depth == 0 {
-		return leaf
-	}
-	return rapid.OneOf(leaf, rapid.Map(rapid.SliceOfN(anyValue(depth-1), 1, 4),
-		func(l []Value) Value { return Value{Kind: List, List: l} }))
-}
-
-func checkRoundTrip(t *rapid.T) {
-	v := anyValue(3).Draw(t, "value")
-	b := AppendReply(nil, v)
-	for _, src := range []io.Reader{bytes.NewReader(b), iotest.OneByteReader(bytes.NewReader(b))} {
-		got, err := NewReader(src).Read()
-		require.NoError(t, err)
-		require.Equal(t, v, got)
-	}
-	got, rest, err := ParseReply(append(b, "more"...))
-	require.NoError(t, err)
-	require.Equal(t, v, got)
-	require.Equal(t, "more", string(rest))
-}
-
-func TestWhatIsWrittenIsRead(t *testing.T) { rapid.Check(t, checkRoundTrip) }
-
-func FuzzRoundTrip(f *testing.F) { f.Fuzz(rapid.MakeFuzz(checkRoundTrip)) }
-
-func TestCommandsAreParsedAsTheyWereWritten(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		args := rapid.SliceOfN(rapid.String(), 1, 6).Draw(t, "args")
-		boxed := make([]any, len(args))
-		for i, a := range args {
-			boxed[i] = a
-		}
-		b := AppendCommand(nil, boxed)
-		for cut := range len(b) {
-			_, _, ok, err := ParseCommand(b[:cut])
-			require.NoError(t, err)
-			require.False(t, ok, "incomplete")
-		}
-		got, rest, ok, err := ParseCommand(append(b, "rest"...))
-		require.NoError(t, err)
-		require.True(t, ok)
-		require.Equal(t, args, got)
-		require.Equal(t, "rest", string(rest))
-	})
-	require.Equal(t, "*3\r\n$1\r\na\r\n$2\r\n-7\r\n$2\r\n12\r\n", string(AppendCommand(nil, []any{"a", -7, int64(12)})))
-	require.Panics(t, func() { AppendCommand(nil, []any{1.5}) })
-}
-
 // FuzzReader feeds any bytes: nothing panics, and no more is kept than was sent, but for a constant.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nabc\r\n:1\r\n+OK\r\n-ERR\r\n$-1\r\n"))
@@ -165,6 +106,26 @@ func FuzzReader(f *testing.F) {
 		if len(r.buf) > 2*len(data)+1<<14 {
 			t.Fatalf("%d bytes are kept of %d", len(r.buf), len(data))
 		}
-		_, _, _, _ = ParseCommand(data)
 	})
 }
+
+func anyValue(depth int) *rapid.Generator[Value] {
+	leaf := rapid.OneOf(
+		rapid.Just(Value{}),
+		rapid.Map(rapid.Int64(), func(i int64) Value { return Value{Kind: Int, Int: i} }),
+		rapid.Map(rapid.String(), func(s string) Value { return Value{Kind: Text, Text: s} }),
+		rapid.Map(rapid.StringMatching(`[A-Za-z ]{0,9}`), func(s string) Value { return Value{Kind: Status, Text: s} }),
+		rapid.Map(rapid.StringMatching(`[A-Z]{1,9} [a-z ]{0,9}`), func(s string) Value {
+			return Value{Kind: Failure,
+				Text: s}
+		}),
+	)
+	if depth == 0 {
+		return leaf
+	}
+	return rapid.OneOf(leaf, rapid.Map(rapid.SliceOfN(anyValue(depth-1), 1, 4),
+		func(l []Value) Value { return Value{Kind: List, List: l} }))
+}
+
+// AnyValue is for the tests that need package resp, which imports this one.
+var AnyValue = anyValue

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	remote "github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/listener"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
@@ -81,7 +81,7 @@ func TestASubscriptionThatWasForgottenCostsABackoffStepAndIsMadeAnew(t *testing.
 			k = next.Granted(t)
 			require.LessOrEqual(t, next.At.Sub(released), most)
 			again := w.StartWaiting(holder, "orders")
-			time.Sleep(3 * remote.ListenPeriod) // waiters keep the listeners up, which find out meanwhile
+			time.Sleep(3 * listener.ListenPeriod) // waiters keep the listeners up, which find out meanwhile
 			require.NoError(t, k.Release(t.Context()))
 			require.NoError(t, again.Granted(t).Release(t.Context()))
 		}
@@ -212,7 +212,7 @@ func TestOneSubscriptionForALockerAndNodeWhileSomebodyWaits(t *testing.T) {
 			waiting[i].Granted(t)
 		}
 		require.Equal(t, 3, subscriptions(), "kept for a while")
-		time.Sleep(2*remote.ListenPeriod + time.Millisecond)
+		time.Sleep(2*listener.ListenPeriod + time.Millisecond)
 		require.Zero(t, subscriptions())
 		require.NoError(t, holder.Close())
 	})

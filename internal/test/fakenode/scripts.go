@@ -9,6 +9,7 @@ import (
 	"github.com/alicebob/miniredis/v2/server"
 
 	"github.com/redlock-go/redlock/internal/test/luascript"
+	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -90,7 +91,7 @@ func (q *quickScripts) run(c *server.Peer, sha string, args []string) bool {
 		return luascript.Dispatch(q.commands, state.Interface(), args...)
 	})
 	q.server.Unlock()
-	c.WriteRaw(string(wire.AppendReply(nil, reply)))
+	c.WriteRaw(string(resp.AppendReply(nil, reply)))
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alicebob/miniredis/v2/server"
 
+	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -17,7 +18,7 @@ func Dispatch(s *server.Server, ctx any, args ...string) wire.Value {
 	peer.Ctx = ctx
 	s.Dispatch(peer, args)
 	peer.Flush()
-	reply, _, err := wire.ParseReply(out.Bytes())
+	reply, _, err := resp.ParseReply(out.Bytes())
 	if err != nil {
 		panic(fmt.Sprintf("luascript: %q got the reply %q: %v", args, out.Bytes(), err))
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -95,7 +96,7 @@ var refusal = regexp.MustCompile(`^-ERR unknown command .relay-(\d+)`)
 func (r *Relay) passCommands(ctx context.Context, client, server net.Conn) {
 	var data []byte
 	for buffer := make([]byte, 4096); ; {
-		command, rest, complete, err := wire.ParseCommand(data)
+		command, rest, complete, err := resp.ParseCommand(data)
 		if !complete {
 			n, readErr := client.Read(buffer)
 			if err != nil || readErr != nil {

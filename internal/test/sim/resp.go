@@ -3,12 +3,13 @@ package sim
 import (
 	"fmt"
 
+	"github.com/redlock-go/redlock/internal/test/resp"
 	words "github.com/redlock-go/redlock/internal/wire"
 )
 
 // parseCommand reads the first command of data. ok is false while it is incomplete.
 func parseCommand(data []byte) (args []string, rest []byte, ok bool) {
-	args, rest, ok, err := words.ParseCommand(data)
+	args, rest, ok, err := resp.ParseCommand(data)
 	if err != nil {
 		panic(fmt.Sprintf("sim: a client sent %v", err))
 	}
@@ -17,7 +18,7 @@ func parseCommand(data []byte) (args []string, rest []byte, ok bool) {
 
 // parseReply reads the first reply in data.
 func parseReply(data []byte) words.Value {
-	reply, _, err := words.ParseReply(data)
+	reply, _, err := resp.ParseReply(data)
 	if err != nil {
 		panic(fmt.Sprintf("sim: a server sent %q: %v", data, err))
 	}

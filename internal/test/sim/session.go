@@ -6,6 +6,7 @@ import (
 
 	"github.com/alicebob/miniredis/v2/server"
 
+	"github.com/redlock-go/redlock/internal/test/resp"
 	words "github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -46,7 +47,7 @@ func (s *session) dispatch(args []string) words.Value {
 func (s *session) reply(reply words.Value) words.Value {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.out = words.AppendReply(s.out, reply)
+	s.out = resp.AppendReply(s.out, reply)
 	return reply
 }
 
