@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -24,15 +25,7 @@ import (
 
 const distantTrip = 20 * time.Millisecond
 
-// pipelineHook is a hook of go-redis that runs in place of each pipeline.
-type pipelineHook func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error
-
-func (pipelineHook) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (pipelineHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
-
-func (h pipelineHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, commands []redis.Cmder) error { return h(ctx, commands, next) }
-}
+type pipelineHook = hook.Pipeline
 
 // openHooked makes a Locker over hidden clients that have the hook, and lets it learn its round trip.
 func openHooked(w *world.World, hook pipelineHook, opts ...redlock.Option) *redlock.Locker {
