@@ -3,12 +3,8 @@ package handshake
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
-	"net/url"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/lookup"
 	"github.com/redlock-go/redlock/internal/pipeline"
@@ -17,8 +13,7 @@ import (
 
 // Dialer connects to one server. Its fields are set once, and its methods are safe for concurrent use.
 type Dialer struct {
-	Greeter
-	Settings *redis.Options
+	Greeter         // with Settings
 	Borrowed bool   // Settings are those of a client of the application
 	Rotated  func() // the Login of a Socket has fresh credentials
 }
@@ -87,21 +82,5 @@ func (d *Dialer) logIn(ctx context.Context, s *Socket) error {
 		}
 		return replies, err
 	}
-	return d.greet(send, &s.Greeting, d.sentinelError)
-}
-
-// sentinelError tells the URL of the set that a Sentinel watches, with a placeholder for its name unless there is one.
-func (d *Dialer) sentinelError(send SendFunc) error {
-	scheme, name := "redis", "NAME"
-	if d.Settings.TLSConfig != nil {
-		scheme = "rediss"
-	}
-	if replies, err := send([]any{"info", "sentinel"}); err == nil {
-		if names := wire.MasterNames(replies[0].Text); len(names) == 1 {
-			name = url.QueryEscape(names[0])
-		}
-	}
-	text := fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
-		"each further Sentinel, or give a failover client to New", scheme, d.Settings.Addr, name)
-	return &wire.Unfit{Text: text, IsSentinel: true}
+	return d.greet(send, &s.Greeting)
 }

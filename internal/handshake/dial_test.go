@@ -21,10 +21,10 @@ func withServer(t *testing.T, test func(t *testing.T, server *fakenode.Node, d *
 	synctest.Test(t, func(t *testing.T) {
 		server, script := fakenode.New(t, 0), wire.ScriptOf("return 0")
 		defer server.End()
-		test(t, server, &Dialer{
-			Greeter:  Greeter{Pulse: pulse.New(clock.Now, 0), Scripts: []wire.Script{script}, Release: script},
+		test(t, server, &Dialer{Greeter: Greeter{
+			Pulse: pulse.New(clock.Now, 0), Scripts: []wire.Script{script}, Release: script,
 			Settings: address.Tuned(&redis.Options{Addr: server.Addr, Dialer: server.Dial}, time.Second),
-		})
+		}})
 	})
 }
 

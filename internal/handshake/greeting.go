@@ -3,7 +3,11 @@ package handshake
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"net/url"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/pulse"
@@ -12,11 +16,12 @@ import (
 
 // Greeter has what a greeting needs to know.
 type Greeter struct {
-	Pulse   *pulse.Pulse
-	Scripts []wire.Script // every server must have them
-	Release wire.Script   // one of them, which is tried
-	Prefix  string        // of all keys, if that is known; the user may lack the right to others
-	Trusted bool          // a restart of the server does not matter
+	Settings *redis.Options // how the server is reached; nil if its client hides that
+	Pulse    *pulse.Pulse
+	Scripts  []wire.Script // every server must have them
+	Release  wire.Script   // one of them, which is tried
+	Prefix   string        // of all keys, if that is known; the user may lack the right to others
+	Trusted  bool          // a restart of the server does not matter
 }
 
 // Greeting is what a greeting has found out.
@@ -33,14 +38,14 @@ type SendFunc func(commands ...[]any) ([]wire.Value, error)
 // Greet greets the server behind a client, which logs in by itself.
 func (g *Greeter) Greet(send SendFunc) (Greeting, error) {
 	var result Greeting
-	err := g.greet(send, &result, nil)
+	err := g.greet(send, &result)
 	return result, err
 }
 
 // greet asks who the server is, loads the scripts and tries one. It fails if the server cannot say now who it is. It
 // also fails if there is no way to call scripts, because a lock could be neither renewed nor released then. send may
-// move result.Asked past its login. refuseSentinel makes the error for a Sentinel, and may be nil.
-func (g *Greeter) greet(send SendFunc, result *Greeting, refuseSentinel func(SendFunc) error) error {
+// move result.Asked past its login.
+func (g *Greeter) greet(send SendFunc, result *Greeting) error {
 	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
 	for _, s := range g.Scripts {
 		commands = append(commands, s.Load())
@@ -60,8 +65,8 @@ func (g *Greeter) greet(send SendFunc, result *Greeting, refuseSentinel func(Sen
 	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}
 	}
-	if result.Identity.IsSentinel() && refuseSentinel != nil {
-		return refuseSentinel(send)
+	if result.Identity.IsSentinel() && g.Settings != nil {
+		return g.sentinelError(send)
 	}
 	var load error
 	for _, reply := range replies[3:len(commands)] {
@@ -69,6 +74,22 @@ func (g *Greeter) greet(send SendFunc, result *Greeting, refuseSentinel func(Sen
 	}
 	result.Scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), g.TryEval(send, trial))
 	return err
+}
+
+// sentinelError tells the URL of the set that a Sentinel watches, with a placeholder for its name unless there is one.
+func (g *Greeter) sentinelError(send SendFunc) error {
+	scheme, name := "redis", "NAME"
+	if g.Settings.TLSConfig != nil {
+		scheme = "rediss"
+	}
+	if replies, err := send([]any{"info", "sentinel"}); err == nil {
+		if names := wire.MasterNames(replies[0].Text); len(names) == 1 {
+			name = url.QueryEscape(names[0])
+		}
+	}
+	text := fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
+		"each further Sentinel, or give a failover client to New", scheme, g.Settings.Addr, name)
+	return &wire.Unfit{Text: text, IsSentinel: true}
 }
 
 // GreetingKey follows the prefix in the key that the scripts of a greeting declare. They do not touch it, but some

@@ -143,7 +143,9 @@ func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 }
 
 func (n *Node) greeter() handshake.Greeter {
-	return handshake.Greeter{Pulse: n.Pulse, Scripts: n.Scripts, Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted}
+	return handshake.Greeter{
+		Settings: n.settings, Pulse: n.Pulse, Scripts: n.Scripts, Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted,
+	}
 }
 
 func (n *Node) newClient(client pipeline.Client) *opaque.Client {
