@@ -97,8 +97,8 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *le
 	if failure != nil {
 		again, err := l.awaitVoters(ctx, q.forGuard(), contact, failure)
 		failure = failure.WithCause(err)
-		if again && q.isJob() { // most of a short hold must remain, because the other instances have waited too
-			q.retriedAfter = min(q.retriedAfter+l.nodes.Now().Since(begin), q.minHold/4)
+		if again && q.retriedAfter > 0 { // a first attempt keeps its hold, because a later instance may wait as long
+			q.retriedAfter += l.nodes.Now().Since(begin)
 		}
 		if again {
 			k, failure = l.take(ctx, q, via)

@@ -13,8 +13,7 @@ import (
 
 // An option for one call is a field of acquireConfig, a function that sets it, and a check of its value in
 // forAcquire. A call that cannot honour it refuses it itself, as TryAcquireAll does with Wait. If the option
-// matters after the acquire, terms passes it to Lease.Init, which copies it into the lease. docs/use.md lists
-// all options.
+// matters after the acquire, terms passes it to Lease.Init, which copies it into the lease.
 
 // request is one call that acquires or resumes a lock, with its arguments checked.
 type request struct {
@@ -24,6 +23,7 @@ type request struct {
 
 	outer        holder        // of a reader: another reader of the key, inside which it runs; or nil
 	metOutage    bool          // of a scheduled job: one of its attempts has found no quorum
+	metGuard     bool          // the restart guard was the reason
 	retriedAfter time.Duration // of a scheduled job: from its first attempt to this one
 }
 
@@ -128,6 +128,9 @@ func resuming(c *acquireConfig) { c.resumes = true }
 // renews and releases by the token it was given. The nodes cannot tell such handles apart, so use
 // one at a time, and without AutoRenew on the others. Within one Locker, a release or swap of the token
 // ends them all. Other calls refuse this option.
+//
+// Nodes store one fence per key, and if no quorum agrees on it, the handle gets the smallest. So pass
+// the fence along with the token.
 func KeepToken() AcquireOption { return func(c *acquireConfig) { c.keepToken = true } }
 
 // Wait limits how long this call of Acquire or Do waits. If ctx has a deadline, the earlier of the

@@ -12,9 +12,10 @@ import (
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
 //
-// minHold is as for [MinHold], and keeps an instance that starts late from repeating the job. Make it longer than the
-// difference between the instances' start times, and shorter than the interval between runs. maxHold is as for
-// [MaxHold], and ends a job that hangs. Make it shorter than the interval too. Zero turns either off.
+// minHold is as for [MinHold], and keeps an instance that starts late from repeating the job. Make it a third
+// longer than the difference between the instances' start times, and shorter than the interval between runs.
+// maxHold is as for [MaxHold], and ends a job that hangs. Make it shorter than the interval too.
+// Zero turns either off.
 //
 // [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. Any exclusive
 // lock of this library looks like a run, so give the job a key of its own. A token that this Locker has left behind in an
@@ -104,7 +105,7 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 	}
 	for retry {
 		// The time is checked after the pause too, because timers stand still while the machine is suspended.
-		if l.nodes.Sleep(ctx, l.pauseBeforeRetry(q, left())) != nil || left() <= 0 {
+		if l.nodes.Sleep(ctx, l.pauseBeforeRetry(ctx, q, left())) != nil || left() <= 0 {
 			return nil, l.lastJobError(ctx, q, err)
 		}
 		q.retriedAfter = l.nodes.Now().Since(begin)
@@ -121,8 +122,11 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 }
 
 // pauseBeforeRetry returns how long a job should pause if it has so much time left.
-func (l *Locker) pauseBeforeRetry(q *request, left time.Duration) time.Duration {
+func (l *Locker) pauseBeforeRetry(ctx context.Context, q *request, left time.Duration) time.Duration {
 	spread := min(time.Duration(l.retrying.Load()-1)*pausePerJob, left/2)
+	if deadline, ok := ctx.Deadline(); ok {
+		spread = min(spread, max(0, time.Until(deadline)/4))
+	}
 	return min(retryPause+time.Duration(l.nodes.Chance.Float64(q.owner)*float64(spread)), left)
 }
 

@@ -66,14 +66,17 @@ func (l *Locker) explainRefusal(ctx context.Context, q *request, refusal error, 
 	return retry, fmt.Errorf("redlock: job %s: %w, and may have run nowhere: %w", keyname.Quote(q.keys[0]), ErrNotAcquired, err)
 }
 
-// explainOutage asks the remaining nodes what an ErrNoQuorum hides. The other nodes may come back empty, so a retry
-// could repeat the job if one of the remaining nodes has its hold, or another library's lock.
+// explainOutage asks the remaining nodes what an ErrNoQuorum hides. A retry could repeat the job if one of them has
+// another library's lock, or a hold that the other nodes have lost in a restart. Without a restart the quorum decides,
+// because a single node may keep the previous run's hold for too long.
 func (l *Locker) explainOutage(ctx context.Context, q *request, outage error) (retry bool, _ error) {
 	votes, ok := errors.AsType[*QuorumError](outage)
-	isRefused, isFirst := ok && votes.Refused > 0, !q.metOutage
+	isRefused := ok && votes.Refused > 0
+	meetsGuard := !q.metGuard && l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) > 0
 	q.metOutage = true
-	seeksHold := l.nodes.Len() > 1 && q.minHold > 0 && len(q.keys) == 1 && q.permits == 1
-	if shouldAsk := isRefused || seeksHold && isFirst; !shouldAsk { // a round may end before the refusal arrives
+	q.metGuard = q.metGuard || meetsGuard
+	seeksHold := meetsGuard && l.nodes.Len() > 1 && q.minHold > 0 && len(q.keys) == 1 && q.permits == 1
+	if !isRefused && !seeksHold {
 		return true, outage
 	}
 	state, _ := l.Inspect(ctx, q.keys[0]) // the answers of a minority count too

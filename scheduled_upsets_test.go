@@ -1,6 +1,7 @@
 package redlock_test
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestAJobRunsOnceWheneverItIsDueAroundARestartOrAFailover(t *testing.T) {
@@ -81,12 +83,12 @@ func TestALateStartSkipsAJobThatOnlyTheRemainingNodeRemembers(t *testing.T) {
 	}
 }
 
-func TestAFirstAttemptThatWaitsForAStartTakesUpToAQuarterOffTheHold(t *testing.T) {
-	for minHold, want := range map[time.Duration]time.Duration{time.Minute: 58 * time.Second, time.Second: 750 * time.Millisecond} {
+func TestAFirstAttemptThatWaitsForAStartKeepsItsWholeHold(t *testing.T) {
+	for _, minHold := range []time.Duration{time.Minute, time.Second} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			w.Nodes[0].RestartEmpty()
 			require.NoError(t, w.OpenDefault().TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(minHold, 0)))
-			require.InDelta(t, want, w.Nodes[0].TTL("report"), float64(100*time.Millisecond))
+			require.InDelta(t, minHold, w.Nodes[0].TTL("report"), float64(100*time.Millisecond))
 		})
 	}
 }
@@ -117,6 +119,31 @@ func TestManyJobsSpreadTheirRetriesAndAllRun(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		assert.Less(t, int(l.Stats().Attempts-before)/4, 1000, "attempts a second")
 		w.Nodes[0].Refuse(nil)
+		group.Wait()
+	})
+}
+
+func TestAHoldThatOneNodeKeepsTooLongSkipsNoJobInAStall(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		instances := connect(t, 1, w.OpenDefault)
+		w.Nodes[0].Store("report", wire.Released("web1", wire.NewToken("web1")), time.Minute)
+		stall(w.Nodes[1])
+		stall(w.Nodes[2])
+		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
+	})
+}
+
+func TestManyJobsRetryBeforeTheirDeadline(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.OpenDefault()
+		w.Nodes[0].Refuse(fakenode.ErrRefused)
+		time.AfterFunc(100*time.Millisecond, func() { w.Nodes[0].Refuse(nil) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var group sync.WaitGroup
+		for i := range 600 {
+			group.Go(func() { assert.NoError(t, l.TryDo(ctx, fmt.Sprint(i), jobTTL, succeed, redlock.Scheduled(hold, 0))) })
+		}
 		group.Wait()
 	})
 }
