@@ -22,6 +22,8 @@ import (
 //   - A reader takes no turn away, because the gate keeps its veto. One survey that finds no writer is enough (shared.go).
 //   - Callers in a tie have just seen that the key has no holder, and no survey tells a dead token from a rival's.
 //     Passing only risks another tie, so they do it at every fourth try (tie.go).
+//
+// For the same reason, the release of a held lock wakes the next waiter whatever the gate holds.
 
 // takeInTurn is take for a waiter, whose key has no permits.
 func (l *Locker) takeInTurn(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {

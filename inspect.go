@@ -190,8 +190,8 @@ const checkTimeouts = 10
 // On each node it acquires a plain and a shared lock with a TTL of some seconds, and releases them.
 // Their keys begin with the prefix of WithKeyPrefix, "redlock-check:" and a random part. Check also
 // sends one message to a channel without listeners. For a moment it opens up to nine more connections
-// to each node, to try a subscription and to see whether they all reach the same server. It also tries
-// each Sentinel of a URL.
+// to each node, to try a subscription and to see whether they all reach the same server, unless that
+// would bring the node to 90 % of maxclients. It also tries each Sentinel of a URL.
 //
 // It takes many round trips; see the [time limits]. Close ends the call.
 //

@@ -97,24 +97,17 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // the address, use the client once before the first lock.
 //
 // Other clients hide their connections: those for Sentinel and Cluster, a Ring, and wrappers. The Locker
-// sends pipelines through them, which take up to six connections of the pool at a time. A pipeline of one
-// call has the values of that call's ctx, for hooks. The node may have restarted unnoticed, so every batch of
-// acquires and renewals costs one more question to it, and in a Cluster each of them does. With several nodes,
-// an acquire that takes more than 10 ms costs a second round trip. GuardOff saves both. The Locker also
-// sends INFO to single servers of a ClusterClient, which the hooks of that ClusterClient do not see.
+// sends pipelines through them, which is slower and takes connections from their pool. Their hooks must
+// not name keys by a value in the ctx. Read about their [settings and limits] before you use one.
 //
-// If a hook refuses a key or panics on it, only the calls for that key keep failing. The search for it takes up to six
-// more connections. If a hook names keys by a value in the ctx, its node fails all acquires. docs/safety.md has the
-// limits of both.
-//
-// Give a failover client a ReadTimeout of 500 ms, or it waits so long for a hung Sentinel that locks are lost.
-//
-// A panic in a dialer or provider is an error of its node. The Locker cannot recover in code that a Ring or
-// ClusterClient runs on goroutines of its own, which includes some hooks.
+// A panic in a dialer or provider is an error of its node, unless a Ring or ClusterClient runs that code
+// on a goroutine of its own.
 //
 // New fails if there are no clients, if an option is invalid, or if two clients are the same or
 // have the same address. A nil client and a Ring of several servers are refused too. Close the
 // Locker before the clients.
+//
+// [settings and limits]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#through-a-client
 func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 	cfg, err := newConfig(opts)
 	if err != nil {

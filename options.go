@@ -92,7 +92,8 @@ func WithDrift(factor float64, constant time.Duration) Option {
 }
 
 // WithNodeTimeout sets how long a round waits for the nodes. The default is 200 ms, the least 1 ms.
-// The [time limits] of calls follow from it. Calls with a TTL of d or less are refused.
+// A round for a lock waits at most a quarter of its TTL, whatever d is, and calls with a TTL of d or less are
+// refused. The [time limits] of calls follow from the node timeout.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func WithNodeTimeout(d time.Duration) Option {
@@ -186,8 +187,16 @@ const (
 // twice the drift allowance. A Locker also restores the keys of its held locks on a node that has
 // restarted.
 //
+// A new Locker knows only the nodes' uptimes, so it may wait where a running one would not:
+//
+//   - If one node restarts while the others are younger than the guard window, it waits until a quorum is old enough.
+//   - After a common start, and while the nodes are younger than the guard window, it waits two seconds if a
+//     node is missing or the nodes do not report when they began to accept commands. They do not if they have loaded
+//     data, use an append-only file, predate Redis 7 or are Clusters.
+//   - A node whose clock is set back looks restarted, so start the time service before the server.
+//
 // In a Cluster, the guard withholds only the votes on slots that may have lost keys, and a planned failover
-// normally loses none. docs/nodes.md says what each kind of maintenance costs.
+// normally loses none. docs/sentinel-cluster.md says what each kind of maintenance costs.
 //
 // The guard recognises a node by its run_id. It reads the run_id from INFO on every new connection.
 // If a client given to New hides its connections (see New), the guard reads it with every batch of

@@ -16,7 +16,8 @@ import (
 // outlive the rounds are better in three ways:
 //
 //   - Wait returns with the slowest node, but a round is decided at the majority. Goroutines that are left behind
-//     would pile up on a hung node, each with a connection, whereas a queue has a limit.
+//     would pile up on a hung node, each with a connection, whereas a queue takes no more acquires once its oldest
+//     call has waited for a node timeout.
 //   - Goroutines use different connections, so a rollback could overtake the SET that it should delete. A queue keeps
 //     the commands for a token in order, and drops those that are no longer wanted.
 //   - Each goroutine pays for a write and a read. A worker sends all queued calls in one write, so the CPU time per

@@ -25,7 +25,7 @@ import (
 // WithFencing the new handle has the next fence. KeepToken leaves token and fence as they are.
 //
 // Like TryAcquire, Resume waits for the nodes and not for a holder; see the [time limits]. It takes
-// the same arguments and options, except Wait, OnWait and Owner. If the lock has several keys, call
+// the same arguments and options, except Wait, OnWait, Owner and Scheduled. If the lock has several keys, call
 // Resume for each. A permit needs the option Permits again, and the token of a reader (see Shared)
 // needs KeepToken.
 // A node that restarts during the call does not count, because it may have forgotten another holder.

@@ -24,6 +24,17 @@ import (
 // keys has a turn at only one key at a time, so readers of its other keys can starve it. Besides a quorum, a reader
 // needs an answer from the node that keeps track of waiting writers; see the [time limits].
 //
+// Turns have these further limits, none of which admits a reader beside a writer:
+//
+//   - If readers and a writer are woken within one round trip, either may win. A reader also loses its turn if it
+//     reaches a node that it needs before the holder's release does.
+//   - A writer can lose its turn if it stalls for a second, or if the node that keeps track of it restarts or does not
+//     answer a reader in time.
+//   - A writer that freezes or crashes while it waits keeps readers out for about 2.3 s, and each further such writer
+//     adds a second. A writer whose connection has closed is skipped, unless it was polling or the node is a Cluster.
+//   - A refused reader occupies a node for a moment if the writer's key is missing there. If many processes try all the
+//     time instead of waiting, the writer never finds that node free, and loses its lock when another node fails.
+//
 // Do, TryDo and Lock.Context give a reader a ctx. A second reader of the key whose ctx descends from that ctx does not
 // wait for writers while the first reader holds the key. With any other ctx, a reader that acquires its key a second
 // time may wait behind a writer that is itself waiting for the reader.

@@ -13,7 +13,8 @@ import (
 // Callers that ask for a free key at the same moment may split the votes, so that all of them fail. For one node
 // timeout, they then try again through a gate: they all ask the same node first, and ask the other nodes only if the
 // gate grants, so one caller gets ahead. The refusals may also come from a holder whose token is missing on some nodes,
-// so the callers look for a holder before each attempt.
+// so the callers look for a holder before each attempt. The gate of a tie is the voter with the largest run_id, so
+// callers agree on it whatever names they have for the nodes.
 
 // settleTie retries after an attempt that has split the votes, until it gets the lock, finds a holder, fails for
 // another reason, or runs out of time. begin is when the call started.

@@ -13,8 +13,9 @@ import (
 // immediately.
 //
 // Callers get the key in order of arrival, within and across processes and however far they are from the nodes, about
-// one round trip after it is free. Only a caller's first attempt may get ahead of the queue, in the moment of a release.
-// Behind a client of another library, or if a wake-up gets lost, they find the free key by polling. A caller that waits
+// one round trip after it is free. A waiter can be [overtaken], mainly by a first attempt in the moment of a release.
+// Behind a client of another library, or if a wake-up gets lost, they find the free key by polling; for such a client's
+// lock, they ask every 10 to 100 ms. A caller that waits
 // for a lock of its own Locker has that lock verified, so it gets a key that was deleted meanwhile.
 //
 // The errors are those of TryAcquire, with the reason of the last attempt and the Elapsed of the whole call. If ctx ended
@@ -22,6 +23,7 @@ import (
 // unless too few nodes are known to work.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
+// [overtaken]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#waiting
 func (l *Locker) Acquire(ctx context.Context, key string, ttl time.Duration, opts ...AcquireOption) (*Lock, error) {
 	return l.AcquireAll(ctx, []string{key}, ttl, opts...)
 }

@@ -28,7 +28,9 @@ import (
 //
 // Wake-ups can get lost, and no wake-up is sent when a key expires, so a waiter also polls the gate. With permits or
 // readers, a line has several waiters in the list. One of these waiters polls, and the others follow the poller, except
-// that a waiter with several keys always polls for itself.
+// that a waiter with several keys always polls for itself. A waiter that cannot subscribe, or has missed a wake-up,
+// polls every 150 ms and gets its reservation without listening. So do all waiters in a Cluster, where a server counts
+// only its own listeners.
 //
 //	┌────────┐  gets a place   ┌────────┐  granted
 //	│ queued │ ──────────────► │ asking │ ─────────► a Lock

@@ -16,6 +16,19 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
+// -maintenance takes about six minutes, and does not run on Windows. Each event gets new servers. For each row, a client
+// tries five free keys a second and renews three locks, while a rival with its own connections asks for those locks. In
+// a Cluster, the affected shard and the other shards have separate rows. A cell has three figures:
+//
+//   - seconds refused: 0.2 s for each try on a free key that fails or takes over a second;
+//   - locks lost: held locks that end early, or cannot be renewed after the event;
+//   - second grants: held locks that the rival gets while their holder still trusts them.
+//
+// The events of -sections light run three at a time. Those of -sections stalls need a quiet machine, and measure one
+// client at a time. That client also locks the same 2,000 keys twice a second, and the servers stop for 300 ms as a large
+// pipeline leaves, or else as a burst begins. Plain servers are 10 ms away. Such a measurement ends after 2 s without a
+// refusal, or 10 s after the stall. redsync gets a larger pool, because its bursts would time out without any stall.
+
 const (
 	maintenanceTTL = 20 * time.Second
 	eventsAtOnce   = 3

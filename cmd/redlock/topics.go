@@ -85,8 +85,9 @@ REDLOCK_SENTINEL_USERNAME, REDLOCK_SENTINEL_PASSWORD and REDLOCK_SENTINEL_PASSWO
 settings sentinel-username and sentinel-password.
 
 Password files, the two password settings, and the files of cacert, cert and key are read again for
-each new connection, so they can change while redlock runs. Everything else is read once, including
-the nodes and any password in their URLs.`
+each new connection, so they can change while redlock runs. The old secret stays in use while a
+file is missing or half written, or a server refuses the new password. Everything else is read once,
+including the nodes and any password in their URLs.`
 
 const restartsTopic = `A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
 --max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
@@ -136,7 +137,8 @@ At a terminal, CONT, TTIN and TTOU serve the shell's job control instead.
 
 TERM, INT, QUIT and ABRT ask the command to end. Once it has exited, the processes that it started
 have --grace before they are killed, and then the lock is released. These four also end a wait for
-the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait.
+the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait, and
+a standby that has just taken over gives its command 250ms to start before it passes them on.
 
 With --single-child, only the command gets the signals, so a worker can let its tasks finish. The
 processes that remain when it exits always get TERM, and --grace as above. A lost lock, --max-hold,
@@ -144,8 +146,8 @@ TSTP, CONT and the keys of a terminal still reach all processes. On Windows the 
 because Ctrl-Break always reaches the whole group.
 
 If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
-started. If the keeper is killed, redlock does the same. If both are killed at once, processes
-can run on without the lock. When the command ends by itself, its background processes run
-on without the lock, unless you give --single-child. On Windows they always end with it, and the
-command survives a killed keeper.
+started. If the keeper is killed, redlock does the same and exits with 137.
+If both are killed at once, processes can run on without the lock. When the command ends by itself,
+its background processes run on without the lock, unless you give --single-child. On Windows they
+always end with it, and the command survives a killed keeper.
 Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`

@@ -40,7 +40,7 @@
 //     share a pipeline, whose ctx then has the values of none of them. So if a hook names keys by a value in the
 //     ctx, every Lock fails: put that value into the name. If a hook refuses a key, other keys are not affected,
 //     except that with your own value, an Unlock in the same pipeline may fail if the hook panics or blocks.
-//     docs/safety.md has the limits of hooks.
+//     docs/sentinel-cluster.md has the limits of hooks.
 //   - Limits: the expiry is 10 ms to 366 days. A name must not be empty or end like a key of redlock's own,
 //     such as ":redlock-fence". A Ring of several servers and an address given twice are refused.
 //   - Goroutines: all Redsyncs over the same clients share a few, which end ten seconds after the last lock,

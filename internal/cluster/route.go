@@ -24,7 +24,7 @@ type clusterClient interface {
 	Options() *redis.ClusterOptions
 }
 
-// infoDefault asks for the default sections of INFO, which include all sections that an [wire.Identity] needs.
+// infoDefault asks for the default sections of INFO, which include all sections that a [wire.Identity] needs.
 var infoDefault = []any{"info"}
 
 // infoQuestion asks a server about itself, either with commands or with a script. Only the first command must succeed.

@@ -10,7 +10,7 @@ import (
 
 // The redsync adapter lets its caller choose the token, so a later lock may have the same token (Terms.Repeats). A
 // late release could free the later lock. So the release of such a token is not repeated, is not entered in a ledger,
-// and is not sent after its timeout.
+// and is not sent after its timeout. A late rollback could do the same, so an attempt uses a fresh token at first.
 
 // Replace takes the place of Acquire for a lease whose token is the caller's value. won is a lease whose Acquire has
 // succeeded. Replace swaps the token of won for value on the nodes, and takes over the places of won. While

@@ -19,6 +19,15 @@ import (
 // More often the cause is a stall, a rate limiter or a circuit breaker, which more pipelines would make worse. So there
 // are only a few lanes, a key is cleared as soon as it gets through, and the suspects travel together again once a
 // search finds nothing, or a hook refuses a pipeline without keys.
+//
+// These limits remain:
+//
+//   - The search takes a few round trips, and longer if a hook refuses many keys. Other calls of the pipeline fail if
+//     that exceeds the node timeout. A hook that blocks looks like a slow server until its key is found.
+//   - A hook that blocks must return when its ctx ends. Otherwise each such key keeps a few goroutines, and with several
+//     keys the node can stay down until the hook returns.
+//   - A rate limiter that makes pipelines wait should admit at least eight in a node timeout, or the node's attempts to
+//     reconnect can use up the limit.
 
 const (
 	maxLanes     = 6  // each takes a connection from the client's pool

@@ -18,7 +18,8 @@ const probeSize = 8
 // one.
 //
 // All debts back off as one. Each refusal takes one from the room of the next batches, and each success gives
-// three back. When no room is left, the ledger pauses and then sends a probe.
+// three back. When no room is left, the ledger pauses and then sends a probe, which makes about 20 requests a second.
+// Holds have a second ledger.
 type ledger struct {
 	owed    []Debt
 	repeats []Debt // ordered by due

@@ -15,7 +15,8 @@ import (
 // of a key from a ctx value, one lock therefore has two names, and can have two holders. To detect this, a pipeline
 // records which values the hooks ask for. If a value may have changed the name of a key, the key is sent again in a
 // harmless command: with the caller's values if the pipeline lacked them, and otherwise without them. If the hooks give
-// the key a different name the second time, the node refuses all acquires from then on.
+// the key a different name the second time, the node refuses all acquires from then on. The key of that first lock may stay
+// until it expires.
 
 // maxVetted is the most entries that [vetted] stores. For anything that does not fit, the names are compared again each
 // time.

@@ -1,5 +1,6 @@
 // Package sentinel connects to the primary of a Sentinel set, and ends the connection when the Sentinels name another
-// primary. It knows nothing of locks: the node meets the new server like any other that replaces its own.
+// primary. It knows nothing of locks: the node meets the new server like any other that replaces its own. The
+// failover client of go-redis would hide who has refused a login, and whether it still hears of failovers.
 //
 // # When the Sentinels are asked
 //
@@ -28,6 +29,14 @@
 //     the replica, where the node grants nothing and keeps dialing.
 //   - None in the URL answers. The Set turns to the other Sentinels that those have told it of, until one is back.
 //   - None answers at all. Open connections go on, new ones are refused, and [Set.Err] tells why.
+//
+// # Rights and traffic
+//
+// Without the subscription, a failover is noticed up to 0.7 s later. SENTINEL sentinels finds the Sentinels that the URL
+// lacks, and SENTINEL master tells a Sentinel that has lost its state from a failover.
+//
+// The Set opens two connections to each Sentinel. It asks each once in 10 s while its Locker is idle, twice a second
+// while that holds a lock, and never more than 2.5 times a second. Two more questions follow once a minute.
 //
 // set.go collects the answers, choice.go decides whom to believe, member.go asks one Sentinel, servers.go asks the
 // servers, conn.go has the connections to the primary, trial.go serves checks, and errors.go says what is wrong.

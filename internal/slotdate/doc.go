@@ -12,7 +12,8 @@
 //     and not to the primary, because a slot can move from a primary that has restarted to an old one.
 //  2. The lock went to a primary that was importing the slot, and then either primary was replaced. The lock got there
 //     by MIGRATE or by an ASK redirection, as did each of its renewals, and the owner counts both. So when any primary
-//     is missing, no date stays earlier than its owner's latest export.
+//     is missing, no date stays earlier than its owner's latest export. A Locker cannot tell when the exports before
+//     its first look took place, and assumes the worst.
 //  3. A primary restarted before the first look at the Cluster. So the first date is the latest start of any primary.
 //
 // A failover is an exception to the first rule if it has provably lost nothing (failover.go).

@@ -10,6 +10,9 @@
 //   - Clusters: [Slot] places a key, and [Colocated] keeps its side keys beside it.
 //   - Values: [NewToken] makes a token, and [MakeScripts] the scripts.
 //
+// Side keys use the lock's key as a hash tag, so x and {x} share a fence and a waiting list. Scripts receive the list's
+// name outside KEYS, since a user without rights to it would otherwise be refused the whole release.
+//
 // # Promises
 //
 // The package reads strictly. It returns [Unknown] for a reply of an unknown shape, an index out of

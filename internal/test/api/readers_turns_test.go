@@ -377,7 +377,7 @@ func (c *freezingContext) Err() error {
 	return c.Context.Err()
 }
 
-// The limits are those of docs/safety.md. The writers go just after the first has answered a probe, which is the worst
+// The limits are those of redlock.Shared. The writers go just after the first has answered a probe, which is the worst
 // moment: the gate probes again only when that promise has ended and a reader polls.
 func TestWriterThatIsGoneKeepsReadersOutOnlyBriefly(t *testing.T) {
 	const firstFrozen = 2300 * time.Millisecond

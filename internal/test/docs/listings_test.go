@@ -22,9 +22,13 @@ import (
 // docsStubs are what the examples of the docs take for given.
 const docsStubs = `package docs
 
-import ("context"; "crypto/tls"; "crypto/x509"; "github.com/redis/go-redis/v9"; "github.com/redlock-go/redlock")
+import ("context"; "crypto/tls"; "crypto/x509"; "database/sql")
+import ("github.com/redis/go-redis/v9"; "github.com/redlock-go/redlock")
 
 var client *redis.Client
+var db *sql.DB
+var settle func(balance int64) int64
+var transfer func(context.Context) error
 var roots *x509.CertPool
 var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)

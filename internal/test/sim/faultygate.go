@@ -13,7 +13,7 @@ import (
 
 const faultyGateKey = "schema"
 
-// These limits are those of docs/safety.md.
+// These limits are those of redlock.Shared.
 const (
 	lostWakeUp = 4 * time.Second         // how late a waiter may notice a free key
 	frozenTurn = 2300 * time.Millisecond // how long a writer that is gone may keep readers out

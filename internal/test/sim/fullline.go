@@ -54,7 +54,7 @@ func (e *episode) fullReaderLine() {
 }
 
 // reading is how long a reader in that line holds the key. That outlasts a wake-up and the attempt that follows,
-// because readers and a writer that are woken within a round trip race each other (docs/safety.md).
+// because readers and a writer that are woken within a round trip race each other (redlock.Shared).
 func (e *episode) reading() time.Duration { return 6 * e.batch() }
 
 // queueReaders makes n readers of one locker wait for a key. The result has a value for each that has had it.

@@ -21,8 +21,8 @@ var notForwarded = []syscall.Signal{
 	syscall.SIGSYS, 32, 33, 34,
 }
 
-// Forwarded returns the signals for the command. It leaves out those ignored from our start
-// (nohup): the command must ignore them too, and would not if we caught them.
+// Forwarded returns the signals for the command. It leaves out HUP and INT if they were ignored from our start
+// (nohup): the command must ignore them too, and would not if we caught them. Go keeps no other of these ignored.
 func Forwarded() (signals []os.Signal) {
 	last := syscall.Signal(31)
 	if runtime.GOOS == "linux" {

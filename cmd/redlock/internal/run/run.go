@@ -56,8 +56,7 @@ func (r *run) execute() error {
 }
 
 // surviveBrokenPipes keeps us alive when nobody can read our messages any more: nobody would watch
-// the command. If SIGPIPE is ignored already, the command must inherit this, and would not if we
-// caught it.
+// the command. It catches SIGPIPE instead of ignoring it, so that the command starts with the default action.
 func surviveBrokenPipes() {
 	if !signal.Ignored(syscall.SIGPIPE) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
