@@ -86,8 +86,8 @@ settings sentinel-username and sentinel-password.
 
 Password files, the two password settings, and the files of cacert, cert and key are read again for
 each new connection, so they can change while redlock runs. The old secret stays in use while a
-file is missing or half written, or a server refuses the new password. Everything else is read once,
-including the nodes and any password in their URLs.`
+file is missing or half written, or a server refuses the new password. Everything else is read
+once, including the nodes and any password in their URLs.`
 
 const restartsTopic = `A node that has just started may have forgotten locks, so it has no vote for one --ttl (or
 --max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
