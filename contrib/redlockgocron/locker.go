@@ -31,8 +31,9 @@ type Locker struct {
 //
 // Schedulers start the same tick at different moments, so the key is kept for minHold from the start
 // of the tick, even if the job ends earlier. If the starts may differ by d, including any time in
-// gocron's queues and the retries of [Locker.Lock], choose more than d and less than the period minus d.
-// Half the period allows for the largest d. With 0 the key is free when the job ends.
+// gocron's queues, choose less than the period minus d. Choose at least a third more than d, because
+// [Locker.Lock] may retry for a quarter of minHold. Half the period is a good choice. With 0 the key is
+// free when the job ends.
 //
 // ttl and minHold have the limits of redlock. If one is out of range, no job runs. gocron tells the
 // reason to its listener AfterLockError.
@@ -72,9 +73,12 @@ func (l *Locker) Lock(ctx context.Context, key string) (gocron.Lock, error) {
 	}
 	l.names.add(ctx, key) // before the attempt, so that the jobs which it refuses find it
 	lock, err := l.locker.TryAcquire(ctx, key, l.ttl, redlock.AutoRenew(), redlock.Scheduled(max(0, l.minHold), l.maxHold))
-	// This also finds the refusal by another library's lock, which instances that have not migrated yet take for the job.
+	// This uncovers the refusal by another library's lock, which instances that have not migrated yet take for the job.
 	if refusal, ok := errors.AsType[*redlock.QuorumError](err); ok && errors.Is(refusal, redlock.ErrHeld) {
-		return nil, cmp.Or(l.localConflict(ctx, key), error(refusal))
+		err = refusal
+	}
+	if errors.Is(err, redlock.ErrHeld) {
+		return nil, cmp.Or(l.localConflict(ctx, key), err)
 	}
 	if err != nil {
 		return nil, err

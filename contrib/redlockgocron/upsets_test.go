@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/redlocktest"
 )
 
 func TestAJobRunsOnceWheneverItIsDueAroundARestartOrAFailover(t *testing.T) {
@@ -38,4 +40,22 @@ func TestAJobRunsOnceWheneverItIsDueAroundARestartOrAFailover(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestJobsWithOneNameAreReportedAfterAMajorityHasRestarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r runs
+		var a alerts
+		nodes := redlocktest.Nodes(t, 3)
+		locker := NewLocker(nodes.Locker(), ttl, 5*time.Minute)
+		s := started(t, gocron.WithDistributedLocker(locker), a.listeners())
+		for _, when := range []string{"1 0 * * *", "2 0 * * *"} {
+			add(t, s, "bill", gocron.CronJob("CRON_TZ=UTC "+when, false), locker.Task(r.job(0)))
+		}
+		time.AfterFunc(2*time.Minute-time.Second, nodes[1:].RestartEmpty)
+		time.Sleep(5 * time.Minute)
+		require.Equal(t, 1, r.count())
+		require.Len(t, a.all(), 1)
+		require.ErrorContains(t, a.all()[0], "several jobs have this name")
+	})
 }
