@@ -1,6 +1,8 @@
 package handshake
 
 import (
+	"context"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -46,22 +48,27 @@ func TestAGreetingTellsWhoTheServerIsAndLeavesTheLoginOutOfItsRoundTrip(t *testi
 	})
 }
 
-func TestADialFailsUnlessTheServerIsFitForEveryCall(t *testing.T) {
-	refuse := func(part, reply string) func(*fakenode.Node, *Dialer) {
-		return func(server *fakenode.Node, _ *Dialer) {
-			server.Answer(func(c *miniserver.Peer, command string) bool {
-				refuses := strings.HasPrefix(command, part)
-				if refuses {
-					c.WriteError(reply)
-				}
-				return refuses
-			})
-		}
+// refuse returns a fault in which the server gives an error reply to the commands that begin with part.
+func refuse(part, reply string) func(*fakenode.Node, *Dialer) {
+	return func(server *fakenode.Node, _ *Dialer) {
+		server.Answer(func(c *miniserver.Peer, command string) bool {
+			refuses := strings.HasPrefix(command, part)
+			if refuses {
+				c.WriteError(reply)
+			}
+			return refuses
+		})
 	}
+}
+
+func TestADialFailsUnlessTheServerIsFitForEveryCall(t *testing.T) {
 	for want, fault := range map[string]func(*fakenode.Node, *Dialer){
 		"not connected within 1s": func(server *fakenode.Node, _ *Dialer) { server.Hang() },
 		"BUSY":                    refuse("INFO", "BUSY"),
 		"unknown command":         refuse("EVAL", "ERR unknown command"),
+		"dialer panicked": func(_ *fakenode.Node, d *Dialer) {
+			d.Settings.Dialer = func(context.Context, string, string) (net.Conn, error) { panic("bug") }
+		},
 		"provider panicked": func(_ *fakenode.Node, d *Dialer) {
 			d.Settings.CredentialsProvider = func() (string, string) { panic("bug") }
 		},
@@ -70,6 +77,28 @@ func TestADialFailsUnlessTheServerIsFitForEveryCall(t *testing.T) {
 			fault(server, d)
 			_, err := d.Dial(t.Context(), time.Second)
 			require.ErrorContains(t, err, want)
+		})
+	}
+}
+
+func TestOnlyATrustedServerMayAnswerINFOWithAnUnknownError(t *testing.T) {
+	for _, test := range []struct {
+		reply             string
+		trusted, connects bool
+	}{
+		{reply: "ERR something new"},
+		{reply: "ERR something new", trusted: true, connects: true},
+		{reply: "BUSY running a script", trusted: true},
+		{reply: "NOPERM no permissions to run the 'info' command", connects: true},
+	} {
+		withServer(t, func(t *testing.T, server *fakenode.Node, d *Dialer) {
+			refuse("INFO", test.reply)(server, d)
+			d.Trusted = test.trusted
+			socket, err := d.Dial(t.Context(), time.Second)
+			if err == nil {
+				socket.HangUp()
+			}
+			require.Equal(t, test.connects, err == nil, "%+v: %v", test, err)
 		})
 	}
 }
