@@ -42,7 +42,7 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if err := q.checkTry(); err != nil {
 		return nil, err
 	}
-	if q.isJob() {
+	if q.scheduled || q.job != nil {
 		return l.tryScheduled(ctx, q)
 	}
 	return l.tryOnce(ctx, q)

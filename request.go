@@ -13,7 +13,8 @@ import (
 
 // An option for one call is a field of acquireConfig, a function that sets it, and a check of its value in
 // forAcquire. A call that cannot honour it refuses it itself, as TryAcquireAll does with Wait. If the option
-// matters after the acquire, terms passes it to Lease.Init, which copies it into the lease.
+// matters after the acquire, terms passes it to Lease.Init, which copies it into the lease. docs/use.md lists
+// all options.
 
 // request is one call that acquires or resumes a lock, with its arguments checked.
 type request struct {

@@ -72,8 +72,6 @@ func (c *acquireConfig) checkScheduled(keys int, ttl, longest time.Duration) err
 	return nil
 }
 
-func (c *acquireConfig) isJob() bool { return c.scheduled || c.job != nil }
-
 // tryScheduled acquires the lock of a job, and reports the outcome.
 func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 	if q.job != nil {

@@ -14,9 +14,9 @@ import (
 //
 // Callers get the key in order of arrival, within and across processes and however far they are from the nodes, about
 // one round trip after it is free. A waiter can be [overtaken], mainly by a first attempt in the moment of a release.
-// Behind a client of another library, or if a wake-up gets lost, they find the free key by polling; for such a client's
-// lock, they ask every 10 to 100 ms. A caller that waits
-// for a lock of its own Locker has that lock verified, so it gets a key that was deleted meanwhile.
+// If a wake-up gets lost, waiters find the free key by polling. Other libraries send no wake-ups, so their locks are
+// polled every 10 to 100 ms. A caller that waits for a lock of its own Locker has that lock verified, so it gets a key
+// that was deleted meanwhile.
 //
 // The errors are those of TryAcquire, with the reason of the last attempt and the Elapsed of the whole call. If ctx ended
 // the waiting, the error also wraps ctx's error. If other callers of this Locker came first, the error is [ErrHeld] too,

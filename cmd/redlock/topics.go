@@ -147,7 +147,8 @@ because Ctrl-Break always reaches the whole group.
 
 If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
 started. If the keeper is killed, redlock does the same and exits with 137.
-If both are killed at once, processes can run on without the lock. When the command ends by itself,
-its background processes run on without the lock, unless you give --single-child. On Windows they
-always end with it, and the command survives a killed keeper.
+If both are killed at once, processes can run on without the lock.
+
+When the command ends by itself, its background processes run on without the lock, unless you give
+--single-child. On Windows they always end with it, and the command survives a killed keeper.
 Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`

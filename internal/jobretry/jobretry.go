@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// ErrHasRun is in the ErrHeld of a job whose hold was found during an outage, and so perhaps on one node only.
+// ErrHasRun is in the ErrHeld of a job whose hold was found while the restart guard prevented a quorum, and so perhaps
+// on one node only.
 var ErrHasRun = errors.New("a node shows that the job has run")
 
 // patience is how long a job retries while nothing tells when the obstacle will go.
