@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -47,10 +48,12 @@ type Link struct {
 
 // keyedCommand is a command with keys that was sent to a cluster.
 type keyedCommand struct {
-	args  []any
-	key   string      // the command's first key
-	reply *wire.Value // where the command's reply is stored
-	runID wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent
+	args   []any
+	key    string      // the command's first key
+	index  int         // in the pipeline
+	hooked []any       // args as the client's hooks have left them
+	reply  *wire.Value // where the command's reply is stored
+	runID  wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent
 }
 
 // Send sends one pipeline, and returns the replies for these sections of INFO, followed by those to the commands. It
@@ -117,7 +120,7 @@ func (l *Link) send(
 		if len(keys) == 0 || callsScript(args, l.cluster.cfg.Release) {
 			continue
 		}
-		vote := &keyedCommand{args: args, key: keys[0], reply: &replies[i]}
+		vote := &keyedCommand{args: args, key: keys[0], index: len(sent) - 1, reply: &replies[i]}
 		votes = append(votes, vote)
 		if byScript {
 			sent = append(sent, []any{"eval", runIDScript, 1, vote.key})
@@ -127,15 +130,21 @@ func (l *Link) send(
 	if sent == nil {
 		return nil, nil
 	}
-	answers, err := l.cluster.sender.Send(ctx, sent...)
+	answers, hooked, err := l.cluster.sender.SendAndShow(ctx, sent)
 	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a pipeline that is given up ends with its ctx
 	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
 		l.cluster.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
 	}
+	if err != nil {
+		return nil, err
+	}
 	for i, answer := range answers {
 		*into[i] = answer
 	}
-	return votes, err
+	for _, v := range votes {
+		v.hooked = hooked[v.index].Args()
+	}
+	return votes, nil
 }
 
 func (l *Link) outageOf(keys []string) error {
@@ -198,14 +207,15 @@ func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 	var primaries []*redis.Client
 	questions := make(map[*redis.Client][][]any)
 	for _, v := range votes {
-		primary, err := l.cluster.primaryOf(ctx, v.key)
+		key := fmt.Sprintf("%s", v.hooked[wire.FirstKeyIndex(v.args)]) // a hook may have renamed it into another slot
+		primary, err := l.cluster.primaryOf(ctx, key)
 		if err != nil {
 			return err
 		}
 		if questions[primary] == nil {
 			primaries = append(primaries, primary)
 		}
-		questions[primary] = append(questions[primary], []any{"exists", v.key})
+		questions[primary] = append(questions[primary], []any{"exists", key})
 	}
 	return allAgree(l.cluster.sender, len(primaries), func(i int) (bool, error) {
 		replies, err := l.cluster.sender.SendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -17,6 +18,7 @@ import (
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/slotdate"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -74,6 +76,42 @@ func TestALinkTakesNoVoteFromAnotherPrimary(t *testing.T) {
 		require.NoError(t, err)
 		require.NotEqual(t, link.Greeting.Identity.Run(), next.Greeting.Identity.Run())
 	})
+}
+
+func TestALinkAsksThePrimaryOfARenamedKeyIfScriptsMayNotCallINFO(t *testing.T) {
+	for _, votesBefore := range []int{0, 2} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			for _, shard := range shards {
+				shard.Fail(forbidRunIDScript)
+			}
+			c.sender.Client.(*redis.ClusterClient).AddHook(hook.Pipeline(renameIntoSlot1))
+			ctx := t.Context()
+			link, err := c.Greet(ctx, ctx)
+			require.NoError(t, err)
+			for range votesBefore {
+				require.NoError(t, vote(ctx, link, 0))
+			}
+			shards[1].SetRunID("successor")
+			require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+			require.True(t, link.asksDirectly.Load())
+		})
+	}
+}
+
+func forbidRunIDScript(command string) (reply string) {
+	if strings.HasPrefix(command, "EVAL local info") {
+		return "ERR This Redis command is not allowed from script"
+	}
+	return ""
+}
+
+func renameIntoSlot1(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+	for _, cmd := range cmds {
+		if at := wire.FirstKeyIndex(cmd.Args()); at > 0 {
+			cmd.Args()[at] = wire.KeyIn(1)
+		}
+	}
+	return next(ctx, cmds)
 }
 
 func TestALinkServesTheOtherShardsAndReportsWhenAPrimaryIsBack(t *testing.T) {

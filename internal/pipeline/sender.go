@@ -33,10 +33,26 @@ func (s *Sender) Send(ctx context.Context, commands ...[]any) ([]wire.Value, err
 // SendBy sends the commands as one pipeline through client, which is either s.Client or the client that s.Client keeps
 // for one server of a cluster.
 func (s *Sender) SendBy(ctx context.Context, client Client, commands ...[]any) ([]wire.Value, error) {
+	return s.send(ctx, client, commands, s.Observe)
+}
+
+// SendAndShow is [Sender.Send], and also returns the commands as the hooks have left them. The caller must not read
+// those after an error, because a hook may still be using them.
+func (s *Sender) SendAndShow(ctx context.Context, commands [][]any) (replies []wire.Value, sent []Command, err error) {
+	replies, err = s.send(ctx, s.Client, commands, func(ctx context.Context, commands [][]any, hooked []Command) {
+		sent = hooked
+		if s.Observe != nil {
+			s.Observe(ctx, commands, hooked)
+		}
+	})
+	return replies, sent, err
+}
+
+func (s *Sender) send(ctx context.Context, client Client, commands [][]any, observe Observer) ([]wire.Value, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	s.busy.Add(1)
-	replies, unsent, err := Run(ctx, client, commands, s.Observe)
+	replies, unsent, err := Run(ctx, client, commands, observe)
 	s.Returned(int(s.busy.Add(-1)))
 	return replies, blameHook(wire.Redact(err), unsent)
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -133,13 +134,20 @@ func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove
 		plain: "app:" + name, wrapped: "app:" + name, openCluster(t, cluster, redlock.WithKeyPrefix("app:")): name,
 		deployment{hooked}.open(t): name, deployment{managed}.open(t): name, idle: name,
 	}
+	observer := clusterClients(cluster)["ClusterClient"].connect(t)
+	awaitPauses := func() {
+		for l, key := range keys {
+			awaitPause(t, l, key)
+			eventually(t, func() bool { // the next Locker would be refused by this one's token
+				return errors.Is(observer.Get(t.Context(), "app:"+name).Err(), redis.Nil)
+			}, "the attempt is rolled back")
+		}
+	}
 
 	late := deployment{hooked}.open(t)
 	cluster.Restart(0)
 	eventually(t, func() bool { return idle.Stats().Nodes[0].Restarts > 0 })
-	for l, key := range keys {
-		awaitPause(t, l, key)
-	}
+	awaitPauses()
 	for _, l := range []*redlock.Locker{plain, wrapped} {
 		awaitPause(t, l, unused("{"+keys[l]+"}"), redlock.Shared())
 		awaitPause(t, l, unused("{"+keys[l]+"}"), redlock.Permits(2))
@@ -147,9 +155,7 @@ func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove
 	}
 	cluster.MoveSlot("app:"+name, 1, func(string) {})
 	keys[late] = name // its vote comes from the owner of the slot that the guard would work out
-	for l, key := range keys {
-		awaitPause(t, l, key)
-	}
+	awaitPauses()
 }
 
 func TestClusterPausesTheSourceOfAMoveWhoseTargetRestarts(t *testing.T) {
