@@ -24,7 +24,6 @@ type request struct {
 
 	outer        holder        // of a reader: another reader of the key, inside which it runs; or nil
 	metOutage    bool          // of a scheduled job: one of its attempts has found no quorum
-	metGuard     bool          // the restart guard was the reason
 	retriedAfter time.Duration // of a scheduled job: from its first attempt to this one
 }
 

@@ -68,13 +68,13 @@ func (l *Locker) explainRefusal(ctx context.Context, q *request, refusal error, 
 
 // explainOutage asks the remaining nodes what an ErrNoQuorum hides. A retry could repeat the job if one of them has
 // another library's lock, or a hold that the other nodes have lost in a restart. Without a restart the quorum decides,
-// because a single node may keep the previous run's hold for too long.
+// because a single node may keep the previous run's hold for too long. Each retry looks for the hold, because that node may
+// have been too busy to answer before.
 func (l *Locker) explainOutage(ctx context.Context, q *request, outage error) (retry bool, _ error) {
 	votes, ok := errors.AsType[*QuorumError](outage)
 	isRefused := ok && votes.Refused > 0
-	meetsGuard := !q.metGuard && l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) > 0
+	meetsGuard := l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) > 0
 	q.metOutage = true
-	q.metGuard = q.metGuard || meetsGuard
 	seeksHold := meetsGuard && l.nodes.Len() > 1 && q.minHold > 0 && len(q.keys) == 1 && q.permits == 1
 	if !isRefused && !seeksHold {
 		return true, outage

@@ -83,6 +83,20 @@ func TestALateStartSkipsAJobThatOnlyTheRemainingNodeRemembers(t *testing.T) {
 	}
 }
 
+func TestALateStartFindsTheHoldEvenIfTheRemainingNodeIsSilentAtFirst(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		first, late := connect(t, 1, w.OpenDefault), connect(t, 1, w.OpenDefault)
+		require.Equal(t, ranOnce, tick(t.Context(), first, "report", time.Hour, succeed))
+		require.NoError(t, first[0].Close())
+		w.Nodes[1].RestartEmpty()
+		w.Nodes[2].RestartEmpty()
+		time.Sleep(3 * time.Second)
+		w.Nodes[0].Mute()
+		time.AfterFunc(5*time.Second, w.Nodes[0].Resume)
+		require.Equal(t, outcome{}, tick(t.Context(), late, "report", time.Hour, succeed))
+	})
+}
+
 func TestAFirstAttemptThatWaitsForAStartKeepsItsWholeHold(t *testing.T) {
 	for _, minHold := range []time.Duration{time.Minute, time.Second} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
