@@ -77,6 +77,21 @@ func TestRealClusterIsUsedByItsURL(t *testing.T) {
 	require.Contains(t, output, "write redis+cluster://"+cluster.Servers()[1].Addr())
 }
 
+func TestRealStatusShowsAHealthyShardWhileAnotherPrimaryHangs(t *testing.T) {
+	longtests.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	redistest.DemandLogin(t, cluster.Servers(), "locks", setPassword)
+	url, key := cluster.URL(), cluster.KeyOn(0, "job")
+	status, output := runOnSet(t, url, setPassword, "acquire", key, "--ttl", "5m")
+	require.Zero(t, status, output)
+
+	cluster.Servers()[1].PauseForTest(t)
+	status, output = runOnSet(t, url, setPassword, "status", "--json", key)
+	require.Zero(t, status, output)
+	require.Contains(t, output, `"held": true`)
+}
+
 func TestRealSentinelSetIsUsedByItsURL(t *testing.T) {
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)

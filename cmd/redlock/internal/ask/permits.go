@@ -20,7 +20,7 @@ const minSearchTimeout = 5 * time.Second
 
 // findPermits is [inspectPermits] for a key whose number of permits is unknown.
 func findPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key string) (permits, error) {
-	found, err := inspectPermits(ctx, l, key, 1)
+	found, err := inspectPermits(ctx, s, l, key, 1)
 	if err != nil || errors.Is(found.err(), redlock.ErrNoQuorum) {
 		return found, err
 	}
@@ -31,7 +31,7 @@ func findPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key str
 	if n == 1 {
 		return found, nil
 	}
-	return inspectPermits(ctx, l, key, n)
+	return inspectPermits(ctx, s, l, key, n)
 }
 
 // notOneReader refuses the marker of readers as a --token.
