@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/address"
 )
 
 // view is the state of one permit of a key, with the reason if it is not certain. A plain lock is
@@ -67,7 +68,7 @@ func inspectOnceConnected(
 
 // isDiscovering reports whether a Cluster among the nodes has neither answered nor failed yet.
 func isDiscovering(s cli.Settings, stats []redlock.NodeStats) bool {
-	nodes, _ := s.ClientOptions() // the Locker was opened with these settings
+	nodes, _ := address.Parse(s.Nodes, cli.DefaultNodeTimeout) // the Locker was opened with these, so they are valid
 	for i, node := range nodes {
 		if node.IsCluster() && stats[i].Up && stats[i].RoundTrip == 0 {
 			return true
