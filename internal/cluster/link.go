@@ -190,6 +190,15 @@ func (v *keyedCommand) servedBy() (info, key string) {
 	return info, key
 }
 
+// route returns a key in the slot to which the command went. It prefers the name from before the hooks, because a hook
+// of the primary's own client would rename the other a second time, and the user may lack the right to the result.
+func (v *keyedCommand) route() string {
+	if renamed := fmt.Sprintf("%s", v.hooked[wire.FirstKeyIndex(v.args)]); wire.Slot(renamed) != wire.Slot(v.key) {
+		return renamed
+	}
+	return v.key
+}
+
 // needsNoCheck reports whether a reply means the same whichever server has given it. This is true of an error, which is
 // not a vote. It is also true of a successful renewal, because a server that still had the token has not lost it. That
 // server may be a new primary to which the key has just moved.
@@ -207,7 +216,7 @@ func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 	var primaries []*redis.Client
 	questions := make(map[*redis.Client][][]any)
 	for _, v := range votes {
-		key := fmt.Sprintf("%s", v.hooked[wire.FirstKeyIndex(v.args)]) // a hook may have renamed it into another slot
+		key := v.route()
 		primary, err := l.cluster.primaryOf(ctx, key)
 		if err != nil {
 			return err

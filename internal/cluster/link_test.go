@@ -98,6 +98,13 @@ func TestALinkAsksThePrimaryOfARenamedKeyIfScriptsMayNotCallINFO(t *testing.T) {
 	}
 }
 
+func TestAVoteIsCheckedUnderItsOwnNameUnlessAHookHasChangedItsSlot(t *testing.T) {
+	for key, want := range map[string]string{"{a}b": "{a}b", "ab": "app:ab"} {
+		v := keyedCommand{key: key, args: []any{"set", key}, hooked: []any{"set", []byte("app:" + key)}}
+		require.Equal(t, want, v.route())
+	}
+}
+
 func forbidRunIDScript(command string) (reply string) {
 	if strings.HasPrefix(command, "EVAL local info") {
 		return "ERR This Redis command is not allowed from script"
