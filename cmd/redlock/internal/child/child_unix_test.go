@@ -22,10 +22,19 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
-func init() { roletest.Roles["run"] = runRole }
+func init() {
+	roletest.Roles["run"] = runRole
+	roletest.Roles["keeper"] = func([]string) { Keep(os.Stdin) }
+}
+
+func keeperCommand() *exec.Cmd {
+	cmd := exec.Command(roletest.Program())
+	cmd.Env = roletest.Playing("keeper")
+	return cmd
+}
 
 // runRole is `redlock run` without a lock: it runs its arguments as a command. The lock was lost if
-// LOST says so.
+// LOST says so, and there is a keeper if KEPT does.
 func runRole(args []string) {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, Forwarded()...)
@@ -41,6 +50,9 @@ func runRole(args []string) {
 			time.Sleep(20 * time.Millisecond) // a chance for what must not happen
 			return false
 		},
+	}
+	if os.Getenv("KEPT") != "" {
+		config.Keeper = keeperCommand()
 	}
 	var pipeline sync.WaitGroup
 	if os.Getenv("IN_PIPELINE") != "" {

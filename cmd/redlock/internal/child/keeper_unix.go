@@ -55,12 +55,16 @@ func startKeeper(cmd *exec.Cmd, lost func()) (*keeper, error) {
 	return k, nil
 }
 
-// start starts the command, which does not run until its group is in the keeper's pipe.
-func (k *keeper) start(cmd *exec.Cmd) error {
+// start starts the command, which does not run until its group is in the keeper's pipe and beforeExec has
+// returned. Without a keeper the command runs immediately, and beforeExec is not called.
+func (k *keeper) start(cmd *exec.Cmd, beforeExec func()) error {
 	if k == nil {
 		return startOwn(cmd)
 	}
-	return startAnnounced(cmd, k.cmd.Path, func(pid int) { k.tell("group %d", pid) })
+	return startAnnounced(cmd, k.cmd.Path, func(pid int) {
+		k.tell("group %d", pid)
+		beforeExec()
+	})
 }
 
 // tell never blocks, and drops a line only if the keeper has let the pipe fill up. A write deadline
