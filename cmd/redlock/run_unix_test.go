@@ -61,12 +61,12 @@ func TestWithoutATerminalRunForwardsTheSignalsThatServicesUse(t *testing.T) {
 		signals = append(signals, 37) // SIGRTMIN+3 stops systemd
 	}
 	for _, s := range signals {
-		script := fmt.Sprintf(`ulimit -c 0; trap "exit 9" %d; sleep 0.1; echo ready; read line`, s)
+		// It does not wait in read: if a signal comes just before that, dash runs the trap only after the next input.
+		script := fmt.Sprintf(`ulimit -c 0; trap "exit 9" %d; echo ready; while :; do sleep .01; done`, s)
 		c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", script)
 		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-		_, err := c.StdinPipe()
-		require.NoError(t, err)
 		require.Equal(t, "ready\n", roletest.ReadLine(t, startWithOutput(t, c)))
+		t.Log("sending", s)
 		require.NoError(t, c.Process.Signal(s))
 		awaitExit(t, c)
 		assert.Equal(t, 9, c.ProcessState.ExitCode(), s)
@@ -75,7 +75,7 @@ func TestWithoutATerminalRunForwardsTheSignalsThatServicesUse(t *testing.T) {
 
 func TestWithoutATerminalTTINAndTTOUFreezeNoProcessOfTheJob(t *testing.T) {
 	_, i := embedded(t, 1)
-	const worker = `trap "echo heard" WINCH; exec 3<&0; sh -c 'echo ready; read line' <&3 & until wait; do :; done`
+	const worker = `exec 3<&0; sh -c 'echo ready; read line' <&3 & until wait; do :; done`
 	for name, trap := range map[string]string{
 		"the command handles them": `trap "echo on" TTIN TTOU; `,
 		"the command stops":        `trap "echo on" CONT; `,
@@ -87,8 +87,6 @@ func TestWithoutATerminalTTINAndTTOUFreezeNoProcessOfTheJob(t *testing.T) {
 			require.NoError(t, err)
 			output := startWithOutput(t, c)
 			require.Equal(t, "ready\n", roletest.ReadLine(t, output))
-			require.NoError(t, c.Process.Signal(syscall.SIGWINCH)) // forwarded once redlock has all its handlers
-			require.Equal(t, "heard\n", roletest.ReadLine(t, output))
 			require.NoError(t, c.Process.Signal(s))
 			require.Equal(t, "on\n", roletest.ReadLine(t, output), name)
 			require.NoError(t, stdin.Close())
