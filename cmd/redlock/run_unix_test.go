@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"runtime"
@@ -54,6 +55,19 @@ func TestRunNamesAnInterpreterThatIsMissing(t *testing.T) {
 	}
 }
 
+const answersUSR1 = `trap "echo heard" USR1; `
+
+// startForJobControl starts a redlock whose script begins with answersUSR1 and prints "ready". It returns when redlock
+// catches the signals of job control, which can be later than that line but is before it forwards any other signal.
+func startForJobControl(t *testing.T, c *exec.Cmd) *bufio.Reader {
+	t.Helper()
+	output := startWithOutput(t, c)
+	require.Equal(t, "ready\n", roletest.ReadLine(t, output))
+	require.NoError(t, c.Process.Signal(syscall.SIGUSR1))
+	require.Equal(t, "heard\n", roletest.ReadLine(t, output))
+	return output
+}
+
 func TestWithoutATerminalRunForwardsTheSignalsThatServicesUse(t *testing.T) {
 	_, i := embedded(t, 1)
 	signals := []syscall.Signal{syscall.SIGWINCH, syscall.SIGALRM, syscall.SIGABRT, syscall.SIGTTIN, syscall.SIGTTOU, syscall.SIGCONT}
@@ -63,9 +77,9 @@ func TestWithoutATerminalRunForwardsTheSignalsThatServicesUse(t *testing.T) {
 	for _, s := range signals {
 		// It does not wait in read: if a signal comes just before that, dash runs the trap only after the next input.
 		script := fmt.Sprintf(`ulimit -c 0; trap "exit 9" %d; echo ready; while :; do sleep .01; done`, s)
-		c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", script)
+		c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", answersUSR1+script)
 		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-		require.Equal(t, "ready\n", roletest.ReadLine(t, startWithOutput(t, c)))
+		startForJobControl(t, c)
 		t.Log("sending", s)
 		require.NoError(t, c.Process.Signal(s))
 		awaitExit(t, c)
@@ -75,18 +89,17 @@ func TestWithoutATerminalRunForwardsTheSignalsThatServicesUse(t *testing.T) {
 
 func TestWithoutATerminalTTINAndTTOUFreezeNoProcessOfTheJob(t *testing.T) {
 	_, i := embedded(t, 1)
-	const worker = `exec 3<&0; sh -c 'echo ready; read line' <&3 & until wait; do :; done`
+	const worker = `exec 3<&0; sh -c 'trap "" USR1; echo ready; read line' <&3 & until wait; do :; done`
 	for name, trap := range map[string]string{
 		"the command handles them": `trap "echo on" TTIN TTOU; `,
 		"the command stops":        `trap "echo on" CONT; `,
 	} {
 		for _, s := range []syscall.Signal{syscall.SIGTTIN, syscall.SIGTTOU} {
-			c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", trap+worker)
+			c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", answersUSR1+trap+worker)
 			c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 			stdin, err := c.StdinPipe()
 			require.NoError(t, err)
-			output := startWithOutput(t, c)
-			require.Equal(t, "ready\n", roletest.ReadLine(t, output))
+			output := startForJobControl(t, c)
 			require.NoError(t, c.Process.Signal(s))
 			require.Equal(t, "on\n", roletest.ReadLine(t, output), name)
 			require.NoError(t, stdin.Close())

@@ -133,7 +133,8 @@ does not change the exit status.
 Signals to redlock are passed on to the command's process group. The exceptions are KILL, STOP,
 CHLD and PIPE, and those of Go's runtime: URG, PROF, ILL, TRAP, BUS, FPE, SEGV, SYS and 32 to 34.
 TTIN and TTOU go only to the command itself, which is continued if they stop it.
-At a terminal, CONT, TTIN and TTOU serve the shell's job control instead.
+At a terminal, CONT, TTIN and TTOU serve the shell's job control instead. These three and TSTP
+are not passed on if they arrive while the command is being started.
 
 TERM, INT, QUIT and ABRT ask the command to end. Once it has exited, the processes that it started
 have --grace before they are killed, and then the lock is released. These four also end a wait for

@@ -90,28 +90,25 @@ func (c *Child) run(cmd *exec.Cmd, started chan<- error) {
 	defer c.terminal.close()
 	signal.Notify(c.changes, syscall.SIGCHLD)
 	defer signal.Stop(c.changes)
-	defer signal.Stop(c.control)
 
-	takeJobControl := sync.OnceFunc(c.takeJobControl)
-	err := c.start(cmd, takeJobControl)
-	takeJobControl() // if there was no starter to wait for it
+	err := c.start(cmd)
+
+	// Only now: a child inherits ignored signals, and Go does not undo it for these. From here on
+	// we must not stop when we touch the terminal, or when a neighbour in our process group reads
+	// from it: nobody would renew.
+	signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU)
+	if err == nil {
+		signal.Notify(c.control, c.terminal.controlSignals()...)
+	}
 	defer c.terminal.takeBack(c.pgid)
 	if started <- err; err != nil {
 		return
 	}
+	defer signal.Stop(c.control)
 	c.watch()
 }
 
-// takeJobControl catches the signals of job control for the command. From here on we do not stop when we touch the
-// terminal, or when a neighbour in our process group reads from it: nobody would renew.
-//
-// The command's process must exist already, so that it ignores these signals if and only if our caller did.
-func (c *Child) takeJobControl() {
-	signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU)
-	signal.Notify(c.control, c.terminal.controlSignals()...)
-}
-
-func (c *Child) start(cmd *exec.Cmd, beforeExec func()) error {
+func (c *Child) start(cmd *exec.Cmd) error {
 	if errors.Is(cmd.Err, exec.ErrDot) { // shells look in the current directory, if PATH names it
 		cmd.Err = nil
 	}
@@ -123,10 +120,10 @@ func (c *Child) start(cmd *exec.Cmd, beforeExec func()) error {
 		c.terminal.lent = true
 		cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = true, c.terminal.fd
 	}
-	err := c.keeper.start(cmd, beforeExec)
-	if argv := asScript(err, cmd.Path, cmd.Args); argv != nil {
-		cmd = through(cmd, argv[0], argv)
-		err = c.keeper.start(cmd, beforeExec)
+	err := c.keeper.start(cmd)
+	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) { // a script without "#!" is run by sh, as shells do
+		cmd = through(cmd, "/bin/sh", append([]string{"/bin/sh", cmd.Path}, cmd.Args[1:]...))
+		err = c.keeper.start(cmd)
 	}
 	if err != nil {
 		return err
@@ -140,15 +137,6 @@ func (c *Child) start(cmd *exec.Cmd, beforeExec func()) error {
 	}
 	_ = cmd.Process.Release() // we wait by ourselves, to see it stop as well
 	return nil
-}
-
-// asScript returns the command line by which sh runs a script without "#!", as shells do. It returns nil if the
-// failure to execute path has another cause.
-func asScript(failure error, path string, argv []string) []string {
-	if !errors.Is(failure, syscall.ENOEXEC) || !isText(path) {
-		return nil
-	}
-	return append([]string{"/bin/sh", path}, argv[1:]...)
 }
 
 // isText reports whether a file can be a script: it has no byte 0 at its beginning.

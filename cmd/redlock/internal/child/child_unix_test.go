@@ -22,19 +22,10 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
-func init() {
-	roletest.Roles["run"] = runRole
-	roletest.Roles["keeper"] = func([]string) { Keep(os.Stdin) }
-}
-
-func keeperCommand() *exec.Cmd {
-	cmd := exec.Command(roletest.Program())
-	cmd.Env = roletest.Playing("keeper")
-	return cmd
-}
+func init() { roletest.Roles["run"] = runRole }
 
 // runRole is `redlock run` without a lock: it runs its arguments as a command. The lock was lost if
-// LOST says so, and there is a keeper if KEPT does.
+// LOST says so.
 func runRole(args []string) {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, Forwarded()...)
@@ -51,9 +42,6 @@ func runRole(args []string) {
 			return false
 		},
 	}
-	if os.Getenv("KEPT") != "" {
-		config.Keeper = keeperCommand()
-	}
 	var pipeline sync.WaitGroup
 	if os.Getenv("IN_PIPELINE") != "" {
 		r, w, _ := os.Pipe()
@@ -66,6 +54,9 @@ func runRole(args []string) {
 		os.Exit(NotStartedStatus(err))
 	}
 	known <- c
+	if os.Getenv("TELL_START") != "" { // the command can be at work before Start catches SIGTSTP
+		fmt.Println("run has started")
+	}
 	for {
 		select {
 		case s := <-signals:

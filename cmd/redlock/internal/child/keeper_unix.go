@@ -55,16 +55,12 @@ func startKeeper(cmd *exec.Cmd, lost func()) (*keeper, error) {
 	return k, nil
 }
 
-// start starts the command, which does not run until its group is in the keeper's pipe and beforeExec has
-// returned. Without a keeper the command runs immediately, and beforeExec is not called.
-func (k *keeper) start(cmd *exec.Cmd, beforeExec func()) error {
+// start starts the command, which does not run until its group is in the keeper's pipe.
+func (k *keeper) start(cmd *exec.Cmd) error {
 	if k == nil {
 		return startOwn(cmd)
 	}
-	return startAnnounced(cmd, k.cmd.Path, func(pid int) {
-		k.tell("group %d", pid)
-		beforeExec()
-	})
+	return startAnnounced(cmd, k.cmd.Path, func(pid int) { k.tell("group %d", pid) })
 }
 
 // tell never blocks, and drops a line only if the keeper has let the pipe fill up. A write deadline

@@ -148,7 +148,6 @@ func lead(t *testing.T, environment []string, role string, args ...string) *sess
 	require.NoError(t, answers.SetReadDeadline(time.Now().Add(roletest.Patience)))
 	leader := exec.Command(roletest.Program(), args...)
 	leader.Env = append(roletest.Playing(role), environment...)
-	leader.Env = append(leader.Env, "KEPT=1")
 	leader.Stdin, leader.Stdout, leader.Stderr = slave, slave, slave
 	leader.ExtraFiles = []*os.File{ordersR, answersW}
 	leader.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}

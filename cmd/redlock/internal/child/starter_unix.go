@@ -31,10 +31,6 @@ func init() {
 	socket := os.NewFile(uintptr(fd), starterName)
 	if _, err := socket.Read(make([]byte, 1)); err == nil {
 		failure := syscall.Exec(os.Args[2], os.Args[3:], os.Environ()) // it returns only if it fails
-		// A second starter would inherit what our parent has done to its signals by now.
-		if argv := asScript(failure, os.Args[2], os.Args[3:]); argv != nil {
-			_ = syscall.Exec(argv[0], argv, os.Environ()) // if it fails, our parent tries too and says why
-		}
 		errno, _ := errors.AsType[syscall.Errno](failure)
 		_, _ = socket.Write([]byte{byte(errno)})
 	}

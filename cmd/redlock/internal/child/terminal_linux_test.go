@@ -112,9 +112,10 @@ func TestCtrlZStopsAScriptThatRunsUs(t *testing.T) {
 }
 
 func TestInAPipelineCtrlZStopsUsWithTheCommandToo(t *testing.T) {
-	s := newSession(t, []string{"IN_PIPELINE=1"}, script(sleeps)...)
+	s := newSession(t, []string{"IN_PIPELINE=1", "TELL_START=1"}, script(sleeps)...)
 	s.tell("start")
 	s.see("ready")
+	s.see("run has started")
 	s.press(ctrlZ)
 	require.Equal(t, "stopped, foreground: job", s.tell("wait"))
 	s.tell("fg")
@@ -146,8 +147,9 @@ func TestACommandWhoseLockWasLostWhileItWasStoppedDoesNotTakeOneMoreStep(t *test
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := t.TempDir() + "/count"
-			s := newSession(t, []string{"LOST=1", "ROLE_OF_COMMAND=count"}, roletest.Program(), path)
+			s := newSession(t, []string{"LOST=1", "ROLE_OF_COMMAND=count", "TELL_START=1"}, roletest.Program(), path)
 			s.tell(tc.start)
+			s.see("run has started")
 			counted(t, path)
 			tc.stop(s)
 			require.Contains(t, s.tell("wait"), "stopped")
