@@ -109,16 +109,7 @@ func TestWithoutATerminalTTINAndTTOUFreezeNoProcessOfTheJob(t *testing.T) {
 	}
 }
 
-// heedSignals keeps new processes from inheriting that signals are ignored, as they are under nohup
-// or in the background of a script.
-func heedSignals(t *testing.T) {
-	caught := make(chan os.Signal, 1)
-	signal.Notify(caught, syscall.SIGINT, syscall.SIGHUP)
-	t.Cleanup(func() { signal.Stop(caught) })
-}
-
 func TestRunForwardsSignalsAndTellsWhichEndedTheCommand(t *testing.T) {
-	heedSignals(t)
 	servers, i := embedded(t, 3)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		c := redlockCommand(i.env["REDLOCK_NODES"], "hang", "run", "job", "--", roletest.Program())
@@ -160,7 +151,6 @@ func TestTheCommandAnswersTheWatchdogOfSystemd(t *testing.T) {
 }
 
 func TestASignalEndsTheWaitingForTheLock(t *testing.T) {
-	heedSignals(t)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		servers, i := embedded(t, 3) // new ones, or late commands of the former process would count
 		put(t, "job", token, time.Minute, servers...)

@@ -19,7 +19,6 @@ import (
 
 func TestStandbyOutlivesReloadSignalsAndTakesOver(t *testing.T) {
 	t.Parallel()
-	heedSignals(t)
 	servers, i := embedded(t, 1)
 	node := servers[0]
 	put(t, "job", token, time.Hour, node)

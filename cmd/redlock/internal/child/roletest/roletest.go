@@ -5,7 +5,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -49,7 +51,18 @@ func Main(m *testing.M) {
 		Roles[role](os.Args[1:])
 		os.Exit(0)
 	}
+	heedSignals()
 	goleak.VerifyTestMain(m)
+}
+
+// heedSignals keeps new processes from inheriting that signals are ignored, as they are under nohup
+// or in the background of a script.
+func heedSignals() {
+	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(s) {
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
+	}
 }
 
 // Program is the path of the running test program.
