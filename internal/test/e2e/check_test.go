@@ -28,14 +28,21 @@ func checked(t *testing.T, l *redlock.Locker, servers []*redistest.Server) *chec
 	return r
 }
 
+// probeless waits until the servers have no probe key. It fails if one still has such a key after the given time.
 func probeless(t *testing.T, servers []*redistest.Server, within time.Duration) {
 	t.Helper()
 	for _, s := range servers {
-		c := plainClient(t, s)
-		require.Eventually(t, func() bool {
+		c := redis.NewClient(&redis.Options{Addr: s.Addr(), ReadTimeout: soon})
+		t.Cleanup(func() { _ = c.Close() })
+		for begin := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+			asked := time.Since(begin) // a late answer does not show that a key has stayed
 			keys, err := c.Keys(t.Context(), "*redlock-check:*").Result()
-			return err == nil && len(keys) == 0
-		}, within, 10*time.Millisecond, s.Addr())
+			require.NoError(t, err)
+			if len(keys) == 0 {
+				break
+			}
+			require.Less(t, asked, within, "%s still has %v", s.Addr(), keys)
+		}
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
@@ -94,9 +95,17 @@ func (m meter) awaitEmpty(t *testing.T) {
 	}
 }
 
+// request is a command with its arguments, and the connection that has sent it.
+type request struct{ source, text string }
+
+func (r request) command() string {
+	command, _, _ := strings.Cut(r.text, " ")
+	return command
+}
+
 // monitor records the requests that a server gets from now on, in lower case and without the commands of scripts.
 // stop returns them.
-func monitor(t *testing.T, s *redistest.Server) (stop func() []string) {
+func monitor(t *testing.T, s *redistest.Server) (stop func() []request) {
 	t.Helper()
 	marker := newMeter(t, []*redistest.Server{s})[0]
 	require.NoError(t, marker.Ping(t.Context()).Err()) // so that its handshake is not recorded
@@ -108,24 +117,39 @@ func monitor(t *testing.T, s *redistest.Server) (stop func() []string) {
 	lines := bufio.NewScanner(conn)
 	require.True(t, lines.Scan())
 	require.Equal(t, "+OK", lines.Text())
-	return func() (requests []string) {
+	return func() (requests []request) {
 		require.NoError(t, marker.Echo(t.Context(), "end").Err())
 		for {
 			require.True(t, lines.Scan(), lines.Err())
-			source, request, _ := strings.Cut(strings.ToLower(lines.Text()), "] ")
-			if request = strings.ReplaceAll(request, `"`, ""); request == "echo end" {
+			_, line, _ := strings.Cut(strings.ToLower(lines.Text()), " [")
+			source, text, _ := strings.Cut(line, "] ")
+			if text = strings.ReplaceAll(text, `"`, ""); text == "echo end" {
 				return requests
 			}
 			if !strings.HasSuffix(source, " lua") {
-				requests = append(requests, request)
+				requests = append(requests, request{source, text})
 			}
 		}
 	}
 }
 
-func commandOf(request string) string {
-	command, _, _ := strings.Cut(request, " ")
-	return command
+// workIn returns the requests without upkeep, and without the connections that have only greeted the server. A Locker
+// makes such a connection when a reply is late.
+func workIn(requests []request) (work []string) {
+	requests = slices.DeleteFunc(requests, func(r request) bool { return slices.Contains(upkeep, r.command()) })
+	used := make(map[string]bool)
+	for _, r := range requests {
+		greets := r.command() == "hello" || r.command() == "script" || strings.HasSuffix(r.text, handshake.GreetingKey)
+		if !greets {
+			used[r.source] = true
+		}
+	}
+	for _, r := range requests {
+		if used[r.source] {
+			work = append(work, r.text)
+		}
+	}
+	return work
 }
 
 func TestCostOfAnUncontendedAcquireIsOneSETPerNode(t *testing.T) {
@@ -137,7 +161,7 @@ func TestCostOfAnUncontendedAcquireIsOneSETPerNode(t *testing.T) {
 		l.TryAcquire, l.Acquire, l.Acquire,
 	} {
 		m.awaitEmpty(t)
-		var stops []func() []string
+		var stops []func() []request
 		for _, s := range servers {
 			stops = append(stops, monitor(t, s))
 		}
@@ -145,7 +169,7 @@ func TestCostOfAnUncontendedAcquireIsOneSETPerNode(t *testing.T) {
 		require.NoError(t, err)
 		everywhere(t, k, 3)
 		for _, stop := range stops {
-			requests := slices.DeleteFunc(stop(), func(r string) bool { return slices.Contains(upkeep, commandOf(r)) })
+			requests := workIn(stop())
 			t.Log(requests)
 			require.Len(t, requests, 1)
 			require.Regexp(t, plainSet, requests[0])
@@ -256,7 +280,7 @@ func TestCostOfWaitingHardlyDependsOnTheWaitersInALocker(t *testing.T) {
 // idleRates logs the requests that each server gets from one of n Lockers in a second, and returns the largest rate.
 // A holder renews about twice a minute, so its figure needs SOAK_FOR=2m or more.
 func idleRates(t *testing.T, servers []*redistest.Server, n int) (most float64) {
-	var stops []func() []string
+	var stops []func() []request
 	begin := time.Now()
 	for _, s := range servers {
 		stops = append(stops, monitor(t, s))
@@ -266,7 +290,7 @@ func idleRates(t *testing.T, servers []*redistest.Server, n int) (most float64) 
 		requests, counts := stop(), make(map[string]int)
 		lockerSeconds := float64(n) * time.Since(begin).Seconds()
 		for _, r := range requests {
-			counts[commandOf(r)]++
+			counts[r.command()]++
 		}
 		var parts []string
 		for _, command := range slices.Sorted(maps.Keys(counts)) {
