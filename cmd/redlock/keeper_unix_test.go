@@ -110,3 +110,16 @@ func TestAScriptWithoutAnInterpreterIsRunByTheShell(t *testing.T) {
 	got := runRedlock(t, i.env["REDLOCK_NODES"], "", "run", "job", "--", script, "7")
 	assert.Equal(t, 7, got.status, got.err)
 }
+
+func TestTheShellDoesNotTakeThePathOfAScriptForAnOption(t *testing.T) {
+	_, i := embedded(t, 1)
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "testdata"), os.DirFS("testdata"))) // for the config file
+	for _, name := range []string{"-e", "+e"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("exit 7\n"), 0o700))
+		c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", name)
+		c.Dir, c.Env = dir, append(c.Env, "PATH=.")
+		output, _ := c.CombinedOutput()
+		assert.Equal(t, 7, c.ProcessState.ExitCode(), "%s: %s", name, output)
+	}
+}

@@ -122,7 +122,7 @@ func (c *Child) start(cmd *exec.Cmd) error {
 	}
 	err := c.keeper.start(cmd)
 	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) { // a script without "#!" is run by sh, as shells do
-		cmd = through(cmd, "/bin/sh", append([]string{"/bin/sh", cmd.Path}, cmd.Args[1:]...))
+		cmd = through(cmd, "/bin/sh", append([]string{"/bin/sh", "--", cmd.Path}, cmd.Args[1:]...))
 		err = c.keeper.start(cmd)
 	}
 	if err != nil {
