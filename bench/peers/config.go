@@ -24,6 +24,7 @@ type config struct {
 	only        []string        // names of libraries; empty for all
 	pool        string          // poolRaised or poolDefault
 	rtts        []time.Duration // with nodes at these distances; none: on loopback
+	paces       []time.Duration // with one caller that takes a lock at these intervals
 	waiting     bool            // the workload is waiting, not cycles
 	trials      bool            // faults, and who fails how often
 	maintenance bool            // routine events, and what they cost
@@ -95,6 +96,9 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 	if c.waiting && !given["d"] {
 		c.each = waitingEach
 	}
+	if len(c.paces) > 0 && !given["d"] {
+		c.each = pacedEach
+	}
 	if len(c.rtts) > 0 && !given["callers"] {
 		c.callers = []int{1, 16, 64}
 	}
@@ -110,7 +114,12 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs.BoolVar(&c.waiting, "waiting", false, "let lockers wait for the same key")
 	const distances = "put the nodes at a distance: a list of `round trips`, such as 1ms,10ms,50ms"
 	fs.Func("rtt", distances, func(text string) (err error) {
-		c.rtts, err = parseRTTs(text)
+		c.rtts, err = parseDurations(text, "round trip", 100*time.Microsecond, time.Second)
+		return err
+	})
+	const paces = "let one caller take a lock now and then: a list of `intervals`, such as 10ms,100ms,1s"
+	fs.Func("every", paces, func(text string) (err error) {
+		c.paces, err = parseDurations(text, "interval", time.Millisecond, time.Minute)
 		return err
 	})
 	const counts = "a `list` of how many callers there are at a time (default 1,64,256; with -rtt 1,16,64)"
@@ -118,7 +127,7 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 		c.callers, err = parseCounts(text)
 		return err
 	})
-	fs.DurationVar(&c.each, "d", time.Second, "time per measurement; with -waiting 6s by default")
+	fs.DurationVar(&c.each, "d", time.Second, "time per measurement; by default 6s with -waiting, and 10s with -every")
 	fs.IntVar(&c.rounds, "rounds", 3, "rounds; the tables have their median and spread")
 	fs.IntVar(&c.nodes, "nodes", 5, "redis-servers to start")
 	fs.IntVar(&c.lockers, "lockers", 16, "with -waiting: lockers that contend for one key")
@@ -139,6 +148,11 @@ func (c config) checkWorkload(given map[string]bool) error {
 			}
 		}
 		return nil
+	}
+	for _, name := range []string{"callers", "rtt", "waiting", "trials"} {
+		if given["every"] && given[name] {
+			return fmt.Errorf("-%s: not with -every", name)
+		}
 	}
 	for _, name := range []string{"callers", "rtt"} {
 		if c.waiting && given[name] {
@@ -188,16 +202,16 @@ func (c config) check() error {
 	return nil
 }
 
-func parseRTTs(list string) ([]time.Duration, error) {
-	var rtts []time.Duration
+func parseDurations(list, what string, least, most time.Duration) ([]time.Duration, error) {
+	var all []time.Duration
 	for field := range strings.SplitSeq(list, ",") {
-		rtt, err := time.ParseDuration(strings.TrimSpace(field))
-		if err != nil || rtt < 100*time.Microsecond || rtt > time.Second {
-			return nil, fmt.Errorf("%q is no round trip from 100µs to 1s", field)
+		d, err := time.ParseDuration(strings.TrimSpace(field))
+		if err != nil || d < least || d > most {
+			return nil, fmt.Errorf("%q is no %s from %v to %v", field, what, least, most)
 		}
-		rtts = append(rtts, rtt)
+		all = append(all, d)
 	}
-	return rtts, nil
+	return all, nil
 }
 
 func parseCounts(list string) ([]int, error) {

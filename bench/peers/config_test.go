@@ -73,6 +73,10 @@ func TestBadFlagsAreNamed(t *testing.T) {
 		"-lockers 8":         "only with -waiting",
 		"-sections handover": "only with -waiting",
 
+		"-every 0s":            "-every",
+		"-every 1s -callers 8": "not with -every",
+		"-every 1s -trials":    "not with -every",
+
 		"-waiting -callers 1":      "-callers",
 		"-waiting -lockers 1":      "-lockers",
 		"-waiting -sections queue": "-sections",

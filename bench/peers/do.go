@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/redlock-go/redlock"
@@ -62,7 +61,7 @@ func (b *bench) printDoRatios(r *report, callers int) {
 			for round, plain := range r.get(nameRedlock, side) {
 				ratios[round] = ratio(ratios[round], plain)
 			}
-			row = append(row, result.SpreadOf(ratios).Text(func(x float64) string { return fmt.Sprintf("%.2f", x) }))
+			row = append(row, result.SpreadOf(ratios).Text(formatRatio))
 		}
 		t.add(row...)
 	}

@@ -61,6 +61,9 @@ func (b *bench) explain() []string {
 				patience),
 		}
 	}
+	if len(b.cfg.paces) > 0 {
+		return explainPaced()
+	}
 	if b.cfg.waiting {
 		return []string{
 			fmt.Sprintf("workload: lockers that want one key and wait for it, ttl %v; a locker shares no "+

@@ -5,10 +5,10 @@ go 1.26.0
 replace github.com/redlock-go/redlock => ../..
 
 require (
-	github.com/bsm/redislock v0.9.4
+	github.com/bsm/redislock v0.10.0
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redis/rueidis v1.0.79
+	github.com/redis/rueidis v1.0.80
 	github.com/redlock-go/redlock v1.999.0 // replaced above; higher than any version that the adapter may require
 )
 

@@ -2,9 +2,10 @@
 // redis-servers it spawns itself.
 //
 // The workload is acquire and release of a key that nobody else wants. With -rtt the nodes are at a
-// distance. With -waiting several lockers want the same key and wait for it. With -trials the nodes,
-// the network and the process fail, and a table shows who fails how often. With -maintenance a
-// table shows what stalls, restarts and failovers cost a busy service.
+// distance, and with -every one caller takes a lock only now and then. With -waiting several lockers want
+// the same key and wait for it. With -trials the nodes, the network and the process fail, and a table
+// shows who fails how often. With -maintenance a table shows what stalls, restarts and failovers cost a
+// busy service.
 //
 // The speed of a machine drifts by more than the differences of interest. So the libraries take
 // turns within every round. Three numbers are shown for each quantity: the median of the rounds,
@@ -83,6 +84,8 @@ func (b *bench) runWorkload(ctx context.Context) error {
 		return b.runTrials(ctx)
 	case b.cfg.waiting:
 		return b.runWaiting(ctx)
+	case len(b.cfg.paces) > 0:
+		return b.runPaced(ctx)
 	case len(b.cfg.rtts) > 0:
 		return b.runDistance(ctx)
 	}

@@ -33,6 +33,15 @@ func TestEachRoundTripHasATable(t *testing.T) {
 	}
 }
 
+func TestEachPaceHasATable(t *testing.T) {
+	out := ran(t, "-every 5ms,20ms -d 40ms -rounds 1 -only redlock,redislock,rueidislock")
+	mustContain(t, out, "\none lock every 5ms, 8 locks in a turn", "\none lock every 20ms, 2 locks in a turn", "CPU/lock")
+	mustStandApart(t, out)
+	if got := cellsOf(out, "redlock"); len(got) != 4 || got[2] == "none" || got[3] != "0" {
+		t.Errorf("redlock has a time to acquire, and no failure: %q", got)
+	}
+}
+
 // ran runs the command on three real servers and returns its output.
 func ran(t *testing.T, args string) string {
 	t.Helper()

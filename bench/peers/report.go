@@ -26,6 +26,8 @@ func summed(name string) column {
 
 func formatWhole(n float64) string { return fmt.Sprintf("%.0f", n) }
 
+func formatRatio(x float64) string { return fmt.Sprintf("%.2f", x) }
+
 func formatSeconds(seconds float64) string { return units.Latency(seconds * 1e6) }
 
 func sum(values []float64) (total float64) {
