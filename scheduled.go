@@ -40,6 +40,9 @@ const (
 	// Each other job that is retrying adds up to pausePerJob, so that a Locker makes about 1,000 retries a second however
 	// many jobs an outage has held up. Otherwise they would keep making each other time out.
 	pausePerJob = 2 * time.Millisecond
+
+	// In this last part of a job's time, nothing is added to its pauses, so that they cannot cost it the last retry.
+	lastRetries = 2 * time.Second
 )
 
 func init() {
@@ -121,10 +124,11 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 
 // pauseBeforeRetry returns how long a job should pause if it has so much time left.
 func (l *Locker) pauseBeforeRetry(ctx context.Context, q *request, left time.Duration) time.Duration {
-	spread := min(time.Duration(l.retrying.Load()-1)*pausePerJob, left/2)
+	spare := left - lastRetries
 	if deadline, ok := ctx.Deadline(); ok {
-		spread = min(spread, max(0, time.Until(deadline)/4))
+		spare = min(spare, time.Until(deadline)-lastRetries)
 	}
+	spread := min(time.Duration(l.retrying.Load()-1)*pausePerJob, max(0, spare))
 	return min(retryPause+time.Duration(l.nodes.Chance.Float64(q.owner)*float64(spread)), left)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -159,5 +160,73 @@ func TestManyJobsRetryBeforeTheirDeadline(t *testing.T) {
 			group.Go(func() { assert.NoError(t, l.TryDo(ctx, fmt.Sprint(i), jobTTL, succeed, redlock.Scheduled(hold, 0))) })
 		}
 		group.Wait()
+	})
+}
+
+// runJobs starts n jobs at once, and checks that all of them run.
+func runJobs(ctx context.Context, t *testing.T, l *redlock.Locker, n int, minHold time.Duration) {
+	var group sync.WaitGroup
+	var failed atomic.Int32
+	for i := range n {
+		group.Go(func() {
+			if l.TryDo(ctx, fmt.Sprint("job", i), jobTTL, succeed, redlock.Scheduled(minHold, 0)) != nil {
+				failed.Add(1)
+			}
+		})
+	}
+	group.Wait()
+	require.Zero(t, failed.Load(), "jobs that ran nowhere")
+}
+
+func TestTheSpreadOfManyJobsCostsNoneItsLastRetry(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		jobs                    int
+		hold, deadline, refusal time.Duration
+	}{
+		"a short hold":     {100, 3 * time.Second, time.Hour, 400 * ms},
+		"a short deadline": {100, hold, 750 * ms, 400 * ms},
+		"a long outage":    {1000, hold, time.Hour, 9700 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				l, f := w.OpenDefault(), w.Nodes[0]
+				f.Fail(func(string) string { return "BUSY" })
+				time.AfterFunc(c.refusal, func() { f.Fail(nil) })
+				ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
+				defer cancel()
+				runJobs(ctx, t, l, c.jobs, c.hold)
+			})
+		})
+	}
+}
+
+func TestJobsThatHaveEndedDelayNoRetry(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, f := w.OpenDefault(), w.Nodes[0]
+		refuseBriefly := func() {
+			f.Fail(func(string) string { return "BUSY" })
+			time.AfterFunc(100*time.Millisecond, func() { f.Fail(nil) })
+		}
+		refuseBriefly()
+		runJobs(t.Context(), t, l, 200, hold)
+		for i := range 5 {
+			refuseBriefly()
+			begun := time.Now()
+			require.NoError(t, l.TryDo(t.Context(), fmt.Sprint("later", i), jobTTL, succeed, redlock.Scheduled(hold, 0)))
+			require.InDelta(t, 250*time.Millisecond, time.Since(begun), float64(5*time.Millisecond))
+		}
+	})
+}
+
+func TestARetryThatWaitsForAStartDoesNotMoveTheEndOfTheHold(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, f := w.OpenDefault(), w.Nodes[0]
+		f.Stop()
+		time.AfterFunc(time.Second, f.StartEmpty)
+		begun := time.Now()
+		require.NoError(t, l.TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(hold, 0)))
+		require.Greater(t, time.Since(begun), 3*time.Second)
+		require.WithinDuration(t, begun.Add(hold), time.Now().Add(f.TTL("report")), 100*time.Millisecond)
 	})
 }
