@@ -12,11 +12,13 @@
 //
 // Results, error types and stored keys are those of redsync v4.18, apart from this list.
 //
-//   - Waiting: Lock waits in a queue, and a release wakes it. It adds up all delays of its tries in advance,
-//     and waits that long. LockContext stays in the queue for half of the time up to its deadline, and then tries
-//     at its delays, so that a busy key does not go to callers whose time is nearly over.
-//   - Cost: each Lock and Extend sends an INFO too, and the first call loads 30 kB of scripts. With several
-//     pools, a Lock that takes over 10 ms takes a second round trip. docs/benchmark.md has the figures.
+//   - Waiting: Lock waits in a queue, and a release wakes it. It adds up all delays of its tries in advance and
+//     waits that long, and then queues again for the time that their round trips would take. LockContext stays in
+//     the queue for half of the time up to its deadline, and then tries at its delays, so that a busy key does
+//     not go to callers whose time is nearly over.
+//   - Cost: each Lock and Extend sends an INFO too, and the first call after ten idle seconds loads 10 kB of
+//     scripts. With several pools, a Lock that takes over 10 ms takes a second round trip. docs/benchmark.md has
+//     the figures.
 //   - Cancelled Unlock: it frees the lock even if its ctx has ended.
 //   - Same value: Lock leaves a key alone that already has the value of your WithGenValueFunc. redsync deletes
 //     it after a failed try, so that its next try takes the lock from the holder.

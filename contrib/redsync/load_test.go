@@ -109,3 +109,25 @@ func TestTheEnvironmentCanTurnTheRestartGuardOff(t *testing.T) {
 		require.ErrorContains(t, over(t, node.Client()).NewMutex("job").TryLock(), "set it to off, or remove it")
 	})
 }
+
+// With redsync, each try but the last takes its delay of 5 ms and two round trips of 10 ms.
+func TestLockWaitsForTheRoundTripsOfItsTriesToo(t *testing.T) {
+	const lastTry = 99 * 25 * time.Millisecond
+	for held, want := range map[time.Duration]string{lastTry: "", time.Hour: "already taken"} {
+		onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+			node.Delay(10 * time.Millisecond)
+			holder := over(t, node.Client()).NewMutex("invoice")
+			require.NoError(t, holder.Lock())
+			defer time.AfterFunc(held, func() { _, _ = holder.Unlock() }).Stop()
+			m := over(t, node.Client()).NewMutex("invoice", redsync.WithTries(100), redsync.WithRetryDelay(5*time.Millisecond))
+			begin := time.Now()
+			if err := m.Lock(); want == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, want)
+			}
+			// A new Locker overrates the round trip, because its first sample includes the client's login.
+			require.WithinRange(t, time.Now(), begin.Add(lastTry), begin.Add(lastTry*3/2))
+		})
+	}
+}

@@ -3,6 +3,7 @@ package redsync
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -107,7 +108,7 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 		if tries == 1 {
 			lock, err = locker.TryAcquire(ctx, m.name, m.expiry, options...)
 		} else {
-			lock, err = m.await(ctx, locker, m.patience(tries), options)
+			lock, err = m.await(ctx, locker, tries, options)
 		}
 		if err != nil {
 			return lockError(ctx, err)
@@ -117,21 +118,27 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 	})
 }
 
-// await waits for the lock until patience or ctx ends, or the Redsync is closed.
+// await waits for the lock as long as so many tries take, unless ctx ends or the Redsync is closed.
 func (m *Mutex) await(
-	ctx context.Context, locker *redlock.Locker, patience time.Duration, options []redlock.AcquireOption,
+	ctx context.Context, locker *redlock.Locker, tries int, options []redlock.AcquireOption,
 ) (*redlock.Lock, error) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if u := m.shared().redsync.user; u != nil { // the Locker may stay open for others
 		defer context.AfterFunc(u.life, cancel)()
 	}
-	begin, queueFor := time.Now(), patience
+	begin, patience, queueFor := time.Now(), m.patience(tries), time.Duration(math.MaxInt64)
 	if deadline, ok := ctx.Deadline(); ok {
 		// On a busy key, the head of the queue has the least time left, and its work would be cut off.
-		queueFor = min(patience, max(time.Millisecond, time.Until(deadline)/2))
+		queueFor = max(time.Millisecond, time.Until(deadline)/2)
 	}
-	lock, err := locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(queueFor))...)
+	lock, err := locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(min(patience, queueFor)))...)
+	if mayPass(err) && waiting.Err() == nil {
+		patience += roundTripsOf(tries, locker) // only now, because a new Locker knows no round trip
+		if left := min(patience, queueFor) - time.Since(begin); left > 0 {
+			lock, err = locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(left))...)
+		}
+	}
 	if q, ok := errors.AsType[*redlock.QuorumError](err); ok && q.Nodes == nil && errors.Is(err, redlock.ErrHeld) {
 		// It has only waited for a lock of this process, whose key may have been freed elsewhere.
 		lock, err = locker.TryAcquire(waiting, m.name, m.expiry, options...)
@@ -157,10 +164,25 @@ func mayPass(err error) bool {
 	return errors.Is(err, redlock.ErrNotAcquired) && !errors.Is(err, redlock.ErrClosed)
 }
 
-// patience returns the time of so many tries: between a millisecond, because 0 means for ever, and
+// longest limits both parts of a wait, so that nothing overflows.
+const longest = 365 * 24 * time.Hour
+
+// roundTripsOf returns how long redsync waits for the nodes before the last of so many tries. Each try that fails takes a
+// SET and a release, and waits for the slowest node.
+func roundTripsOf(tries int, locker *redlock.Locker) time.Duration {
+	var slowest time.Duration
+	for _, n := range locker.Stats().Nodes {
+		if n.Up {
+			slowest = max(slowest, n.RoundTrip)
+		}
+	}
+	return time.Duration(min(2*float64(tries-1)*float64(slowest), float64(longest)))
+}
+
+// patience returns the delays of so many tries: between a millisecond, because 0 means for ever, and
 // a year. It assumes that the delay stays the same after 1,000 tries.
 func (m *Mutex) patience(tries int) time.Duration {
-	const known, longest = 1000, 365 * 24 * time.Hour
+	const known = 1000
 	var total, last time.Duration
 	for i := 1; i < min(tries, known) && total < longest; i++ {
 		last = min(m.delayFunc(i), longest)

@@ -103,7 +103,7 @@ func WithExpiry(expiry time.Duration) Option {
 	return OptionFunc(func(m *Mutex) { m.expiry = expiry })
 }
 
-// WithTries sets the number of tries (default 32). Lock waits as long as the delays between them.
+// WithTries sets the number of tries (default 32). Lock waits as long as they would take.
 func WithTries(tries int) Option { return OptionFunc(func(m *Mutex) { m.tries = tries }) }
 
 // WithRetryDelay sets the delay between two tries (default 50 to 250 ms).
