@@ -111,8 +111,9 @@ type QuorumError struct {
 	class error         // ErrHeld, ErrNoQuorum, ErrLost …
 	cause error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
-	waited   bool     // the call has waited, and has now given up
-	wereDown []string // the nodes that were down before the call began, so their errors are older than the call
+	waited    bool     // the call has waited, and has now given up
+	isTunable bool     // the Locker has one node, and WithNodeTimeout would give it more time
+	wereDown  []string // the nodes that were down before the call began, so their errors are older than the call
 }
 
 // NodeError is the outcome of one node. If Err is nil, the node granted.
@@ -154,6 +155,8 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		Granted: f.Tally.Granted, Refused: f.Tally.Refused, Failed: f.Tally.Failed,
 		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause,
 	}
+	isCappedByTTL := f.TTL > 0 && f.TTL/4 <= l.nodes.Timeout()
+	e.isTunable = len(f.Reasons) == 1 && !l.cfg.throughClients && !isCappedByTTL
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
 	}
@@ -227,6 +230,8 @@ func (e *QuorumError) outcome() string {
 		return text
 	case errors.Is(e.class, ErrHeld): // the faults are not the reason
 		return text + "; " + faults
+	case e.isTunable && wire.Cause(e.Nodes[0].Err) == "timeout": // no other node can stand in for a busy one
+		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:
 		return text + ": " + faults
 	}

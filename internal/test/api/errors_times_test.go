@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,4 +63,30 @@ func TestACallThatFailsAtOnceDoesNotClaimToHaveWaitedForTheNode(t *testing.T) {
 		_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.ErrorContains(t, err, "down since an earlier try: no answer within 200ms")
 	})
+}
+
+func TestATimeoutNamesWithNodeTimeoutIfThatCanHelpTheOnlyNode(t *testing.T) {
+	for _, c := range []struct {
+		nodes   int
+		ttl     time.Duration
+		fault   func(*world.Node)
+		advises bool
+	}{
+		{1, time.Minute, (*world.Node).Hang, true},
+		{1, time.Minute, (*world.Node).Stop, false},
+		{1, 400 * time.Millisecond, (*world.Node).Hang, false}, // a quarter of the TTL is the limit
+		{3, time.Minute, (*world.Node).Hang, false},
+	} {
+		world.Run(t, c.nodes, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			k := w.Hold(l, "held", c.ttl, redlock.AutoRenew())
+			w.Each(c.fault)
+			_, err := l.TryAcquire(t.Context(), "orders", c.ttl)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			<-k.Done()
+			for _, err := range []error{err, k.Err()} {
+				require.Equal(t, c.advises, strings.Contains(err.Error(), "raise WithNodeTimeout"), err)
+			}
+		})
+	}
 }
