@@ -55,10 +55,20 @@ func (c safeConn) SetWriteDeadline(t time.Time) (err error) {
 	return c.conn.SetWriteDeadline(t)
 }
 
-// The client library only prints the addresses, so the connection is not asked for them.
+// LocalAddr does not ask the connection, because the client library only prints the result.
+func (safeConn) LocalAddr() net.Addr { return &net.TCPAddr{} }
 
-func (safeConn) LocalAddr() net.Addr  { return &net.TCPAddr{} }
-func (safeConn) RemoteAddr() net.Addr { return &net.TCPAddr{} }
+// RemoteAddr returns an empty address if the connection has none, or panics.
+func (c safeConn) RemoteAddr() net.Addr {
+	peer := &net.TCPAddr{}
+	_ = pipeline.Safely("the connection", func() error {
+		if tcp, ok := c.conn.RemoteAddr().(*net.TCPAddr); ok && tcp != nil {
+			peer = tcp
+		}
+		return nil
+	})
+	return peer
+}
 
 // WithDeadlines adds deadlines to connections that have none, such as those through SSH. It puts a
 // pipe in front of each. The goroutines of the pipe end with the connection.
@@ -83,6 +93,8 @@ type pipedConn struct {
 	net.Conn
 	behind net.Conn
 }
+
+func (c pipedConn) RemoteAddr() net.Addr { return c.behind.RemoteAddr() }
 
 func (c pipedConn) Close() error {
 	go func() { _ = c.behind.Close() }() // it writes to the tunnel, which may hang

@@ -1,9 +1,7 @@
 package lookup_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"net"
 	"strings"
@@ -18,45 +16,28 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/lookup"
+	"github.com/redlock-go/redlock/internal/test/dns"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func TestMain(m *testing.M) {
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		near, far := net.Pipe()
-		go answer(far)
-		return near, nil
-	}}
+	net.DefaultResolver = dns.Resolver(addressOf)
 	m.Run()
 }
 
-// answer is a name server for one question. A name without a record is 127.0.0.1, after more than ten node timeouts.
-func answer(conn net.Conn) {
-	defer func() { _ = conn.Close() }()
-	const length, header, typeA = 2, 12, 1
-	message := make([]byte, 512)
-	if _, err := conn.Read(message); err != nil {
-		return
+// addressOf returns 127.0.0.1 for a name without a record, after more than ten node timeouts.
+func addressOf(label string) net.IP {
+	r, ok := records.Load(label)
+	if !ok {
+		time.Sleep(2500 * time.Millisecond)
+		return net.IPv4(127, 0, 0, 1)
 	}
-	message = message[length:]
-	endOfName := header + bytes.IndexByte(message[header:], 0)
-	reply := message[:endOfName+5]
-	copy(reply[2:], []byte{0x81, 0x80, 0, 1, 0, 0, 0, 0, 0, 0})
-	if reply[endOfName+2] == typeA {
-		last := int32(1)
-		if r, ok := records.Load(string(message[header+1:][:message[header]])); ok {
-			r.(*record).lookUps.Add(1)
-			last = r.(*record).last.Load()
-		} else {
-			time.Sleep(2500 * time.Millisecond)
-		}
-		if last != 0 {
-			reply[7] = 1 // answer
-			reply = append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, byte(last))
-		}
+	r.(*record).lookUps.Add(1)
+	if last := r.(*record).last.Load(); last != 0 {
+		return net.IPv4(127, 0, 0, byte(last))
 	}
-	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
+	return nil
 }
 
 func TestDialToADeadAddressEndsAtItsLimit(t *testing.T) {

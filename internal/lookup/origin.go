@@ -13,7 +13,7 @@ import (
 // connection was made in any other way.
 type Origin struct {
 	Host string
-	ip   net.IP
+	ip   netip.Addr
 }
 
 // Trace returns a ctx for one dial, and a function that tells the origin of the resulting connection. presumed is the
@@ -28,8 +28,8 @@ func Trace(ctx context.Context, presumed string) (_ context.Context, originOf fu
 		if _, err := netip.ParseAddr(host); err == nil || host == "" {
 			return Origin{}
 		}
-		if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
-			return Origin{Host: host, ip: peer.IP}
+		if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok && peer.AddrPort().IsValid() {
+			return Origin{Host: host, ip: plain(peer.AddrPort().Addr())}
 		}
 		return Origin{}
 	}
@@ -39,6 +39,9 @@ func Trace(ctx context.Context, presumed string) (_ context.Context, originOf fu
 func (o Origin) IsListed(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, Limit)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", o.Host)
-	return slices.ContainsFunc(ips, o.ip.Equal), err
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", o.Host)
+	return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return plain(ip) == o.ip }), err
 }
+
+// plain returns the form in which two addresses can be compared.
+func plain(ip netip.Addr) netip.Addr { return ip.Unmap().WithZone("") }

@@ -189,10 +189,14 @@ func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, erro
 const (
 	lookUpPeriod = 5 * time.Second
 
-	// minAbsences is how many answers in a row must lack the address. Each move pauses locks like a failover, and a name
-	// may alternate between servers, so the number doubles with each move until the node has stayed for settledAfter.
+	// minAbsences is how many answers in a row must lack the address. Each trial costs a login, and each move pauses locks
+	// like a failover. A name may alternate between addresses, so the number doubles with each change of the address,
+	// until there has been none for settledAfter.
 	minAbsences  = 2
 	settledAfter = time.Hour
+
+	// maxAliases limits the doublings for addresses that lead to the same server, so a move is followed after 64 answers.
+	maxAliases = 5
 )
 
 var errNameMoved = errors.New("the host name leads to another server")
@@ -200,25 +204,39 @@ var errNameMoved = errors.New("the host name leads to another server")
 // followName ends c once the name by which it was dialed has left its address and leads to another primary. A failed
 // look-up or trial connection changes nothing. followName returns when ctx ends.
 func (n *Node) followName(ctx context.Context, c *conn) {
-	begin, absences, use := n.Clock(), 0, n.clientsUse()
+	origin, changed, absences, use := c.socket.Origin, n.Clock(), 0, n.clientsUse()
 	for clock.Sleep(ctx, lookUpPeriod) {
-		if n.Clock().Since(begin) >= settledAfter {
-			n.nameMoves.Store(0)
+		if n.Clock().Since(changed) >= settledAfter {
+			n.nameChanges.Store(0)
 		}
 		formerUse := use
 		use = n.clientsUse()
-		isListed, err := c.socket.Origin.IsListed(ctx)
+		isListed, err := origin.IsListed(ctx)
 		switch {
 		case isListed, use != formerUse: // a client that the application uses decides where the node goes
 			absences = 0
 		case err == nil:
 			absences++
-			if absences >= minAbsences<<n.nameMoves.Load() && n.leadsToAnotherPrimary(ctx, c) {
-				n.nameMoves.Add(1)
-				c.fail(errNameMoved)
-				n.Hooks.Moved(c.socket.Origin.Host)
-				return
+		}
+		if err != nil || absences < minAbsences<<n.nameChanges.Load() {
+			continue
+		}
+		trial, err := n.connect(ctx, address.ConnectLimit)
+		if err != nil {
+			continue
+		}
+		trial.hangUp()
+		switch {
+		case trial.runID() == c.runID(): // from now on, the name must list the address of the trial
+			origin, changed, absences = cmp.Or(trial.socket.Origin, origin), n.Clock(), 0
+			if n.nameChanges.Load() < maxAliases {
+				n.nameChanges.Add(1)
 			}
+		case isWorkingPrimary(&trial.greeting.Identity):
+			n.nameChanges.Add(1)
+			c.fail(errNameMoved)
+			n.Hooks.Moved(origin.Host)
+			return
 		}
 	}
 }
@@ -230,13 +248,6 @@ func (n *Node) clientsUse() poolCounts {
 	return countsOf(n.tracker.client)
 }
 
-// leadsToAnotherPrimary reports whether a new connection meets a working primary that is not the server of c.
-func (n *Node) leadsToAnotherPrimary(ctx context.Context, c *conn) bool {
-	trial, err := n.connect(ctx, address.ConnectLimit)
-	if err != nil {
-		return false
-	}
-	trial.hangUp()
-	isLoading := wire.InfoField(trial.greeting.Identity.Persistence.Text, "loading") == "1"
-	return trial.runID() != c.runID() && !trial.greeting.Identity.IsReplica() && !isLoading
+func isWorkingPrimary(id *wire.Identity) bool {
+	return !id.IsReplica() && wire.InfoField(id.Persistence.Text, "loading") != "1"
 }
