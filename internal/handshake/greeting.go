@@ -18,7 +18,7 @@ import (
 type Greeter struct {
 	Settings *redis.Options // how the server is reached; nil if its client hides that
 	Pulse    *pulse.Pulse
-	Scripts  []wire.Script // every server must have them
+	Scripts  []wire.Script // they are loaded
 	Release  wire.Script   // one of them, which is tried
 	Prefix   string        // of all keys, if that is known; the user may lack the right to others
 	Trusted  bool          // a restart of the server does not matter

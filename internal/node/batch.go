@@ -119,7 +119,7 @@ type encoder struct {
 	divert    func([]request) []request // takes out those that do not belong in this batch; may be nil
 
 	scripting wire.Scripting
-	evaled    map[string]bool // the scripts that were sent by EVAL, by SHA-1
+	sent      map[string]bool // the scripts that were sent by EVAL or by loadFor, by SHA-1
 	single    atomic.Bool     // the server refuses joined releases; set by the reader
 
 	spare  chan *batch                 // answered ones; a sync.Pool would lose them at each collection
@@ -180,6 +180,7 @@ func (e *encoder) addCalls(calls []*Call) {
 	for _, c := range calls {
 		r, wanted := request{call: c}, false
 		if r.cmd, wanted = c.Owner.Take(c); wanted {
+			e.loadFor(r.cmd.Args)
 			rank := r.rank()
 			e.ranked[rank] = append(e.ranked[rank], r)
 		}
@@ -189,6 +190,24 @@ func (e *encoder) addCalls(calls []*Call) {
 		clear(requests)
 		e.ranked[i] = requests[:0]
 	}
+}
+
+// loadFor loads the script of a command, unless the server has got it on this connection. The script goes ahead in the
+// same batch, because waiting for NOSCRIPT would take a round trip, and let later calls overtake the command.
+func (e *encoder) loadFor(args []any) {
+	if e.scripting != wire.Loaded || args == nil || args[0] != "evalsha" {
+		return
+	}
+	for _, s := range e.node.Scripts {
+		if args[1] == s.SHA && e.node.isLoadedLater(s) && !e.sent[s.SHA] {
+			e.sent[s.SHA] = true
+			e.load(s)
+		}
+	}
+}
+
+func (e *encoder) load(s wire.Script) {
+	e.addOwn(s.Load(), func(Answer) {}) // if it fails, so do the calls that need it
 }
 
 // add adds requests in their order.
@@ -258,8 +277,8 @@ func (e *encoder) spell(args []any, misses uint8) []any {
 		return args
 	}
 	for _, s := range e.node.Scripts {
-		if args[1] == s.SHA && (e.scripting == wire.EvalAlways || misses > 0 || !e.evaled[s.SHA]) {
-			e.evaled[s.SHA] = true
+		if args[1] == s.SHA && (e.scripting == wire.EvalAlways || misses > 0 || !e.sent[s.SHA]) {
+			e.sent[s.SHA] = true
 			return s.ByEval(args)
 		}
 	}

@@ -62,7 +62,7 @@ func newConn(n *Node, greeting handshake.Greeting, login *handshake.Login) *conn
 		node: n, login: login, greeting: greeting, asked: greeting.Asked, exited: make(chan struct{}),
 		out: encoder{
 			node: n, batch: new(batch), spare: make(chan *batch, maxSpare),
-			scripting: greeting.Scripting, evaled: map[string]bool{},
+			scripting: greeting.Scripting, sent: map[string]bool{},
 		},
 	}
 }
@@ -296,8 +296,9 @@ func (c *conn) rewrite() {
 	c.handedBack = nil
 	c.mu.Unlock()
 	if c.out.scripting == wire.Loaded && slices.ContainsFunc(requests, func(r request) bool { return r.misses > 0 }) {
-		for _, s := range c.node.Scripts {
-			c.out.addOwn(s.Load(), func(Answer) {}) // if it fails, so do the calls that need it
+		clear(c.out.sent) // the server has lost the others too
+		for _, s := range c.node.greeter().Scripts {
+			c.out.load(s)
 		}
 	}
 	wanted := requests[:0]
@@ -305,6 +306,7 @@ func (c *conn) rewrite() {
 		if isDropped(r.call) {
 			r.call.reject(errDropped)
 		} else {
+			c.out.loadFor(r.cmd.Args)
 			wanted = append(wanted, r)
 		}
 	}

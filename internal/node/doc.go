@@ -11,6 +11,7 @@
 //   - Calls reach the server in the order in which they left the queue, except that releases go
 //     first within a batch. Renewals and releases leave the queue before other calls. With Over, calls
 //     with different Keys may overtake each other.
+//   - A connection begins with the scripts to renew and release. Any other is loaded ahead of its first call.
 //   - A command runs at most once. When a connection ends, its open calls fail, with [ErrBroken]
 //     unless the node has timed out or was stopped. They may still reach the server later.
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take

@@ -135,7 +135,7 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 		return nil, stale
 	}
 	b = &batch{laneKeys: keys, ofCulprits: first.isCulprit, sent: now}
-	out := encoder{node: n, batch: b, keepsArgs: true, scripting: c.out.scripting, evaled: map[string]bool{}}
+	out := encoder{node: n, batch: b, keepsArgs: true, scripting: c.out.scripting, sent: map[string]bool{}}
 	out.single.Store(c.out.single.Load())
 	if !n.Trusted && slices.ContainsFunc(requests, func(r request) bool { return r.call.dependsOnRun() }) {
 		out.addOwn(wire.InfoServer, func(a Answer) { c.confirmRun(b, a) })

@@ -32,9 +32,9 @@ type Options struct {
 	Clock   func() clock.Instant
 	Pulse   *pulse.Pulse
 	Chance  chance.Source
-	Scripts []wire.Script // every server must have them
-	Release wire.Script   // one of them
-	Renew   wire.Script   // another one
+	Scripts []wire.Script // all that calls may use
+	Release wire.Script   // one of them, which a greeting loads
+	Renew   wire.Script   // another one that it loads; the others are loaded with their first call
 	Prefix  string        // of all keys, if that is known; the user may lack the right to others
 	Closed  error         // the answer to calls after Stop
 	Trusted bool          // a restart of the server does not matter
@@ -144,8 +144,14 @@ func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
 
 func (n *Node) greeter() handshake.Greeter {
 	return handshake.Greeter{
-		Settings: n.settings, Pulse: n.Pulse, Scripts: n.Scripts, Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted,
+		Settings: n.settings, Pulse: n.Pulse, Scripts: slices.DeleteFunc(slices.Clone(n.Scripts), n.isLoadedLater),
+		Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted,
 	}
+}
+
+// isLoadedLater reports whether a plain lock can do without a script, so that the first lock need not wait for it.
+func (n *Node) isLoadedLater(s wire.Script) bool {
+	return s.SHA != n.Release.SHA && s.SHA != n.Renew.SHA
 }
 
 func (n *Node) newClient(client pipeline.Client) *opaque.Client {

@@ -32,7 +32,7 @@ func MakeScripts(plain string) Scripts {
 	}
 }
 
-// All returns the scripts in the order in which a node loads them.
+// All returns the scripts as a list.
 func (s Scripts) All() []Script {
 	return []Script{s.Renew, s.Release, s.Acquire, s.Share, s.Inspect, s.Survey}
 }

@@ -123,11 +123,10 @@ func TestKeysSharePipelinesAgainAfterASearch(t *testing.T) {
 func TestDebtsOfSeveralKeysThatAHookHoldsUpDoNotEndTheConnection(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := openHooked(w, obstructing(t, "taboo", time.Now().Add(time.Hour), "blocks until ctx ends"))
-		perGreeting := len(w.Nodes[0].Commands("SCRIPT"))
 		_, err := l.TryAcquireAll(t.Context(), []string{"a", "taboo"}, time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		time.Sleep(10 * time.Second)
-		require.Len(t, w.Nodes[0].Commands("SCRIPT"), 2*perGreeting, "only the acquire has ended it")
+		require.Len(t, w.Nodes[0].Commands(world.ReleaseScript.Body), 2, "a greeting loads it, and only the acquire has caused one")
 	})
 }
 

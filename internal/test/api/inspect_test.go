@@ -188,7 +188,8 @@ func TestInspectSendsNothingThatWrites(t *testing.T) {
 				names = append(names, name)
 			}
 			slices.Sort(names)
-			require.Equal(t, []string{"EVALSHA", "GET", "PTTL", "TYPE"}, slices.Compact(names))
+			require.Equal(t, []string{"EVALSHA", "GET", "PTTL", "SCRIPT", "TYPE"}, slices.Compact(names))
+			require.Equal(t, []string{"SCRIPT load " + world.InspectScript.Body}, f.Commands("SCRIPT "))
 			require.Equal(t, before[f.Addr], f.Server().Dump())
 		}
 	})

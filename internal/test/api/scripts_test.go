@@ -171,3 +171,30 @@ func TestAServerWithScriptsTurnedOffGrantsNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestAPlainLockLoadsOnlyTheScriptsToRenewAndRelease(t *testing.T) {
+	onBothClients(t, "plain", func(t *testing.T, w *world.World, hides bool) {
+		k := w.Hold(openGiven(w, hides, func(*redis.Options) {}), "orders", time.Minute)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		require.NoError(t, k.Release(t.Context()))
+		want := []string{"SCRIPT load " + world.RenewScript.Body, "SCRIPT load " + world.ReleaseScript.Body}
+		require.Equal(t, want, w.Nodes[0].Commands("SCRIPT "))
+	})
+}
+
+// A command that met NOSCRIPT would be sent twice, and later commands could overtake it.
+func TestAnyOtherScriptIsLoadedOnceAheadOfItsFirstCall(t *testing.T) {
+	onBothClients(t, "readers", func(t *testing.T, w *world.World, hides bool) {
+		l, f := openGiven(w, hides, func(*redis.Options) {}), w.Nodes[0]
+		for _, upset := range []func(){func() {}, f.Cut, f.FlushScripts} {
+			upset()
+			require.NoError(t, w.Hold(l, "plain", time.Minute).Release(t.Context()))
+			f.Record()
+			for range 3 {
+				require.NoError(t, w.Hold(l, "orders", time.Minute, redlock.Shared()).Release(t.Context()))
+			}
+			require.Equal(t, []string{"SCRIPT load " + world.ShareScript.Body}, f.Commands("SCRIPT "))
+			require.Len(t, f.Commands("EVALSHA "+world.ShareScript.SHA), 6)
+		}
+	})
+}

@@ -129,7 +129,9 @@ func TestRealServersInspectChangesNothing(t *testing.T) {
 		require.NoError(t, err)
 		for line := range strings.Lines(stats) {
 			if name, _, found := strings.Cut(strings.TrimPrefix(line, "cmdstat_"), ":"); found {
-				require.Contains(t, []string{"get", "pttl", "type", "evalsha", "config|resetstat", "info", "hello", "client|setinfo"}, name)
+				require.Contains(t, []string{
+					"get", "pttl", "type", "evalsha", "script|load", "config|resetstat", "info", "hello", "client|setinfo",
+				}, name)
 			}
 		}
 		require.Contains(t, stats, "cmdstat_type")
