@@ -135,6 +135,8 @@ func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusa
 	if expiresSooner && gate.Holder != wire.Reserved {
 		return false, nil
 	}
+	nodes.Pulse.Hold()
+	defer nodes.Pulse.LetGo()
 	select {
 	case <-time.After(pause):
 		return true, nil

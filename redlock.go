@@ -125,6 +125,7 @@ func (k *Lock) Release(ctx context.Context) error {
 	l := k.locker
 	now := l.nodes.Now()
 	err := k.lease.Release(ctx, now)
+	l.nodes.Pulse.Rest()
 	if !errors.Is(err, ErrReleased) {
 		if err != nil {
 			l.noteFailedRelease(k)

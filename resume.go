@@ -108,6 +108,8 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 	}
 	timeout := l.nodes.TimeoutFor(q.ttl)
 	end := l.nodes.Deadline(l.nodes.Now(), timeout)
+	l.nodes.Pulse.Hold()
+	defer l.nodes.Pulse.LetGo()
 	for n := 0; ; n++ {
 		k := l.newLock(ctx, q, []int{permit}, begin)
 		from := lease.Takeover{Token: token, KeepToken: q.keepToken, GateFirst: n == 0 && !q.keepToken}

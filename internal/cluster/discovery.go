@@ -173,6 +173,7 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 			}
 			if p.err == nil && limit.C == nil {
 				limit = c.cfg.Pulse.Timer(patience)
+				defer limit.Stop()
 			}
 		case <-limit.C:
 			if limit.Over() {

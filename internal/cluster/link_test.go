@@ -45,7 +45,7 @@ func withShards(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fake
 			time.Sleep(time.Minute) // the client's dials must end before the bubble does
 		})
 		test(t, New(Config{
-			Greeter: handshake.Greeter{Pulse: pulse.New(clock.Now, 0), Release: script},
+			Greeter: handshake.Greeter{Pulse: pulse.New(clock.Now), Release: script},
 			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Life: t.Context(),
 			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 50 * time.Millisecond,
 		}, sender), shards)

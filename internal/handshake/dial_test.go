@@ -24,7 +24,7 @@ func withServer(t *testing.T, test func(t *testing.T, server *fakenode.Node, d *
 		server, script := fakenode.New(t, 0), wire.ScriptOf("return 0")
 		defer server.End()
 		test(t, server, &Dialer{Greeter: Greeter{
-			Pulse: pulse.New(clock.Now, 0), Scripts: []wire.Script{script}, Release: script,
+			Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script,
 			Settings: address.Tuned(&redis.Options{Addr: server.Addr, Dialer: server.Dial}, time.Second),
 		}})
 	})

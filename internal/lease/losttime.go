@@ -83,14 +83,13 @@ func (t *Table) judgeLostTime(loss *timeLoss, complete bool) {
 	}
 }
 
-// watchClock compares the wall clock with our clock every watchPeriod while the table has leases. A jump of the wall
-// clock is the first sign that a hypervisor has paused this machine. The caller holds t.mu.
+// watchClock compares the wall clock with our clock at least every watchPeriod while the table has leases. A jump of the
+// wall clock is the first sign that a hypervisor has paused this machine. The caller holds t.mu.
 func (t *Table) watchClock(then clock.Instant, wallThen time.Time) {
-	t.watcher = time.AfterFunc(watchPeriod, func() {
+	compare := func() {
 		t.mu.Lock()
-		if len(t.leases) == 0 && len(t.copies) == 0 {
-			t.watcher = nil
-			t.watchNodes(false)
+		if t.isEmpty() {
+			t.watchesClock = false
 			t.mu.Unlock()
 			return
 		}
@@ -100,7 +99,11 @@ func (t *Table) watchClock(then clock.Instant, wallThen time.Time) {
 		if wall.Round(0).Sub(wallThen)-now.Ago(then) > wallJump {
 			t.doubtClock(now, 0)
 		}
-	})
+	}
+	t.watchesClock = true
+	if !t.nodes.Pulse.Postpone(watchPeriod, compare) {
+		t.watcher = time.AfterFunc(watchPeriod, compare)
+	}
 }
 
 // doubtClock verifies all leases, because our clock may have lost time after the instant since. Every lease would

@@ -75,8 +75,10 @@ type Table struct {
 	mu      sync.Mutex
 	leases  map[string]*Lease  // the leases whose token no other handle has, by token
 	copies  map[entry][]*Lease // the leases whose token other handles may have too, by first key and token
-	watcher *time.Timer        // the timer of watchClock; nil once watchClock has found the table empty
+	watcher *time.Timer        // the latest timer of watchClock, or nil
 	doubted clockDoubt         // the latest doubt about our clock
+
+	watchesClock bool // until watchClock finds the table empty
 }
 
 // entry is a key on the nodes and its token.
@@ -160,6 +162,9 @@ func (t *Table) add(l *Lease) bool {
 	if t.nodes.IsClosed() {
 		return false
 	}
+	if t.isEmpty() {
+		t.watchNodes(true)
+	}
 	if l.keepsToken {
 		e := entry{l.storedKey(0), l.Token()}
 		t.copies[e] = append(t.copies[e], l)
@@ -167,8 +172,7 @@ func (t *Table) add(l *Lease) bool {
 	} else {
 		t.leases[l.Token()] = l
 	}
-	if t.watcher == nil {
-		t.watchNodes(true)
+	if !t.watchesClock {
 		t.watchClock(t.nodes.Now(), t.cfg.WallClock())
 	}
 	return true
@@ -179,14 +183,20 @@ func (t *Table) remove(l *Lease) {
 	defer t.mu.Unlock()
 	if !l.keepsToken {
 		delete(t.leases, l.Token())
-		return
+	} else {
+		e := entry{l.storedKey(0), l.Token()}
+		t.copies[e] = slices.DeleteFunc(t.copies[e], func(other *Lease) bool { return other == l })
+		if len(t.copies[e]) == 0 {
+			delete(t.copies, e)
+		}
 	}
-	e := entry{l.storedKey(0), l.Token()}
-	t.copies[e] = slices.DeleteFunc(t.copies[e], func(other *Lease) bool { return other == l })
-	if len(t.copies[e]) == 0 {
-		delete(t.copies, e)
+	if t.isEmpty() {
+		t.watchNodes(false)
 	}
 }
+
+// isEmpty reports whether the table has no lease. The caller holds t.mu.
+func (t *Table) isEmpty() bool { return len(t.leases) == 0 && len(t.copies) == 0 }
 
 // Close ends every lease as lost. Call it after the shutdown of the nodes. It waits up to limit for the calls under
 // way, which may release their leases, and for the last holds to be stored.

@@ -16,6 +16,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/node"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -31,7 +32,7 @@ func newRig(t *testing.T) *rig {
 	r, script := &rig{server: fakenode.New(t, 0)}, wire.ScriptOf("return 0")
 	settings := address.Tuned(&redis.Options{Addr: r.server.Addr, Dialer: r.server.Dial}, time.Second)
 	n := node.Open(node.Options{
-		Timeout: time.Second, Clock: clock.Now, Pulse: node.NewPulse(clock.Now, time.Second), Chance: chance.Runtime{},
+		Timeout: time.Second, Clock: clock.Now, Pulse: pulse.New(clock.Now), Chance: chance.Runtime{},
 		Scripts: []wire.Script{script}, Release: script, Closed: net.ErrClosed,
 		Hooks: node.Hooks{Met: func(string, error, clock.Instant) bool { return true }, Introduced: func() {}},
 	}, settings)

@@ -29,7 +29,7 @@ func (w *worker) goDown(why error, now pulse.Moment) {
 		why = w.Explain(why)
 	}
 	wasUp := !w.down()
-	if wasUp && now.Pulse-w.upSince >= steadyPeriod {
+	if wasUp && w.wasSteady(now) {
 		w.failures = 0
 	}
 	w.backOff(now)
@@ -47,9 +47,15 @@ func (w *worker) goDown(why error, now pulse.Moment) {
 	}
 }
 
+// wasSteady reports whether the latest connection has lasted for steadyPeriod. It counts by the clock, because a server
+// closes the idle connection of a frozen process too.
+func (w *worker) wasSteady(now pulse.Moment) bool {
+	return now.Clock.Since(w.upSince.Clock) >= steadyPeriod
+}
+
 // goUp closes the breaker.
 func (w *worker) goUp() {
-	if w.upSince = w.Pulse.Now(); w.down() {
+	if w.upSince = w.Pulse.Moment(); w.down() {
 		w.mu.Lock()
 		w.fault = nil
 		w.mu.Unlock()
@@ -78,7 +84,7 @@ func (w *worker) rejectQueued(why error) {
 // the node is down when a delay is too long for the calls that wait.
 func (w *worker) connectionLost(why error, now pulse.Moment) {
 	w.dialer.noteLoss()
-	if now.Pulse-w.upSince >= steadyPeriod || w.failures == 0 {
+	if w.wasSteady(now) || w.failures == 0 {
 		w.failures, w.lastDial = 0, true // after Stop, the releases that were cut off need that dial
 	}
 	if probeDelay(w.failures, 0) >= w.Timeout/2 {
@@ -86,17 +92,17 @@ func (w *worker) connectionLost(why error, now pulse.Moment) {
 		return
 	}
 	w.backOff(now)
-	w.connectBy = w.dialAt + w.Timeout
+	w.connectBy = now.Pulse + w.dialAt.Left(now.Clock) + w.Timeout
 }
 
 // dialFailed takes the node down, unless a later dial may still succeed, or this process stood still
 // meanwhile: the time limits of the client library do not allow for that.
 func (w *worker) dialFailed(why error, now pulse.Moment) {
-	took := now.Pulse - w.dialer.began.Pulse
-	stoodStill := now.Clock.Since(w.dialer.began.Clock)-took >= w.Timeout
+	took := now.Clock.Since(w.dialer.began.Clock)
+	stoodStill := took-(now.Pulse-w.dialer.began.Pulse) >= w.Timeout
 	if w.blamed() || !w.dialer.busy && !stoodStill {
 		w.goDown(w.advised(why), now)
-		w.dialAt -= took
+		w.dialAt = w.dialAt.Add(-took)
 	}
 }
 
@@ -131,25 +137,18 @@ func (w *worker) untilDial(now pulse.Moment) time.Duration {
 	if w.dialer.full() || w.stopped() && !w.lastDial {
 		return never
 	}
-	wait, began := w.dialAt-now.Pulse, w.dialer.began
+	wait, sinceDial := w.dialAt.Left(now.Clock), now.Clock.Since(w.dialer.began.Clock)
 	if w.dialer.busy {
-		wait = began.Pulse + probeMax - now.Pulse
+		wait = probeMax - sinceDial
 	}
-	if w.watched.Load() {
-		wait = min(wait, watchedProbe-now.Clock.Since(began.Clock))
+	if w.isWatched() {
+		wait = min(wait, watchedProbe-sinceDial)
 	}
 	return wait
 }
 
-func (w *worker) dial(now pulse.Moment) {
-	if !w.blamed() {
-		w.Pulse.Touch(now.Clock)
-	}
-	w.dialer.start(now)
-}
-
 func (w *worker) backOff(now pulse.Moment) {
-	w.dialAt = now.Pulse + w.RetryDelay(w.failures)
+	w.dialAt = now.Clock.Add(w.RetryDelay(w.failures))
 	w.failures++
 }
 
@@ -235,10 +234,10 @@ func (w *worker) reviewFault(now pulse.Moment) {
 		w.mu.Unlock()
 	default:
 		w.rechecking = true
-		w.dialAt = now.Pulse
+		w.dialAt = now.Clock
 		w.connectBy = now.Pulse + w.Timeout
 		if !w.dialer.full() {
-			w.dial(now) // an earlier dial may still be open, but its failure no longer counts
+			w.dialer.start(now) // an earlier dial may still be open, but its failure no longer counts
 		}
 	}
 }

@@ -114,7 +114,7 @@ func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 	if replies != nil {
 		return outcome{replies: replies, err: err}
 	}
-	if br.conn.node.Pulse.Now()-b.sent.Pulse > promptRefusal {
+	if br.conn.node.Clock().Since(b.sent.Clock) > promptRefusal { // a hook's time limit runs while this process is stopped
 		err = pipeline.MayHaveRun(err)
 	}
 	willSplit := pipeline.IsHookError(err) && calls > 1 && ctx.Err() == nil

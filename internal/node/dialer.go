@@ -56,7 +56,7 @@ func (d *dialer) clientIsFull() bool {
 	if busy >= maxDials {
 		return true
 	}
-	return busy >= opaque.MaxStuck && !n.watched.Load() && !n.client.IsCluster() // the other servers of a cluster may answer
+	return busy >= opaque.MaxStuck && !n.isWatched() && !n.client.IsCluster() // the other servers of a cluster may answer
 }
 
 // start begins a dial. It wakes the worker when there is a result.

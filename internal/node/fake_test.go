@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/test/seeded"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -219,7 +220,7 @@ func withTimeout(t *testing.T, pooled bool, timeout time.Duration, test func(t *
 		now := func() clock.Instant { return clock.At(time.Now(), time.Duration(b.stopped.Load())) }
 		o := Options{
 			Chance:  dice,
-			Timeout: timeout, Clock: now, Pulse: NewPulse(now, timeout),
+			Timeout: timeout, Clock: now, Pulse: pulse.New(now),
 			Scripts: []wire.Script{wire.ScriptOf("release")}, Release: wire.ScriptOf("release"), Closed: net.ErrClosed,
 			Hooks: Hooks{
 				Met:        func(string, error, clock.Instant) bool { b.note(func() { b.met++ }); return true },

@@ -22,18 +22,30 @@ const (
 	idlePeriod    = 10 * time.Second
 )
 
+// The states of a watch. It ends only with the worker's next timer, so that a caller that takes one lock after the other
+// need not wake the worker for each.
+const (
+	watchOff = iota
+	watchEnding
+	watchOn
+)
+
 // Watch says whether a restart of the server must be noticed at once. While it is on, the server is
 // asked who it is every 500 ms, and dialed every 250 ms if it is down or silent. Watch calls no hook.
 func (n *Node) Watch(on bool) {
-	if was := n.watched.Swap(on); on && !was {
+	if !on {
+		n.watch.CompareAndSwap(watchOn, watchEnding)
+	} else if n.watch.Swap(watchOn) == watchOff {
 		n.rouse()
 	}
 }
 
+func (n *Node) isWatched() bool { return n.watch.Load() != watchOff }
+
 // untilInfo returns the time until the server should be asked who it is.
 func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 	period := idlePeriod
-	switch watched, known := c.node.watched.Load(), c.known.Load(); {
+	switch watched, known := c.node.isWatched(), c.known.Load(); {
 	case c.node.stopping.Load():
 		return never
 	case c.asking.Load() > 0: // look again, since a prompt answer does not rouse the worker

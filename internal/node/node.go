@@ -45,11 +45,6 @@ type Options struct {
 	Explain func(err error) error
 }
 
-// NewPulse returns a Pulse for nodes with this timeout. It beats through a first contact.
-func NewPulse(now func() clock.Instant, timeout time.Duration) *pulse.Pulse {
-	return pulse.New(now, max(time.Second, 2*contactTimeouts*timeout))
-}
-
 // Hooks report events, on the goroutine of the event and without a lock held. Sent, Paid and
 // Refusing may be nil.
 type Hooks struct {
@@ -92,7 +87,7 @@ type Node struct {
 	nameChanges atomic.Int32  // see minAbsences
 	ended       atomic.Uint32 // connections that have ended
 	stopping    atomic.Bool
-	watched     atomic.Bool
+	watch       atomic.Int32           // see watchOff
 	refusing    atomic.Pointer[error]  // why the server refuses every acquire and renewal
 	runID       atomic.Pointer[string] // the latest that a server has told
 	bridged     atomic.Bool            // the latest connection is a bridge
@@ -184,8 +179,7 @@ func (n *Node) IsCluster() bool { return n.clustered.Load() }
 // Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is
 // down, unless that is stale, and no acquires while it is overdue.
 func (n *Node) Submit(c *Call, now clock.Instant) error {
-	n.Pulse.Touch(now)
-	c.at = n.Pulse.At(now)
+	c.at = n.Pulse.Touch(now)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {

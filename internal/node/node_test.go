@@ -340,7 +340,7 @@ func TestAnOverdueNodeRefusesAcquiresAlone(t *testing.T) {
 
 func TestADroppedCallLeavesTheQueueUnsentAndUnanswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
+		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now)}, nil)
 		o := &told{args: []any{"set", "k"}}
 		for range 10 * minPurge {
 			c := &Call{Owner: o, Class: Acquire}
@@ -356,7 +356,7 @@ func TestADroppedCallLeavesTheQueueUnsentAndUnanswered(t *testing.T) {
 
 func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
+		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now)}, nil)
 		for i, class := range []Class{Acquire, Question, Renew, Acquire, Release} {
 			require.NoError(t, n.Submit(&Call{Owner: &told{}, Class: class, Index: uint16(i)}, clock.Now()))
 		}
@@ -377,7 +377,7 @@ func TestRenewalsAndReleasesLeaveTheQueueFirst(t *testing.T) {
 // The acquire may be for the key that the release frees.
 func TestReleasesComeFirstInABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: NewPulse(clock.Now, nodeTimeout)}, nil)
+		n := Open(Options{Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now)}, nil)
 		require.NoError(t, n.Submit(&Call{Owner: &told{args: []any{"set"}}, Class: Acquire}, clock.Now()))
 		n.Withdraw("orders", "channel")
 		c := newConn(n, handshake.Greeting{}, nil)

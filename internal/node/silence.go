@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/pulse"
 )
 
@@ -21,8 +22,8 @@ var errSilent = errors.New("the connection died without a word")
 // watchSilence dials beside the connection if that is due. It returns when to look again.
 func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration) {
 	if wait = w.untilBeside(s, now); wait <= 0 {
-		w.besideAt = now.Pulse + besidePeriod
-		w.dial(now)
+		w.besideAt = now.Clock.Add(besidePeriod)
+		w.dialer.start(now)
 		wait = w.untilBeside(s, now)
 	}
 	return min(wait, w.untilTimeout(s, now))
@@ -47,7 +48,7 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 		if w.replica.Load() {
 			period = besidePeriod
 		}
-		wait = max(w.besideAt, w.upSince+period) - now.Pulse
+		wait = clock.Later(w.besideAt, w.upSince.Clock.Add(period)).Left(now.Clock)
 	}
 	if s.open == 0 {
 		return wait
@@ -63,10 +64,10 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	if s.lanes {
 		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
 	}
-	if !s.answered || w.dialer.began.Pulse >= w.upSince { // the last dial has not helped
-		due = max(due, w.besideAt)
+	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
+		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
 	}
-	if w.watched.Load() { // neither a long node timeout nor a starved process may hide a restart
+	if w.isWatched() { // neither a long node timeout nor a starved process may hide a restart
 		silent := max(watchedProbe, slowRounds*w.RoundTrip(), extra) - now.Clock.Since(s.silentSince.Clock)
 		wait = min(wait, max(silent, watchedProbe-now.Clock.Since(w.dialer.began.Clock)))
 	}

@@ -39,7 +39,7 @@ type tracker struct {
 	cancel         context.CancelFunc // cancels the latest question; not nil while a question is open
 	delaysAcquires bool               // acquires wait for the open question, because the client's pool has changed
 	shouldRetry    bool               // the latest question has failed, for a reason that may be temporary
-	nextAt         time.Duration      // the earliest time for another question, by the pulse
+	nextAt         clock.Instant      // the earliest time for another question
 
 	seen     poolCounts    // the client's counts when the latest answer was taken
 	lookedAt clock.Instant // when the client's counts were last compared with seen
@@ -83,7 +83,7 @@ func (w *worker) track(now pulse.Moment) {
 		return
 	}
 	t.takeAnswer(now)
-	if t.open || now.Pulse < t.nextAt {
+	if t.open || !t.nextAt.Over(now.Clock) {
 		return
 	}
 	if w.stopped() {
@@ -119,7 +119,7 @@ func (t *tracker) takeAnswer(now pulse.Moment) {
 	t.seen = countsOf(t.client)
 	t.reached = cmp.Or(answer.runID, t.reached)
 	t.shouldRetry = answer.err != nil && !wire.IsLasting(answer.err)
-	t.nextAt = now.Pulse + min(10*(now.Pulse-t.asked.Pulse), time.Second) // some pools dial all the time
+	t.nextAt = now.Clock.Add(min(10*(now.Pulse-t.asked.Pulse), time.Second)) // some pools dial all the time
 }
 
 // hasMoved reports whether the client has reached another server than the node's own connection.
@@ -145,7 +145,7 @@ func (w *worker) untilTracked(now pulse.Moment) time.Duration {
 	if !t.delaysAcquires || !w.hasAcquires() {
 		return 0
 	}
-	return max(t.asked.Pulse, w.upSince) + min(w.patience(), watchedProbe) - now.Pulse
+	return max(t.asked.Pulse, w.upSince.Pulse) + min(w.patience(), watchedProbe) - now.Pulse
 }
 
 func (n *Node) hasAcquires() bool {

@@ -11,7 +11,8 @@ import (
 	"github.com/redlock-go/redlock/internal/pulse"
 )
 
-// worker is the state of the goroutine that connects and sends. Its times are by the pulse.
+// worker is the state of the goroutine that connects and sends. Its time limits are by the pulse, but ages and
+// pauses by the clock.
 type worker struct {
 	*Node
 	dialer  dialer
@@ -19,14 +20,15 @@ type worker struct {
 	lookUps sync.WaitGroup // the goroutines of followName
 
 	failures  int           // dials and connections in a row that failed soon
-	upSince   time.Duration // when the latest connection was made
-	dialAt    time.Duration // without a connection: when to dial next …
+	upSince   pulse.Moment  // when the latest connection was made
+	dialAt    clock.Instant // without a connection: when to dial next …
 	connectBy time.Duration // … and when the node is down
-	besideAt  time.Duration // with a connection: the earliest time to dial beside it
+	besideAt  clock.Instant // with a connection: the earliest time to dial beside it
 	exitBy    time.Duration // never until the worker has noticed Stop
 	lastDial  bool          // one more dial is allowed after Stop
 
 	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
+	holdsPulse bool
 
 	timer    *time.Timer
 	timerAt  clock.Instant
@@ -38,7 +40,7 @@ func (n *Node) Run() error {
 	defer close(n.exited)
 	n.Chance.Yield(n.Index) // the workers start together, and a test may want them in order
 	w := &worker{Node: n, dialer: newDialer(n), connectBy: contactTimeouts * n.Timeout, exitBy: never}
-	w.timer = time.AfterFunc(never, func() { w.timerSet.Store(false); n.rouse() })
+	w.timer = time.AfterFunc(never, w.onTimer)
 	defer w.timer.Stop()
 	for c := w.open(); c != nil; {
 		w.begin(c)
@@ -52,6 +54,8 @@ func (n *Node) Run() error {
 
 // open dials until it has a connection. It returns nil if the worker should exit.
 func (w *worker) open() *conn {
+	w.holdPulse(true)
+	defer w.holdPulse(false)
 	for {
 		now := w.look()
 		if w.stopped() && (now.Pulse >= w.exitBy || !w.hasWork() || !w.lastDial && !w.dialer.busy) {
@@ -69,10 +73,23 @@ func (w *worker) open() *conn {
 		patience := w.checkConnectBy(now)
 		if w.untilDial(now) <= 0 {
 			w.lastDial = false
-			w.dial(now)
+			w.dialer.start(now)
 		}
+		w.holdPulse(!w.blamed() || w.stopped()) // connectBy or exitBy is running
 		w.sleep(now, min(patience, w.untilDial(now)))
 	}
+}
+
+// holdPulse says whether the worker needs the pulse.
+func (w *worker) holdPulse(holds bool) {
+	switch {
+	case holds == w.holdsPulse:
+	case holds:
+		w.Pulse.Hold()
+	default:
+		w.Pulse.LetGo()
+	}
+	w.holdsPulse = holds
 }
 
 // begin puts a new connection to use.
@@ -86,7 +103,6 @@ func (w *worker) begin(c *conn) {
 	w.measured(c.greeting.RoundTrip)
 	w.goUp()
 	c.meet(c.greeting.Identity, c.asked.Clock, true)
-	w.Pulse.Touch(w.Clock())
 	w.introduce()
 	if c.bridge == nil {
 		go c.read()
@@ -207,7 +223,7 @@ func (w *worker) end() {
 func (w *worker) look() pulse.Moment {
 	now := w.Pulse.Moment()
 	if !w.stopped() && w.stopping.Load() {
-		w.exitBy, w.dialAt, w.lastDial = now.Pulse+2*w.Timeout, now.Pulse, true
+		w.exitBy, w.dialAt, w.lastDial = now.Pulse+2*w.Timeout, now.Clock, true
 	}
 	return now
 }
@@ -219,13 +235,27 @@ func (w *worker) stopped() bool { return w.exitBy != never }
 func (w *worker) sleep(now pulse.Moment, wait time.Duration) {
 	if wait = min(wait, w.exitBy-now.Pulse, time.Hour); wait > 0 {
 		if !w.timerSet.Load() || w.timerAt.Ago(now.Clock) > wait {
-			w.timerAt = now.Clock.Add(wait)
-			w.timerSet.Store(true)
-			w.timer.Reset(w.timerAt.Ago(w.Clock()))
+			w.setTimer(now.Clock, wait)
 		}
 		<-w.wake
 	}
 	w.yield()
+}
+
+func (w *worker) setTimer(now clock.Instant, wait time.Duration) {
+	w.timerSet.Store(true)
+	if w.Pulse.Postpone(wait, w.onTimer) {
+		w.timerAt = now.Add(pulse.Period)
+		return
+	}
+	w.timerAt = now.Add(wait)
+	w.timer.Reset(w.timerAt.Ago(w.Clock()))
+}
+
+func (w *worker) onTimer() {
+	w.timerSet.Store(false)
+	w.watch.CompareAndSwap(watchEnding, watchOff)
+	w.rouse()
 }
 
 // yield lets other callers queue up. The larger batches give a third more throughput.

@@ -93,7 +93,6 @@ func (s *Set) Stop(limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	exited, stuck := s.awaitWorkers(ctx)
-	s.Pulse.Rest()
 	s.closeOwnClients(ctx)
 	var errs []error
 	for _, c := range s.subscribers {

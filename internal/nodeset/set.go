@@ -16,7 +16,6 @@ import (
 	"github.com/redlock-go/redlock/internal/guard"
 	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/lookup"
-	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/pulse"
 	"github.com/redlock-go/redlock/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -125,7 +124,7 @@ type Set struct {
 // New makes a Set. It does not connect, and calls no hook, before its workers are started.
 func New(cfg Config, endpoints []Endpoint) *Set {
 	s := &Set{
-		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: node.NewPulse(cfg.Now, cfg.Timeout),
+		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: pulse.New(cfg.Now),
 		Chance: cfg.Chance, cfg: cfg, idle: make(chan struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -45,7 +45,7 @@ func newRig(t *testing.T, visit func(ctx context.Context, args []any)) *rig {
 		return next(ctx, cmds)
 	}))
 	cfg := Config{Renames: func() { r.renames = true }}
-	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now, 0), Scripts: []wire.Script{script}, Release: script}
+	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script}
 	cfg.Timeout = time.Second
 	var err error
 	r.link, err = New(cfg, client).Connect(t.Context(), noHistory{})

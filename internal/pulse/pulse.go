@@ -3,11 +3,19 @@
 // # Promises
 //
 //   - A [Pulse] leaves out the time that the process loses while it beats, apart from one [Period].
-//   - A Pulse that is neither touched nor held stops beating. It then costs nothing, and runs like its clock.
-//   - The methods of a Pulse never block, and are safe for concurrent use.
+//   - A Pulse beats while it is held, and for a moment after a touch. Otherwise it costs nothing, and runs like its
+//     clock. So whoever waits for a time limit must hold it.
+//   - The methods of a Pulse never wait for a beat, and are safe for concurrent use.
+//
+// # Lone calls
+//
+// Waking an idle process costs half as much CPU time as a lock, even for a timer that was stopped. So while the first
+// beat after a rest is due, other timers are left to that beat ([Pulse.Postpone]). A lone call is usually over by then,
+// and if it says so ([Pulse.Rest]), the beat comes at once, while the process is still awake.
 package pulse
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,20 +25,25 @@ import (
 const (
 	Period    = 10 * time.Millisecond // between two beats; a late beat shows how late timers are
 	beatSlack = 3 * time.Millisecond  // a timer may be this late on a healthy machine
+	linger    = Period / 2            // after a touch; a shorter rest does not count as one
 )
 
 // Pulse is a clock for limits on servers. It stands still while this process does: after it was
 // stopped, throttled or starved, a process must not blame a server for the silence. The pulse beats
-// while calls are under way. A late beat shows how much time was lost.
+// while a time limit runs. A late beat shows how much time was lost.
+//
+// The outside world goes on while the process stands still, so ages and pauses are measured by the clock instead.
 type Pulse struct {
 	clock func() clock.Instant
 	base  clock.Instant
-	keep  time.Duration // it beats for this long after the last call
 
 	state atomic.Pointer[beat]
-	until atomic.Int64 // when to stop beating, since base
+	until atomic.Int64 // when to stop beating, by the pulse
 	holds atomic.Int32 // it also beats while there are any
-	armed atomic.Bool
+
+	mu        sync.Mutex // guards the following, and changes of state
+	timer     *time.Timer
+	postponed []func()
 }
 
 // beat is one beat. due counts from base.
@@ -38,11 +51,13 @@ type beat struct {
 	at   time.Duration // by the pulse; never negative, so that never minus it cannot overflow
 	due  time.Duration // when the next one is; 0: there is none
 	lost time.Duration // time that this process has lost so far
+
+	isFirst bool // the beat that is due is the first after a rest
 }
 
-// New returns a Pulse that beats for keep after each Touch.
-func New(now func() clock.Instant, keep time.Duration) *Pulse {
-	p := &Pulse{clock: now, base: now(), keep: keep}
+// New returns a Pulse that does not beat yet.
+func New(now func() clock.Instant) *Pulse {
+	p := &Pulse{clock: now, base: now()}
 	p.state.Store(&beat{})
 	return p
 }
@@ -83,17 +98,17 @@ func (b *beat) late(elapsed time.Duration) time.Duration {
 	return elapsed - b.due
 }
 
-// Touch keeps the pulse beating for a while.
-func (p *Pulse) Touch(now clock.Instant) {
-	until := int64(now.Since(p.base) + p.keep)
-	if until-p.until.Load() > int64(p.keep/4) {
+// Touch is At for the start of a time limit. It keeps the pulse beating for the moment that passes until somebody
+// holds it.
+func (p *Pulse) Touch(now clock.Instant) time.Duration {
+	p.start() // first, so that a stop since now was read is left out
+	at := p.At(now)
+	if until := int64(at + linger); until-p.until.Load() > int64(linger/4) {
 		p.until.Store(until)
+		p.start() // a beat may have found it untouched meanwhile
 	}
-	p.start()
+	return at
 }
-
-// Rest ends the beats that wait for a next call. Open batches keep the pulse beating.
-func (p *Pulse) Rest() { p.until.Store(0) }
 
 // Hold keeps the pulse beating until LetGo.
 func (p *Pulse) Hold() {
@@ -102,35 +117,84 @@ func (p *Pulse) Hold() {
 }
 
 // LetGo ends one Hold.
-func (p *Pulse) LetGo() { p.holds.Add(-1) }
+func (p *Pulse) LetGo() {
+	p.holds.Add(-1)
+	p.hurry()
+}
 
-func (p *Pulse) needed(elapsed time.Duration) bool {
-	return int64(elapsed) < p.until.Load() || p.holds.Load() > 0
+// Rest says that a call is over, and that no other is expected soon.
+func (p *Pulse) Rest() {
+	if p.state.Load().isFirst {
+		p.until.Store(0)
+		p.hurry()
+	}
+}
+
+// hurry brings the first beat forward if nothing needs the pulse.
+func (p *Pulse) hurry() {
+	if b := p.state.Load(); b.isFirst && !p.needed(b.at) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.timer.Stop() {
+			p.timer.Reset(0)
+		}
+	}
+}
+
+// Postpone stands in for a timer that would call f after wait, and that may fire early. If it returns true, the first
+// beat calls f, within a Period. Otherwise the caller must set its timer. f must not block.
+func (p *Pulse) Postpone(wait time.Duration, f func()) bool {
+	if wait < Period || !p.state.Load().isFirst {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	isFirst := p.state.Load().isFirst
+	if isFirst {
+		p.postponed = append(p.postponed, f)
+	}
+	return isFirst
+}
+
+func (p *Pulse) needed(at time.Duration) bool {
+	return int64(at) < p.until.Load() || p.holds.Load() > 0
 }
 
 func (p *Pulse) start() {
-	if !p.armed.Load() && p.armed.CompareAndSwap(false, true) {
-		p.arm(p.state.Load().lost)
+	if p.state.Load().due != 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if b := p.state.Load(); b.due == 0 {
+		elapsed := p.clock().Since(p.base)
+		p.arm(elapsed, b.lost, elapsed-b.lost-b.at >= linger)
 	}
 }
 
-func (p *Pulse) arm(lost time.Duration) {
-	elapsed := p.clock().Since(p.base)
-	p.state.Store(&beat{at: max(0, elapsed-lost), due: elapsed + Period, lost: lost})
-	time.AfterFunc(Period, p.beat)
+// arm plans the next beat. The caller holds p.mu.
+func (p *Pulse) arm(elapsed, lost time.Duration, isFirst bool) {
+	p.state.Store(&beat{at: max(0, elapsed-lost), due: elapsed + Period, lost: lost, isFirst: isFirst})
+	p.timer = time.AfterFunc(Period, p.beat)
 }
 
 func (p *Pulse) beat() {
+	p.mu.Lock()
 	b, elapsed := p.state.Load(), p.clock().Since(p.base)
 	lost := b.lost + b.late(elapsed)
-	if p.needed(elapsed) {
-		p.arm(lost)
-		return
+	goesOn := p.needed(elapsed - lost)
+	if !goesOn {
+		p.state.Store(&beat{at: max(0, elapsed-lost), lost: lost})
+		goesOn = p.needed(elapsed - lost) // whoever has come just now has not seen it rest
 	}
-	p.state.Store(&beat{at: max(0, elapsed-lost), lost: lost})
-	p.armed.Store(false)
-	if p.needed(elapsed) && p.armed.CompareAndSwap(false, true) {
-		p.arm(lost) // touched just now
+	if goesOn {
+		p.arm(elapsed, lost, false)
+	}
+	postponed := p.postponed
+	p.postponed = nil
+	p.mu.Unlock()
+	for _, f := range postponed {
+		f()
 	}
 }
 
@@ -143,12 +207,11 @@ type Timer struct {
 	end   time.Duration
 }
 
-// Timer returns a Timer for d. It is over when this process has run for so long.
+// Timer returns a Timer for d. It is over when this process has run for so long. It holds the pulse until Stop.
 func (p *Pulse) Timer(d time.Duration) *Timer {
-	now := p.clock()
-	p.Touch(now)
+	p.Hold()
 	timer := time.NewTimer(d)
-	return &Timer{C: timer.C, pulse: p, timer: timer, end: p.At(now) + d}
+	return &Timer{C: timer.C, pulse: p, timer: timer, end: p.Now() + d}
 }
 
 // Over reports whether the time is over. If not, it sets the timer again, so C will fire later.
@@ -160,5 +223,8 @@ func (t *Timer) Over() bool {
 	return left <= 0
 }
 
-// Stop frees the Timer.
-func (t *Timer) Stop() { t.timer.Stop() }
+// Stop frees the Timer. It must be called exactly once.
+func (t *Timer) Stop() {
+	t.timer.Stop()
+	t.pulse.LetGo()
+}

@@ -15,8 +15,8 @@ func TestThePulseStandsStillWhileTheProcessDoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slept atomic.Int64
 		now := func() clock.Instant { return clock.At(time.Now(), time.Duration(slept.Load())) }
-		p := New(now, time.Second)
-		p.Touch(now())
+		p := New(now)
+		p.Hold()
 		time.Sleep(25 * time.Millisecond)
 		require.Equal(t, 25*time.Millisecond, p.Now())
 		slept.Store(int64(300 * time.Millisecond)) // as after a stop: the beat that is due comes late
@@ -29,7 +29,7 @@ func TestThePulseStandsStillWhileTheProcessDoes(t *testing.T) {
 func TestATimerAllowsForAStopOfTheProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slept atomic.Int64
-		p := New(func() clock.Instant { return clock.At(time.Now(), time.Duration(slept.Load())) }, time.Hour)
+		p := New(func() clock.Instant { return clock.At(time.Now(), time.Duration(slept.Load())) })
 		timer := p.Timer(time.Second)
 		slept.Store(int64(time.Minute))
 		require.False(t, timer.Over())
@@ -39,14 +39,79 @@ func TestATimerAllowsForAStopOfTheProcess(t *testing.T) {
 	})
 }
 
+// rested returns a Pulse that has not beaten for a while.
+func rested() *Pulse {
+	p := New(func() clock.Instant { return clock.At(time.Now(), 0) })
+	time.Sleep(time.Second)
+	return p
+}
+
+func (p *Pulse) isBeating() bool {
+	synctest.Wait()
+	return p.state.Load().due != 0
+}
+
 func TestThePulseBeatsOnlyWhileItIsNeeded(t *testing.T) {
+	for name, need := range map[string]func(*Pulse) (end func()){
+		"a hold":  func(p *Pulse) func() { p.Hold(); return p.LetGo },
+		"a timer": func(p *Pulse) func() { return p.Timer(time.Hour).Stop },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := rested()
+			end := need(p)
+			p.Rest()
+			time.Sleep(time.Minute)
+			require.True(t, p.isBeating(), name)
+			end()
+			time.Sleep(Period)
+			require.False(t, p.isBeating(), name)
+		})
+	}
+}
+
+func TestATouchBridgesTheMomentBetweenTwoHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := New(func() clock.Instant { return clock.At(time.Now(), 0) }, time.Second)
+		p := rested()
 		p.Hold()
-		time.Sleep(2 * time.Second)
-		require.True(t, p.armed.Load())
+		time.Sleep(Period - time.Millisecond)
+		p.Touch(p.clock())
 		p.LetGo()
-		time.Sleep(2 * Period)
-		require.False(t, p.armed.Load())
+		time.Sleep(2 * time.Millisecond)
+		require.True(t, p.isBeating())
+		time.Sleep(Period)
+		require.False(t, p.isBeating())
 	})
+}
+
+func TestATimeLimitLeavesOutAStopBeforeItsTouch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := rested()
+		before := p.clock()
+		time.Sleep(time.Second)
+		require.Equal(t, p.Now(), p.Touch(before))
+	})
+}
+
+func TestPostponedWorkIsDoneAtTheFirstBeatOrWhenTheCallIsOver(t *testing.T) {
+	for _, isOver := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := rested()
+			begin, done := time.Now(), make(chan time.Time, 1)
+			work := func() { done <- time.Now() }
+			require.False(t, p.Postpone(time.Second, work), "no beat is due")
+			p.Touch(p.clock())
+			require.False(t, p.Postpone(time.Millisecond, work), "the beat would be too late")
+			require.True(t, p.Postpone(time.Second, work))
+			want := Period
+			if isOver {
+				p.Rest()
+				want = 0
+			}
+			require.Equal(t, want, (<-done).Sub(begin))
+			require.False(t, p.isBeating())
+
+			p.Touch(p.clock())
+			require.False(t, p.Postpone(time.Second, work), "a busy caller keeps its timers")
+		})
+	}
 }

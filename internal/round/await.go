@@ -81,27 +81,35 @@ type waiter struct {
 	woken chan struct{} // has capacity 1
 	timer *time.Timer
 	due   time.Duration // when the timer fires, by the pulse; 0 once it has fired
+
+	wakeEarly func() // wake, which would be allocated for each use
 }
 
 func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 	w, _ := r.runner.waiters.Get().(*waiter)
 	if w == nil {
 		w = &waiter{woken: make(chan struct{}, 1), timer: time.NewTimer(by.Timeout)}
+		w.wakeEarly = w.wake
 	}
 	defer r.runner.waiters.Put(w)
 	w.goal = g
+	p := r.runner.nodes.Pulse
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for !r.reached(g) {
-		left := by.At - r.runner.nodes.Pulse.Now() // not Set.Left, because some rounds outlast the shutdown
-		if left <= 0 {
+		now := p.Now()
+		if now >= by.At { // not Set.Left, because some rounds outlast the shutdown
 			return
 		}
 		r.waiter = w
 		r.mu.Unlock()
-		w.wakeBy(by, left)
+		p.Hold()
+		if !p.Postpone(by.At-now, w.wakeEarly) {
+			w.wakeBy(by, now)
+		}
 		cause := r.sleep(ctx, w)
+		p.LetGo()
 		r.mu.Lock()
 		r.waiter = nil
 		if cause != nil {
@@ -110,14 +118,14 @@ func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 	}
 }
 
-// wakeBy makes sure that the timer fires no later than the deadline. left is the time from now to the deadline.
-func (w *waiter) wakeBy(by nodeset.Deadline, left time.Duration) {
+// wakeBy makes sure that the timer fires no later than the deadline. now is by the pulse.
+func (w *waiter) wakeBy(by nodeset.Deadline, now time.Duration) {
 	// An overdue timer would fire inside the select in sleep. Under synctest, Go's race detector crashes if several
 	// timers fire that way at once.
-	overdue := w.due <= by.At-left
+	overdue := w.due <= now
 	if overdue || w.due > by.At {
 		w.due = by.At
-		w.timer.Reset(left)
+		w.timer.Reset(by.At - now)
 	}
 }
 
@@ -145,6 +153,10 @@ func (r *Round) wake() {
 		return
 	}
 	r.waiter = nil
+	w.wake()
+}
+
+func (w *waiter) wake() {
 	select {
 	case w.woken <- struct{}{}:
 	default:

@@ -249,3 +249,24 @@ func failOnce(f *world.Node, prefix, reply string) {
 		return fails
 	})
 }
+
+// The pulse leaves the freeze out, so a pause between two questions must not count by it.
+func TestTheFirstAcquireAfterAFreezeGoesWhereTheClientHasGone(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		v := openWanderer(w, false, redlock.WithRestartGuard(redlock.GuardOff), world.WithClocks(machine.Now, time.Now))
+		holdPulse(w, v.Locker)
+		w.Nodes[0].Delay(20 * time.Millisecond)
+		require.NoError(t, v.client.Ping(t.Context()).Err())
+		w.Hold(v.Locker, "before", time.Hour)
+		machine.SetSlept(time.Minute)
+		v.target.Store(w.Nodes[1])
+		w.Nodes[0].Delay(0)
+		held := v.client.Conn() // takes the old connection, so that the client makes new ones
+		defer func() { _ = held.Close() }()
+		require.NoError(t, held.Ping(t.Context()).Err())
+		require.NoError(t, v.client.Ping(t.Context()).Err())
+		k := w.Hold(v.Locker, "stock", time.Minute)
+		require.Equal(t, k.Token(), w.Nodes[1].Value("stock"))
+	})
+}

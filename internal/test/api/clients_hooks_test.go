@@ -236,27 +236,34 @@ func TestSuspectKeyIsNotGrantedByAServerThatHasRestartedUnseen(t *testing.T) {
 }
 
 // A hook with a time limit of its own has passed the pipeline on, although it returns only an error.
+// Its limit also runs while the process is stopped.
 func TestPipelineThatAHookHasGivenUpIsNotSentAgain(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		f := w.Nodes[0]
-		var gaveUp atomic.Bool
-		l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
-			if !hasCommand(commands, "set orders") || gaveUp.Swap(true) {
-				return send(ctx, commands)
-			}
-			var copies []redis.Cmder
-			for _, c := range commands {
-				copies = append(copies, redis.NewCmd(ctx, c.Args()...))
-			}
-			_ = send(ctx, copies)
-			time.Sleep(30 * time.Millisecond)
-			return errors.New("the hook's own time limit")
+	for _, isStopped := range []bool{false, true} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			f, machine := w.Nodes[0], new(world.Machine)
+			var gaveUp atomic.Bool
+			l := openHooked(w, func(ctx context.Context, commands []redis.Cmder, send redis.ProcessPipelineHook) error {
+				if !hasCommand(commands, "set orders") || gaveUp.Swap(true) {
+					return send(ctx, commands)
+				}
+				var copies []redis.Cmder
+				for _, c := range commands {
+					copies = append(copies, redis.NewCmd(ctx, c.Args()...))
+				}
+				_ = send(ctx, copies)
+				if isStopped {
+					machine.SetSlept(30 * time.Millisecond)
+				} else {
+					time.Sleep(30 * time.Millisecond)
+				}
+				return errors.New("the hook's own time limit")
+			}, world.WithClocks(machine.Now, time.Now))
+			_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			time.Sleep(time.Second)
+			require.Empty(t, f.Value("orders"), "it is rolled back")
 		})
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		time.Sleep(time.Second)
-		require.Empty(t, f.Value("orders"), "it is rolled back")
-	})
+	}
 }
 
 func TestHookMayAllowOnlyTheApplicationsKeys(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/node"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -369,5 +371,124 @@ func TestTheFirstContactBlamesNoNodeForTheSilenceOfItsOwnProcess(t *testing.T) {
 		time.AfterFunc(3016*time.Millisecond, func() { machine.SetSlept(0) })
 		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
+	})
+}
+
+// openFunction returns a Locker, and a function that freezes its process for d. The pulse is beating at every freeze, as it
+// is just after a call, so it leaves that time out.
+func openFunction(w *world.World) (l *redlock.Locker, freeze func(d time.Duration)) {
+	var machine world.Machine
+	var slept time.Duration
+	l = w.Open(world.WithClocks(machine.Now, time.Now))
+	holdPulse(w, l)
+	return l, func(d time.Duration) {
+		synctest.Wait()
+		slept += d
+		machine.SetSlept(slept)
+	}
+}
+
+func holdPulse(w *world.World, l *redlock.Locker) {
+	p := seam.LayersOf(l).Nodes.Pulse
+	p.Hold()
+	w.T.Cleanup(p.LetGo)
+}
+
+func TestAFunctionWhoseConnectionIsClosedInEachFreezeGetsEveryLock(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, freeze := openFunction(w)
+		for range 12 {
+			require.NoError(t, w.Hold(l, "sync", time.Minute).Release(t.Context()))
+			freeze(time.Minute)
+			w.Nodes[0].Cut()
+		}
+	})
+}
+
+func TestAFunctionReplacesAConnectionThatHasDiedSilentlyAfterASlowReply(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, freeze := openFunction(w)
+		w.Nodes[0].Delay(world.DefaultNodeTimeout / 2) // the Locker dials beside its connection, in vain
+		w.Hold(l, "slow", time.Minute)
+		w.Nodes[0].Delay(0)
+		time.Sleep(world.DefaultNodeTimeout)
+		freeze(time.Minute)
+		w.Nodes[0].Deafen()
+		w.Hold(l, "sync", time.Minute)
+	})
+}
+
+func TestAFunctionWithShortFreezesFindsANodeThatIsBack(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, freeze := openFunction(w)
+		w.Nodes[0].Refuse(syscall.ECONNREFUSED)
+		time.Sleep(5 * time.Second) // the dials are far apart by then
+		for dials := w.Nodes[0].Dials(); w.Nodes[0].Dials() == dials; {
+			time.Sleep(time.Millisecond)
+		}
+		w.Nodes[0].Refuse(nil)
+		freeze(time.Second)
+		// This wakes the worker in place of its timer, which does not follow the machine's clock.
+		seam.LayersOf(l).Nodes.Node(0).Owe(node.Debt{Key: "nothing", Token: "nobody"})
+		time.Sleep(20 * time.Millisecond)
+		w.Hold(l, "sync", time.Minute)
+	})
+}
+
+// The first dial takes 1.1 s, of which the process was stopped for 300 ms. No call is waiting.
+func TestAnIdleLockerBlamesNoNodeForAStopDuringItsDial(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		w.Nodes[0].Hang()
+		time.AfterFunc(1100*time.Millisecond, w.Nodes[0].Resume)
+		stall(&machine)
+		l := w.OpenWithClock(machine.Now)
+		time.Sleep(1050 * time.Millisecond)
+		require.NoError(t, l.Stats().Nodes[0].Err)
+	})
+}
+
+// throttle stops the process for a second after each period, until the test ends.
+func throttle(t *testing.T, machine *world.Machine, period time.Duration) {
+	go func() {
+		for slept := time.Second; clock.Sleep(t.Context(), period); slept += time.Second {
+			machine.SetSlept(slept)
+		}
+	}()
+}
+
+func TestAThrottledWaiterGetsPastADeadTokenAtTheGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		l := w.Open(world.WithClocks(machine.Now, time.Now))
+		gate := w.GateOf(l, "orders")
+		w.Hold(w.Open(), "orders", 24*time.Hour)
+		next := w.StartAcquire(t.Context(), l, "orders", time.Hour, redlock.WaitForever())
+		throttle(t, &machine, 47*time.Millisecond)
+		time.Sleep(time.Second)
+		w.Each(func(f *world.Node) {
+			if f != gate {
+				f.Server().Del("orders")
+			}
+		})
+		time.Sleep(10 * time.Second)
+		require.True(t, next.IsOver())
+		require.NoError(t, next.Err)
+	})
+}
+
+func TestAThrottledResumeGivesItsRivalsAWholeNodeTimeout(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		l, token := w.Open(world.WithClocks(machine.Now, time.Now)), w.Hold(w.Open(), "orders", time.Hour).Token()
+		time.Sleep(time.Second)
+		for _, f := range w.Nodes[1:] {
+			f.Store("orders", wire.NewToken("rival"), time.Hour)
+		}
+		throttle(t, &machine, 23*time.Millisecond)
+		begin := time.Now()
+		_, err := l.Resume(t.Context(), "orders", token, time.Hour)
+		require.ErrorIs(t, err, redlock.ErrLost)
+		require.Greater(t, time.Since(begin), world.DefaultNodeTimeout*2/3, "each stop may count for one beat")
 	})
 }
