@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime/debug"
 	"strings"
 	"time"
 )
@@ -66,6 +67,7 @@ func (b *bench) pacedTurn(ctx context.Context, lib library, every time.Duration,
 		return samples{}, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
+	debug.FreeOSMemory() // or the runtime would clear up after the former turn during this one
 	pace(ctx, s, every, pacedWarmUp)
 	before, err := processCPU()
 	if err != nil {

@@ -26,6 +26,9 @@ func allowSlowLookUps(o *redis.Options) *redis.Options {
 	return o
 }
 
+// Connect makes the connection to an IP address. Only tests replace it.
+var Connect lookup.DialFunc = new(net.Dialer).DialContext
+
 // Dialer returns the dialer for the node of a URL; settings is nil without TLS. The dialer of the
 // client library would spend seconds on a dead address, and ignore ctx with TLS.
 func Dialer(settings *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -39,7 +42,7 @@ func Dialer(settings *tls.Config) func(ctx context.Context, network, addr string
 		if err != nil {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 		}
-		conn, err := dialAny(ctx, new(net.Dialer).DialContext, network, addrs)
+		conn, err := dialAny(ctx, Connect, network, addrs)
 		if err != nil || settings == nil {
 			return conn, err
 		}
