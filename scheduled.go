@@ -126,7 +126,8 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 func (l *Locker) pauseBeforeRetry(ctx context.Context, q *request, left time.Duration) time.Duration {
 	spare := left - lastRetries
 	if deadline, ok := ctx.Deadline(); ok {
-		spare = min(spare, time.Until(deadline)-lastRetries)
+		untilDeadline := time.Until(deadline)
+		spare = min(spare, untilDeadline-lastRetries, untilDeadline/4) // the job needs time for its work too
 	}
 	spread := min(time.Duration(l.retrying.Load()-1)*pausePerJob, max(0, spare))
 	return min(retryPause+time.Duration(l.nodes.Chance.Float64(q.owner)*float64(spread)), left)

@@ -230,3 +230,16 @@ func TestARetryThatWaitsForAStartDoesNotMoveTheEndOfTheHold(t *testing.T) {
 		require.WithinDuration(t, begun.Add(hold), time.Now().Add(f.TTL("report")), 100*time.Millisecond)
 	})
 }
+
+func TestTheSpreadLeavesJobsMostOfTheirDeadlineForTheirWork(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, f := w.OpenDefault(), w.Nodes[0]
+		f.Fail(func(string) string { return "BUSY" })
+		time.AfterFunc(100*time.Millisecond, func() { f.Fail(nil) })
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		begun := time.Now()
+		runJobs(ctx, t, l, 1000, hold)
+		require.Less(t, time.Since(begun), 1300*time.Millisecond)
+	})
+}

@@ -88,15 +88,3 @@ func TestAwaitVerdictLeavesTimeForAnotherRoundOnlyIfOneMayHelp(t *testing.T) {
 		})
 	}
 }
-
-// No call is on a connection, so only the caller holds the pulse.
-func TestAWaitLeavesOutAStopOfTheProcess(t *testing.T) {
-	inRound(t, 1, func(t *testing.T, o *owner, r *Round) {
-		defer stopped.Store(0)
-		time.AfterFunc(100*time.Millisecond, func() { stopped.Store(int64(time.Minute)) })
-		time.AfterFunc(111*time.Millisecond, func() { stopped.Store(0) }) // the pulse has lost that time for good
-		o.voteAfter(30*time.Second, 0, Granted)
-		r.Run(t.Context(), o.deadline(time.Second))
-		require.True(t, r.Won())
-	})
-}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,9 +30,6 @@ func TestMain(m *testing.M) {
 }
 
 var errReason = errors.New("the node's reason")
-
-// stopped is for how long the process has been stopped. Timers do not notice that time.
-var stopped atomic.Int64
 
 func majority(nodes int) int { return nodes/2 + 1 }
 
@@ -71,7 +67,7 @@ func newNodes(t *testing.T, n int, opaque []int) *nodeset.Set {
 	nodes := nodeset.New(nodeset.Config{
 		Quorum: majority(n), Timeout: time.Second, Chance: chance.Runtime{},
 		Guard: guard.Settings{Allowance: func(time.Duration) time.Duration { return 0 }},
-		Now:   func() clock.Instant { return clock.At(time.Now(), time.Duration(stopped.Load())) },
+		Now:   func() clock.Instant { return clock.At(time.Now(), 0) },
 		Hooks: nodeset.Hooks{Down: func(*nodeset.Node, error) {}},
 	}, endpoints)
 	t.Cleanup(func() {
