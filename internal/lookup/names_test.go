@@ -72,7 +72,7 @@ func TestANameThatStaysCostsNoConnection(t *testing.T) {
 }
 
 func TestAnotherAddressOfTheSameServerCostsOneConnection(t *testing.T) {
-	for after, limit := range map[time.Duration]time.Duration{10 * time.Minute: 20 * time.Second, 61 * time.Minute: 10 * time.Second} {
+	for after, limit := range map[time.Duration]time.Duration{time.Minute: 20 * time.Second, 6 * time.Minute: 10 * time.Second} {
 		n := new(name)
 		withName(t, n, func(t *testing.T, w *world.World, l *redlock.Locker) {
 			n.last.Store(1)
@@ -92,5 +92,19 @@ func TestTrialsBecomeRareIfTheAddressIsNeverListed(t *testing.T) {
 		time.Sleep(15 * longestPause)
 		require.Equal(t, 15, w.Nodes[0].Dials()-before)
 		requireMoveWithin(t, longestPause, n, l)
+	})
+}
+
+func TestAliasesDoNotDelayLaterMoves(t *testing.T) {
+	n := new(name)
+	withName(t, n, func(t *testing.T, w *world.World, l *redlock.Locker) {
+		for alias := range int32(10) {
+			n.last.Store(1 + alias)
+			time.Sleep(12 * time.Minute)
+		}
+		requireMoveWithin(t, 10*time.Second, n, l)
+		n.last.Store(0)
+		time.Sleep(25 * time.Second)
+		require.Equal(t, 2, l.Stats().Nodes[0].Restarts, "only the former move doubles the time")
 	})
 }

@@ -81,19 +81,19 @@ type Node struct {
 	life    context.Context // ends when the worker is about to exit
 	endLife context.CancelFunc
 
-	contact     atomic.Int64  // when the first contact ended, by the pulse; 0 before
-	oldest      atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
-	roundTrip   atomic.Int64  // smoothed
-	nameChanges atomic.Int32  // see minAbsences
-	ended       atomic.Uint32 // connections that have ended
-	stopping    atomic.Bool
-	watch       atomic.Int32           // see watchOff
-	refusing    atomic.Pointer[error]  // why the server refuses every acquire and renewal
-	runID       atomic.Pointer[string] // the latest that a server has told
-	bridged     atomic.Bool            // the latest connection is a bridge
-	clustered   atomic.Bool            // … to a cluster
-	replica     atomic.Bool            // the server has told that it is one
-	misnamed    atomic.Bool            // a hook has named a key by the ctx, so no acquire is safe
+	contact   atomic.Int64  // when the first contact ended, by the pulse; 0 before
+	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
+	roundTrip atomic.Int64  // smoothed
+	nameMoves atomic.Int32  // see minAbsences
+	ended     atomic.Uint32 // connections that have ended
+	stopping  atomic.Bool
+	watch     atomic.Int32           // see watchOff
+	refusing  atomic.Pointer[error]  // why the server refuses every acquire and renewal
+	runID     atomic.Pointer[string] // the latest that a server has told
+	bridged   atomic.Bool            // the latest connection is a bridge
+	clustered atomic.Bool            // … to a cluster
+	replica   atomic.Bool            // the server has told that it is one
+	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire is safe
 
 	// These belong to the reader of the connection.
 	refusals    int  // errors in a row in answer to acquires and renewals

@@ -189,14 +189,15 @@ func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, erro
 const (
 	lookUpPeriod = 5 * time.Second
 
-	// minAbsences is how many answers in a row must lack the address. Each trial costs a login, and each move pauses locks
-	// like a failover. A name may alternate between addresses, so the number doubles with each change of the address,
-	// until there has been none for settledAfter.
+	// minAbsences is how many answers in a row must lack the address. Each move pauses locks like a failover, and a name
+	// may alternate between servers, so the number doubles with each move until the node has stayed for settledAfter.
 	minAbsences  = 2
 	settledAfter = time.Hour
 
-	// maxAliases limits the doublings for addresses that lead to the same server, so a move is followed after 64 answers.
-	maxAliases = 5
+	// Each trial costs a login, so the number also doubles with each alias: an address that has led to the same server.
+	// That ends once the name lists the latest alias after aliasSettledAfter.
+	maxAliases        = 5
+	aliasSettledAfter = 5 * time.Minute
 )
 
 var errNameMoved = errors.New("the host name leads to another server")
@@ -204,21 +205,25 @@ var errNameMoved = errors.New("the host name leads to another server")
 // followName ends c once the name by which it was dialed has left its address and leads to another primary. A failed
 // look-up or trial connection changes nothing. followName returns when ctx ends.
 func (n *Node) followName(ctx context.Context, c *conn) {
-	origin, changed, absences, use := c.socket.Origin, n.Clock(), 0, n.clientsUse()
+	origin, absences, aliases, use := c.socket.Origin, 0, 0, n.clientsUse()
+	begin, latestAlias := n.Clock(), n.Clock()
 	for clock.Sleep(ctx, lookUpPeriod) {
-		if n.Clock().Since(changed) >= settledAfter {
-			n.nameChanges.Store(0)
+		if n.Clock().Since(begin) >= settledAfter {
+			n.nameMoves.Store(0)
 		}
 		formerUse := use
 		use = n.clientsUse()
 		isListed, err := origin.IsListed(ctx)
+		if isListed && n.Clock().Since(latestAlias) >= aliasSettledAfter {
+			aliases = 0
+		}
 		switch {
 		case isListed, use != formerUse: // a client that the application uses decides where the node goes
 			absences = 0
 		case err == nil:
 			absences++
 		}
-		if err != nil || absences < minAbsences<<n.nameChanges.Load() {
+		if err != nil || absences < minAbsences<<max(aliases, int(n.nameMoves.Load())) {
 			continue
 		}
 		trial, err := n.connect(ctx, address.ConnectLimit)
@@ -228,12 +233,10 @@ func (n *Node) followName(ctx context.Context, c *conn) {
 		trial.hangUp()
 		switch {
 		case trial.runID() == c.runID(): // from now on, the name must list the address of the trial
-			origin, changed, absences = cmp.Or(trial.socket.Origin, origin), n.Clock(), 0
-			if n.nameChanges.Load() < maxAliases {
-				n.nameChanges.Add(1)
-			}
+			origin, latestAlias = cmp.Or(trial.socket.Origin, origin), n.Clock()
+			absences, aliases = 0, min(aliases+1, maxAliases)
 		case isWorkingPrimary(&trial.greeting.Identity):
-			n.nameChanges.Add(1)
+			n.nameMoves.Add(1)
 			c.fail(errNameMoved)
 			n.Hooks.Moved(origin.Host)
 			return
