@@ -90,6 +90,8 @@ func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *le
 		return nil, q.notAsked(ErrClosed)
 	}
 	defer l.nodes.Leave()
+	l.nodes.Pulse.Hold()
+	defer l.nodes.Pulse.LetGo()
 
 	begin := l.nodes.Now()
 	contact := l.nodes.AwaitContact(ctx, q.forGuard(), begin, q.contactTTL())

@@ -135,8 +135,6 @@ func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusa
 	if expiresSooner && gate.Holder != wire.Reserved {
 		return false, nil
 	}
-	nodes.Pulse.Hold()
-	defer nodes.Pulse.LetGo()
 	select {
 	case <-time.After(pause):
 		return true, nil

@@ -74,6 +74,8 @@ func (l *Locker) Resume(
 		return nil, l.requestError(&q, q.notResumed(ErrClosed))
 	}
 	defer l.nodes.Leave()
+	l.nodes.Pulse.Hold()
+	defer l.nodes.Pulse.LetGo()
 	if err := ctx.Err(); err != nil {
 		return nil, l.requestError(&q, q.notResumed(err))
 	}
@@ -108,8 +110,6 @@ func (l *Locker) takeOver(ctx context.Context, q *request, token string, begin c
 	}
 	timeout := l.nodes.TimeoutFor(q.ttl)
 	end := l.nodes.Deadline(l.nodes.Now(), timeout)
-	l.nodes.Pulse.Hold()
-	defer l.nodes.Pulse.LetGo()
 	for n := 0; ; n++ {
 		k := l.newLock(ctx, q, []int{permit}, begin)
 		from := lease.Takeover{Token: token, KeepToken: q.keepToken, GateFirst: n == 0 && !q.keepToken}

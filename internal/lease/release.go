@@ -29,6 +29,8 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	d.caller = ctx
 	l.mu.Unlock()
 
+	l.nodes.Pulse.Hold()
+	defer l.nodes.Pulse.LetGo()
 	by := l.nodes.Deadline(now, l.nodes.TimeoutFor(l.ttl))
 	if l.table.hasCopies.Load() {
 		l.endOthers(l.Token(), "another handle of its token was released")

@@ -84,6 +84,8 @@ func (l *Lease) awaitTurn(ctx context.Context) error {
 // renew runs rounds until a round is won, a lost round is not worth repeating, or the node timeout is over. The
 // caller has set l.renewal.running, and renew clears it.
 func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
+	l.nodes.Pulse.Hold()
+	defer l.nodes.Pulse.LetGo()
 	begin := l.nodes.Now()
 	by := l.nodes.Deadline(begin, l.nodes.TimeoutFor(ttl))
 	var e *extension

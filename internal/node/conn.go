@@ -112,11 +112,13 @@ func (c *conn) flush(now pulse.Moment) (sent bool) {
 func (c *conn) push(b *batch, now pulse.Moment) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if b.sent = now; c.open == 0 {
+	if c.open == 0 {
+		c.node.Pulse.Hold()
+		now.Pulse = max(now.Pulse, c.node.Pulse.At(now.Clock)) // the process may have stopped while the pulse rested
 		c.silentSince, c.overlapped = now, b.overlaps
 		c.node.oldest.Store(int64(now.Pulse))
-		c.node.Pulse.Hold()
 	}
+	b.sent = now
 	c.open += len(b.requests)
 	c.batches.push(b)
 }

@@ -19,10 +19,10 @@ type TimeoutError time.Duration
 
 func (e TimeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
 
-// Deadline returns the end of a timeout that begins at now. A caller that waits before then must hold the Pulse meanwhile,
-// as rounds and Receive do.
+// Deadline returns the end of a timeout that begins at now. The caller must hold the Pulse for as long as it
+// uses the Deadline.
 func (s *Set) Deadline(now clock.Instant, timeout time.Duration) Deadline {
-	return Deadline{At: s.Pulse.Touch(now) + timeout, Timeout: timeout}
+	return Deadline{At: s.Pulse.At(now) + timeout, Timeout: timeout}
 }
 
 // Left returns the time that remains until d. After Shutdown it returns 0.

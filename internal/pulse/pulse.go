@@ -98,8 +98,8 @@ func (b *beat) late(elapsed time.Duration) time.Duration {
 	return elapsed - b.due
 }
 
-// Touch is At for the start of a time limit. It keeps the pulse beating for the moment that passes until somebody
-// holds it.
+// Touch is At for a call that is about to be sent. It keeps the pulse beating for the moment that passes until the
+// call's connection holds it.
 func (p *Pulse) Touch(now clock.Instant) time.Duration {
 	p.start() // first, so that a stop since now was read is left out
 	at := p.At(now)
@@ -182,7 +182,7 @@ func (p *Pulse) beat() {
 	p.mu.Lock()
 	b, elapsed := p.state.Load(), p.clock().Since(p.base)
 	lost := b.lost + b.late(elapsed)
-	goesOn := p.needed(elapsed - lost)
+	goesOn := p.needed(elapsed-lost) || lost > b.lost && p.needed(b.at) // after a stop, a touch may be only a moment old
 	if !goesOn {
 		p.state.Store(&beat{at: max(0, elapsed-lost), lost: lost})
 		goesOn = p.needed(elapsed - lost) // whoever has come just now has not seen it rest

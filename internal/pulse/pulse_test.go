@@ -115,3 +115,16 @@ func TestPostponedWorkIsDoneAtTheFirstBeatOrWhenTheCallIsOver(t *testing.T) {
 		})
 	}
 }
+
+func TestATouchOutlastsTheStopThatFollowsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slept atomic.Int64
+		p := New(func() clock.Instant { return clock.At(time.Now(), time.Duration(slept.Load())) })
+		p.Touch(p.clock())
+		for _, beats := range []bool{true, false} { // timers that are always late must not keep it beating
+			slept.Add(int64(time.Second))
+			time.Sleep(Period)
+			require.Equal(t, beats, p.isBeating())
+		}
+	})
+}

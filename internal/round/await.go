@@ -104,12 +104,10 @@ func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 		}
 		r.waiter = w
 		r.mu.Unlock()
-		p.Hold()
 		if !p.Postpone(by.At-now, w.wakeEarly) {
 			w.wakeBy(by, now)
 		}
 		cause := r.sleep(ctx, w)
-		p.LetGo()
 		r.mu.Lock()
 		r.waiter = nil
 		if cause != nil {

@@ -492,3 +492,33 @@ func TestAThrottledResumeGivesItsRivalsAWholeNodeTimeout(t *testing.T) {
 		require.Greater(t, time.Since(begin), world.DefaultNodeTimeout*2/3, "each stop may count for one beat")
 	})
 }
+
+// The process stops while the call is queued, so no connection holds the pulse.
+func TestThePulseBeatsThroughoutEachCall(t *testing.T) {
+	for name, call := range lockCalls {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var machine world.Machine
+				l := w.Open(world.WithClocks(machine.Now, time.Now))
+				k := w.Hold(l, "orders", time.Hour)
+				time.Sleep(time.Second)
+				worker := make(chan struct{})
+				time.AfterFunc(100*time.Millisecond, func() { close(worker) })
+				require.NoError(t, seam.LayersOf(l).Nodes.Node(0).Submit(&node.Call{Owner: blockingOwner(worker)}, machine.Now()))
+				synctest.Wait()
+				time.AfterFunc(50*time.Millisecond, func() { machine.SetSlept(time.Second) })
+				require.NoError(t, call(t.Context(), l, k, time.Hour))
+			})
+		})
+	}
+}
+
+// blockingOwner keeps the worker of a node from sending anything, until it is closed.
+type blockingOwner chan struct{}
+
+func (b blockingOwner) Take(*node.Call) (wire.Command, bool) {
+	<-b
+	return wire.Command{}, false
+}
+
+func (blockingOwner) Answer(*node.Call, node.Answer) {}
