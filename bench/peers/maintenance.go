@@ -16,9 +16,11 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// -maintenance takes about six minutes, and does not run on Windows. Each event gets new servers. For each row, a client
-// tries five free keys a second and renews three locks, while a rival with its own connections asks for those locks. In
-// a Cluster, the affected shard and the other shards have separate rows. A cell has three figures:
+// -maintenance takes about eight minutes, and does not run on Windows. Each event gets new servers. Each client holds 1,500
+// locks that renew themselves: with redlock, a fifth each are plain, shared, on two keys, fenced and permits. In a Cluster
+// they lie on all shards, and the affected shard and the other shards have separate rows. For each row, the client also
+// tries five free keys a second, while a rival with its own connections asks for three of the locks. A cell has three
+// figures:
 //
 //   - seconds refused: 0.2 s for each try on a free key that fails or takes over a second;
 //   - locks lost: held locks that end early, or cannot be renewed after the event;
@@ -41,8 +43,9 @@ const (
 
 func explainMaintenance() []string {
 	return []string{
-		fmt.Sprintf("a cell: seconds in which free keys were refused / locks lost / second grants, of %d held locks; ttl %v",
-			heldLocks, maintenanceTTL),
+		fmt.Sprintf("a cell: seconds in which free keys were refused / locks lost / second grants; ttl %v", maintenanceTTL),
+		fmt.Sprintf("each client holds %d locks, spread evenly over the shards of its rows, and a rival asks for %d of each row",
+			heldLocks, challenged),
 		">: keys were still refused when the measurement ended",
 		fmt.Sprintf("(busy): this process was kept waiting for over %v, so repeat the event on a quieter machine", maxLag),
 		"redsync runs once for each event, through go-redis clients, and stands in the rows of all set-ups",
@@ -148,10 +151,7 @@ func (s *stage) sleep(d time.Duration) {
 func (s *stage) measure(entrants []entrant, sets []keySet, disturb func()) {
 	var loads []*load
 	for _, e := range entrants {
-		holder, rival := e.open(s), e.open(s)
-		for _, keys := range sets {
-			loads = append(loads, s.newLoad(e, keys, holder, rival))
-		}
+		loads = append(loads, s.newLoads(e, sets, e.open(s), e.open(s))...)
 	}
 	s.under(loads, func() {
 		s.sleep(time.Second)
@@ -183,6 +183,9 @@ func (s *stage) under(loads []*load, f func()) {
 		}
 		if l.refused.cause != nil {
 			s.tell(fmt.Sprintf("%s, %s, %s: last refusal: %.200v", l.place.setup, l.place.keys, l.place.column, l.refused.cause))
+		}
+		if l.loss != nil {
+			s.tell(fmt.Sprintf("%s, %s, %s: a loss: %.200v", l.place.setup, l.place.keys, l.place.column, l.loss))
 		}
 	}
 }

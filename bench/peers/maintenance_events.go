@@ -15,6 +15,8 @@ const (
 const (
 	downTime  = 1500 * time.Millisecond // of a server that restarts, and before a crash may be noticed
 	stepPause = 5 * time.Second         // between the steps of an operator
+
+	slowFailover = 15 * time.Second // the default cluster-node-timeout
 )
 
 // An event starts its servers and measures. -sections selects it by name or by class.
@@ -28,8 +30,10 @@ func events() []event {
 	return []event{
 		{"cluster-only-primary", classLight, clusterLosesOnlyPrimary},
 		{"cluster-rolling", classLight, clusterRolls},
+		{"cluster-slow-crash", classLight, clusterLoses((*redistest.Cluster).Crash, slowFailover)},
+		{"cluster-hang", classLight, clusterLoses((*redistest.Cluster).Hang, slowFailover)},
 		{"cluster-failover", classLight, clusterFailsOver},
-		{"cluster-crash", classLight, clusterCrashes},
+		{"cluster-crash", classLight, clusterLoses((*redistest.Cluster).Crash, downTime)},
 		{"cluster-restart", classLight, clusterRestarts},
 		{"cluster-join", classLight, clusterGrows},
 		{"cluster-leave", classLight, clusterShrinks},
@@ -149,13 +153,16 @@ func clusterFailsOver(s *stage) {
 	s.measure(clusterEntrants(c), byShard(c), func() { c.FailOver(0) })
 }
 
-func clusterCrashes(s *stage) {
-	c := redistest.ReplicatedClusterForTest(s.tb)
-	s.measure(clusterEntrants(c), byShard(c), func() {
-		c.Crash(0)
-		s.sleep(downTime)
-		c.Promote(0)
-	})
+// clusterLoses returns an event in which a primary fails, and is replaced after a time.
+func clusterLoses(fail func(*redistest.Cluster, int), replacedAfter time.Duration) func(*stage) {
+	return func(s *stage) {
+		c := redistest.ReplicatedClusterForTest(s.tb)
+		s.measure(clusterEntrants(c), byShard(c), func() {
+			fail(c, 0)
+			s.sleep(replacedAfter)
+			c.Promote(0)
+		})
+	}
 }
 
 func clusterRestarts(s *stage) {

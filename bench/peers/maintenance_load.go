@@ -6,13 +6,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
 	tryPeriod   = 200 * time.Millisecond
 	tryLimit    = time.Second // a later grant counts as a refusal
 	rivalPeriod = 400 * time.Millisecond
-	heldLocks   = 3
+
+	heldLocks  = 1500 // of each client, over all its rows
+	challenged = 3    // of each row's locks; the rival asks for them in turn
+	holdAtOnce = 16
 )
 
 // A keySet is the keys of a row. Its hash tags choose their shards.
@@ -36,6 +41,7 @@ type load struct {
 
 	refused  refusals
 	lost     int
+	loss     error // the cause of one
 	cutShort bool
 }
 
@@ -45,28 +51,51 @@ type watchedLock struct {
 	grantedTwice atomic.Bool
 }
 
-// newLoad returns when both services work and the locks are held.
-func (s *stage) newLoad(e entrant, keys keySet, holder, rival service) *load {
+// newLoads returns a load for each set of keys. Each tag gets the same share of heldLocks.
+func (s *stage) newLoads(e entrant, sets []keySet, holder, rival service) []*load {
+	tags := 0
+	for _, keys := range sets {
+		tags += len(keys.tags)
+	}
+	return mapped(sets, func(keys keySet) *load {
+		return s.newLoad(e, keys, heldLocks*len(keys.tags)/tags, holder, rival)
+	})
+}
+
+// newLoad returns when both services work and so many locks are held.
+func (s *stage) newLoad(e entrant, keys keySet, locks int, holder, rival service) *load {
 	l := &load{place: place{rowName{e.setup, keys.name}, e.column}, keys: keys, holder: holder, rival: rival}
 	l.tries = l.trySteadily
+	l.held = make([]*watchedLock, locks)
 	limit := time.Now().Add(recoveryLimit)
-	for len(l.held) < heldLocks {
-		n := len(l.held)
-		lock := &watchedLock{key: keys.fresh(n)}
-		err := tryFree(s.ctx, rival, keys.fresh(n), tryLimit)
-		if err == nil {
-			lock.renewedLock, err = holder.hold(s.ctx, lock.key)
-		}
-		switch {
-		case err == nil:
-			l.held = append(l.held, lock)
-		case time.Now().After(limit):
-			s.tb.Fatalf("%s, %s: no lock before the event: %v", e.setup, e.column, err)
-		default:
-			s.sleep(tryPeriod)
-		}
+	var group errgroup.Group
+	group.SetLimit(holdAtOnce)
+	for n := range locks {
+		group.Go(func() error {
+			err := l.hold(s.ctx, n)
+			for ; err != nil && time.Now().Before(limit) && s.ctx.Err() == nil; err = l.hold(s.ctx, n) {
+				sleep(s.ctx, tryPeriod)
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		s.tb.Fatalf("%s, %s: no lock before the event: %v", e.setup, e.column, err)
 	}
 	return l
+}
+
+// hold takes lock n.
+func (l *load) hold(ctx context.Context, n int) (err error) {
+	lock := &watchedLock{key: l.keys.fresh(n)}
+	if n < challenged {
+		err = tryFree(ctx, l.rival, l.keys.fresh(n), tryLimit)
+	}
+	if err == nil {
+		lock.renewedLock, err = l.holder.hold(ctx, lock.key, lockKind(n)%lockKinds)
+	}
+	l.held[n] = lock
+	return err
 }
 
 // run works until ctx ends, and lets the calls under way finish.
@@ -74,7 +103,7 @@ func (l *load) run(ctx context.Context) {
 	calls := context.WithoutCancel(ctx)
 	var rival sync.WaitGroup
 	rival.Go(func() {
-		every(ctx, rivalPeriod, func(n int) { l.challenge(calls, l.held[n%len(l.held)]) })
+		every(ctx, rivalPeriod, func(n int) { l.challenge(calls, l.held[n%challenged]) })
 	})
 	l.tries(ctx)
 	rival.Wait()
@@ -128,10 +157,16 @@ func (l *load) challenge(ctx context.Context, first *watchedLock) {
 
 // countLost renews each lock, because its holder may not have noticed a loss yet. It takes a TTL at most.
 func (l *load) countLost(ctx context.Context) {
+	var group errgroup.Group
+	group.SetLimit(holdAtOnce)
 	for _, lock := range l.held {
-		renewOrLose(ctx, lock)
-		if lock.Err() != nil {
+		group.Go(func() error { renewOrLose(ctx, lock); return nil })
+	}
+	_ = group.Wait()
+	for _, lock := range l.held {
+		if err := lock.Err(); err != nil {
 			l.lost++
+			l.loss = err
 		}
 	}
 }

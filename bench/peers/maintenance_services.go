@@ -16,8 +16,20 @@ import (
 // A service is one instance of a program that takes locks. Both methods make a single attempt.
 type service interface {
 	try(ctx context.Context, key string) (held, error)
-	hold(ctx context.Context, key string) (renewedLock, error)
+	hold(ctx context.Context, key string, kind lockKind) (renewedLock, error)
 }
+
+// lockKind is a kind of held lock. A mutex has only plain ones. The first three exclude a rival's plain lock.
+type lockKind int
+
+const (
+	plainLock lockKind = iota
+	sharedLock
+	twoKeys
+	fencedLock
+	permit
+	lockKinds
+)
 
 // A renewedLock renews itself. Err returns nil for as long as its holder trusts it.
 type renewedLock interface {
@@ -25,14 +37,25 @@ type renewedLock interface {
 	Renew(ctx context.Context, ttl time.Duration) error
 }
 
-type lockerService struct{ locker *redlock.Locker }
+type lockerService struct{ locker, fencing *redlock.Locker }
 
 func (s lockerService) try(ctx context.Context, key string) (held, error) {
 	return s.locker.TryAcquire(ctx, key, maintenanceTTL)
 }
 
-func (s lockerService) hold(ctx context.Context, key string) (renewedLock, error) {
-	return s.locker.TryAcquire(ctx, key, maintenanceTTL, redlock.AutoRenew())
+func (s lockerService) hold(ctx context.Context, key string, kind lockKind) (renewedLock, error) {
+	locker, keys, options := s.locker, []string{key}, []redlock.AcquireOption{redlock.AutoRenew()}
+	switch kind {
+	case sharedLock:
+		options = append(options, redlock.Shared())
+	case twoKeys:
+		keys = append(keys, key+":second")
+	case fencedLock:
+		locker = s.fencing
+	case permit:
+		options = append(options, redlock.Permits(3))
+	}
+	return locker.TryAcquireAll(ctx, keys, maintenanceTTL, options...)
 }
 
 // anyMutex is a mutex of redsync or of the drop-in.
@@ -54,7 +77,7 @@ func (s mutexService) try(ctx context.Context, key string) (held, error) {
 }
 
 // hold extends the mutex as often as AutoRenew would, until the stage is cleaned up.
-func (s mutexService) hold(ctx context.Context, key string) (renewedLock, error) {
+func (s mutexService) hold(ctx context.Context, key string, _ lockKind) (renewedLock, error) {
 	lock := &mutexLock{mutex: s.newMutex(key)}
 	if err := lock.mutex.TryLockContext(ctx); err != nil {
 		return nil, err

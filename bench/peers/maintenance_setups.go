@@ -107,10 +107,13 @@ func overClients(setup string, clients clientMaker) []entrant {
 func withEachGuard(setup string, open func(*stage, []redlock.Option) (*redlock.Locker, error)) []entrant {
 	with := func(column string, options ...redlock.Option) entrant {
 		return entrant{setup, column, func(s *stage) service {
-			locker, err := open(s, options)
-			s.must(err)
-			s.closeLater(locker)
-			return lockerService{locker}
+			mustOpen := func(options ...redlock.Option) *redlock.Locker {
+				locker, err := open(s, options)
+				s.must(err)
+				s.closeLater(locker)
+				return locker
+			}
+			return lockerService{mustOpen(options...), mustOpen(append(slices.Clone(options), redlock.WithFencing())...)}
 		}}
 	}
 	return []entrant{with(guardDefault), with(guardBrief, redlock.WithRestartGuard(redlock.GuardBrief))}

@@ -77,8 +77,8 @@ func (s *stage) stall(e entrant, sets []keySet, servers []*redistest.Server) {
 		s.pool = redsyncBurstPool
 	}
 	holder, rival := e.open(s), e.open(s)
-	loads := mapped(sets, func(keys keySet) *load { return s.newLoad(e, keys, holder, rival) })
-	bursts := s.newLoad(e, keySet{"bursts", sets[0].tags}, holder, rival)
+	loads := s.newLoads(e, sets, holder, rival)
+	bursts := s.newLoad(e, keySet{"bursts", sets[0].tags}, challenged, holder, rival)
 	keys := make([]string, burstKeys)
 	for i := range keys {
 		keys[i] = bursts.keys.fresh(i)

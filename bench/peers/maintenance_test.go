@@ -74,14 +74,14 @@ func TestMaintenanceCountsRefusedSecondsLostLocksAndSecondGrants(t *testing.T) {
 	}{
 		"no fault":                           {plot{}, "0.0 / 0 / 0"},
 		"a short outage delays a renewal":    {plot{down: interval{9000, 11400}}, "2.4 / 0 / 0"},
-		"an outage outlasts the event":       {plot{down: interval{2000, 32000}}, "30.0 / 3 / 0"},
-		"an outage outlasts the limit":       {plot{down: interval{2000, 87000}}, ">85.0 / 3 / 0"},
+		"an outage outlasts the event":       {plot{down: interval{2000, 32000}}, "30.0 / 1500 / 0"},
+		"an outage outlasts the limit":       {plot{down: interval{2000, 87000}}, ">85.0 / 1500 / 0"},
 		"late grants are refusals":           {plot{slow: interval{2000, 5000}}, "3.0 / 0 / 0"},
-		"only the last renewal finds a loss": {plot{unrenewable: interval{11000, never}}, "0.0 / 3 / 0"},
+		"only the last renewal finds a loss": {plot{unrenewable: interval{11000, never}}, "0.0 / 1500 / 0"},
 		"the rival gets one lock":            {plot{forgetful: interval{2000, 2100}}, "0.0 / 0 / 1"},
 		"each lock counts once":              {plot{forgetful: interval{2000, never}}, "0.0 / 0 / 3"},
 		"a grant after a known loss is fair": {
-			plot{unrenewable: interval{2000, never}, forgetful: interval{11000, never}}, "0.0 / 3 / 0",
+			plot{unrenewable: interval{2000, never}, forgetful: interval{11000, never}}, "0.0 / 1500 / 0",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -96,6 +96,18 @@ func TestMaintenanceCountsRefusedSecondsLostLocksAndSecondGrants(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMaintenanceCountsLostLocksByShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rows, err := event{play: func(s *stage) {
+			sets := []keySet{{"affected", []string{"a"}}, {"others", []string{"b", "c"}}}
+			s.measure([]entrant{plot{unrenewable: interval{2000, 1e6}}.entrant()}, sets, func() {})
+		}}.run(t.Context())
+		if err != nil || len(rows) != 2 || rows[0][4] != "0.0 / 500 / 0" || rows[1][4] != "0.0 / 1000 / 0" {
+			t.Errorf("got %q, %v", rows, err)
+		}
+	})
 }
 
 func TestMaintenanceCountsTheFailedShareOfABurst(t *testing.T) {
