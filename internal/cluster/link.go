@@ -23,8 +23,12 @@ import (
 // runIDScript returns the run of the server that executes it. It is sent after a command, with the same key, so that it
 // follows the same redirections as the command. The script also returns the server's role, because a former primary
 // does not redirect the script if the client reads from replicas. The key comes last, as a hook may have renamed it.
+// It searches for plain text first, because Lua would try a pattern at every position.
 const runIDScript = `local info = redis.call('INFO', 'server') .. redis.call('INFO', 'replication')
-local function line(name) return (string.match(info, name .. ':%S+') or '') .. '\n' end
+local function line(name)
+	local at = string.find(info, name .. ':', 1, true)
+	return (at and string.match(info, '^%S+', at) or '') .. '\n'
+end
 return line('run_id') .. line('process_id') .. line('role') .. 'key:' .. KEYS[1]`
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
