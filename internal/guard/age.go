@@ -48,7 +48,8 @@ type Request struct {
 // The quickest client may begin to count its votes anywhere between Exposed and RestoreBy. A lock whose restore has failed
 // is given up at the first, because the key can become theirs at any moment. A restore that finds the key free counts
 // until the second: no rival holds it then, and judging by Exposed would end locks that were restored well within the
-// Grace. While a node loads its data, ready, Exposed and RestoreBy move with each answer.
+// Grace. While a node loads its data, ready, Exposed and RestoreBy move with each answer. A Cluster
+// whose primary refuses keys after its start has them later (allowForRejoin).
 type Identity struct {
 	Runs   int32 // run_ids seen so far
 	Silent bool  // the latest reply to INFO had no run_id

@@ -12,6 +12,15 @@ import (
 // holder cannot restore its keys meanwhile, and through a wrapper it cannot even see the restart.
 const rejoinDelay = 2 * time.Second
 
+// allowForRejoin gives holders more time on a run of a Cluster whose youngest primary refuses keys; start is the earliest
+// instant at which that primary can have started. No client counts its vote before rejoinDelay and the Grace have passed
+// since then. One that meets it while it refuses keys waits for both (see ClusterDown in told), and one that meets it
+// later waits for the Grace, which then begins after rejoinDelay. Our clock and theirs may each be off by the allowance.
+func (s *Settings) allowForRejoin(n *Identity, start clock.Instant) {
+	votes := start.Add(rejoinDelay + Grace - 2*s.Allowance(rejoinDelay))
+	n.Exposed, n.RestoreBy = clock.Later(n.Exposed, votes), clock.Later(n.RestoreBy, votes)
+}
+
 // endsFirstContact reports whether a reply to INFO only adds primaries of a cluster that were too slow for the first
 // one, and have not started since. That is not a failover, so the uptime tells the node's age, as it did then.
 func (n *Identity) endsFirstContact(s Info, now clock.Instant) bool {
@@ -35,14 +44,30 @@ func (g *Guard) Slots(node int) *slotdate.Book { return &g.slots[node] }
 // if either the rule of age or the date of the key's slot allows it.
 func (g *Guard) pause(node int, n *Identity, r Request, now clock.Instant) time.Duration {
 	left := g.votesIn(n, r, now)
-	if left <= 0 || !g.hasDates(node, r) {
+	if left <= 0 {
 		return left
 	}
-	tolerance := min(g.Allowance(r.TTL)/4, maxLead) // the rest of the allowance is for the clocks' rates
-	if date, ok := g.slots[node].Date(g.slotOf(r), tolerance); ok {
+	if date, ok := g.dateOf(node, r); ok {
 		return min(left, g.window(g.longest(r))-now.Ago(date))
 	}
 	return left
+}
+
+// HasKept reports whether a node is a Cluster that is known to have a lock that it stored so long ago, whatever has
+// happened to its primaries since. The holder of such a lock may go on without a restore: other clients may count the
+// Cluster's vote at once, but that vote is a refusal. The answer holds for the run that the node had before the call.
+func (g *Guard) HasKept(node int, r Request, storedAgo time.Duration, now clock.Instant) bool {
+	date, ok := g.dateOf(node, r)
+	return ok && storedAgo < now.Ago(date)
+}
+
+// dateOf returns the date of the slot of r, if the node is a Cluster and has one.
+func (g *Guard) dateOf(node int, r Request) (date clock.Instant, ok bool) {
+	if !g.hasDates(node, r) {
+		return date, false
+	}
+	tolerance := min(g.Allowance(r.TTL)/4, maxLead) // the rest of the allowance is for the clocks' rates
+	return g.slots[node].Date(g.slotOf(r), tolerance)
 }
 
 // proofDue returns until when r should wait for the proof of a failover. The result is long ago if none is awaited.

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -33,4 +34,39 @@ func TestASlowPrimaryMakesItsClusterNoOlder(t *testing.T) {
 	g.Met(0, Info{RunID: "a=1,b=", AtLeast: time.Second, AtMost: 2 * time.Second}, after(0), after(0))
 	g.Met(0, old("a=1,b=2"), after(time.Second), after(time.Second)) // a is silent
 	require.Equal(t, after(-time.Second), g.Identity(0).Started)
+}
+
+// primaryAt returns what a Cluster says at a time after its youngest primary has started. That primary's uptime has its
+// first tick after firstTick.
+func primaryAt(age, firstTick time.Duration) Info {
+	state := "ok"
+	if age < rejoinDelay {
+		state = "fail"
+	}
+	uptime := (age + time.Second - firstTick) / time.Second
+	return ParseInfo(fmt.Sprintf("run_id:a=2\nuptime_in_seconds:%d\nloading:0\ncluster_state:%s", uptime, state))
+}
+
+func TestHoldersOnARestartedPrimaryAreExposedAfterItServesAndBeforeAnyRivalVotes(t *testing.T) {
+	const step = 50 * time.Millisecond
+	for firstTick := step; firstTick <= time.Second; firstTick += step {
+		firstVote := time.Hour
+		for met := time.Duration(0); met < 2*rejoinDelay; met += step {
+			rival := newGuard(1, after(met))
+			rival.Met(0, primaryAt(met, firstTick), after(met), after(met))
+			firstVote = min(firstVote, met+rival.VotesIn(0, Request{TTL: time.Minute}, after(met)))
+		}
+		for met := time.Duration(0); met < rejoinDelay; met += step {
+			holder := newGuard(1, after(-time.Minute))
+			holder.Met(0, old("a=1"), after(-time.Minute), after(-time.Minute))
+			holder.Met(0, primaryAt(met, firstTick), after(met), after(met))
+			id := holder.Identity(0)
+			require.LessOrEqual(t, id.Exposed.Since(after(0)), firstVote-2*holder.Allowance(rejoinDelay))
+			require.LessOrEqual(t, id.RestoreBy.Since(after(0)), firstVote)
+			if met < firstTick { // its uptime dates the start to within a second
+				require.Greater(t, id.Exposed.Since(after(0)), rejoinDelay+time.Second*9/10)
+				require.Greater(t, id.RestoreBy.Since(after(0)), rejoinDelay+time.Second*9/10)
+			}
+		}
+	}
 }

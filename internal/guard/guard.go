@@ -67,7 +67,11 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 			n.ready = ready
 		}
 	}
-	if started = nodes[node].Runs > was.Runs; started || was.Runs == 0 {
+	started = nodes[node].Runs > was.Runs
+	if started && s.ClusterDown {
+		g.allowForRejoin(&nodes[node], sent.Add(-s.AtMost))
+	}
+	if started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)
 		paired = pair(nodes, node)
 	}

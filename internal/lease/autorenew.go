@@ -52,9 +52,23 @@ func (l *Lease) autoRenew() {
 	l.table.renewals.Done(pacer.Ending{
 		Start: now, Elapsed: result.Elapsed, Timeout: l.nodes.TimeoutFor(ttl),
 		Won: result.Err == nil, Failed: result.Err != nil && l.Err() == nil,
+		IsLocal: result.Err != nil && l.table.mayFailByShard(),
 	})
 	result.Late = late
 	l.table.cfg.Observer.RenewalDone(values, result)
+}
+
+// mayFailByShard reports whether a quorum of the nodes is up, and one of them is a Cluster. A renewal may then have failed
+// because of its shard alone.
+func (t *Table) mayFailByShard() bool {
+	up, hasCluster := 0, false
+	for _, n := range t.nodes.All() {
+		if !n.IsDown() {
+			up++
+			hasCluster = hasCluster || n.IsCluster()
+		}
+	}
+	return hasCluster && up >= t.nodes.Quorum
 }
 
 // leavePacer takes the lease out of the pacer's queue. The caller holds l.mu.

@@ -18,6 +18,8 @@ import (
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker cannot see the replacement and does not wait at all. So under GuardBrief, which is for a single
 //     node, any other token on the node is taken to belong to a new holder.
+//   - A Cluster begins a new run when any of its primaries changes. If the date of the lease's slot shows that the
+//     Cluster has kept the token, there is nothing to restore, and no gap.
 //
 // A lease with gaps on a quorum is lost. Ending the lease cannot take back a grant to another client, but it tells
 // the holder. A renewal that comes before the restore starts the restore, and does not treat the missing key as a
@@ -76,10 +78,24 @@ func (l *Lease) restorationOn(i int) restoration {
 		return found
 	}
 	tryFailed := l.on[i].missed == l.nodes.Guard.Identity(i).Runs // on the node's present run
-	if tryFailed && l.forgot(i) && l.table.exposedAt(i).Over(l.nodes.Now()) {
+	if tryFailed && !l.noteIntact(i) && l.forgot(i) && l.table.exposedAt(i).Over(l.nodes.Now()) {
 		return overdue
 	}
 	return inTime
+}
+
+// noteIntact reports whether node i is a Cluster that has kept the token. If so, it records that the node's present run has
+// the token.
+func (l *Lease) noteIntact(i int) bool {
+	g, p, now := l.nodes.Guard, &l.on[i], l.nodes.Now()
+	run := g.Identity(i).Runs // first, so that the dates are at least as recent
+	// One of several nodes may have missed so many renewals that its key has expired.
+	hadToken := p.token == present || p.token == maybe && p.run > 0 && l.nodes.Len() == 1
+	if !hadToken || !g.HasKept(i, guard.Request{TTL: l.ttl, Key: l.keyName(0)}, now.Since(l.start.Add(p.set)), now) {
+		return false
+	}
+	p.run = run
+	return true
 }
 
 func (l *Lease) restartOf(i int) restart {

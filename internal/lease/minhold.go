@@ -18,13 +18,6 @@ func (l *Lease) holdToken() string {
 	return wire.Released(cmp.Or(wire.OwnerOf(l.Token()), "redlock"), l.Token())
 }
 
-// isKept reports whether the lease is released, but within its MinHold.
-func (l *Lease) isKept() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.stage == kept
-}
-
 func (l *Lease) minHoldEnd() clock.Instant { return l.start.Add(l.minHold) }
 
 // holdTTL returns the rest of MinHold, rounded up. It adds no drift allowance, because no work relies on a hold, and

@@ -42,7 +42,7 @@ func (t *Table) spawn(f func()) {
 func (t *Table) sleep(d time.Duration) bool { return t.nodes.Sleep(t.nodes.Context(), d) == nil }
 
 func (t *Table) restore(n *nodeset.Node, run int32) {
-	held, kept := t.startedBefore(n)
+	held, kept := t.mayBeForgotten(n)
 	if len(held) > 0 {
 		leases := slices.Clone(held)
 		t.spawn(func() { t.endTakenOver(n, leases) })
@@ -71,18 +71,20 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 	}
 }
 
-// startedBefore returns the leases that began before the present run of a node, ordered by Until.
-func (t *Table) startedBefore(n *nodeset.Node) (held, kept []*Lease) {
+// mayBeForgotten returns the leases whose token the present run of a node may lack, ordered by Until.
+func (t *Table) mayBeForgotten(n *nodeset.Node) (held, holds []*Lease) {
 	for _, l := range t.All() {
+		l.mu.Lock()
 		switch {
-		case !t.nodes.Guard.StartedSince(n.Index, l.start):
-		case l.isKept():
-			kept = append(kept, l)
+		case !t.nodes.Guard.StartedSince(n.Index, l.start), l.noteIntact(n.Index):
+		case l.stage == kept:
+			holds = append(holds, l)
 		default:
 			held = append(held, l)
 		}
+		l.mu.Unlock()
 	}
-	return held, kept
+	return held, holds
 }
 
 // endTakenOver asks the nodes whether they still have the tokens of these leases, and ends the leases that a quorum

@@ -99,6 +99,9 @@ func (w *worker) begin(c *conn) {
 		w.tracker.reached = ""
 	}
 	w.clustered.Store(c.bridge != nil && c.bridge.link.IsCluster())
+	if !w.IsCluster() && c.runID() != "" { // this server may get locks that a Cluster at the same address never had
+		w.Dates.Abandon()
+	}
 	c.askedRole = c.asked.Clock
 	w.measured(c.greeting.RoundTrip)
 	w.goUp()

@@ -56,6 +56,7 @@ type Ending struct {
 	Start            clock.Instant
 	Elapsed, Timeout time.Duration
 	Won, Failed      bool
+	IsLocal          bool // the failure says nothing of other keys, which must not wait behind this one's retries
 }
 
 // Enter reports whether a due renewal may start at once. If so, it is now in flight.
@@ -102,11 +103,17 @@ func (p *Pacer[L]) Done(e Ending, now clock.Instant) {
 	if !e.Won && !e.Failed {
 		return
 	}
-	if e.Won {
+	switch {
+	case e.Won:
 		p.failures = 0
 		p.learn(e.Elapsed, now)
-	} else if p.failures++; p.failures >= leastWindow {
-		p.resume = now.Add(respite) // each fails at once: trying faster only heats the machine
+	case e.IsLocal:
+		p.failures = 0
+	default:
+		p.failures++
+		if p.failures >= leastWindow {
+			p.resume = now.Add(respite) // each fails at once: trying faster only heats the machine
+		}
 	}
 	switch {
 	case e.Elapsed > p.quick(e.Timeout):

@@ -193,3 +193,13 @@ func TestWhileNoRenewalSucceedsTheyAreLaunchedSlowly(t *testing.T) {
 	require.NotNil(t, k, "one succeeded")
 	require.Zero(t, pause)
 }
+
+func TestFailuresThatConcernOnlyTheirKeysSlowNoOtherRenewal(t *testing.T) {
+	p := full()
+	for range 2 * leastWindow {
+		p.Done(Ending{Start: moment(1), Timeout: pacerTimeout, Failed: true, IsLocal: true}, moment(1))
+	}
+	k, _ := p.Next(moment(1))
+	require.NotNil(t, k)
+	require.True(t, p.Enter())
+}

@@ -38,7 +38,8 @@ type slot struct {
 
 type lock struct {
 	slot    *slot
-	on      *shard        // nil if the key is gone
+	on      *shard // nil if the key is gone
+	stored  time.Duration
 	until   time.Duration // its holder trusts it for so long
 	expires time.Duration // by the clock of its server
 }
@@ -51,11 +52,12 @@ type cluster struct {
 	names      int
 	hidesStats bool
 	harmed     func(k *lock) // is called before a lock is lost, is cut off from its slot, or gets a faster clock
+	granted    func(s *slot, by *server)
 }
 
 // newCluster returns three old shards, of which shard i has the slots i and i+3, and a fourth without slots.
 func newCluster() *cluster {
-	c := &cluster{now: -time.Hour, harmed: func(*lock) {}}
+	c := &cluster{now: -time.Hour, harmed: func(*lock) {}, granted: func(*slot, *server) {}}
 	for range 4 {
 		s := &shard{primary: new(server), replicas: [2]*server{{}, {}}}
 		for _, m := range []*server{s.primary, s.replicas[0], s.replicas[1]} {
@@ -108,7 +110,10 @@ func (s *slot) serve() *shard {
 // acquire stores a lock. The clocks' rates are as bad as they may be, which leaves a quarter of the allowance.
 func (c *cluster) acquire(s *slot) {
 	on := s.serve()
-	c.locks = append(c.locks, &lock{slot: s, on: on, until: c.now + ttl - allowance/4, expires: c.now + on.primary.ahead + ttl})
+	c.granted(s, on.primary)
+	c.locks = append(c.locks, &lock{
+		slot: s, on: on, stored: c.now, until: c.now + ttl - allowance/4, expires: c.now + on.primary.ahead + ttl,
+	})
 }
 
 // isLost reports whether the Cluster would grant a lock that is held.

@@ -13,8 +13,11 @@ import (
 	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
-// clauses are the parts of the rule that safety depends on, each with the text that removes it.
-var clauses = map[string]struct{ file, text, without string }{
+// clause is a text in a file, and the text that takes its effect away.
+type clause struct{ file, text, without string }
+
+// clauses are the parts of the rule that safety depends on.
+var clauses = map[string]clause{
 	"a new owner":                 {"dates.go", " && int(d.ownerOf[slot]) == former", ""},
 	"a new run":                   {"server.go", "s.Run == other.Run && ", ""},
 	"a primary that is back":      {"server.go", " && s.formerHistory == other.formerHistory", ""},
@@ -49,14 +52,26 @@ func TestThePropertyFailsWithoutAnyOneClause(t *testing.T) {
 	long.SkipIfShort(t)
 	for name, clause := range clauses {
 		t.Run(name, func(t *testing.T) {
-			path, err := filepath.Abs(clause.file)
-			require.NoError(t, err)
-			source, err := os.ReadFile(path)
-			require.NoError(t, err)
-			require.Equal(t, 1, strings.Count(string(source), clause.text), "adapt the clause to the code")
-			overlay := tempfile.Overlay(t, path, strings.Replace(string(source), clause.text, clause.without, 1))
-			output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", overlay, "-run=NoDateLifts").CombinedOutput()
-			require.Contains(t, string(output), "a vote on a lost key counts")
+			require.Contains(t, clause.testWithout(t, "NoDateLifts"), "a vote on a lost key counts")
 		})
 	}
+}
+
+func TestThePropertyOfHoldersFailsIfALockMayBeOlderThanItsDate(t *testing.T) {
+	long.Test(t)
+	long.SkipIfShort(t)
+	margin := clause{"../guard/cluster.go", "storedAgo < now.Ago(date)", "storedAgo < now.Ago(date)+time.Second/10"}
+	require.Contains(t, margin.testWithout(t, "NoHolderGoesOn"), "a holder goes on with a lost key")
+}
+
+// testWithout returns the output of a test without the clause.
+func (c clause) testWithout(t *testing.T, test string) string {
+	path, err := filepath.Abs(c.file)
+	require.NoError(t, err)
+	source, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(string(source), c.text), "adapt the clause to the code")
+	overlay := tempfile.Overlay(t, path, strings.Replace(string(source), c.text, c.without, 1))
+	output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", overlay, "-run="+test).CombinedOutput()
+	return string(output)
 }

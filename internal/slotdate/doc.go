@@ -3,8 +3,8 @@
 //
 // Each slot has an owner, which is one run of one primary, and a date. The promise is this: the owner has every lock
 // of the slot that was acquired or renewed after the date. Once the date is a TTL ago, the restart guard may therefore
-// count the owner's votes on that slot, whatever has happened to other primaries. A date only ever shortens the
-// guard's pause, so in any doubt it is set to the present.
+// count the owner's votes on that slot, whatever has happened to other primaries. And a lock that was stored after
+// the date needs no restore. A date only ever spares a pause or a restore, so in any doubt it is set to the present.
 //
 // A lock can be missing on the owner for three reasons:
 //

@@ -117,3 +117,8 @@ func (l *locker) counts(i int) bool {
 	l.guard.Slots(0).Voted(i, voter.primary.run)
 	return l.guard.Withheld(0, r, l.now()) == nil
 }
+
+// goesOn reports whether the holder of a lock in slot i would go on without a restore.
+func (l *locker) goesOn(i int, k *lock) bool {
+	return l.guard.HasKept(0, guard.Request{TTL: ttl, Key: wire.KeyIn(i)}, l.cluster.now-k.stored, l.now())
+}

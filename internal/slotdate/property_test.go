@@ -16,28 +16,43 @@ import (
 )
 
 func TestNoDateLiftsThePauseOfALostKey(t *testing.T) {
+	checkScenarios(t, func(s *scenario) { s.check = s.askForVotes }, "a vote on a lost key counts")
+}
+
+// Rivals may count the Cluster's vote at any time, so the holder must not trust a lost key even for a moment.
+func TestNoHolderGoesOnWithALostKey(t *testing.T) {
+	checkScenarios(t, func(s *scenario) {
+		s.check = s.askHolders
+		s.granted = func(in *slot, by *server) { // the locks are the Locker's own, so it has seen their votes
+			s.locker.guard.Slots(0).Voted(slices.Index(s.slots, in), by.run)
+		}
+	}, "a holder goes on with a lost key")
+}
+
+func checkScenarios(t *testing.T, setUp func(*scenario), violation string) {
 	var total tally
 	seeds := long.Size(1_000, 10_000)
 	for seed := range seeds {
 		s := newScenario(uint64(seed), &total)
+		setUp(s)
 		for range 40 {
 			s.step()
 			if s.isViolated {
-				t.Fatalf("seed %d: a vote on a lost key counts after\n%s", seed, strings.Join(s.log, "\n"))
+				t.Fatalf("seed %d: %s after\n%s", seed, violation, strings.Join(s.log, "\n"))
 			}
 		}
 	}
 	t.Logf("%+v", total)
-	require.Greater(t, total.spared, seeds, "the dates hardly ever lift a pause")
+	require.Greater(t, total.spared, seeds, "the dates are hardly ever trusted")
 	require.Greater(t, total.guarded, seeds, "keys are hardly ever lost")
 	require.Less(t, total.excused, total.guarded/20, "the gaps excuse too much")
 }
 
-// tally counts the votes that the rule of age would have withheld.
+// tally counts the votes that the rule of age would have withheld, or the locks that it would have had restored.
 type tally struct {
-	spared  int // on slots that have all their keys, and counted
-	guarded int // on lost keys, and withheld
-	excused int // on lost keys, and counted because of a gap
+	spared  int // nothing was lost, and the date was trusted
+	guarded int // a key was lost, and the date was not trusted
+	excused int // a key was lost, and the date was trusted because of a gap
 }
 
 // scenario is a random sequence of events in a Cluster, and of calls by a Locker that misses many of them.
@@ -47,6 +62,7 @@ type scenario struct {
 	dice       *rand.Rand
 	events     []func(*scenario) // each scenario has only some kinds, so that rare combinations come up
 	lead       time.Duration     // of each new primary's clock
+	check      func()            // at each call during a pause
 	tally      *tally
 	log        []string
 	isViolated bool
@@ -118,6 +134,30 @@ func (s *scenario) call() {
 		return
 	}
 	s.note("call")
+	s.check()
+}
+
+// askHolders leaves out a holder whose shard is silent. It is cut off, so it cannot know what happens there.
+func (s *scenario) askHolders() {
+	for _, k := range s.locks {
+		i := slices.Index(s.slots, k.slot)
+		switch goesOn := s.locker.goesOn(i, k); {
+		case k.slot.owner.isSilent:
+		case !s.isLost(k) && goesOn:
+			s.tally.spared++
+		case !s.isLost(k):
+		case !goesOn:
+			s.tally.guarded++
+		case s.isExcused(k):
+			s.tally.excused++
+		default:
+			s.note("the lock of %v in slot %d is lost", k.stored, i)
+			s.isViolated = true
+		}
+	}
+}
+
+func (s *scenario) askForVotes() {
 	for i, asked := range s.slots {
 		lost := slices.DeleteFunc(slices.Clone(s.locks), func(k *lock) bool { return k.slot != asked || !s.isLost(k) })
 		switch counts := s.locker.counts(i); {

@@ -16,7 +16,12 @@ import (
 // poseAsClusterPrimary makes a node tell what a primary in cluster mode does. It returns its count of MIGRATE.
 func poseAsClusterPrimary(f *world.Node, hidesCounts bool) *atomic.Int32 {
 	migrations := new(atomic.Int32)
-	f.Answer(func(c *server.Peer, command string) bool {
+	f.Answer(clusterPrimarysInfo(f, hidesCounts, migrations))
+	return migrations
+}
+
+func clusterPrimarysInfo(f *world.Node, hidesCounts bool, migrations *atomic.Int32) func(*server.Peer, string) bool {
+	return func(c *server.Peer, command string) bool {
 		switch {
 		case command == "INFO":
 			const text = "redis_mode:cluster\r\nrun_id:%s\r\nuptime_in_seconds:%d\r\nrole:master\r\n# Errorstats\r\n"
@@ -29,8 +34,7 @@ func poseAsClusterPrimary(f *world.Node, hidesCounts bool) *atomic.Int32 {
 			c.WriteBulk(fmt.Sprintf("# Commandstats\r\ncmdstat_migrate:calls=%d\r\n", migrations.Load()))
 		}
 		return true
-	})
-	return migrations
+	}
 }
 
 func TestARestartPausesAnotherPrimaryOnlyIfThatMayHaveExportedKeysLately(t *testing.T) {
