@@ -59,7 +59,7 @@ func (b *Book) Date(slot int, tolerance time.Duration) (date clock.Instant, ok b
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	o := b.ownerOf(slot)
-	if o == nil {
+	if o == nil || o.isSuspect {
 		return date, false
 	}
 	return b.firstLook.Add(max(b.dates.dateOf[slot], o.lastLossyFailover(tolerance))), true

@@ -29,6 +29,10 @@ type owner struct {
 	Server
 	exportedAt moment     // neither it nor its predecessors have exported anything between then and the latest look
 	failovers  []failover // by which its slots came to it, in order
+
+	// isSuspect means that it has been silent since a look that found a primary newly started. Servers often restart
+	// together, so its slots have no date until it answers.
+	isSuspect bool
 }
 
 func newDates() *dates {
@@ -52,8 +56,11 @@ func (d *dates) next(t Topology, now moment) *dates {
 	if slices.ContainsFunc(d.owners, t.lacks) {
 		next.missedAt = now
 	}
+	hasNewcomer := false
 	for _, p := range t.Primaries {
 		o, former := d.recognize(p.Server, t, now)
+		o.isSuspect = false
+		hasNewcomer = hasNewcomer || former == noOwner
 		exportsLostAt := min(o.exportedAt, next.missedAt)
 		for _, r := range p.Slots {
 			for slot := r.First; slot <= r.Last; slot++ {
@@ -68,7 +75,7 @@ func (d *dates) next(t Topology, now moment) *dates {
 	}
 	for i, o := range d.owners {
 		if t.lacks(o) {
-			next.keepSilent(d, i)
+			next.keepSilent(d, i, hasNewcomer)
 		}
 	}
 	return next
@@ -104,7 +111,7 @@ func (d *dates) recognize(s Server, t Topology, now moment) (o owner, former int
 
 // keepSilent copies owner i of former, with those of its slots that no other primary has claimed. That primary may
 // only be slow, or its successor may not have been found yet.
-func (d *dates) keepSilent(former *dates, i int) {
+func (d *dates) keepSilent(former *dates, i int, isSuspect bool) {
 	hasSlots := false
 	for slot := range wire.Slots {
 		if int(former.ownerOf[slot]) == i && d.ownerOf[slot] == noOwner {
@@ -113,7 +120,9 @@ func (d *dates) keepSilent(former *dates, i int) {
 		}
 	}
 	if hasSlots {
-		d.owners = append(d.owners, former.owners[i])
+		o := former.owners[i]
+		o.isSuspect = o.isSuspect || isSuspect
+		d.owners = append(d.owners, o)
 	}
 }
 
