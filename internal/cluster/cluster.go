@@ -100,10 +100,11 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 		return nil, discoveryErr
 	}
 	key := c.cfg.Prefix + handshake.GreetingKey
+	mayBeRejoining := false
 	if found != nil {
-		key = found.youngest().route
+		key, mayBeRejoining = found.youngest().route, found.youngest().uptime() <= rejoinSeconds
 	}
-	serving, err := c.tryScripts(ctx, &greeting, key)
+	serving, err := c.tryScripts(ctx, &greeting, key, mayBeRejoining)
 	if err != nil {
 		return nil, err
 	}
@@ -132,8 +133,14 @@ func refusing(why wire.Error) wire.Identity {
 	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
 }
 
-// tryScripts notes in g how scripts can be called, and reports whether the primary of a key takes commands now.
-func (c *Cluster) tryScripts(ctx context.Context, g *handshake.Greeting, key string) (serving bool, err error) {
+// rejoinSeconds is the largest uptime at which a primary may still refuse keys because it has just started.
+const rejoinSeconds = 2
+
+// tryScripts notes in g how scripts can be called, and reports whether the primary of a key takes commands now. A server
+// checks rights before the state of its cluster, so if it refuses the trial for good, mayBeRejoining decides.
+func (c *Cluster) tryScripts(
+	ctx context.Context, g *handshake.Greeting, key string, mayBeRejoining bool,
+) (serving bool, err error) {
 	send := handshake.Through(ctx, c.sender)
 	trial := c.cfg.Release.Trial(key)
 	sent := c.cfg.Pulse.Moment()
@@ -144,6 +151,6 @@ func (c *Cluster) tryScripts(ctx context.Context, g *handshake.Greeting, key str
 	g.RoundTrip = c.cfg.Pulse.Moment().Latency(sent)
 	failure := replies[0].Err()
 	g.Scripting, err = wire.ScriptingOf(errNoLoad, failure, c.cfg.TryEval(send, trial))
-	refusesOnlyScript := wire.UnknownScript(replies[0]) || wire.IsLasting(failure)
+	refusesOnlyScript := wire.UnknownScript(replies[0]) || wire.IsLasting(failure) && !mayBeRejoining
 	return failure == nil || refusesOnlyScript, err
 }
