@@ -5,6 +5,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/pacer"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // planRenewal sets the time of the next automatic renewal, after a round that began at start has set the TTL.
@@ -58,12 +59,12 @@ func (l *Lease) autoRenew() {
 	l.table.cfg.Observer.RenewalDone(values, result)
 }
 
-// mayFailByShard reports whether a quorum of the nodes is up, and one of them is a Cluster. A renewal may then have failed
-// because of its shard alone.
+// mayFailByShard reports whether a quorum of the nodes works for some keys, and one of them is a Cluster. A renewal may
+// then have failed because of its shard alone.
 func (t *Table) mayFailByShard() bool {
 	up, hasCluster := 0, false
 	for _, n := range t.nodes.All() {
-		if !n.IsDown() {
+		if s := n.Stats(); s.Fault == nil && (s.Refusing == nil || wire.IsAboutKey(s.Refusing)) {
 			up++
 			hasCluster = hasCluster || n.IsCluster()
 		}

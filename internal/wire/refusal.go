@@ -15,7 +15,8 @@ var (
 		`^(BUSY|CLUSTERDOWN|LOADING|MASTERDOWN|MISCONF|NOAUTH|OOM|TRYAGAIN|WRONGPASS|max number of clients)\b`)
 
 	// keyCause matches the errors that depend on the key of a command.
-	keyCause = regexp.MustCompile(`^(WRONGTYPE|CROSSSLOT|CLUSTERDOWN|FENCEFULL)\b|permissions to access|can't access`)
+	keyCause = regexp.MustCompile(
+		`^(WRONGTYPE|CROSSSLOT|CLUSTERDOWN the primary of slot|FENCEFULL)\b|permissions to access|can't access`)
 
 	// lastingCause matches the wording with which servers, scripts and proxies refuse a command for what it is.
 	lastingCause = regexp.MustCompile(`(?i)` + strings.Join([]string{

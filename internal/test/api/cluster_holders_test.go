@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/handshake"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
@@ -142,24 +143,64 @@ func TestADeadPrimaryStarvesNoRenewalOfAnotherShard(t *testing.T) {
 
 func TestRenewalsAreLaunchedSlowlyWhileAWholeClusterIsDown(t *testing.T) {
 	long.SkipIfShort(t)
+	for _, fault := range []func(*primary){
+		(*primary).Stop,
+		func(p *primary) { p.refuse(func(string) bool { return true }) },
+	} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			low, high := primariesOf(w)
+			l := openSharded(w)
+			low.holdEveryKind(w, l, 300)
+			fault(low)
+			fault(high)
+			time.Sleep(holdersTTL * 3 / 5)
+			before := l.Stats().RenewFailed
+			time.Sleep(5 * time.Second)
+			require.InDelta(t, 100, (l.Stats().RenewFailed-before)/5, 10, "failures a second with %v", l.Stats().Nodes[0].Err)
+		})
+	}
+}
+
+func TestAHolderWhosePrimaryIsSilentWhileAnotherRestartsEndsBeforeRivalsVote(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
-		low, _ := primariesOf(w)
+		low, high := primariesOf(w)
 		l := openSharded(w)
-		low.holdEveryKind(w, l, 300)
-		w.Each((*world.Node).Stop)
-		time.Sleep(holdersTTL * 3 / 5)
-		before := l.Stats().RenewFailed
-		time.Sleep(5 * time.Second)
-		require.InDelta(t, 100, (l.Stats().RenewFailed-before)/5, 10, "failures a second")
+		time.Sleep(time.Second)
+		k := w.Hold(l, low.key(0), holdersTTL)
+		low.Stop() // for all that the holder knows, it has restarted too
+		high.restart("")
+		time.Sleep(4 * time.Second)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 	})
 }
 
-func TestRefusalsOfOneShardDoNotTakeAWorkingClusterOutOfService(t *testing.T) {
+func TestANewLockerWhoseTrialIsForbiddenWaitsForARestartedPrimaryToo(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		low, _ := primariesOf(w)
+		tell := clusterPrimarysInfo(low.Node, false, new(atomic.Int32))
+		low.Answer(func(c *server.Peer, command string) bool {
+			if strings.Contains(command, handshake.GreetingKey) {
+				c.WriteError("NOPERM no permissions to access a key")
+				return true
+			}
+			return tell(c, command)
+		})
+		low.RestartEmpty()
+		begin := time.Now()
+		_, err := openSharded(w).Acquire(t.Context(), low.key(0), holdersTTL, redlock.Wait(10*time.Second))
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, time.Since(begin), 4*time.Second)
+	})
+}
+
+func TestADeadPrimaryDoesNotTakeAWorkingClusterOutOfService(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		low, high := primariesOf(w)
 		l := openSharded(w)
 		w.Hold(l, low.key(0), holdersTTL)
-		high.refuse(func(command string) bool { return strings.Contains(command, "}lock") })
+		high.Stop()
+		time.Sleep(2 * time.Second)
+		require.NoError(t, w.Hold(l, low.key(1), holdersTTL).Release(t.Context()))
 		for i := range 10 {
 			_, err := l.TryAcquire(t.Context(), high.key(i), holdersTTL)
 			require.ErrorContains(t, err, "CLUSTERDOWN")
