@@ -7,7 +7,7 @@ require (
 	github.com/go-co-op/gocron/v2 v2.21.2
 	github.com/google/uuid v1.6.0
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20261229020726-bbd193029678
+	github.com/redlock-go/redlock v0.0.0-20261230025522-1b7336c95092
 	github.com/stretchr/testify v1.12.1
 )
 

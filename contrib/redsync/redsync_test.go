@@ -17,7 +17,7 @@ import (
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
-// longTests stands for package long, which the required version of the library lacks.
+// longTests gives the tests their full size.
 var longTests = os.Getenv("REDLOCK_LONG_TESTS") == "1"
 
 // inBubble runs test in virtual time over three nodes.
