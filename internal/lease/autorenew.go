@@ -72,6 +72,17 @@ func (t *Table) mayFailByShard() bool {
 	return hasCluster && up >= t.nodes.Quorum
 }
 
+// rank returns the lease's place in the pacer's queue, which is the end of its validity. The locks on a dead primary end
+// first and retry all the time, so in a Cluster each failure puts a lease further back. Otherwise a busy or distant
+// Locker would never get to the other shards. The caller holds l.mu.
+func (l *Lease) rank() clock.Instant {
+	const steps = 8 // to the TTL
+	if l.renewal.failures == 0 || !l.table.mayFailByShard() {
+		return l.until
+	}
+	return l.until.Add(l.ttl / steps * time.Duration(min(l.renewal.failures, 2*steps)))
+}
+
 // leavePacer takes the lease out of the pacer's queue. The caller holds l.mu.
 func (l *Lease) leavePacer() {
 	if l.renewal.queued {

@@ -38,7 +38,7 @@ func (l *Lease) onTimer() {
 	l.checkTime(now)
 	if l.isDue(now) {
 		l.renewal.queued = true
-		admitted = l.table.renewals.Enter(l, l.until)
+		admitted = l.table.renewals.Enter(l, l.rank())
 	}
 	l.setTimer(now)
 	l.mu.Unlock()

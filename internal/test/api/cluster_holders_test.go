@@ -141,6 +141,29 @@ func TestADeadPrimaryStarvesNoRenewalOfAnotherShard(t *testing.T) {
 	})
 }
 
+// The retries alone are more than the Locker can send.
+func TestRetriesOnOneShardDoNotCrowdOutTheRenewalsOfAnother(t *testing.T) {
+	long.SkipIfShort(t)
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		low, high := primariesOf(w)
+		l := openSharded(w, redlock.WithNodeTimeout(time.Second))
+		high.holdEveryKind(w, l, 200)
+		time.Sleep(time.Second)
+		locks := low.holdEveryKind(w, l, 30)
+		high.Delay(300 * time.Millisecond)
+		high.Fail(func(command string) string {
+			if strings.Contains(command, "}lock") {
+				return "WRONGTYPE Operation against a key holding the wrong kind of value"
+			}
+			return ""
+		})
+		time.Sleep(holdersTTL * 4 / 5)
+		for _, k := range locks {
+			require.Greater(t, k.Validity(), holdersTTL/2)
+		}
+	})
+}
+
 func TestRenewalsAreLaunchedSlowlyWhileAWholeClusterIsDown(t *testing.T) {
 	long.SkipIfShort(t)
 	for _, fault := range []func(*primary){
