@@ -34,9 +34,10 @@ type conn struct {
 	acceptedAt clock.Instant
 
 	// These belong to the worker.
-	out       encoder
-	asked     pulse.Moment // for the identity, the last time
-	askedRole clock.Instant
+	out         encoder
+	asked       pulse.Moment // for the identity, the last time
+	askedRole   clock.Instant
+	deadlineSet time.Time
 
 	mu         sync.Mutex
 	batches    fifo[*batch] // written, and not fully answered
@@ -98,12 +99,17 @@ func (c *conn) flush(now pulse.Moment) (sent bool) {
 		c.bridge.send(b)
 		return true
 	}
-	// A write blocks when a hung server takes no more bytes. A deadline that stayed would wake an idle process.
-	_ = c.socket.SetWriteDeadline(time.Now().Add(c.node.Timeout))
-	_, err := c.socket.Write(bytes)
-	_ = c.socket.SetWriteDeadline(time.Time{})
-	if err != nil {
+	// A write blocks when a hung server takes no more bytes. Setting a deadline costs more than a
+	// small write, so one deadline serves for many.
+	if t := time.Now(); t.Sub(c.deadlineSet) > c.node.Timeout/2 {
+		c.deadlineSet = t
+		_ = c.socket.SetWriteDeadline(t.Add(c.node.Timeout))
+	}
+	if _, err := c.socket.Write(bytes); err != nil {
 		c.drain() // the server may have said why
+	} else if c.node.Pulse.HasJustBegun() { // after a lone call, the deadline would wake an idle process
+		c.deadlineSet = time.Time{}
+		_ = c.socket.SetWriteDeadline(time.Time{})
 	}
 	return true
 }

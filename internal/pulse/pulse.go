@@ -122,9 +122,12 @@ func (p *Pulse) LetGo() {
 	p.hurry()
 }
 
+// HasJustBegun reports whether the first beat after a rest is due.
+func (p *Pulse) HasJustBegun() bool { return p.state.Load().isFirst }
+
 // Rest says that a call is over, and that no other is expected soon.
 func (p *Pulse) Rest() {
-	if p.state.Load().isFirst {
+	if p.HasJustBegun() {
 		p.until.Store(0)
 		p.hurry()
 	}
@@ -144,7 +147,7 @@ func (p *Pulse) hurry() {
 // Postpone stands in for a timer that would call f after wait, and that may fire early. If it returns true, the first
 // beat calls f, within a Period. Otherwise the caller must set its timer. f must not block.
 func (p *Pulse) Postpone(wait time.Duration, f func()) bool {
-	if wait < Period || !p.state.Load().isFirst {
+	if wait < Period || !p.HasJustBegun() {
 		return false
 	}
 	p.mu.Lock()
