@@ -12,10 +12,13 @@ import (
 	"github.com/redlock-go/redlock/internal/config"
 )
 
+// fenceLife makes the nodes forget the fences of a run soon, even if it is killed. No other run uses its keys.
+const fenceLife = time.Minute
+
 // openLockers opens as many as the settings ask for: each stands for a process of its own.
 func openLockers(nodes config.Settings, s settings.Settings, options ...redlock.Option) ([]*redlock.Locker, error) {
 	if s.Fencing {
-		options = append([]redlock.Option{redlock.WithFencing()}, options...)
+		options = append([]redlock.Option{redlock.WithFencing(), redlock.WithFenceLife(fenceLife)}, options...)
 	}
 	var lockers []*redlock.Locker
 	for range max(s.Lockers, 1) {
