@@ -20,8 +20,8 @@
 // bench compare a.json b.json prints two documents side by side.
 //
 // Exit status: 0 measured; 1 no lock, no nodes, or a file not written; 2 wrong flags or
-// settings; 130 interrupted. An interrupted run prints its figures and marks them as partial.
-// A second Ctrl-C ends the command at once, and still stops the started servers.
+// settings; 130 interrupted. An interrupted run prints its figures, marks them as partial, and
+// writes its files. A second Ctrl-C ends the command at once, and still stops the started servers.
 package main
 
 import (
@@ -64,6 +64,8 @@ func main() {
 	if !signal.Ignored(syscall.SIGHUP) { // by nohup
 		signal.Notify(signals, syscall.SIGHUP)
 	}
+	// Ctrl-C also ends the other programs of a pipeline, and the files must be written all the same.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	go func() {
 		<-signals
 		cancel()
@@ -210,10 +212,23 @@ func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes
 }
 
 func (c *command) print(s settings.Settings, r *result.Result) error {
-	if s.JSON {
-		return result.WriteJSON(c.stdout, r)
+	return c.printFigures(r.Partial, func(w io.Writer) error {
+		if s.JSON {
+			return result.WriteJSON(w, r)
+		}
+		return show.WriteTable(w, r)
+	})
+}
+
+// printFigures writes to standard output. If an interrupt has ended its reader, it writes to standard error instead.
+func (c *command) printFigures(interrupted bool, write func(io.Writer) error) error {
+	err := write(c.stdout)
+	if err != nil && interrupted {
+		c.complain(fmt.Errorf("%w; here are the figures", err))
+		_ = write(c.stderr) // it may lead to the same reader
+		return nil
 	}
-	return show.WriteTable(c.stdout, r)
+	return err
 }
 
 func (c *command) complain(err error) {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/nodes"
@@ -84,10 +85,12 @@ func (c *command) measureSweep(ctx context.Context, s settings.Settings) (*resul
 }
 
 func (c *command) printSweep(s settings.Settings, swept *result.SweepResult) error {
-	if s.JSON {
-		return result.WriteJSON(c.stdout, swept)
-	}
-	return show.WriteSweepTable(c.stdout, swept)
+	return c.printFigures(swept.Partial, func(w io.Writer) error {
+		if s.JSON {
+			return result.WriteJSON(w, swept)
+		}
+		return show.WriteSweepTable(w, swept)
+	})
 }
 
 // sweepProgress is how far a sweep has come. The zero value stands for a single run, and has no text.
