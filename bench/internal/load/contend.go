@@ -73,6 +73,7 @@ func (l *Load) contendingCaller(ctx context.Context, r *result.Recorder, c *cont
 			r.Note(result.Release, released.Sub(begun), err)
 			if err == nil {
 				r.Note(result.Cycle, released.Sub(start), nil)
+				r.Took(released.Sub(begun))
 			}
 		}
 		r.Locks.Add(1)

@@ -75,3 +75,28 @@ func TestOutageAppearsInTheRightPiecesOfTheTimeLine(t *testing.T) {
 	require.Greater(t, r.Timeline[19].Max, 100e3, "it waits until the nodes go on")
 	require.GreaterOrEqual(t, r.Results[result.Acquire].Max, r.Timeline[19].Max*0.98)
 }
+
+func stallFor(d time.Duration) func(redlocktest.Set) {
+	return func(nodes redlocktest.Set) {
+		time.Sleep(500 * time.Millisecond)
+		nodes.Hang()
+		time.Sleep(d)
+		nodes.Resume()
+	}
+}
+
+func TestCallsThatFailInAStallCountAsTimedOut(t *testing.T) {
+	r := measured(t, stallFor(600*time.Millisecond), "-rate", "50", "-d", "3s", "-wait", "0s")
+	require.Positive(t, r.TimedOutCalls())
+	require.Equal(t, r.FailedCalls(), r.TimedOutCalls())
+
+	r = measured(t, func(nodes redlocktest.Set) { nodes[:1].Hang() }, "-d", "1s", "-c", "4", "-keys", "1")
+	require.Positive(t, r.FailedCalls())
+	require.Zero(t, r.TimedOutCalls(), "the key was held")
+}
+
+func TestTheLongestCallWaitedForTheNodesAlone(t *testing.T) {
+	require.InDelta(t, 150e3, measured(t, stallFor(150*time.Millisecond), "-rate", "50", "-d", "1s").LongestCallUs, 10e3)
+	require.Zero(t, measured(t, noFaults, "-rate", "90", "-d", "1s", "-c", "1").LongestCallUs, "a backlog")
+	require.Zero(t, measured(t, noFaults, "-rate", "20", "-d", "1s", "-keys", "1", "-hold", "200ms").LongestCallUs, "a queue")
+}

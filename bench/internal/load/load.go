@@ -30,6 +30,7 @@ type Load struct {
 	lockers  []*redlock.Locker // several only for contending callers
 	ttl      time.Duration
 	wait     time.Duration // of an acquire; 0: it makes one attempt
+	shares   bool          // callers share keys
 	hold     time.Duration // before a release
 	schedule schedule      // of the open loop
 	next     atomic.Int64  // the first start that no caller has taken yet
@@ -79,6 +80,7 @@ func newLoad(lockers []*redlock.Locker, s settings.Settings) *Load {
 		lockers: lockers,
 		ttl:     s.TTL,
 		wait:    s.Wait,
+		shares:  s.Keys < s.Callers,
 		hold:    s.Hold,
 		start:   start,
 		From:    start.Add(s.WarmUp()),
@@ -168,6 +170,10 @@ func (l *Load) cycle(ctx context.Context, r *result.Recorder, key string, start 
 		}
 		l.finish(r, o, to, err)
 	}
+	asked := start
+	if l.schedule.rate > 0 {
+		asked = clock.Precise()
+	}
 	lock, err := l.acquire(ctx, key)
 	acquired := clock.Precise()
 	note(result.Acquire, start, acquired, err)
@@ -188,6 +194,12 @@ func (l *Load) cycle(ctx context.Context, r *result.Recorder, key string, start 
 	if renewErr == nil && releaseErr == nil {
 		note(result.Cycle, start, released, nil)
 		r.Locks.Add(1)
+		if l.wait > 0 && l.shares {
+			asked = acquired
+		}
+		if recorded {
+			r.Took(max(acquired.Sub(asked), renewed.Sub(acquired), released.Sub(begun)))
+		}
 	}
 	return true
 }

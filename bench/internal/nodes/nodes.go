@@ -39,7 +39,7 @@ type Set struct {
 
 	Stop func() error // takes down what was brought up; safe to call twice and from two goroutines
 
-	access config.Settings // zero unless the nodes are given
+	access config.Settings
 }
 
 // Config returns the settings for every connection to the nodes.
@@ -51,9 +51,17 @@ func (set *Set) Config() config.Settings {
 
 // Open provides the wanted nodes. After an error nothing is left running.
 func Open(w Wanted) (*Set, error) {
+	set, err := open(w)
+	if err == nil {
+		set.access = w.Given
+	}
+	return set, err
+}
+
+func open(w Wanted) (*Set, error) {
 	switch {
 	case len(w.Given.Nodes) > 0:
-		return &Set{Kind: "given", URLs: w.Given.Nodes, access: w.Given, Stop: func() error { return nil }}, nil
+		return &Set{Kind: "given", URLs: w.Given.Nodes, Stop: func() error { return nil }}, nil
 	case w.Spawn > 0:
 		return spawnNodes(w)
 	case w.Real:

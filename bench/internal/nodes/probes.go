@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -21,9 +20,7 @@ import (
 const (
 	pingEvery = 5 * time.Millisecond // often enough for a p99; every 2 ms cost 4 % of the throughput at 256 callers
 	pingLimit = time.Second
-
-	heldUpEvery = 50 * time.Millisecond  // shorter than a piece of the time line
-	pingHangs   = 200 * time.Millisecond // the library's node timeout: a node this slow has no say in a lock
+	pingHangs = 200 * time.Millisecond // the library's node timeout: a node this slow has no say in a lock
 )
 
 // unknown stands for a version that could not be learnt.
@@ -39,14 +36,10 @@ type Probes struct {
 
 // probe is one node as the pings see it. Its goroutine alone touches it until stop returns.
 type probe struct {
-	addr       string
-	version    string // unknown where INFO does not say; "" until asked
-	roundTrips *hdrhistogram.Histogram
-	track      *result.Track
-	rtt        time.Duration // that a proxy adds
-	hangs      time.Duration // a ping that takes this long counts as unanswered
-	failures   int64
-	lastError  string
+	addr    string
+	version string        // unknown where INFO does not say; "" until asked
+	rtt     time.Duration // that a proxy adds
+	pings
 }
 
 // StartProbes connects at once, so the connections are open in time, and records from the given
@@ -56,7 +49,7 @@ func StartProbes(nodes *Set, from time.Time, duration time.Duration) *Probes {
 	p := &Probes{from: from, cancel: cancel}
 	all, err := probeOptions(nodes.Config())
 	for i := range nodes.URLs {
-		pinged := &probe{roundTrips: result.NewHistogram(), track: result.NewTrack(duration)}
+		pinged := &probe{pings: newPings(duration, max(pingHangs, nodes.access.NodeTimeout))}
 		p.nodes = append(p.nodes, pinged)
 		if nodes.Spawned != nil {
 			pinged.rtt = nodes.Spawned[i].rtt
@@ -66,7 +59,6 @@ func StartProbes(nodes *Set, from time.Time, duration time.Duration) *Probes {
 			continue
 		}
 		options := all[i]
-		pinged.hangs = max(pingHangs, nodes.access.NodeTimeout)
 		pinged.addr = options.Addr
 		if nodes.Kind == "embedded" {
 			pinged.version = embeddedVersion()
@@ -83,11 +75,9 @@ func (p *Probes) Stop() []result.Node {
 	length := clock.Precise().Sub(p.from)
 	var figures []result.Node
 	for _, n := range p.nodes {
-		figures = append(figures, result.Node{
-			Node: n.addr, Version: cmp.Or(n.version, unknown), Ping: result.LatenciesOf(n.roundTrips),
-			Failures: n.failures, Error: n.lastError, RTTMs: units.Millis(n.rtt),
-			Timeline: result.PingsOver(n.track, length),
-		})
+		node := n.figures(length)
+		node.Node, node.Version, node.RTTMs = n.addr, cmp.Or(n.version, unknown), units.Millis(n.rtt)
+		figures = append(figures, node)
 	}
 	return figures
 }
@@ -131,38 +121,20 @@ func wait(ctx context.Context, tick *time.Ticker) {
 	}
 }
 
-// ping reports whether the node answered. The end of the run may cut a ping short. This counts as a failure only
-// if the node was hanging by then, or had not answered any ping.
+// ping reports whether the node answered.
 func (p *probe) ping(ctx context.Context, client redis.UniversalClient, from time.Time) bool {
 	start := clock.Precise()
 	err := client.Ping(ctx).Err()
-	end := clock.Precise()
-	took := end.Sub(start)
+	begun, took := start.Sub(from), clock.Precise().Sub(start)
 	switch {
-	case err == nil && !start.Before(from):
-		result.Record(p.roundTrips, took)
-		p.overTime(start.Sub(from), took, false)
-	case err == nil || end.Before(from):
+	case err == nil:
+		p.answered(begun, took)
 	case ctx.Err() == nil:
-		p.fail(wire.Redact(err).Error())
-		p.overTime(start.Sub(from), took, true)
-	case took >= p.hangs || p.roundTrips.TotalCount()+p.failures == 0:
-		p.fail("no answer within " + units.Time(units.Millis(took)))
-		p.overTime(start.Sub(from), took, true)
+		p.failed(begun, took, wire.Redact(err).Error())
+	default:
+		p.cutShort(begun, took)
 	}
 	return err == nil
-}
-
-func (p *probe) fail(why string) {
-	p.failures++
-	p.lastError = why
-}
-
-// overTime also counts the pings that this one held up: a node that hangs is seen for all that time.
-func (p *probe) overTime(begun, took time.Duration, failed bool) {
-	for ; took > 0; begun, took = begun+heldUpEvery, took-heldUpEvery {
-		p.track.Note(max(begun, 0), took, failed)
-	}
 }
 
 func (p *probe) identify(ctx context.Context, client redis.UniversalClient) {

@@ -3,6 +3,7 @@ package result
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,6 +65,15 @@ func classify(err error) errorClass {
 	return other
 }
 
+// isTimeout reports whether a call has failed because a node did not answer in time.
+func isTimeout(err error) bool {
+	q, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok || errors.Is(err, redlock.ErrHeld) || errors.Is(err, context.Canceled) {
+		return false
+	}
+	return slices.ContainsFunc(q.Nodes, func(n redlock.NodeError) bool { return wire.Cause(n.Err) == "timeout" })
+}
+
 // Latencies are recorded in nanoseconds to within 1 %, from 0.1 µs to a minute.
 const (
 	leastLatency   = 100
@@ -89,6 +99,8 @@ type Recorder struct {
 	Starts    Starts            // of an open loop
 	Finished  [Operations]int64 // successes that ended within the measured time, whenever they began
 
+	longestCall time.Duration
+
 	Locks atomic.Int64 // full cycles, warm-up included; read by the progress line meanwhile
 	_     [64]byte     // keeps the next caller's counter off this cache line
 }
@@ -103,6 +115,7 @@ var inOurWords = strings.NewReplacer(append([]string{
 type failures struct {
 	Latencies *hdrhistogram.Histogram
 	example   string
+	timedOut  int64
 }
 
 // NewRecorder returns a recorder for a run of the given duration.
@@ -127,6 +140,19 @@ func (r *Recorder) Note(o Operation, latency time.Duration, err error) {
 		*f = &failures{Latencies: NewHistogram(), example: inOurWords.Replace(err.Error())}
 	}
 	Record((*f).Latencies, latency)
+	if isTimeout(err) {
+		(*f).timedOut++
+	}
+}
+
+// Took looks for stalls in a call that went well, and that has waited for nothing but the nodes.
+func (r *Recorder) Took(d time.Duration) {
+	if d < LeastStall {
+		return
+	}
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.longestCall = max(r.longestCall, d)
 }
 
 // Finish counts a success for the rate. It must have ended within the measured time.
@@ -173,8 +199,10 @@ func (r *Recorder) Add(from *Recorder) {
 				r.Failures[o][c] = &failures{Latencies: NewHistogram(), example: f.example}
 			}
 			r.Failures[o][c].Latencies.Merge(f.Latencies)
+			r.Failures[o][c].timedOut += f.timedOut
 		}
 	}
+	r.longestCall = max(r.longestCall, from.longestCall)
 	r.Starts.add(from.Starts)
 	r.Locks.Add(from.Locks.Load())
 }

@@ -38,6 +38,10 @@ type Result struct {
 	Schedule    *Starts           `json:"schedule"`    // null in a closed loop
 	Contention  *Contention       `json:"contention"`  // null where callers do not contend
 	Notes       []string          `json:"notes"`       // how to read the figures
+
+	// LongestCallUs is the longest call that went well, from its own start; 0 if none took LeastStall. Acquires that
+	// may have waited for other callers are left out.
+	LongestCallUs float64 `json:"longest_call_us"`
 }
 
 // Inputs are the settings of a run.
@@ -115,7 +119,8 @@ type Failed struct {
 	Operation string `json:"operation"`
 	Class     string `json:"class"` // "held", "no quorum", "lost", "cancelled", "not started" or "other"
 	Latencies
-	Example string `json:"example"` // the message of one of them
+	Example  string `json:"example"`   // the message of one of them
+	TimedOut int64  `json:"timed_out"` // how many failed because a node did not answer in time
 }
 
 // Latencies are in microseconds, to within 1 %. Without a count they are all 0.
@@ -128,7 +133,11 @@ type Latencies struct {
 	Max   float64 `json:"max_us"`
 }
 
-// Node is one node and the round trip of a PING to it while the load ran.
+// LeastStall is the shortest delay that counts as a stall: half the default node timeout.
+const LeastStall = 100 * time.Millisecond
+
+// Node is one node and the round trip of a PING to it while the load ran. Pings count from their schedule, so a slow one
+// also stands for those that it has held up.
 type Node struct {
 	Node     string    `json:"node"`    // host:port
 	Version  string    `json:"version"` // "unknown" where the node does not tell
@@ -138,6 +147,10 @@ type Node struct {
 	Refuses  string    `json:"refuses"`  // why it grants no locks, though it answers pings; else ""
 	RTTMs    float64   `json:"rtt_ms"`   // that a proxy of -rtt adds, else 0
 	Timeline []Pinged  `json:"timeline"` // null in results of older versions
+
+	// These are zero in results of older versions.
+	Usual     Latencies `json:"usual"`      // the pings that were really sent, without those that met a stall
+	LongestUs float64   `json:"longest_us"` // the longest wait for an answer that came, even after a ping has timed out
 }
 
 // Pinged is a node in a short piece of the measured time. A ping without an answer counts for as long
@@ -179,7 +192,8 @@ func Notes(in Inputs) []string {
 	if in.WaitMs > 0 {
 		n = append(n, fmt.Sprintf("An acquire waits for up to %s, and then fails.", units.Time(in.WaitMs)))
 	}
-	n = append(n, "Each node gets a ping every 5 ms, over a connection of its own.")
+	n = append(n, "Each node gets a ping every 5 ms, over a connection of its own. Pings count from that schedule, "+
+		"so a stall shows in every ping that it delays.")
 	if in.Nodes == "embedded" {
 		n = append(n, "Nodes inside this process share its CPU. Install redis-server, memurai or valkey-server, "+
 			"or name your nodes with -nodes or -config, to see what a quorum costs.")
@@ -190,6 +204,7 @@ func Notes(in Inputs) []string {
 // AddOperations adds the figures of all operations and their failures. Rates count what ended within
 // the window: the last cycles of thousands of callers can end long after it.
 func (r *Result) AddOperations(total *Recorder, window, measured time.Duration) {
+	r.LongestCallUs = units.Micros(int64(total.longestCall))
 	for o := range Operations {
 		op := OperationResult{Operation: o.String(), Latencies: LatenciesOf(total.Successes[o])}
 		switch n := total.Finished[o]; {
@@ -203,7 +218,7 @@ func (r *Result) AddOperations(total *Recorder, window, measured time.Duration) 
 			if f != nil {
 				r.Failures = append(r.Failures, Failed{
 					Operation: o.String(), Class: errorClass(c).String(),
-					Latencies: LatenciesOf(f.Latencies), Example: f.example,
+					Latencies: LatenciesOf(f.Latencies), Example: f.example, TimedOut: f.timedOut,
 				})
 			}
 		}
@@ -217,6 +232,14 @@ func (r *Result) Locks() int64 { return r.Results[Acquire].Count }
 func (r *Result) FailedCalls() (n int64) {
 	for _, f := range r.Failures {
 		n += f.Count
+	}
+	return n
+}
+
+// TimedOutCalls is the number of calls that failed because a node did not answer in time.
+func (r *Result) TimedOutCalls() (n int64) {
+	for _, f := range r.Failures {
+		n += f.TimedOut
 	}
 	return n
 }

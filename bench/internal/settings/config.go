@@ -17,6 +17,7 @@ func (s *Settings) takeConfig(file string, list *string) (err error) {
 		File: file, KeepFileNodes: true, Getenv: os.Getenv,
 		Warn: func(text string) { s.Notices = append(s.Notices, "warning: "+WithoutFlags(text)) },
 	}
+	from.Flags.NodeTimeout = s.Config.NodeTimeout
 	if list != nil {
 		from.NodesFlag = "-nodes"
 		from.Flags.Nodes, err = parseNodes(*list)

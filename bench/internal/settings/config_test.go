@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
@@ -57,4 +58,16 @@ func TestTTLStaysWithinTheMaxTTLOfTheFile(t *testing.T) {
 	require.ErrorContains(t, err, "line 2: max-ttl: -ttl 6s is above it")
 	_, err = Parse([]string{"-config", file, "-hold", "6s"})
 	require.ErrorContains(t, err, "not shorter than the ttl of 5s")
+}
+
+func TestTheFlagSetsTheNodeTimeoutOfAllKindsOfNodes(t *testing.T) {
+	file := tempfile.With(t, "nodes: a:1\nnode-timeout: 5s")
+	for _, args := range [][]string{{"-config", file}, {"-nodes", "a:1"}, {"-embed"}} {
+		s, err := Parse(append(args, "-node-timeout", "1s"))
+		require.NoError(t, err)
+		set, err := nodes.Open(s.Nodes())
+		require.NoError(t, err)
+		require.Equal(t, time.Second, set.Config().NodeTimeout, args)
+		require.NoError(t, set.Stop())
+	}
 }

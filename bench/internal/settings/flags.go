@@ -22,6 +22,8 @@ const (
 	minDuration, maxDuration = 10 * time.Millisecond, faults.MaxTime
 	minTTL, maxTTL           = 10 * time.Millisecond, 24 * time.Hour
 
+	minNodeTimeout, maxNodeTimeout = time.Millisecond, time.Hour
+
 	defaultCallers  = 1
 	defaultDuration = 3 * time.Second
 	defaultTTL      = 10 * time.Second
@@ -43,6 +45,7 @@ func Parse(args []string) (Settings, error) {
 	flags.Func("keys", "", wholeNumber(&s.Keys, minKeys, maxKeys))
 	flags.Func("d", "", duration(&s.Duration, minDuration, maxDuration))
 	flags.Func("ttl", "", duration(&s.TTL, minTTL, maxTTL))
+	flags.Func("node-timeout", "", duration(&s.Config.NodeTimeout, minNodeTimeout, maxNodeTimeout))
 	flags.BoolFunc("json", "", boolean(&s.JSON))
 	checkLoad := loadFlags(flags, &s)
 	checkLock := lockFlags(flags, &s)

@@ -13,7 +13,7 @@ import (
 
 // Settings are the checked flags.
 type Settings struct {
-	Config   config.Settings // of given nodes; zero for others
+	Config   config.Settings // of given nodes; others have only a NodeTimeout
 	spawn    int             // redis-server processes to start; with neither, nodes are embedded
 	Callers  int
 	Keys     int

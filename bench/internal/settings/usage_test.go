@@ -10,7 +10,7 @@ import (
 )
 
 func TestHelpNamesFlagsAndDefaultsAsTheyAre(t *testing.T) {
-	named := regexp.MustCompile(`(?m)^  -(\w+)`).FindAllStringSubmatch(Usage(), -1)
+	named := regexp.MustCompile(`(?m)^  -([\w-]+)`).FindAllStringSubmatch(Usage(), -1)
 	require.Greater(t, len(named), 20)
 	for _, flag := range named {
 		_, err := Parse([]string{"-" + flag[1] + "=no value"})

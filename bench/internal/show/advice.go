@@ -12,13 +12,10 @@ import (
 )
 
 const (
-	libraryNodeTimeout = 200 * time.Millisecond // the default of redlock.WithNodeTimeout
-	leastNodeTimeout   = 10 * time.Millisecond  // shorter ones are over when a process is not scheduled for a moment
-	roundTripsToWait   = 10                     // node timeout / p99.9 of the slowest node
-	timeoutsInTTL      = 10
-	longestInTTL       = 4
-	usualTTL           = 10 * time.Second // the shortest that docs/nodes.md recommends
-	enoughPings        = 1000             // fewer have no p99.9 of their own: it is their longest
+	timeoutsInTTL = 10
+	longestInTTL  = 4
+	usualTTL      = 10 * time.Second // the shortest that docs/nodes.md recommends
+	enoughPings   = 1000             // fewer have no p99.9 of their own: it is their longest
 )
 
 // advice is a recommendation for the settings of a locker.
@@ -31,75 +28,13 @@ type advice struct {
 // advise is pure: all it says follows from the result. Nodes on this machine say nothing of others.
 func advise(r *result.Result) []advice {
 	if r.Inputs.Nodes != "given" && !slices.ContainsFunc(r.Nodes, func(n result.Node) bool { return n.RTTMs > 0 }) {
-		return append(adviseSlow(r), adviseFailures(r), advice{Subject: "settings",
+		return append(slices.Concat(adviseSlow(r), adviseStalls(r)), adviseFailures(r), advice{Subject: "settings",
 			Text: "measure your own nodes before you choose a node timeout or a ttl: " +
 				"-nodes a:6379,b:6379,c:6379"})
 	}
-	timeout, given := adviseNodeTimeout(r)
-	if own := nodeTimeout(r); own != libraryNodeTimeout {
-		given[0].Text += ". This run's is " + millisText(own)
-		given[0].Warning = own < timeout
-	}
-	given = append(given, adviseTTL(r, max(timeout, libraryNodeTimeout)), adviseFailures(r))
-	return slices.Concat(adviseSlow(r), given, adviseHosts(r))
-}
-
-// adviseNodeTimeout also returns the timeout, as a base for the other advice. It leaves out nodes with a fault:
-// their pings measure the fault.
-func adviseNodeTimeout(r *result.Result) (time.Duration, []advice) {
-	faulty := map[string]bool{}
-	for _, f := range r.Faults {
-		faulty[f.Node] = true
-	}
-	var slowest, farthest result.Node
-	for _, n := range r.Nodes {
-		if n.Ping.Count == 0 || faulty[n.Node] {
-			continue
-		}
-		if n.Ping.P999 >= slowest.Ping.P999 {
-			slowest = n
-		}
-		if n.Ping.P50 > farthest.Ping.P50 {
-			farthest = n
-		}
-	}
-	if slowest.Ping.Count == 0 {
-		return libraryNodeTimeout, []advice{{Subject: "node timeout",
-			Text: "unknown: no node without a fault answered a ping. Keep the default, 200 ms"}}
-	}
-	asked := roundTripsToWait * asDuration(slowest.Ping.P999)
-	timeout := niceAbove(max(asked, leastNodeTimeout))
-	text := fmt.Sprintf("at least %s, %d times the highest p99.9 of the pings (%s, %s)",
-		millisText(timeout), roundTripsToWait, slowest.Node, units.Latency(slowest.Ping.P999))
-	if asked < leastNodeTimeout {
-		text = "at least " + millisText(timeout) + ": a process can be paused for as long"
-	}
-	switch few := slowest.Ping.Count < enoughPings; {
-	case asDuration(farthest.Ping.P50) >= libraryNodeTimeout: // a median, so not a stall
-		return timeout, []advice{{Subject: "node timeout", Warning: true,
-			Text: fmt.Sprintf("%s answers in %s, so the default, 200 ms, is too short: set WithNodeTimeout to %s",
-				farthest.Node, units.Latency(farthest.Ping.P50), millisText(timeout))}}
-	case r.IsBusy():
-		return libraryNodeTimeout, []advice{{Subject: "node timeout",
-			Text: "this machine was too busy to tell. Keep the default, 200 ms, until you have measured on a " +
-				"quiet one"}}
-	case few && timeout > libraryNodeTimeout:
-		return libraryNodeTimeout, []advice{{Subject: "node timeout",
-			Text: fmt.Sprintf("the slowest of %s took %s (%s). That may be a stall or a slow node: measure for "+
-				"longer (-d). "+
-				"Until then keep the default, 200 ms", units.Counted(int(slowest.Ping.Count),
-				"ping"), units.Latency(slowest.Ping.P999), slowest.Node)}}
-	case few:
-		return timeout, []advice{{Subject: "node timeout",
-			Text: fmt.Sprintf("the default, 200 ms, was enough for %s. Measure for longer (-d) for a figure of "+
-				"your own",
-				units.Counted(int(slowest.Ping.Count), "ping"))}}
-	}
-	if timeout > libraryNodeTimeout {
-		return timeout, []advice{{Subject: "node timeout", Warning: true,
-			Text: text + ". The default, 200 ms, is too short: set WithNodeTimeout to " + millisText(timeout)}}
-	}
-	return timeout, []advice{{Subject: "node timeout", Text: text + ". The default, 200 ms, is enough"}}
+	timeout, onTimeout := adviseNodeTimeout(r)
+	given := []advice{onTimeout, adviseTTL(r, max(timeout, libraryNodeTimeout)), adviseFailures(r)}
+	return slices.Concat(adviseSlow(r), adviseStalls(r), given, adviseHosts(r))
 }
 
 // adviseTTL leaves room for renewals, beginning at half the ttl: for several timeouts, and for twice the longest
@@ -124,6 +59,9 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 	}
 	if ttl <= usualTTL {
 		text = "the usual 10 to 30 s leave enough time for renewals"
+	}
+	if s := longestStall(r); s.isOutage() {
+		text += ", unless a quorum stands still as " + s.where + " did"
 	}
 	text += ". Without renewal, take more than your work needs. A crashed holder blocks the key for a ttl"
 	if asked := time.Duration(r.Inputs.TTLMs * 1e6); asked < ttl {

@@ -31,7 +31,8 @@ func quorumOf(slowestP999 float64, names ...string) *result.Result {
 	r.Nodes = nil
 	for i, name := range names {
 		p999 := slowestP999 / float64(i+1)
-		r.Nodes = append(r.Nodes, result.Node{Node: name, Ping: result.Latencies{Count: 5000, P50: p999 / 9, P999: p999}})
+		pings := result.Latencies{Count: 5000, P50: p999 / 9, P999: p999}
+		r.Nodes = append(r.Nodes, result.Node{Node: name, Ping: pings, Usual: pings})
 	}
 	r.Quorum = len(names)/2 + 1
 	for i := range r.Results {
@@ -58,16 +59,16 @@ func TestNodeTimeoutFollowsTheSlowestNode(t *testing.T) {
 
 func TestNodesWithAFaultOrWithoutAnAnswerSayNothingOfTheNodeTimeout(t *testing.T) {
 	r := quorumOf(900_000, "a:1", "b:1", "c:1")
-	r.Nodes[1].Ping.P999 = 3_000
+	r.Nodes[1].Ping.P999, r.Nodes[1].Usual.P999 = 3_000, 3_000
 	r.Nodes[2] = result.Node{Node: "c:1", Failures: 9}
 	r.Faults = []result.FaultSpan{{Node: "a:1"}}
 	require.Contains(t, advised(r, "node timeout"), "at least 30 ms, 10 times the highest p99.9 of the pings (b:1")
 	r.Faults = append(r.Faults, result.FaultSpan{Node: "b:1"})
 	require.Contains(t, advised(r, "node timeout"), "unknown")
-	r.Faults, r.Nodes[1].Ping.Count = nil, 40
-	r.Nodes[0].Ping.Count = 0
+	r.Faults, r.Nodes[1].Usual.Count = nil, 40
+	r.Nodes[0] = result.Node{Node: "a:1"}
 	require.Contains(t, advised(r, "node timeout"), "the default, 200 ms, was enough for 40 pings")
-	r.Nodes[1].Ping.P999 = 300_000 // one stall
+	r.Nodes[1].Usual.P999 = 300_000
 	require.Contains(t, advised(r, "node timeout"), "the slowest of 40 pings took 300 ms (b:1). That may be a stall or a slow node")
 	require.NotContains(t, advised(r, "node timeout"), "WithNodeTimeout")
 }

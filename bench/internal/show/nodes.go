@@ -42,8 +42,11 @@ func isUsable(n result.Node, timeout time.Duration) bool {
 			down = p.Answered == 0
 		}
 	}
-	return !down && n.Refuses == "" && asDuration(n.Ping.P50) < timeout
+	return !down && n.Refuses == "" && asDuration(n.Usual.P50) < timeout
 }
+
+// longestPing is in microseconds. It includes the time of pings that timed out before one was answered.
+func longestPing(n result.Node) float64 { return max(n.Ping.Max, n.LongestUs) }
 
 // nodeTimeout is that of the run's lockers.
 func nodeTimeout(r *result.Result) time.Duration { return asDuration(r.Inputs.NodeTimeoutMs * 1e3) }
@@ -92,6 +95,9 @@ func nodeTiles(r *result.Result) []tile {
 	}
 	for _, a := range adviseSlow(r) {
 		tiles = append(tiles, tile{Name: a.Subject, Value: units.Latency(slow[0].Ping.P50), Text: a.Text})
+	}
+	for _, a := range adviseStalls(r) {
+		tiles = append(tiles, tile{Name: "longest stall", Value: longestStall(r).lengthText(), Text: a.Text})
 	}
 	return tiles
 }

@@ -14,7 +14,8 @@ func away(millis ...float64) *result.Result {
 	r := resulttest.Sample()
 	r.Nodes, r.Quorum = make([]result.Node, len(millis)), len(millis)/2+1
 	for i, ms := range millis {
-		r.Nodes[i] = result.Node{Node: string(rune('a' + i)), Ping: result.Latencies{Count: int64(100 * ms), P50: 1e3 * ms}}
+		pings := result.Latencies{Count: int64(100 * ms), P50: 1e3 * ms}
+		r.Nodes[i] = result.Node{Node: string(rune('a' + i)), Ping: pings, Usual: pings}
 	}
 	return r
 }

@@ -147,6 +147,7 @@ func failuresGrid(r *result.Result) grid {
 func nodesGrid(r *result.Result) grid {
 	g := grid{Head: []string{"node", "server", "pings", "failed", "p50", "p90", "p99", "p99.9", "max"}}
 	for _, n := range r.Nodes {
+		n.Ping.Max = longestPing(n)
 		g.row(append([]string{n.Node, n.Version, units.Count(n.Ping.Count), units.Count(n.Failures)},
 			latencyColumns(n.Ping)...)...)
 	}

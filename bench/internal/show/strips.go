@@ -45,7 +45,7 @@ func (c *chart) strips(s size, over axis, nodes []result.Node, top float64) {
 	scale := latencyAxis(low, high, stripHeight, 0, 1)
 	for i, n := range nodes {
 		y := top + stripStep*float64(i) + 16
-		longest := "longest " + units.Latency(n.Ping.Max)
+		longest := "longest " + units.Latency(longestPing(n))
 		if n.Ping.Count == 0 {
 			longest = "no answer"
 		}

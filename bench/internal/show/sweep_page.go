@@ -19,12 +19,12 @@ var sweepTemplate = template.Must(template.Must(pageTemplate.Clone()).New("sweep
 
 // sweepPage holds the texts and drawings for the template.
 type sweepPage struct {
-	Title, When, Banner, Headline, Growth string
-	Charts                                []chart
-	Tables                                []grid
-	Examples                              []example
-	Notes                                 []string
-	Inputs                                []fact // with the environment
+	Title, When, Banner, Headline, Growth, Stalls string
+	Charts                                        []chart
+	Tables                                        []grid
+	Examples                                      []example
+	Notes                                         []string
+	Inputs                                        []fact // with the environment
 }
 
 // WriteSweepPage writes the page of a sweep.
@@ -35,7 +35,7 @@ func WriteSweepPage(w io.Writer, swept *result.SweepResult) error {
 func sweepPageOf(swept *result.SweepResult) sweepPage {
 	s := swept.Sweep
 	p := sweepPage{
-		Title: "Throughput against " + s.Over, Headline: sweepHeadline(swept), Growth: growth(s),
+		Title: "Throughput against " + s.Over, Headline: sweepHeadline(swept), Growth: growth(s), Stalls: sweepStalls(s),
 		Tables: sweepGrids(s), Examples: sweepExamples(swept), Notes: sweepNotes(swept), Banner: sweepBusy(s),
 	}
 	if s.Over == result.OverRTTs {

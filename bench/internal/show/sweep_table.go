@@ -37,6 +37,9 @@ func WriteSweepTable(w io.Writer, swept *result.SweepResult) error {
 	if text := growth(swept.Sweep); text != "" {
 		b.WriteString("\n" + wrapped(text, ""))
 	}
+	if text := sweepStalls(swept.Sweep); text != "" {
+		b.WriteString("\n" + wrapped(text, ""))
+	}
 	for _, e := range sweepExamples(swept) {
 		b.WriteString(wrapped(e.Name+", for example: "+e.Text, "  "))
 	}

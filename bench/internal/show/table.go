@@ -108,10 +108,10 @@ func writeFailures(b *strings.Builder, r *result.Result) {
 
 func writeNodes(b *strings.Builder, r *result.Result) {
 	t := table{left: 2}
-	t.row("node", "", "pings", "p50", "p99", "failed")
+	t.row("node", "", "pings", "p50", "p99", "max", "failed")
 	for _, n := range r.Nodes {
 		t.row(n.Node, n.Version, units.Count(n.Ping.Count), latencyText(n.Ping, n.Ping.P50),
-			latencyText(n.Ping, n.Ping.P99), units.Count(n.Failures))
+			latencyText(n.Ping, n.Ping.P99), latencyText(n.Ping, longestPing(n)), units.Count(n.Failures))
 	}
 	t.write(b)
 	for _, n := range r.Nodes {

@@ -41,8 +41,8 @@ func TestTableShowsEveryFigureWithItsUnit(t *testing.T) {
 	}
 	require.Regexp(t, `^acquire +12,345 +4,115 +450 µs +900 µs +1\.23 ms +56\.8 ms +1\.20 s$`, lineWith(t, text, "acquire  "))
 	require.Regexp(t, `^renew +0 +4,115( +-){5}$`, lineWith(t, text, "renew"))
-	require.Regexp(t, `^a:1 +Redis 7\.0\.15 +100 +300 µs +1\.20 ms +0$`, lineWith(t, text, "a:1"))
-	require.Regexp(t, `^c:1 +unknown +0 +- +- +7$`, lineWith(t, text, "c:1"))
+	require.Regexp(t, `^a:1 +Redis 7\.0\.15 +100 +300 µs +1\.20 ms +1\.50 ms +0$`, lineWith(t, text, "a:1"))
+	require.Regexp(t, `^c:1 +unknown +0 +- +- +- +7$`, lineWith(t, text, "c:1"))
 	require.Contains(t, strings.Join(strings.Fields(text), " "), "The floor is 300 µs: the p50 of pings to the 3rd fastest node, a:1. "+
 		"No quorum can answer sooner. An acquire took 450 µs (p50), 1.50 times the floor.")
 	require.NotContains(t, text, "PARTIAL")

@@ -1,0 +1,96 @@
+package show
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/bench/internal/result"
+)
+
+// stalled has three quick nodes, of which two have stalled for so long. Beside three refusals, calls have timed out.
+func stalled(millis float64, timedOut int64) *result.Result {
+	r := quorumOf(1_400, "a:1", "b:1", "c:1")
+	r.Nodes[0].LongestUs, r.Nodes[1].LongestUs = 0.9e3*millis, 1e3*millis
+	r.Machine = &result.Machine{StallMs: 2}
+	r.Failures = append(r.Failures, result.Failed{
+		Operation: "acquire", Class: "no quorum", Latencies: result.Latencies{Count: timedOut}, TimedOut: timedOut,
+	})
+	return r
+}
+
+func TestTheAdvisedTimeoutOutlastsTheStalls(t *testing.T) {
+	require.Equal(t, "WARNING at least 1 s, 1.5 times the longest stall (b:1, 600 ms). The default, 200 ms, is too short: "+
+		"set WithNodeTimeout to 1 s. That would have avoided 92 of 95 failures", advised(stalled(600, 92), "node timeout"))
+	require.Equal(t, "at least 60 ms, 1.5 times the longest stall (b:1, 40.0 ms). The default, 200 ms, is enough",
+		advised(stalled(40, 0), "node timeout"))
+	require.Contains(t, advised(stalled(9, 0), "node timeout"), "at least 15 ms, 10 times the highest p99.9 of the pings (")
+
+	long := stalled(3000, 92)
+	require.Contains(t, advised(long, "node timeout"), "to 5 s. With the ttl below, that would have avoided 92 of")
+	require.Contains(t, advised(long, "ttl"), "these nodes need 50 s")
+
+	short := stalled(600, 92)
+	for i := range short.Nodes {
+		short.Nodes[i].Usual.Count = 400
+	}
+	require.Contains(t, advised(short, "node timeout"), "set WithNodeTimeout to 1 s")
+
+	short.Nodes[2] = result.Node{Node: "c:1", Failures: 9}
+	require.Contains(t, advised(short, "node timeout"), "would have avoided up to 92 of")
+}
+
+func TestOnABusyMachineOnlyAFarLongerStallIsTheNodes(t *testing.T) {
+	r := stalled(600, 92)
+	r.Machine.StallMs = 40
+	require.Contains(t, advised(r, "node timeout"), "set WithNodeTimeout to 1 s")
+	r.Machine.StallMs = 400
+	require.Equal(t, "WARNING this machine was too busy to tell why 92 calls timed out. Measure on a quiet one",
+		advised(r, "node timeout"))
+	require.Empty(t, advised(r, "stalls"))
+}
+
+func TestAdviceNeverContradictsCallsThatTimedOut(t *testing.T) {
+	require.Regexp(t, `^WARNING unknown: 92 calls timed out although .* -node-timeout 2s$`,
+		advised(stalled(3, 92), "node timeout"))
+
+	outage := stalled(60_000, 92)
+	require.Contains(t, advised(outage, "node timeout"), "WARNING unknown: 92 calls timed out while a node was out of service")
+	require.Contains(t, advised(outage, "stalls"), "WARNING a:1, b:1 gave no answer for up to 60.0 s. That is an outage")
+	require.Contains(t, advised(outage, "ttl"), "for renewals, unless a quorum stands still as b:1 did")
+
+	faults := stalled(600, 92)
+	faults.Faults = []result.FaultSpan{{Node: "a:1"}, {Node: "b:1"}}
+	require.Contains(t, advised(faults, "node timeout"), "That leaves out the faults, with which 92 calls timed out")
+
+	shortTTL := stalled(120, 92)
+	shortTTL.Inputs.TTLMs = 200
+	require.Contains(t, advised(shortTTL, "node timeout"), "is enough. With the ttl below, that would have avoided 92")
+}
+
+func TestAStallThatOnlyCallsMeetIsOutlastedToo(t *testing.T) {
+	r := stalled(3, 0)
+	r.LongestCallUs = 600e3
+	require.Contains(t, advised(r, "node timeout"), "at least 1 s, 1.5 times the longest stall (a call, 600 ms)")
+	require.Equal(t, "a call took 600 ms, far longer than any ping", advised(r, "stalls"))
+
+	r = stalled(600, 0)
+	r.LongestCallUs = 750e3 // with its retries
+	require.Contains(t, advised(r, "node timeout"), "(b:1, 600 ms)")
+}
+
+func TestTablesAndPagesShowStalls(t *testing.T) {
+	r := stalled(2500, 0)
+	require.Contains(t, words(reported(t, r)), "longest stall 2.50 s a:1, b:1 gave no answer for up to 2.50 s.")
+	require.Regexp(t, `\nb:1 .* 2\.50 s +0\n`, rendered(t, r))
+
+	swept := &result.SweepResult{Sweep: result.Sweep{Over: result.OverCallers, Runs: []*result.Result{stalled(3, 0), r}}}
+	var table, page strings.Builder
+	require.NoError(t, WriteSweepTable(&table, swept))
+	require.NoError(t, WriteSweepPage(&page, swept))
+	for _, text := range []string{table.String(), page.String()} {
+		require.Contains(t, words(text), "1 of 2 runs met a stall, which medians and percentiles hide. "+
+			"The longest was 2.50 s (b:1, with 16 callers).")
+	}
+}

@@ -1,0 +1,128 @@
+package show
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/bench/internal/units"
+)
+
+const (
+	libraryNodeTimeout = 200 * time.Millisecond // the default of redlock.WithNodeTimeout
+	leastNodeTimeout   = 10 * time.Millisecond  // shorter ones are over when a process is not scheduled for a moment
+	roundTripsToWait   = 10                     // node timeout / p99.9 of the slowest node
+	stallsToWait       = 1.5                    // node timeout / the longest stall
+)
+
+// adviseNodeTimeout also returns the timeout, as a base for the other advice. The timeout allows for the usual round
+// trips and for the longest stall.
+func adviseNodeTimeout(r *result.Result) (time.Duration, advice) {
+	timeout, a := timeoutForRoundTrips(r)
+	s := longestStall(r)
+	if outlasting := niceAbove(time.Duration(stallsToWait * float64(s.length))); outlasting > timeout && !s.isOutage() {
+		timeout = outlasting
+		a = atLeast(timeout, fmt.Sprintf(", %g times the longest stall (%s, %s)", stallsToWait, s.where, s.lengthText()))
+	}
+	own := nodeTimeout(r)
+	if own != libraryNodeTimeout {
+		a.Warning = own < timeout
+	}
+	if r.TimedOutCalls() > 0 {
+		a = weighTimeouts(r, timeout, a)
+	}
+	if own != libraryNodeTimeout {
+		a.Text += ". This run's is " + millisText(own)
+	}
+	a.Subject = "node timeout"
+	return timeout, a
+}
+
+// weighTimeouts says what the advised timeout would have done for the calls that timed out. If the pings do not explain
+// these calls, it withdraws the advice.
+func weighTimeouts(r *result.Result, timeout time.Duration, a advice) advice {
+	timedOut := units.Counted(int(r.TimedOutCalls()), "call")
+	ttl := asDuration(r.Inputs.TTLMs * 1e3)
+	allowed := min(nodeTimeout(r), ttl/4) // as the library limits it
+	longest := longestStall(r).length
+	for _, n := range withoutFaults(r) {
+		longest = max(longest, asDuration(n.Ping.P50))
+	}
+	_, _, unusable := sortNodes(r)
+	switch {
+	case longest >= allowed*3/4 && timeout > longest: // a ping may begin later than the call
+		subject, bound := "That", ""
+		if timeout > ttl/4 {
+			subject = "With the ttl below, that"
+		}
+		if len(unusable)+len(r.Faults) > 0 {
+			bound = "up to "
+		}
+		a.Text += fmt.Sprintf(". %s would have avoided %s%s of %s", subject, bound, units.Count(r.TimedOutCalls()),
+			units.Counted(int(r.FailedCalls()), "failure"))
+	case len(r.Faults) > 0:
+		a.Text += ". That leaves out the faults, with which " + timedOut + " timed out"
+		return a
+	case len(unusable) > 0 || longestStall(r).isOutage():
+		a.Text = "unknown: " + timedOut + " timed out while a node was out of service. Mend that, and measure again"
+	case r.IsBusy():
+		a.Text = "this machine was too busy to tell why " + timedOut + " timed out. Measure on a quiet one"
+	default:
+		a.Text = "unknown: " + timedOut + " timed out although the nodes answered pings in time, as when they hold up " +
+			"only writes. To see for how long, measure again with -node-timeout " + units.Short(max(2*time.Second, 2*allowed))
+	}
+	a.Warning = true
+	return a
+}
+
+// timeoutForRoundTrips advises a timeout for the times between stalls.
+func timeoutForRoundTrips(r *result.Result) (time.Duration, advice) {
+	var slowest, farthest result.Node
+	for _, n := range withoutFaults(r) {
+		if n.Usual.Count > 0 && n.Usual.P999 >= slowest.Usual.P999 {
+			slowest = n
+		}
+		if n.Usual.P50 > farthest.Usual.P50 {
+			farthest = n
+		}
+	}
+	usual := slowest.Usual
+	asked := roundTripsToWait * asDuration(usual.P999)
+	timeout := niceAbove(max(asked, leastNodeTimeout))
+	pings := units.Counted(int(usual.Count), "ping")
+	switch few := usual.Count < enoughPings; {
+	case usual.Count == 0:
+		return libraryNodeTimeout, advice{Text: "unknown: no node without a fault answered a ping. Keep the default, 200 ms"}
+	case asDuration(farthest.Usual.P50) >= libraryNodeTimeout: // a median, so not a stall
+		return timeout, advice{Warning: true,
+			Text: fmt.Sprintf("%s answers in %s, so the default, 200 ms, is too short: set WithNodeTimeout to %s",
+				farthest.Node, units.Latency(farthest.Usual.P50), millisText(timeout))}
+	case r.IsBusy():
+		return libraryNodeTimeout, advice{
+			Text: "this machine was too busy to tell. Keep the default, 200 ms, until you have measured on a quiet one"}
+	case few && timeout > libraryNodeTimeout:
+		return libraryNodeTimeout, advice{
+			Text: fmt.Sprintf("the slowest of %s took %s (%s). That may be a stall or a slow node: measure for "+
+				"longer (-d). Until then keep the default, 200 ms", pings, units.Latency(usual.P999), slowest.Node)}
+	case few:
+		return timeout, advice{
+			Text: "the default, 200 ms, was enough for " + pings + ". Measure for longer (-d) for a figure of your own"}
+	case asked < leastNodeTimeout:
+		return timeout, atLeast(timeout, ": a process can be paused for as long")
+	}
+	pings = "the pings"
+	if usual.P999 != slowest.Ping.P999 {
+		pings = "the pings, stalls aside"
+	}
+	return timeout, atLeast(timeout, fmt.Sprintf(", %d times the highest p99.9 of %s (%s, %s)",
+		roundTripsToWait, pings, slowest.Node, units.Latency(usual.P999)))
+}
+
+// atLeast advises a timeout for a reason, and compares it with the default.
+func atLeast(timeout time.Duration, reason string) advice {
+	text := "at least " + millisText(timeout) + reason + ". The default, 200 ms, is "
+	if timeout > libraryNodeTimeout {
+		return advice{Warning: true, Text: text + "too short: set WithNodeTimeout to " + millisText(timeout)}
+	}
+	return advice{Text: text + "enough"}
+}
