@@ -10,8 +10,8 @@ Each node gets the folder %ProgramData%\redlock-node-PORT and a service of the s
 %ProgramData%\redlock\config.yaml, and you may add settings at its end. Windows restarts a node that fails. After a
 reboot, a node that other machines can reach starts about two minutes late, so that its address is ready.
 
-Running the script again keeps the password and the data, and restarts only nodes whose settings change, one at a time.
-If a folder, service, firewall rule or config is in the way, the script stops before it changes anything.
+Running the script again keeps the password, the license and the data, and restarts only nodes whose settings change,
+one at a time. If a folder, service, firewall rule or config is in the way, the script stops before it changes anything.
 
 .PARAMETER Nodes
 All nodes as host:port, the same list on every machine. Without it, you get a trial with three nodes on 127.0.0.1.
@@ -29,6 +29,12 @@ The ports of the trial nodes.
 .PARAMETER Password
 The password of all nodes. The first run with -Nodes needs it, whereas a trial gets a random one. While you change it,
 clients can use only the nodes that have the same password as they do.
+
+.PARAMETER LicenseFile
+Your license for Memurai 4.2 or later. The script copies it into each node's folder, where the node can read it, and
+restarts a node whose license changes. A node that has never had one uses Memurai's license for development, and stops
+after ten days. Older versions of Memurai take no license file. This follows the vendor's documentation, and has not run
+on Memurai.
 
 .PARAMETER TaskAccount
 Who may read the config besides administrators and SYSTEM: a name, or * and a SID. At first it is Network Service.
@@ -62,6 +68,7 @@ param(
     [ValidateRange(1, 65535)] [int[]] $Ports = (6379, 6380, 6381),
     [Parameter(ParameterSetName = 'Remove', Mandatory)] [switch] $Remove,
     [securestring] $Password,
+    [ValidateNotNullOrEmpty()] [string] $LicenseFile,
     [ValidatePattern('^[^\r\n]+$')] [string] $TaskAccount,
     [ValidateRange(0, 86400)] [int] $PauseSeconds = 70,
     [string] $Memurai = (Join-Path $env:ProgramFiles 'Memurai\memurai.exe')
@@ -171,7 +178,42 @@ function Format-Value([string] $Text) {
     '"' + ($parts -join '') + '"'
 }
 
-function Format-NodeConfig($Node, [string] $Secret) {
+# Versions before 4.2 would not start with a license-file line. A version of 0.0 means that the program does not tell.
+function Test-TakesLicense {
+    $info = (Get-Item -LiteralPath $Memurai).VersionInfo
+    $version = [version]::new($info.ProductMajorPart, $info.ProductMinorPart)
+    $version.Major -eq 0 -or $version -ge [version]'4.2'
+}
+
+# Returns the content of a file in Base64, which is easy to compare.
+function Read-License([string] $Path) {
+    if (-not (Test-Path -LiteralPath $Path -PathType Leaf)) { return '' }
+    [Convert]::ToBase64String([IO.File]::ReadAllBytes((Convert-Path -LiteralPath $Path)))
+}
+
+# Returns the content of -LicenseFile, or '' if the nodes are to keep what they have.
+function Get-NewLicense {
+    if (-not $LicenseFile) { return '' }
+    if (-not (Test-TakesLicense)) {
+        Write-Warning 'redlock: -LicenseFile is left out, because Memurai takes one only from version 4.2 on'
+        return ''
+    }
+    $license = Read-License $LicenseFile
+    if (-not $license) { throw "redlock: -LicenseFile $LicenseFile is missing or empty" }
+    $license
+}
+
+# Returns the line of memurai.conf that names the license, or nothing. A line that was added by hand is kept too.
+function Get-LicenseLine($Node, [string] $License) {
+    if (-not (Test-TakesLicense)) { return }
+    if ($License) { return "license-file $(Format-Value $Node.License.Replace('\', '/'))" }
+    $lines = @((Read-Text $Node.Conf) -split '\r?\n' -match '^\s*license-file\s')
+    if ($lines) { return $lines[-1] }
+    Write-Warning ("redlock: without -LicenseFile, $($Node.Name) uses Memurai's license for development, " +
+        'which forbids production and stops the node after ten days')
+}
+
+function Format-NodeConfig($Node, [string] $Secret, [string] $License) {
     $folder = $Node.Folder.Replace('\', '/')
     @(
         "bind $((@($Address, '127.0.0.1') | Select-Object -Unique) -join ' ')"
@@ -183,6 +225,7 @@ function Format-NodeConfig($Node, [string] $Secret) {
         'maxmemory-policy noeviction'
         "dir $(Format-Value $folder)"
         "logfile $(Format-Value "$folder/memurai.log")"
+        Get-LicenseLine $Node $License
         ''
     ) -join "`n"
 }
@@ -196,6 +239,7 @@ function Get-Node([int] $Port) {
     $ownFolder = Test-OwnFolder $folder
     @{
         Port = $Port; Name = $name; Folder = $folder; Conf = $conf; Service = $service; Rule = $rule
+        License = Join-Path $folder 'memurai-license.txt'
         Running = $service -and $service.State -eq 'Running'
         OwnFolder = $ownFolder
         OwnService = $ownFolder -and $service -and $service.PathName.ToLower().Contains($conf.ToLower())
@@ -249,10 +293,12 @@ function Set-Recovery($Node) {
     Invoke-Program sc.exe 'failureflag', $Node.Name, '1'
 }
 
-function Start-Node($Node, [string] $Text) {
-    # The file changes only while the node is down, so an interrupted run cannot leave it running on old settings.
+function Start-Node($Node, [string] $Text, [string] $License) {
+    # The files change only while the node is down, so an interrupted run cannot leave it running on old settings.
     if ($Node.Running) { Stop-Service -Name $Node.Name }
     Set-Folder $Node.Folder "${networkService}:(OI)(CI)M"
+    # A new file gets the rights of the folder, whereas the original may be closed to the node's account.
+    if ($License) { [IO.File]::WriteAllBytes($Node.License, [Convert]::FromBase64String($License)) }
     Write-Text $Node.Conf $Text
     # Windows may have restarted a failed node meanwhile, on the old settings.
     if ((Get-Node $Node.Port).Running) { Stop-Service -Name $Node.Name }
@@ -274,13 +320,15 @@ function Install-All {
     }
     if ($wanted -and -not (Test-Path -LiteralPath $Memurai)) { throw "redlock: $Memurai is missing; see -Memurai" }
     $secret = Get-Secret $saved
+    $license = if ($wanted) { Get-NewLicense } else { '' }
 
     if ($PSCmdlet.ShouldProcess($configFile, 'Set up the config')) { Set-Config $secret $saved }
     $started = $false
     # Nodes that are down come first, so that a restart never adds to an outage.
     foreach ($node in $wanted | Sort-Object { [bool]$_.Running }, { $_.Port }) {
-        $text = Format-NodeConfig $node $secret
-        $upToDate = $node.Running -and [string]::Equals((Read-Text $node.Conf), $text)
+        $text = Format-NodeConfig $node $secret $license
+        $hasLicense = -not $license -or [string]::Equals((Read-License $node.License), $license)
+        $upToDate = $node.Running -and $hasLicense -and [string]::Equals((Read-Text $node.Conf), $text)
         if (-not $upToDate -and $PSCmdlet.ShouldProcess($node.Name, 'Set up the folder and (re)start the service')) {
             if ($node.Running -and $started) {
                 Write-Host "Waiting $PauseSeconds s before restarting $($node.Name)."
@@ -288,7 +336,7 @@ function Install-All {
                 $down = @($Ports | Where-Object { -not (Get-Node $_).Running })
                 if ($down) { throw "redlock: $($node.Name) was not restarted, because the node on port $down is down" }
             }
-            Start-Node $node $text
+            Start-Node $node $text $license
             $started = $true
         }
         if (($Clients -or $node.Rule) -and $PSCmdlet.ShouldProcess($node.Name, 'Set up the firewall')) {

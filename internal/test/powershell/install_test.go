@@ -14,7 +14,9 @@ const (
 	typed      = " -Password (Read-Host -AsSecureString)"
 	nodes      = "-Nodes 10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379"
 	production = nodes + " -Address 10.0.0.2 -Clients 10.0.1.11, 10.0.2.0/24"
+	licensed   = " -LicenseFile license.txt"
 	nodeFolder = "Program Data/redlock-node-6379"
+	nodeConfig = nodeFolder + "/memurai.conf"
 )
 
 // restarts returns what was done to services, and the pauses between.
@@ -38,6 +40,10 @@ func TestPowerShellScript(t *testing.T) {
 		"changes rights without a restart":         changesRightsWithoutARestart,
 		"restarts one node at a time":              restartsOneNodeAtATime,
 		"restarts no node while one is down":       restartsNoNodeWhileOneIsDown,
+		"installs, keeps and renews a license":     installsKeepsAndRenewsALicense,
+		"keeps a license that was added by hand":   keepsALicenseThatWasAddedByHand,
+		"warns of the license for development":     warnsOfTheLicenseForDevelopment,
+		"gives older versions no license":          givesOlderVersionsNoLicense,
 		"changes nothing with WhatIf":              changesNothingWithWhatIf,
 		"removes what it made":                     removesWhatItMade,
 		"keeps what was added or replaced":         keepsWhatWasAddedOrReplaced,
@@ -56,7 +62,7 @@ func setsUpAProductionNode(t *testing.T, m *machine) {
 	assert.Equal(t, "start 6379", r.restarts())
 	assert.Contains(t, m.read("service-redlock-node-6379"), m.path(nodeFolder+"/memurai.conf"))
 	assert.Regexp(t, `\nInbound Allow TCP 6379\n10.0.1.11 10.0.2.0/24 10.0.0.1 10.0.0.2 10.0.0.3$`, m.read("rule-redlock-node-6379"))
-	assert.Regexp(t, `^bind 10.0.0.2 127.0.0.1\nport 6379\n`, m.read(nodeFolder+"/memurai.conf"))
+	assert.Regexp(t, `^bind 10.0.0.2 127.0.0.1\nport 6379\n`, m.read(nodeConfig))
 	assert.Regexp(t, `^# .*\nnodes: \["10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379"\]\n`, m.read(configFile))
 	assert.NotContains(t, r.output+r.calls, m.read("typed"))
 }
@@ -151,6 +157,55 @@ func restartsNoNodeWhileOneIsDown(t *testing.T, m *machine) {
 	assert.Contains(t, m.read("Program Data/redlock-node-6381/memurai.conf"), "a-typed-password")
 }
 
+func installsKeepsAndRenewsALicense(t *testing.T, m *machine) {
+	const copied, license = nodeFolder + "/memurai-license.txt", "\xff\xfel\x00\r\n"
+	m.write("license.txt", license)
+	assert.Empty(t, m.install(production+typed+licensed).output)
+	line := "\nlicense-file \"" + m.path(copied) + "\"\n"
+	assert.Contains(t, m.read(nodeConfig), line, "in the folder that the node's account may read")
+	assert.Equal(t, license, m.read(copied))
+	assert.Empty(t, m.install(production+licensed).restarts())
+
+	m.remove("license.txt")
+	r := m.install(production)
+	assert.Empty(t, r.output+r.restarts())
+	m.write("typed", "another-password")
+	assert.Equal(t, "stop 6379, start 6379", m.install(production+typed).restarts())
+	assert.Contains(t, m.read(nodeConfig), line)
+	assert.Equal(t, license, m.read(copied))
+
+	m.write("license.txt", "for next year")
+	assert.Equal(t, "stop 6379, start 6379", m.install(production+licensed).restarts())
+	assert.Equal(t, "for next year", m.read(copied))
+}
+
+func keepsALicenseThatWasAddedByHand(t *testing.T, m *machine) {
+	const line = `License-File "C:/licenses/ours.txt"`
+	m.install(production + typed)
+	m.write(nodeConfig, line+"\r\n"+m.read(nodeConfig)+"# license-file old.txt\r\n")
+	assert.Empty(t, m.install(production).output)
+	assert.True(t, strings.HasSuffix(m.read(nodeConfig), "\n"+line+"\n"), m.read(nodeConfig))
+	m.install(production + licensed)
+	assert.NotContains(t, m.read(nodeConfig), line)
+}
+
+func warnsOfTheLicenseForDevelopment(t *testing.T, m *machine) {
+	assert.Empty(t, m.install(nodes+typed).output, "an application host has no node")
+	for _, version := range []string{"4.2", "8.0", "0.0"} {
+		m.write("memurai-version", version)
+		assert.Contains(t, m.install(production).output, "stops the node after ten days", version)
+		assert.NotContains(t, m.read(nodeConfig), "license-file")
+	}
+}
+
+func givesOlderVersionsNoLicense(t *testing.T, m *machine) {
+	m.install(production + typed + licensed)
+	m.write("memurai-version", "4.1")
+	assert.Contains(t, m.install(production+licensed).output, "-LicenseFile is left out")
+	assert.NotContains(t, m.read(nodeConfig), "license-file")
+	assert.Empty(t, m.install(production).output)
+}
+
 func changesNothingWithWhatIf(t *testing.T, m *machine) {
 	preview := func(parameters string) {
 		before := m.state()
@@ -160,7 +215,7 @@ func changesNothingWithWhatIf(t *testing.T, m *machine) {
 		assert.Empty(t, r.calls)
 		assert.Equal(t, before, m.state())
 	}
-	preview(production + typed)
+	preview(production + typed + licensed)
 	m.install(production + typed)
 	m.write("typed", "another-password")
 	preview(nodes + " -Address 10.0.0.1 -Clients 10.0.1.12" + typed)
@@ -170,7 +225,7 @@ func changesNothingWithWhatIf(t *testing.T, m *machine) {
 func removesWhatItMade(t *testing.T, m *machine) {
 	m.write("service-Memurai", "memurai.exe --service-run")
 	before := m.state()
-	m.install(production + typed)
+	m.install(production + typed + licensed)
 	m.write(nodeFolder+"/appendonlydir/1.aof", "locks")
 	m.install("-Remove")
 	assert.Equal(t, before, m.state())
@@ -216,6 +271,9 @@ func refusesBadParameters(t *testing.T, m *machine) {
 		nodes + " -Address 10.0.0.2 -Clients Any":       "Clients",
 		"-Nodes 10.0.0.1":                               "Nodes",
 		"-Ports 6379, 6380, 6379":                       "listed twice",
+		"-LicenseFile nowhere.txt":                      "nowhere.txt is missing or empty",
+		"-LicenseFile scripts":                          "scripts is missing or empty",
+		"-LicenseFile ''":                               "LicenseFile",
 		"-Memurai nowhere.exe":                          "nowhere.exe is missing",
 	} {
 		assert.Empty(t, m.refuse(parameters, message).calls, parameters)

@@ -100,6 +100,7 @@ func (s *session) newMachine(t *testing.T) *machine {
 	m.write("Program Files/Memurai/memurai.exe", readFile(t, "testdata/bin/memurai.exe"))
 	m.write("scripts/Install-RedlockNodes.ps1", readFile(t, scriptPath))
 	m.write("typed", "a-typed-password")
+	m.write("license.txt", "a license")
 	m.write("calls", "")
 	return m
 }

@@ -61,6 +61,7 @@ func TestPowerShellScriptWritesAnyPassword(t *testing.T) {
 	for _, password := range oddPasswords {
 		m, port := s.newMachine(t), redistest.PortForTest(t)
 		m.write("typed", password)
+		m.write("memurai-version", "4.1") // like the server below, it needs no license
 		assert.Empty(t, m.install("-Ports "+port+typed).output)
 		var config struct{ Password any }
 		require.NoError(t, yaml.Unmarshal([]byte(m.read(configFile)), &config))

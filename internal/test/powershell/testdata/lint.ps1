@@ -6,7 +6,8 @@ param([string] $Path, [switch] $Example)
 $known = @{
     'ForEach-Object' = ''; 'Where-Object' = ''; 'Out-Null' = ''; 'Write-Host' = ''; 'Join-Path' = ''
     'Sort-Object' = 'Unique'; 'Select-Object' = 'Unique'; 'Set-StrictMode' = 'Version'; 'Start-Sleep' = 'Seconds'
-    'Get-Command' = 'Name'; 'Test-Path' = 'LiteralPath'; 'Get-Acl' = 'LiteralPath'; 'New-Item' = 'ItemType Path'
+    'Get-Command' = 'Name'; 'Get-Acl' = 'LiteralPath'; 'New-Item' = 'ItemType Path'; 'Write-Warning' = ''
+    'Test-Path' = 'LiteralPath PathType'; 'Get-Item' = 'LiteralPath'; 'Convert-Path' = 'LiteralPath'
     'Get-ChildItem' = 'LiteralPath Directory Force'; 'Remove-Item' = 'LiteralPath Recurse'
     'Get-CimInstance' = 'ClassName Filter'; 'Start-Service' = 'Name'; 'Stop-Service' = 'Name'
     'Get-NetTCPConnection' = 'State LocalPort ErrorAction'; 'Get-NetFirewallRule' = 'Name ErrorAction'

@@ -12,6 +12,11 @@ function Get-Acl($LiteralPath) {
     @{ Sddl = $owned ? 'O:BAG:SYD:' : 'O:S-1-5-21-1-2-3-1001G:SYD:' }
 }
 
+function Get-Item($LiteralPath) {
+    $version = [version]((Test-State memurai-version) ? "$(Get-State memurai-version)" : '4.2')
+    @{ VersionInfo = @{ ProductMajorPart = $version.Major; ProductMinorPart = $version.Minor } }
+}
+
 function Get-CimInstance($ClassName, $Filter) {
     $name = $Filter.Split("'")[1]
     if (Test-State "service-$name") {
