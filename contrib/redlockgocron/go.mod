@@ -3,11 +3,11 @@ module github.com/redlock-go/redlock/contrib/redlockgocron
 go 1.26.0
 
 require (
-	github.com/alicebob/miniredis/v2 v2.40.0
-	github.com/go-co-op/gocron/v2 v2.21.2
+	github.com/alicebob/miniredis/v2 v2.41.0
+	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/google/uuid v1.6.0
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20261230025522-1b7336c95092
+	github.com/redlock-go/redlock v0.0.0-20261230051426-423845204911
 	github.com/stretchr/testify v1.12.1
 )
 
@@ -20,5 +20,5 @@ require (
 	go.uber.org/goleak v1.3.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/sync v0.25.0 // indirect
-	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 )

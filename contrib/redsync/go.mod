@@ -3,10 +3,10 @@ module github.com/redlock-go/redlock/contrib/redsync
 go 1.26.0
 
 require (
-	github.com/alicebob/miniredis/v2 v2.40.0
+	github.com/alicebob/miniredis/v2 v2.41.0
 	github.com/go-redsync/redsync/v4 v4.18.1
 	github.com/redis/go-redis/v9 v9.23.0
-	github.com/redlock-go/redlock v0.0.0-20261230025522-1b7336c95092
+	github.com/redlock-go/redlock v0.0.0-20261230051426-423845204911
 	github.com/stretchr/testify v1.12.1
 )
 
@@ -16,5 +16,5 @@ require (
 	go.uber.org/atomic v1.12.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/sync v0.25.0 // indirect
-	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 )
