@@ -73,7 +73,7 @@ jobs:
         if: ${{ !cancelled() && steps.install.outcome == 'success' }}
         run: .\scripts\Install-RedlockNodes.ps1 -Remove
 
-      # Tests that pause a server or skew its clock skip themselves on Windows.
+      # Tests that pause a server, skew its clock or need it to look old skip themselves on Windows.
       - name: Test on real servers
         if: ${{ !cancelled() && steps.install.outcome == 'success' }}
         env: {REDLOCK_REQUIRE_SERVERS: "1", REDLOCK_LONG_TESTS: "1"}
@@ -87,14 +87,10 @@ jobs:
             'TestRealServersCheckFindsEveryFault'
             'TestRealServersCheckFindsWhatIsWrong'
             'TestRealServersCheckTellsOfARestart'
-            # These start nodes seconds apart, so they need servers that look old, which only Linux has.
-            'Test(SentinelSet|Cluster)AsOneOfThreeNodes.*'
-            'TestClustersAsThreeNodesOfferEverything'
             # This one expects the words of Unix for a port that is in use.
             'TestTakenPortIsReportedAsTaken'
             # This one starts servers through links whose names lack .exe.
             'TestServersMayBeOfSeveralVersions'
           ) | ForEach-Object { "^$_$" }
-          $unsuited += 'OffersEverythingThroughEveryKindOfClient$/beside_a_server' # also seconds apart
           # One package at a time, because many tests measure time.
           go test -p 1 -timeout 30m -skip ($unsuited -join '|') ./...

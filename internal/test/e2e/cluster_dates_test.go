@@ -72,6 +72,7 @@ func grantsEveryKind(t *testing.T, l *redlock.Locker, tag string) {
 
 func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	cluster := redistest.ReplicatedClusterForTest(t)
 	lockers := []*redlock.Locker{
 		openCluster(t, cluster),
@@ -110,6 +111,7 @@ func (prefixHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 
 func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove(t *testing.T) {
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	cluster := redistest.ClusterForTest(t)
 	var name string // lies on primary 1, and with the prefix on primary 0
 	for name == "" || wire.Slot("app:"+name) >= wire.Slots/redistest.Primaries {
@@ -161,6 +163,7 @@ func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove
 func TestClusterPausesTheSourceOfAMoveWhoseTargetRestarts(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	cluster, ctx := redistest.ClusterForTest(t), t.Context()
 	key := cluster.KeyOn(0, "key")
 	source, target := primaryOf(t, cluster, key), primaryOf(t, cluster, tagOn(cluster, 1))
@@ -184,6 +187,7 @@ func TestClusterPausesTheSourceOfAMoveWhoseTargetRestarts(t *testing.T) {
 func TestClusterPausesOnlyTheSlotsThatMoveWhenAShardJoins(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	cluster := redistest.ClusterForTest(t)
 	l, first, second := openCluster(t, cluster), tagOn(cluster, 0), tagOn(cluster, 1)
 	joiner := cluster.AddPrimary(redistest.ForTest)

@@ -131,6 +131,7 @@ func TestClusterIsFollowedWhenASlotHasLeftAPrimaryThatIsGone(t *testing.T) {
 
 func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.T) {
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	cluster := redistest.OneShardClusterForTest(t)
 	node, hook := withStuckReloads(t, cluster, "ClusterClient")
 	l := deployment{node}.open(t)

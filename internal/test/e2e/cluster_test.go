@@ -61,6 +61,7 @@ func TestClusterOffersEverythingThroughEveryKindOfClient(t *testing.T) {
 func TestClustersAsThreeNodesOfferEverything(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	var d deployment
 	var servers []*redistest.Server
 	for range 3 {
@@ -114,6 +115,7 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 
 func TestClusterPausesAShardAfterAPlannedFailoverBehindAWrapper(t *testing.T) {
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	cluster := redistest.ReplicatedClusterForTest(t)
 	failover := upset{happen: func() { cluster.FailOver(2) }, failover: true, hit: tagOn(cluster, 2), spared: tagOn(cluster, 0)}
 	isGuardedAgainst(t, failover, map[string]newClient{"wrapper": clusterClients(cluster)["wrapper"]})
@@ -122,6 +124,7 @@ func TestClusterPausesAShardAfterAPlannedFailoverBehindAWrapper(t *testing.T) {
 func TestClusterPausesTheShardOfAnyPrimaryThatCrashes(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	forEachPrimary(t, true, func(cluster *redistest.Cluster, i int) {
 		cluster.Crash(i)
 		cluster.Promote(i)
@@ -131,6 +134,7 @@ func TestClusterPausesTheShardOfAnyPrimaryThatCrashes(t *testing.T) {
 func TestClusterPausesTheShardOfAnyPrimaryThatRestarts(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	forEachPrimary(t, false, (*redistest.Cluster).Restart)
 }
 
@@ -218,6 +222,7 @@ func TestClusterIsNoCriticalFindingOfCheck(t *testing.T) {
 func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAMovingSlot(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
+	redistest.NeedOldServers(t)
 	cluster := redistest.ReplicatedClusterForTest(t)
 	kinds, tags := clusterClients(cluster), []string{tagOn(cluster, 0), tagOn(cluster, 1), tagOn(cluster, 2)}
 	w := startWorkload(t, []newClient{kinds["ClusterClient"], kinds["RouteRandomly"], kinds["wrapper"]}, tags)

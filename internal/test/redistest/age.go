@@ -1,6 +1,9 @@
 package redistest
 
 import (
+	"errors"
+	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +17,24 @@ func FreshForTest(tb testing.TB, n int, args ...string) []*Server {
 	tb.Helper()
 	servers, err := start(n, kind{fresh: true}, args)
 	return forTest(tb, servers, err)
+}
+
+// NeedOldServers skips the test unless new servers look minutes old, which takes Linux and a C compiler. A test needs
+// that if it starts nodes seconds apart, or asks for a long TTL without the exception for nodes that started together.
+// On Linux with REDLOCK_REQUIRE_SERVERS=1, the test fails instead.
+func NeedOldServers(tb testing.TB) {
+	tb.Helper()
+	probe := ForTest(tb, 1)[0]
+	info, err := ask(probe.addr, "INFO server")
+	must(tb, errors.Join(err, probe.Stop()))
+	const why = "needs servers that look old, which takes Linux and a C compiler (Debian, Ubuntu: apt-get install gcc libc6-dev)"
+	switch {
+	case guard.ParseInfo(info).AtLeast >= 5*time.Minute:
+	case runtime.GOOS == "linux" && os.Getenv(requireServers) == "1":
+		tb.Fatal(why)
+	default:
+		tb.Skip(why)
+	}
 }
 
 // awaitAge waits until Lockers no longer delay their first call for these servers. It passes over a
