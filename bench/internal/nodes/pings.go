@@ -24,6 +24,7 @@ type pings struct {
 	previous   time.Duration // the latest round trip
 	unanswered time.Duration // for how long pings have timed out since then
 	longest    time.Duration
+	silent     time.Duration // at the end of the run
 	failures   int64
 	lastError  string
 }
@@ -72,6 +73,7 @@ func (p *pings) failed(begun, took time.Duration, why string) {
 // cutShort notes a ping that the end of the run has cut short. It is a failure only if the node was hanging by then, or
 // had not answered any ping.
 func (p *pings) cutShort(begun, took time.Duration) {
+	p.silent = p.unanswered + took
 	if took >= p.hangs || p.scheduled.TotalCount()+p.failures == 0 {
 		p.failed(begun, took, "no answer within "+units.Time(units.Millis(took)))
 	}
@@ -97,7 +99,8 @@ func (p *pings) overTime(begun, took time.Duration, failed bool) {
 // figures returns what the pings tell of a run of this length.
 func (p *pings) figures(length time.Duration) result.Node {
 	return result.Node{
-		Ping: result.LatenciesOf(p.scheduled), Usual: result.LatenciesOf(p.usual), LongestUs: units.Micros(int64(p.longest)),
+		Ping: result.LatenciesOf(p.scheduled), Usual: result.LatenciesOf(p.usual),
+		LongestUs: units.Micros(int64(p.longest)), SilentUs: units.Micros(int64(max(p.silent, p.unanswered))),
 		Failures: p.failures, Error: p.lastError, Timeline: result.PingsOver(p.track, length),
 	}
 }

@@ -82,3 +82,13 @@ func TestANodeThatWasDownHasNotStalled(t *testing.T) {
 	p.answer(ms, time.Second)
 	require.EqualValues(t, 1e3, p.node().LongestUs)
 }
+
+func TestAStallThatTheEndOfTheRunCutsShortIsNoted(t *testing.T) {
+	p := newPinger()
+	p.hangs = 5 * time.Second
+	p.answer(ms, time.Second)
+	p.fail(pingLimit)
+	p.cutShort(p.now, 300*ms)
+	require.EqualValues(t, 1300e3, p.node().SilentUs)
+	require.EqualValues(t, 1e3, p.node().LongestUs, "it is not known to be a stall")
+}

@@ -151,6 +151,7 @@ type Node struct {
 	// These are zero in results of older versions.
 	Usual     Latencies `json:"usual"`      // the pings that were really sent, without those that met a stall
 	LongestUs float64   `json:"longest_us"` // the longest wait for an answer that came, even after a ping has timed out
+	SilentUs  float64   `json:"silent_us"`  // for how long it had left pings unanswered when the run ended
 }
 
 // Pinged is a node in a short piece of the measured time. A ping without an answer counts for as long
@@ -266,24 +267,24 @@ func (r *Result) Answering() int {
 	return n
 }
 
-// FloorOf takes the quorum-th smallest p50 among the answering nodes. The fastest nodes grant an acquire, and it
-// waits for the last node of the quorum.
+// FloorOf takes the quorum-th smallest p50 among the answering nodes, stalls aside. The fastest nodes grant an acquire,
+// and it waits for the last node of the quorum.
 func FloorOf(nodes []Node, quorum int, acquired Latencies) *Floor {
 	var answering []Node
 	for _, n := range nodes {
-		if n.Ping.Count > 0 {
+		if n.Usual.Count > 0 {
 			answering = append(answering, n)
 		}
 	}
 	if len(answering) < quorum || acquired.Count == 0 {
 		return nil
 	}
-	slices.SortStableFunc(answering, func(a, b Node) int { return cmp.Compare(a.Ping.P50, b.Ping.P50) })
+	slices.SortStableFunc(answering, func(a, b Node) int { return cmp.Compare(a.Usual.P50, b.Usual.P50) })
 	last := answering[quorum-1]
-	if acquired.P50 < last.Ping.P50 {
+	if acquired.P50 < last.Usual.P50 {
 		return nil // the pings waited for CPU, and not for the network
 	}
-	f := &Floor{Node: last.Node, P50: last.Ping.P50}
+	f := &Floor{Node: last.Node, P50: last.Usual.P50}
 	f.Over = units.Tenths(acquired.P50 - f.P50)
 	if f.P50 > 0 {
 		f.Ratio = math.Round(100*acquired.P50/f.P50) / 100

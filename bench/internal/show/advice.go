@@ -60,7 +60,7 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 	if ttl <= usualTTL {
 		text = "the usual 10 to 30 s leave enough time for renewals"
 	}
-	if s := longestStall(r); s.isOutage() {
+	if s := longestOf(stallsOf(r)); s.isOutage() {
 		text += ", unless a quorum stands still as " + s.where + " did"
 	}
 	text += ". Without renewal, take more than your work needs. A crashed holder blocks the key for a ttl"

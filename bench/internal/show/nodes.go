@@ -24,10 +24,10 @@ func sortNodes(r *result.Result) (fast, slow, unusable []result.Node) {
 			unusable = append(unusable, n)
 		}
 	}
-	slices.SortStableFunc(fast, func(a, b result.Node) int { return cmp.Compare(a.Ping.P50, b.Ping.P50) })
+	slices.SortStableFunc(fast, func(a, b result.Node) int { return cmp.Compare(a.Usual.P50, b.Usual.P50) })
 	for i := len(fast) - 1; i > 0; i-- {
-		next := fast[i-1].Ping.P50
-		if fast[i].Ping.P50 >= max(slowRatio*next, next+slowMicros) {
+		next := fast[i-1].Usual.P50
+		if fast[i].Usual.P50 >= max(slowRatio*next, next+slowMicros) {
 			return fast[:i], fast[i:], unusable
 		}
 	}
@@ -45,8 +45,8 @@ func isUsable(n result.Node, timeout time.Duration) bool {
 	return !down && n.Refuses == "" && asDuration(n.Usual.P50) < timeout
 }
 
-// longestPing is in microseconds. It includes the time of pings that timed out before one was answered.
-func longestPing(n result.Node) float64 { return max(n.Ping.Max, n.LongestUs) }
+// longestPing is in microseconds. It includes the time of pings that timed out, or that the end of the run cut short.
+func longestPing(n result.Node) float64 { return max(n.Ping.Max, n.LongestUs, n.SilentUs) }
 
 // nodeTimeout is that of the run's lockers.
 func nodeTimeout(r *result.Result) time.Duration { return asDuration(r.Inputs.NodeTimeoutMs * 1e3) }
@@ -69,9 +69,9 @@ func adviseSlow(r *result.Result) []advice {
 	if len(slow) > 1 {
 		subject, answer, them = "slow nodes", "%s answer in %s or more", "them"
 	}
-	p50 := slow[0].Ping.P50
+	p50 := slow[0].Usual.P50
 	spare := len(fast) - r.Quorum // negative if a quorum needs slow nodes
-	text := fmt.Sprintf(answer+", %.0f × the next", nodeNames(slow), units.Latency(p50), p50/fast[len(fast)-1].Ping.P50)
+	text := fmt.Sprintf(answer+", %.0f × the next", nodeNames(slow), units.Latency(p50), p50/fast[len(fast)-1].Usual.P50)
 	switch {
 	case spare > 0:
 		text += fmt.Sprintf(": the quorum does not wait for %s unless %d faster nodes fail", them, spare+1)
@@ -94,10 +94,10 @@ func nodeTiles(r *result.Result) []tile {
 			Text: unusableText(r)})
 	}
 	for _, a := range adviseSlow(r) {
-		tiles = append(tiles, tile{Name: a.Subject, Value: units.Latency(slow[0].Ping.P50), Text: a.Text})
+		tiles = append(tiles, tile{Name: a.Subject, Value: units.Latency(slow[0].Usual.P50), Text: a.Text})
 	}
 	for _, a := range adviseStalls(r) {
-		tiles = append(tiles, tile{Name: "longest stall", Value: longestStall(r).lengthText(), Text: a.Text})
+		tiles = append(tiles, tile{Name: "longest stall", Value: longestOf(stallsOf(r)).lengthText(), Text: a.Text})
 	}
 	return tiles
 }

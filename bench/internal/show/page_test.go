@@ -81,7 +81,7 @@ func TestReportTellsTheFiguresInSentences(t *testing.T) {
 	text := words(page)
 	for _, part := range []string{
 		"On 5 nodes, 16 callers took 12,345 locks in 3.00 s: 4,115 a second.",
-		"Half of the acquires took no longer than 450 µs (p50), 99 of 100 no longer than 1.23 ms (p99).",
+		"Half of the granted acquires took no longer than 450 µs (p50), 99 of 100 no longer than 1.23 ms (p99).",
 		"Failed: 3 of 12,348 (0.02 %) at acquire.", "redlock-bench, 2026-11-29 20:00:00 UTC",
 		"The floor is 300 µs: the p50 of pings to the 3rd fastest node, a:1.", "1.50 times the floor",
 		`acquire, held, for example: redlock: acquire "k": the key is held`, "c:1 left pings unanswered, the last with: dial tcp",

@@ -2,6 +2,7 @@ package show
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -27,11 +28,15 @@ func pageHeadline(r *result.Result) []string {
 			failureSentence(r),
 		}
 	}
+	acquires := "acquires"
+	if r.FirstFailure() != "" {
+		acquires = "granted acquires"
+	}
 	return []string{
 		fmt.Sprintf("On %s, %s took %s in %s: %s a second.", on, load, units.Counted(int(r.Locks()), "lock"),
 			solid(units.Time(r.MeasuredMs)), units.Rate(acquired.PerSecond)),
-		fmt.Sprintf("Half of the acquires took no longer than %s (p50), 99 of 100 no longer than %s (p99)%s.",
-			solid(units.Latency(acquired.P50)), solid(units.Latency(acquired.P99)), waitText(r)),
+		fmt.Sprintf("Half of the %s took no longer than %s (p50), 99 of 100 no longer than %s (p99)%s.",
+			acquires, solid(units.Latency(acquired.P50)), solid(units.Latency(acquired.P99)), waitText(r)),
 		failureSentence(r) + lateness(r),
 	}
 }
@@ -141,10 +146,13 @@ func floorSentence(r *result.Result) string {
 	default:
 		return "An acquire took less time than a ping to " + last + " (p50), so the pings give no floor."
 	}
-	f := r.Floor
-	sentence := fmt.Sprintf("The floor is %s: the p50 of pings to %s, %s. No quorum can answer sooner. "+
+	f, aside := r.Floor, ""
+	if slices.ContainsFunc(r.Nodes, func(n result.Node) bool { return n.Node == f.Node && n.Ping.P50 > 1.1*f.P50 }) {
+		aside = ", stalls aside"
+	}
+	sentence := fmt.Sprintf("The floor is %s: the p50 of pings to %s, %s%s. No quorum can answer sooner. "+
 		"An acquire took %s (p50), %.2f times the floor.",
-		units.Latency(f.P50), last, f.Node, units.Latency(r.Results[result.Acquire].P50), f.Ratio)
+		units.Latency(f.P50), last, f.Node, aside, units.Latency(r.Results[result.Acquire].P50), f.Ratio)
 	if r.Inputs.Loop == result.OpenLoop {
 		sentence += " That counts from the schedule, with the time before a late start."
 	}

@@ -2,6 +2,7 @@ package show
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -15,18 +16,21 @@ const (
 	longestToOutlast = 10 * time.Second
 
 	// On a busy machine, a wait is blamed on a node only if it is this many times as long as the tool's own longest stall.
-	ownStalls = 4
+	ownStalls = 2
 )
 
 // stall is a time for which an answer was held up. The zero value stands for none.
 type stall struct {
 	where  string // a node, or aCall
 	length time.Duration
+	isOpen bool // the run has ended in it
 }
 
 const aCall = "a call"
 
-func (s stall) isOutage() bool     { return s.length > longestToOutlast }
+// isOutage reports whether a stall is too long to outlast, or may be.
+func (s stall) isOutage() bool { return s.length > longestToOutlast || s.isOpen }
+
 func (s stall) lengthText() string { return units.Latency(float64(s.length) / 1e3) }
 
 // withoutFaults leaves out the nodes of -fault, whose pings measure the fault.
@@ -36,29 +40,32 @@ func withoutFaults(r *result.Result) []result.Node {
 	})
 }
 
-// stallsOf returns the longest stall of each node that has had one, however short.
+// stallsOf returns the longest stall of each node, however short, and the longer ones in which the run has ended.
 func stallsOf(r *result.Result) (stalls []stall) {
 	var least, longestPing time.Duration
 	if r.IsBusy() {
 		least = ownStalls * asDuration(r.Machine.StallMs*1e3)
 	}
 	for _, n := range withoutFaults(r) {
-		longest := asDuration(n.LongestUs)
-		longestPing = max(longestPing, longest)
-		if longest > max(least, 2*asDuration(n.Usual.P50)) {
-			stalls = append(stalls, stall{n.Node, longest})
+		longest, silent, usual := asDuration(n.LongestUs), asDuration(n.SilentUs), asDuration(n.Usual.P50)
+		longestPing = max(longestPing, longest, silent)
+		if longest > max(least, 2*usual) {
+			stalls = append(stalls, stall{where: n.Node, length: longest})
+		}
+		if n.Usual.Count > 0 && silent > max(least, 2*usual, result.LeastStall, time.Duration(stallsToWait*float64(longest))) {
+			stalls = append(stalls, stall{where: n.Node, length: silent, isOpen: true})
 		}
 	}
 	// A node may answer pings while it holds up writes. Shorter calls may just have queued in this process.
 	call := asDuration(r.LongestCallUs)
 	if call > max(least, libraryNodeTimeout, 2*longestPing) && len(r.Faults) == 0 {
-		stalls = append(stalls, stall{aCall, call})
+		stalls = append(stalls, stall{where: aCall, length: call})
 	}
 	return stalls
 }
 
-func longestStall(r *result.Result) (longest stall) {
-	for _, s := range stallsOf(r) {
+func longestOf(stalls []stall) (longest stall) {
+	for _, s := range stalls {
 		if s.length > longest.length {
 			longest = s
 		}
@@ -66,26 +73,51 @@ func longestStall(r *result.Result) (longest stall) {
 	return longest
 }
 
-// adviseStalls names the nodes that have stalled for long enough to matter.
+// toOutlast returns the longest stall that a node timeout should outlast.
+func toOutlast(r *result.Result) stall {
+	return longestOf(slices.DeleteFunc(stallsOf(r), stall.isOutage))
+}
+
+// quorumWait returns the longest time for which stalls or distance can have kept a call from a quorum. It is
+// math.MaxInt64 if a quorum needs a node that was out of service.
+func quorumWait(r *result.Result) time.Duration {
+	stalls := stallsOf(r)
+	var waits []time.Duration
+	for _, n := range r.Nodes {
+		own := longestOf(slices.DeleteFunc(slices.Clone(stalls), func(s stall) bool { return s.where != n.Node && s.where != aCall }))
+		wait := max(own.length, asDuration(n.Usual.P50))
+		if own.isOutage() || n.Usual.Count == 0 || n.Refuses != "" || n.Failures > 0 && own.length == 0 {
+			wait = math.MaxInt64
+		}
+		waits = append(waits, wait)
+	}
+	slices.Sort(waits)
+	return waits[r.Quorum-1]
+}
+
+// adviseStalls names the stalls that are long enough to matter.
 func adviseStalls(r *result.Result) []advice {
-	longest := longestStall(r)
-	if longest.length < result.LeastStall {
+	a := advice{Subject: "stalls"}
+	var parts []string
+	for _, s := range stallsOf(r) {
+		switch {
+		case s.length < result.LeastStall:
+		case s.where == aCall:
+			parts = append(parts, "a call took "+s.lengthText()+", far longer than any ping")
+		case s.isOpen:
+			parts = append(parts, s.where+" gave no answer for the last "+s.lengthText()+" of the run")
+		case s.isOutage():
+			parts = append(parts, s.where+" gave no answer for "+s.lengthText()+", which no node timeout should outlast")
+		default:
+			parts = append(parts, s.where+" gave no answer for up to "+s.lengthText())
+		}
+		a.Warning = a.Warning || s.isOutage()
+	}
+	if parts == nil {
 		return nil
 	}
-	if longest.where == aCall {
-		return []advice{{Subject: "stalls", Text: "a call took " + longest.lengthText() + ", far longer than any ping"}}
-	}
-	var names []string
-	for _, s := range stallsOf(r) {
-		if s.length >= result.LeastStall {
-			names = append(names, s.where)
-		}
-	}
-	text := fmt.Sprintf("%s gave no answer for up to %s", strings.Join(names, ", "), longest.lengthText())
-	if longest.isOutage() {
-		text += ". That is an outage, which no node timeout should outlast"
-	}
-	return []advice{{Subject: "stalls", Text: text, Warning: longest.isOutage()}}
+	a.Text = strings.Join(parts, "; ")
+	return []advice{a}
 }
 
 // sweepStalls tells of the stalls in a sweep, or returns "".
@@ -94,7 +126,7 @@ func sweepStalls(s result.Sweep) string {
 	var at result.Step
 	runs := 0
 	for _, r := range s.Runs {
-		found := longestStall(r)
+		found := longestOf(stallsOf(r))
 		if found.length < result.LeastStall {
 			continue
 		}

@@ -52,12 +52,12 @@ func TestOnABusyMachineOnlyAFarLongerStallIsTheNodes(t *testing.T) {
 }
 
 func TestAdviceNeverContradictsCallsThatTimedOut(t *testing.T) {
-	require.Regexp(t, `^WARNING unknown: 92 calls timed out although .* -node-timeout 2s$`,
+	require.Regexp(t, `^WARNING unknown: 92 calls timed out although .* -node-timeout 2s -ttl 10s$`,
 		advised(stalled(3, 92), "node timeout"))
 
 	outage := stalled(60_000, 92)
-	require.Contains(t, advised(outage, "node timeout"), "WARNING unknown: 92 calls timed out while a node was out of service")
-	require.Contains(t, advised(outage, "stalls"), "WARNING a:1, b:1 gave no answer for up to 60.0 s. That is an outage")
+	require.Contains(t, advised(outage, "node timeout"), "WARNING unknown: 92 calls timed out, and too many nodes were out of")
+	require.Contains(t, advised(outage, "stalls"), "b:1 gave no answer for 60.0 s, which no node timeout should outlast")
 	require.Contains(t, advised(outage, "ttl"), "for renewals, unless a quorum stands still as b:1 did")
 
 	faults := stalled(600, 92)
@@ -67,6 +67,35 @@ func TestAdviceNeverContradictsCallsThatTimedOut(t *testing.T) {
 	shortTTL := stalled(120, 92)
 	shortTTL.Inputs.TTLMs = 200
 	require.Contains(t, advised(shortTTL, "node timeout"), "is enough. With the ttl below, that would have avoided 92")
+}
+
+func TestOnlyAStallThatLeftNoQuorumExplainsFailures(t *testing.T) {
+	r := stalled(600, 92)
+	r.Nodes[0].LongestUs = 0
+	require.Contains(t, advised(r, "node timeout"), "unknown: 92 calls timed out although a quorum answered")
+
+	r = stalled(600, 92)
+	r.Nodes[2].LongestUs = 11e6
+	require.Contains(t, advised(r, "node timeout"), "to 1 s. That would have avoided up to 92 of", "beside an outage")
+}
+
+func TestAStallAtTheEndOfTheRunIsNamedButHasNoKnownLength(t *testing.T) {
+	r := stalled(300, 92)
+	r.Nodes[0].SilentUs, r.Nodes[1].SilentUs = 200e3, 200e3
+	require.Contains(t, advised(r, "node timeout"), "would have avoided 92 of", "it is like the others so far")
+
+	r.Nodes[0].SilentUs, r.Nodes[1].SilentUs = 3.8e6, 3.8e6
+	require.Contains(t, advised(r, "stalls"), "b:1 gave no answer for the last 3.80 s of the run")
+	require.Regexp(t, `^WARNING unknown: 92 calls .* silent at the end of the run`, advised(r, "node timeout"))
+	require.Regexp(t, `\nb:1 .* 3\.80 s +0\n`, rendered(t, r))
+}
+
+func TestStallsMakeNeitherAFloorNorASlowNode(t *testing.T) {
+	r := stalled(800, 0)
+	r.Nodes[0].Ping.P50, r.Nodes[1].Ping.P50 = 98e3, 98e3
+	r.Floor = result.FloorOf(r.Nodes, r.Quorum, result.Latencies{Count: 1, P50: 300})
+	require.Contains(t, floorSentence(r), "The floor is 77.8 µs: the p50 of pings to the 2nd fastest node, b:1, stalls aside.")
+	require.Empty(t, adviseSlow(r))
 }
 
 func TestAStallThatOnlyCallsMeetIsOutlastedToo(t *testing.T) {
@@ -82,7 +111,7 @@ func TestAStallThatOnlyCallsMeetIsOutlastedToo(t *testing.T) {
 
 func TestTablesAndPagesShowStalls(t *testing.T) {
 	r := stalled(2500, 0)
-	require.Contains(t, words(reported(t, r)), "longest stall 2.50 s a:1, b:1 gave no answer for up to 2.50 s.")
+	require.Contains(t, words(reported(t, r)), "longest stall 2.50 s a:1 gave no answer for up to 2.25 s; b:1 gave no answer for up to 2.50 s.")
 	require.Regexp(t, `\nb:1 .* 2\.50 s +0\n`, rendered(t, r))
 
 	swept := &result.SweepResult{Sweep: result.Sweep{Over: result.OverCallers, Runs: []*result.Result{stalled(3, 0), r}}}

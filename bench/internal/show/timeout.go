@@ -2,6 +2,8 @@ package show
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -19,8 +21,8 @@ const (
 // trips and for the longest stall.
 func adviseNodeTimeout(r *result.Result) (time.Duration, advice) {
 	timeout, a := timeoutForRoundTrips(r)
-	s := longestStall(r)
-	if outlasting := niceAbove(time.Duration(stallsToWait * float64(s.length))); outlasting > timeout && !s.isOutage() {
+	s := toOutlast(r)
+	if outlasting := niceAbove(time.Duration(stallsToWait * float64(s.length))); outlasting > timeout {
 		timeout = outlasting
 		a = atLeast(timeout, fmt.Sprintf(", %g times the longest stall (%s, %s)", stallsToWait, s.where, s.lengthText()))
 	}
@@ -44,18 +46,15 @@ func weighTimeouts(r *result.Result, timeout time.Duration, a advice) advice {
 	timedOut := units.Counted(int(r.TimedOutCalls()), "call")
 	ttl := asDuration(r.Inputs.TTLMs * 1e3)
 	allowed := min(nodeTimeout(r), ttl/4) // as the library limits it
-	longest := longestStall(r).length
-	for _, n := range withoutFaults(r) {
-		longest = max(longest, asDuration(n.Ping.P50))
-	}
+	wait := quorumWait(r)
 	_, _, unusable := sortNodes(r)
 	switch {
-	case longest >= allowed*3/4 && timeout > longest: // a ping may begin later than the call
+	case wait >= allowed*3/4 && timeout > wait: // a ping may begin later than the call
 		subject, bound := "That", ""
 		if timeout > ttl/4 {
 			subject = "With the ttl below, that"
 		}
-		if len(unusable)+len(r.Faults) > 0 {
+		if len(unusable)+len(r.Faults) > 0 || slices.ContainsFunc(stallsOf(r), stall.isOutage) {
 			bound = "up to "
 		}
 		a.Text += fmt.Sprintf(". %s would have avoided %s%s of %s", subject, bound, units.Count(r.TimedOutCalls()),
@@ -63,13 +62,16 @@ func weighTimeouts(r *result.Result, timeout time.Duration, a advice) advice {
 	case len(r.Faults) > 0:
 		a.Text += ". That leaves out the faults, with which " + timedOut + " timed out"
 		return a
-	case len(unusable) > 0 || longestStall(r).isOutage():
-		a.Text = "unknown: " + timedOut + " timed out while a node was out of service. Mend that, and measure again"
+	case wait == math.MaxInt64:
+		a.Text = "unknown: " + timedOut + " timed out, and too many nodes were out of service, or were silent at the end " +
+			"of the run. Measure again"
 	case r.IsBusy():
 		a.Text = "this machine was too busy to tell why " + timedOut + " timed out. Measure on a quiet one"
 	default:
-		a.Text = "unknown: " + timedOut + " timed out although the nodes answered pings in time, as when they hold up " +
-			"only writes. To see for how long, measure again with -node-timeout " + units.Short(max(2*time.Second, 2*allowed))
+		longer := max(2*time.Second, 2*nodeTimeout(r))
+		a.Text = fmt.Sprintf("unknown: %s timed out although a quorum answered pings in time, as when nodes hold up only "+
+			"writes. To see for how long, measure again with -node-timeout %s -ttl %s",
+			timedOut, units.Short(longer), units.Short(max(ttl, 5*longer)))
 	}
 	a.Warning = true
 	return a
