@@ -20,7 +20,7 @@ test:
 
 # The race detector on the core of the library. `.ci/run race` has all packages.
 race:
-	go test -race -short . ./redlocktest $(addprefix ./internal/,lease round nodeset node opaque cluster handshake listener guard waiting pacer)
+	go test -race -short . ./redlocktest ./internal/lock/... ./internal/transport/...
 
 # All tests of the adapters, also the long ones, on real servers.
 contrib:

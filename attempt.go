@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/nodeset"
-	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/round"
 )
 
 // This file leads from a call to its rounds. Each step below calls the next step, and may repeat it for the reason

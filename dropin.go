@@ -6,9 +6,9 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/dropin"
-	"github.com/redlock-go/redlock/internal/guard"
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 )
 
 // This file exists only for contrib/redsync. Package dropin documents the functions that are set here.

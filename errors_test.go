@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/round"
 )
 
 var allClasses = []error{ErrNotAcquired, ErrHeld, ErrNoQuorum, ErrLost, ErrReleased, ErrClosed}

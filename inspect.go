@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/check"
-	"github.com/redlock-go/redlock/internal/keyname"
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // Inspect and Check ask the nodes questions for operators, and change no lock.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

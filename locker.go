@@ -7,15 +7,15 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/address"
-	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/lookup"
-	"github.com/redlock-go/redlock/internal/nodeset"
-	"github.com/redlock-go/redlock/internal/test/seam"
-	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/lookup"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

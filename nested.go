@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/redlock-go/redlock/internal/keyname"
-	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // Reentrant lets calls of Do and TryDo nest. If the ctx of a call descends from the function of an outer call on the

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/address"
-	"github.com/redlock-go/redlock/internal/chance"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/deadtoken"
-	"github.com/redlock-go/redlock/internal/guard"
-	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/lock/deadtoken"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // Option sets up a Locker. Open and New check all options.

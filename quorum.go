@@ -3,13 +3,13 @@ package redlock
 import (
 	"golang.org/x/sync/errgroup"
 
-	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 )
 
 // This file tells how one command reaches all nodes in parallel, and when enough of them have agreed.
 
 // startWorkers runs one worker for each node in an errgroup, which Close waits for. A worker owns the queue and the
-// connection of its node. To fan out a command, a round (internal/round) puts one call into each queue, and then
+// connection of its node. To fan out a command, a round (internal/lock/round) puts one call into each queue, and then
 // sleeps until the replies have decided, the node timeout is over, or ctx ends.
 //
 // Redlock is usually written with an errgroup for each round, and one goroutine for each node's vote. Workers that
@@ -31,7 +31,7 @@ func startWorkers(workers *errgroup.Group, nodes []*nodeset.Node) {
 // majority returns the quorum for this many configured nodes, whether or not they answer. Any two majorities
 // share a node, and a node holds one token for a key, so two clients cannot both have a quorum.
 //
-// A round (internal/round) counts each node as granted, refused or failed, and silence is a failure. It is won
+// A round (internal/lock/round) counts each node as granted, refused or failed, and silence is a failure. It is won
 // at the quorum-th grant, without waiting for the other nodes. With five nodes, an acquire ends like this:
 //
 //	granted  refused  failed

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -25,7 +25,7 @@ import (
 // holds the token, so a client that has lost its lock cannot touch the next holder's. A renewal needs a majority
 // too, and gives a validity in the same way. A holder also heals nodes that lack its key by storing it again.
 // Such a node votes from the next renewal on, so healing cannot win a round that was lost. Nodes that restart
-// are healed without waiting for a renewal (internal/lease/gap.go).
+// are healed without waiting for a renewal (internal/lock/lease/gap.go).
 //
 // The packages below do each step, and deal with replies that are late or lost, and with restarts. To check them,
 // read round.Tally (the count), and in package lease Begin (too late?) and applyRenewal (the new validity).

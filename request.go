@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/guard"
-	"github.com/redlock-go/redlock/internal/jobretry"
-	"github.com/redlock-go/redlock/internal/keyname"
-	"github.com/redlock-go/redlock/internal/lease"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // An option for one call is a field of acquireConfig, a function that sets it, and a check of its value in

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/guard"
-	"github.com/redlock-go/redlock/internal/keyname"
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/nodeset"
-	"github.com/redlock-go/redlock/internal/round"
-	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // Resume takes over a lock that is held. token is Lock.Token of the former handle, from this

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/jobretry"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
 )
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.

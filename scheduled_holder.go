@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/deadtoken"
-	"github.com/redlock-go/redlock/internal/jobretry"
-	"github.com/redlock-go/redlock/internal/keyname"
+	"github.com/redlock-go/redlock/internal/lock/deadtoken"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // This file decides whether the value that has refused a scheduled job is a run of that job. A node may execute an attempt

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/nodeset"
-	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/chance"
-	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 )
 
 func TestSampleHasDifferentPermitsBelowTheLimit(t *testing.T) {

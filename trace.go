@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -6,11 +6,11 @@ import (
 	"sync"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
 )
 
-// A caller of Acquire waits in two stages. First it waits in its Locker's line (internal/waiting) for a place, which is
+// A caller of Acquire waits in two stages. First it waits in its Locker's line (internal/lock/waiting) for a place, which is
 // the right to ask the nodes. A line has one place for a plain lock, n places with Permits(n), and 1,024 places for
 // readers. Once the caller has a place, it waits with the callers of all other processes in the key's waiting list.
 // That list is on one node, the gate of the key, which all Lockers find by hashing:

@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // PasswordAdvice says where the tools want a password that was given with the nodes.

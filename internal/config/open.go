@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 var guards = map[string]redlock.GuardMode{

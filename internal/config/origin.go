@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
 // Origin names the keys as the nodes store them, and says where the prefix and the nodes were set:

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
 // fields maps the name of each setting to the place of its value.

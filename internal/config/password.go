@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/config/textfile"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

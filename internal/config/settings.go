@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // Settings name the nodes and say how to speak to them. A flag comes before the environment, and

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/config/textfile"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

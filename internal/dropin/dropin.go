@@ -10,8 +10,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/lease"
-	"github.com/redlock-go/redlock/internal/round"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/config"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
 // Read reads a document of -json. An error names the file and says what to do.

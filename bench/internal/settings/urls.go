@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/config"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // parseNodes splits and checks the list of -nodes. Errors name nodes by their position or address, never by their URL.

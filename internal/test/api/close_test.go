@@ -18,11 +18,11 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/node"
-	"github.com/redlock-go/redlock/internal/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
-	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/node"
 )
 
 // startWork calls a recipe in the background, with a function that needs some time to stop.

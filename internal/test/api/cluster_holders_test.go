@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/handshake"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/long"
-	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/node"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

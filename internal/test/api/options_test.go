@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

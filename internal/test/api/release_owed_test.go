@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	remote "github.com/redlock-go/redlock/internal/node"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
+	remote "github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 

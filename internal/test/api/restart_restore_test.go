@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/long"
-	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
-	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )

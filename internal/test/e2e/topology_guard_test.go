@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 )
 
 // briefTTL is short enough to sit out its guard window, and leaves a round the time of a patient Locker.

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/test/dns"
 	"github.com/redlock-go/redlock/internal/test/resp"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // Host is the name of all servers. It is as long as their address, so it can replace that in their replies.

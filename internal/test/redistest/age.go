@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 )
 
 // FreshForTest is ForTest for a new deployment: the servers tell their true age, and it returns as

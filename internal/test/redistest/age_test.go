@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/guard"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 )
 
 func TestServersLookOldUnlessFreshOrRestarted(t *testing.T) {

@@ -3,7 +3,7 @@ package sim
 // crowdControls break the rules for many waiters at different distances.
 var crowdControls = []control{
 	{name: "who releases asks all nodes again", rule: NobodyStarves, episode: "crowd", mutations: []mutation{{
-		"internal/lease/handover.go",
+		"internal/lock/lease/handover.go",
 		"h.places[i].Crowd()",
 		"",
 	}}},
@@ -13,7 +13,7 @@ var crowdControls = []control{
 		"if true then",
 	}}},
 	{name: "a node with another token is not healed", rule: HoldersStay, episode: "crowd", from: 28, mutations: []mutation{{
-		"internal/lease/heal.go",
+		"internal/lock/lease/heal.go",
 		"reason == ErrOtherToken || ",
 		"",
 	}}},

@@ -3,84 +3,84 @@ package sim
 // episodeControls break the rules for common restarts, lost time and handing over.
 var episodeControls = []control{
 	{name: "holders do not restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
-		"internal/lease/restore.go",
+		"internal/lock/lease/restore.go",
 		"newBacklog(n, run, held), newBacklog(n, run, kept)",
 		"newBacklog(n, run, held[:0]), newBacklog(n, run, kept[:0])",
 	}}},
 	{name: "no time to restore", rule: OneHolder, episode: "power cut", mutations: []mutation{{
-		"internal/guard/age.go",
+		"internal/lock/guard/age.go",
 		"max(n.opens.Ago(now), Grace-now.Ago(n.ready))",
 		"0",
 	}}},
 	{name: "a restored key has no allowance", rule: KeysOutlast, episode: "power cut", mutations: []mutation{{
-		"internal/lease/heal.go",
+		"internal/lock/lease/heal.go",
 		"l.table.cfg.Drift.TTLFor(left)",
 		"wholeMillis(left)+1e6",
 	}}},
 	{name: "holders do not watch silent nodes", rule: OneHolder, episode: "power cut", mutations: []mutation{{
-		"internal/lease/table.go",
+		"internal/lock/lease/table.go",
 		"t.watchNodes(true)",
 		"t.watchNodes(false)",
 	}}},
 	{name: "nodes without a vote get the token", rule: NoVoteNoKey, episode: "power cut", mutations: []mutation{{
-		"internal/lease/acquire.go",
+		"internal/lock/lease/acquire.go",
 		"case why != nil:",
 		"case false:",
 	}, {
-		"internal/lease/renew.go",
+		"internal/lock/lease/renew.go",
 		"; why != nil {",
 		"; why != nil && e.cmd == resumeCmd {",
 	}, {
-		"internal/lease/operation.go",
+		"internal/lock/lease/operation.go",
 		"case x.round.IsStale(i):",
 		"default:",
 	}}},
 	{name: "the rest of MinHold is not restored", rule: MinHoldLasts, episode: "power cut", mutations: []mutation{{
-		"internal/lease/heal.go",
+		"internal/lock/lease/heal.go",
 		" && l.stage != kept",
 		"",
 	}}},
 	{name: "a key lost in a restart is a refusal", rule: LocksLive, episode: "power cut", from: 162, mutations: []mutation{{
-		"internal/lease/renew.go",
+		"internal/lock/lease/renew.go",
 		"reply.vote, reply.err = round.Retry, errForgot",
 		"",
 	}}},
 	{name: "votes for a renewal outlive their nodes", rule: KeysOutlast, episode: "slow vote", mutations: []mutation{{
-		"internal/lease/renew.go",
+		"internal/lock/lease/renew.go",
 		"r.Won() && !e.stands(now)",
 		"false",
 	}, {
-		"internal/lease/renew.go", // or the nodes that missed the renewal would make up the quorum
+		"internal/lock/lease/renew.go", // or the nodes that missed the renewal would make up the quorum
 		"e.healMissing()",
 		"",
 	}}},
 	{name: "a late restore keeps the lock", rule: LossIsTold, episode: "absent holder", mutations: []mutation{{
-		"internal/lease/gap.go",
+		"internal/lock/lease/gap.go",
 		"gaps >= l.nodes.Quorum",
 		"gaps > len(l.on)",
 	}}},
 	{name: "GuardStrict cuts MinHold short", rule: MinHoldLasts, episode: "absent holder", mutations: []mutation{{
-		"internal/guard/age.go",
+		"internal/lock/guard/age.go",
 		"longest = max(longest, r.MinHold)",
 		"",
 	}}},
 	{name: "a failed restore keeps the lock", rule: OneHolder, episode: "stale snapshots", mutations: []mutation{{
-		"internal/lease/gap.go",
+		"internal/lock/lease/gap.go",
 		"return overdue",
 		"return inTime",
 	}}},
 	{name: "GuardBrief ignores loading", rule: OneHolder, episode: "brief restarts", mutations: []mutation{{
-		"internal/guard/guard.go",
+		"internal/lock/guard/guard.go",
 		"nodes[node] = was.told(",
 		"s.Loaded = s.Loaded && !(g.Brief && was.Runs == 0)\nnodes[node] = was.told(",
 	}}},
 	{name: "GuardBrief waits for old nodes", rule: FreeIsGranted, episode: "brief restarts", mutations: []mutation{{
-		"internal/guard/age.go",
+		"internal/lock/guard/age.go",
 		"return min(left, Grace-now.Ago(n.ready))",
 		"return Grace - now.Ago(n.ready)",
 	}}},
 	{name: "GuardBrief excuses a late restore", rule: LossIsTold, episode: "brief absence", mutations: []mutation{{
-		"internal/lease/gap.go",
+		"internal/lock/lease/gap.go",
 		"id.Replaced, g.Brief:",
 		"id.Replaced:",
 	}}},
@@ -90,45 +90,45 @@ var episodeControls = []control{
 		"return false, nil",
 	}}},
 	{name: "lost time costs votes", rule: FreeIsGranted, episode: "corrected clocks", mutations: []mutation{{
-		"internal/lease/losttime.go",
+		"internal/lock/lease/losttime.go",
 		"complete && len(loss.nodes) < max(2, t.nodes.Quorum)",
 		"complete",
 	}, {
-		"internal/lease/operation.go",
+		"internal/lock/lease/operation.go",
 		"	case x.cmd == resumeCmd &&",
 		"	case x.cmd.op == OpAcquire && l.nodes.Node(i).LostTime() > 0:\n		why = errUnidentified\n	case x.cmd == resumeCmd &&",
 	}}},
 	{name: "time lost on a quorum is ignored", rule: KeysOutlast, episode: "paused machine", mutations: []mutation{{
-		"internal/lease/losttime.go",
+		"internal/lock/lease/losttime.go",
 		"if len(loss.nodes) >= t.nodes.Quorum {",
 		"if false {",
 	}}},
 	{name: "a jump of the wall clock is ignored", rule: KeysOutlast, episode: "paused machine", mutations: []mutation{{
-		"internal/lease/losttime.go",
+		"internal/lock/lease/losttime.go",
 		"> wallJump {",
 		"> time.Hour {",
 	}}},
 	{name: "resumers share the token", rule: OneHolder, episode: "competing resumes", mutations: []mutation{{
-		"internal/lease/resume.go",
+		"internal/lock/lease/resume.go",
 		"if from.KeepToken {",
 		"if true {",
 	}}},
 	{name: "a resumption keeps the fence", rule: FencesGrow, episode: "competing resumes", mutations: []mutation{{
-		"internal/lease/fence.go",
+		"internal/lock/lease/fence.go",
 		"largest == 0 || l.former != nil",
 		"largest == 0",
 	}}},
 	{name: "a failed resumption keeps its token", rule: KeysOutlast, episode: "competing resumes", mutations: []mutation{{
-		"internal/lease/resume.go",
+		"internal/lock/lease/resume.go",
 		"l.former != nil && p.mayHold()",
 		"false && p.mayHold()",
 	}}},
 	{name: "the heir leaves the former token behind", rule: KeysEnd, episode: "competing resumes", mutations: []mutation{{
-		"internal/lease/release.go",
+		"internal/lock/lease/release.go",
 		"	l.releaseFormer()\n",
 		"",
 	}, {
-		"internal/lease/heal.go",
+		"internal/lock/lease/heal.go",
 		"token, former := l.token, l.former",
 		"token, former := l.token, any(nil)",
 	}}},
@@ -138,7 +138,7 @@ var episodeControls = []control{
 		"",
 	}}},
 	{name: "a released lock can be resumed", rule: MinHoldLasts, episode: "competing resumes", mutations: []mutation{{
-		"internal/lease/release.go",
+		"internal/lock/lease/release.go",
 		"l.renewArgs(l.holdToken(), ",
 		"l.renewArgs(l.token, ",
 	}}},

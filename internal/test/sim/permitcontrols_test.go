@@ -3,11 +3,11 @@ package sim
 // permitControls break the rules for keys with several permits.
 var permitControls = []control{
 	{name: "each node chooses a permit for itself", rule: AtMostN, from: 355, mutations: []mutation{{
-		"internal/lease/acquire.go",
+		"internal/lock/lease/acquire.go",
 		"	width := a.gate.listing.Width\n",
 		"	width, all := a.gate.listing.Width, l.keys\n",
 	}, {
-		"internal/lease/acquire.go",
+		"internal/lock/lease/acquire.go",
 		"a.chooseCommand(a.gate.proposal)",
 		"a.cmd, a.args = acquireCmd, wire.AcquireArgs(l.table.cfg.Scripts.Acquire, all, l.token, a.ttl, " +
 			"a.gate.proposal, l.table.cfg.FenceLife, wire.Listing{Name: a.gate.listing.Name, Width: width})",

@@ -3,13 +3,13 @@ package sim
 // readerControls break the rules for shared locks.
 var readerControls = []control{
 	{name: "a reader is restored as a writer", rule: LocksLive, episode: "power cut", mutations: []mutation{{
-		"internal/lease/backlog.go",
+		"internal/lock/lease/backlog.go",
 		" && !l.reader",
 		"",
 	}}},
 	{name: "a reader takes the marker for another holder", rule: LocksLive, episode: "rolling restart",
 		mutations: []mutation{{
-			"internal/nodeset/inspect.go",
+			"internal/lock/nodeset/inspect.go",
 			"if wire.IsReader(token) {",
 			"if false {",
 		}}},
@@ -35,7 +35,7 @@ var readerControls = []control{
 		"",
 	}}},
 	{name: "the gate has no veto", rule: NobodyStarves, episode: "reader-writer order", mutations: []mutation{{
-		"internal/lease/acquire.go",
+		"internal/lock/lease/acquire.go",
 		"l.reader && a.gate.result.Holder == wire.WritersTurn",
 		"false",
 	}}},
@@ -77,7 +77,7 @@ var readerControls = []control{
 		"false",
 	}}},
 	{name: "a reader inherits the turn with the place", rule: WriterGetsTurn, episode: "full reader line", mutations: []mutation{{
-		"internal/waiting/lines.go",
+		"internal/lock/waiting/lines.go",
 		"if p.reads {",
 		"if false {",
 	}}},

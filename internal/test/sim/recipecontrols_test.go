@@ -13,12 +13,12 @@ var recipeControls = []control{
 		"cmp.Or(lost)",
 	}}},
 	{name: "a refusal after Until is a loss", rule: ResultIsTrue, from: 89, mutations: []mutation{{
-		"internal/lease/release.go",
+		"internal/lock/lease/release.go",
 		"return l.until.Over(now) || ",
 		"return ",
 	}}},
 	{name: "an unconfirmed release is a loss", rule: ResultIsTrue, from: 30, mutations: []mutation{{
-		"internal/lease/release.go",
+		"internal/lock/lease/release.go",
 		"case errors.Is(err, ErrLost):",
 		"case err != nil:",
 	}}},
@@ -38,26 +38,26 @@ var recipeControls = []control{
 		"return false, lost",
 	}}},
 	{name: "a hold has a drift allowance", rule: TickRuns, episode: "schedule", mutations: []mutation{{
-		"internal/lease/minhold.go",
+		"internal/lock/lease/minhold.go",
 		"wholeMillis(max(0, l.minHoldEnd().Left(now)))",
 		"l.table.cfg.Drift.TTLFor(max(0, l.minHoldEnd().Left(now)))",
 	}}},
 	{name: "MinHold lengthens the wait for new nodes", rule: TickRuns, episode: "schedule", mutations: []mutation{{
-		"internal/guard/age.go",
+		"internal/lock/guard/age.go",
 		"return min(left, max(n.opens",
 		"return min(max(left, r.MinHold-age), max(r.MinHold-age, n.opens",
 	}}},
 	{name: "a hold goes only where the token is", rule: TickRunsOnce, episode: "schedule", from: 394, mutations: []mutation{{
-		"internal/lease/minhold.go",
+		"internal/lock/lease/minhold.go",
 		"d := node.Debt{Hold: ",
 		"return\n	d := node.Debt{Hold: ",
 	}, {
-		"internal/lease/minhold.go",
+		"internal/lock/lease/minhold.go",
 		"l.heal(i)",
 		"",
 	}}},
 	{name: "a leader stays on a bare quorum", rule: LeaderStays, episode: "leaders", mutations: []mutation{{
-		"internal/lease/heal.go",
+		"internal/lock/lease/heal.go",
 		"(&healing{lease: l, node: i, retryIn: firstHealRetry}).submit()",
 		"",
 	}}},
@@ -72,12 +72,12 @@ var recipeControls = []control{
 		"k.lease.Supervise(nil, cancel)",
 	}}},
 	{name: "Close does not wait for the release", rule: LeaderFollows, episode: "leaders", mutations: []mutation{{
-		"internal/lease/table.go",
+		"internal/lock/lease/table.go",
 		"t.nodes.AwaitCalls(limit)",
 		"",
 	}}},
 	{name: "Close releases under a running function", rule: OneLeader, episode: "leaders", mutations: []mutation{{
-		"internal/lease/table.go",
+		"internal/lock/lease/table.go",
 		"l.beginClose()",
 		"go l.Release(l.nodes.Context(), t.nodes.Now())",
 	}}},

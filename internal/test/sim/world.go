@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // world is the nodes, lockers and links of a run.

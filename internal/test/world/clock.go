@@ -6,7 +6,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // Now is the clock of the tests. That of users also asks the machine how long it has slept, and a machine that

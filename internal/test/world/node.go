@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
-	"github.com/redlock-go/redlock/internal/test/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/address"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/handshake"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
 )
 
 // DefaultNodeTimeout is the documented default of redlock.WithNodeTimeout.

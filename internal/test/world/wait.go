@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/test/seam"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // HandoverTime is a few round trips: the nodes answer after 0.2 ms.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // view is the state of one permit of a key, with the reason if it is not certain. A plain lock is

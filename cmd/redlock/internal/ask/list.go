@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/address"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

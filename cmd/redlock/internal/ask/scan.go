@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/keyname"
 	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
 // reading is a way to read values. If a node refuses one, the next is tried.

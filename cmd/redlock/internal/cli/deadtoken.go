@@ -7,7 +7,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/deadtoken"
+	"github.com/redlock-go/redlock/internal/lock/deadtoken"
 )
 
 // MayBeOwnRefusal reports whether err may be a refusal by the token of an earlier attempt of l, which a node has executed

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/jobretry"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
 )
 
 // askHolder is how long the question for the holder may take.

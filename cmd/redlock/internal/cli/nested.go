@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/waiting"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/redlock-go/redlock/internal/textfile"
+	"github.com/redlock-go/redlock/internal/config/textfile"
 )
 
 const printableRunes = 80

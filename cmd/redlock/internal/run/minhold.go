@@ -9,7 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/jobretry"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
 )
 
 // try acquires the lock without waiting for a running command. It does wait out the last moment of

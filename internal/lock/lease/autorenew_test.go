@@ -1,0 +1,172 @@
+package lease_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/pacer"
+	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// crowd fills the window of renewals in flight, so that those that fall due have to wait. The
+// returned function lets them go on.
+func crowd(l *redlock.Locker) (disperse func()) {
+	renewals, until := tableOf(l).Renewals(), world.Now().Add(366*24*time.Hour)
+	last, filled := new(lease.Lease), 0
+	for renewals.Enter(last, until) {
+		filled++
+	}
+	renewals.Leave(last)
+	return func() {
+		for range filled {
+			renewals.Done(pacer.Ending{})
+		}
+	}
+}
+
+func queued(l *redlock.Locker) int {
+	n, _ := tableOf(l).Renewals().Load()
+	return n
+}
+
+func inFlight(l *redlock.Locker) int {
+	_, n := tableOf(l).Renewals().Load()
+	return n
+}
+
+func TestRenewalsAreDueBetweenTwoFifthsAndHalfOfTheTTL(t *testing.T) {
+	require.Equal(t, 5*time.Second, lease.RenewalDelay(10*time.Second, 0))
+	require.Equal(t, 4*time.Second, lease.RenewalDelay(10*time.Second, 1))
+	require.Equal(t, 4500*time.Millisecond, lease.RenewalDelay(10*time.Second, 0.5))
+}
+
+func TestARenewalThatWaitsForItsTurnSaysHowLateItIs(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var renewed []redlock.RenewalInfo
+		l := w.Open(redlock.WithTrace(&redlock.Trace{
+			Renewed: func(_ context.Context, i redlock.RenewalInfo) { renewed = append(renewed, i) },
+		}))
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		disperse := crowd(l)
+		time.Sleep(8 * time.Second)
+		synctest.Wait()
+		require.NoError(t, k.Err(), "a renewal that waits has not failed")
+		require.Empty(t, renewed)
+		require.Empty(t, w.Nodes[0].Commands("EVALSHA"))
+		begin := time.Now()
+		disperse()
+		time.Sleep(10 * time.Millisecond)
+		synctest.Wait()
+		require.Len(t, renewed, 1)
+		require.NoError(t, renewed[0].Err)
+		require.GreaterOrEqual(t, renewed[0].Late, 3*time.Second)
+		require.LessOrEqual(t, renewed[0].Late, 4100*time.Millisecond)
+		require.Less(t, renewed[0].Elapsed, 5*time.Millisecond, "its round began when it was launched")
+		require.Equal(t, begin.Add(10*time.Second-102*time.Millisecond), k.Until())
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+		require.Len(t, renewed, 2)
+		require.Zero(t, renewed[1].Late)
+		require.Zero(t, inFlight(l))
+	})
+}
+
+func TestARenewalThatWaitsUntilTheValidityIsOverIsALoss(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		begin := time.Now()
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		crowd(l)
+		<-k.Done()
+		require.Equal(t, 9898*time.Millisecond, time.Since(begin))
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		require.Zero(t, queued(l))
+	})
+}
+
+func TestARenewalByHandIsNotQueued(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		disperse := crowd(l)
+		time.Sleep(6 * time.Second)
+		require.Equal(t, 1, queued(l))
+		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
+		require.Zero(t, queued(l), "it is not due any more")
+		disperse()
+		time.Sleep(3 * time.Second)
+		require.Len(t, w.Nodes[0].Commands("EVALSHA"), 1)
+		time.Sleep(3 * time.Second)
+		require.Len(t, w.Nodes[0].Commands("EVALSHA"), 2)
+		require.Zero(t, inFlight(l))
+	})
+}
+
+func TestALockThatEndsLeavesTheQueueOfRenewals(t *testing.T) {
+	for name, end := range map[string]func(l *redlock.Locker, k *redlock.Lock){
+		"released": func(_ *redlock.Locker, k *redlock.Lock) { _ = k.Release(context.Background()) },
+		"closed":   func(l *redlock.Locker, _ *redlock.Lock) { _ = l.Close() },
+		"lost":     func(*redlock.Locker, *redlock.Lock) { time.Sleep(5 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+				crowd(l)
+				time.Sleep(6 * time.Second)
+				require.Equal(t, 1, queued(l))
+				end(l, k)
+				require.Zero(t, queued(l))
+			})
+		})
+	}
+}
+
+func TestALockThatIsReleasedDuringItsAutomaticRenewalGivesItsPlaceBack(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		for _, f := range w.Nodes {
+			f.Delay(50 * time.Millisecond)
+		}
+		for inFlight(l) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		require.NoError(t, k.Release(t.Context()))
+		synctest.Wait()
+		require.Zero(t, inFlight(l))
+	})
+}
+
+// Between the moment when the queue names a lock and its turn, a renewal by hand may have been
+// quicker, or the lock may have ended or be in the queue again.
+func TestATurnThatIsNotNeededAnyMoreGivesItsPlaceBack(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		turn := func() { // the place in flight that it has is given back
+			crowd(l)
+			before := inFlight(l)
+			seam.LeaseOf(k).AutoRenew()
+			time.Sleep(10 * time.Millisecond)
+			require.Equal(t, before-1, inFlight(l))
+			require.Zero(t, queued(l))
+		}
+		turn() // not due
+		require.Empty(t, w.Nodes[0].Commands("EVALSHA"))
+		crowd(l)
+		time.Sleep(6 * time.Second)
+		require.Equal(t, 1, queued(l))
+		turn()
+		require.Len(t, w.Nodes[0].Commands("EVALSHA"), 1)
+		require.NoError(t, k.Release(t.Context()))
+		turn()
+	})
+}

@@ -1,0 +1,98 @@
+package lease
+
+import (
+	"sync"
+
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+)
+
+const (
+	// restoreBatch is the largest number of restores that are under way to one node, and so the largest number that a
+	// renewal has to queue behind.
+	restoreBatch = 2048
+
+	// restoreProbe is the size of the batch that follows a batch without progress.
+	restoreProbe = 8
+)
+
+// backlog holds the leases that still have to be restored on one run of a node. The leases are tried in turn, in
+// batches whose size depends on the progress of the previous batch. So a node that refuses every restore gets little
+// traffic, however many leases there are: 80 requests a second, or 160 if other clients have the keys. Holds
+// cost as many again.
+type backlog struct {
+	node  *nodeset.Node
+	run   int32
+	queue []unrestored
+	size  int // the size of the next batch
+}
+
+type unrestored struct {
+	lease *Lease
+	taken bool // the node has been seen to hold another token
+}
+
+func newBacklog(n *nodeset.Node, run int32, leases []*Lease) *backlog {
+	b := &backlog{node: n, run: run, queue: make([]unrestored, len(leases)), size: restoreBatch}
+	for i, l := range leases {
+		b.queue[i].lease = l
+	}
+	return b
+}
+
+func (b *backlog) isEmpty() bool { return len(b.queue) == 0 }
+
+// tryAll tries each lease once, and returns the leases that were not restored.
+func (b *backlog) tryAll() (missed []*Lease) {
+	for left := len(b.queue); left > 0; left -= restoreBatch {
+		b.try(min(left, restoreBatch))
+	}
+	for _, u := range b.queue {
+		missed = append(missed, u.lease)
+	}
+	return missed
+}
+
+// trySome tries the next batch, and reports whether any lease in the batch has made progress.
+func (b *backlog) trySome() bool { return b.try(min(len(b.queue), b.size)) > 0 }
+
+// try restores the first n leases, and moves the leases that fail to the end of the queue. It returns how many leases
+// have made progress. A lease also makes progress when it first meets another token, because that shows that the node
+// works and may accept the leases further back.
+func (b *backlog) try(n int) (progress int) {
+	batch := b.queue[:n]
+	b.queue = b.queue[n:]
+	var group sync.WaitGroup
+	group.Add(n)
+	tries := make([]healing, n)
+	for i, u := range batch {
+		l := u.lease
+		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // SET NX would turn a reader into a writer
+		tries[i] = healing{lease: l, node: b.node.Index, plain: plain, group: &group}
+		tries[i].submit()
+	}
+	group.Wait()
+	for i, u := range batch {
+		h := &tries[i]
+		u.lease.noteRestore(b.node.Index, b.run, h.stored)
+		newlyTaken := h.taken && !u.taken
+		if h.stored || newlyTaken {
+			progress++
+		}
+		if !h.stored {
+			b.queue = append(b.queue, unrestored{lease: u.lease, taken: u.taken || h.taken})
+		}
+	}
+	b.size = min(max(restoreProbe, 4*progress), restoreBatch)
+	return progress
+}
+
+// noteRestore records a try to restore the lease on this run of node i, and ends the lease if a quorum was not
+// restored in time.
+func (l *Lease) noteRestore(i int, run int32, stored bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !stored {
+		l.on[i].missed = max(l.on[i].missed, run)
+	}
+	l.checkGaps(mayWait)
+}

@@ -1,0 +1,96 @@
+package lease
+
+import (
+	"context"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Grants is a won round of [Lease.Acquire] or [Lease.Swap].
+type Grants struct {
+	operation *operation
+
+	// Outlast means that a key still has a longer TTL after Swap than the lease has asked for.
+	Outlast bool
+}
+
+// Begin makes the lease held, and valid up to until. It fails if until has passed, or after the shutdown of the nodes.
+//
+// Normally Begin sends nothing. But if a connection that carried a grant has ended, or the nodes have stored
+// different fences, Begin first confirms the token in another round, because a rollback would give the key away. The
+// confirmation takes up to a node timeout, and stops when ctx ends.
+func (l *Lease) Begin(ctx context.Context, grants Grants, until clock.Instant) *Failure {
+	first := grants.operation
+	if l.chooseFence(ctx, first.fences) {
+		err := l.accept(first, until)
+		if err == nil {
+			first.retire()
+			return nil
+		}
+		if err != round.ErrStale {
+			return first.kind.failure()
+		}
+	}
+	if first.cmd == resumeCmd {
+		return l.confirm(ctx, resumeCmd, until)
+	}
+	return l.confirm(ctx, confirmCmd, until)
+}
+
+// confirm sends rounds of renewals that carry the fence until a round stands, and then begins the lease. It returns a
+// failure once a round is not worth repeating, or the node timeout is over.
+func (l *Lease) confirm(ctx context.Context, cmd *command, until clock.Instant) *Failure {
+	by := l.nodes.Deadline(l.nodes.Now(), l.nodes.TimeoutFor(l.ttl))
+	for {
+		l.mu.Lock()
+		e := l.newExtension(cmd, l.nodes.Now(), l.ttl, wire.Extends)
+		l.mu.Unlock()
+		e.round.Run(ctx, by)
+		if e.round.Won() && l.accept(&e.operation, until) == nil {
+			return nil
+		}
+		if e.shouldRepeat(by) {
+			continue
+		}
+		f := e.failure()
+		if cmd == confirmCmd && f.Cause == nil && f.Has(ErrMissing) {
+			f.Transient = true // the nodes that lacked the token may vote for a fresh token
+		}
+		return f
+	}
+}
+
+// accept begins the lease after a won round. If it cannot, it overrules the round and returns the cause.
+func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.nodes.Now()
+	l.until = until // MaxHold cannot end before until
+	switch {
+	case until.Over(now):
+		err = &tooLateError{now.Since(l.start), l.ttl}
+	// add comes before stands, so that either stands sees a restart, or the restore finds the lease in the table.
+	case !l.table.add(l):
+		err = nodeset.ErrClosed
+	case !x.stands(now):
+		l.table.remove(l)
+		err = round.ErrStale
+	}
+	if err != nil {
+		x.round.Overrule(err)
+		return err
+	}
+	l.planRenewal(l.start, l.ttl)
+	l.stage = held
+	l.startTimer(now)
+	if len(l.places) > 0 {
+		l.table.cfg.Lines.Hold(l.places, l.Token(), l.Permit())
+	}
+	if x.cmd != resumeCmd || l.isReplacement() {
+		x.healMissing()
+	}
+	return nil
+}

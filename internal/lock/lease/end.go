@@ -1,0 +1,133 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
+)
+
+// The caller of each unexported method in this file holds l.mu.
+
+// checkTime ends the lease if its validity is over.
+func (l *Lease) checkTime(now clock.Instant) {
+	if l.stage != held || !l.until.Over(now) {
+		return
+	}
+	if l.nodes.IsClosed() {
+		l.endByClose()
+		return
+	}
+	why := "its validity ran out"
+	slack := l.table.cfg.Drift.Allowance(min(l.longest, l.maxHold)) + time.Millisecond // TTLs are rounded
+	if l.maxHold > 0 && l.maxHoldEnd().Since(l.until) <= slack {
+		why = fmt.Sprintf("its MaxHold of %v is over", l.maxHold)
+	}
+	l.end(dropped, &endError{lease: l, class: ErrLost, why: why, renewal: l.renewal.err})
+}
+
+func (l *Lease) maxHoldEnd() clock.Instant { return l.start.Add(l.maxHold) }
+
+// lose ends a held lease as lost.
+func (l *Lease) lose(why string) { l.end(dropped, &endError{lease: l, class: ErrLost, why: why}) }
+
+// Supervise ties the holder's work to the lease: when the lease ends, stop is called with the result of Err.
+//
+// The holder also stops its work and releases the lease once shutdown is closed. If shutdown is already closed when
+// Table.Close runs, the lease stays held for up to a second, instead of ending at once.
+func (l *Lease) Supervise(shutdown <-chan struct{}, stop context.CancelCauseFunc) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err != nil {
+		stop(l.err)
+		return
+	}
+	l.holder.shutdown, l.holder.stopWork = shutdown, stop
+}
+
+// beginClose ends the lease, unless its holder is already shutting down (see Supervise). In that case the lease stays
+// held, but is no longer renewed or restored, so beginClose shortens the validity to end before restarted nodes could
+// vote.
+func (l *Lease) beginClose() {
+	select {
+	case <-l.holder.shutdown:
+		if now := l.nodes.Now(); l.stage == held {
+			l.until = clock.Earlier(l.until, now.Add(guard.Grace/2))
+			l.setTimer(now)
+		}
+	default:
+		l.endByClose()
+	}
+}
+
+// endByClose ends a lease because its Locker is closed. If the lease was released within MinHold, endByClose stops
+// the timer of the hold.
+func (l *Lease) endByClose() {
+	if l.stage == kept {
+		l.timer.Stop()
+	}
+	l.end(dropped, fmt.Errorf("redlock: %s: %w: %w", keyname.List(l.Keys()), ErrLost, nodeset.ErrClosed))
+}
+
+// end ends the lease if it is held. It sends nothing: Release frees the keys, or they expire.
+func (l *Lease) end(next stage, cause error) {
+	if l.stage != held {
+		return
+	}
+	l.stage = next
+	l.err = cause
+	l.timer.Stop()
+	if l.lifetime != nil {
+		l.lifetime.cancel(cause)
+	}
+	if l.holder.stopWork != nil {
+		l.holder.stopWork(cause)
+	}
+	l.leavePacer()
+	if l.latest != nil {
+		l.latest.round.Cancel(cause) // a caller of Renew learns why
+		l.withdraw()
+	}
+	if next != kept {
+		l.table.remove(l)
+	}
+	if next == dropped && len(l.places) > 0 { // a release passes the places on by itself
+		l.table.cfg.Lines.Abandon(l.places)
+		l.places = nil
+	}
+	if next == dropped {
+		l.table.cfg.Observer.LockLost(l.holder.values, l.Key(), cause)
+	}
+	l.holder = holder{}
+}
+
+// endError is the reason why a lease has ended. Its text is built only when it is read.
+type endError struct {
+	lease   *Lease
+	class   error
+	why     string
+	renewal error // the error of the last renewal; nil unless that renewal failed
+}
+
+func (e *endError) Error() string {
+	text := fmt.Sprintf("redlock: %s: %v", keyname.List(e.lease.Keys()), e.class)
+	if e.why != "" {
+		text += ": " + e.why
+	}
+	if e.renewal != nil {
+		text += "; the last renewal failed: " + strings.TrimPrefix(e.renewal.Error(), "redlock: ")
+	}
+	return text
+}
+
+func (e *endError) Unwrap() error { return e.class }
+
+// As looks for target in the error of the last renewal. Unwrap leaves that error out, because the renewal's error
+// class and ctx error do not describe how the lease has ended.
+func (e *endError) As(target any) bool { return e.renewal != nil && errors.As(e.renewal, target) }

@@ -1,0 +1,93 @@
+package lease
+
+import (
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// handover keeps the places of a released lease in this process's lines until the gates of the lease's keys have
+// answered. Only a gate's answer tells whether other processes are waiting. If they are, the next caller of this
+// process must enter the waiting list behind them, instead of asking all nodes and overtaking the waiter that was
+// woken.
+type handover struct {
+	table    *Table
+	released clock.Instant
+
+	mu      sync.Mutex
+	places  []*waiting.Place // the places of the released lease; nil once they are passed on
+	pending int              // how many gates have not answered
+	timer   *time.Timer      // calls pass when the limit that passBy has set is over
+}
+
+// onReply records the answer of the gate of key i, and passes the places on after the last answer. woke says whether
+// the gate has woken a waiter.
+func (h *handover) onReply(i int, woke bool) {
+	h.mu.Lock()
+	if woke && h.places != nil {
+		h.places[i].Crowd()
+	}
+	h.pending--
+	last := h.pending == 0
+	h.mu.Unlock()
+	if last {
+		h.pass()
+	}
+}
+
+// passBy limits the wait for the gates to the deadline by, once the release round has ended. If the first contact
+// with a gate is still under way, the wait lasts at most as long again as the release has taken so far.
+func (h *handover) passBy(by nodeset.Deadline) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.places == nil {
+		return
+	}
+	nodes := h.table.nodes
+	now, limit := nodes.Now(), nodes.Left(by)
+	for _, place := range h.places {
+		if !nodes.Node(nodes.Gate(place.Key, now)).Introduced() {
+			limit = min(limit, now.Since(h.released))
+		}
+	}
+	h.timer = time.AfterFunc(limit, h.pass)
+}
+
+// pass gives the places to the next callers. Further calls do nothing.
+func (h *handover) pass() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.table.cfg.Lines.Pass(h.places)
+	h.places = nil
+	if h.timer != nil {
+		h.timer.Stop()
+	}
+}
+
+// wakeNext wakes the next waiter of each key. Unless always is set, it does so only if the key is free. If h is not
+// nil, this process also leaves the waiting lists of the keys. If h is nil, the waiter that is woken may be a caller
+// of this process.
+func (t *Table) wakeNext(keys []any, h *handover, always bool) {
+	for i, key := range keys {
+		name, now := key.(string), t.nodes.Now()
+		gate := t.nodes.Node(t.nodes.Gate(name, now))
+		if h == nil {
+			gate.WakeNext(name, t.cfg.Channel, always)
+			continue
+		}
+		place := h.places[i] // the places are passed on only after the last gate was asked
+		place.Release(gate.Index)
+		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry, Always: always}}
+		refused := gate.Ask(wire.ReleaseArgs(nil, t.cfg.Scripts.Release, leave), now, func(reply wire.Value, _ error) {
+			part, _ := wire.ReplyToRelease(reply, 0, 1)
+			h.onReply(i, wire.ReadRelease(part).Woke)
+		})
+		if refused != nil {
+			h.onReply(i, false)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package lease
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// healMissing stores the token again on the nodes that lacked it in this closed round, and lets healLate do the same
+// for nodes that answer later. The healed nodes count from the next renewal on. The caller holds lease.mu.
+func (x *operation) healMissing() {
+	x.heals = true
+	for i := range x.lease.on {
+		if reason := x.round.Reason(i); reason != nil && x.shouldHeal(reason) {
+			x.lease.heal(i)
+		}
+	}
+	if x.round.Won() {
+		for _, i := range x.lacking {
+			x.lease.heal(i)
+		}
+	}
+}
+
+// healLate handles an answer of node i that came after the verdict. If the node needs healing, healLate heals the
+// node, or notes it for healMissing. The caller holds lease.mu.
+func (x *operation) healLate(i int, reason error) {
+	if reason == nil {
+		return
+	}
+	lacksWonToken := x.round.Won() && x.shouldHeal(reason)
+	switch {
+	case !x.heals: // healMissing is still to come
+		if lacksWonToken {
+			x.lacking = append(x.lacking, i)
+		}
+	case lacksWonToken, reason == errForgot:
+		x.lease.heal(i)
+	}
+}
+
+// shouldHeal reports whether a node that failed for this reason should be healed. Healing after a lost round could
+// hide the loss of the lease. So after a lost round, unless a restart explains the missing key, a node is healed only
+// if a quorum has replied and no connection has broken.
+func (x *operation) shouldHeal(reason error) bool {
+	if x.round.Won() {
+		return reason == ErrMissing || reason == ErrOtherToken || isTransient(reason)
+	}
+	if reason == errForgot {
+		return true
+	}
+	tally := x.round.Tally()
+	conclusive := x.round.Cause() == nil && !x.lostConnection() && tally.Granted+tally.Refused >= tally.Quorum
+	return reason == ErrMissing && conclusive
+}
+
+func (x *operation) lostConnection() bool {
+	for i := range x.lease.on {
+		if errors.Is(x.round.Reason(i), node.ErrBroken) {
+			return true
+		}
+	}
+	return false
+}
+
+// healing is one try to store a token again on a node that lacks it, for the time that the lease has left. A healing
+// never overwrites another token, does not change the lease's until, and is not a vote.
+type healing struct {
+	lease  *Lease
+	node   int
+	plain  bool            // send SET NX, which costs the server far less than the script
+	owed   bool            // the healing comes from the node's ledger, and returns there if it fails
+	group  *sync.WaitGroup // is told when the healing ends; nil if no goroutine waits for the healing
+	stored bool            // the result: the node has the token or the hold, or no longer needs either
+	taken  bool            // the result: the node has another token
+
+	retryIn time.Duration // the delay before a retry if the node has another token; 0 for no retry
+	stage   stage         // the stage of the lease when the command was sent
+	event   event
+}
+
+// Another token on a minority usually belongs to a rival's attempt, which is about to be rolled back. If that token
+// left the lease with a bare quorum, the failure of one more node would lose the lease. So a healing is retried four
+// times.
+const (
+	firstHealRetry = 32 * time.Millisecond
+	lastHealRetry  = 256 * time.Millisecond
+)
+
+// heal gives the token back to node i. It never blocks.
+func (l *Lease) heal(i int) { (&healing{lease: l, node: i, retryIn: firstHealRetry}).submit() }
+
+func (h *healing) submit() {
+	nodes := h.lease.nodes
+	if nodes.Node(h.node).Submit(&node.Call{Owner: h, Class: node.Renew, Key: h.Key()}, nodes.Now()) != nil {
+		h.end()
+	}
+}
+
+// Key returns the Key for the node.Call that carries the healing.
+func (h *healing) Key() string { return h.lease.onlyKey() }
+
+// IsStored reports whether the node has the token or the hold, or no longer needs either. Call it after Answer.
+func (h *healing) IsStored() bool { return h.stored }
+
+func (h *healing) end() {
+	if h.group != nil {
+		h.group.Done()
+	}
+}
+
+// Take returns the command to send, unless the lease is by now neither held nor within its MinHold.
+func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
+	l, now := h.lease, h.lease.nodes.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	token, former := l.token, l.former
+	left := l.until.Left(now)
+	mode, effect, ttl := wire.Heals, takes, l.table.cfg.Drift.TTLFor(left)
+	if l.stage == kept {
+		token, former = l.holdToken(), l.token
+		left = l.minHoldEnd().Left(now)
+		mode, effect, ttl = wire.Holds, keeps, l.holdTTL(now)
+	}
+	hasEnded := l.stage != held && l.stage != kept
+	if left <= 0 || hasEnded || l.nodes.Guard.SameServer(h.node) != nil {
+		h.stored = true
+		h.end()
+		return cmd, false
+	}
+	l.on[h.node].open++
+	h.stage = l.stage
+	h.event = event{effect: effect, open: true, set: now.Since(l.start), ttl: ttl}
+	if h.plain {
+		return wire.Command{Set: wire.Set{Key: l.keys[0], Token: token, TTL: ttl}}, true
+	}
+	return wire.Command{Args: l.renewArgs(token, former, ttl, mode)}, true
+}
+
+// Answer records the node's answer. If SET NX has found an existing key, Answer submits the healing again with the
+// script, because only the script tells whose token the key holds.
+func (h *healing) Answer(_ *node.Call, from node.Answer) {
+	l, e := h.lease, h.event
+	e.intercepted = from.Intercepted
+	switch {
+	case from.Unsent:
+		e.delivery = unsent
+	case from.Err != nil:
+		e.delivery = cutOff
+	case !h.plain:
+		e.outcome = wire.ReadRenewal(from.Reply).Outcome
+	case wire.ReadSet(from.Reply).Outcome == wire.Done:
+		e.outcome = wire.Healed
+	}
+	l.mu.Lock()
+	if e.outcome != wire.Unknown && l.forgot(h.node) {
+		l.noteGap(h.node, e.outcome)
+	}
+	if e.outcome == wire.Healed && l.stage == freed && !h.plain {
+		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken the healing
+	}
+	switch owed := l.learn(h.node, &e); owed {
+	case releaseNow, releaseUntilExpiry, releaseAgain:
+		l.owe(h.node, owed, listDuty{})
+	case holdNow, holdAgain:
+		if h.owed && !l.nodes.Node(h.node).Stopping() { // a restore needs no debt, because its backlog retries it
+			l.oweHold(h.node, owed)
+		}
+	}
+	hasToken := e.outcome == wire.Done || e.outcome == wire.Healed
+	h.stored = hasToken && l.stage == h.stage
+	h.taken = e.outcome == wire.OtherToken
+	mayRetry := h.retryIn > 0 && h.retryIn <= lastHealRetry
+	if h.taken && l.stage == held && mayRetry {
+		time.AfterFunc(h.retryIn, (&healing{lease: l, node: h.node, retryIn: 2 * h.retryIn}).submit)
+	}
+	l.mu.Unlock()
+	if h.plain && from.Err == nil && from.Reply.Kind == wire.Nil {
+		h.plain, h.event = false, event{}
+		h.submit()
+		return
+	}
+	h.end()
+}

@@ -1,0 +1,265 @@
+package lease
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Terms are what the caller of an acquire has asked for. Init copies them.
+type Terms struct {
+	Keys      []string // as given, without the prefix
+	Owner     string
+	TTL       time.Duration
+	MinHold   time.Duration // 0 if there is no minimum
+	MaxHold   time.Duration // 0 if there is no maximum
+	AutoRenew bool
+	Shared    bool // the lease belongs to a reader
+	Repeats   bool // the caller has chosen the token, so a later lease may have the same token
+}
+
+// Lease is one token for some keys, and what is known about that token on the nodes. A Lease must not be copied after
+// Init.
+//
+// The stage of a lease only moves forward, and until is never later than the time up to which a quorum keeps the token.
+type Lease struct {
+	table *Table
+	nodes *nodeset.Set
+
+	// The fields from here to fenced do not change once the lease has begun.
+
+	// keys holds the keys as the nodes store them, sorted. Like token, they are strings that are boxed once for package
+	// wire.
+	keys []any
+
+	given      *[]string // the keys in the caller's order; nil if that order was already sorted
+	token      any
+	former     any           // after Swap or Replace, the token to replace wherever it is found; otherwise nil
+	start      clock.Instant // an instant before the first command was sent
+	ttl        time.Duration // the TTL that the acquire asked for
+	minHold    time.Duration
+	maxHold    time.Duration
+	fence      int64 // 0 without fencing
+	keepsToken bool  // other handles may have this token too
+	repeats    bool  // later leases may have this token too: see value.go
+	reader     bool  // see reader.go
+	fenced     bool  // the table uses fencing, and the lease does not belong to a reader
+
+	stage   stage // guarded by mu, like all fields below
+	mu      sync.Mutex
+	until   clock.Instant
+	longest time.Duration // the longest TTL that the keys may have been given
+	on      []presence    // what is known about the token on each node, by node index
+	latest  *operation    // the latest round other than a release, while that round has open calls
+	renewal renewalState
+
+	// timer fires when the validity ends, the next renewal is due, or MinHold ends.
+	timer *time.Timer
+
+	// places holds the lease's places at the heads of this process's lines. The lease keeps them so that the process
+	// does not compete with itself.
+	places []*waiting.Place
+
+	err      error     // why the lease has ended; nil until then
+	lifetime *lifetime // nil until Context is called
+
+	lossAtRelease error  // the loss of the lease, if it was first noticed by Release
+	holder        holder // zero once the lease has ended, because a hold may stay in memory for days
+}
+
+// holder contains every reference that a lease keeps to its caller.
+type holder struct {
+	values   context.Context         // the context that is passed to the Observer; it is never cancelled
+	shutdown <-chan struct{}         // closed when the holder starts to shut down; see Supervise
+	stopWork context.CancelCauseFunc // stops the holder's work when the lease ends; see Supervise
+}
+
+// stage is how far a lease has come. In dropped and the later stages, no round stores or extends the lease's token.
+type stage uint8
+
+const (
+	acquiring stage = iota
+	held
+	dropped // lost, or not resumed: the keys are left to expire
+	kept    // released within MinHold: the keys stay, and are restored
+	freed   // released or rolled back: the nodes must delete the token
+)
+
+// lifetime is a context that ends with a lease.
+type lifetime struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+}
+
+// Init gives a zero Lease a fresh token. The validity of the lease will count from start, so the caller must read
+// start from the clock before it calls Acquire or Swap. The lease has the keys of all the given permits until the
+// gate has chosen a permit; nil permits stand for permit 0. The Observer gets the values of ctx.
+func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, start clock.Instant) {
+	l.table, l.nodes = t, t.nodes
+	l.reader, l.fenced = terms.Shared, t.cfg.Fencing && !terms.Shared
+	if l.reader {
+		l.token = wire.NewReaderToken(terms.Owner)
+	} else {
+		l.token = wire.NewToken(terms.Owner)
+	}
+	l.start = start
+	l.ttl, l.longest = terms.TTL, terms.TTL
+	l.minHold, l.maxHold = terms.MinHold, terms.MaxHold
+	l.renewal.auto = terms.AutoRenew
+	l.repeats = terms.Repeats
+	l.holder.values = t.cfg.Observer.Detach(ctx)
+	l.on = make([]presence, t.nodes.Len())
+
+	if len(terms.Keys) == 1 && permits == nil {
+		l.keys = []any{t.cfg.Prefix + terms.Keys[0]}
+		return
+	}
+	if permits == nil {
+		permits = []int{0}
+	}
+	stored := t.StoredKeys(terms.Keys)
+	l.keys = make([]any, 0, len(permits)*len(stored))
+	for _, permit := range permits {
+		for _, key := range stored {
+			l.keys = append(l.keys, wire.PermitName(key, permit))
+		}
+	}
+	if !slices.IsSorted(terms.Keys) {
+		given := slices.Clone(terms.Keys)
+		l.given = &given
+	}
+}
+
+// Key returns the first key as it was given.
+func (l *Lease) Key() string {
+	if l.given != nil {
+		return (*l.given)[0]
+	}
+	return l.keyName(0)
+}
+
+// Keys returns the keys as they were given, in a new slice.
+func (l *Lease) Keys() []string {
+	if l.given != nil {
+		return slices.Clone(*l.given)
+	}
+	names := make([]string, len(l.keys))
+	for i := range names {
+		names[i] = l.keyName(i)
+	}
+	return names
+}
+
+func (l *Lease) storedKey(i int) string { return l.keys[i].(string) }
+
+// keyName returns key i without the prefix and the permit.
+func (l *Lease) keyName(i int) string { return wire.KeyOf(l.storedKey(i))[len(l.table.cfg.Prefix):] }
+
+// Token returns the value that is stored on the nodes.
+func (l *Lease) Token() string { return l.token.(string) }
+
+// Permit returns the number of the permit, and 0 for a plain lock.
+func (l *Lease) Permit() int {
+	_, permit := wire.SplitPermit(l.storedKey(0))
+	return permit
+}
+
+// Fence returns the fence, and 0 without fencing.
+func (l *Lease) Fence() int64 { return l.fence }
+
+// Start returns the instant that was given to Init.
+func (l *Lease) Start() clock.Instant { return l.start }
+
+// Until returns the last instant at which the holder may act.
+func (l *Lease) Until() clock.Instant {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.until
+}
+
+// Validity returns the time left to Until, and 0 once the lease has ended.
+func (l *Lease) Validity() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err != nil {
+		return 0
+	}
+	return max(0, l.until.Left(l.nodes.Now()))
+}
+
+// Holders returns how many nodes are known to have the token, and 0 once the lease has ended.
+func (l *Lease) Holders() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err != nil {
+		return 0
+	}
+	return l.countHolders()
+}
+
+// IsStoredOn reports whether node i is known to have the token.
+func (l *Lease) IsStoredOn(i int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.on[i].token == present
+}
+
+// Err returns nil while the lease is held, and then an error that wraps ErrLost or ErrReleased. It reads the
+// clock, so it does not depend on a timer that may be late.
+func (l *Lease) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.checkTime(l.nodes.Now())
+	return l.err
+}
+
+// Context returns a context that ends with the lease. Its cause is the result of Err.
+func (l *Lease) Context() context.Context {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lifetime == nil { // most short leases never need a context
+		ctx, cancel := context.WithCancelCause(context.Background())
+		l.lifetime = &lifetime{ctx, cancel}
+		if l.err != nil {
+			cancel(l.err)
+		}
+	}
+	return l.lifetime.ctx
+}
+
+// countHolders counts the nodes that are known to have the token. The caller holds l.mu.
+func (l *Lease) countHolders() (n int) {
+	for _, p := range l.on {
+		if p.token == present {
+			n++
+		}
+	}
+	return n
+}
+
+// renewArgs returns the arguments for a call of the renew script on the keys and their fence. If former is not nil,
+// the script replaces former with token. The caller holds l.mu.
+func (l *Lease) renewArgs(token, former any, ttl time.Duration, mode wire.Mode) []any {
+	if l.reader {
+		return l.share().RenewArgs(ttl, mode)
+	}
+	cfg, fence := &l.table.cfg, ""
+	if l.fenced && l.stage != dropped { // a failed Resume raises no fence
+		fence = strconv.FormatInt(l.fence, 10) // with a fence of 0, the script only reads the stored fences
+	}
+	args := wire.RenewArgs(cfg.Scripts.Renew, l.keys, token, ttl, mode, fence, cfg.FenceLife)
+	if former != nil {
+		args = append(args, former)
+	}
+	return args
+}
+
+// wholeMillis rounds ttl down to the unit on the wire.
+func wholeMillis(ttl time.Duration) time.Duration { return ttl.Truncate(time.Millisecond) }

@@ -1,0 +1,142 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/round"
+)
+
+// If this machine is paused together with its clock, or its clock is being slowed down, keys expire sooner than their
+// holders believe. Renewals and the wall clock reveal the lost time.
+
+const (
+	watchPeriod = 500 * time.Millisecond
+
+	// wallJump is how far the wall clock may run ahead of our clock in one watchPeriod. Time services slew the wall
+	// clock by less.
+	wallJump = 100 * time.Millisecond
+)
+
+// lostTime returns how far a node's clock has run ahead beyond the drift allowance, and 0 or less if the clock is
+// within the allowance. ttl is the TTL that a command has given a key. passed is the time since that command was
+// sent, though the node may have run the command later. left is the TTL that the node still reports.
+func lostTime(d Drift, passed, ttl, left time.Duration) time.Duration {
+	return ttl - passed - d.Allowance(ttl) - left
+}
+
+// timeLoss lists the nodes on which one round has found too little of a TTL left, and how much was missing on each
+// node. A timeLoss does not change, so it can be read without a mutex.
+type timeLoss struct {
+	since   clock.Instant // when the TTL was set
+	nodes   []int
+	missing []time.Duration
+}
+
+// with returns a timeLoss with one more node. loss may be nil.
+func (loss *timeLoss) with(node int, since clock.Instant, missing time.Duration) *timeLoss {
+	if loss == nil {
+		loss = &timeLoss{since: since}
+	}
+	return &timeLoss{loss.since, append(loss.nodes, node), append(loss.missing, missing)}
+}
+
+// clockDoubt records when our clock was last doubted, and how much time it was found to have lost.
+type clockDoubt struct {
+	at   clock.Instant
+	lost time.Duration
+}
+
+// noteLostTime checks whether node i had less of the TTL left than the drift allowance explains. It must be called
+// before record, which replaces the TTL that the lease remembers for the node. It returns the lost time that the
+// round has found so far, or nil. The caller holds lease.mu.
+func (x *operation) noteLostTime(i int, a *answer) *timeLoss {
+	l, p := x.lease, &x.lease.on[i]
+	tellsTimeLeft := a.Timed && a.vote == round.Granted
+	if !tellsTimeLeft || p.ttl <= 0 || l.forgot(i) {
+		return x.loss
+	}
+	drift, set, ttl := l.table.cfg.Drift, l.start.Add(p.set), p.trustedTTL(p.ttl)
+	if beyond := lostTime(drift, l.nodes.Now().Since(set), ttl, a.Left); beyond > 0 {
+		x.loss = x.loss.with(i, set, beyond+drift.Allowance(ttl))
+	}
+	return x.loss
+}
+
+// judgeLostTime acts on the result of noteLostTime after each answer of a round. If a quorum had too little of the
+// TTL left, our own clock is doubted. If fewer nodes had too little, they are only reported, once the round is
+// complete. The only node of a Locker is a quorum, but is reported as well.
+func (t *Table) judgeLostTime(loss *timeLoss, complete bool) {
+	if loss == nil {
+		return
+	}
+	if len(loss.nodes) >= t.nodes.Quorum {
+		t.doubtClock(loss.since, slices.Min(loss.missing))
+	}
+	if complete && len(loss.nodes) < max(2, t.nodes.Quorum) {
+		for j, i := range loss.nodes {
+			n := t.nodes.Node(i)
+			n.SetLostTime(loss.missing[j])
+			t.cfg.Observer.NodeLostTime(n.Name, loss.missing[j])
+		}
+	}
+}
+
+// watchClock compares the wall clock with our clock at least every watchPeriod while the table has leases. A jump of the
+// wall clock is the first sign that a hypervisor has paused this machine. The caller holds t.mu.
+func (t *Table) watchClock(then clock.Instant, wallThen time.Time) {
+	compare := func() {
+		t.mu.Lock()
+		if t.isEmpty() {
+			t.watchesClock = false
+			t.mu.Unlock()
+			return
+		}
+		now, wall := t.nodes.Now(), t.cfg.WallClock()
+		t.watchClock(now, wall)
+		t.mu.Unlock()
+		if wall.Round(0).Sub(wallThen)-now.Ago(then) > wallJump {
+			t.doubtClock(now, 0)
+		}
+	}
+	t.watchesClock = true
+	if !t.nodes.Pulse.Postpone(watchPeriod, compare) {
+		t.watcher = time.AfterFunc(watchPeriod, compare)
+	}
+}
+
+// doubtClock verifies all leases, because our clock may have lost time after the instant since. Every lease would
+// report the same lost time at its next renewal, so doubtClock ignores a loss for which the leases were already
+// verified.
+func (t *Table) doubtClock(since clock.Instant, lost time.Duration) {
+	t.mu.Lock()
+	known := !t.doubted.at.Over(since) && lost <= t.doubted.lost+wallJump
+	if !known {
+		t.doubted = clockDoubt{t.nodes.Now(), lost}
+	}
+	t.mu.Unlock()
+	if known {
+		return
+	}
+	if lost > 0 {
+		t.cfg.Observer.ClockLostTime(lost)
+	}
+	t.spawn(func() {
+		leases := t.All()
+		for _, l := range leases {
+			l.renewNow()
+		}
+		t.verify(leases, lost)
+	})
+}
+
+// renewNow makes the automatic renewal of the lease due.
+func (l *Lease) renewNow() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := l.nodes.Now(); l.stage == held {
+		l.renewal.next = now
+		l.setTimer(now)
+	}
+}

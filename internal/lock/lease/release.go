@@ -1,0 +1,231 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
+	"github.com/redlock-go/redlock/internal/wire/keyname"
+)
+
+// Release ends the lease at now, and deletes its token wherever it may be. It returns when a quorum has
+// confirmed, and after the node timeout at the latest; the other nodes are owed the release.
+// Only the values of ctx are used. redlock.Lock.Release has the whole contract.
+func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
+	l.mu.Lock()
+	if l.stage == kept || l.stage == freed {
+		l.mu.Unlock()
+		return fmt.Errorf("redlock: release %s: %w", keyname.List(l.Keys()), ErrReleased)
+	}
+	l.checkTime(now)
+	lost, overrun := l.err, now.Since(l.until)
+	values := l.holder.values
+	d, h := l.endByRelease(now)
+	d.caller = ctx
+	l.mu.Unlock()
+
+	l.nodes.Pulse.Hold()
+	defer l.nodes.Pulse.LetGo()
+	by := l.nodes.Deadline(now, l.nodes.TimeoutFor(l.ttl))
+	if l.table.hasCopies.Load() {
+		l.endOthers(l.Token(), "another handle of its token was released")
+	}
+	if d.cmd == keepCmd {
+		defer l.planEndOfHold()
+	}
+	d.round.SendAll()
+	// The round has no gate if the lease has several keys, each with its own gate, or leaves a hold. The next waiter
+	// is woken for a hold too, because it must learn when the hold ends.
+	if d.gate == NoGate {
+		l.table.wakeNext(l.keys, h, lost == nil)
+	}
+	err := l.awaitRelease(d, by)
+	if h != nil {
+		h.passBy(by)
+	}
+	switch {
+	case lost != nil && overrun > 0:
+		return fmt.Errorf("%w; released %v after its validity", lost, clock.Rounded(overrun))
+	case lost != nil:
+		return lost
+	case errors.Is(err, ErrLost): // the loss was not noticed before the release
+		l.mu.Lock()
+		l.lossAtRelease = err
+		l.endHold()
+		l.mu.Unlock()
+		l.table.cfg.Observer.LockLost(values, l.Key(), err)
+	}
+	return err
+}
+
+// LossAtRelease returns the error of Release if Release was the first to find the lease lost, and otherwise nil.
+func (l *Lease) LossAtRelease() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lossAtRelease
+}
+
+// endByRelease ends the lease first, so that no queued command can store the token any more, and then returns the
+// release round. The handover is nil if no caller of this process can be waiting. The caller holds l.mu.
+func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
+	l.releaseFormer()
+	if len(l.places) > 0 {
+		h = &handover{table: l.table, released: now, places: l.places, pending: len(l.keys)}
+		l.places = nil
+	}
+	cause := &endError{lease: l, class: ErrReleased}
+	// After a loss, another client may hold the key, and a hold for the rest of MinHold would be in that client's way.
+	onlyClosed := errors.Is(l.err, nodeset.ErrClosed) && !l.until.Over(now)
+	valid := l.stage == held || onlyClosed
+	withinMinHold := l.minHold > 0 && !l.minHoldEnd().Over(now)
+	if valid && withinMinHold {
+		l.end(kept, cause)
+		l.beginHold()
+		return l.newDeletion(keepCmd, NoGate, now), h
+	}
+	l.end(freed, cause)
+	l.stage = freed // end does not set the stage of a lease that had already ended
+	if len(l.keys) > 1 {
+		return l.newDeletion(releaseCmd, NoGate, now), h
+	}
+	d = l.newDeletion(releaseCmd, l.nodes.Gate(l.storedKey(0), now), now)
+	d.handover, d.endsTurn = h, valid
+	if h != nil && h.places[0].Release(d.gate) {
+		d.leaves = h.places[0].Entry
+	}
+	return d, h
+}
+
+// awaitRelease waits until a quorum has confirmed a release, and repeats the round while connections break.
+func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
+	d.runWithChecks(by)
+	for d.shouldRepeat(by) && !l.repeats {
+		l.mu.Lock()
+		if l.holdMayBeOver(l.nodes.Now()) { // a node without the key no longer counts against the lease
+			l.endHold()
+		}
+		cmd := recheckCmd
+		if l.stage == kept {
+			cmd = keepCmd
+		}
+		d = l.newDeletion(cmd, NoGate, l.nodes.Now()) // a gate that has not answered is owed the wake-up
+		l.mu.Unlock()
+		d.round.Run(context.Background(), by)
+	}
+	defer d.retire()
+	if !d.round.Won() {
+		return l.userError(d.failure())
+	}
+	return nil
+}
+
+// deletion is a round that deletes the token, or replaces it by a hold for the rest of MinHold.
+type deletion struct {
+	operation
+	gate     int       // the node on which the release also wakes the next waiter, or NoGate
+	leaves   string    // the entry that the release takes off the waiting list; "" for none
+	endsTurn bool      // the lease was held, so the next waiter is woken even if the gate has another token
+	handover *handover // waits for the answer of the gate; may be nil
+
+	checks []*runCheck // guarded by lease.mu
+}
+
+// newDeletion makes a round that goes to the gate, to the nodes that may have the token, and to the nodes that have
+// restarted since they had the token. The caller holds l.mu.
+func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion {
+	d, _ := l.table.deletions.Get().(*deletion)
+	if d == nil {
+		d = new(deletion)
+	}
+	*d = deletion{operation: operation{round: d.round, pool: &l.table.deletions}, gate: gate} // the round keeps its memory
+	d.begin(l, d, cmd, now, 0)
+	switch {
+	case cmd == keepCmd:
+		d.ttl = l.holdTTL(now)
+		d.args = l.renewArgs(l.holdToken(), l.token, d.ttl, wire.Resets)
+	case len(l.keys) > 1:
+		d.args = wire.ReleaseAllArgs(l.table.cfg.Scripts.Release, l.keys, l.token)
+	}
+	for i, p := range l.on {
+		needsRelease := p.mayHold() || i == gate || l.forgot(i)
+		if !needsRelease {
+			vote, reason := cmd.vote(wire.Missing)
+			d.round.Skip(i, vote, reason)
+		}
+	}
+	return d
+}
+
+// Take returns the command for a node. The release of a single key may share a command with others.
+func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
+	if why := d.lease.tooLate(d.round.Start()); why != nil {
+		d.Answer(c, node.Answer{Err: why, Unsent: true})
+		return cmd, false
+	}
+	if d.args != nil {
+		return wire.Command{Args: d.args}, true
+	}
+	if d.lease.reader {
+		return wire.Command{Args: d.lease.share().ReleaseArgs(int(c.Index) == d.gate)}, true
+	}
+	cmd.Release = wire.Release{
+		Key: d.lease.keys[0], Token: d.lease.token,
+		Listed: int(c.Index) == d.gate, Channel: d.leaves, Always: d.endsTurn,
+	}
+	return cmd, true
+}
+
+// Answer takes the answer of a node.
+func (d *deletion) Answer(c *node.Call, from node.Answer) {
+	i := int(c.Index)
+	reply := d.read(i, d.cmd, &from)
+	if check := d.newRunCheck(i, &reply, from.Known); check != nil {
+		check.ask()
+		return
+	}
+	d.count(i, reply)
+}
+
+// count counts the vote of node i. If the release may not have reached the node, the node is owed another release.
+func (d *deletion) count(i int, reply answer) {
+	l, isGate, h := d.lease, i == d.gate, d.handover
+	l.mu.Lock()
+	if d.isHarmless(i, &reply) {
+		reply.vote, reply.err = round.Granted, nil
+	}
+	loss := d.noteLostTime(i, &reply)
+	d.record(i, &reply, listDuty{wakes: isGate, leaves: d.leaves})
+	complete := d.round.IsComplete()
+	d.recycle()
+	l.mu.Unlock()
+
+	if isGate && h != nil {
+		h.onReply(0, reply.Woke)
+	}
+	l.table.judgeLostTime(loss, complete)
+}
+
+// isHarmless reports whether node i lacked the token for a reason other than the loss of the lease. There are three
+// such reasons: the node has restarted without giving the key to another client, the key may have expired since
+// Release was called, or an earlier copy of the release may have removed the key. The caller holds lease.mu.
+func (d *deletion) isHarmless(i int, reply *answer) bool {
+	l := d.lease
+	if reply.Outcome == wire.Missing && l.forgot(i) {
+		l.noteGap(i, wire.Missing)
+		if !l.hasGapOn(i, mustDecide) {
+			return true
+		}
+	}
+	if reply.vote != round.Refused {
+		return false
+	}
+	now, p := l.nodes.Now(), &l.on[i]
+	mayHaveHadHold := p.kept || p.late
+	holdExpired := d.cmd == keepCmd && mayHaveHadHold && l.holdMayBeOver(now)
+	return l.until.Over(now) || p.owes || holdExpired
+}

@@ -1,0 +1,117 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+)
+
+// While the table has leases, each node is asked for its run_id twice a second. A new run_id starts a restore, which
+// heals every lease on that node (heal.go). gap.go decides whether the restore came in time.
+
+const (
+	restorePauseMin = 5 * time.Millisecond
+	restorePauseMax = 100 * time.Millisecond
+)
+
+// watchNodes turns the nodes' watch for restarts on or off. The caller holds t.mu.
+func (t *Table) watchNodes(on bool) {
+	for _, n := range t.nodes.All() {
+		n.Watch(on && !t.nodes.Guard.Off)
+	}
+}
+
+// Restore puts the keys of all leases back on a node that has begun a new run: first the held leases, in the order in
+// which they end, and then the holds that MinHold has left. It works in the background until each lease is restored
+// or over, the node starts again, or the nodes are shut down. A restore is not a renewal: it does not change the
+// until of any lease, and is not a vote.
+func (t *Table) Restore(n *nodeset.Node, run int32) {
+	t.spawn(func() { t.restore(n, run) })
+}
+
+// spawn runs f on a goroutine that Close waits for. If the shutdown of the nodes has begun, f does not run.
+func (t *Table) spawn(f func()) {
+	t.nodes.Go(func() error {
+		f()
+		return nil
+	})
+}
+
+// sleep waits for d, and returns false if the shutdown of the nodes has ended the wait.
+func (t *Table) sleep(d time.Duration) bool { return t.nodes.Sleep(t.nodes.Context(), d) == nil }
+
+func (t *Table) restore(n *nodeset.Node, run int32) {
+	held, kept := t.mayBeForgotten(n)
+	if len(held) > 0 {
+		leases := slices.Clone(held)
+		t.spawn(func() { t.endTakenOver(n, leases) })
+	}
+	isOver := func() bool { return t.nodes.IsClosed() || n.Identity().Runs != run }
+	if isOver() {
+		return
+	}
+	// Each held lease gets a first try whatever the node answers, because the lease's gap is judged by the result of
+	// that try.
+	locks, holds := newBacklog(n, run, held), newBacklog(n, run, kept)
+	if missed := locks.tryAll(); len(missed) > 0 {
+		t.spawn(func() { t.endUnrestored(n, run, missed) })
+	}
+	for pause := restorePauseMin; !isOver(); {
+		if locks.isEmpty() && holds.isEmpty() {
+			return
+		}
+		if !n.IsDown() {
+			if locks.trySome() || holds.trySome() {
+				continue
+			}
+		}
+		t.sleep(pause)
+		pause = min(2*pause, restorePauseMax)
+	}
+}
+
+// mayBeForgotten returns the leases whose token the present run of a node may lack, ordered by Until.
+func (t *Table) mayBeForgotten(n *nodeset.Node) (held, holds []*Lease) {
+	for _, l := range t.All() {
+		l.mu.Lock()
+		switch {
+		case !t.nodes.Guard.StartedSince(n.Index, l.start), l.noteIntact(n.Index):
+		case l.stage == kept:
+			holds = append(holds, l)
+		default:
+			held = append(held, l)
+		}
+		l.mu.Unlock()
+	}
+	return held, holds
+}
+
+// endTakenOver asks the nodes whether they still have the tokens of these leases, and ends the leases that a quorum
+// no longer has. Only the answers of nodes that did not restart with n count against a lease. Without this check, a
+// lease that was resumed or released elsewhere would win its key back node by node in a rolling restart.
+func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
+	t.sleep(time.Second) // by then each node has been asked twice whether it has restarted
+	if !n.Identity().Together {
+		t.verify(leases, 0) // our clock has lost no time
+	}
+}
+
+// endUnrestored checks the gaps of the leases whose first restore has failed, just before other clients may count the
+// node's vote. The check cannot wait for the next try to restore, since the key can become free at any moment.
+func (t *Table) endUnrestored(n *nodeset.Node, run int32, leases []*Lease) {
+	for n.Identity().Runs == run {
+		left := t.exposedAt(n.Index).Left(t.nodes.Now()) // exposedAt moves while the node loads its data
+		if left <= 0 {
+			break
+		}
+		if !t.sleep(left) {
+			return
+		}
+	}
+	for _, l := range leases {
+		l.mu.Lock()
+		l.checkGaps(mayWait)
+		l.mu.Unlock()
+	}
+}

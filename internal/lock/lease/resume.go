@@ -1,0 +1,126 @@
+package lease
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Takeover says which held token a lease should continue.
+type Takeover struct {
+	Token     string
+	KeepToken bool // become another handle for Token, instead of replacing Token with the lease's fresh token
+	GateFirst bool // ask the gate before the other nodes, so that one of several callers with Token is ahead
+}
+
+// Swap is the counterpart of Acquire for a key that is held: it replaces the holder's token on every node that has
+// the token, and shortens no TTL. It returns as soon as a quorum has replaced the token. It fails when a quorum is
+// out of reach, after the node timeout, or when ctx ends.
+//
+// The caller must call Begin after a success, and SwapBack after any failure.
+func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
+	l.longest = l.table.cfg.MaxTTL // the TTL of the former holder is unknown
+	if from.KeepToken {
+		l.keepToken(from.Token)
+	} else {
+		l.former = from.Token
+	}
+
+	start, timeout := l.nodes.Now(), l.nodes.TimeoutFor(l.ttl)
+	e := l.newExtension(resumeCmd, start, l.ttl, wire.Extends) // no other goroutine knows the lease yet
+	e.caller = ctx
+	if from.GateFirst && l.nodes.Len() > 1 {
+		gate := l.nodes.ConnectedGate(l.storedKey(0), start)
+		// The gate may be the only node that lacks the token, so its refusal only delays the calls to the other nodes.
+		if !e.askFirst(ctx, gate, l.nodes.Deadline(start, timeout/4)) {
+			_ = l.nodes.Sleep(ctx, 2*l.nodes.Now().Since(start)) // the round notices if ctx ends or the nodes shut down
+		}
+	}
+	e.round.Run(ctx, l.nodes.Deadline(l.nodes.Now(), timeout))
+	if !e.round.Won() {
+		return Grants{}, e.failure()
+	}
+	return Grants{operation: &e.operation, Outlast: e.outlasts}, nil
+}
+
+// keepToken makes the lease another handle for a token that any node may have.
+func (l *Lease) keepToken(token string) {
+	l.token = token
+	l.keepsToken = true
+	l.repeats = l.repeats || token == wire.Readers // the next readers will have the same marker
+	for i := range l.on {
+		l.on[i].token = maybe
+	}
+}
+
+// SwapBack ends a failed takeover. Every node that may have the new token is owed a command that puts the former
+// token back. SwapBack does not wait.
+func (l *Lease) SwapBack() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stage = dropped
+	l.withdraw()
+	for i, p := range l.on {
+		if l.former != nil && p.mayHold() {
+			args := l.renewArgs(l.former, l.token, time.Millisecond, wire.Extends)
+			l.nodes.Node(i).Owe(node.Debt{Key: l.keys[0], Token: l.token, Args: args, Late: true, Expires: l.expiry()})
+		}
+	}
+}
+
+// EndFormer ends this table's handles of the token that a takeover has replaced. Call it after Begin has succeeded.
+func (l *Lease) EndFormer() {
+	if l.former != nil {
+		l.endOthers(l.former.(string), "Resume has taken it over")
+	}
+}
+
+// releaseFormer deletes the former token on the nodes that may have missed the swap. The caller holds l.mu.
+func (l *Lease) releaseFormer() {
+	for i, p := range l.on {
+		if l.former != nil && p.token != present {
+			l.nodes.Node(i).Owe(node.Debt{Key: l.keys[0], Token: l.former, Expires: l.expiry()})
+		}
+	}
+}
+
+// endOthers ends the other handles of a token that l has replaced or is releasing. If the token belongs to a hold,
+// endOthers ends the hold too.
+func (l *Lease) endOthers(token, why string) {
+	for _, other := range l.table.handlesOf(token, l.keys) {
+		// Each key of a lease is resumed by itself, so handles of one token may have different keys.
+		sharesKey := slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(l.keys, key) })
+		if other == l || !sharesKey {
+			continue
+		}
+		other.mu.Lock()
+		other.lose(why)
+		if wire.IsReleased(token) {
+			other.endHold() // otherwise a retry would store the hold again
+		}
+		other.mu.Unlock()
+	}
+}
+
+// handlesOf returns the leases that may have this token under one of these keys.
+func (t *Table) handlesOf(token string, keys []any) (handles []*Lease) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range keys {
+		handles = append(handles, t.copies[entry{key.(string), token}]...)
+	}
+	if l := t.leases[token]; l != nil {
+		handles = append(handles, l)
+	}
+	if wire.IsReleased(token) {
+		for _, l := range t.list() {
+			if l.minHold > 0 && l.holdToken() == token {
+				handles = append(handles, l)
+			}
+		}
+	}
+	return handles
+}

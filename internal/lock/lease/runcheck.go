@@ -1,0 +1,90 @@
+package lease
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// maxRunChecks is how often a runCheck asks at most. The first question may find a new run, and the second question
+// is answered after the next greeting.
+const maxRunChecks = 2
+
+// runCheck asks a node for its run_id after a release has found no token there, before the missing token counts as a
+// loss. A client that hides its connections does not show a restart, and a key that has vanished in a restart does
+// not always mean a loss (gap.go). If the node does not answer in time, the missing token counts.
+type runCheck struct {
+	lease    *Lease
+	deletion *deletion // may be recycled once the reply is counted
+	node     int
+	reply    answer // the node's reply to the release
+	asked    int    // how often the node has been asked so far
+	counted  atomic.Bool
+}
+
+// newRunCheck returns a check for node i if a restart could explain the node's reply, and the caller of Release is
+// still waiting for the round. Otherwise it returns nil.
+func (d *deletion) newRunCheck(i int, reply *answer, identified bool) *runCheck {
+	l := d.lease
+	if identified || reply.Outcome != wire.Missing || reply.vote != round.Refused || !l.nodes.Node(i).Opaque() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d.caller == nil || d.round.IsClosed() || d.isHarmless(i, reply) {
+		return nil
+	}
+	r := &runCheck{lease: l, deletion: d, node: i, reply: *reply}
+	d.checks = append(d.checks, r)
+	return r
+}
+
+// runWithChecks is like [round.Round.Run], but before it closes the round, it counts the replies whose checks have
+// not finished.
+func (d *deletion) runWithChecks(by nodeset.Deadline) {
+	l := d.lease
+	d.round.SendAll()
+	d.round.AwaitVerdict(context.Background(), by, func(r *round.Round) bool { return r.Tally().Decided() }, round.NoNode)
+	l.mu.Lock()
+	for len(d.checks) > 0 {
+		r := d.checks[0]
+		d.checks = d.checks[1:]
+		l.mu.Unlock()
+		r.count()
+		l.mu.Lock()
+	}
+	d.round.Close(by)
+	l.mu.Unlock()
+}
+
+func (r *runCheck) ask() {
+	l := r.lease
+	r.asked++
+	call := &node.Call{Owner: r, Class: node.Release, Key: l.onlyKey()}
+	if l.nodes.Node(r.node).Submit(call, l.nodes.Now()) != nil {
+		r.count()
+	}
+}
+
+// Take returns a command that changes nothing. A second release could free a later lock with the same value.
+func (r *runCheck) Take(*node.Call) (wire.Command, bool) {
+	return wire.Command{Args: []any{"info", "server"}}, true
+}
+
+func (r *runCheck) Answer(_ *node.Call, from node.Answer) {
+	if !from.Known && r.asked < maxRunChecks {
+		r.ask()
+		return
+	}
+	r.count()
+}
+
+func (r *runCheck) count() {
+	if !r.counted.Swap(true) {
+		r.deletion.count(r.node, r.reply)
+	}
+}

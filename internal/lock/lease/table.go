@@ -1,0 +1,231 @@
+package lease
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/lock/pacer"
+	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Config holds what all leases of a Table share.
+type Config struct {
+	Drift          Drift
+	Scripts        wire.Scripts
+	Prefix         string        // the prefix that is added to every key
+	MinTTL, MaxTTL time.Duration // the shortest and the longest TTL that any client may use
+
+	Fencing   bool
+	FenceLife time.Duration
+	WallClock func() time.Time // the time of day, which is used for fences and to notice a pause
+
+	BackoffBase, BackoffMax time.Duration // the base and the maximum of the backoff after a failed renewal
+
+	Lines   *waiting.Lines // the lines in which the callers of this process wait
+	Channel string         // the channel on which the callers of this process are woken
+
+	Observer Observer
+	Error    func(keys []string, f *Failure) error // makes the error that users get; may retain the slice keys
+}
+
+// Drift allows for clocks that run at different rates.
+type Drift interface {
+	Allowance(ttl time.Duration) time.Duration                  // how much is taken off ttl for drift
+	Constant() time.Duration                                    // the configured constant part of the allowance
+	Until(start clock.Instant, ttl time.Duration) clock.Instant // start + ttl − allowance
+	TTLFor(validity time.Duration) time.Duration                // the inverse of Until, rounded up
+}
+
+// Observer is told what happens to leases. LockLost may be called with the mutex of the lease held.
+type Observer interface {
+	// Detach returns the context to pass with the events of a lease that is acquired with ctx.
+	Detach(ctx context.Context) context.Context
+
+	RenewalDone(ctx context.Context, r Renewal)
+	LockLost(ctx context.Context, key string, err error)
+	VoteWithheld(node, key string, reason error)
+	NodeLostTime(node string, missing time.Duration)
+	ClockLostTime(missing time.Duration)
+}
+
+// Table keeps the leases of one Locker from Begin to their end, so that it can restore, verify and close them. It is
+// safe for concurrent use. Each lease in the table is either in leases or in copies. While the table has any lease,
+// the nodes are watched for restarts.
+type Table struct {
+	cfg      Config
+	nodes    *nodeset.Set
+	rounds   *round.Runner
+	renewals *pacer.Renewals[*Lease] // paces the automatic renewals
+
+	// acquisitions and deletions hold rounds for reuse. Without these pools, rounds would be half of what a lease
+	// allocates.
+	acquisitions, deletions sync.Pool
+
+	kept      atomic.Int32 // how many leases in the table are released, but within MinHold
+	hasCopies atomic.Bool  // copies has been used, so a release must look for other handles
+
+	mu      sync.Mutex
+	leases  map[string]*Lease  // the leases whose token no other handle has, by token
+	copies  map[entry][]*Lease // the leases whose token other handles may have too, by first key and token
+	watcher *time.Timer        // the latest timer of watchClock, or nil
+	doubted clockDoubt         // the latest doubt about our clock
+
+	watchesClock bool // until watchClock finds the table empty
+}
+
+// entry is a key on the nodes and its token.
+type entry struct{ key, token string }
+
+// NewTable returns an empty Table for these nodes.
+func NewTable(nodes *nodeset.Set, cfg Config) *Table {
+	return &Table{
+		cfg: cfg, nodes: nodes, rounds: round.NewRunner(nodes),
+		renewals: pacer.NewRenewals(nodes.Now,
+			func(l *Lease) *int32 { return &l.renewal.position },
+			func(l *Lease) { go l.autoRenew() }),
+		leases: make(map[string]*Lease), copies: make(map[entry][]*Lease),
+	}
+}
+
+// StoredKeys returns keys as the nodes have them, with the prefix and sorted. Sorting makes callers with the same
+// keys agree on the first key that is not free.
+func (t *Table) StoredKeys(keys []string) []string {
+	stored := make([]string, len(keys))
+	for i, key := range keys {
+		stored[i] = t.cfg.Prefix + key
+	}
+	slices.Sort(stored)
+	return stored
+}
+
+// Len returns how many leases are held.
+func (t *Table) Len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := len(t.leases)
+	for _, handles := range t.copies {
+		n += len(handles)
+	}
+	return max(0, n-int(t.kept.Load()))
+}
+
+// All returns the leases that are held or within MinHold, ordered by Until.
+func (t *Table) All() []*Lease {
+	type dated struct {
+		lease *Lease
+		until clock.Instant
+	}
+	t.mu.Lock()
+	leases := t.list()
+	t.mu.Unlock()
+
+	entries := make([]dated, 0, len(leases))
+	for _, l := range leases {
+		l.mu.Lock()
+		if l.stage != acquiring { // a lease that is still acquiring was removed again, because its votes did not stand
+			entries = append(entries, dated{l, l.until})
+		}
+		l.mu.Unlock()
+	}
+	slices.SortFunc(entries, func(a, b dated) int { return cmp.Compare(a.until.Since(b.until), 0) })
+	leases = leases[:0]
+	for _, e := range entries {
+		leases = append(leases, e.lease)
+	}
+	return leases
+}
+
+// list returns all leases in the table. The caller holds t.mu.
+func (t *Table) list() []*Lease {
+	leases := make([]*Lease, 0, len(t.leases))
+	for _, l := range t.leases {
+		leases = append(leases, l)
+	}
+	for _, handles := range t.copies {
+		leases = append(leases, handles...)
+	}
+	return leases
+}
+
+// add enters a lease. It returns false after the shutdown of the nodes, because Close might miss the lease.
+func (t *Table) add(l *Lease) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodes.IsClosed() {
+		return false
+	}
+	if t.isEmpty() {
+		t.watchNodes(true)
+	}
+	if l.keepsToken {
+		e := entry{l.storedKey(0), l.Token()}
+		t.copies[e] = append(t.copies[e], l)
+		t.hasCopies.Store(true)
+	} else {
+		t.leases[l.Token()] = l
+	}
+	if !t.watchesClock {
+		t.watchClock(t.nodes.Now(), t.cfg.WallClock())
+	}
+	return true
+}
+
+func (t *Table) remove(l *Lease) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !l.keepsToken {
+		delete(t.leases, l.Token())
+	} else {
+		e := entry{l.storedKey(0), l.Token()}
+		t.copies[e] = slices.DeleteFunc(t.copies[e], func(other *Lease) bool { return other == l })
+		if len(t.copies[e]) == 0 {
+			delete(t.copies, e)
+		}
+	}
+	if t.isEmpty() {
+		t.watchNodes(false)
+	}
+}
+
+// isEmpty reports whether the table has no lease. The caller holds t.mu.
+func (t *Table) isEmpty() bool { return len(t.leases) == 0 && len(t.copies) == 0 }
+
+// Close ends every lease as lost. Call it after the shutdown of the nodes. It waits up to limit for the calls under
+// way, which may release their leases, and for the last holds to be stored.
+func (t *Table) Close(limit time.Duration) {
+	end := time.Now().Add(limit)
+	leases := t.clear()
+	for _, l := range leases {
+		l.mu.Lock()
+		l.beginClose()
+		l.mu.Unlock()
+	}
+	t.nodes.AwaitCalls(limit)
+	for _, l := range leases {
+		l.mu.Lock()
+		l.endByClose()
+		l.mu.Unlock()
+	}
+	spreadHolds(leases, min(t.nodes.Timeout(), time.Until(end)))
+}
+
+// clear empties the table, and returns what it held.
+func (t *Table) clear() []*Lease {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.watcher != nil {
+		t.watcher.Stop()
+	}
+	leases := t.list()
+	t.leases = nil
+	clear(t.copies)
+	return leases
+}

@@ -1,0 +1,64 @@
+package lease
+
+import (
+	"context"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// The redsync adapter lets its caller choose the token, so a later lock may have the same token (Terms.Repeats). A
+// late release could free the later lock. So the release of such a token is not repeated, is not entered in a ledger,
+// and is not sent after its timeout. A late rollback could do the same, so an attempt uses a fresh token at first.
+
+// Replace takes the place of Acquire for a lease whose token is the caller's value. won is a lease whose Acquire has
+// succeeded. Replace swaps the token of won for value on the nodes, and takes over the places of won. While
+// connections break, it repeats its round for up to a node timeout.
+//
+// The caller must call Begin after a success. After a failure the nodes may keep the value for the TTL.
+func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, *Failure) {
+	l.token, l.former, l.keepsToken = value, won.token, true
+	l.places = won.places
+	won.mu.Lock()
+	won.withdraw() // a SET that is still queued for a distant node could otherwise follow the release
+	won.mu.Unlock()
+	by := l.nodes.Deadline(l.nodes.Now(), l.nodes.TimeoutFor(l.ttl))
+	for {
+		l.mu.Lock()
+		e := l.newExtension(resumeCmd, l.nodes.Now(), l.ttl, wire.Extends)
+		l.mu.Unlock()
+		e.caller = ctx
+		e.round.Run(ctx, by)
+		if e.round.Won() {
+			return Grants{operation: &e.operation}, nil
+		}
+		if !e.shouldRepeat(by) {
+			return Grants{}, e.failure()
+		}
+	}
+}
+
+// isReplacement reports whether the lease comes from Replace. A lease from Replace heals the nodes that lack its
+// value, as after any acquire, because a node that lags behind never got the SET that Replace has withdrawn.
+func (l *Lease) isReplacement() bool { return l.former != nil && l.keepsToken }
+
+// Adopt makes the lease a handle for a token that any node may have, without asking the nodes. Only Release may be
+// called afterwards.
+func (l *Lease) Adopt(token string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.keepToken(token)
+	l.table.hasCopies.Store(true)
+	l.longest = l.table.cfg.MaxTTL // the TTL of the holder is unknown
+	l.stage, l.until = held, l.start.Add(l.longest)
+	l.startTimer(l.start)
+}
+
+// tooLate returns why a release that began at start must not be sent any more, or nil if it may still be sent.
+func (l *Lease) tooLate(start clock.Instant) error {
+	if timeout := l.nodes.TimeoutFor(l.ttl); l.repeats && l.nodes.Now().Since(start) > timeout {
+		return nodeset.TimeoutError(timeout)
+	}
+	return nil
+}

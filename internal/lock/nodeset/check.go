@@ -1,0 +1,146 @@
+package nodeset
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Check runs the checks of package check on the nodes. If the timeout passes, ctx ends or Shutdown is called first,
+// Check returns a report of what is known by then.
+func (s *Set) Check(ctx context.Context, settings check.Settings, timeout time.Duration) *check.Report {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+
+	var targets []check.Node
+	for _, n := range s.nodes {
+		targets = append(targets, checkTarget{set: s, node: n, share: settings.ShareScript})
+	}
+	report := make(chan *check.Report, 1)
+	go func() { report <- check.Run(ctx, targets, settings, s.isNewDeployment) }()
+
+	limit := s.Pulse.Timer(timeout)
+	defer limit.Stop()
+	for {
+		select {
+		case r := <-report:
+			return r
+		case <-limit.C:
+			if limit.Over() {
+				cancel()
+			}
+		}
+	}
+}
+
+func (s *Set) isNewDeployment() bool {
+	return !s.Guard.Off && !s.Guard.Strict && s.Guard.StartedTogether()
+}
+
+// checkTarget implements check.Node. Its commands use the same queue as the commands of locks.
+type checkTarget struct {
+	set   *Set
+	node  *Node
+	share wire.Script
+}
+
+func (t checkTarget) Name() string           { return t.node.Name }
+func (t checkTarget) IsCluster() bool        { return t.node.IsCluster() }
+func (t checkTarget) DownFor() time.Duration { return t.node.Stats().DownFor }
+
+func (t checkTarget) Meet(ctx context.Context) bool {
+	limit := t.set.Pulse.Timer(2 * t.node.Timeout)
+	defer limit.Stop()
+	for {
+		contacted := *t.set.contacted.Load()
+		if t.node.Introduced() {
+			return true
+		}
+		select {
+		case <-contacted:
+		case <-limit.C:
+			if limit.Over() {
+				return true
+			}
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+func (t checkTarget) Put(ctx context.Context, args ...any) (await func() check.Answer) {
+	answered := make(chan check.Answer, 1)
+	sent := t.set.Now()
+	taken := t.node.query(args, t.set.Pulse.At(sent), func(reply wire.Value, repeated bool, err error) {
+		answered <- check.Answer{Reply: reply.Any(), Err: err, Repeated: repeated, Sent: sent, Heard: t.set.Now()}
+	})
+	return func() check.Answer {
+		a := t.await(ctx, answered)
+		a.Unsent = !taken
+		return a
+	}
+}
+
+func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) check.Answer {
+	limit := t.set.Pulse.Timer(t.node.Timeout)
+	defer limit.Stop()
+	for {
+		select {
+		case a := <-answered:
+			return a
+		case <-limit.C:
+			if limit.Over() {
+				err := t.node.lookUps.Explain(fmt.Errorf("no answer within %v", t.node.Timeout))
+				return check.Answer{Err: err, Heard: t.set.Now()}
+			}
+		case <-ctx.Done():
+			return check.Answer{Err: check.ErrSlow, Heard: t.set.Now()}
+		}
+	}
+}
+
+func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscribe error) {
+	return t.node.Listener.Sample(ctx, n)
+}
+
+// sentinelTimeouts is how long a check waits for a Sentinel, in node timeouts. A node gets the same time for its first
+// contact.
+const sentinelTimeouts = 5
+
+func (t checkTarget) TrySentinels(ctx context.Context) []sentinel.Trial {
+	if t.node.sentinels == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, sentinelTimeouts*t.node.Timeout)
+	defer cancel()
+	return t.node.sentinels.Try(ctx)
+}
+
+func (t checkTarget) Owe(key, token string, ttl time.Duration) {
+	debt := node.Debt{Key: key, Token: token, Expires: t.set.Now().Add(ttl), Late: true}
+	if wire.IsReader(token) {
+		debt.Args = wire.Share{Script: t.share, Key: key, Token: token}.ReleaseArgs(false)
+	}
+	t.node.Owe(debt)
+}
+
+func (t checkTarget) Suspicions() check.Suspicions {
+	now, id := t.set.Now(), t.node.Identity()
+	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0, SentinelWait: t.node.sentinelWait}
+	if why := t.node.Unguarded(); why != nil {
+		s.Unguarded = why.Error()
+	}
+	if id.Runs > 1 {
+		s.Restarted = max(0, now.Ago(id.Started))
+	}
+	if lost := t.node.lostTime.Load(); lost != nil {
+		s.RanAhead = max(0, now.Ago(lost.at))
+	}
+	return s
+}

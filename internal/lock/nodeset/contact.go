@@ -1,0 +1,129 @@
+package nodeset
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+)
+
+// A round lasts at most one node timeout. Two things may take longer, so callers wait for them outside the round: the
+// first contact with the nodes, and the first seconds after nodes have started together.
+
+// Contact records the state of the first contact with the nodes at the moment when AwaitContact returned.
+type Contact struct {
+	deadline   Deadline
+	connecting []int // the indexes of the nodes that were still connecting
+}
+
+// WithheldError is the reason why the restart guard gives a node no vote.
+type WithheldError struct{ Reason error }
+
+func (e WithheldError) Error() string { return e.Reason.Error() }
+
+// AwaitContact waits for the first contact with the nodes, until a quorum of them can vote on r or a quorum is out of
+// reach. It stops waiting early enough for one round to end within half of the TTL, counted from begin, which is when
+// the call began. It returns immediately if all nodes have been contacted, if ctx ends, or after Shutdown.
+func (s *Set) AwaitContact(ctx context.Context, r guard.Request, begin clock.Instant, ttl time.Duration) Contact {
+	by := s.Deadline(begin, ttl/2-s.TimeoutFor(ttl))
+	return Contact{deadline: by, connecting: s.awaitConnected(ctx, r, s.Quorum, by)}
+}
+
+// awaitConnected waits until the number of nodes that can vote reaches enough, a quorum is out of reach, or the
+// deadline has passed. It returns the nodes that are still connecting. A node that is too young to vote counts neither
+// as a voter nor as down, because its vote depends on the age of the other nodes.
+func (s *Set) awaitConnected(ctx context.Context, r guard.Request, enough int, by Deadline) []int {
+	for s.connecting.Load() > 0 {
+		contacted := *s.contacted.Load()
+		voters, down, connecting := s.countVoters(r)
+		settled := len(connecting) == 0 || voters >= enough || down > len(s.nodes)-s.Quorum
+		left := s.Left(by)
+		if settled || left <= 0 || ctx.Err() != nil {
+			return connecting
+		}
+		select {
+		case <-contacted:
+		case <-time.After(left):
+		case <-ctx.Done():
+		case <-s.ctx.Done():
+		}
+	}
+	return nil
+}
+
+// endFirstContact wakes the callers that wait for a first contact. Each node calls it once, when its first contact has
+// succeeded or failed.
+func (s *Set) endFirstContact() {
+	s.connecting.Add(-1)
+	close(*s.contacted.Swap(new(make(chan struct{}))))
+}
+
+func (s *Set) countVoters(r guard.Request) (voters, down int, connecting []int) {
+	for i, n := range s.nodes {
+		switch {
+		case !n.Introduced():
+			connecting = append(connecting, i)
+		case n.IsDown():
+			down++
+		case s.CanVote(i, r):
+			voters++
+		}
+	}
+	return voters, down, connecting
+}
+
+// CanVote reports whether node i can vote on an acquire now.
+func (s *Set) CanVote(i int, r guard.Request) bool {
+	n := s.nodes[i]
+	return n.Introduced() && !n.IsDown() && s.Guard.SameServer(i) == nil && s.Guard.Withheld(i, r, s.Now()) == nil
+}
+
+// AwaitVoters is called after a round has failed for lack of votes; reasons holds why each node did not grant. It waits
+// for the nodes that c lists as still connecting, and then up to twice guard.Grace for nodes that have started
+// together. It reports whether a node that was too young or still connecting can vote now. If ctx or Shutdown ends the
+// wait, AwaitVoters returns the error from Set.Err.
+func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reasons []error) (bool, error) {
+	var late []int
+	for i, reason := range reasons {
+		_, young := reason.(WithheldError)
+		_, silent := reason.(TimeoutError)
+		mayStillConnect := silent && slices.Contains(c.connecting, i) && s.Left(c.deadline) > 0
+		if young || mayStillConnect {
+			late = append(late, i)
+		}
+	}
+	if len(late) == 0 {
+		return false, nil
+	}
+	s.awaitConnected(ctx, r, len(s.nodes), c.deadline)
+	const step = 10 * time.Millisecond    // each answer of a node may change the time to wait
+	limit := s.Now().Add(2 * guard.Grace) // nodes may restart again and again
+	for now := s.Now(); !limit.Over(now); now = s.Now() {
+		left := s.Guard.Opens(r, now).Left(now)
+		if left <= 0 || s.Sleep(ctx, min(left, step)) != nil {
+			break
+		}
+	}
+	if err := s.Err(ctx); err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(late, func(i int) bool { return s.CanVote(i, r) }), nil
+}
+
+// QuorumIn returns how long it will take until a quorum of the nodes that are up is old enough to vote. It returns 0 if
+// a quorum is old enough already, or if fewer than a quorum are up.
+func (s *Set) QuorumIn(r guard.Request, now clock.Instant) time.Duration {
+	var waits []time.Duration
+	for i, n := range s.nodes {
+		if !n.IsDown() {
+			waits = append(waits, s.Guard.VotesIn(i, r, now))
+		}
+	}
+	if len(waits) < s.Quorum {
+		return 0
+	}
+	slices.Sort(waits)
+	return waits[s.Quorum-1]
+}

@@ -1,0 +1,73 @@
+package nodeset
+
+import (
+	"hash/fnv"
+	"math"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Gate returns the node that keeps the waiting list of a key: the first node in the key's order that answers. If
+// Lockers disagree about the gate, waiting is slower but locks stay safe.
+func (s *Set) Gate(key string, now clock.Instant) int {
+	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) })
+}
+
+// ConnectedGate is like Gate, but skips nodes whose first contact is still under way. Any of these nodes may be hung,
+// which does not show until its first contact ends.
+func (s *Set) ConnectedGate(key string, now clock.Instant) int {
+	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) && n.Introduced() })
+}
+
+// TieGate returns the gate through which callers settle a tie: the voter with the largest run_id. The key's usual gate
+// is not suitable, because it may have no vote, and because Lockers that name the nodes differently choose different
+// gates.
+func (s *Set) TieGate(key string, r guard.Request, now clock.Instant) int {
+	gate, largest := s.ConnectedGate(key, now), ""
+	for i, n := range s.nodes {
+		if id := n.Identity().RunID(); id > largest && n.Answers(now) && s.CanVote(i, r) {
+			gate, largest = i, id
+		}
+	}
+	return gate
+}
+
+// GateAmong returns the first node in the key's order for which fits returns true, or node 0 if no node fits. The order
+// comes from rendezvous hashing of key and address, so all Lockers compute the same order without communicating, and
+// when a node goes down, only that node's keys move to another gate. The order must never change between versions.
+func (s *Set) GateAmong(key string, fits func(*Node) bool) int {
+	h := hashOf(wire.KeyOf(key))
+	for below := uint64(math.MaxUint64); ; {
+		var best *Node
+		var bestScore uint64
+		for _, n := range s.nodes {
+			score := mix(h ^ n.hash)
+			isBetter := best == nil || score > bestScore
+			if score < below && isBetter {
+				best, bestScore = n, score
+			}
+		}
+		switch {
+		case best == nil:
+			return 0
+		case fits(best):
+			return best.Index
+		}
+		below = bestScore
+	}
+}
+
+func hashOf(s string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(s))
+	return h.Sum64()
+}
+
+// mix makes every bit of the result depend on every bit of h. It is the finalizer of SplitMix64.
+func mix(h uint64) uint64 {
+	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
+	h = (h ^ h>>27) * 0x94d049bb133111eb
+	return h ^ h>>31
+}

@@ -1,0 +1,192 @@
+package nodeset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Readings is what the nodes have said about one key.
+type Readings struct {
+	ByNode []wire.Reading // one reading for each node; its Err is a TimeoutError if the node has not answered
+}
+
+// OnQuorum returns a Reading with the token that a quorum of the nodes holds. Its TTL and its fence are each the
+// largest value that a quorum of these nodes reaches. OnQuorum returns the zero Reading if no token is on a quorum.
+func (r Readings) OnQuorum(quorum int) wire.Reading {
+	holders := r.holders()
+	if len(holders) < quorum {
+		return wire.Reading{}
+	}
+	slices.SortFunc(holders, func(a, b wire.Reading) int {
+		return cmp.Compare(uint64(b.Left), uint64(a.Left)) // -1 (no expiry) sorts as the longest TTL
+	})
+	holder := holders[quorum-1]
+	slices.SortFunc(holders, func(a, b wire.Reading) int { return cmp.Compare(b.Fence, a.Fence) })
+	holder.Fence = holders[quorum-1].Fence
+	return holder
+}
+
+// holders returns the readings with the most common token.
+func (r Readings) holders() (most []wire.Reading) {
+	byToken := make(map[string][]wire.Reading)
+	for _, reading := range r.ByNode {
+		if !reading.Holds {
+			continue
+		}
+		same := append(byToken[reading.Token], reading)
+		byToken[reading.Token] = same
+		if len(same) > len(most) {
+			most = same
+		}
+	}
+	return most
+}
+
+// As returns the readings as the reader with this token sees them; see wire.Reading.As.
+func (r Readings) As(reader string) Readings {
+	own := make([]wire.Reading, len(r.ByNode))
+	for i, reading := range r.ByNode {
+		own[i] = reading.As(reader)
+	}
+	return Readings{ByNode: own}
+}
+
+// Answered returns how many nodes have reported what the key holds.
+func (r Readings) Answered() (n int) {
+	for _, reading := range r.ByNode {
+		if reading.Answered {
+			n++
+		}
+	}
+	return n
+}
+
+// Inspect asks all nodes who holds the keys, and waits for the answers until the timeout. It returns one Readings for
+// each key, or ctx.Err() if ctx ends first.
+//
+// If enough is not nil, it is called after each answer, with the index of the answer's key as latest, and Inspect
+// returns as soon as enough returns true. Only if enough is not nil does Shutdown also end the wait, with ErrClosed.
+func (s *Set) Inspect(
+	ctx context.Context, keys []string, timeout time.Duration, enough func(all []Readings, latest int) bool,
+) ([]Readings, error) {
+	commands := make([][]any, len(keys))
+	for k, key := range keys {
+		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, "")
+	}
+	return s.inspect(ctx, commands, timeout, enough)
+}
+
+// InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own
+// token where other clients find the marker of all readers.
+func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
+	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.Timeout(), nil)
+	if err != nil {
+		return Readings{}, err
+	}
+	if wire.IsReader(token) {
+		return all[0].As(token), nil
+	}
+	return all[0], nil
+}
+
+func (s *Set) inspect(
+	ctx context.Context, commands [][]any, timeout time.Duration, enough func(all []Readings, latest int) bool,
+) ([]Readings, error) {
+	all := make([]Readings, len(commands))
+	for k := range all {
+		all[k].ByNode = slices.Repeat([]wire.Reading{{Err: TimeoutError(timeout)}}, len(s.nodes))
+	}
+	q := questions[wire.Reading]{
+		commands: commands, timeout: timeout, endsWithShutdown: enough != nil, read: wire.ReadInspection,
+		record: func(k, node int, reading wire.Reading) bool {
+			all[k].ByNode[node] = reading
+			return enough != nil && enough(all, k)
+		},
+	}
+	if err := q.ask(ctx, s); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// questions holds read-only commands, each of which is sent to all nodes.
+type questions[T any] struct {
+	commands         [][]any
+	timeout          time.Duration
+	endsWithShutdown bool
+	read             func(reply wire.Value, err error) T             // parses a reply, on the node's goroutine
+	record           func(command, node int, answer T) (enough bool) // stores an answer, on the caller's goroutine
+}
+
+// ask sends the commands, and returns nil when all answers are recorded, when record reports that it has enough, or at
+// the timeout. It returns ctx.Err() if ctx ends first, and ErrClosed if endsWithShutdown is set and Shutdown comes
+// first.
+func (q questions[T]) ask(ctx context.Context, s *Set) error {
+	type arrival struct {
+		command, node int
+		answer        T
+	}
+	arrivals := make(chan arrival, len(q.commands)*len(s.nodes))
+	for c, args := range q.commands {
+		for i, n := range s.nodes {
+			n.query(args, s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
+				arrivals <- arrival{c, i, q.read(reply, err)}
+			})
+		}
+	}
+	var closed <-chan struct{}
+	if q.endsWithShutdown {
+		closed = s.ctx.Done()
+	}
+	limit := s.Pulse.Timer(q.timeout)
+	defer limit.Stop()
+	for pending := cap(arrivals); pending > 0; {
+		select {
+		case a := <-arrivals:
+			pending--
+			if q.record(a.command, a.node, a.answer) {
+				return nil
+			}
+		case <-limit.C:
+			if limit.Over() {
+				return nil
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-closed:
+			return ErrClosed
+		}
+	}
+	return nil
+}
+
+// query queues a question, and reports whether the node accepted it. It calls onReply once, with the reply or an error.
+//
+// If the connection breaks, query sends the question again, until a node timeout has passed after since, which is a
+// reading of the pulse. onReply is then called with repeated set, because the node may also run an earlier copy of the
+// question, before or after the copy that it has answered.
+func (n *Node) query(
+	args []any, since time.Duration, onReply func(reply wire.Value, repeated bool, err error),
+) (taken bool) {
+	err := n.Ask(args, n.Clock(), func(reply wire.Value, err error) {
+		err = cmp.Or(err, reply.Err())
+		switch {
+		case err == nil:
+			onReply(reply, false, nil)
+		case errors.Is(err, node.ErrBroken) && n.Pulse.Now()-since < n.Timeout:
+			n.query(args, since, func(reply wire.Value, _ bool, err error) { onReply(reply, true, err) })
+		default:
+			onReply(wire.Value{}, false, wire.Explain(err))
+		}
+	})
+	if err != nil {
+		onReply(wire.Value{}, false, err)
+	}
+	return err == nil
+}

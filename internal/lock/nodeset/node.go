@@ -1,0 +1,195 @@
+package nodeset
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/listener"
+	"github.com/redlock-go/redlock/internal/transport/lookup"
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Node is one member of a Set: a [node.Node], which carries calls and debts, with a name and an identity.
+type Node struct {
+	*node.Node
+	Name     string
+	Listener *listener.Listener // receives the wake-ups that the node publishes
+
+	hash         uint64 // the hash of the node's address, which GateAmong uses to order the nodes
+	guard        *guard.Guard
+	lookUps      *lookup.Watcher
+	ownClient    io.Closer                // the node's client or Sentinels, if the set must close them
+	sentinels    *sentinel.Set            // nil unless the node is a Sentinel set from a URL
+	sentinelWait time.Duration            // see check.Suspicions
+	lostTime     atomic.Pointer[lostTime] // what SetLostTime has last recorded, or nil
+	hidden       atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
+}
+
+type lostTime struct {
+	at      clock.Instant
+	missing time.Duration
+}
+
+// IsDown reports whether the node cannot be reached.
+func (n *Node) IsDown() bool { return n.Stats().Fault != nil }
+
+// Err returns why the node is unreachable or useless, and nil if it is up.
+func (n *Node) Err() error {
+	s := n.Stats()
+	return cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
+}
+
+// Identity returns what is known of the node's present run.
+func (n *Node) Identity() *guard.Identity { return n.guard.Identity(n.Index) }
+
+// Unguarded returns why the node's restarts go unnoticed. It returns nil if the node has reported its run_id, or may
+// still do so.
+func (n *Node) Unguarded() error {
+	if why := n.hidden.Load(); why != nil && n.Identity().Runs == 0 {
+		return *why
+	}
+	return nil
+}
+
+// NoSentinel returns why none of the node's Sentinels names the primary. It returns nil if a Sentinel names the primary
+// or may still do so, and if the node is not a Sentinel set from a URL.
+func (n *Node) NoSentinel() error {
+	if n.sentinels == nil {
+		return nil
+	}
+	return n.sentinels.Err()
+}
+
+// Epoch returns a number that changes whenever the node may have forgotten its votes: each time a connection ends, and
+// with each new run_id.
+func (n *Node) Epoch() uint32 { return n.Ended() + uint32(n.Identity().Runs) }
+
+// SetLostTime records that a key was found to expire too early on this node alone. missing is how much too early.
+func (n *Node) SetLostTime(missing time.Duration) { n.lostTime.Store(&lostTime{n.Clock(), missing}) }
+
+// LostTime returns the duration that was last passed to SetLostTime, or 0.
+func (n *Node) LostTime() time.Duration {
+	if lost := n.lostTime.Load(); lost != nil {
+		return lost.missing
+	}
+	return 0
+}
+
+// newNode creates node i and its listener, but starts neither.
+func (s *Set) newNode(i int, e Endpoint) *Node {
+	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
+	n.lookUps = cmp.Or(e.LookUps, new(lookup.Watcher))
+	options := node.Options{
+		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance, Hooks: s.hooksOf(n),
+		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
+		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Explain: n.lookUps.Explain,
+		Dates: s.Guard.Slots(i),
+	}
+	if e.Sentinels != nil {
+		n.sentinels, n.ownClient = e.Sentinels, e.Sentinels
+		options.Explain = func(err error) error { return n.lookUps.Explain(e.Sentinels.Explain(err)) }
+		e.Sentinels.OnOutage(func(err error) { s.cfg.Hooks.NoSentinel(n, err) })
+	}
+	subscriber := e.Client
+	if e.Client != nil {
+		n.Node = node.Over(options, e.Client)
+		if e.OwnsClient {
+			n.ownClient = e.Client
+		}
+		n.sentinelWait = e.sentinelWait()
+	} else {
+		if e.Settings.Dialer == nil {
+			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)
+		}
+		own := handshake.NewSubscriber(e.Settings)
+		e.Settings.Dialer = n.lookUps.Watch(e.Settings.Dialer)
+		s.subscribers = append(s.subscribers, own)
+		subscriber = own
+		if e.Follows != nil {
+			n.Node = node.Beside(options, e.Settings, e.Follows)
+		} else {
+			n.Node = node.Open(options, e.Settings)
+		}
+	}
+	hooks := s.cfg.Hooks
+	n.Listener = &listener.Listener{
+		Node: n.Node, Client: subscriber, Ctx: handshake.Subscribing(s.ctx), Channel: s.cfg.Channel,
+		Wake:   func(message string) { hooks.Wake(n, message) },
+		Missed: func() { hooks.Missed(n) },
+		Polls:  func(cause error) { hooks.Polling(n, cause) },
+	}
+	return n
+}
+
+// hooksOf returns the hooks for n, which pass the node's events on to the hooks of the set.
+func (s *Set) hooksOf(n *Node) node.Hooks {
+	h := s.cfg.Hooks
+	hooks := node.Hooks{
+		Met:        func(info string, err error, sent clock.Instant) bool { return s.identify(n, info, err, sent) },
+		Introduced: s.endFirstContact,
+		Down:       func(err error) { h.Down(n, err) },
+		Up:         func(down time.Duration) { h.Up(n, down) },
+		Moved:      func(host string) { h.Moved(n, host) },
+		Refusing:   func(err error) { h.Refusing(n, err) },
+	}
+	if h.Paid != nil {
+		hooks.Paid = func(key string) { h.Paid(n, key) }
+	}
+	if h.Sent != nil {
+		hooks.Sent = func(calls int, elapsed time.Duration, err error) { h.Sent(n, calls, elapsed, err) }
+	}
+	return hooks
+}
+
+// identify processes the node's reply to INFO; sent is when the INFO was sent. This is where a restart is noticed.
+// identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
+// grants then do not count until a later reply does. A node that has never reported a run_id, and never will, votes
+// without the restart guard.
+func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool) {
+	known := n.Identity().Runs > 0
+	hidesForGood := !known && wire.IsLasting(err)
+	if err != nil && !hidesForGood {
+		return false
+	}
+	info := guard.ParseInfo(reply)
+	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
+		return false // this process was paused, so the node's age is too imprecise to compare: ask again
+	}
+	started, duplicates := s.Guard.Met(n.Index, info, sent, s.Now())
+	if !known && info.RunID == "" {
+		s.noteHidden(n, err)
+	}
+	if started {
+		s.cfg.Hooks.Started(n, n.Identity().Runs)
+	}
+	if started && n.Identity().Runs > 1 {
+		s.cfg.Hooks.Restarted(n)
+	}
+	for _, i := range duplicates {
+		s.cfg.Hooks.Duplicate(s.nodes[i], s.Guard.SameServer(i))
+	}
+	stoppedTelling := known && info.RunID == ""
+	return !info.Loading && !stoppedTelling
+}
+
+// noteHidden records why the guard cannot notice the restarts of a node. The first time, it also calls Hooks.Unguarded,
+// unless the guard is off.
+func (s *Set) noteHidden(n *Node, refusal error) {
+	why := errors.New("its reply to INFO has no run_id")
+	if refusal != nil {
+		why = fmt.Errorf("it does not tell its run_id: %w", refusal)
+	}
+	if n.hidden.Swap(&why) == nil && !s.Guard.Off {
+		s.cfg.Hooks.Unguarded(n, why)
+	}
+}

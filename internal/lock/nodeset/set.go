@@ -1,0 +1,161 @@
+package nodeset
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/lookup"
+	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Config holds the settings of a Set.
+type Config struct {
+	Quorum  int
+	Timeout time.Duration // the node timeout
+	Patient bool          // a round may take the whole TTL of its lock, instead of a part of it
+	Guard   guard.Settings
+	Scripts wire.Scripts
+	Prefix  string               // the prefix of all keys
+	Channel string               // the channel on which releases wake the waiters of this process
+	Now     func() clock.Instant // elapsed time, including suspensions
+	Chance  chance.Source
+	Hooks   Hooks
+}
+
+// Hooks report what happens to the nodes. Each is called on the goroutine of the event, without a mutex held. Only Paid
+// and Sent may be nil. Refusing, Duplicate and NoSentinel are called again with a nil error when the condition ends.
+type Hooks struct {
+	Started    func(n *Node, run int32)          // n has told its first run_id, or a new one; run counts the run_ids
+	Restarted  func(n *Node)                     // called after Started, unless the run_id was the first
+	Down       func(n *Node, err error)          // calls to n fail from now on
+	Up         func(n *Node, down time.Duration) // n takes calls again
+	Refusing   func(n *Node, err error)          // n answers every command with err
+	Duplicate  func(n *Node, err error)          // n leads to the same server as another node
+	Moved      func(n *Node, host string)        // n has followed its host name to another server
+	Unguarded  func(n *Node, why error)          // n hides its run_id, but still votes; called once
+	NoSentinel func(n *Node, err error)          // none of n's Sentinels names the primary
+	Paid       func(n *Node, key string)         // a release that n had missed has reached it
+	Sent       func(n *Node, calls int, elapsed time.Duration, err error)
+
+	Wake    func(n *Node, message string) // a wake-up has arrived on Config.Channel
+	Missed  func(n *Node)                 // wake-ups from n may have been lost
+	Polling func(n *Node, cause error)    // n cannot wake waiters; called once
+}
+
+// Endpoint says how to reach a node. With Settings, the node makes its own connections. Otherwise it sends its commands
+// through Client.
+type Endpoint struct {
+	Name     string
+	Settings *redis.Options // the options for the node's connections, tuned for locks
+	Follows  *redis.Client  // the application's client from which Settings were copied; may be nil
+	Client   redis.UniversalClient
+
+	OwnsClient bool            // Stop closes the Client
+	Sentinels  *sentinel.Set   // the Sentinels that Settings.Dialer asks for the primary, or nil; Stop closes them
+	LookUps    *lookup.Watcher // sees the dials of Client; may be nil
+}
+
+// failoverAddr is the address in the options of a client that asks Sentinels.
+const failoverAddr = "FailoverClient"
+
+// EndpointOf returns the endpoint for a client of the application. If the client shows its settings,
+// the node makes its own connections with them. A failover client is the exception, because it moves to a new
+// primary without notice, while the former primary may still take writes.
+func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
+	single, ok := client.(*redis.Client)
+	if !ok || single.Options().Addr == failoverAddr {
+		return Endpoint{Name: name, Client: client}
+	}
+	settings := address.Tuned(address.SettingsOf(single), timeout)
+	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // the application has turned deadlines off with -2
+		settings.Dialer = handshake.WithDeadlines(settings.Dialer)
+	}
+	return Endpoint{Name: name, Settings: settings, Follows: single}
+}
+
+// sentinelWait returns how long a failover client waits for a silent Sentinel: -1 if there is no limit, and 0 for any
+// other kind of client.
+func (e Endpoint) sentinelWait() time.Duration {
+	client, ok := e.Client.(*redis.Client)
+	if !ok || client.Options().Addr != failoverAddr {
+		return 0
+	}
+	return cmp.Or(client.Options().ReadTimeout, -1) // the client library stores no limit as 0
+}
+
+// Set is the nodes of one Locker. Its exported fields are never reassigned.
+type Set struct {
+	Quorum int
+	Guard  *guard.Guard  // knows which votes must not count
+	Pulse  *pulse.Pulse  // the clock for timeouts; it stands still while this process is stopped
+	Chance chance.Source // for jitter
+
+	// Workers is the group that Stop waits for. The owner of the Set starts each node's Run in it.
+	Workers errgroup.Group
+
+	cfg         Config
+	nodes       []*Node
+	subscribers []*redis.Client // the clients that were made for the listeners; Stop closes them
+
+	ctx    context.Context // Shutdown cancels ctx while it holds mu
+	cancel context.CancelFunc
+
+	connecting atomic.Int32                  // the number of nodes whose first connection is under way
+	contacted  atomic.Pointer[chan struct{}] // closed and replaced whenever a first connection succeeds or fails
+
+	mu    sync.Mutex
+	calls int           // the number of calls between Enter and Leave
+	idle  chan struct{} // closed when no calls are left after Shutdown
+}
+
+// New makes a Set. It does not connect, and calls no hook, before its workers are started.
+func New(cfg Config, endpoints []Endpoint) *Set {
+	s := &Set{
+		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: pulse.New(cfg.Now),
+		Chance: cfg.Chance, cfg: cfg, idle: make(chan struct{}),
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.connecting.Store(int32(len(endpoints)))
+	s.contacted.Store(new(make(chan struct{})))
+	for i, e := range endpoints {
+		s.nodes = append(s.nodes, s.newNode(i, e))
+	}
+	return s
+}
+
+func newGuard(cfg Config, endpoints []Endpoint) *guard.Guard {
+	names := make([]string, len(endpoints))
+	var opaque []int
+	for i, e := range endpoints {
+		names[i] = e.Name
+		if e.Client != nil || e.Sentinels != nil { // a new primary that has just started is not part of a common start
+			opaque = append(opaque, i)
+		}
+	}
+	return guard.New(cfg.Guard, names, cfg.Now(), opaque...)
+}
+
+// Len returns the number of nodes.
+func (s *Set) Len() int { return len(s.nodes) }
+
+// Node returns node i.
+func (s *Set) Node(i int) *Node { return s.nodes[i] }
+
+// All returns the nodes in the order of their endpoints. The caller must not change the slice.
+func (s *Set) All() []*Node { return s.nodes }
+
+// Now reads the clock by which validity is measured.
+func (s *Set) Now() clock.Instant { return s.cfg.Now() }

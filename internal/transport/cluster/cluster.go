@@ -1,0 +1,156 @@
+package cluster
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Config has the settings of a Cluster.
+type Config struct {
+	handshake.Greeter
+	Renew   wire.Script   // one of the Scripts
+	Timeout time.Duration // the node timeout
+	Clock   func() clock.Instant
+	Dates   *slotdate.Book  // is kept up to date in cluster mode, unless the servers are Trusted
+	Life    context.Context // ends the reloads of the client's map
+
+	CheckPeriod   time.Duration // between two checks of all primaries, and between two discoveries while one is down
+	RefusedPeriod time.Duration // between two discoveries while the servers refuse them
+	MaxBusy       int           // those discoveries pause while so many pipelines are open
+	MaxPatience   time.Duration // how long a discovery waits for a known primary, once another has answered
+}
+
+// Cluster is what is known of the servers behind one client. Its methods are safe for concurrent use.
+type Cluster struct {
+	cfg    Config
+	sender *pipeline.Sender
+
+	wasGreeted  atomic.Bool
+	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
+	discoveries atomic.Uint32            // counts the discoveries, so that each discovery uses different routes
+	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; if nil, routes begin with Prefix
+	witnesses   witnesses                // see dates.go
+	reloads     reloader                 // see reload.go
+}
+
+// New returns a Cluster for a client that may lead to one. It sends nothing.
+func New(cfg Config, sender *pipeline.Sender) *Cluster { return &Cluster{cfg: cfg, sender: sender} }
+
+// WasGreeted reports whether Greet has been called.
+func (c *Cluster) WasGreeted() bool { return c.wasGreeted.Load() }
+
+// IsDiscovered reports whether the primaries have ever been found.
+func (c *Cluster) IsDiscovered() bool { return c.topology.Load() != nil }
+
+// Detect reports whether the client is known to lead to a cluster. If mayAsk is set, it asks the servers behind a wrapper
+// that spreads keys, because a greeting would need an answer from all of them. It fails only if none answers in time.
+func (c *Cluster) Detect(ctx context.Context, mayAsk bool) (bool, error) {
+	if c.showsPrimaries() || c.IsDiscovered() {
+		return true, nil
+	}
+	if !mayAsk || !c.spreadsKeys(ctx) {
+		return false, nil
+	}
+	info, err := c.askAny(ctx, func() (wire.Value, error) { return c.sender.Ask(ctx, c.sender.Client, wire.InfoServer) })
+	if handshake.IsLate(err) {
+		return false, err
+	}
+	id := wire.Identity{Server: info}
+	return id.InClusterMode(), nil
+}
+
+// spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those refuse a transaction without keys,
+// and no client sends anything for an empty one.
+func (c *Cluster) spreadsKeys(ctx context.Context) bool {
+	client, ok := c.sender.Client.(redis.UniversalClient)
+	refuses := false
+	_ = pipeline.Safely("the client", func() error {
+		refuses = ok && client.Watch(ctx, func(*redis.Tx) error { return nil }) != nil
+		return nil
+	})
+	return refuses
+}
+
+// errNoLoad is used in place of a reply to SCRIPT LOAD. That command is not sent to a cluster, because it would reach
+// only one of the servers.
+const errNoLoad = wire.Error("ERR SCRIPT LOAD is not supported")
+
+// errNoRoute is used as a cluster's reply to INFO while the cluster cannot be discovered, because no key is known yet
+// that the user has the right to.
+const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the key of the first lock")
+
+// Greet discovers the primaries of the cluster, and returns a Link to them, whose background work ends with life. If the
+// servers permanently refuse the discovery, the cluster poses as a server that refuses INFO.
+func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
+	greeting := handshake.Greeting{Asked: c.cfg.Pulse.Moment()}
+	if c.wasGreeted.Swap(true) {
+		c.reload() // whatever has gone wrong since, the client's map may lead to a server that is gone
+	}
+	found, discoveryErr := c.discoverTopology(ctx)
+	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
+		return nil, discoveryErr
+	}
+	key := c.cfg.Prefix + handshake.GreetingKey
+	mayBeRejoining := false
+	if found != nil {
+		key, mayBeRejoining = found.youngest().route, found.youngest().uptime() <= rejoinSeconds
+	}
+	serving, err := c.tryScripts(ctx, &greeting, key, mayBeRejoining)
+	if err != nil {
+		return nil, err
+	}
+
+	l := &Link{cluster: c, life: life, topology: found, checked: greeting.Asked.Clock}
+	switch {
+	case found != nil:
+		greeting.Identity = found.identity(serving)
+	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
+		greeting.Identity = refusing(errNoRoute)
+		l.seeksKey = true
+	default:
+		greeting.Identity = refusing(wire.Error(discoveryErr.Error()))
+	}
+	l.Greeting = greeting
+	if greeting.Identity.InClusterMode() && !c.cfg.Trusted && ctx.Err() == nil {
+		c.noteDates(life, found)
+	} else if !c.cfg.Dates.HasDates() {
+		c.witnesses.keepOnly(nil)
+	}
+	return l, nil
+}
+
+// refusing returns the identity of a server that answers INFO with an error.
+func refusing(why wire.Error) wire.Identity {
+	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
+}
+
+// rejoinSeconds is the largest uptime at which a primary may still refuse keys because it has just started.
+const rejoinSeconds = 2
+
+// tryScripts notes in g how scripts can be called, and reports whether the primary of a key takes commands now. A server
+// checks rights before the state of its cluster, so if it refuses the trial for good, mayBeRejoining decides.
+func (c *Cluster) tryScripts(
+	ctx context.Context, g *handshake.Greeting, key string, mayBeRejoining bool,
+) (serving bool, err error) {
+	send := handshake.Through(ctx, c.sender)
+	trial := c.cfg.Release.Trial(key)
+	sent := c.cfg.Pulse.Moment()
+	replies, err := send(trial)
+	if err != nil {
+		return false, err
+	}
+	g.RoundTrip = c.cfg.Pulse.Moment().Latency(sent)
+	failure := replies[0].Err()
+	g.Scripting, err = wire.ScriptingOf(errNoLoad, failure, c.cfg.TryEval(send, trial))
+	refusesOnlyScript := wire.UnknownScript(replies[0]) || wire.IsLasting(failure) && !mayBeRejoining
+	return failure == nil || refusesOnlyScript, err
+}

@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// This file gathers the facts from which package slotdate tells which slots may lack keys. Whatever fails here leaves
+// a slot with a later date, and so costs at most the pause that the whole cluster would have without dates.
+
+const (
+	// refreshPeriod is how often a healthy cluster is discovered again. Slots move without a sign, and a move that was
+	// first seen at a failover would look as recent as the failover.
+	refreshPeriod = 30 * time.Second
+
+	// A former primary is asked for the proof after pauses that grow from minProofPause, until proofLimit has passed.
+	// It usually follows its successor within milliseconds.
+	minProofPause = 5 * time.Millisecond
+	proofLimit    = 5 * time.Second
+)
+
+// witnesses holds the clients of the servers that have been asked directly, by run. A cluster client hands out only
+// those of the present primaries, whereas a proof needs that of a former one.
+type witnesses struct {
+	mu    sync.Mutex
+	byRun map[string]*redis.Client
+}
+
+func (w *witnesses) add(run string, client *redis.Client) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byRun == nil {
+		w.byRun = make(map[string]*redis.Client)
+	}
+	w.byRun[strings.Clone(run)] = client
+}
+
+func (w *witnesses) of(run string) *redis.Client {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.byRun[run]
+}
+
+func (w *witnesses) keepOnly(runs []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.byRun, func(run string, _ *redis.Client) bool { return !slices.Contains(runs, run) })
+}
+
+// noteDates enters a discovery into the dates, and seeks the proof of any recent failover until ctx ends.
+func (c *Cluster) noteDates(ctx context.Context, t *topology) {
+	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
+	for _, p := range up {
+		dated := slotdate.Primary{Server: slotdate.ReadServer(p.info)}
+		for _, s := range p.slots {
+			dated.Slots = append(dated.Slots, slotdate.Range{First: s.Start, Last: s.End})
+		}
+		seen.Primaries = append(seen.Primaries, dated)
+	}
+	c.cfg.Dates.Saw(seen, c.cfg.Clock())
+
+	var needed []string
+	for i, p := range seen.Primaries {
+		run, at := c.cfg.Dates.Predecessor(p.Server)
+		needed = append(needed, p.Run, run)
+		if former := c.witnesses.of(run); former != nil {
+			c.sender.Go(func() { c.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
+		}
+	}
+	if !seen.Degraded { // a primary that is down may turn out to have a successor
+		c.witnesses.keepOnly(needed)
+	}
+}
+
+// noteVote tells the dates which run has served a vote. The guard works out the slot from the name of the lock, so
+// dates are of no use with a hook that gives keys a name in another slot.
+func (c *Cluster) noteVote(v *keyedCommand) {
+	info, key := v.servedBy()
+	slot := wire.Slot(v.key)
+	if key != v.key && wire.Slot(key) != slot {
+		c.cfg.Dates.Abandon()
+	}
+	c.cfg.Dates.Voted(slot, wire.RunOf(info))
+}
+
+// seekProof asks a former primary, and then its successor at route, whether their failover has lost keys. It goes on
+// after the first proof, because a slow reply makes their clocks look further apart than they are.
+func (c *Cluster) seekProof(ctx context.Context, former pipeline.Client, route string, by clock.Instant) {
+	for pause := minProofPause; !by.Over(c.cfg.Clock()); pause += pause / 2 {
+		if before, err := c.infoFrom(ctx, former, withCounts); err == nil {
+			if after, err := c.infoOf(ctx, route, withCounts); err == nil {
+				c.cfg.Dates.Prove(slotdate.ReadServer(before.Text), slotdate.ReadServer(after.Text))
+			}
+		}
+		if !clock.Sleep(ctx, pause) {
+			return
+		}
+	}
+}

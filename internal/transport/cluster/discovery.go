@@ -1,0 +1,204 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// refusedTopology is the error of a discovery that will fail for as long as the servers and the user's rights stay as
+// they are. Every other error of a discovery may be temporary.
+type refusedTopology struct{ error }
+
+func (e refusedTopology) Unwrap() error { return e.error }
+
+func isRefusedTopology(err error) bool {
+	_, refused := errors.AsType[refusedTopology](err)
+	return refused
+}
+
+// discoverTopology finds the current primaries, and asks each primary who it is: directly if the client shows its
+// servers, and otherwise with a script whose key routes it to the primary (route.go). The discovery succeeds even if
+// some primaries are down. When it returns, goroutines of the sender may still be waiting for these primaries.
+func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
+	slots, err := c.listSlots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t := newTopology(slots, c.topology.Load())
+	if len(t.primaries) == 0 {
+		return nil, errNoSlots
+	}
+	c.route(t)
+	c.describeAll(ctx, t)
+	if err := t.check(); err != nil {
+		return nil, err
+	}
+	if t.isDegraded() {
+		c.reloadDegraded(t)
+	}
+	c.topology.Store(t)
+	return t, nil
+}
+
+// listSlots returns which primary serves which slots. It uses no script, because CLUSTER SLOTS in a script crashes
+// Valkey 8.0.0.
+func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
+	defer pipeline.Rescue("the client", &err)
+	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
+		slots, err = client.Options().ClusterSlots(ctx)
+		return slots, wire.Redact(err)
+	}
+	reply, err := c.askAny(ctx, func() (wire.Value, error) {
+		reply, err := c.sender.Ask(ctx, c.sender.Client, []any{"cluster", "slots"})
+		if err == nil && reply.Kind != wire.List {
+			err = wire.Error("ERR unsupported command: the reply is not a list")
+		}
+		if err == nil && len(reply.List) == 0 { // a server that has been removed; the others may know better
+			return reply, errNoSlots
+		}
+		return reply, refusalOf(err, "CLUSTER SLOTS")
+	})
+	return readSlots(reply), err
+}
+
+const (
+	firstQuestions = 3 // see askAny
+	laterQuestions = 5
+)
+
+// askAny returns the first reply to a question without a key. It asks several times at once, because the client sends
+// each question to a different server, and any of these may be dead. A new client also has questions of its own for
+// random servers, on which all of ours can get stuck. So until the cluster is known, more follow while none is answered.
+// The node does not wait for the others at its end, or a hung server would make Close fail although all work is done.
+func (c *Cluster) askAny(ctx context.Context, ask func() (wire.Value, error)) (wire.Value, error) {
+	asked, most := firstQuestions, firstQuestions+laterQuestions
+	if t := c.topology.Load(); t != nil {
+		asked = min(asked, len(t.primaries))
+		most = asked
+	}
+	results := make(chan result, most)
+	question := func() {
+		reply, err := ask()
+		results <- result{reply: reply, err: err}
+	}
+	for range asked {
+		go question()
+	}
+	var failures []error
+	for len(failures) < asked {
+		var more <-chan time.Time
+		if asked < most && ctx.Err() == nil {
+			more = time.After(min(c.cfg.Timeout/4, c.cfg.CheckPeriod))
+		}
+		select {
+		case r := <-results:
+			if r.err == nil {
+				return r.reply, nil
+			}
+			failures = append(failures, r.err)
+		case <-more:
+			asked++
+			go question()
+		}
+	}
+	return wire.Value{}, worstOf(failures)
+}
+
+// refusalOf takes the error of a command that asks about a cluster, and returns it redacted. If the error is permanent,
+// the result is a [refusedTopology] that names the command.
+func refusalOf(err error, command string) error {
+	if wire.IsLasting(err) {
+		reply := wire.Error(wire.RedactReply(err.Error()))
+		return refusedTopology{fmt.Errorf("%s%s: %w", wire.ClusterRefuses, command, reply)}
+	}
+	return wire.Redact(err)
+}
+
+// worstOf returns one of the errors of several servers. The result is a [refusedTopology] only if every error is.
+func worstOf(failures []error) error {
+	mayPass := slices.IndexFunc(failures, func(err error) bool { return !isRefusedTopology(err) })
+	return failures[max(0, mayPass)]
+}
+
+// readSlots reads the reply to CLUSTER SLOTS, without the replicas. It leaves out what it does not understand.
+func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
+	for _, entry := range v.List {
+		if len(entry.List) < 3 || len(entry.List[2].List) < 2 {
+			continue
+		}
+		first, last, server := entry.List[0].Int, entry.List[1].Int, entry.List[2].List
+		if !isSlotRange(first, last) {
+			continue
+		}
+		node := redis.ClusterNode{Addr: server[0].Text + ":" + strconv.FormatInt(server[1].Int, 10)}
+		if len(server) > 2 {
+			node.ID = server[2].Text
+		}
+		slots = append(slots, redis.ClusterSlot{Start: int(first), End: int(last), Nodes: []redis.ClusterNode{node}})
+	}
+	return slots
+}
+
+// describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
+// describeAll waits only briefly for the others, and counts a primary that stays silent as down.
+func (c *Cluster) describeAll(ctx context.Context, t *topology) {
+	patience := min(c.cfg.Timeout/2, c.cfg.MaxPatience)
+	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
+		patience *= 4 // the client must connect first
+	}
+	asked := slices.Clone(t.primaries)
+	for i := range t.primaries {
+		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
+	}
+	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) { return c.identify(ctx, asked[i]) })
+	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
+	for pending := len(asked); pending > 0; {
+		select {
+		case r := <-results:
+			pending--
+			p := &t.primaries[r.index]
+			p.err = r.err
+			if p.err == nil {
+				p.err = p.describe(r.reply.Text)
+			}
+			if p.err == nil && limit.C == nil {
+				limit = c.cfg.Pulse.Timer(patience)
+				defer limit.Stop()
+			}
+		case <-limit.C:
+			if limit.Over() {
+				return
+			}
+		}
+	}
+}
+
+// result is the outcome of one of several questions.
+type result struct {
+	index int
+	reply wire.Value
+	err   error
+}
+
+// askEach calls ask concurrently for n questions, so that a dead server does not delay the replies of the other
+// servers. The returned channel receives one result for each question.
+func askEach(sender *pipeline.Sender, n int, ask func(i int) (wire.Value, error)) <-chan result {
+	results := make(chan result, n)
+	for i := range n {
+		sender.Go(func() {
+			reply, err := ask(i)
+			results <- result{i, reply, err}
+		})
+	}
+	return results
+}

@@ -1,0 +1,327 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A Link to a cluster belongs to one topology, as a connection belongs to one run of a server. Any sign of a
+// different primary ends the Link, and the next greeting finds out what has changed.
+
+// runIDScript returns the run of the server that executes it. It is sent after a command, with the same key, so that it
+// follows the same redirections as the command. The script also returns the server's role, because a former primary
+// does not redirect the script if the client reads from replicas. The key comes last, as a hook may have renamed it.
+// It searches for plain text first, because Lua would try a pattern at every position.
+const runIDScript = `local info = redis.call('INFO', 'server') .. redis.call('INFO', 'replication')
+local function line(name)
+	local at = string.find(info, name .. ':', 1, true)
+	return (at and string.match(info, '^%S+', at) or '') .. '\n'
+end
+return line('run_id') .. line('process_id') .. line('role') .. 'key:' .. KEYS[1]`
+
+var errFoundRoute = errors.New("the cluster can be asked who it is now")
+
+// Link sends pipelines to a cluster. Several pipelines may be under way at a time.
+type Link struct {
+	// These are set by the greeting, and do not change afterwards.
+	Greeting handshake.Greeting // its Identity is what the cluster answers to INFO
+	cluster  *Cluster
+	life     context.Context
+	topology *topology // nil if the primaries refuse to be discovered
+	seeksKey bool      // the discovery has failed only because the user has no right to the keys of the routes
+
+	// asksDirectly means that votes are checked by [Link.checkDirectly]. It is set permanently once a primary
+	// has refused runIDScript, provided that the client shows its primaries.
+	asksDirectly atomic.Bool
+
+	mu      sync.Mutex    // guards checked
+	checked clock.Instant // when all primaries were last asked who they are
+}
+
+// keyedCommand is a command with keys that was sent to a cluster.
+type keyedCommand struct {
+	args   []any
+	key    string      // the command's first key
+	index  int         // in the pipeline
+	hooked []any       // args as the client's hooks have left them
+	reply  *wire.Value // where the command's reply is stored
+	runID  wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent
+}
+
+// Send sends one pipeline, and returns the replies for these sections of INFO, followed by those to the commands. It
+// answers INFO from the stored topology, after verifying that the topology is still correct. It verifies the primaries
+// that have served the commands every time, and all primaries that are up if they have not been asked for CheckPeriod.
+func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
+	replies := make([]wire.Value, len(sections)+len(commands))
+	for i, section := range sections {
+		replies[i] = l.Greeting.Identity.Section(section)
+	}
+	identifies := sections != nil && l.topology != nil
+	awaitOthers := func() error { return nil }
+	if identifies && l.takeCheck() {
+		awaitOthers = l.checkAll(ctx)
+	}
+	byScript := identifies && !l.asksDirectly.Load()
+	votes, err := l.send(ctx, commands, replies[len(sections):], byScript)
+	if err == nil && identifies {
+		err = pipeline.MayHaveRun(l.checkVotes(ctx, votes))
+	}
+	if err == nil && l.seeksKey {
+		err = l.findKey(votes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i := len(sections); i < len(replies); i++ { // after a redirection, a refused login looks like a reply
+		replies[i] = wire.RedactUnknown(replies[i])
+	}
+	return replies, pipeline.MayHaveRun(awaitOthers())
+}
+
+// takeCheck reports whether it is time to ask all primaries who they are. If so, it records the check as done, and the
+// caller must ask them.
+func (l *Link) takeCheck() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := l.cluster.cfg.Clock()
+	if now.Since(l.checked) < l.cluster.cfg.CheckPeriod {
+		return false
+	}
+	l.checked = now
+	return true
+}
+
+// send sends the commands as one pipeline, and stores their replies in replies. It returns the commands whose replies
+// may be votes. If byScript is true, [runIDScript] is sent after each of the returned commands.
+func (l *Link) send(
+	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
+) (votes []*keyedCommand, err error) {
+	var sent [][]any
+	var into []*wire.Value // where the reply to each command of the pipeline goes
+	for i, args := range commands {
+		if l.Greeting.Identity.InClusterMode() {
+			args = wire.Colocated(args)
+		}
+		keys := wire.KeysOf(args)
+		if outage := l.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
+			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
+			continue
+		}
+		sent = append(sent, args)
+		into = append(into, &replies[i])
+		if len(keys) == 0 || callsScript(args, l.cluster.cfg.Release) {
+			continue
+		}
+		vote := &keyedCommand{args: args, key: keys[0], index: len(sent) - 1, reply: &replies[i]}
+		votes = append(votes, vote)
+		if byScript {
+			sent = append(sent, []any{"eval", runIDScript, 1, vote.key})
+			into = append(into, &vote.runID)
+		}
+	}
+	if sent == nil {
+		return nil, nil
+	}
+	answers, hooked, err := l.cluster.sender.SendAndShow(ctx, sent)
+	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a pipeline that is given up ends with its ctx
+	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
+		l.cluster.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i, answer := range answers {
+		*into[i] = answer
+	}
+	for _, v := range votes {
+		v.hooked = hooked[v.index].Args()
+	}
+	return votes, nil
+}
+
+func (l *Link) outageOf(keys []string) error {
+	if l.topology == nil || len(keys) == 0 {
+		return nil
+	}
+	return l.topology.outageOf(keys[0])
+}
+
+// callsScript reports whether a command with keys is a call of s.
+func callsScript(args []any, s wire.Script) bool {
+	if args[0] == "set" {
+		return false
+	}
+	return args[1] == s.SHA || args[1] == s.Body
+}
+
+// checkVotes returns an error unless all votes come from primaries of the topology.
+func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
+	votes = slices.DeleteFunc(slices.Clone(votes), l.needsNoCheck)
+	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
+	if l.cluster.showsPrimaries() && slices.ContainsFunc(votes, refused) {
+		l.cluster.cfg.Dates.Abandon()
+		l.asksDirectly.Store(true)
+	}
+	if l.asksDirectly.Load() {
+		return l.checkDirectly(ctx, votes)
+	}
+	for _, v := range votes {
+		if info, _ := v.servedBy(); v.runID.Kind != wire.Text || !l.topology.has(info) {
+			return errClusterChanged
+		}
+	}
+	for _, v := range votes { // not before, or the first vote of a successor would cost its slot the date
+		l.cluster.noteVote(v)
+	}
+	return nil
+}
+
+// servedBy reads the reply to [runIDScript]: what the server has said about itself, and the key that it has seen.
+func (v *keyedCommand) servedBy() (info, key string) {
+	info, key, _ = strings.Cut(v.runID.Text, "\nkey:")
+	return info, key
+}
+
+// route returns a key in the slot to which the command went. It prefers the name from before the hooks, because a hook
+// of the primary's own client would rename the other a second time, and the user may lack the right to the result.
+func (v *keyedCommand) route() string {
+	if renamed := fmt.Sprintf("%s", v.hooked[wire.FirstKeyIndex(v.args)]); wire.Slot(renamed) != wire.Slot(v.key) {
+		return renamed
+	}
+	return v.key
+}
+
+// needsNoCheck reports whether a reply means the same whichever server has given it. This is true of an error, which is
+// not a vote. It is also true of a successful renewal, because a server that still had the token has not lost it. That
+// server may be a new primary to which the key has just moved.
+func (l *Link) needsNoCheck(v *keyedCommand) bool {
+	if v.reply.Kind == wire.Failure {
+		return true
+	}
+	return callsScript(v.args, l.cluster.cfg.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+}
+
+// checkDirectly does the work of [Link.checkVotes] without [runIDScript]: it asks the primaries for INFO,
+// which costs a second round trip. The client's map of slots may be out of date, so each primary must also show that it
+// serves the keys, by answering EXISTS for them without a redirection.
+func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
+	var primaries []*redis.Client
+	questions := make(map[*redis.Client][][]any)
+	for _, v := range votes {
+		key := v.route()
+		primary, err := l.cluster.primaryOf(ctx, key)
+		if err != nil {
+			return err
+		}
+		if questions[primary] == nil {
+			primaries = append(primaries, primary)
+		}
+		questions[primary] = append(questions[primary], []any{"exists", key})
+	}
+	return allAgree(l.cluster.sender, len(primaries), func(i int) (bool, error) {
+		replies, err := l.cluster.sender.SendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
+		if err != nil {
+			return false, err
+		}
+		failed := slices.ContainsFunc(replies, func(v wire.Value) bool { return v.Kind == wire.Failure })
+		return !failed && l.topology.has(replies[len(replies)-1].Text), nil
+	})()
+}
+
+// checkAll asks each primary that is up in the topology who it is. The returned function waits for the answers, and
+// returns an error unless each is from a working primary with an unchanged run.
+func (l *Link) checkAll(ctx context.Context) (await func() error) {
+	up := l.topology.up()
+	return allAgree(l.cluster.sender, len(up), func(i int) (bool, error) {
+		info, err := l.cluster.infoOf(ctx, up[i].route, withoutCounts)
+		return err == nil && up[i].isStill(info.Text), err
+	})
+}
+
+// allAgree calls confirms concurrently for n primaries, to learn whether the topology is still correct. The returned
+// function waits for the results, and returns an error as soon as a primary fails to confirm the topology.
+func allAgree(sender *pipeline.Sender, n int, confirms func(i int) (bool, error)) (await func() error) {
+	results := askEach(sender, n, func(i int) (wire.Value, error) {
+		ok, err := confirms(i)
+		if err == nil && !ok {
+			err = errClusterChanged
+		}
+		return wire.Value{}, err
+	})
+	return func() error {
+		for range n {
+			if r := <-results; r.err != nil {
+				return r.err
+			}
+		}
+		return nil
+	}
+}
+
+// findKey looks for a command that has succeeded, which shows that the user has the right to the command's key. If
+// there is such a command, findKey records the key for the routes of the next discovery, and returns errFoundRoute to
+// end the Link.
+func (l *Link) findKey(votes []*keyedCommand) error {
+	for _, v := range votes {
+		if v.reply.Kind != wire.Failure {
+			l.cluster.noteAllowed(v.key)
+			return errFoundRoute
+		}
+	}
+	return nil
+}
+
+// Watch looks for changes of the cluster in the background, until the Link's life ends. It calls changed once the Link
+// must be replaced, and perhaps again later.
+func (l *Link) Watch(changed func(why error)) {
+	if l.topology == nil || l.topology.isDegraded() {
+		l.cluster.sender.Go(func() { l.awaitChange(changed) })
+	} else {
+		l.cluster.sender.Go(func() { l.refreshDates(changed) })
+	}
+}
+
+// awaitChange repeats the discovery, and reports a topology that differs from the Link's. This happens when a primary
+// that was down is back or has been replaced. If the servers had refused the discovery, any success is a change.
+func (l *Link) awaitChange(changed func(error)) {
+	c, was := l.cluster, l.topology
+	period := c.cfg.CheckPeriod
+	if was == nil {
+		period = c.cfg.RefusedPeriod
+	}
+	for clock.Sleep(l.life, period) {
+		if c.sender.Busy() >= c.cfg.MaxBusy { // the questions for a hung server must leave room for a dial
+			continue
+		}
+		if found, err := c.discoverTopology(l.life); err == nil && (was == nil || !found.isLike(was)) {
+			changed(errClusterChanged)
+		}
+	}
+}
+
+// refreshDates repeats the discovery of a healthy cluster. It reports a change if a primary has joined, whose restarts
+// would otherwise go unnoticed.
+func (l *Link) refreshDates(changed func(error)) {
+	c, was := l.cluster, l.topology
+	for c.cfg.Dates.HasDates() && clock.Sleep(l.life, refreshPeriod) {
+		switch found, err := c.discoverTopology(l.life); {
+		case err != nil || found.isDegraded(): // Send has its own checks, and more patience
+		case found.isLike(was):
+			c.noteDates(l.life, found)
+		default:
+			changed(errClusterChanged)
+		}
+	}
+}

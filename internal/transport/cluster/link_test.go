@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/hook"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// withShards runs test with two primaries in memory. The first has only slot 0.
+func withShards(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fakenode.Node)) {
+	synctest.Test(t, func(t *testing.T) {
+		shards, script := []*fakenode.Node{fakenode.New(t, 0), fakenode.New(t, 1)}, wire.ScriptOf("return 0")
+		byAddr := map[string]*fakenode.Node{shards[0].Addr: shards[0], shards[1].Addr: shards[1]}
+		slots := []redis.ClusterSlot{
+			{Nodes: []redis.ClusterNode{{Addr: shards[0].Addr}}},
+			{Start: 1, End: wire.Slots - 1, Nodes: []redis.ClusterNode{{Addr: shards[1].Addr}}},
+		}
+		client := redis.NewClusterClient(&redis.ClusterOptions{
+			PoolSize: 1000, Protocol: 2,
+			Dialer:       func(ctx context.Context, _, addr string) (net.Conn, error) { return byAddr[addr].Dial(ctx, "", "") },
+			ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return slots, nil },
+		})
+		sender := &pipeline.Sender{Client: client, Timeout: time.Second, Returned: func(int) {}}
+		t.Cleanup(func() {
+			sender.Wait()
+			_ = client.Close()
+			shards[0].End()
+			shards[1].End()
+			time.Sleep(time.Minute) // the client's dials must end before the bubble does
+		})
+		test(t, New(Config{
+			Greeter: handshake.Greeter{Pulse: pulse.New(clock.Now), Release: script},
+			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Life: t.Context(),
+			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 50 * time.Millisecond,
+		}, sender), shards)
+	})
+}
+
+// vote stores a key in a slot, and returns the reason why that does not count.
+func vote(ctx context.Context, link *Link, slot int) error {
+	replies, err := link.Send(ctx, []string{"server"}, [][]any{{"set", wire.KeyIn(slot), "token"}})
+	if err != nil {
+		return err
+	}
+	return replies[1].Err()
+}
+
+func TestALinkTakesNoVoteFromAnotherPrimary(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		shards[1].SetRunID("successor")
+		require.NoError(t, vote(ctx, link, 0))
+		require.ErrorIs(t, vote(ctx, link, 1), errClusterChanged)
+		time.Sleep(c.cfg.CheckPeriod)
+		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged, "all primaries are asked by now")
+
+		next, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.NotEqual(t, link.Greeting.Identity.Run(), next.Greeting.Identity.Run())
+	})
+}
+
+func TestALinkAsksThePrimaryOfARenamedKeyIfScriptsMayNotCallINFO(t *testing.T) {
+	for _, votesBefore := range []int{0, 2} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			for _, shard := range shards {
+				shard.Fail(forbidRunIDScript)
+			}
+			c.sender.Client.(*redis.ClusterClient).AddHook(hook.Pipeline(renameIntoSlot1))
+			ctx := t.Context()
+			link, err := c.Greet(ctx, ctx)
+			require.NoError(t, err)
+			for range votesBefore {
+				require.NoError(t, vote(ctx, link, 0))
+			}
+			shards[1].SetRunID("successor")
+			require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+			require.True(t, link.asksDirectly.Load())
+		})
+	}
+}
+
+func TestAVoteIsCheckedUnderItsOwnNameUnlessAHookHasChangedItsSlot(t *testing.T) {
+	for key, want := range map[string]string{"{a}b": "{a}b", "ab": "app:ab"} {
+		v := keyedCommand{key: key, args: []any{"set", key}, hooked: []any{"set", []byte("app:" + key)}}
+		require.Equal(t, want, v.route())
+	}
+}
+
+func forbidRunIDScript(command string) (reply string) {
+	if strings.HasPrefix(command, "EVAL local info") {
+		return "ERR This Redis command is not allowed from script"
+	}
+	return ""
+}
+
+func renameIntoSlot1(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+	for _, cmd := range cmds {
+		if at := wire.FirstKeyIndex(cmd.Args()); at > 0 {
+			cmd.Args()[at] = wire.KeyIn(1)
+		}
+	}
+	return next(ctx, cmds)
+}
+
+func TestALinkServesTheOtherShardsAndReportsWhenAPrimaryIsBack(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		shards[1].Fail(func(string) string { return "BUSY" })
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		var changed atomic.Bool
+		link.Watch(func(error) { changed.Store(true) })
+		time.Sleep(5 * time.Second)
+		require.NoError(t, vote(ctx, link, 0))
+		require.ErrorContains(t, vote(ctx, link, 1), "the primary of slot 1")
+		require.False(t, changed.Load())
+
+		shards[1].Fail(func(string) string { return "" })
+		time.Sleep(5 * time.Second)
+		require.True(t, changed.Load())
+	})
+}

@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A cluster client reads its map of slots again only once a minute or after a redirection, and a dead primary sends no
+// redirection. That reload, which ReloadState also starts, asks one server after the other in random order, so a
+// single dead address holds it up for half a minute. The node therefore runs reloads of its own. In go-redis 9.23 they
+// run side by side. Later versions let all callers share one reload, and the next takes over when its ctx ends.
+
+const (
+	reloadPause = 200 * time.Millisecond // between the starts of two reloads
+	reloadTries = 5                      // how many reloads begin unless one comes back
+	maxReloads  = 128                    // how many may wait for dead servers
+	reloadLimit = 7 * time.Second        // more than the default ReadTimeout, after which a reload asks the next server
+)
+
+// primaryVisitor is not a part of [clusterClient], because a wrapper may pass on only the methods of that.
+type primaryVisitor interface {
+	ForEachMaster(ctx context.Context, fn func(context.Context, *redis.Client) error) error
+}
+
+// reloader is the state of [Cluster.reload].
+type reloader struct {
+	running atomic.Bool  // a goroutine starts the reloads
+	wanted  atomic.Int32 // how many more it should start
+	open    atomic.Int32 // how many have not come back
+}
+
+// reload makes the client read its map of slots again soon. It does not wait.
+func (c *Cluster) reload() {
+	r := &c.reloads
+	r.wanted.Store(reloadTries)
+	if r.running.Swap(true) {
+		return
+	}
+	c.sender.Go(func() {
+		defer r.running.Store(false)
+		for r.wanted.Add(-1) >= 0 && r.open.Load() < maxReloads {
+			r.open.Add(1)
+			go c.reloadOnce()
+			if !clock.Sleep(c.cfg.Life, reloadPause) {
+				return
+			}
+		}
+	})
+}
+
+// reloadOnce calls a method that begins by reading the map. As with the client's own reloads, the node does not wait
+// for it at its end, or a hung replica would make Close fail.
+func (c *Cluster) reloadOnce() {
+	ctx := c.cfg.Life
+	if !strings.HasPrefix(redis.Version(), "9.23.") { // at a limit, that one goes back to all addresses it has ever known
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, reloadLimit)
+		defer cancel()
+	}
+	_ = pipeline.Safely("the client", func() error {
+		switch client := c.sender.Client.(type) {
+		case primaryVisitor:
+			return client.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil })
+		case clusterClient:
+			client.ReloadState(ctx)
+		case redis.UniversalClient:
+			return client.DBSize(ctx).Err()
+		}
+		return nil
+	})
+	c.reloads.wanted.Store(0)
+	c.reloads.open.Add(-1)
+}
+
+// reloadDegraded is reload while a primary of t is down. Through a wrapper, each DBSIZE would then fail before the eyes
+// of its hooks, and a hook may also refuse that command. So a working primary answers a script with a redirection,
+// which starts the client's own reload, and DBSIZE is added only once there is a successor to find.
+func (c *Cluster) reloadDegraded(t *topology) {
+	if c.showsPrimaries() || slices.ContainsFunc(t.primaries, primary.isUnreachedSuccessor) {
+		c.reload()
+	}
+	if c.showsPrimaries() {
+		return
+	}
+	i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil })
+	from := t.primaries[i]
+	to := t.primaries[(i+1)%len(t.primaries)] // a client may close a connection that redirects to itself
+	moved := fmt.Sprintf("MOVED %d %s", wire.Slot(to.route), to.addr())
+	script := []any{"eval", "return redis.error_reply(ARGV[1])", 1, from.route, moved}
+	c.sender.Go(func() { _, _ = c.sender.Send(c.cfg.Life, script) })
+}
+
+// isFromRemovedServer reports whether a reply may come from a server that has left the cluster, and so cannot redirect.
+func isFromRemovedServer(reply wire.Value) bool {
+	return reply.Kind == wire.Failure && strings.HasPrefix(reply.Text, "CLUSTERDOWN Hash slot not served")
+}

@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A cluster client sends INFO to an arbitrary server. A question for a particular primary therefore needs a route: a
+// key in one of that primary's slots. A ClusterClient exposes the client that it uses for the key's primary. A wrapper
+// does not, so the question is sent as a script that declares the key. The server then checks the user's right to the
+// key, although the script does not touch the key.
+
+// clusterClient is a *redis.ClusterClient, or a type that embeds one.
+type clusterClient interface {
+	MasterForKey(ctx context.Context, key string) (*redis.Client, error)
+	ReloadState(ctx context.Context)
+	Options() *redis.ClusterOptions
+}
+
+// infoDefault asks for the default sections of INFO, which include all sections that a [wire.Identity] needs.
+var infoDefault = []any{"info"}
+
+// infoQuestion asks a server about itself, either with commands or with a script. Only the first command must succeed.
+type infoQuestion struct {
+	commands [][]any
+	script   string
+}
+
+var (
+	withoutCounts = infoQuestion{[][]any{infoDefault}, `return redis.call('INFO')`}
+
+	// withCounts adds the statistics that the dates of the slots need.
+	withCounts = infoQuestion{
+		[][]any{infoDefault, {"info", "commandstats"}},
+		`local info, counts = redis.call('INFO'), redis.pcall('INFO', 'commandstats')
+return info .. (type(counts) == 'string' and counts or '')`,
+	}
+)
+
+// infoOf asks the primary that serves key, and returns the reply.
+func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
+	script := []any{"eval", q.script, 1, key}
+	if !c.showsPrimaries() {
+		reply, err := c.sender.Ask(ctx, c.sender.Client, script)
+		return reply, refusalOf(err, "INFO in scripts, which a wrapped ClusterClient needs (give the client itself to New)")
+	}
+	client, err := c.primaryOf(ctx, key)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	reply, err := c.infoFrom(ctx, client, q)
+	if err != nil {
+		return reply, refusalOf(err, "INFO")
+	}
+	c.witnesses.add(wire.RunOf(reply.Text), client)
+	if wire.IsReplicasInfo(reply.Text) { // the client's map is out of date, but the script follows a redirection
+		c.reload()
+		if redirected, err := c.sender.Ask(ctx, c.sender.Client, script); err == nil {
+			return redirected, nil
+		}
+	}
+	return reply, nil
+}
+
+// identify returns the reply of p to INFO, with its statistics. A client picks any server for a slot that its map lacks,
+// as it may while the slot's primary has failed. So a server at another address must not redirect the route.
+func (c *Cluster) identify(ctx context.Context, p primary) (wire.Value, error) {
+	info, err := c.infoOf(ctx, p.route, withCounts)
+	server := c.witnesses.of(wire.RunOf(info.Text))
+	if err != nil || server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
+		return info, err
+	}
+	reply, _ := c.sender.Ask(ctx, server, []any{"exists", p.route}) // any other failure says nothing about the slot
+	if strings.HasPrefix(reply.Text, "MOVED ") || isFromRemovedServer(reply) {
+		return info, errStaleSlots
+	}
+	return info, nil
+}
+
+// infoFrom asks one server directly, and joins its replies. It returns an error reply as an error, which is not redacted.
+func (c *Cluster) infoFrom(ctx context.Context, server pipeline.Client, q infoQuestion) (wire.Value, error) {
+	replies, err := c.sender.SendBy(ctx, server, q.commands...)
+	if err != nil {
+		return wire.Value{}, err
+	}
+	info := replies[0]
+	for _, more := range replies[1:] {
+		if info.Kind == wire.Text && more.Kind == wire.Text {
+			info.Text += "\r\n" + more.Text
+		}
+	}
+	return info, info.Err()
+}
+
+func (c *Cluster) showsPrimaries() bool {
+	_, shows := c.sender.Client.(clusterClient)
+	return shows
+}
+
+// primaryOf returns the client for the primary of a key, by the client's own map of slots. The caller has
+// checked [Cluster.showsPrimaries].
+func (c *Cluster) primaryOf(ctx context.Context, key string) (client *redis.Client, err error) {
+	defer pipeline.Rescue("the client", &err)
+	client, err = c.sender.Client.(clusterClient).MasterForKey(ctx, key)
+	if err != nil {
+		return nil, &wire.Unreached{Err: wire.Redact(err)}
+	}
+	return client, nil
+}
+
+// route gives each primary of t its route. Each discovery uses new keys as routes, because a key whose slot is moving
+// leads to two primaries.
+func (c *Cluster) route(t *topology) {
+	stem := c.cfg.Prefix + handshake.GreetingKey
+	if allowed := c.allowedKey.Load(); allowed != nil {
+		stem = *allowed
+	}
+	stem += "-" + strconv.FormatUint(uint64(c.discoveries.Add(1)), 10) + "-"
+	for i := range t.primaries {
+		t.primaries[i].route = keyOn(&t.primaries[i], stem)
+	}
+}
+
+// keyOn returns a key in one of p's slots. The key begins with as much of stem as possible.
+func keyOn(p *primary, stem string) string {
+	if p.serves(wire.Slot(stem)) {
+		return stem
+	}
+	stem, _, _ = strings.Cut(stem, "}") // a {tag} would decide the slot
+	for n := 0; ; n++ {
+		key := stem + strconv.Itoa(n)
+		if p.serves(wire.Slot(key)) {
+			return key
+		}
+	}
+}
+
+// maxStem is how many bytes of a lock's key are copied into a route at most. No key pattern in an ACL needs more.
+const maxStem = 256
+
+// noteAllowed records a key that the user has the right to, so that later routes begin like this key.
+func (c *Cluster) noteAllowed(key string) {
+	c.allowedKey.Store(new(key[:min(len(key), maxStem)]))
+}

@@ -1,0 +1,86 @@
+package handshake
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/transport/lookup"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Dialer connects to one server. Its fields are set once, and its methods are safe for concurrent use.
+type Dialer struct {
+	Greeter         // with Settings
+	Borrowed bool   // Settings are those of a client of the application
+	Rotated  func() // the Login of a Socket has fresh credentials
+}
+
+// Socket is a connection that has logged in and greeted. Its methods do not panic.
+type Socket struct {
+	net.Conn
+	Greeting Greeting
+	Login    Login
+	Origin   lookup.Origin
+}
+
+// HangUp closes the connection, and stops following its credentials.
+func (s *Socket) HangUp() {
+	_ = s.Close()
+	s.Login.end()
+}
+
+// Dial connects, logs in and greets. It returns a [LateError] if that takes longer than limit.
+func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var presumed string
+	if d.Borrowed && d.Settings.TLSConfig != nil { // with TLS, the client library's dialer drops the ctx
+		presumed = d.Settings.Addr
+	}
+	traced, originOf := lookup.Trace(ctx, presumed)
+	socket, err := dialSafely(traced, d.Settings.Dialer, cmp.Or(d.Settings.Network, "tcp"), d.Settings.Addr)
+	if err != nil {
+		return nil, Late(wire.Redact(err), limit) // the dialer may have logged in to a Sentinel
+	}
+	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket)}
+	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	err = d.logIn(ctx, s)
+	if !stop() { // it has closed the connection, so err says nothing about the node
+		err = context.DeadlineExceeded
+	}
+	if err != nil {
+		s.HangUp()
+		return nil, Late(err, limit)
+	}
+	_ = socket.SetDeadline(time.Time{})
+	return s, nil
+}
+
+// logIn lends a new connection to a client, which authenticates as its options say, and greets through it.
+func (d *Dialer) logIn(ctx context.Context, s *Socket) error {
+	g, settings := &recorder{Conn: s.Conn}, *d.Settings
+	settings.ReadTimeout, settings.WriteTimeout = -1, -1 // ctx is the only limit
+	client := safeClient(settings,
+		func(context.Context, string, string) (net.Conn, error) { return g, nil },
+		func(ctx context.Context) (string, string, error) { return s.Login.begin(ctx, d.Settings) },
+		func() { s.Greeting.Asked = d.Pulse.Moment() }) // authentication is not a part of the round trip
+	defer func() { _ = client.Close() }()
+	held := client.EphemeralConn()
+	defer func() { _ = held.Close() }()
+	send := func(commands ...[]any) ([]wire.Value, error) {
+		replies, _, err := pipeline.Run(ctx, held, commands, nil)
+		s.Login.redactAll(replies)
+		secret := s.Login.HasPassword() || settings.OnConnect != nil // which may log in too
+		if err != nil && len(replies) == 0 {
+			err = g.explain(err, secret)
+		}
+		if secret {
+			err = wire.Redact(err)
+		}
+		return replies, err
+	}
+	return d.greet(send, &s.Greeting)
+}

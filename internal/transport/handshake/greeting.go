@@ -1,0 +1,128 @@
+package handshake
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Greeter has what a greeting needs to know.
+type Greeter struct {
+	Settings *redis.Options // how the server is reached; nil if its client hides that
+	Pulse    *pulse.Pulse
+	Scripts  []wire.Script // they are loaded
+	Release  wire.Script   // one of them, which is tried
+	Prefix   string        // of all keys, if that is known; the user may lack the right to others
+	Trusted  bool          // a restart of the server does not matter
+}
+
+// Greeting is what a greeting has found out.
+type Greeting struct {
+	Identity  wire.Identity
+	Asked     pulse.Moment // for the Identity
+	RoundTrip time.Duration
+	Scripting wire.Scripting
+}
+
+// SendFunc sends commands as one pipeline. It returns the replies up to the first that is missing, and why that one is.
+type SendFunc func(commands ...[]any) ([]wire.Value, error)
+
+// Greet greets the server behind a client, which logs in by itself.
+func (g *Greeter) Greet(send SendFunc) (Greeting, error) {
+	var result Greeting
+	err := g.greet(send, &result)
+	return result, err
+}
+
+// greet asks who the server is, loads the scripts and tries one. It fails if the server cannot say now who it is. It
+// also fails if there is no way to call scripts, because a lock could be neither renewed nor released then. send may
+// move result.Asked past its login.
+func (g *Greeter) greet(send SendFunc, result *Greeting) error {
+	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
+	for _, s := range g.Scripts {
+		commands = append(commands, s.Load())
+	}
+	trial := g.Release.Trial(g.Prefix + GreetingKey)
+	result.Asked = g.Pulse.Moment()
+	replies, err := send(append(commands, trial)...)
+	if err != nil {
+		if len(replies) > 0 && replies[0].Kind == wire.Failure { // the server has said why it hangs up
+			err = &wire.Unreached{Err: replies[0].Err()}
+		}
+		return err
+	}
+	result.RoundTrip = g.Pulse.Moment().Latency(result.Asked)
+	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
+	// Without the guard, an error that is not known here keeps no server out.
+	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
+		return &wire.Unreached{Err: doubt}
+	}
+	if result.Identity.IsSentinel() && g.Settings != nil {
+		return g.sentinelError(send)
+	}
+	var load error
+	for _, reply := range replies[3:len(commands)] {
+		load = cmp.Or(load, reply.Err())
+	}
+	result.Scripting, err = wire.ScriptingOf(load, replies[len(commands)].Err(), g.TryEval(send, trial))
+	return err
+}
+
+// sentinelError tells the URL of the set that a Sentinel watches, with a placeholder for its name unless there is one.
+func (g *Greeter) sentinelError(send SendFunc) error {
+	scheme, name := "redis", "NAME"
+	if g.Settings.TLSConfig != nil {
+		scheme = "rediss"
+	}
+	if replies, err := send([]any{"info", "sentinel"}); err == nil {
+		if names := wire.MasterNames(replies[0].Text); len(names) == 1 {
+			name = url.QueryEscape(names[0])
+		}
+	}
+	text := fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
+		"each further Sentinel, or give a failover client to New", scheme, g.Settings.Addr, name)
+	return &wire.Unfit{Text: text, IsSentinel: true}
+}
+
+// GreetingKey follows the prefix in the key that the scripts of a greeting declare. They do not touch it, but some
+// services refuse scripts without a key.
+const GreetingKey = "redlock-greeting"
+
+// TryEval returns a function that sends the trial by EVAL, and returns its error.
+func (g *Greeter) TryEval(send SendFunc, trial []any) func() error {
+	return func() error {
+		replies, err := send(g.Release.ByEval(trial))
+		if err != nil {
+			return err
+		}
+		return replies[0].Err()
+	}
+}
+
+// keyDenied is used as the reply to the trial script of a greeting if a hook has refused the script's key. An ACL that
+// denies the key would reply the same way.
+var keyDenied = wire.Value{Kind: wire.Failure, Text: "NOPERM no permissions to access this key"}
+
+// Through returns the [SendFunc] for a client. Only the last command of each pipeline may have a key. If a hook stops a
+// pipeline with a key, the function repeats it without the last command, whose reply is then [keyDenied].
+func Through(ctx context.Context, client *pipeline.Sender) SendFunc {
+	return func(commands ...[]any) ([]wire.Value, error) {
+		replies, err := client.Send(ctx, commands...)
+		last := len(commands) - 1
+		if pipeline.IsHookError(err) && wire.FirstKeyIndex(commands[last]) > 0 {
+			if replies, err = client.Send(ctx, commands[:last]...); err == nil {
+				replies = append(replies, keyDenied)
+			}
+		}
+		new(Login).redactAll(replies)
+		return replies, err
+	}
+}

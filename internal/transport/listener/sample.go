@@ -1,0 +1,82 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+)
+
+// sampleTimeouts is how long [Listener.Sample] waits, in node timeouts.
+const sampleTimeouts = 3
+
+// Sample finds out what new clients would meet. It opens n connections and one subscription, and returns the
+// connections' replies to INFO server and the error of the subscription. It leaves out results that have not arrived
+// within three node timeouts or before ctx ends. Over an opaque client it only subscribes.
+//
+// The connections are closed in the background, because a dialer may ignore its ctx.
+func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if s.Node.Opaque() {
+		n = 0
+	}
+	told := make(chan string, n)
+	subscribed := make(chan error, 1) // nil once the result has been taken
+	for range n {
+		go s.visit(ctx, told)
+	}
+	go func() { subscribed <- s.trySubscription(ctx) }()
+	limit := s.Node.Pulse.Timer(sampleTimeouts * s.Node.Timeout)
+	defer limit.Stop()
+	for ctx.Err() == nil {
+		if len(infos) == n && subscribed == nil {
+			break
+		}
+		select {
+		case info := <-told:
+			infos = append(infos, info)
+		case subscribe = <-subscribed:
+			subscribed = nil
+		case <-limit.C:
+			if limit.Over() {
+				cancel()
+			}
+		case <-ctx.Done():
+		}
+	}
+	return infos, subscribe
+}
+
+// visit opens a new connection, and sends the server's reply to INFO server on the channel told, or "" if it cannot
+// connect. The connection stays open until ctx ends, so that a load balancer that counts connections chooses another
+// server for the next connection.
+func (s *Listener) visit(ctx context.Context, told chan<- string) {
+	c, err := s.Node.Dial(ctx, address.ConnectLimit)
+	if err != nil {
+		told <- ""
+		return
+	}
+	defer c.HangUp()
+	told <- c.Greeting.Identity.Server.Text
+	<-ctx.Done()
+}
+
+// trySubscription returns why a subscription fails. A timeout proves nothing, so it is not an error.
+func (s *Listener) trySubscription(ctx context.Context) error {
+	ctx = handshake.Subscribing(ctx)
+	_, err := s.subscribe(ctx, s.Channel+"-check", func(sub *redis.PubSub) (bool, error) {
+		_, err := sub.ReceiveTimeout(ctx, ListenPeriod)
+		return err == nil, err
+	})
+	netErr, fromNetwork := errors.AsType[net.Error](err)
+	timedOut := fromNetwork && netErr.Timeout()
+	if timedOut || ctx.Err() != nil {
+		return nil
+	}
+	return err
+}

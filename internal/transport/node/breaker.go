@@ -1,0 +1,243 @@
+package node
+
+import (
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+const (
+	probeBase    = 50 * time.Millisecond // delay before the second probe of a down node
+	probeMax     = 900 * time.Millisecond
+	steadyPeriod = 200 * time.Millisecond // a node that fails again within this time was not really up
+
+	// contactTimeouts limits the first contact, in node timeouts. A dial, a greeting and a first answer
+	// take five round trips.
+	contactTimeouts = 5
+)
+
+// down needs no lock, because only the worker writes fault.
+func (w *worker) down() bool { return w.fault != nil }
+
+// goDown opens the breaker: all calls fail until there is a new connection.
+func (w *worker) goDown(why error, now pulse.Moment) {
+	why = wire.Explain(why)
+	if w.Explain != nil {
+		why = w.Explain(why)
+	}
+	wasUp := !w.down()
+	if wasUp && w.wasSteady(now) {
+		w.failures = 0
+	}
+	w.backOff(now)
+	w.mu.Lock()
+	if w.fault = why; wasUp {
+		w.downAt = now.Clock
+	}
+	w.faultAt = now.Clock
+	w.mu.Unlock()
+	w.rechecking = false
+	w.introduce()
+	w.rejectQueued(why)
+	if wasUp {
+		w.Hooks.Down(why)
+	}
+}
+
+// wasSteady reports whether the latest connection has lasted for steadyPeriod. It counts by the clock, because a server
+// closes the idle connection of a frozen process too.
+func (w *worker) wasSteady(now pulse.Moment) bool {
+	return now.Clock.Since(w.upSince.Clock) >= steadyPeriod
+}
+
+// goUp closes the breaker.
+func (w *worker) goUp() {
+	if w.upSince = w.Pulse.Moment(); w.down() {
+		w.mu.Lock()
+		w.fault = nil
+		w.mu.Unlock()
+		w.Hooks.Up(w.Clock().Since(w.downAt))
+	}
+}
+
+// introduce ends the first contact, once.
+func (w *worker) introduce() {
+	if w.contact.CompareAndSwap(0, int64(max(1, w.Pulse.Now()))) {
+		w.Hooks.Introduced()
+	}
+}
+
+func (w *worker) rejectQueued(why error) {
+	w.mu.Lock()
+	calls := w.queue.take(nil, w.queue.len())
+	w.mu.Unlock()
+	for _, c := range calls {
+		c.reject(why)
+	}
+}
+
+// connectionLost plans the next dial. The end of a connection that was good for a while says little
+// about the node, so the next one is made at once. If connections keep breaking, the delays grow, and
+// the node is down when a delay is too long for the calls that wait.
+func (w *worker) connectionLost(why error, now pulse.Moment) {
+	w.dialer.noteLoss()
+	if w.wasSteady(now) || w.failures == 0 {
+		w.failures, w.lastDial = 0, true // after Stop, the releases that were cut off need that dial
+	}
+	if probeDelay(w.failures, 0) >= w.Timeout/2 {
+		w.goDown(why, now)
+		return
+	}
+	w.backOff(now)
+	w.connectBy = now.Pulse + w.dialAt.Left(now.Clock) + w.Timeout
+}
+
+// dialFailed takes the node down, unless a later dial may still succeed, or this process stood still
+// meanwhile: the time limits of the client library do not allow for that.
+func (w *worker) dialFailed(why error, now pulse.Moment) {
+	took := now.Clock.Since(w.dialer.began.Clock)
+	stoodStill := took-(now.Pulse-w.dialer.began.Pulse) >= w.Timeout
+	if w.blamed() || !w.dialer.busy && !stoodStill {
+		w.goDown(w.advised(why), now)
+		w.dialAt = w.dialAt.Add(-took)
+	}
+}
+
+// checkConnectBy takes the node down if connecting takes too long, or else returns the time left.
+func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
+	switch {
+	case w.blamed():
+		return probeMax // for reviewFault, even if no dial can begin
+	case now.Pulse < w.connectBy:
+		return w.connectBy - now.Pulse
+	case w.Introduced():
+		w.goDown(handshake.LateError{After: w.Timeout}, now)
+	default:
+		w.goDown(w.advised(handshake.LateError{After: contactTimeouts * w.Timeout}), now)
+	}
+	return never
+}
+
+// advised adds advice to an error of a node that was never reached.
+func (w *worker) advised(err error) error {
+	switch {
+	case w.Ended() > 0:
+		return err
+	case !w.Opaque():
+		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "")
+	}
+	return w.client.Advise(err)
+}
+
+// untilDial returns the time until a node without a connection should dial.
+func (w *worker) untilDial(now pulse.Moment) time.Duration {
+	if w.dialer.full() || w.stopped() && !w.lastDial {
+		return never
+	}
+	wait, sinceDial := w.dialAt.Left(now.Clock), now.Clock.Since(w.dialer.began.Clock)
+	if w.dialer.busy {
+		wait = probeMax - sinceDial
+	}
+	if w.isWatched() {
+		wait = min(wait, watchedProbe-sinceDial)
+	}
+	return wait
+}
+
+func (w *worker) backOff(now pulse.Moment) {
+	w.dialAt = now.Clock.Add(w.RetryDelay(w.failures))
+	w.failures++
+}
+
+// RetryDelay returns how long to wait before connecting again after so many failures in a row.
+func (n *Node) RetryDelay(failures int) time.Duration {
+	return probeDelay(failures, n.Chance.Float64(""))
+}
+
+// probeDelay returns how long to wait before the next probe. The first probe comes at once: one cut
+// connection does not make a node bad. Then the delay doubles from 50 ms to 0.9 s. Jitter takes off
+// up to half of it, so that several lockers do not probe in step.
+func probeDelay(failures int, random float64) time.Duration {
+	if failures == 0 {
+		return 0
+	}
+	delay := min(probeMax, probeBase<<min(failures-1, 10))
+	return delay/2 + time.Duration(random*float64(delay)/2)
+}
+
+// maxErrors is the number of errors in a row after which a node counts as refusing everything.
+const maxErrors = 3
+
+// countAnswer is countRefusal for the reply to a call. An error about its key says nothing of the server if that has
+// lately accepted another key.
+func (c *conn) countAnswer(call *Call, err error) {
+	now := c.arrival.Clock
+	isAnotherKey := call.Key != c.accepted || call.Key == AnyKey
+	switch {
+	case err == nil:
+		c.accepted, c.acceptedAt = call.Key, now
+	case wire.IsAboutKey(err) && isAnotherKey && now.Since(c.acceptedAt) < idlePeriod:
+		return
+	}
+	c.node.countRefusal(err)
+}
+
+// countRefusal notes whether the server answers every acquire and renewal with an error. err is that
+// of the latest reply to one of them, or nil.
+func (n *Node) countRefusal(err error) {
+	refused := n.refusals >= maxErrors
+	if n.refusals = min(n.refusals+1, maxErrors); err == nil {
+		n.refusals, n.leftReplica = 0, false
+	}
+	switch {
+	case refused && err == nil:
+		n.refusing.Store(nil)
+	case !refused && n.refusals == maxErrors:
+		why := wire.Explain(err)
+		n.refusing.Store(&why)
+		err = why
+		n.rouse()
+	default:
+		return
+	}
+	if n.Hooks.Refusing != nil {
+		n.Hooks.Refusing(err)
+	}
+}
+
+// A node that is down may come back while this process is frozen; cloud platforms freeze a function between requests.
+// The first call after the freeze would arrive before any dial could finish, so the call waits for a dial instead of
+// failing with the old fault.
+
+// staleAfter is the shortest gap between two turns of a worker that shows that the process was frozen. While a node is
+// down, its worker takes a turn at least every [probeMax].
+const staleAfter = 2 * probeMax
+
+// faultIsStale reports whether this process has stood still since the node was last known to be down. The caller holds
+// n.mu, or is the worker.
+func (n *Node) faultIsStale(now clock.Instant) bool { return now.Since(n.faultAt) >= staleAfter }
+
+// blamed reports whether the node is down and is not being rechecked, so that calls fail instead of waiting for a dial.
+func (w *worker) blamed() bool { return w.down() && !w.rechecking }
+
+// reviewFault updates faultAt while the node is down, so that the fault does not become stale. If the fault is already
+// stale, reviewFault starts a recheck instead: the node gets one node timeout to connect, and calls wait meanwhile.
+func (w *worker) reviewFault(now pulse.Moment) {
+	switch {
+	case !w.blamed():
+	case !w.faultIsStale(now.Clock):
+		w.mu.Lock()
+		w.faultAt = now.Clock
+		w.mu.Unlock()
+	default:
+		w.rechecking = true
+		w.dialAt = now.Clock
+		w.connectBy = now.Pulse + w.Timeout
+		if !w.dialer.full() {
+			w.dialer.start(now) // an earlier dial may still be open, but its failure no longer counts
+		}
+	}
+}

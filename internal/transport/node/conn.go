@@ -1,0 +1,384 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// conn is a connection to the server. The worker writes batches, and a goroutine of the connection, the
+// reader, delivers the replies. With a bridge, the goroutines of its pipelines take turns as the reader.
+type conn struct {
+	node       *Node
+	socket     *handshake.Socket // nil with a bridge
+	bridge     *bridge           // nil with a socket
+	login      *handshake.Login  // never nil
+	greeting   handshake.Greeting
+	likeClient bool          // it was found to lead where the client of the node does
+	exited     chan struct{} // closed by the reader of a socket as its last act
+
+	known  atomic.Bool  // Met has accepted the latest identity
+	asking atomic.Int32 // open questions for the identity
+
+	// These belong to the reader.
+	left       error  // why the replies that still arrive do not count
+	accepted   string // the Key of the latest acquire or renewal that had no error
+	acceptedAt clock.Instant
+
+	// These belong to the worker.
+	out         encoder
+	asked       pulse.Moment // for the identity, the last time
+	askedRole   clock.Instant
+	deadlineSet time.Time
+
+	mu         sync.Mutex
+	batches    fifo[*batch] // written, and not fully answered
+	handedBack []request
+	arrival    pulse.Moment // of the latest reply
+	connState
+}
+
+// connState is what the worker needs to know of the reader.
+type connState struct {
+	err         error        // why the connection has ended
+	open        int          // requests in the batches that are not fully answered
+	silentSince pulse.Moment // the last arrival, or the first write after all had been answered; see also pop
+	overlapped  bool         // the oldest open batch was sent beside others
+	answered    bool         // something has arrived since the greeting
+	rewrites    bool         // there are requests that were handed back
+	lanes       bool         // there are calls in lanes
+}
+
+func newConn(n *Node, greeting handshake.Greeting, login *handshake.Login) *conn {
+	return &conn{
+		node: n, login: login, greeting: greeting, asked: greeting.Asked, exited: make(chan struct{}),
+		out: encoder{
+			node: n, batch: new(batch), spare: make(chan *batch, maxSpare),
+			scripting: greeting.Scripting, sent: map[string]bool{},
+		},
+	}
+}
+
+func (c *conn) state() connState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rewrites = len(c.handedBack) > 0
+	c.lanes = c.bridge != nil && c.bridge.lanes > 0
+	return c.connState
+}
+
+// prepare begins a batch with what must come before these calls.
+func (c *conn) prepare(calls []*Call, rewrites bool, now pulse.Moment) {
+	if auth := c.login.TakeAuth(); auth != nil {
+		c.out.addOwn(auth, func(Answer) {}) // if it fails, so do the calls that need it
+	}
+	if c.needsInfo(calls, rewrites, now) {
+		c.askInfo(now)
+	}
+	if rewrites {
+		c.rewrite()
+	}
+}
+
+// flush writes the batch, unless it is empty.
+func (c *conn) flush(now pulse.Moment) (sent bool) {
+	if len(c.out.batch.requests) == 0 {
+		return false
+	}
+	b, bytes := c.out.take()
+	c.push(b, now)
+	if c.bridge != nil {
+		c.bridge.send(b)
+		return true
+	}
+	// A write blocks when a hung server takes no more bytes. Setting a deadline costs more than a
+	// small write, so one deadline serves for many.
+	if t := time.Now(); t.Sub(c.deadlineSet) > c.node.Timeout/2 {
+		c.deadlineSet = t
+		_ = c.socket.SetWriteDeadline(t.Add(c.node.Timeout))
+	}
+	if _, err := c.socket.Write(bytes); err != nil {
+		c.drain() // the server may have said why
+	} else if c.node.Pulse.HasJustBegun() { // after a lone call, the deadline would wake an idle process
+		c.deadlineSet = time.Time{}
+		_ = c.socket.SetWriteDeadline(time.Time{})
+	}
+	return true
+}
+
+// push adds an open batch. The pulse beats for as long as there is one.
+func (c *conn) push(b *batch, now pulse.Moment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open == 0 {
+		c.node.Pulse.Hold()
+		now.Pulse = max(now.Pulse, c.node.Pulse.At(now.Clock)) // the process may have stopped while the pulse rested
+		c.silentSince, c.overlapped = now, b.overlaps
+		c.node.oldest.Store(int64(now.Pulse))
+	}
+	b.sent = now
+	c.open += len(b.requests)
+	c.batches.push(b)
+}
+
+// first returns the oldest open batch, or nil.
+func (c *conn) first() *batch {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open == 0 {
+		return nil
+	}
+	return c.batches.first()
+}
+
+// pop removes an open batch, and reports it as answered, or as failed with err.
+func (c *conn) pop(b *batch, err error) {
+	n := c.node
+	c.mu.Lock()
+	if b.inLane() {
+		c.bridge.laneBatches.remove(func(open *batch) bool { return open == b })
+	} else {
+		c.remove(b)
+	}
+	elapsed := c.arrival.Latency(b.sent)
+	c.mu.Unlock()
+	if err != nil {
+		elapsed = n.Pulse.Moment().Latency(b.sent)
+	} else if !b.inLane() {
+		n.measured(elapsed)
+	}
+	if calls := len(b.requests) - b.own; calls > 0 && n.Hooks.Sent != nil {
+		n.Hooks.Sent(calls, elapsed, err)
+	}
+}
+
+// remove takes a batch out of the open ones. With a socket that is the oldest one. With a bridge, replies on another
+// connection of the client say nothing of the oldest, which stays silent. The caller holds c.mu.
+func (c *conn) remove(b *batch) {
+	n := c.node
+	if c.batches.first() == b {
+		c.batches.pop()
+	} else {
+		c.batches.remove(func(open *batch) bool { return open == b })
+	}
+	if c.open -= len(b.requests); c.open > 0 {
+		oldest := c.batches.first()
+		n.oldest.Store(int64(oldest.sent.Pulse))
+		if c.bridge != nil {
+			c.silentSince, c.overlapped = oldest.sent, oldest.overlaps
+		}
+	} else {
+		n.oldest.Store(int64(never))
+		n.Pulse.LetGo()
+	}
+}
+
+// Read reads from the socket, and notes when data arrived.
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.socket.Read(p)
+	if n > 0 {
+		c.noteArrival(true)
+	}
+	return n, err
+}
+
+// noteArrival notes that replies have arrived. Those in a lane say nothing of the open batches.
+func (c *conn) noteArrival(endsSilence bool) {
+	now := c.node.Pulse.Moment()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.arrival, c.answered = now, true
+	if endsSilence {
+		c.silentSince = now
+	}
+}
+
+// read is the reader of a socket. It delivers replies until the connection ends.
+func (c *conn) read() {
+	defer close(c.exited)
+	var b *batch
+	for replies := wire.NewReader(c); ; {
+		v, err := replies.Read()
+		if err == nil && b == nil {
+			if b = c.first(); b == nil {
+				err = unasked(v)
+			}
+		}
+		if err != nil {
+			if c.login.HasPassword() {
+				err = wire.Redact(err)
+			}
+			c.fail(err)
+			return
+		}
+		c.login.Redact(&v)
+		if last := c.hear(b, v); last {
+			c.out.recycle(b)
+			if b = nil; c.node.stopping.Load() {
+				c.node.rouse() // only then does the worker wait for replies
+			}
+		}
+	}
+}
+
+// unasked returns the error for a reply to no command. A server may send one to explain why it
+// closes the connection.
+func unasked(v wire.Value) error {
+	if err := v.Err(); err != nil {
+		return &wire.Unreached{Err: err}
+	}
+	return errors.New("a reply to no command")
+}
+
+// hear gives the calls of the next command in a batch their parts of its reply.
+func (c *conn) hear(b *batch, v wire.Value) (last bool) {
+	requests := b.requests[b.answered:][:1+b.requests[b.answered].shared]
+	b.answered += len(requests)
+	handedBack := v.Kind == wire.Failure && c.handBack(requests, v)
+	if last = b.answered == len(b.requests); last {
+		c.pop(b, nil) // before the answers, so that the time their owners take is not the server's silence
+	}
+	if handedBack {
+		return last
+	}
+	identified := c.bridge == nil || b.identifies || c.node.Trusted
+	for i := range requests {
+		call, a := requests[i].call, Answer{Reply: v, Known: identified && c.known.Load()}
+		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() || c.node.misnamed.Load() {
+			a = c.vet(call.Class, a)
+		}
+		switch {
+		case a.Err != nil:
+		case call.Class == Acquire || call.Class == Renew:
+			c.countAnswer(call, a.Reply.Err())
+		case !requests[i].cmd.Own():
+			if part, ok := wire.ReplyToRelease(v, i, len(requests)); ok {
+				a.Reply = part
+			}
+		}
+		call.Owner.Answer(call, a)
+	}
+	return last
+}
+
+var errDropped = errors.New("withdrawn before it could be sent")
+
+// handBack gives the requests of a failed command back to the worker, if the server may accept them in
+// another form. It reports whether it did.
+func (c *conn) handBack(requests []request, failure wire.Value) bool {
+	switch misses := requests[0].misses; {
+	case wire.UnknownScript(failure) && misses < maxMisses && requests[0].callsScript():
+		for i := range requests {
+			requests[i].misses++
+		}
+	case len(requests) > 1 && wire.RefusedTogether(failure):
+		c.out.single.Store(true)
+	case misses > 0 && wire.Barred(failure.Err()):
+		c.fail(failure.Err()) // the next greeting finds out whether any way to call scripts is left
+		return false
+	default:
+		return false
+	}
+	c.mu.Lock()
+	c.handedBack = append(c.handedBack, requests...)
+	c.mu.Unlock()
+	c.node.rouse()
+	return true
+}
+
+// rewrite adds the requests that were handed back to the batch, in their order, after the scripts.
+func (c *conn) rewrite() {
+	c.mu.Lock()
+	requests := c.handedBack
+	c.handedBack = nil
+	c.mu.Unlock()
+	if c.out.scripting == wire.Loaded && slices.ContainsFunc(requests, func(r request) bool { return r.misses > 0 }) {
+		clear(c.out.sent) // the server has lost the others too
+		for _, s := range c.node.greeter().Scripts {
+			c.out.load(s)
+		}
+	}
+	wanted := requests[:0]
+	for _, r := range requests {
+		if isDropped(r.call) {
+			r.call.reject(errDropped)
+		} else {
+			c.out.loadFor(r.cmd.Args)
+			wanted = append(wanted, r)
+		}
+	}
+	c.out.add(wanted)
+}
+
+// fail marks the connection as ended. Only the first reason counts.
+func (c *conn) fail(why error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil {
+		c.err = why
+		c.node.ended.Add(1)
+		c.node.rouse()
+	}
+}
+
+// leave ends the connection because it leads to the wrong server. The reader calls it.
+func (c *conn) leave(why error) {
+	c.left = why
+	c.fail(why)
+}
+
+// drain gives the reader a last moment for data that has arrived. The reader of a socket has failed after that.
+func (c *conn) drain() {
+	if c.bridge != nil {
+		time.Sleep(pulse.Period)
+		return
+	}
+	if c.socket.SetReadDeadline(time.Now().Add(pulse.Period)) != nil {
+		_ = c.socket.Close()
+	}
+	<-c.exited
+}
+
+// close ends a connection that is in use, and fails its open calls.
+func (c *conn) close(why error) {
+	c.fail(why)
+	c.hangUp()
+	if c.bridge != nil {
+		c.bridge.awaitReader()
+		c.bridge.closeLanes(why)
+	} else {
+		<-c.exited
+	}
+	for _, r := range c.handedBack {
+		r.call.Owner.Answer(r.call, Answer{Err: why})
+	}
+	for b := c.first(); b != nil; b = c.first() {
+		c.abandon(b, why)
+	}
+}
+
+// abandon fails the calls of an open batch that have no answer yet.
+func (c *conn) abandon(b *batch, why error) {
+	c.pop(b, why)
+	for _, r := range b.requests[b.answered:] {
+		r.call.Owner.Answer(r.call, Answer{Err: why, Unsent: b.unsent})
+	}
+}
+
+func (c *conn) hangUp() {
+	if c.bridge != nil {
+		c.bridge.link.Close()
+		return
+	}
+	c.socket.HangUp()
+}
+
+func broken(why error) error { return fmt.Errorf("%w: %w", ErrBroken, wire.Explain(why)) }

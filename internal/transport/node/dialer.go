@@ -1,0 +1,148 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/opaque"
+)
+
+// maxDials bounds the open dials if the application ignores their ctx. Others end before there are so many.
+const maxDials = int(address.ConnectLimit/watchedProbe) + 8
+
+// dialer makes connections for the worker. Each dial has a goroutine and plenty of time, because a name
+// server or a provider may be slow. A dial may also hang although the server is back, so further ones
+// begin beside it. The first success cancels them all.
+type dialer struct {
+	node    *Node
+	results chan dialed
+	ctx     context.Context // of the dials since the last success
+	cancel  context.CancelFunc
+
+	open   int          // dials whose result has not been taken
+	busy   bool         // the latest dial is under way, and began after the latest loss
+	began  pulse.Moment // of the latest dial
+	losses int          // see noteLoss
+}
+
+// dialed is the result of a dial.
+type dialed struct {
+	conn   *conn
+	err    error
+	ctx    context.Context
+	began  pulse.Moment
+	losses int // of the dialer, when the dial began
+}
+
+func newDialer(n *Node) dialer {
+	ctx, cancel := context.WithCancel(context.Background())
+	return dialer{node: n, results: make(chan dialed, maxDials), ctx: ctx, cancel: cancel}
+}
+
+// full reports whether the next dial must wait until an earlier one, or a pipeline, has come back.
+func (d *dialer) full() bool {
+	return d.open >= maxDials || d.node.client != nil && d.clientIsFull()
+}
+
+// clientIsFull reports whether too many pipelines are stuck in the client. The pipelines of suspects are not counted,
+// because they have their own limit, [maxAllHeldUp].
+func (d *dialer) clientIsFull() bool {
+	n := d.node
+	_, inLanes := n.suspects.count(n.Clock)
+	busy := n.client.Busy() - inLanes
+	if busy >= maxDials {
+		return true
+	}
+	return busy >= opaque.MaxStuck && !n.isWatched() && !n.client.IsCluster() // the other servers of a cluster may answer
+}
+
+// start begins a dial. It wakes the worker when there is a result.
+func (d *dialer) start(now pulse.Moment) {
+	n, r, limit := d.node, dialed{ctx: d.ctx, began: now, losses: d.losses}, address.ConnectLimit
+	if d.open == 0 {
+		limit = max(limit, 2*contactTimeouts*n.Timeout)
+	}
+	d.open++
+	d.busy, d.began = true, now
+	var reached string
+	if n.tracker != nil {
+		reached = n.tracker.reached
+	}
+	go func() {
+		switch {
+		case n.settings == nil:
+			r.conn, r.err = n.connectThroughClient(r.ctx)
+		case reached != "":
+			r.conn, r.err = n.connectLikeClient(r.ctx, reached)
+		default:
+			r.conn, r.err = n.connect(r.ctx, limit)
+		}
+		d.results <- r
+		n.rouse()
+	}()
+}
+
+// noteLoss follows the end of a connection. What has ended it may have hit the open dials too, so the next dial does
+// not wait for them, and only their success counts.
+func (d *dialer) noteLoss() {
+	d.losses++
+	d.busy = false
+}
+
+// result returns the next result that still matters, if there is one.
+func (d *dialer) result() (r dialed, ok bool) {
+	for !ok && len(d.results) > 0 {
+		r, ok = d.take()
+	}
+	if ok && r.err == nil {
+		d.cancel()
+		d.ctx, d.cancel = context.WithCancel(context.Background())
+	}
+	if ok && (r.err == nil || r.began == d.began) {
+		d.busy = false
+	}
+	return r, ok
+}
+
+// take waits for a result. It discards that of a cancelled dial, which may have met a former server, and the failure
+// of a dial from before the latest loss.
+func (d *dialer) take() (r dialed, wanted bool) {
+	r = <-d.results
+	d.open--
+	cancelled := r.ctx.Err() != nil
+	if r.err != nil {
+		return r, !cancelled && r.losses == d.losses
+	}
+	if cancelled {
+		r.conn.hangUp()
+	}
+	return r, !cancelled
+}
+
+// stop cancels all dials, and waits for them.
+func (d *dialer) stop() {
+	d.cancel()
+	for d.open > 0 {
+		d.take()
+	}
+}
+
+// Dial makes a connection like the node's own, which the caller must hang up. The node must not come from Over.
+func (n *Node) Dial(ctx context.Context, limit time.Duration) (*handshake.Socket, error) {
+	d := handshake.Dialer{Greeter: n.greeter(), Borrowed: n.tracker != nil, Rotated: n.rouse}
+	return d.Dial(ctx, limit)
+}
+
+// connect makes a connection of the node's own, which is good for every call.
+func (n *Node) connect(ctx context.Context, limit time.Duration) (*conn, error) {
+	socket, err := n.Dial(ctx, limit)
+	if err != nil {
+		return nil, err
+	}
+	c := newConn(n, socket.Greeting, &socket.Login)
+	c.socket = socket
+	return c, nil
+}

@@ -1,0 +1,213 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A server is asked who it is again and again, whatever the traffic: a proxy or an opaque client hides
+// the end of its connections, and a middlebox forgets idle ones.
+const (
+	watchedProbe  = 250 * time.Millisecond // for a watched node that is not Known; also between its dials
+	WatchedPeriod = 500 * time.Millisecond // for any other watched node
+	unknownPeriod = time.Second            // for any other node that is not Known
+	opaquePeriod  = 5 * time.Second        // for any other node over an opaque client
+	idlePeriod    = 10 * time.Second
+)
+
+// The states of a watch. It ends only with the worker's next timer, so that a caller that takes one lock after the other
+// need not wake the worker for each.
+const (
+	watchOff = iota
+	watchEnding
+	watchOn
+)
+
+// Watch says whether a restart of the server must be noticed at once. While it is on, the server is
+// asked who it is every 500 ms, and dialed every 250 ms if it is down or silent. Watch calls no hook.
+func (n *Node) Watch(on bool) {
+	if !on {
+		n.watch.CompareAndSwap(watchOn, watchEnding)
+	} else if n.watch.Swap(watchOn) == watchOff {
+		n.rouse()
+	}
+}
+
+func (n *Node) isWatched() bool { return n.watch.Load() != watchOff }
+
+// untilInfo returns the time until the server should be asked who it is.
+func (c *conn) untilInfo(now pulse.Moment) time.Duration {
+	period := idlePeriod
+	switch watched, known := c.node.isWatched(), c.known.Load(); {
+	case c.node.stopping.Load():
+		return never
+	case c.asking.Load() > 0: // look again, since a prompt answer does not rouse the worker
+		return watchedProbe
+	case watched && !known:
+		period = watchedProbe
+	case watched:
+		period = WatchedPeriod
+	case !known:
+		period = unknownPeriod
+	case c.node.Opaque():
+		period = opaquePeriod
+	}
+	return min(period-now.Clock.Since(c.asked.Clock), idlePeriod-now.Clock.Since(c.askedRole))
+}
+
+// needsInfo reports whether a batch that begins with these calls must ask who the server is. A server
+// that has turned commands away may have lost its scripts in a restart.
+func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
+	if c.node.Opaque() && !c.node.Trusted {
+		if rewrites || len(calls) == maxChunk || slices.ContainsFunc(calls, (*Call).dependsOnRun) { // a full chunk may not be the last
+			return true
+		}
+	}
+	doubted := rewrites || len(calls) > 0 && !c.known.Load()
+	return doubted && c.asking.Load() == 0 || c.untilInfo(now) <= 0
+}
+
+// askInfo adds the question who the server is to the batch.
+func (c *conn) askInfo(now pulse.Moment) {
+	c.asked, c.out.batch.identifies = now, true
+	c.asking.Add(1)
+	id, asked := new(wire.Identity), now.Clock
+	last, reply := wire.InfoServer, &id.Server
+	add := func(next []any, nextReply *wire.Value) {
+		into := reply
+		c.out.addOwn(last, func(a Answer) { *into = a.Reply })
+		last, reply = next, nextReply
+	}
+	known := c.known.Load()
+	if !known {
+		add(wire.InfoPersistence, &id.Persistence)
+	}
+	if !known || now.Clock.Since(c.askedRole) >= idlePeriod {
+		c.askedRole = now.Clock
+		add(wire.InfoReplication, &id.Replication)
+	}
+	c.out.addOwn(last, func(a Answer) {
+		if *reply = a.Reply; a.Err == nil {
+			c.meetAgain(*id, asked)
+		}
+		c.asking.Add(-1)
+		if !c.known.Load() || c.node.Clock().Since(asked) >= watchedProbe {
+			c.node.rouse() // the next question may be due before it looks again
+		}
+	})
+}
+
+var errNewRun = errors.New("the server has restarted, or another one has taken its place")
+
+// meetAgain takes the answer to askInfo. A proxy or a client may carry a connection over to a new run. That ends the
+// connection, because only a greeting finds out all that the guard must know, such as whether the server is loading.
+func (c *conn) meetAgain(id wire.Identity, asked clock.Instant) {
+	n, runID := c.node, id.Run()
+	switch {
+	case c.left != nil:
+	case runID != "" && runID != n.LatestRunID() && !n.Trusted:
+		c.leave(errNewRun)
+	default:
+		c.meet(id, asked, false)
+	}
+}
+
+// meet gives an identity to the hook Met, which decides whether the replies from now on are Known. A replica
+// is left out until it is promoted: it grants nothing, so meeting it says nothing about the keys of the primary.
+func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
+	n, info, err := c.node, "", cmp.Or(id.Doubt(), id.Server.Err())
+	if err == nil {
+		if info = id.Server.Text; id.Persistence.Err() == nil {
+			info += id.Persistence.Text
+		}
+	}
+	if runID := id.Run(); runID != "" && runID != n.LatestRunID() {
+		n.runID.Store(new(strings.Clone(runID)))
+	}
+	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
+	told := false
+	if !id.IsReplica() && !isStillReplica {
+		told = n.Hooks.Met(info, err, asked) || n.Trusted
+	}
+	c.noteRole(&id, greeting)
+	c.known.Store(told) // so a replica is asked again before each call
+}
+
+// LatestRunID returns the last run_id that a server has told, or "".
+func (n *Node) LatestRunID() string {
+	if runID := n.runID.Load(); runID != nil {
+		return *runID
+	}
+	return ""
+}
+
+// runID returns what the server has told in the greeting.
+func (c *conn) runID() string { return c.greeting.Identity.Run() }
+
+// A primary that is demoted in a failover keeps its connections open, whereas a new connection may lead to its
+// successor. So the node ends its connection at the first sign that the server has become a replica. If the new
+// connection also leads to a replica, the node keeps that connection for questions and goes on looking for the primary.
+
+// readOnly replaces the reply of a replica that has accepted a write, because the clients of the primary do not see
+// that write.
+var readOnly = wire.Value{Kind: wire.Failure, Text: "READONLY The server is a replica."}
+
+// noteRole records whether the server has reported that it is a replica. If the server was demoted after the greeting,
+// noteRole ends the connection. Any other replica counts as refusing every acquire and renewal.
+func (c *conn) noteRole(id *wire.Identity, greeting bool) {
+	if !greeting && id.Role() == "" {
+		return
+	}
+	n := c.node
+	isReplica := id.IsReplica()
+	wasReplica := n.replica.Swap(isReplica)
+	demoted := isReplica && !wasReplica
+	switch {
+	case demoted && !greeting:
+		c.leaveReplica(readOnly.Err())
+		n.replica.Store(false) // the next greeting decides
+	case isReplica:
+		n.leftReplica = true
+		for range maxErrors {
+			n.countRefusal(readOnly.Err())
+		}
+	case wasReplica:
+		n.countRefusal(nil)
+	}
+}
+
+// vet returns the answer that the owner of a call should get. It overrides a reply that must not count, because the
+// connection was found to lead to the wrong server, a hook renames keys, or the server is a replica. At the first reply
+// that shows that the server is a replica, vet also ends the connection.
+func (c *conn) vet(class Class, a Answer) Answer {
+	failed := a.Reply.Kind == wire.Failure
+	released := class == Release && !failed
+	mayGrant := class != Release && !failed
+	switch {
+	case class == Question:
+	case c.left != nil && !released:
+		return Answer{Err: broken(c.left)}
+	case c.left != nil:
+		a.Known = false
+	case class == Acquire && c.node.misnamed.Load():
+		return Answer{Err: errRenames}
+	case wire.FromReplica(a.Reply) && !c.node.leftReplica:
+		c.leaveReplica(a.Reply.Err())
+		return Answer{Err: broken(a.Reply.Err()), Unsent: true}
+	case c.node.replica.Load() && mayGrant:
+		a.Reply = readOnly
+	}
+	return a
+}
+
+func (c *conn) leaveReplica(why error) {
+	c.node.leftReplica = true
+	c.leave(why)
+}

@@ -1,0 +1,292 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A hook of the client sees whole pipelines, so if it refuses, panics on or holds up one key, it stops all calls in the
+// pipeline, and does not say why. So the keys of a stopped pipeline become suspects (suspects.go), and their calls are
+// diverted to lanes. A lane is a goroutine that sends smaller pipelines, whose failure is not a failure of the node.
+//
+// More often the cause is a stall, a rate limiter or a circuit breaker, which more pipelines would make worse. So there
+// are only a few lanes, a key is cleared as soon as it gets through, and the suspects travel together again once a
+// search finds nothing, or a hook refuses a pipeline without keys.
+//
+// These limits remain:
+//
+//   - The search takes a few round trips, and longer if a hook refuses many keys. Other calls of the pipeline fail if
+//     that exceeds the node timeout. A hook that blocks looks like a slow server until its key is found.
+//   - A hook that blocks must return when its ctx ends. Otherwise each such key keeps a few goroutines, and with several
+//     keys the node can stay down until the hook returns.
+//   - A rate limiter that makes pipelines wait should admit at least eight in a node timeout, or the node's attempts to
+//     reconnect can use up the limit.
+
+const (
+	maxLanes     = 6  // each takes a connection from the client's pool
+	culpritLanes = 2  // the others are kept for keys that may be innocent
+	maxSingles   = 32 // the most keys that are tried one by one
+)
+
+// diverted is a request that waits for a lane.
+type diverted struct {
+	request
+	id    keyID
+	since time.Duration // by the pulse
+}
+
+// divert takes out the requests for suspects, and those that would overtake them. The worker calls it.
+func (br *bridge) divert(requests []request) (others []request) {
+	c, suspects := br.conn, br.suspects
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if keys, open := suspects.count(c.node.Clock); keys+open+br.lanes == 0 || len(requests) == 0 {
+		return requests
+	}
+	now, busy := c.node.Pulse.Moment(), br.keysInLanes()
+	for _, d := range br.waiting {
+		busy[d.id] = true
+	}
+	defer br.addLane()
+	return slices.DeleteFunc(requests, func(r request) bool {
+		id := r.keyID()
+		if busy[id] || suspects.groupOf(id, now.Clock) != cleared {
+			busy[id] = true
+			br.waiting = append(br.waiting, &diverted{r, id, now.Pulse})
+		}
+		return busy[id]
+	})
+}
+
+// keysInLanes returns the keys of the batches that lanes have open. The caller holds conn.mu.
+func (br *bridge) keysInLanes() map[keyID]bool {
+	keys := make(map[keyID]bool)
+	for _, b := range br.laneBatches.all() {
+		maps.Copy(keys, b.laneKeys)
+	}
+	return keys
+}
+
+// addLane starts another lane if calls are waiting and there is room. The caller holds conn.mu.
+func (br *bridge) addLane() {
+	if len(br.waiting) > 0 && br.lanes < maxLanes {
+		br.lanes++
+		br.client.Go(br.runLane)
+	}
+}
+
+func (br *bridge) runLane() {
+	for {
+		b, stale := br.nextBatch()
+		for _, call := range stale {
+			call.Owner.Answer(call, Answer{Err: errHeldUp, Unsent: true, Intercepted: true})
+		}
+		if b == nil {
+			br.conn.node.rouse() // the worker may be waiting for the lanes to end, so that it can exit
+			return
+		}
+		br.deliver(b, br.exchangeInLane(b))
+	}
+}
+
+// nextBatch opens a batch with the first waiting call whose key is in no other lane, and with the calls that may share
+// its pipeline. If there is none, it ends the lane and returns nil. It also takes out the calls that were dropped or
+// have waited for a node timeout, so that no backlog builds up.
+func (br *bridge) nextBatch() (b *batch, stale []*Call) {
+	c, n, suspects := br.conn, br.conn.node, br.suspects
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, mustWait, keys := n.Pulse.Moment(), br.keysInLanes(), make(map[keyID]bool)
+	var requests []request
+	var first group
+	ofCulprits := slices.DeleteFunc(slices.Clone(br.laneBatches.all()), func(b *batch) bool { return !b.ofCulprits })
+	br.waiting = slices.DeleteFunc(br.waiting, func(d *diverted) bool {
+		switch {
+		case isDropped(d.call) || now.Pulse-d.since > n.Timeout:
+			stale = append(stale, d.call)
+			return true
+		case c.err != nil || mustWait[d.id] || len(requests) == maxBatch:
+			return false
+		case requests == nil:
+			first = suspects.groupOf(d.id, now.Clock)
+			if first.isCulprit && len(ofCulprits) >= culpritLanes {
+				mustWait[d.id] = true
+				return false
+			}
+		case !keys[d.id] && len(keys) >= first.width:
+			return false
+		case suspects.groupOf(d.id, now.Clock) != first, first.width == oneClass && d.call.Class != requests[0].call.Class:
+			mustWait[d.id] = true
+			return false
+		}
+		keys[d.id] = true
+		requests = append(requests, d.request)
+		return true
+	})
+	if requests == nil {
+		br.lanes--
+		return nil, stale
+	}
+	b = &batch{laneKeys: keys, ofCulprits: first.isCulprit, sent: now}
+	out := encoder{node: n, batch: b, keepsArgs: true, scripting: c.out.scripting, sent: map[string]bool{}}
+	out.single.Store(c.out.single.Load())
+	if !n.Trusted && slices.ContainsFunc(requests, func(r request) bool { return r.call.dependsOnRun() }) {
+		out.addOwn(wire.InfoServer, func(a Answer) { c.confirmRun(b, a) })
+	}
+	out.add(requests)
+	br.laneBatches.push(b)
+	br.addLane()
+	return b, stale
+}
+
+// confirmRun handles the answer to the INFO in a lane's batch. It records in b whether the server's run is still the
+// known run, and ends the connection if the server names a different run. Unlike [conn.meetAgain], it does not update
+// what the node knows of the server, so the connection's own INFO questions do not depend on any lane.
+func (c *conn) confirmRun(b *batch, a Answer) {
+	runID := wire.RunOf(a.Reply.Text)
+	b.identifies = a.Err == nil && runID == c.node.LatestRunID()
+	if !b.identifies && runID != "" && c.left == nil {
+		c.leave(errNewRun)
+	}
+}
+
+// exchangeInLane is [bridge.exchange] with a time limit. If the pipeline gets no answer while other pipelines do,
+// exchangeInLane gives up early, so that there is time to ask again: the client may merely have sent the pipeline on a
+// dead connection.
+func (br *bridge) exchangeInLane(b *batch) outcome {
+	c, n, suspects := br.conn, br.conn.node, br.suspects
+	var only keyID
+	if len(b.laneKeys) == 1 {
+		only = slices.Collect(maps.Keys(b.laneKeys))[0]
+	}
+	if err := suspects.enter(only); err != nil {
+		return outcome{err: err}
+	}
+	ctx, cancel := context.WithCancel(br.ctx)
+	defer cancel()
+	done := make(chan outcome, 1)
+	br.client.Go(func() {
+		result := br.exchange(ctx, b)
+		suspects.leave(only)
+		done <- result
+	})
+	patience := n.patienceBesideLanes()
+	if result, ok := br.await(done, patience); ok {
+		return result
+	}
+	c.mu.Lock()
+	othersAreAnswered := c.arrival.Pulse > b.sent.Pulse
+	c.mu.Unlock()
+	if othersAreAnswered {
+		return outcome{err: pipeline.HookError{Err: broken(errors.New("the client has held up the commands for this key")), Silent: true}}
+	}
+	if result, ok := br.await(done, n.Timeout-patience); ok {
+		return result
+	}
+	return outcome{err: pipeline.HookError{Err: fmt.Errorf("no answer within %v", n.Timeout), Silent: true}}
+}
+
+// patienceBesideLanes returns the longer limit that replaces [Node.patience] while there are lanes. Each lane may need
+// a new connection, and the client serves the waiting pipelines in any order.
+func (n *Node) patienceBesideLanes() time.Duration { return n.Timeout * 3 / 4 }
+
+// await returns the outcome that arrives on done. It returns false if no outcome arrives within d, measured by the
+// pulse, or if the connection ends first.
+func (br *bridge) await(done <-chan outcome, d time.Duration) (outcome, bool) {
+	limit := br.conn.node.Pulse.Timer(d)
+	defer limit.Stop()
+	for {
+		select {
+		case result := <-done:
+			return result, true
+		case <-br.ctx.Done():
+			return outcome{}, false
+		case <-limit.C:
+			if limit.Over() {
+				return outcome{}, false
+			}
+		}
+	}
+}
+
+// intercepted ends a batch that a hook has stopped, and makes suspects of the batch's keys. If all calls in the batch
+// have the same key and class, they fail with the hook's error. Otherwise each call gets another try: if nothing was
+// sent, the calls wait for a lane, and if they may have run, they fail with [ErrBroken] so that their
+// owners retry. The reader calls intercepted.
+func (br *bridge) intercepted(b *batch, why pipeline.HookError) {
+	c := br.conn
+	calls, own := b.split()
+	a := Answer{Err: broken(why)}
+	if areAlike := br.suspect(calls, !b.inLane() || why.Silent); areAlike {
+		a = Answer{Err: why, Unsent: why.Unsent, Intercepted: true}
+	} else if why.Unsent {
+		br.putBack(calls)
+		calls = nil
+	}
+	if !b.inLane() {
+		br.doubted.Store(true)
+	}
+	c.pop(b, why)
+	for _, r := range slices.Concat(own, calls) {
+		r.call.Owner.Answer(r.call, a)
+	}
+	c.node.rouse()
+}
+
+// putBack lets unsent requests wait for a lane, ahead of the later calls for their keys.
+func (br *bridge) putBack(requests []request) {
+	first, now := make([]*diverted, len(requests)), br.conn.node.Pulse.Now()
+	for i, r := range requests {
+		first[i] = &diverted{r, r.keyID(), now}
+	}
+	br.conn.mu.Lock()
+	defer br.conn.mu.Unlock()
+	br.waiting = append(first, br.waiting...)
+	br.addLane()
+}
+
+// suspect calls [suspects.add]. If singly is set, the keys are tried one by one, provided that this takes at most a
+// quarter of the node timeout. That takes more pipelines than splitting does, but no other key is stopped again.
+func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
+	n, few := br.conn.node, 1
+	if singly {
+		few = int(min(maxSingles, maxLanes*max(1, n.Timeout/4/n.RoundTrip())))
+	}
+	return br.suspects.add(calls, few, n.Clock())
+}
+
+// suspectOldest makes suspects of the keys in the oldest open batch, which has been silent for too long. Unless the
+// server has answered a greeting meanwhile, a stall is the likely cause, so the keys stay together at first.
+func (c *conn) suspectOldest(serverAnswers bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.bridge != nil && c.open > 0 {
+		calls, _ := c.batches.first().split()
+		c.bridge.suspect(calls, true)
+		if !serverAnswers {
+			c.bridge.suspects.merge()
+		}
+	}
+}
+
+// closeLanes fails the calls in all lanes. It must be called after [bridge.awaitReader].
+func (br *bridge) closeLanes(why error) {
+	c := br.conn
+	c.mu.Lock()
+	open, waiting := slices.Clone(br.laneBatches.all()), br.waiting
+	br.waiting = nil
+	c.mu.Unlock()
+	for _, b := range open {
+		c.abandon(b, why)
+	}
+	for _, r := range waiting {
+		r.call.reject(why)
+	}
+}

@@ -1,0 +1,282 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/cluster"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/opaque"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+const never = time.Duration(math.MaxInt64)
+
+// Options are the settings of a node.
+type Options struct {
+	Index   int // among the nodes
+	Timeout time.Duration
+	Clock   func() clock.Instant
+	Pulse   *pulse.Pulse
+	Chance  chance.Source
+	Scripts []wire.Script // all that calls may use
+	Release wire.Script   // one of them, which a greeting loads
+	Renew   wire.Script   // another one that it loads; the others are loaded with their first call
+	Prefix  string        // of all keys, if that is known; the user may lack the right to others
+	Closed  error         // the answer to calls after Stop
+	Trusted bool          // a restart of the server does not matter
+	Hooks   Hooks
+	Dates   *slotdate.Book // is kept up to date if the node is a Redis Cluster, and not Trusted; may be nil
+
+	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
+	Explain func(err error) error
+}
+
+// Hooks report events, on the goroutine of the event and without a lock held. Sent, Paid and
+// Refusing may be nil.
+type Hooks struct {
+	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
+	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
+	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
+	// Met comes after all answers of the former connection, and before any Take for the
+	// new one. The node is up by then. It is not called for a replica.
+	Met func(info string, err error, sent clock.Instant) (told bool)
+
+	Introduced func()                   // the first contact is over, well or badly; once
+	Down       func(err error)          // calls fail from now on
+	Up         func(down time.Duration) // calls are carried again
+	Refusing   func(err error)          // the server refuses every acquire and renewal with this error; nil: no more
+	Moved      func(host string)        // the node has left its server, because this name leads to another
+	Paid       func(key string)         // the server has paid a debt
+
+	// Sent reports a batch of calls. err is nil if it was answered, else the reason why not.
+	Sent func(calls int, elapsed time.Duration, err error)
+}
+
+// Node is one Redis server or cluster: a queue of calls, and one worker that sends them. Its methods are safe
+// for concurrent use.
+type Node struct {
+	Options
+	settings *redis.Options // with Open and Beside
+	client   *opaque.Client // with Over and Beside
+	tracker  *tracker       // with Beside
+	suspects suspects       // with a bridge; see lane.go
+
+	wake   chan struct{} // 1 place; see rouse
+	exited chan struct{} // closed by the worker as its last act
+
+	life    context.Context // ends when the worker is about to exit
+	endLife context.CancelFunc
+
+	contact   atomic.Int64  // when the first contact ended, by the pulse; 0 before
+	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
+	roundTrip atomic.Int64  // smoothed
+	nameMoves atomic.Int32  // see minAbsences
+	ended     atomic.Uint32 // connections that have ended
+	stopping  atomic.Bool
+	watch     atomic.Int32           // see watchOff
+	refusing  atomic.Pointer[error]  // why the server refuses every acquire and renewal
+	runID     atomic.Pointer[string] // the latest that a server has told
+	bridged   atomic.Bool            // the latest connection is a bridge
+	clustered atomic.Bool            // … to a cluster
+	replica   atomic.Bool            // the server has told that it is one
+	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire is safe
+
+	// These belong to the reader of the connection.
+	refusals    int  // errors in a row in answer to acquires and renewals
+	leftReplica bool // since the last write, a new connection has been tried to get away from a replica
+
+	mu     sync.Mutex
+	queue  queue
+	ledger ledger // of releases
+	holds  ledger
+	fault  error         // why the node is down; nil if it is up. Only the worker writes it
+	downAt clock.Instant // since when
+
+	faultAt clock.Instant // when the worker last had reason to believe fault. Only the worker writes it
+}
+
+// Open makes a node that dials and greets as a client with these settings would, and then writes and
+// reads the connection directly. It does nothing before Run.
+func Open(o Options, settings *redis.Options) *Node {
+	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe)
+	o.Dates = cmp.Or(o.Dates, new(slotdate.Book))
+	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
+	n.oldest.Store(int64(never))
+	n.life, n.endLife = context.WithCancel(context.Background())
+	return n
+}
+
+// Over makes a node over a client that hides its connections. It does nothing before Run.
+func Over(o Options, client pipeline.Client) *Node {
+	n := Open(o, nil)
+	n.client = n.newClient(client)
+	n.bridged.Store(true)
+	return n
+}
+
+// Beside is Open with the settings of a client, and goes to whatever server that client goes to. If no connection of
+// its own leads there, it sends through the client, as with Over.
+func Beside(o Options, settings *redis.Options, client *redis.Client) *Node {
+	n := Open(o, settings)
+	n.client = n.newClient(client)
+	n.tracker = &tracker{client: client}
+	return n
+}
+
+func (n *Node) greeter() handshake.Greeter {
+	return handshake.Greeter{
+		Settings: n.settings, Pulse: n.Pulse, Scripts: slices.DeleteFunc(slices.Clone(n.Scripts), n.isLoadedLater),
+		Release: n.Release, Prefix: n.Prefix, Trusted: n.Trusted,
+	}
+}
+
+// isLoadedLater reports whether a plain lock can do without a script, so that the first lock need not wait for it.
+func (n *Node) isLoadedLater(s wire.Script) bool {
+	return s.SHA != n.Release.SHA && s.SHA != n.Renew.SHA
+}
+
+func (n *Node) newClient(client pipeline.Client) *opaque.Client {
+	return opaque.New(opaque.Config{HasRoom: n.rouse, Renames: n.noteRenaming, Config: cluster.Config{
+		Greeter: n.greeter(), Renew: n.Renew, Timeout: n.Timeout, Clock: n.Clock, Dates: n.Dates, Life: n.life,
+		CheckPeriod: watchedProbe, RefusedPeriod: idlePeriod, MaxPatience: WatchedPeriod, MaxBusy: maxDials / 2,
+	}}, client)
+}
+
+func (n *Node) noteRenaming() {
+	if !n.misnamed.Swap(true) && n.Hooks.Refusing != nil {
+		n.Hooks.Refusing(errRenames)
+	}
+}
+
+// TrackedClient returns the client that was given to Beside, or nil.
+func (n *Node) TrackedClient() *redis.Client {
+	if n.tracker == nil {
+		return nil
+	}
+	return n.tracker.client
+}
+
+// Opaque reports whether the node sends through a client, so that connections may end unnoticed.
+func (n *Node) Opaque() bool { return n.bridged.Load() }
+
+// IsCluster reports whether the node sends through a client that spreads its commands over several servers.
+func (n *Node) IsCluster() bool { return n.clustered.Load() }
+
+// Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is
+// down, unless that is stale, and no acquires while it is overdue.
+func (n *Node) Submit(c *Call, now clock.Instant) error {
+	c.at = n.Pulse.Touch(now)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.stopping.Load():
+		return n.Closed
+	case n.fault != nil && !n.faultIsStale(now):
+		return n.fault
+	case c.Class == Acquire && n.misnamed.Load():
+		return errRenames
+	case c.Class == Acquire:
+		if age := n.age(c.at); age >= n.Timeout {
+			return fmt.Errorf("no answer for %v", age.Round(time.Millisecond))
+		}
+	}
+	n.queue.push(c)
+	n.rouse()
+	return nil
+}
+
+// Ask queues a command outside any lock. heed is called once, with the reply or the reason why
+// there is none. If Ask returns an error, the node did not take the command, and heed is not
+// called.
+func (n *Node) Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error {
+	return n.Submit(newQuestion(args, func(a Answer) { heed(a.Reply, a.Err) }), now)
+}
+
+// age returns for how long the oldest call, queued or sent, has had no answer. The first contact
+// does not count, because it may take longer. The caller holds n.mu.
+func (n *Node) age(now time.Duration) time.Duration {
+	contact := time.Duration(n.contact.Load())
+	if contact == 0 {
+		return 0
+	}
+	oldest := min(time.Duration(n.oldest.Load()), n.queue.oldest())
+	return max(0, now-max(oldest, contact))
+}
+
+// Answers reports whether the node takes acquires, and does not refuse them all.
+func (n *Node) Answers(now clock.Instant) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.fault == nil && n.refusing.Load() == nil && n.age(n.Pulse.At(now)) < n.Timeout
+}
+
+// Stop makes the worker send all queued calls and debts, and exit when they are answered, or after
+// two node timeouts. If there is no connection, it tries once more to make one. Stop does not wait.
+func (n *Node) Stop() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stopping.Store(true)
+	n.rouse()
+}
+
+// Stopping reports whether Stop has been called.
+func (n *Node) Stopping() bool { return n.stopping.Load() }
+
+// Exited returns a channel. It is closed when the worker has exited.
+func (n *Node) Exited() <-chan struct{} { return n.exited }
+
+// InClient reports whether a call of the client has not come back. If all have, and the worker
+// still does not exit, it is in one of the hooks.
+func (n *Node) InClient() bool { return n.client != nil && n.client.Busy() > 0 }
+
+// Ended returns how many connections to the server have ended. After a change the server may have
+// restarted.
+func (n *Node) Ended() uint32 { return n.ended.Load() }
+
+// Introduced reports whether the first contact is over, successful or not.
+func (n *Node) Introduced() bool { return n.contact.Load() != 0 }
+
+// RoundTrip returns the smoothed round trip of the latest batches, 0 before the first.
+func (n *Node) RoundTrip() time.Duration { return time.Duration(n.roundTrip.Load()) }
+
+// Stats is a snapshot of a node.
+type Stats struct {
+	Fault     error // why the node is down; nil if it is not
+	Refusing  error // the error in answer to every acquire and renewal; nil if there is none
+	DownFor   time.Duration
+	RoundTrip time.Duration
+	Queued    int
+	Debts     int
+}
+
+// Stats returns the state of the node.
+func (n *Node) Stats() Stats {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	s := Stats{Fault: n.fault, RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
+	if why := n.refusing.Load(); why != nil {
+		s.Refusing = *why
+	}
+	if n.misnamed.Load() {
+		s.Refusing = errRenames
+	}
+	if n.fault != nil {
+		s.DownFor = n.Clock().Since(n.downAt)
+	}
+	return s
+}

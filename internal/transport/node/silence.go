@@ -1,0 +1,109 @@
+package node
+
+import (
+	"errors"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+)
+
+// A connection may die without a word, and the node timeout is too late to find that out. So the
+// worker dials beside a silent connection, and changes over if the new one answers first.
+
+const (
+	slowRounds   = 4                // a connection may be silent for this many round trips
+	besidePeriod = 2 * time.Second  // between two dials beside a connection that is not watched
+	pipelineCost = time.Millisecond // of silence for each call in a client, which shows no reply before the last
+)
+
+var errSilent = errors.New("the connection died without a word")
+
+// watchSilence dials beside the connection if that is due. It returns when to look again.
+func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration) {
+	if wait = w.untilBeside(s, now); wait <= 0 {
+		w.besideAt = now.Clock.Add(besidePeriod)
+		w.dialer.start(now)
+		wait = w.untilBeside(s, now)
+	}
+	return min(wait, w.untilTimeout(s, now))
+}
+
+// untilTimeout returns how much more silence takes the node down.
+func (w *worker) untilTimeout(s connState, now pulse.Moment) time.Duration {
+	if s.open == 0 {
+		return never
+	}
+	return s.silentSince.Pulse + w.Timeout - now.Pulse
+}
+
+// untilBeside returns the time until a second connection should be made.
+func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
+	if w.dialer.full() {
+		return never
+	}
+	wait := never
+	if w.seeksAnotherServer() {
+		period := idlePeriod
+		if w.replica.Load() {
+			period = besidePeriod
+		}
+		wait = clock.Later(w.besideAt, w.upSince.Clock.Add(period)).Left(now.Clock)
+	}
+	if s.open == 0 {
+		return wait
+	}
+	var extra time.Duration
+	if w.Opaque() {
+		extra = time.Duration(s.open) * pipelineCost
+	}
+	due := s.silentSince.Pulse + w.patience() + extra
+	if s.overlapped {
+		due = max(due, s.silentSince.Pulse+dialTrips*w.RoundTrip())
+	}
+	if s.lanes {
+		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
+	}
+	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
+		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
+	}
+	if w.isWatched() { // neither a long node timeout nor a starved process may hide a restart
+		silent := max(watchedProbe, slowRounds*w.RoundTrip(), extra) - now.Clock.Since(s.silentSince.Clock)
+		wait = min(wait, max(silent, watchedProbe-now.Clock.Since(w.dialer.began.Clock)))
+	}
+	return min(wait, due-now.Pulse)
+}
+
+// patience returns how long a connection may be silent before another is made beside it. The usual
+// round trip may be out of date, so half of the node timeout is always left for the other.
+func (n *Node) patience() time.Duration {
+	return min(n.Timeout/2, max(n.Timeout/4, slowRounds*n.RoundTrip()))
+}
+
+// seeksAnotherServer reports whether the server refuses everything. It may have become a replica in a
+// failover, and then a new connection leads to the primary.
+func (w *worker) seeksAnotherServer() bool { return w.refusing.Load() != nil && !w.Opaque() }
+
+// replacement returns a connection that was made beside the present one and should take over, or nil.
+func (w *worker) replacement(s connState) *conn {
+	for {
+		switch d, ok := w.dialer.result(); {
+		case !ok:
+			return nil
+		case d.err != nil:
+		case w.seeksAnotherServer(), s.open > 0 && d.began.Clock.Ago(s.silentSince.Clock) >= 0:
+			return d.conn
+		default:
+			d.conn.hangUp() // the present one was only slow
+		}
+	}
+}
+
+// measured adds a sample to the smoothed round trip.
+func (n *Node) measured(elapsed time.Duration) {
+	took := max(1, int64(elapsed)) // the pulse may have stood still meanwhile, and 0 means not measured
+	if was := n.roundTrip.Load(); was > 0 {
+		took = was + (took-was)/8
+	}
+	n.roundTrip.Store(took)
+}

@@ -1,0 +1,185 @@
+package node
+
+import (
+	"errors"
+	"hash/maphash"
+	"math/bits"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+const (
+	suspectPeriod = time.Minute // how long a key stays a suspect, unless the calls that were stopped get through
+	maxSuspects   = 1 << 14     // at this many suspects, all are forgotten
+	maxHeldUp     = 3           // how many pipelines for one key may be stuck in the client
+	maxAllHeldUp  = 12          // the same for all suspects together
+	oneClass      = 0           // the width of a key whose pipelines have no other key, and calls of only one class
+)
+
+var errHeldUp = errors.New("earlier commands are still held up in the client, probably by a hook")
+
+// keyID identifies the keys of a call. It is a hash, because a hook may have refused the keys for being too long.
+type keyID uint64
+
+var keySeed = maphash.MakeSeed()
+
+// keyID returns the ID of the request's keys, which is the same for all commands of one lock.
+func (r *request) keyID() keyID {
+	name := r.call.Key
+	if name == AnyKey {
+		for _, key := range r.keys() {
+			if !strings.HasSuffix(key, wire.FenceSuffix) {
+				name += key
+			}
+		}
+	}
+	return keyID(maphash.String(keySeed, name))
+}
+
+// keys returns the keys that the request's command declares.
+func (r *request) keys() []string {
+	switch {
+	case r.cmd.Args != nil:
+		return wire.KeysOf(r.cmd.Args)
+	case r.cmd.Own():
+		return []string{r.cmd.Set.Key.(string)}
+	}
+	return []string{r.cmd.Release.Key.(string)}
+}
+
+// suspects holds the keys that a hook of the client may refuse or hold up. A key stays a suspect after the end of the
+// bridge on which its pipeline failed. The methods are safe for concurrent use.
+type suspects struct {
+	mu     sync.Mutex
+	byKey  map[keyID]suspect
+	until  clock.Instant // the latest until of any suspect
+	budget int           // how many more of their pipelines may be answered before all suspects travel together
+	open   []keyID       // their pipelines that are in the client: the only key of each, or 0 if it has several
+}
+
+type suspect struct {
+	group
+	until   clock.Instant
+	classes uint8 // a bit for each Class that was stopped, and has not been answered since
+}
+
+// group is what the keys in one pipeline have in common.
+type group struct {
+	width     int  // how many keys the pipeline may have
+	isCulprit bool // the key has been stopped alone
+}
+
+var cleared = group{width: maxBatch}
+
+// add makes suspects of the keys of a stopped pipeline. More than few keys are split into quarters, and otherwise each
+// travels alone. add reports whether all calls have the same key and class, so that there is nothing left to split.
+func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bool) {
+	classes, width := make(map[keyID]uint8), 1
+	for _, r := range calls {
+		classes[r.keyID()] |= 1 << r.call.Class
+	}
+	if len(classes) > few {
+		width <<= bits.Len(uint(len(classes)-1) / 4) // a power of two, so that there are few different widths
+	} else if len(classes) == 1 {
+		width = oneClass
+		areAlike = bits.OnesCount8(classes[calls[0].keyID()]) == 1
+		if calls[0].call.Key == AnyKey { // a lock of several keys owes a release for each
+			for _, key := range calls[0].keys() {
+				classes[keyID(maphash.String(keySeed, wire.KeyOf(key)))] |= 1 << Release
+			}
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byKey == nil || len(s.byKey) >= maxSuspects {
+		s.byKey = make(map[keyID]suspect)
+	}
+	s.until = now.Add(suspectPeriod)
+	for id, stopped := range classes {
+		was := s.byKey[id]
+		s.byKey[id] = suspect{group{width, was.isCulprit || width == oneClass}, s.until, was.classes | stopped}
+	}
+	if !areAlike {
+		s.budget = 2 * maxSingles // enough for a rollback and a new acquire of each key
+	}
+	return areAlike
+}
+
+// acquit notes that a pipeline with these calls was answered.
+func (s *suspects) acquit(calls []request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.budget = max(0, s.budget-1)
+	for _, r := range calls {
+		k := s.byKey[r.keyID()]
+		k.classes &^= 1 << r.call.Class
+		if k.classes == 0 {
+			delete(s.byKey, r.keyID())
+		} else {
+			s.byKey[r.keyID()] = k
+		}
+	}
+}
+
+// merge lets all culprits travel together, and so all other suspects, until the next pipeline is split.
+func (s *suspects) merge() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.budget = 0
+}
+
+// groupOf returns the group of a key, which is cleared unless the key needs a lane. While the lanes have no room in the
+// client, only the keys that are known to be stuck there need one.
+func (s *suspects) groupOf(id keyID, now clock.Instant) group {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch k, found := s.byKey[id]; {
+	case slices.Contains(s.open, id):
+		return group{oneClass, true}
+	case !found || k.until.Over(now) || len(s.open) == maxAllHeldUp:
+		return cleared
+	case s.budget == 0:
+		return group{maxChunk, k.isCulprit}
+	default:
+		return k.group
+	}
+}
+
+// count returns how many suspects there may be, and how many of their pipelines are in the client.
+func (s *suspects) count(now func() clock.Instant) (keys, open int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byKey != nil && s.until.Over(now()) {
+		s.byKey = nil
+	}
+	return len(s.byKey), len(s.open)
+}
+
+// enter adds a pipeline to s.open until leave is called, or returns the pipeline's error if there is no room.
+func (s *suspects) enter(id keyID) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := slices.DeleteFunc(slices.Clone(s.open), func(other keyID) bool { return other != id || id == 0 })
+	isFull := len(s.open) == maxAllHeldUp
+	if len(own) == maxHeldUp || len(own) > 0 && isFull {
+		return pipeline.HookError{Err: errHeldUp, Unsent: true}
+	}
+	if isFull {
+		return errHeldUp // this ends the connection, and the next one takes the calls without lanes
+	}
+	s.open = append(s.open, id)
+	return nil
+}
+
+func (s *suspects) leave(id keyID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.Index(s.open, id)
+	s.open = slices.Delete(s.open, i, i+1)
+}

@@ -1,0 +1,279 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+)
+
+// worker is the state of the goroutine that connects and sends. Its time limits are by the pulse, but ages and
+// pauses by the clock.
+type worker struct {
+	*Node
+	dialer  dialer
+	calls   []*Call        // on their way from the queue into a batch
+	lookUps sync.WaitGroup // the goroutines of followName
+
+	failures  int           // dials and connections in a row that failed soon
+	upSince   pulse.Moment  // when the latest connection was made
+	dialAt    clock.Instant // without a connection: when to dial next …
+	connectBy time.Duration // … and when the node is down
+	besideAt  clock.Instant // with a connection: the earliest time to dial beside it
+	exitBy    time.Duration // never until the worker has noticed Stop
+	lastDial  bool          // one more dial is allowed after Stop
+
+	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
+	holdsPulse bool
+
+	timer    *time.Timer
+	timerAt  clock.Instant
+	timerSet atomic.Bool
+}
+
+// Run is the worker. It connects before the first call, and returns nil after Stop.
+func (n *Node) Run() error {
+	defer close(n.exited)
+	n.Chance.Yield(n.Index) // the workers start together, and a test may want them in order
+	w := &worker{Node: n, dialer: newDialer(n), connectBy: contactTimeouts * n.Timeout, exitBy: never}
+	w.timer = time.AfterFunc(never, w.onTimer)
+	defer w.timer.Stop()
+	for c := w.open(); c != nil; {
+		w.begin(c)
+		if c = w.serve(c); c == nil {
+			c = w.open()
+		}
+	}
+	w.end()
+	return nil
+}
+
+// open dials until it has a connection. It returns nil if the worker should exit.
+func (w *worker) open() *conn {
+	w.holdPulse(true)
+	defer w.holdPulse(false)
+	for {
+		now := w.look()
+		if w.stopped() && (now.Pulse >= w.exitBy || !w.hasWork() || !w.lastDial && !w.dialer.busy) {
+			return nil
+		}
+		w.reviewFault(now)
+		if d, ok := w.dialer.result(); ok {
+			if d.err == nil {
+				return d.conn
+			}
+			w.dialFailed(d.err, now)
+			continue
+		}
+		w.track(now)
+		patience := w.checkConnectBy(now)
+		if w.untilDial(now) <= 0 {
+			w.lastDial = false
+			w.dialer.start(now)
+		}
+		w.holdPulse(!w.blamed() || w.stopped()) // connectBy or exitBy is running
+		w.sleep(now, min(patience, w.untilDial(now)))
+	}
+}
+
+// holdPulse says whether the worker needs the pulse.
+func (w *worker) holdPulse(holds bool) {
+	switch {
+	case holds == w.holdsPulse:
+	case holds:
+		w.Pulse.Hold()
+	default:
+		w.Pulse.LetGo()
+	}
+	w.holdsPulse = holds
+}
+
+// begin puts a new connection to use.
+func (w *worker) begin(c *conn) {
+	w.bridged.Store(c.bridge != nil)
+	if c.likeClient {
+		w.tracker.reached = ""
+	}
+	w.clustered.Store(c.bridge != nil && c.bridge.link.IsCluster())
+	if !w.IsCluster() && c.runID() != "" { // this server may get locks that a Cluster at the same address never had
+		w.Dates.Abandon()
+	}
+	c.askedRole = c.asked.Clock
+	w.measured(c.greeting.RoundTrip)
+	w.goUp()
+	c.meet(c.greeting.Identity, c.asked.Clock, true)
+	w.introduce()
+	if c.bridge == nil {
+		go c.read()
+	}
+}
+
+// serve sends batches until the connection is of no more use, and closes it. If a second connection
+// has proved better, serve returns that one.
+func (w *worker) serve(c *conn) (next *conn) {
+	if c.socket != nil && c.socket.Origin.Host != "" {
+		ctx, cancel := context.WithCancel(w.life)
+		defer cancel()
+		w.lookUps.Go(func() { w.followName(ctx, c) })
+	}
+	for {
+		now := w.look()
+		w.track(now)
+		if w.hasMoved() {
+			c.fail(errClientMoved)
+		}
+		s := c.state()
+		switch next = w.replacement(s); {
+		case next != nil:
+			c.drain() // its replies may have arrived, although the reader has not run yet
+			c.suspectOldest(true)
+			c.close(broken(errSilent))
+			return next
+		case s.err != nil:
+			c.close(broken(s.err))
+			w.connectionLost(s.err, now)
+			return nil
+		case w.untilTimeout(s, now) <= 0:
+			why := fmt.Errorf("no answer within %v", w.Timeout)
+			c.suspectOldest(false)
+			c.close(why)
+			w.goDown(why, now)
+			return nil
+		case w.stopped() && (now.Pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
+			c.close(w.Closed)
+			return nil
+		}
+		wait := w.untilTracked(now)
+		switch {
+		case wait > 0:
+		case s.open > 0 && c.bridge != nil:
+			wait = w.overlap(c, now)
+		default:
+			wait = w.send(c, s, now)
+		}
+		w.sleep(now, min(wait, w.watchSilence(c.state(), now)))
+	}
+}
+
+// send writes what is due as one batch, and returns the time until more is due.
+func (w *worker) send(c *conn, s connState, now pulse.Moment) (wait time.Duration) {
+	if c.bridge != nil && c.bridge.doubted.Swap(false) { // alone, so that no call can keep a restart from being noticed
+		c.askInfo(now)
+		c.flush(now)
+		return 0
+	}
+	wait = w.collect(now)
+	c.prepare(w.calls, s.rewrites, now)
+	for {
+		c.out.addCalls(w.calls)
+		clear(w.calls)
+		if len(w.calls) < maxChunk || c.out.full() {
+			break
+		}
+		wait = w.collect(now)
+	}
+	if sent := c.flush(now); !sent && s.open == 0 && w.stopped() && !c.state().lanes {
+		return 0 // the last calls were not wanted, so no reply will wake the worker
+	}
+	return min(wait, c.untilInfo(now))
+}
+
+// collect fills w.calls with due debts and queued calls, and returns the time until there are more.
+// Debts leave half of the room to calls.
+func (w *worker) collect(now pulse.Moment) (wait time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	room := maxChunk
+	if w.queue.len() > 0 {
+		room /= 2
+	}
+	w.calls = w.queue.take(w.takeDebts(w.calls[:0], room, now.Clock), maxChunk)
+	if w.queue.len() > 0 {
+		return 0
+	}
+	return w.untilDebt(now.Clock)
+}
+
+func (w *worker) hasWork() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.queue.oldest() != never || w.ledger.len() > 0 || w.holds.len() > 0
+}
+
+// end gives up what is left, and waits for the goroutines of the node.
+func (w *worker) end() {
+	w.rejectQueued(w.Closed)
+	w.mu.Lock()
+	w.ledger, w.holds = ledger{}, ledger{}
+	w.mu.Unlock()
+	w.introduce()
+	w.endLife()
+	w.dialer.stop()
+	w.lookUps.Wait()
+	if w.tracker != nil && w.tracker.open {
+		w.tracker.cancel()
+	}
+	if w.client != nil {
+		w.client.Wait()
+	}
+}
+
+// look begins a turn of the worker: it reads the time, and notices Stop.
+func (w *worker) look() pulse.Moment {
+	now := w.Pulse.Moment()
+	if !w.stopped() && w.stopping.Load() {
+		w.exitBy, w.dialAt, w.lastDial = now.Pulse+2*w.Timeout, now.Clock, true
+	}
+	return now
+}
+
+func (w *worker) stopped() bool { return w.exitBy != never }
+
+// sleep waits for rouse, at most until wait has passed since now. Waking too early does no harm, so
+// a running timer is only ever brought forward, which most batches need not do.
+func (w *worker) sleep(now pulse.Moment, wait time.Duration) {
+	if wait = min(wait, w.exitBy-now.Pulse, time.Hour); wait > 0 {
+		if !w.timerSet.Load() || w.timerAt.Ago(now.Clock) > wait {
+			w.setTimer(now.Clock, wait)
+		}
+		<-w.wake
+	}
+	w.yield()
+}
+
+func (w *worker) setTimer(now clock.Instant, wait time.Duration) {
+	w.timerSet.Store(true)
+	if w.Pulse.Postpone(wait, w.onTimer) {
+		w.timerAt = now.Add(pulse.Period)
+		return
+	}
+	w.timerAt = now.Add(wait)
+	w.timer.Reset(w.timerAt.Ago(w.Clock()))
+}
+
+func (w *worker) onTimer() {
+	w.timerSet.Store(false)
+	w.watch.CompareAndSwap(watchEnding, watchOff)
+	w.rouse()
+}
+
+// yield lets other callers queue up. The larger batches give a third more throughput.
+func (n *Node) yield() {
+	n.Chance.Yield(n.Index)
+	select {
+	case <-n.wake: // the turn that follows serves them, too
+	default:
+	}
+}
+
+// rouse makes the worker take another turn. It never blocks.
+func (n *Node) rouse() {
+	select {
+	case n.wake <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,194 @@
+package opaque
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/transport/cluster"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// MaxStuck is how many pipelines may be stuck in a client before its user should stop connecting.
+const MaxStuck = 8
+
+// Config has the settings of a Client. Its functions must not wait for the Client.
+type Config struct {
+	cluster.Config
+	HasRoom func() // a pipeline has come back while at least MaxStuck were open
+	Renames func() // a hook names keys by the ctx; this comes before Send returns the replies
+}
+
+// History is what the user of a Client has seen of the server so far.
+type History interface {
+	Ended() uint32       // how many connections have ended
+	Introduced() bool    // the first contact is over
+	LatestRunID() string // or "" if no server has told one
+}
+
+// Client is a client that hides its connections. Its methods are safe for concurrent use.
+type Client struct {
+	cfg     Config
+	sender  *pipeline.Sender
+	cluster *cluster.Cluster // idle if the client leads to a single server
+	vetted  vetted           // see renaming.go
+	ended   atomic.Uint32    // the result of History.Ended at the latest Connect
+	refused atomic.Bool      // a hook has ended the latest Link, so pings would only use up what the hook allows
+}
+
+// New returns a Client that sends through client. It sends nothing yet.
+func New(cfg Config, client pipeline.Client) *Client {
+	sender := &pipeline.Sender{Client: client, Timeout: 2 * cfg.Timeout, Observe: noteNames}
+	sender.Returned = func(busy int) {
+		if busy >= MaxStuck-1 {
+			cfg.HasRoom()
+		}
+	}
+	return &Client{cfg: cfg, sender: sender, cluster: cluster.New(cfg.Config, sender)}
+}
+
+// Busy returns how many pipelines have not come back.
+func (c *Client) Busy() int { return c.sender.Busy() }
+
+// Go runs f, which uses the client, on a new goroutine.
+func (c *Client) Go(f func()) { c.sender.Go(f) }
+
+// Wait waits for the goroutines of Go and of the Links.
+func (c *Client) Wait() { c.sender.Wait() }
+
+// IsCluster reports whether the client has been greeted as that of a cluster.
+func (c *Client) IsCluster() bool { return c.cluster.WasGreeted() }
+
+// NoteFailure tells the next Connect which error of a pipeline has ended a Link.
+func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }
+
+// RefusesAll sends a pipeline without keys, and reports whether a hook has stopped even that.
+func (c *Client) RefusesAll(ctx context.Context) bool {
+	_, err := c.sender.Send(ctx, wire.InfoServer)
+	return pipeline.IsHookError(err)
+}
+
+// RunID returns the run of the server that client reaches with a single command, or "" if that server tells none.
+func (c *Client) RunID(ctx context.Context, client *redis.Client) (string, error) {
+	reply, err := c.sender.Process(ctx, client, wire.InfoServer)
+	return wire.RunOf(reply.Text), err
+}
+
+// Advise adds advice to an error of a server that was never reached.
+func (c *Client) Advise(err error) error {
+	if client, ok := c.sender.Client.(*redis.ClusterClient); ok && client.Options().ClusterSlots == nil {
+		return handshake.AdviseOnTLS(handshake.Late(err, c.sender.Timeout), client.Options().TLSConfig != nil, "+cluster")
+	}
+	return err
+}
+
+// Connect greets the server, and returns a Link that the caller must close. After one of the client's connections has
+// died, all its idle connections may be dead too. The server is not to blame for them, so Connect tries again if a
+// greeting meets a closed connection then.
+func (c *Client) Connect(ctx context.Context, past History) (*Link, error) {
+	ended := past.Ended()
+	idleMayBeDead := c.ended.Swap(ended) != ended
+	refused := c.refused.Swap(false)
+	for tries := 1; ; tries++ {
+		if idleMayBeDead && !refused && c.shouldUseUpIdle() {
+			c.useUpIdle(ctx)
+		}
+		link, err := c.greet(ctx, past)
+		if err == nil {
+			return link, nil
+		}
+		metDeadIdle := idleMayBeDead && pipeline.WasClosed(err)
+		// A slow look-up outlasts a pipeline, but the client keeps the connection for the next one.
+		mayBeLookingUp := !past.Introduced() && handshake.IsLate(err)
+		if !metDeadIdle && !mayBeLookingUp || tries == MaxStuck {
+			return nil, err
+		}
+	}
+}
+
+// shouldUseUpIdle reports whether Connect should call useUpIdle: the client must have room for more pipelines, and must
+// not be known to lead to a cluster. A cluster needs no pings, because a discovery succeeds even if some of the
+// cluster's servers are dead.
+func (c *Client) shouldUseUpIdle() bool {
+	return c.Busy() < MaxStuck && !c.cluster.IsDiscovered()
+}
+
+// useUpIdle rids the client of dead idle connections. It sends several pings at once, because otherwise the client
+// would hand out the dead connections one after the other. It returns at the first reply, or when all pings have
+// failed.
+func (c *Client) useUpIdle(ctx context.Context) {
+	const pings = MaxStuck - 1
+	results := make(chan error, pings)
+	for range pings {
+		c.Go(func() {
+			_, err := c.sender.Send(ctx, []any{"ping"})
+			results <- err
+		})
+	}
+	for range pings {
+		if <-results == nil {
+			return
+		}
+	}
+}
+
+// greet greets a cluster or a single server. A wrapped client does not show which of the two it leads to, so greet finds
+// out from the first server that answers.
+func (c *Client) greet(ctx context.Context, past History) (*Link, error) {
+	isCluster, err := c.cluster.Detect(ctx, past.LatestRunID() == "")
+	if err != nil {
+		return nil, err
+	}
+	if isCluster {
+		return c.greetCluster(ctx)
+	}
+	single, err := c.greetServer(ctx)
+	if err != nil || !single.Greeting.Identity.InClusterMode() {
+		return single, err
+	}
+	link, err := c.greetCluster(ctx)
+	_, isOneServer := c.sender.Client.(*redis.Client)
+	discoveryRefused := err == nil && link.Greeting.Identity.Server.Kind == wire.Failure
+	if isOneServer && discoveryRefused {
+		link.Close() // this client needs no topology to reach the server that it has asked
+		return single, nil
+	}
+	single.Close()
+	return link, err
+}
+
+func (c *Client) greetCluster(ctx context.Context) (*Link, error) {
+	life, end := context.WithCancel(context.Background())
+	link, err := c.cluster.Greet(ctx, life)
+	if err != nil {
+		end()
+		return nil, err
+	}
+	return &Link{Greeting: link.Greeting, client: c, cluster: link, pipeline: link.Send, life: life, end: end}, nil
+}
+
+func (c *Client) greetServer(ctx context.Context) (*Link, error) {
+	greeting, err := c.cfg.Greet(handshake.Through(ctx, c.sender))
+	if err != nil {
+		return nil, err
+	}
+	life, end := context.WithCancel(context.Background())
+	return &Link{Greeting: greeting, client: c, pipeline: c.pipelineToServer, life: life, end: end}, nil
+}
+
+// pipelineToServer is the [pipelineFunc] for a single server.
+func (c *Client) pipelineToServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
+	all := slices.Clip(commands)
+	for _, section := range sections {
+		all = append(all, []any{"info", section})
+	}
+	replies, err := c.sender.Send(ctx, all...)
+	if err != nil || len(sections) == 0 {
+		return replies, err
+	}
+	return slices.Concat(replies[len(commands):], replies[:len(commands)]), nil
+}

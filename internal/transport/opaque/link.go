@@ -1,0 +1,68 @@
+package opaque
+
+import (
+	"context"
+
+	"github.com/redlock-go/redlock/internal/transport/cluster"
+	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Link is the way to a server that has been greeted. Several pipelines may be under way at a time, and they may overtake
+// each other.
+type Link struct {
+	Greeting handshake.Greeting
+
+	client   *Client
+	cluster  *cluster.Link // nil for a single server
+	pipeline pipelineFunc
+	life     context.Context
+	end      context.CancelFunc
+}
+
+// pipelineFunc sends one pipeline, and returns the replies to the questions for these sections of INFO, followed by
+// those to the commands. It asks the questions last, and is safe for concurrent use.
+type pipelineFunc func(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error)
+
+// Send sends the commands as one pipeline, and returns a reply to each. Questions for sections of INFO at the front are
+// sent last, so that their replies tell who has served the other commands. The error may be a [pipeline.HookError].
+//
+// Send returns both replies and an error if the pipeline has come back, but the names of its keys could not be checked.
+// Such replies must not count.
+func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]wire.Value, error) {
+	p := &pipelineCtx{Context: ctx, client: l.client, callers: callers}
+	sections, commands := splitInfo(commands)
+	replies, err := l.pipeline(p, sections, commands)
+	if err != nil {
+		return nil, err
+	}
+	return replies, pipeline.MayHaveRun(l.checkNames(p))
+}
+
+// IsCluster reports whether the keys of several locks may lie on different servers.
+func (l *Link) IsCluster() bool { return l.cluster != nil }
+
+// Watch is [cluster.Link.Watch], and does nothing for a single server.
+func (l *Link) Watch(changed func(why error)) {
+	if l.cluster != nil {
+		l.cluster.Watch(changed)
+	}
+}
+
+// Context returns a ctx that ends at Close.
+func (l *Link) Context() context.Context { return l.life }
+
+// Close ends the Link's background work. It does not wait.
+func (l *Link) Close() { l.end() }
+
+// splitInfo takes the questions for sections of INFO off the front of a batch's commands.
+func splitInfo(commands [][]any) (sections []string, rest [][]any) {
+	for len(commands) > 0 && asksForSection(commands[0]) {
+		sections = append(sections, commands[0][1].(string))
+		commands = commands[1:]
+	}
+	return sections, commands
+}
+
+func asksForSection(command []any) bool { return len(command) == 2 && command[0] == "info" }

@@ -1,0 +1,161 @@
+package opaque
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+
+	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A pipeline has the values of its caller's ctx only if the pipeline carries a single call. If a hook builds the name
+// of a key from a ctx value, one lock therefore has two names, and can have two holders. To detect this, a pipeline
+// records which values the hooks ask for. If a value may have changed the name of a key, the key is sent again in a
+// harmless command: with the caller's values if the pipeline lacked them, and otherwise without them. If the hooks give
+// the key a different name the second time, the node refuses all acquires from then on. The key of that first lock may stay
+// until it expires.
+
+// maxVetted is the most entries that [vetted] stores. For anything that does not fit, the names are compared again each
+// time.
+const maxVetted = 256
+
+// Caller describes a call in a pipeline, if the call has a ctx from the application.
+type Caller struct {
+	Ctx      context.Context
+	Key      string // the first key that the call's command declares; "" unless the call is an acquire
+	IsLender bool   // this is the only call, so the pipeline has the values of Ctx
+}
+
+// pipelineCtx is the ctx of one pipeline. It is not cancelled when the ctx of a caller is.
+type pipelineCtx struct {
+	context.Context
+	client  *Client
+	callers []Caller
+
+	mu       sync.Mutex // hooks may run on several goroutines
+	watched  *Caller    // the first acquire whose ctx has a value that a hook has asked for
+	valueKey any        // the ctx key with which the hook has asked for the value
+	sentAs   string     // the name of the watched acquire's key after the hooks have run
+}
+
+type pipelineKey struct{}
+
+// Value implements [context.Context]. It returns a value from a caller's ctx only if that caller is alone in the
+// pipeline. If a hook asks for a value that the ctx of an acquire has, Value marks the acquire as watched.
+func (p *pipelineCtx) Value(key any) any {
+	if key == (pipelineKey{}) {
+		return p
+	}
+	if value := p.Context.Value(key); value != nil { // package context looks up values of its own
+		return value
+	}
+	for i := range p.callers {
+		c := &p.callers[i]
+		value := c.Ctx.Value(key)
+		if value == nil {
+			continue
+		}
+		if c.Key != "" {
+			p.watch(c, key)
+		}
+		if c.IsLender {
+			return value
+		}
+		if c.Key != "" {
+			break
+		}
+	}
+	return nil
+}
+
+func (p *pipelineCtx) watch(c *Caller, valueKey any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.watched == nil && (c.IsLender || !p.client.vetted.has(valueKey)) {
+		p.watched, p.valueKey, p.sentAs = c, valueKey, c.Key
+	}
+}
+
+// noteNames records the name that the hooks have given to the watched key. commands has the arguments as they were
+// before the hooks ran, and sent has the same commands afterwards.
+func noteNames(ctx context.Context, commands [][]any, sent []pipeline.Command) {
+	p, ok := ctx.Value(pipelineKey{}).(*pipelineCtx)
+	if !ok {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := 0; p.watched != nil && i < len(commands); i++ {
+		if at := wire.FirstKeyIndex(commands[i]); at > 0 && commands[i][at] == p.watched.Key && p.sentAs == p.watched.Key {
+			p.sentAs = fmt.Sprint(sent[i].Args()[at])
+		}
+	}
+}
+
+// seen is called when the pipeline is over. It returns the watched acquire, or nil, and the name under which the
+// acquire's key was sent.
+func (p *pipelineCtx) seen() (watched *Caller, sentAs string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.watched, p.sentAs
+}
+
+// affixes are what a hook has put around a key.
+type affixes struct{ before, after string }
+
+// checkNames is called after a pipeline, before the replies count. If a ctx value may have changed the name of the
+// watched key, checkNames sends the key again and compares the two names. If they differ, it calls
+// Config.Renames. It returns an error only if the second pipeline fails, so that the names cannot be compared.
+func (l *Link) checkNames(p *pipelineCtx) error {
+	watched, sentAs := p.seen()
+	if watched == nil {
+		return nil
+	}
+	twin := &pipelineCtx{Context: p.Context, client: l.client, watched: watched, sentAs: watched.Key}
+	harmless := p.valueKey // the entry to add to vetted if the names match
+	if watched.IsLender {
+		before, after, _ := strings.Cut(sentAs, watched.Key)
+		harmless = affixes{before, after}
+		if sentAs == watched.Key || l.client.vetted.has(harmless) {
+			return nil
+		}
+	} else {
+		twin.callers = []Caller{{Ctx: watched.Ctx, IsLender: true}}
+	}
+	if _, err := l.pipeline(twin, nil, [][]any{l.client.cfg.Release.Trial(watched.Key)}); err != nil {
+		return err
+	}
+	if _, twinSentAs := twin.seen(); twinSentAs == sentAs {
+		l.client.vetted.add(harmless)
+	} else {
+		l.client.cfg.Renames()
+	}
+	return nil
+}
+
+// vetted remembers what was found harmless: the ctx keys whose values have changed no name, and the [affixes] that do
+// not depend on any ctx value.
+type vetted struct {
+	mu  sync.Mutex
+	all map[any]bool
+}
+
+func (v *vetted) has(key any) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return reflect.ValueOf(key).Comparable() && v.all[key]
+}
+
+func (v *vetted) add(key any) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.all == nil {
+		v.all = make(map[any]bool)
+	}
+	if len(v.all) < maxVetted && reflect.ValueOf(key).Comparable() {
+		v.all[key] = true
+	}
+}

@@ -1,0 +1,243 @@
+package sentinel
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport/lookup"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+const (
+	replyLimit    = time.Second
+	dialTimeouts  = 3           // node timeouts for a dial without a slow look-up, but at least the replyLimit
+	viewPeriod    = time.Minute // Sentinels join and leave a set
+	switchChannel = "+switch-master"
+)
+
+// member is one Sentinel. A goroutine of its own asks it, so a Sentinel that hangs delays no other.
+type member struct {
+	set      *Set
+	addr     string
+	settings *redis.Options
+	wake     chan struct{}   // has room for one request to ask
+	ctx      context.Context // ends the goroutine
+	stop     context.CancelFunc
+	reached  atomic.Bool // it has replied before, so both sides agree about TLS
+	lookUps  lookup.Watcher
+
+	// These are guarded by set.mu.
+	answer          // to the latest question that is over
+	peers  []string // the other Sentinels that it has told of
+}
+
+// answer is the outcome of a question for the primary. Before the first, it has neither named nor err.
+type answer struct {
+	asked clock.Instant
+	named string // the address of the primary
+	view  view   // when it was last asked for that
+	err   error  // why there is none, in words that are safe to show
+}
+
+// owes reports whether the member has yet to finish a question that began at asked or later.
+func (m *member) owes(asked clock.Instant) bool { return !asked.Over(m.asked) }
+
+func (m *member) askSoon() { notify(m.wake) }
+
+// awaitWake returns false if the member was stopped.
+func (m *member) awaitWake() bool {
+	select {
+	case <-m.wake:
+		return true
+	case <-m.ctx.Done():
+		return false
+	}
+}
+
+func (m *member) run() {
+	for m.awaitWake() {
+		asked := clock.Now()
+		if err := m.serve(asked); err != nil {
+			m.set.record(m, "", answer{asked: asked, err: err})
+		}
+	}
+}
+
+// serve asks on one connection for as long as that works. It returns an error only if the first question fails. A
+// later failure may be that of the connection alone, so the question is repeated on a new one.
+func (m *member) serve(asked clock.Instant) error {
+	ctx, cancel := context.WithCancel(m.ctx)
+	defer cancel()
+	// During a slow look-up, other Sentinels stand in, but the member still owes its answer.
+	client, err := m.connect(ctx, func(why error) { m.set.record(m, "", answer{asked: m.asked, err: why}) })
+	if err != nil {
+		return err
+	}
+	defer client.close()
+	named, known, err := m.askWithView(ctx, client)
+	if err != nil {
+		return err
+	}
+	m.set.record(m, "", answer{asked: asked, named: named, view: known})
+	m.set.group.Go(func() { m.listen(ctx) })
+	for viewDue := asked.Add(viewPeriod); m.awaitWake(); {
+		former := named
+		asked = clock.Now()
+		if viewDue.Over(asked) || m.set.hasRival() {
+			viewDue = asked.Add(viewPeriod)
+			named, known, err = m.askWithView(ctx, client)
+		} else {
+			named, err = m.ask(ctx, client)
+		}
+		if err != nil {
+			m.askSoon()
+			break
+		}
+		m.set.record(m, former, answer{asked: asked, named: named, view: known})
+		if named != former {
+			viewDue = asked
+			m.askSoon()
+		}
+	}
+	return nil
+}
+
+// link is a client that has one connection to a Sentinel, and never makes another.
+type link struct {
+	*redis.Client
+	conn  net.Conn
+	untie func() bool // from the ctx that closes conn
+}
+
+// connect returns a link whose connection is closed when ctx ends. The client library does not dial by itself, because
+// it would print each failure to standard error. overdue is that of [lookup.Within].
+func (m *member) connect(ctx context.Context, overdue func(why error)) (l *link, err error) {
+	defer func() {
+		if value := recover(); value != nil { // in a callback of the TLS settings
+			err = fmt.Errorf("the dialer panicked: %v", value)
+		}
+	}()
+	limit := max(replyLimit, dialTimeouts*m.set.cfg.Timeout)
+	conn, err := lookup.Within(limit, m.lookUps.Watch(m.settings.Dialer), overdue)(ctx, "tcp", m.addr)
+	if err != nil {
+		return nil, m.explain(err)
+	}
+	o := *m.settings
+	o.Dialer = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	o.ReadTimeout, o.WriteTimeout = replyLimit, replyLimit
+	o.ConnMaxIdleTime = -1
+	o.PipelinePoolSize = -1
+	o.ReadBufferSize, o.WriteBufferSize = 4096, 4096
+	untie := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	return &link{redis.NewClient(&o), conn, untie}, nil
+}
+
+func (l *link) close() {
+	l.untie()
+	_ = l.Close()
+	_ = l.conn.Close()
+}
+
+// ask returns the address of the primary. It sends the other commands in the same round trip.
+func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (string, error) {
+	question := redis.NewStringSliceCmd(ctx, "sentinel", "get-master-addr-by-name", m.set.cfg.Master)
+	pipe := client.Pipeline()
+	_ = pipe.BatchProcess(ctx, append(others, question)...) // last, so that an old address never gets a newer epoch
+	_, failure := pipe.Exec(ctx)
+	reply, err := question.Result()
+	if err == nil && reply == nil { // the login was refused
+		err = failure
+	}
+	if err == nil || wire.IsReply(err) {
+		m.reached.Store(true)
+	}
+	switch {
+	case err == redis.Nil:
+		m.noteRemoval()
+		info := redis.NewStringCmd(ctx, "info", "sentinel")
+		_ = client.Process(ctx, info) // its user may lack the right
+		return "", unknownMaster(m.set.cfg.Master, wire.MasterNames(info.Val()))
+	case err != nil:
+		return "", m.explain(err)
+	case len(reply) != 2:
+		return "", fmt.Errorf("its reply has %d parts instead of a host and a port", len(reply))
+	}
+	return net.JoinHostPort(reply[0], reply[1]), nil
+}
+
+// noteRemoval follows a reply that the Sentinel does not know the primary's name. An operator is configuring it anew, so
+// a lower epoch is no longer a sign of an old configuration.
+func (m *member) noteRemoval() {
+	s := m.set
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m.named != "" && s.primary != nil {
+		m.view, s.primary.known = noView, noView
+	}
+}
+
+// askWithView is ask with the questions to which the user need not have the right. It notes the other Sentinels.
+func (m *member) askWithView(ctx context.Context, client *link) (string, view, error) {
+	state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", m.set.cfg.Master)
+	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", m.set.cfg.Master)
+	named, err := m.ask(ctx, client, state, others)
+	v := noView
+	if epoch, err := strconv.ParseInt(state.Val()["config-epoch"], 10, 64); err == nil {
+		v.epoch = epoch
+	}
+	if err != nil || others.Err() != nil {
+		return named, v, err
+	}
+	v.heard = 0
+	var peers []string
+	for _, other := range others.Val() {
+		peers = append(peers, net.JoinHostPort(other["ip"], other["port"]))
+		if silentMillis, _ := strconv.ParseInt(other["last-hello-message"], 10, 64); silentMillis < maxLag.Milliseconds() {
+			v.heard++
+		}
+	}
+	m.set.mu.Lock()
+	defer m.set.mu.Unlock()
+	if len(peers) > 0 { // it may have forgotten them in a restart
+		m.peers = peers
+	}
+	return named, v, nil
+}
+
+// listen makes the member ask whenever the Sentinel announces a failover, until ctx ends or the Sentinel refuses.
+func (m *member) listen(ctx context.Context) {
+	for {
+		err := m.subscribe(ctx, func() (goOn bool) { m.askSoon(); return true })
+		if wire.Barred(err) {
+			return
+		}
+		select {
+		case <-time.After(maxLag):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// subscribe calls heard when the subscription stands and after each message, until heard returns false.
+func (m *member) subscribe(ctx context.Context, heard func() (goOn bool)) error {
+	client, err := m.connect(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer client.close()
+	subscription := client.Subscribe(ctx, switchChannel)
+	defer func() { _ = subscription.Close() }()
+	for {
+		if _, err := subscription.Receive(ctx); err != nil || !heard() {
+			return err
+		}
+	}
+}
