@@ -14,8 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 	"github.com/redlock-go/redlock/internal/seam"
-	"github.com/redlock-go/redlock/internal/transport/address"
-	"github.com/redlock-go/redlock/internal/transport/lookup"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -60,25 +59,9 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := address.Parse(urls, cfg.nodeTimeout)
+	endpoints, err := transport.FromURLs(urls, cfg.nodeTimeout, cfg.tls, cfg.secrets)
 	if err != nil {
 		return nil, err
-	}
-	if err := address.WithTLS(nodes, cfg.tls); err != nil {
-		return nil, err
-	}
-	endpoints := make([]nodeset.Endpoint, len(nodes))
-	for i, n := range nodes {
-		if cfg.secrets != nil {
-			n.Secrets = cfg.secrets[i]
-		}
-		if n.IsCluster() {
-			n.LookUps = new(lookup.Watcher)
-			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Client: n.NewClient(), OwnsClient: true, LookUps: n.LookUps}
-		} else {
-			settings, sentinels := n.Settings()
-			endpoints[i] = nodeset.Endpoint{Name: n.Addr, Settings: settings, Sentinels: sentinels}
-		}
 	}
 	return newLocker(cfg, endpoints), nil
 }
@@ -116,23 +99,15 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 	if cfg.tls != nil {
 		return nil, errors.New("redlock: WithTLS: clients that are given to New have settings of their own")
 	}
-	names, err := address.NamesOf(clients)
+	endpoints, err := transport.FromClients(clients, cfg.nodeTimeout, cfg.throughClients)
 	if err != nil {
 		return nil, err
-	}
-	endpoints := make([]nodeset.Endpoint, len(clients))
-	for i, c := range clients {
-		if cfg.throughClients {
-			endpoints[i] = nodeset.Endpoint{Name: names[i], Client: c}
-		} else {
-			endpoints[i] = nodeset.EndpointOf(names[i], c, cfg.nodeTimeout)
-		}
 	}
 	return newLocker(cfg, endpoints), nil
 }
 
 // newLocker joins the layers, and starts the nodes.
-func newLocker(cfg config, endpoints []nodeset.Endpoint) *Locker {
+func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger), retrying: new(atomic.Int32)}
 	channel := wire.NewToken("redlock")
 	l.lines = waiting.New(waiting.Config{

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -61,7 +61,7 @@ type clustered interface{ IsCluster() bool }
 // sentinelSet is a Node that may have Sentinels.
 type sentinelSet interface {
 	// TrySentinels asks each Sentinel of the node's URL on a new connection. It returns nil for other nodes.
-	TrySentinels(ctx context.Context) []sentinel.Trial
+	TrySentinels(ctx context.Context) []transport.SentinelTrial
 }
 
 // Answer is the outcome of a command.
@@ -102,7 +102,7 @@ var ErrSlow = errors.New("answers too slowly: not all questions were answered wi
 func examine(ctx context.Context, n Node, s *Settings) facts {
 	c := &checkup{Node: n, ctx: ctx, settings: s, facts: factsOf(nil, nil)}
 	c.facts.Node = n.Name()
-	var trials []sentinel.Trial
+	var trials []transport.SentinelTrial
 	var trying sync.WaitGroup
 	if set, ok := n.(sentinelSet); ok {
 		trying.Go(func() { trials = set.TrySentinels(ctx) })

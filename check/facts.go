@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -32,7 +32,7 @@ type facts struct {
 	pausesFsync      bool // while it saves in the background
 	servers          int  // how many run_ids were seen behind the address
 	seen             Suspicions
-	sentinels        []sentinel.Trial // one for each Sentinel in its URL
+	sentinels        []transport.SentinelTrial // one for each Sentinel in its URL
 
 	publish, waking        error // the error that the node answered; nil if there was none
 	info, subscribe        error // the same for INFO and SUBSCRIBE

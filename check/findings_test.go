@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -57,7 +57,7 @@ func onNode(i int, spoil func(f *facts)) func(*survey) {
 	return func(s *survey) { spoil(&s.nodes[i]) }
 }
 
-func withSentinels(trials ...sentinel.Trial) func(*survey) {
+func withSentinels(trials ...transport.SentinelTrial) func(*survey) {
 	return onNode(0, func(f *facts) { f.sentinels = trials })
 }
 
@@ -130,21 +130,21 @@ var findingCases = map[string][]findingCase{
 		{name: "as host:port", spoil: onNode(0, func(f *facts) {
 			f.Err = &wire.Unfit{Text: "is a Sentinel: write redis+sentinel://a:1?master_name=NAME", IsSentinel: true}
 		}), want: []string{"critical is-sentinel 0"}},
-		{name: "as a set", spoil: withSentinels(sentinel.Trial{Primary: "a:1"})},
+		{name: "as a set", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"})},
 	},
 	"sentinel-failed": {
-		{name: "one of two", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Err: errors.New("refused")}), want: []string{"warning sentinel-failed 0"}},
-		{name: "all", spoil: withSentinels(sentinel.Trial{Err: errors.New("refused")}), want: []string{"critical sentinel-failed 0"}},
-		{name: "none", spoil: withSentinels(sentinel.Trial{Primary: "a:1"})},
+		{name: "one of two", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"}, transport.SentinelTrial{Err: errors.New("refused")}), want: []string{"warning sentinel-failed 0"}},
+		{name: "all", spoil: withSentinels(transport.SentinelTrial{Err: errors.New("refused")}), want: []string{"critical sentinel-failed 0"}},
+		{name: "none", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"})},
 	},
 	"sentinels-disagree": {
-		{name: "two primaries", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Primary: "b:1"}), want: []string{"warning sentinels-disagree 0"}},
-		{name: "two spellings", spoil: withSentinels(sentinel.Trial{Primary: "a:1", RunID: "x"}, sentinel.Trial{Primary: "b:1", RunID: "x"})},
-		{name: "one primary", spoil: withSentinels(sentinel.Trial{Primary: "a:1"}, sentinel.Trial{Primary: "a:1"})},
+		{name: "two primaries", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"}, transport.SentinelTrial{Primary: "b:1"}), want: []string{"warning sentinels-disagree 0"}},
+		{name: "two spellings", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1", RunID: "x"}, transport.SentinelTrial{Primary: "b:1", RunID: "x"})},
+		{name: "one primary", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"}, transport.SentinelTrial{Primary: "a:1"})},
 	},
 	"sentinel-no-events": {
-		{name: "refused", spoil: withSentinels(sentinel.Trial{Primary: "a:1", Deaf: true}), want: []string{"info sentinel-no-events 0"}},
-		{name: "allowed", spoil: withSentinels(sentinel.Trial{Primary: "a:1"})},
+		{name: "refused", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1", Deaf: true}), want: []string{"info sentinel-no-events 0"}},
+		{name: "allowed", spoil: withSentinels(transport.SentinelTrial{Primary: "a:1"})},
 	},
 	"sentinel-timeout": {
 		{name: "long", spoil: onNode(0, func(f *facts) { f.seen.SentinelWait = 3 * time.Second }), want: []string{"warning sentinel-timeout 0"}},

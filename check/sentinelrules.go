@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -30,7 +30,7 @@ func (s *survey) givenSentinel(f *facts) remark {
 // they or the primary have failed.
 func (f *facts) whyUnreachable() string {
 	text := cleanError(f.Err)
-	named := slices.IndexFunc(f.sentinels, func(t sentinel.Trial) bool { return t.Err == nil })
+	named := slices.IndexFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err == nil })
 	if named < 0 || strings.Contains(text, "primary") {
 		return text
 	}
@@ -39,7 +39,7 @@ func (f *facts) whyUnreachable() string {
 
 // lacksSentinel reports whether the node has Sentinels, and all have failed.
 func (f *facts) lacksSentinel() bool {
-	return len(f.sentinels) > 0 && !slices.ContainsFunc(f.sentinels, func(t sentinel.Trial) bool { return t.Err == nil })
+	return len(f.sentinels) > 0 && !slices.ContainsFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err == nil })
 }
 
 func (s *survey) sentinelFailed(f *facts) remark {

@@ -67,3 +67,7 @@ func expand(source string) string {
 	}
 	return body.String()
 }
+
+// GreetingKey follows the prefix in the key that the scripts of a greeting declare. They do not touch it, but some
+// services refuse scripts without a key.
+const GreetingKey = "redlock-greeting"

@@ -14,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -79,9 +80,9 @@ func queuedRenewal(l *Lease) *extension { return l.newRenewal(l.ttl) }
 
 // deafTable returns a table with the settings of another, over nodes without workers: calls stay in their queues.
 func deafTable(like *Table, now func() clock.Instant) *Table {
-	var endpoints []nodeset.Endpoint
+	var endpoints []transport.Endpoint
 	for _, n := range like.nodes.All() {
-		endpoints = append(endpoints, nodeset.Endpoint{Name: n.Name, Client: struct{ redis.UniversalClient }{}})
+		endpoints = append(endpoints, transport.Endpoint{Name: n.Name, Client: struct{ redis.UniversalClient }{}})
 	}
 	return NewTable(nodeset.New(nodeset.Config{
 		Quorum: like.nodes.Quorum, Timeout: time.Second, Chance: chance.Runtime{}, Now: now,

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -96,7 +96,7 @@ func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) ch
 			return a
 		case <-limit.C:
 			if limit.Over() {
-				err := t.node.lookUps.Explain(fmt.Errorf("no answer within %v", t.node.Timeout))
+				err := t.node.LookUps.Explain(fmt.Errorf("no answer within %v", t.node.Timeout))
 				return check.Answer{Err: err, Heard: t.set.Now()}
 			}
 		case <-ctx.Done():
@@ -113,13 +113,10 @@ func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscr
 // contact.
 const sentinelTimeouts = 5
 
-func (t checkTarget) TrySentinels(ctx context.Context) []sentinel.Trial {
-	if t.node.sentinels == nil {
-		return nil
-	}
+func (t checkTarget) TrySentinels(ctx context.Context) []transport.SentinelTrial {
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeouts*t.node.Timeout)
 	defer cancel()
-	return t.node.sentinels.Try(ctx)
+	return t.node.TrySentinels(ctx)
 }
 
 func (t checkTarget) Owe(key, token string, ttl time.Duration) {
@@ -132,7 +129,7 @@ func (t checkTarget) Owe(key, token string, ttl time.Duration) {
 
 func (t checkTarget) Suspicions() check.Suspicions {
 	now, id := t.set.Now(), t.node.Identity()
-	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0, SentinelWait: t.node.sentinelWait}
+	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0, SentinelWait: t.node.SentinelWait}
 	if why := t.node.Unguarded(); why != nil {
 		s.Unguarded = why.Error()
 	}

@@ -95,8 +95,11 @@ func (s *Set) Stop(limit time.Duration) error {
 	exited, stuck := s.awaitWorkers(ctx)
 	s.closeOwnClients(ctx)
 	var errs []error
-	for _, c := range s.subscribers {
-		if err := c.Close(); !errors.Is(err, net.ErrClosed) { // a busy worker may have closed the connection first
+	for _, n := range s.nodes {
+		if n.Subscriber == nil {
+			continue
+		}
+		if err := n.Subscriber.Close(); !errors.Is(err, net.ErrClosed) { // a busy worker may have closed the connection first
 			errs = append(errs, err)
 		}
 	}
@@ -113,13 +116,13 @@ func (s *Set) Stop(limit time.Duration) error {
 // closeOwnClients waits only until ctx ends, because closing may wait for a dial or for a log handler.
 func (s *Set) closeOwnClients(ctx context.Context) {
 	for _, n := range s.nodes {
-		if n.ownClient == nil {
+		if n.OwnClient == nil {
 			continue
 		}
 		closed := make(chan struct{})
 		go func() {
 			defer close(closed)
-			_ = n.ownClient.Close() // Close fails only for connections that have already ended
+			_ = n.OwnClient.Close() // Close fails only for connections that have already ended
 		}()
 		awaitClosed(ctx, closed)
 	}
@@ -137,7 +140,7 @@ func (s *Set) awaitWorkers(ctx context.Context) (exited bool, stuck []string) {
 		}
 		inClient := working && n.InClient()
 		isBusy := listening || inClient
-		if isBusy && n.ownClient == nil {
+		if isBusy && n.OwnClient == nil {
 			stuck = append(stuck, n.Name)
 		}
 	}

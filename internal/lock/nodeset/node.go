@@ -4,35 +4,26 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/address"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
-	"github.com/redlock-go/redlock/internal/transport/listener"
-	"github.com/redlock-go/redlock/internal/transport/lookup"
 	"github.com/redlock-go/redlock/internal/transport/node"
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Node is one member of a Set: a [node.Node], which carries calls and debts, with a name and an identity.
+// Node is one member of a Set: a [transport.Node] with a name and an identity.
 type Node struct {
-	*node.Node
-	Name     string
-	Listener *listener.Listener // receives the wake-ups that the node publishes
+	transport.Node
+	Name string
 
-	hash         uint64 // the hash of the node's address, which GateAmong uses to order the nodes
-	guard        *guard.Guard
-	lookUps      *lookup.Watcher
-	ownClient    io.Closer                // the node's client or Sentinels, if the set must close them
-	sentinels    *sentinel.Set            // nil unless the node is a Sentinel set from a URL
-	sentinelWait time.Duration            // see check.Suspicions
-	lostTime     atomic.Pointer[lostTime] // what SetLostTime has last recorded, or nil
-	hidden       atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
+	hash     uint64 // the hash of the node's address, which GateAmong uses to order the nodes
+	guard    *guard.Guard
+	lostTime atomic.Pointer[lostTime] // what SetLostTime has last recorded, or nil
+	hidden   atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
 }
 
 type lostTime struct {
@@ -61,15 +52,6 @@ func (n *Node) Unguarded() error {
 	return nil
 }
 
-// NoSentinel returns why none of the node's Sentinels names the primary. It returns nil if a Sentinel names the primary
-// or may still do so, and if the node is not a Sentinel set from a URL.
-func (n *Node) NoSentinel() error {
-	if n.sentinels == nil {
-		return nil
-	}
-	return n.sentinels.Err()
-}
-
 // Epoch returns a number that changes whenever the node may have forgotten its votes: each time a connection ends, and
 // with each new run_id.
 func (n *Node) Epoch() uint32 { return n.Ended() + uint32(n.Identity().Runs) }
@@ -86,48 +68,20 @@ func (n *Node) LostTime() time.Duration {
 }
 
 // newNode creates node i and its listener, but starts neither.
-func (s *Set) newNode(i int, e Endpoint) *Node {
+func (s *Set) newNode(i int, e transport.Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
-	n.lookUps = cmp.Or(e.LookUps, new(lookup.Watcher))
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance, Hooks: s.hooksOf(n),
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
-		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Explain: n.lookUps.Explain,
-		Dates: s.Guard.Slots(i),
+		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Dates: s.Guard.Slots(i),
 	}
-	if e.Sentinels != nil {
-		n.sentinels, n.ownClient = e.Sentinels, e.Sentinels
-		options.Explain = func(err error) error { return n.lookUps.Explain(e.Sentinels.Explain(err)) }
-		e.Sentinels.OnOutage(func(err error) { s.cfg.Hooks.NoSentinel(n, err) })
-	}
-	subscriber := e.Client
-	if e.Client != nil {
-		n.Node = node.Over(options, e.Client)
-		if e.OwnsClient {
-			n.ownClient = e.Client
-		}
-		n.sentinelWait = e.sentinelWait()
-	} else {
-		if e.Settings.Dialer == nil {
-			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)
-		}
-		own := handshake.NewSubscriber(e.Settings)
-		e.Settings.Dialer = n.lookUps.Watch(e.Settings.Dialer)
-		s.subscribers = append(s.subscribers, own)
-		subscriber = own
-		if e.Follows != nil {
-			n.Node = node.Beside(options, e.Settings, e.Follows)
-		} else {
-			n.Node = node.Open(options, e.Settings)
-		}
-	}
-	hooks := s.cfg.Hooks
-	n.Listener = &listener.Listener{
-		Node: n.Node, Client: subscriber, Ctx: handshake.Subscribing(s.ctx), Channel: s.cfg.Channel,
-		Wake:   func(message string) { hooks.Wake(n, message) },
-		Missed: func() { hooks.Missed(n) },
-		Polls:  func(cause error) { hooks.Polling(n, cause) },
-	}
+	h := s.cfg.Hooks
+	n.Node = e.NewNode(s.ctx, options, s.cfg.Channel, transport.Hooks{
+		NoSentinel: func(err error) { h.NoSentinel(n, err) },
+		Wake:       func(message string) { h.Wake(n, message) },
+		Missed:     func() { h.Missed(n) },
+		Polling:    func(cause error) { h.Polling(n, cause) },
+	})
 	return n
 }
 

@@ -1,23 +1,18 @@
 package nodeset
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/guard"
-	"github.com/redlock-go/redlock/internal/transport/address"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
-	"github.com/redlock-go/redlock/internal/transport/lookup"
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -55,47 +50,6 @@ type Hooks struct {
 	Polling func(n *Node, cause error)    // n cannot wake waiters; called once
 }
 
-// Endpoint says how to reach a node. With Settings, the node makes its own connections. Otherwise it sends its commands
-// through Client.
-type Endpoint struct {
-	Name     string
-	Settings *redis.Options // the options for the node's connections, tuned for locks
-	Follows  *redis.Client  // the application's client from which Settings were copied; may be nil
-	Client   redis.UniversalClient
-
-	OwnsClient bool            // Stop closes the Client
-	Sentinels  *sentinel.Set   // the Sentinels that Settings.Dialer asks for the primary, or nil; Stop closes them
-	LookUps    *lookup.Watcher // sees the dials of Client; may be nil
-}
-
-// failoverAddr is the address in the options of a client that asks Sentinels.
-const failoverAddr = "FailoverClient"
-
-// EndpointOf returns the endpoint for a client of the application. If the client shows its settings,
-// the node makes its own connections with them. A failover client is the exception, because it moves to a new
-// primary without notice, while the former primary may still take writes.
-func EndpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
-	single, ok := client.(*redis.Client)
-	if !ok || single.Options().Addr == failoverAddr {
-		return Endpoint{Name: name, Client: client}
-	}
-	settings := address.Tuned(address.SettingsOf(single), timeout)
-	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // the application has turned deadlines off with -2
-		settings.Dialer = handshake.WithDeadlines(settings.Dialer)
-	}
-	return Endpoint{Name: name, Settings: settings, Follows: single}
-}
-
-// sentinelWait returns how long a failover client waits for a silent Sentinel: -1 if there is no limit, and 0 for any
-// other kind of client.
-func (e Endpoint) sentinelWait() time.Duration {
-	client, ok := e.Client.(*redis.Client)
-	if !ok || client.Options().Addr != failoverAddr {
-		return 0
-	}
-	return cmp.Or(client.Options().ReadTimeout, -1) // the client library stores no limit as 0
-}
-
 // Set is the nodes of one Locker. Its exported fields are never reassigned.
 type Set struct {
 	Quorum int
@@ -106,9 +60,8 @@ type Set struct {
 	// Workers is the group that Stop waits for. The owner of the Set starts each node's Run in it.
 	Workers errgroup.Group
 
-	cfg         Config
-	nodes       []*Node
-	subscribers []*redis.Client // the clients that were made for the listeners; Stop closes them
+	cfg   Config
+	nodes []*Node
 
 	ctx    context.Context // Shutdown cancels ctx while it holds mu
 	cancel context.CancelFunc
@@ -122,7 +75,7 @@ type Set struct {
 }
 
 // New makes a Set. It does not connect, and calls no hook, before its workers are started.
-func New(cfg Config, endpoints []Endpoint) *Set {
+func New(cfg Config, endpoints []transport.Endpoint) *Set {
 	s := &Set{
 		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: pulse.New(cfg.Now),
 		Chance: cfg.Chance, cfg: cfg, idle: make(chan struct{}),
@@ -136,12 +89,12 @@ func New(cfg Config, endpoints []Endpoint) *Set {
 	return s
 }
 
-func newGuard(cfg Config, endpoints []Endpoint) *guard.Guard {
+func newGuard(cfg Config, endpoints []transport.Endpoint) *guard.Guard {
 	names := make([]string, len(endpoints))
 	var opaque []int
 	for i, e := range endpoints {
 		names[i] = e.Name
-		if e.Client != nil || e.Sentinels != nil { // a new primary that has just started is not part of a common start
+		if e.MayFailOver() { // a new primary that has just started is not part of a common start
 			opaque = append(opaque, i)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -55,11 +56,11 @@ func inRound(t *testing.T, n int, test func(t *testing.T, o *owner, r *Round), o
 // newNodes returns nodes that refuse every connection.
 func newNodes(t *testing.T, n int, opaque []int) *nodeset.Set {
 	refuse := func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("connection refused") }
-	endpoints := make([]nodeset.Endpoint, n)
+	endpoints := make([]transport.Endpoint, n)
 	for i := range endpoints {
 		name := fmt.Sprintf("127.0.0.1:%d", i+1)
 		settings := address.Tuned(&redis.Options{Addr: name, Dialer: refuse}, time.Second)
-		endpoints[i] = nodeset.Endpoint{Name: name, Settings: settings}
+		endpoints[i] = transport.Endpoint{Name: name, Settings: settings}
 	}
 	for _, i := range opaque {
 		endpoints[i].Client = struct{ redis.UniversalClient }{} // only a worker would use it

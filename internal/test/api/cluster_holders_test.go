@@ -15,7 +15,6 @@ import (
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -202,7 +201,7 @@ func TestANewLockerWhoseTrialIsForbiddenWaitsForARestartedPrimaryToo(t *testing.
 		low, _ := primariesOf(w)
 		tell := clusterPrimarysInfo(low.Node, false, new(atomic.Int32))
 		low.Answer(func(c *server.Peer, command string) bool {
-			if strings.Contains(command, handshake.GreetingKey) {
+			if strings.Contains(command, wire.GreetingKey) {
 				c.WriteError("NOPERM no permissions to access a key")
 				return true
 			}

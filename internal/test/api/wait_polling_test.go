@@ -13,8 +13,10 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
-	"github.com/redlock-go/redlock/internal/transport/listener"
 )
+
+// listenPeriod is after how long a silent listener tests its connection, or closes it if no caller waits.
+const listenPeriod = 3 * time.Second
 
 func TestPollingIsToldOnceWithItsCause(t *testing.T) {
 	for _, forbidden := range []string{"SUBSCRIBE", "PUBLISH", "ZADD", "ZPOPMIN"} {
@@ -81,7 +83,7 @@ func TestASubscriptionThatWasForgottenCostsABackoffStepAndIsMadeAnew(t *testing.
 			k = next.Granted(t)
 			require.LessOrEqual(t, next.At.Sub(released), most)
 			again := w.StartWaiting(holder, "orders")
-			time.Sleep(3 * listener.ListenPeriod) // waiters keep the listeners up, which find out meanwhile
+			time.Sleep(3 * listenPeriod) // waiters keep the listeners up, which find out meanwhile
 			require.NoError(t, k.Release(t.Context()))
 			require.NoError(t, again.Granted(t).Release(t.Context()))
 		}
@@ -212,7 +214,7 @@ func TestOneSubscriptionForALockerAndNodeWhileSomebodyWaits(t *testing.T) {
 			waiting[i].Granted(t)
 		}
 		require.Equal(t, 3, subscriptions(), "kept for a while")
-		time.Sleep(2*listener.ListenPeriod + time.Millisecond)
+		time.Sleep(2*listenPeriod + time.Millisecond)
 		require.Zero(t, subscriptions())
 		require.NoError(t, holder.Close())
 	})

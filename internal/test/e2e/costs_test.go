@@ -21,7 +21,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // cost is the work of all servers together.
@@ -139,7 +139,7 @@ func workIn(requests []request) (work []string) {
 	requests = slices.DeleteFunc(requests, func(r request) bool { return slices.Contains(upkeep, r.command()) })
 	used := make(map[string]bool)
 	for _, r := range requests {
-		greets := r.command() == "hello" || r.command() == "script" || strings.HasSuffix(r.text, handshake.GreetingKey)
+		greets := r.command() == "hello" || r.command() == "script" || strings.HasSuffix(r.text, wire.GreetingKey)
 		if !greets {
 			used[r.source] = true
 		}

@@ -121,7 +121,7 @@ var basicControls = []control{
 		"return false",
 	}}},
 	{name: "wake-ups are not heard", rule: WakingWorks, mutations: []mutation{{
-		"internal/transport/listener/listener.go",
+		"internal/transport/internal/listener/listener.go",
 		"s.Wake(m.Payload)",
 		"_ = m",
 	}}},

@@ -1,6 +1,8 @@
 package world
 
 import (
+	"context"
+	"net"
 	"runtime"
 	"strconv"
 	"testing/synctest"
@@ -13,7 +15,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/address"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
 )
 
 // DefaultNodeTimeout is the documented default of redlock.WithNodeTimeout.
@@ -44,7 +45,7 @@ func (w *World) OpenWithClock(now func() clock.Instant, opts ...redlock.Option) 
 // Endpoint is a node as one Locker knows it.
 type Endpoint struct {
 	Addr string // only a name: it is never looked up
-	Dial handshake.DialFunc
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // Endpoints returns the nodes under their own addresses, in a new slice.

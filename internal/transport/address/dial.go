@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/transport/lookup"
+	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
 )
 
 // ConnectLimit is how long a look-up, a dial and a greeting may take together. It can be generous,

@@ -6,8 +6,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/transport/lookup"
-	"github.com/redlock-go/redlock/internal/transport/sentinel"
+	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
+	"github.com/redlock-go/redlock/internal/transport/internal/sentinel"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redlock-go/redlock/internal/clock/pulse"
-	"github.com/redlock-go/redlock/internal/transport/opaque"
+	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/address"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
-	"github.com/redlock-go/redlock/internal/transport/opaque"
+	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
 )
 
 // maxDials bounds the open dials if the application ignores their ctx. Others end before there are so many.

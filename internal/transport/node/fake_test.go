@@ -17,7 +17,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/test/resp"
 	"github.com/redlock-go/redlock/internal/test/seeded"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -115,7 +114,7 @@ func (f *fakeServer) answer(conn net.Conn, args []string) []byte {
 	return []byte("+OK\r\n")
 }
 
-func isTrial(args []string) bool { return args[len(args)-1] == handshake.GreetingKey }
+func isTrial(args []string) bool { return args[len(args)-1] == wire.GreetingKey }
 
 func (f *fakeServer) isFull() bool {
 	f.mu.Lock()

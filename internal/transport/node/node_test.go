@@ -13,8 +13,8 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/test/resp"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
-	"github.com/redlock-go/redlock/internal/transport/opaque"
+	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 )
 
 // DialFunc makes a network connection, like the Dialer in the client library's options.

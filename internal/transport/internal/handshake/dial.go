@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/transport/lookup"
-	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/node"
-	"github.com/redlock-go/redlock/internal/transport/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 

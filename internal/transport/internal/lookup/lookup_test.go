@@ -18,7 +18,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/dns"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
-	"github.com/redlock-go/redlock/internal/transport/lookup"
+	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
 )
 
 func TestMain(m *testing.M) {

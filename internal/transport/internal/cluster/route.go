@@ -7,8 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/transport/handshake"
-	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -118,7 +117,7 @@ func (c *Cluster) primaryOf(ctx context.Context, key string) (client *redis.Clie
 // route gives each primary of t its route. Each discovery uses new keys as routes, because a key whose slot is moving
 // leads to two primaries.
 func (c *Cluster) route(t *topology) {
-	stem := c.cfg.Prefix + handshake.GreetingKey
+	stem := c.cfg.Prefix + wire.GreetingKey
 	if allowed := c.allowedKey.Load(); allowed != nil {
 		stem = *allowed
 	}

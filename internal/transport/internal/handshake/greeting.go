@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock/pulse"
-	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -50,7 +50,7 @@ func (g *Greeter) greet(send SendFunc, result *Greeting) error {
 	for _, s := range g.Scripts {
 		commands = append(commands, s.Load())
 	}
-	trial := g.Release.Trial(g.Prefix + GreetingKey)
+	trial := g.Release.Trial(g.Prefix + wire.GreetingKey)
 	result.Asked = g.Pulse.Moment()
 	replies, err := send(append(commands, trial)...)
 	if err != nil {
@@ -91,10 +91,6 @@ func (g *Greeter) sentinelError(send SendFunc) error {
 		"each further Sentinel, or give a failover client to New", scheme, g.Settings.Addr, name)
 	return &wire.Unfit{Text: text, IsSentinel: true}
 }
-
-// GreetingKey follows the prefix in the key that the scripts of a greeting declare. They do not touch it, but some
-// services refuse scripts without a key.
-const GreetingKey = "redlock-greeting"
 
 // TryEval returns a function that sends the trial by EVAL, and returns its error.
 func (g *Greeter) TryEval(send SendFunc, trial []any) func() error {

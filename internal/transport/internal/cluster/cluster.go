@@ -8,8 +8,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/transport/handshake"
-	"github.com/redlock-go/redlock/internal/transport/pipeline"
+	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -99,7 +99,7 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
 		return nil, discoveryErr
 	}
-	key := c.cfg.Prefix + handshake.GreetingKey
+	key := c.cfg.Prefix + wire.GreetingKey
 	mayBeRejoining := false
 	if found != nil {
 		key, mayBeRejoining = found.youngest().route, found.youngest().uptime() <= rejoinSeconds

@@ -1,0 +1,101 @@
+package transport
+
+import (
+	"cmp"
+	"crypto/tls"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
+	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
+	"github.com/redlock-go/redlock/internal/transport/internal/sentinel"
+)
+
+// Endpoint says how to reach a node. With Settings, the node makes its own connections. Otherwise it sends its commands
+// through Client.
+type Endpoint struct {
+	Name     string
+	Settings *redis.Options // the options for the node's connections, tuned for locks
+	Client   redis.UniversalClient
+
+	follows    *redis.Client   // the application's client from which Settings were copied; may be nil
+	ownsClient bool            // the node must close Client
+	sentinels  *sentinel.Set   // the Sentinels that Settings.Dialer asks for the primary, or nil
+	lookUps    *lookup.Watcher // sees the dials of Client; may be nil
+}
+
+// MayFailOver reports whether another server can take the node's place unseen.
+func (e Endpoint) MayFailOver() bool { return e.Client != nil || e.sentinels != nil }
+
+// FromURLs returns an endpoint for each URL. secure may be nil, and secrets is nil or has an entry for each URL.
+func FromURLs(urls []string, timeout time.Duration, secure *tls.Config, secrets []address.Secrets) ([]Endpoint, error) {
+	nodes, err := address.Parse(urls, timeout)
+	if err != nil {
+		return nil, err
+	}
+	if err := address.WithTLS(nodes, secure); err != nil {
+		return nil, err
+	}
+	endpoints := make([]Endpoint, len(nodes))
+	for i, n := range nodes {
+		if secrets != nil {
+			n.Secrets = secrets[i]
+		}
+		if n.IsCluster() {
+			n.LookUps = new(lookup.Watcher)
+			endpoints[i] = Endpoint{Name: n.Addr, Client: n.NewClient(), ownsClient: true, lookUps: n.LookUps}
+		} else {
+			settings, sentinels := n.Settings()
+			endpoints[i] = Endpoint{Name: n.Addr, Settings: settings, sentinels: sentinels}
+		}
+	}
+	return endpoints, nil
+}
+
+// FromClients returns an endpoint for each client of the application. With throughClients, no node makes connections of
+// its own.
+func FromClients(clients []redis.UniversalClient, timeout time.Duration, throughClients bool) ([]Endpoint, error) {
+	names, err := address.NamesOf(clients)
+	if err != nil {
+		return nil, err
+	}
+	endpoints := make([]Endpoint, len(clients))
+	for i, c := range clients {
+		if throughClients {
+			endpoints[i] = Endpoint{Name: names[i], Client: c}
+		} else {
+			endpoints[i] = endpointOf(names[i], c, timeout)
+		}
+	}
+	return endpoints, nil
+}
+
+// failoverAddr is the address in the options of a client that asks Sentinels.
+const failoverAddr = "FailoverClient"
+
+// endpointOf returns the endpoint for a client of the application. If the client shows its settings,
+// the node makes its own connections with them. A failover client is the exception, because it moves to a new
+// primary without notice, while the former primary may still take writes.
+func endpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
+	single, ok := client.(*redis.Client)
+	if !ok || single.Options().Addr == failoverAddr {
+		return Endpoint{Name: name, Client: client}
+	}
+	settings := address.Tuned(address.SettingsOf(single), timeout)
+	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // the application has turned deadlines off with -2
+		settings.Dialer = handshake.WithDeadlines(settings.Dialer)
+	}
+	return Endpoint{Name: name, Settings: settings, follows: single}
+}
+
+// sentinelWait returns how long a failover client waits for a silent Sentinel: -1 if there is no limit, and 0 for any
+// other kind of client.
+func (e Endpoint) sentinelWait() time.Duration {
+	client, ok := e.Client.(*redis.Client)
+	if !ok || client.Options().Addr != failoverAddr {
+		return 0
+	}
+	return cmp.Or(client.Options().ReadTimeout, -1) // the client library stores no limit as 0
+}
