@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
-	"github.com/redlock-go/redlock/internal/lock/round"
 )
 
 // This file leads from a call to its rounds. Each step below calls the next step, and may repeat it for the reason
@@ -17,11 +17,13 @@ import (
 //
 //	try                       calls tryScheduled with the option Scheduled, and otherwise tryOnce directly
 //	  tryScheduled            retries until it has the lock or finds a run of the job (scheduled.go)
-//	    tryOnce, or a waiter  makes attempts, and settles a tie (tie.go)
+//	    tryOnce, or await     makes attempts, and settles a tie (wait.go)
 //	      attempt             asks once more if nodes were still connecting, or had all just started
-//	        take              asks again if the gate was wrong (gate.go, search.go, shared.go)
+//	        take              asks again if the gate was wrong
 //	          runRounds       asks again if connections broke
 //	            runRound      is the Redlock algorithm (redlock.go)
+//
+// These loops only run rounds. When and how to ask again for a contended key is decided by package contend.
 
 // TryAcquireAll is TryAcquire for several keys as one lock. Each node gives all of the keys or
 // none. They are renewed, fenced, lost and released together. A lock has at most 1,000 keys, of 1
@@ -51,7 +53,7 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 // tryOnce makes one attempt. If rivals have split the votes, it goes on to settle the tie.
 func (l *Locker) tryOnce(ctx context.Context, q *request) (*Lock, error) {
 	q.outer = l.outerReader(ctx, q)
-	k, failure := l.attempt(ctx, q, route{doubtsGate: always})
+	k, failure := l.attempt(ctx, q, contend.FirstTry())
 	if failure != nil && failure.IsTie() {
 		k, failure = l.settleTie(ctx, q, failure, l.nodes.Now().Add(-failure.Elapsed))
 	}
@@ -61,28 +63,24 @@ func (l *Locker) tryOnce(ctx context.Context, q *request) (*Lock, error) {
 	return k, nil
 }
 
-// route says how the first round of an attempt asks the nodes, and what the attempt may do if the gate refuses.
-type route struct {
-	// Route is the route of the first round. When the attempt begins, Route.Permits is either nil or holds the one
-	// permit to ask for first.
-	lease.Route
-
-	// offersAll makes the first round offer the gate all permits, instead of a sample.
-	offersAll bool
-
-	// doubtsGate reports whether a refusal by the gate is worth checking with the other nodes. The field is nil only if
-	// the attempt is direct and its key has no permits.
-	doubtsGate func(refusal *lease.Failure) bool
-
-	// checkBy is the deadline for checking the gate's refusal with the other nodes. If checkBy is zero, only the usual
-	// limit of a check applies (gateCheckTimeouts).
-	checkBy clock.Instant
+// settleTie retries after an attempt that has split the votes, until it gets the lock, finds a holder, fails for
+// another reason, or runs out of time. begin is when the call started.
+func (l *Locker) settleTie(
+	ctx context.Context, q *request, failure *lease.Failure, begin clock.Instant,
+) (k *Lock, _ *lease.Failure) {
+	tie := l.advisers.NewTie(q.forAdvisers(), failure)
+	for failure != nil {
+		via, final := tie.Next(ctx, failure)
+		if final != nil {
+			return nil, final.After(l.nodes.Now().Since(begin))
+		}
+		k, failure = l.attempt(ctx, q, via)
+	}
+	return k, nil
 }
 
-func always(*lease.Failure) bool { return true }
-
 // attempt finds out whether the keys are free, and takes them if so.
-func (l *Locker) attempt(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
+func (l *Locker) attempt(ctx context.Context, q *request, via contend.Route) (*Lock, *lease.Failure) {
 	if err := ctx.Err(); err != nil {
 		return nil, q.notAsked(err)
 	}
@@ -124,18 +122,25 @@ func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Con
 	return l.nodes.AwaitVoters(ctx, r, c, f.Reasons)
 }
 
-// take acquires the keys in the way that fits the caller: as a reader, as the holder of one of several permits, as a
-// waiter, or with plain rounds.
-func (l *Locker) take(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
+// take acquires the keys with plain rounds, or with those that an adviser plans for a reader, a permit or a waiter.
+func (l *Locker) take(ctx context.Context, q *request, via contend.Route) (*Lock, *lease.Failure) {
+	var keys []string
 	switch {
 	case q.shared:
-		return l.join(ctx, q, via)
-	case q.permits > 1:
-		return l.searchPermit(ctx, q, via)
-	case via.List != nil:
-		return l.takeInTurn(ctx, q, via)
+	case q.permits > 1 || via.List != nil:
+		keys = l.leases.StoredKeys(q.keys)
 	default:
 		return l.runRounds(ctx, q, via.Route)
+	}
+	adviser := l.advisers.NewAttempt(q.forAdvisers(), keys, via)
+	for route := adviser.First(ctx); ; {
+		k, failure := l.runRounds(ctx, q, route)
+		if failure != nil {
+			route, failure = adviser.Next(ctx, failure)
+		}
+		if k != nil || failure != nil {
+			return k, failure
+		}
 	}
 }
 
@@ -168,21 +173,4 @@ func (l *Locker) runRounds(ctx context.Context, q *request, via lease.Route) (*L
 		return nil, failure
 	}
 	return nil, cmp.Or(tie, failure) // a repeated round may have had too little time to show the tie
-}
-
-// outage returns a failure if too few nodes could vote now, and otherwise nil. A refusal by the gate says nothing about
-// the other nodes, so without this check a standby that could never take over would look healthy.
-func (l *Locker) outage(q *request) *lease.Failure {
-	nodes, f := l.nodes, q.notAsked(nil)
-	for i, n := range nodes.All() {
-		err := cmp.Or(n.Err(), nodes.Guard.Withheld(i, q.forGuard(), nodes.Now()))
-		if err != nil {
-			f.Tally.Failed++
-		}
-		f.Reasons = append(f.Reasons, cmp.Or(err, round.ErrNotAsked))
-	}
-	if nodes.Len()-f.Tally.Failed >= nodes.Quorum {
-		return nil
-	}
-	return f
 }

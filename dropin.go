@@ -33,15 +33,6 @@ func (l *Locker) timeoutOf(q *request) time.Duration {
 	return l.nodes.TimeoutFor(q.ttl)
 }
 
-// lingerFor returns how long an acquire gives its rivals to roll back their attempts. That is normally the node
-// timeout, but the redsync adapter's node timeout is far too long for this purpose, so it is capped at the default.
-func (l *Locker) lingerFor(ttl time.Duration) time.Duration {
-	if l.cfg.throughClients {
-		return min(l.nodes.TimeoutFor(ttl), defaultNodeTimeout)
-	}
-	return l.nodes.TimeoutFor(ttl)
-}
-
 // contactTTL returns the TTL from which AwaitContact computes how long an acquire may wait for the first contact with
 // the nodes. It returns 0, which allows no wait, if the request has a time limit of its own.
 func (q *request) contactTTL() time.Duration {

@@ -92,6 +92,9 @@ var errAwaited error = &kind{"the key is held or awaited by this process", ErrHe
 
 var errWasWithheld = errors.New("vote withheld after a restart, until a moment ago")
 
+// errWritersTurn is the error class of a reader's acquire that the gate has refused because it is a writer's turn.
+var errWritersTurn error = &kind{"it is a writer's turn", ErrHeld}
+
 // errNoLocker is the error of a zero Locker.
 var errNoLocker = fmt.Errorf("redlock: a Locker that was not made by Open or New: %w", ErrClosed)
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -26,6 +27,7 @@ type Locker struct {
 	nodes    *nodeset.Set
 	leases   *lease.Table   // of the locks that are held
 	lines    *waiting.Lines // of the callers that wait
+	advisers *contend.Advisers
 	observer *observer
 	retrying *atomic.Int32 // how many scheduled jobs
 }
@@ -133,6 +135,10 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 		BackoffBase: cfg.backoffBase, BackoffMax: cfg.backoffMax, Lines: l.lines, Channel: channel,
 		Observer: l.observer, Error: l.quorumError,
 	})
+	l.advisers = &contend.Advisers{Nodes: l.nodes, Lines: l.lines, Prefix: cfg.prefix, MaxLinger: cfg.nodeTimeout}
+	if cfg.throughClients { // the redsync adapter's node timeout is far too long to wait for a rival's rollback
+		l.advisers.MaxLinger = defaultNodeTimeout
+	}
 	startWorkers(&l.nodes.Workers, l.nodes.All()) // last, because the hooks use the leases
 	return l
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
@@ -53,14 +54,10 @@ func (s *scope) holds(l *Locker, key string) bool {
 	return s.lock.Key() == key && s.lock.locker.cfg.prefix == l.cfg.prefix && s.lock.Err() == nil
 }
 
-// holder is either a Lock, or a ctx that stands for a reader in another process. A holder has its key as long as Err
-// returns nil.
-type holder interface{ Err() error }
-
 // outerReader returns the reader of the same key inside which the request q runs. It returns nil if there is no outer
 // reader, or if q is not for a reader. The outer reader may belong to any Locker, because the inner reader gets a token
 // of its own and only skips the queue.
-func (l *Locker) outerReader(ctx context.Context, q *request) holder {
+func (l *Locker) outerReader(ctx context.Context, q *request) contend.Holder {
 	if !q.shared {
 		return nil
 	}

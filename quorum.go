@@ -41,5 +41,5 @@ func startWorkers(workers *errgroup.Group, nodes []*nodeset.Node) {
 //	2        3        0       a tie
 //
 // The exception is a tie: a lost round with both grants and refusals, which together would make a quorum, as in the
-// last row. Rivals may have split the votes for a free key, so the callers try again (tie.go).
+// last row. Rivals may have split the votes for a free key, so the callers try again (contend.Tie).
 func majority(nodes int) int { return nodes/2 + 1 }

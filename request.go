@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
@@ -22,9 +24,9 @@ type request struct {
 	keys []string
 	ttl  time.Duration
 
-	outer        holder        // of a reader: another reader of the key, inside which it runs; or nil
-	metOutage    bool          // of a scheduled job: one of its attempts has found no quorum
-	retriedAfter time.Duration // of a scheduled job: from its first attempt to this one
+	outer        contend.Holder // of a reader: another reader of the key, inside which it runs; or nil
+	metOutage    bool           // of a scheduled job: one of its attempts has found no quorum
+	retriedAfter time.Duration  // of a scheduled job: from its first attempt to this one
 }
 
 // newRequest returns the request of any call but Do and TryDo.
@@ -87,6 +89,11 @@ func (q *request) restOfHold() time.Duration {
 // forGuard returns what the restart guard needs to know of a request.
 func (q *request) forGuard() guard.Request {
 	return guard.Request{TTL: q.ttl, MinHold: q.minHold, Key: q.keys[0]}
+}
+
+// forAdvisers returns what package contend needs to know of a request.
+func (q *request) forAdvisers() contend.Request {
+	return contend.Request{Request: q.forGuard(), Owner: q.owner, Permits: q.permits, Shared: q.shared, Outer: q.outer}
 }
 
 // notAsked returns the failure of an acquire that ended before any node was asked.
@@ -206,6 +213,67 @@ func MinHold(d time.Duration) AcquireOption {
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = n } }
+
+// Shared makes the caller a reader of the key. Any number of readers can hold a key together, but none while a
+// writer holds it. A writer is any call without this option, and any other Redlock client. Each reader has its
+// own token and TTL, so one that crashes is gone after its TTL even while others renew.
+//
+// Readers and writers take turns like all callers of Acquire, and readers that are next in line get the key together.
+// Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer that does not
+// wait, or belongs to another library, has no turn, and gets the key only if it finds no reader. A writer with several
+// keys has a turn at only one key at a time, so readers of its other keys can starve it. Besides a quorum, a reader
+// needs an answer from the node that keeps track of waiting writers; see the [time limits].
+//
+// Turns have these further limits, none of which admits a reader beside a writer:
+//
+//   - If readers and a writer are woken within one round trip, either may win. A reader also loses its turn if it
+//     reaches a node that it needs before the holder's release does.
+//   - A writer can lose its turn if it stalls for a second, or if the node that keeps track of it restarts or does not
+//     answer a reader in time.
+//   - A writer that freezes or crashes while it waits keeps readers out for about 2.3 s, and each further such writer
+//     adds a second. A writer whose connection has closed is skipped, unless it was polling or the node is a Cluster.
+//   - A refused reader occupies a node for a moment if the writer's key is missing there. If many processes try all the
+//     time instead of waiting, the writer never finds that node free, and loses its lock when another node fails.
+//
+// Do, TryDo and Lock.Context give a reader a ctx. A second reader of the key whose ctx descends from that ctx does not
+// wait for writers while the first reader holds the key. With any other ctx, a reader that acquires its key a second
+// time may wait behind a writer that is itself waiting for the reader.
+//
+// A reader cannot become a writer: it would wait for itself. Its Fence is 0, even with WithFencing. MinHold, Permits,
+// several keys and Lead are refused with this option, and Resume takes the token of a reader only with KeepToken.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
+func Shared() AcquireOption { return func(c *acquireConfig) { c.shared = true } }
+
+// checkReader returns an error if the options, or the number of keys, are not allowed for a reader.
+func (c *acquireConfig) checkReader(keys int) error {
+	switch {
+	case keys > 1:
+		return errors.New("redlock: Shared: a reader has one key; acquire the keys one by one, in a fixed order")
+	case c.minSet:
+		return errors.New("redlock: Shared: MinHold keeps other callers out, which a reader cannot do")
+	case c.permits != 1:
+		return errors.New("redlock: Shared: Permits limits the holders, but readers are not counted; give one of them")
+	case c.resumes && !c.keepToken:
+		return errors.New("redlock: Shared: a reader cannot be taken over; pass KeepToken, or acquire the key anew")
+	}
+	return nil
+}
+
+// checkResumable returns an error if Resume cannot use token with the options of q. Resume calls it after newRequest.
+// Only the token tells whether the lock is a reader's, so checkResumable also sets q.shared for a reader's token.
+func (q *request) checkResumable(token string) error {
+	switch {
+	case wire.IsReader(token):
+		q.shared = true
+		return q.checkReader(len(q.keys))
+	case q.shared:
+		return errors.New("redlock: Shared: the token is not that of a reader")
+	case token == wire.Readers && !q.keepToken:
+		return errors.New("redlock: token: it stands for all readers of a key, who cannot be taken over")
+	}
+	return nil
+}
 
 func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireConfig, error) {
 	if len(opts) == 0 { // nothing to check; this path allocates nothing

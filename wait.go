@@ -2,7 +2,13 @@ package redlock
 
 import (
 	"context"
+	"sync"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/contend"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
 )
 
 // Acquire locks key for ttl like [Locker.TryAcquire], but waits while another client holds it.
@@ -54,19 +60,69 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 	}
 	defer l.nodes.Leave()
 	q.outer = l.outerReader(ctx, q)
-	w := l.newWaiter(ctx, q)
-	k, failure := w.acquire()
+	call := spareCalls.Get().(*waitingCall)
+	*call = waitingCall{locker: l, ctx: ctx, request: *q, begin: l.nodes.Now()}
+	k, failure := call.acquire()
 	if failure != nil {
 		e := l.requestError(q, failure)
-		e.waited = w.announced
+		e.waited = call.hasWaited
 		err = e
 	}
-	if w.announced {
-		info := WaitedInfo{Key: q.keys[0], Attempts: w.attempts, Elapsed: l.nodes.Now().Latency(w.begin), Err: err}
-		info.Woken = w.woken
+	if call.hasWaited {
+		info := WaitedInfo{Key: q.keys[0], Elapsed: l.nodes.Now().Latency(call.begin), Err: err}
+		info.Attempts, info.Woken = call.waiter.Progress()
 		l.observer.waitDone(ctx, info)
 	}
-	*w = waiter{} // the lines no longer refer to it
-	spareWaiters.Put(w)
+	*call = waitingCall{} // the lines no longer refer to it
+	spareCalls.Put(call)
 	return k, err
+}
+
+// waitingCall is one call of Acquire. It passes the [contend.Events] of its waiter on to Trace and OnWait.
+type waitingCall struct {
+	locker    *Locker
+	ctx       context.Context
+	request   request
+	begin     clock.Instant
+	waiter    contend.Waiter
+	hasWaited bool
+}
+
+// spareCalls holds calls for reuse, because most never wait, and a waiter is larger than the Lock that its call returns.
+var spareCalls = sync.Pool{New: func() any { return new(waitingCall) }}
+
+// acquire makes the attempts that the waiter plans, and then settles the tie that the last one may have ended in.
+func (c *waitingCall) acquire() (*Lock, *lease.Failure) {
+	l, q, limit := c.locker, &c.request, c.locker.cfg.wait
+	if q.waitSet {
+		limit = q.wait
+	}
+	pace := waiting.NewPace(c.ctx, c.begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax)
+	c.waiter = l.advisers.NewWaiter(c.ctx, q.forAdvisers(), l.leases.StoredKeys(q.keys), pace, c, q.onWait != nil)
+	via, final := c.waiter.Next(nil)
+	for final == nil {
+		k, failure := l.attempt(c.ctx, q, via)
+		if failure == nil {
+			c.waiter.Won(k.lease.IsStoredOn)
+			return k, nil
+		}
+		via, final = c.waiter.Next(failure)
+	}
+	if c.waiter.ShouldSettle(final) {
+		return l.settleTie(c.ctx, q, final, c.begin)
+	}
+	return nil, final.After(l.nodes.Now().Since(c.begin))
+}
+
+func (c *waitingCall) Waiting(attempts int, delay time.Duration, gate string) {
+	info := WaitInfo{Key: c.request.keys[0], Attempts: attempts, Delay: delay, Gate: gate}
+	c.locker.observer.waitsFor(c.ctx, info, !c.hasWaited)
+	c.hasWaited = true
+}
+
+func (c *waitingCall) Report(reason *lease.Failure) {
+	l := c.locker
+	s := shield{name: "OnWait", log: l.cfg.logger} // a panic would leave the local queue blocked
+	defer s.catch()
+	(*c.request.onWait)(l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.begin))))
 }

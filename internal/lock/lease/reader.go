@@ -8,6 +8,10 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
+// To every other client, the readers of a key are a single holder: while a node has any of them, the key holds
+// the marker wire.Readers. So a node has either readers or one writer, and since any two quorums share a node,
+// a writer never holds the key beside a reader.
+
 // The lease of a reader differs from other leases in two ways. First, its token is one of a set of readers' tokens,
 // so all its commands call the share script. Second, only the gate knows that a writer waits, so the gate has a veto
 // over the other nodes.

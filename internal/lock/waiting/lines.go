@@ -78,7 +78,7 @@ type line struct {
 	verified    clock.Instant
 }
 
-// placeState says who has a place, and what they do. The states of its caller are drawn in the library's waiter.go.
+// placeState says who has a place, and what they do. The states of its caller are drawn in contend/waiter.go.
 type placeState uint8
 
 const (

@@ -13,16 +13,16 @@ var permitControls = []control{
 			"a.gate.proposal, l.table.cfg.FenceLife, wire.Listing{Name: a.gate.listing.Name, Width: width})",
 	}}},
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
-		"search.go",
+		"internal/lock/contend/search.go",
 		"withFirst(s.check.shuffled()",
-		"withFirst(s.check.locker.nodes.Chance.Perm(s.check.owner, s.check.permits+1)",
+		"withFirst(s.check.advisers.Nodes.Chance.Perm(s.check.owner, s.check.permits+1)",
 	}}},
 	{name: "the gate overlooks a permit", rule: FreeIsGranted, mutations: []mutation{{
-		"search.go",
+		"internal/lock/contend/search.go",
 		"withFirst(s.check.shuffled()",
 		"withFirst(s.check.shuffled()[1:]",
 	}, {
-		"gate.go", // or the survey would find it
+		"internal/lock/contend/gate.go", // or the survey would find it
 		"DeleteFunc(c.shuffled()",
 		"DeleteFunc(c.shuffled()[1:]",
 	}}},

@@ -57,22 +57,22 @@ var readerControls = []control{
 		"",
 	}}},
 	{name: "a reader believes a dead token", rule: ReadersGetIn, episode: "faulty gate", from: 19, mutations: []mutation{{
-		"shared.go",
+		"internal/lock/contend/reader.go",
 		"else if !held {",
 		"else if held {",
 	}}},
 	{name: "a reader past its gate wakes no others", rule: ReadersGoTogether, episode: "faulty gate", mutations: []mutation{{
-		"waiter.go",
+		"internal/lock/contend/waiter.go",
 		"w.caller.List.Admit()",
 		"",
 	}}},
 	{name: "refused readers go on asking all nodes", rule: HoldersStay, episode: "writer heals", mutations: []mutation{{
-		"shared.go",
+		"internal/lock/contend/reader.go",
 		"writer == waiting.NoWriter",
 		"true",
 	}}},
 	{name: "refused readers go on asking a gate that grants", rule: HoldersStay, episode: "writer heals", mutations: []mutation{{
-		"shared.go",
+		"internal/lock/contend/reader.go",
 		"writer == waiting.WriterPastGate",
 		"false",
 	}}},
@@ -82,7 +82,7 @@ var readerControls = []control{
 		"if false {",
 	}}},
 	{name: "a nested reader waits for its turn", rule: NestedGetsIn, episode: "nested reader", mutations: []mutation{{
-		"shared.go",
+		"internal/lock/contend/reader.go",
 		"via.Way = lease.Nested",
 		"",
 	}}},

@@ -1,4 +1,4 @@
-package redlock
+package contend
 
 import (
 	"context"
@@ -19,61 +19,57 @@ import (
 //   - A waiter would take the turn of another. The token may be that of the waiter before it, on its way from the gate
 //     to the other nodes, so two surveys must find it there, half a node timeout apart.
 //   - A caller that wants a permit, and does not wait, has no time for that pause. One survey is enough.
-//   - A reader takes no turn away, because the gate keeps its veto. One survey that finds no writer is enough (shared.go).
+//   - A reader takes no turn away, because the gate keeps its veto. One survey that finds no writer is enough (reader.go).
 //   - Callers in a tie have just seen that the key has no holder, and no survey tells a dead token from a rival's.
 //     Passing only risks another tie, so they do it at every fourth try (tie.go).
 //
 // For the same reason, the release of a held lock wakes the next waiter whatever the gate holds.
 
-// takeInTurn is take for a waiter, whose key has no permits.
-func (l *Locker) takeInTurn(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
-	check := l.newGateCheck(q, via.checkBy)
-	via.Permits = nil // a notice names permit 0, which is the key itself
-	k, failure := l.runRounds(ctx, q, via.Route)
-	if failure == nil || !check.mayBeDeadToken(via.Way, failure) || !via.doubtsGate(failure) {
-		return k, failure
+// nextInTurn decides how a waiter goes on after a failed round, if its key has no permits. It either changes via to pass
+// the gate and returns nil, or returns the failure that ends the attempt.
+func (c *gateCheck) nextInTurn(ctx context.Context, via *Route, f *lease.Failure) (final *lease.Failure) {
+	if !c.mayBeDeadToken(via.Way, f) || !via.doubtsGate(f) {
+		return f
 	}
-	passes, err := check.shouldPass(ctx, via.Route, failure)
+	passes, err := c.shouldPass(ctx, via.Route, f)
 	if !passes {
-		return nil, failure.WithCause(err)
+		return f.WithCause(err)
 	}
 	via.Way = lease.PastGate
-	return l.runRounds(ctx, q, via.Route)
+	return nil
 }
 
 // gateCheckTimeouts is after how many node timeouts an attempt begins no further step to check its gate.
 const gateCheckTimeouts = 3
 
-// gateCheck asks all nodes whether a gate is right, during one attempt. It copies what it needs of the request, or that
-// of every call would be allocated.
+// gateCheck asks all nodes whether a gate is right, during one attempt.
 type gateCheck struct {
-	locker  *Locker
-	keys    []string // as stored
-	owner   string
-	permits int
-	asked   guard.Request
-	by      nodeset.Deadline
+	advisers *Advisers
+	keys     []string // as stored
+	owner    string
+	permits  int
+	asked    guard.Request
+	by       nodeset.Deadline
 
 	// refused has the permits that the other nodes refused after the gate had chosen them. Surveys leave them out.
 	refused []int
 }
 
-func (l *Locker) newGateCheck(q *request, end clock.Instant) gateCheck {
-	now, limit := l.nodes.Now(), gateCheckTimeouts*l.nodes.TimeoutFor(q.ttl)
+func (a *Advisers) newGateCheck(q Request, keys []string, end clock.Instant) gateCheck {
+	now, limit := a.Nodes.Now(), gateCheckTimeouts*a.Nodes.TimeoutFor(q.TTL)
 	if end != (clock.Instant{}) {
 		limit = min(limit, end.Left(now))
 	}
 	return gateCheck{
-		locker: l, keys: l.leases.StoredKeys(q.keys), owner: q.owner, permits: q.permits, asked: q.forGuard(),
-		by: l.nodes.Deadline(now, limit),
+		advisers: a, keys: keys, owner: q.Owner, permits: q.Permits, asked: q.Request, by: a.Nodes.Deadline(now, limit),
 	}
 }
 
-func (c *gateCheck) isOver() bool { return c.locker.nodes.Left(c.by) <= 0 }
+func (c *gateCheck) isOver() bool { return c.advisers.Nodes.Left(c.by) <= 0 }
 
 // mayBeDeadToken reports whether a token at the gate has kept a round from the other nodes, and there is time to ask them.
 func (c *gateCheck) mayBeDeadToken(way lease.Way, f *lease.Failure) bool {
-	if f.Cause != nil || c.isOver() || c.locker.nodes.Len() == 1 {
+	if f.Cause != nil || c.isOver() || c.advisers.Nodes.Len() == 1 {
 		return false
 	}
 	return way.AsksGateFirst() && f.RefusedAtGate() && f.Gate.Holder != wire.Reserved
@@ -99,10 +95,10 @@ func (c *gateCheck) survey(ctx context.Context, gate int) (*nodeset.Vacancies, e
 	if len(permits) == 0 {
 		return nil, nil
 	}
-	return c.locker.nodes.FindVacancies(ctx, c.keys, permits, c.asked, gate)
+	return c.advisers.Nodes.FindVacancies(ctx, c.keys, permits, c.asked, gate)
 }
 
-func (c *gateCheck) shuffled() []int { return c.locker.nodes.Chance.Perm(c.owner, c.permits) }
+func (c *gateCheck) shuffled() []int { return c.advisers.Nodes.Chance.Perm(c.owner, c.permits) }
 
 // behindDeadTokens returns the permits that the first survey has found free on a quorum, but not at the gate. For a
 // waiter, a second survey must find them behind the same token.
@@ -129,8 +125,8 @@ func (c *gateCheck) behindDeadTokens(
 // outwaitHandOver pauses for as long as a distant waiter may take from the gate to the other nodes. It returns false
 // if the caller should not go on: the token at the gate expires sooner, or the caller is woken or cancelled.
 func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusal *lease.Failure) (bool, error) {
-	nodes, gate := c.locker.nodes, refusal.Gate
-	pause := min(c.locker.lingerFor(c.asked.TTL)/2, nodes.Left(c.by))
+	nodes, gate := c.advisers.Nodes, refusal.Gate
+	pause := min(c.advisers.lingerFor(c.asked.TTL)/2, nodes.Left(c.by))
 	expiresSooner := gate.Timed && gate.Left < pause
 	if expiresSooner && gate.Holder != wire.Reserved {
 		return false, nil
@@ -149,7 +145,7 @@ func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusa
 // for a waiter to pass the gate: only an acquire shows that the node accepts them again, and a standby would never
 // send it one.
 func (c *gateCheck) mayHaveRecovered(v *nodeset.Vacancies) bool {
-	return slices.ContainsFunc(c.locker.nodes.All(), func(n *nodeset.Node) bool {
+	return slices.ContainsFunc(c.advisers.Nodes.All(), func(n *nodeset.Node) bool {
 		return v.HasVoted(n) && n.Stats().Refusing != nil
 	})
 }

@@ -1,9 +1,10 @@
-package redlock
+package contend
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"sync"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
@@ -56,158 +57,161 @@ const (
 	following
 )
 
-// waiter holds the state of one call of Acquire. Only the goroutine of the call uses it. While asking, a waiter has a
+// Waiter plans the attempts of one call of Acquire. Only the goroutine of the call uses it. While asking, a waiter has a
 // place in the line of each of its keys. While queued, it has no place. While sleeping or following, it has only
 // caller.List, the place that represents it in the waiting list.
-type waiter struct {
-	locker  *Locker
-	ctx     context.Context
-	request request
-	begin   clock.Instant
-	caller  waiting.Caller
-	pace    waiting.Pace
-	state   waiterState
-	gate    int // the node at which the waiter listens for wake-ups, or NoGate
+type Waiter struct {
+	advisers *Advisers
+	ctx      context.Context
+	request  Request
+	events   Events
+	caller   waiting.Caller
+	pace     waiting.Pace
+	state    waiterState
+	gate     int // the node at which the waiter listens for wake-ups, or NoGate
 
 	// These fields describe the waiter's attempts.
 	attempts   int
-	way        lease.Way     // how the latest attempt asked the nodes
-	polls      bool          // whether the latest attempt polled the gate, for the line or for several keys
-	trustsGate bool          // true until an attempt is direct, or calls doubtsGate while polling
-	tiedAt     clock.Instant // when an attempt last ended in a tie; zero if no attempt has
+	last       *lease.Failure // what the call would fail with now; nil before the first attempt or wait
+	way        lease.Way      // how the latest attempt asked the nodes
+	polls      bool           // whether the latest attempt polled the gate, for the line or for several keys
+	trustsGate bool           // true until an attempt is direct, or calls doubtsGate while polling
+	tiedAt     clock.Instant  // when an attempt last ended in a tie; zero if no attempt has
 
 	// These fields are for Trace and OnWait (sleep.go).
-	announced  bool
-	woken      bool  // whether the latest attempt followed a wake-up from the gate, or a wait in the queue
-	reported   error // the class of the error that OnWait got last
+	reports    bool
+	woken      bool           // whether the latest attempt followed a wake-up from the gate, or a wait in the queue
+	reported   *lease.Failure // the latest reason for Events.Report, or nil
 	reportedAt clock.Instant
 }
 
-// spareWaiters holds waiters for reuse, because most calls never wait, and a waiter is larger than the Lock that the
-// call returns.
-var spareWaiters = sync.Pool{New: func() any { return new(waiter) }}
+// Events is told what a waiter does, on the goroutine of the call.
+type Events interface {
+	// Waiting is called before each stretch of waiting. delay is its planned length, or 0 if the caller is queued or
+	// follows a poller. gate is the name of the node at which the caller listens, or "".
+	Waiting(attempts int, delay time.Duration, gate string)
 
-func (l *Locker) newWaiter(ctx context.Context, q *request) *waiter {
-	begin, limit := l.nodes.Now(), l.cfg.wait
-	if q.waitSet {
-		limit = q.wait
-	}
-	w := spareWaiters.Get().(*waiter)
-	*w = waiter{
-		locker: l, ctx: ctx, request: *q, begin: begin, gate: lease.NoGate, trustsGate: true,
-		caller: waiting.NewCaller(l.leases.StoredKeys(q.keys), q.permits),
-		pace:   waiting.NewPace(ctx, begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax),
-	}
-	if q.shared {
-		w.caller = waiting.NewReader(w.caller.Keys[0], q.outer != nil)
-	}
-	return w
+	// Report is called with the reason for waiting, but only if the waiter was made with reports.
+	Report(reason *lease.Failure)
 }
 
-// acquire waits for the lock and returns it. If the wait fails, the caller leaves its lines and the waiting list, and
-// then settles the tie that its last attempt may have ended in.
-func (w *waiter) acquire() (*Lock, *lease.Failure) {
-	k, failure := w.makeAttempts()
-	if failure == nil && w.isReaderUnknownToGate(k) {
+// NewWaiter returns the adviser for a call that waits at this pace. keys are as the nodes have them. The call must end with
+// Won, or with a failure from Next.
+func (a *Advisers) NewWaiter(
+	ctx context.Context, q Request, keys []string, pace waiting.Pace, events Events, reports bool,
+) Waiter {
+	caller := waiting.NewCaller(keys, q.Permits)
+	if q.Shared {
+		caller = waiting.NewReader(keys[0], q.Outer != nil)
+	}
+	return Waiter{
+		advisers: a, ctx: ctx, request: q, caller: caller, pace: pace, events: events, reports: reports,
+		gate: lease.NoGate, trustsGate: true,
+	}
+}
+
+// Next takes the failure of an attempt, or nil before the first. It waits until the caller should ask, and returns the
+// route. If the wait is over instead, the caller leaves its lines and the waiting list, and Next returns the failure of
+// the last attempt, or of the attempt before if ctx or Close cut the last attempt short. If the caller never got to
+// make an attempt, the failure says that the key is held, because other callers were ahead in the line.
+func (w *Waiter) Next(failure *lease.Failure) (_ Route, final *lease.Failure) {
+	if (failure == nil || w.waitsAfter(failure)) && w.takeSeat() {
+		return w.ask(), nil
+	}
+	final = w.last
+	if w.waitsForOwnLocker() && !w.advisers.Nodes.IsClosed() {
+		final = cmp.Or(w.outage(), final)
+	}
+	final = final.WithCause(w.ended())
+	w.listenAt(lease.NoGate)
+	w.advisers.Lines.Quit(&w.caller)
+	return Route{}, final
+}
+
+// waitsAfter waits after a failed attempt, and reports whether there should be another.
+func (w *Waiter) waitsAfter(failure *lease.Failure) bool {
+	if failure.IsTie() {
+		w.tiedAt = w.now()
+	}
+	ended := w.ended() != nil
+	if w.last == nil || !ended {
+		w.last = failure
+	}
+	return !ended && w.sleepOrFollow(failure)
+}
+
+// takeSeat gets the caller a place in the line of each of its keys. It returns false if the call ends first.
+func (w *Waiter) takeSeat() bool {
+	if w.advisers.Lines.Seat(&w.caller) {
+		return true
+	}
+	if w.last == nil {
+		w.last = &lease.Failure{Op: lease.OpAcquire, TTL: w.request.TTL, Denied: true}
+	}
+	return w.queue(w.last)
+}
+
+// Won ends the wait of a caller that has the lock. isStoredOn reports whether a node has its token.
+func (w *Waiter) Won(isStoredOn func(node int) bool) {
+	if w.request.Shared && w.gate != lease.NoGate && !isStoredOn(w.gate) { // it has the key from the other nodes alone
 		w.caller.List.Admit()
 	}
 	w.listenAt(lease.NoGate)
-	if failure != nil || w.request.shared { // a lock that is not a reader's keeps the caller's places
-		w.locker.lines.Quit(&w.caller)
+	if w.request.Shared { // any other lock keeps the caller's places
+		w.advisers.Lines.Quit(&w.caller)
 	}
-	if failure == nil {
-		return k, nil
-	}
-	// The call may exceed its wait limit by five node timeouts, and settling a tie may take three. So a tie is settled
-	// only if the limit is less than two node timeouts in the past.
-	inTime := !w.pace.IsOver(w.now().Add(-2 * w.locker.nodes.TimeoutFor(w.request.ttl)))
-	if w.mayBeTied(failure) && w.ended() == nil && inTime {
-		return w.locker.settleTie(w.ctx, &w.request, failure, w.begin)
-	}
-	return nil, failure.After(w.now().Since(w.begin))
 }
 
-// isReaderUnknownToGate reports whether a reader that has waited at a gate has got the key from the other nodes alone.
-func (w *waiter) isReaderUnknownToGate(k *Lock) bool {
-	return w.request.shared && w.gate != lease.NoGate && !k.lease.IsStoredOn(w.gate)
+// Progress returns the number of attempts so far, and whether the latest followed a wake-up or a wait in the queue.
+func (w *Waiter) Progress() (attempts int, woken bool) { return w.attempts, w.woken }
+
+// ShouldSettle reports whether a wait that has ended in this failure should be followed by a [Tie].
+func (w *Waiter) ShouldSettle(final *lease.Failure) bool {
+	// The call may exceed its wait limit by five node timeouts, and settling a tie may take three. So a tie is settled
+	// only if the limit is less than two node timeouts in the past.
+	inTime := !w.pace.IsOver(w.now().Add(-2 * w.advisers.Nodes.TimeoutFor(w.request.TTL)))
+	return w.mayBeTied(final) && w.ended() == nil && inTime
 }
 
 // mayBeTied reports whether the key may be free although the last attempt has failed. Soon after a tie, the gate may
 // refuse all callers, because it has the token of a rival's attempt, or a reservation for a rival that has given up.
-func (w *waiter) mayBeTied(last *lease.Failure) bool {
+func (w *Waiter) mayBeTied(last *lease.Failure) bool {
 	if last.IsTie() {
 		return true
 	}
-	return last.RefusedAtGate() && w.now().Since(w.tiedAt) < w.locker.lingerFor(w.request.ttl)
-}
-
-// makeAttempts goes through the states of a waiter until it has the lock or the call ends. It returns the failure of
-// the last attempt, or of the attempt before if ctx or Close cut the last attempt short. If the caller never got to
-// make an attempt, the failure says that the key is held, because other callers were ahead in the line.
-func (w *waiter) makeAttempts() (*Lock, *lease.Failure) {
-	var last *lease.Failure
-	for {
-		if !w.locker.lines.Seat(&w.caller) {
-			if last == nil {
-				last = &lease.Failure{Op: lease.OpAcquire, TTL: w.request.ttl, Denied: true}
-			}
-			if !w.queue(last) {
-				break
-			}
-		}
-		k, failure := w.ask()
-		if failure == nil {
-			return k, nil
-		}
-		if failure.IsTie() {
-			w.tiedAt = w.now()
-		}
-		ended := w.ended() != nil
-		if last == nil || !ended {
-			last = failure
-		}
-		if ended || !w.sleepOrFollow(failure) {
-			break
-		}
-	}
-	if w.waitsForOwnLocker() && !w.locker.nodes.IsClosed() {
-		if outage := w.locker.outage(&w.request); outage != nil {
-			last = outage
-		}
-	}
-	return nil, last.WithCause(w.ended())
+	return last.RefusedAtGate() && w.now().Since(w.tiedAt) < w.advisers.lingerFor(w.request.TTL)
 }
 
 // waitsForOwnLocker reports whether the waiter leaves it to other callers of its Locker to ask the nodes. If so, what
 // the waiter knows about the nodes may be out of date.
-func (w *waiter) waitsForOwnLocker() bool { return w.state == queued || w.state == following }
+func (w *Waiter) waitsForOwnLocker() bool { return w.state == queued || w.state == following }
 
-// ask makes one attempt.
-func (w *waiter) ask() (*Lock, *lease.Failure) {
+// ask begins an attempt, and returns its route.
+func (w *Waiter) ask() Route {
 	now := w.now()
 	if w.waitsForOwnLocker() {
 		w.pace.Restart(now)
 	}
 	w.woken = w.state == queued
 	w.state = asking
-	via := route{Route: lease.Route{Way: lease.Direct, Places: w.caller.Places}}
+	via := Route{Route: lease.Route{Way: lease.Direct, Places: w.caller.Places}}
 	if w.attempts > 0 || w.findsWaiters(now) {
 		via = w.throughGate(now)
 	} else {
 		w.trustsGate = false
 	}
-	if via.List != nil || w.request.permits > 1 {
+	if via.List != nil || w.request.Permits > 1 {
 		via.doubtsGate = w.doubtsGate
-		via.checkBy = w.pace.After(gateCheckTimeouts * w.locker.nodes.TimeoutFor(w.request.ttl))
+		via.checkBy = w.pace.After(gateCheckTimeouts * w.advisers.Nodes.TimeoutFor(w.request.TTL))
 	}
 	w.way = via.Way
 	w.attempts++
-	return w.locker.attempt(w.ctx, &w.request, via)
+	return via
 }
 
 // findsWaiters reports whether other callers are known to wait at the gate of one of the keys. If so, it makes the
 // caller wait in the line of that key.
-func (w *waiter) findsWaiters(now clock.Instant) bool {
+func (w *Waiter) findsWaiters(now clock.Instant) bool {
 	i := slices.IndexFunc(w.caller.Places, func(p *waiting.Place) bool { return p.IsQueue(now) })
 	if i >= 0 {
 		w.caller.List = w.caller.Places[i]
@@ -217,13 +221,13 @@ func (w *waiter) findsWaiters(now clock.Instant) bool {
 
 // throughGate starts listening at the gate, and returns the route for an attempt that enters the waiting list there. If
 // the place has a pending notice, the route asks first for the permit that the notice names.
-func (w *waiter) throughGate(now clock.Instant) route {
+func (w *Waiter) throughGate(now clock.Instant) Route {
 	place := w.caller.List
-	via := lease.Route{Way: lease.GateFirst, Gate: w.locker.nodes.Gate(place.Key, now), Places: w.caller.Places, List: place}
+	via := lease.Route{Way: lease.GateFirst, Gate: w.advisers.Nodes.Gate(place.Key, now), Places: w.caller.Places, List: place}
 	w.listenAt(via.Gate)
 	// A caller with several keys always polls for itself, because a permit that is free for the line's key need not be
 	// free for the caller's other keys.
-	w.polls = len(w.request.keys) > 1 || place.Poll()
+	w.polls = len(w.caller.Keys) > 1 || place.Poll()
 	via.Deaf = w.polls && w.isDeaf()
 
 	notice := place.TakeNotice()
@@ -236,12 +240,12 @@ func (w *waiter) throughGate(now clock.Instant) route {
 			via.Way = lease.AfterYield
 		}
 	}
-	return route{Route: via, offersAll: w.polls || notice.Turn}
+	return Route{Route: via, offersAll: w.polls || notice.Turn}
 }
 
 // doubtsGate reports whether the attempt should check the gate's refusal with the other nodes. A waiter that polls
 // checks now and then, and in its last attempt. Any other waiter checks only if its time to wait is over.
-func (w *waiter) doubtsGate(refusal *lease.Failure) bool {
+func (w *Waiter) doubtsGate(refusal *lease.Failure) bool {
 	now, place := w.now(), w.caller.List
 	if !w.polls {
 		return w.pace.IsOver(now)
@@ -249,16 +253,16 @@ func (w *waiter) doubtsGate(refusal *lease.Failure) bool {
 	place.Sighted(refusal.Gate.Holder, now)
 	// The first attempt for a plain lock asks all nodes, but an attempt for a permit starts at the gate. So the first
 	// two attempts for a permit check the gate.
-	firstForPermit := w.request.permits > 1 && w.attempts <= 2
+	firstForPermit := w.request.Permits > 1 && w.attempts <= 2
 	// A reader checks the first refusal that it gets as the poller, unless it has made a direct attempt, because the
 	// readers that follow it may give up sooner than it does.
-	firstForReaders := w.request.shared && w.trustsGate
+	firstForReaders := w.request.Shared && w.trustsGate
 	w.trustsGate = false
 	return place.ShouldLook(now) || w.pace.IsLast(now) || firstForPermit || firstForReaders
 }
 
-func (w *waiter) now() clock.Instant { return w.locker.nodes.Now() }
+func (w *Waiter) now() clock.Instant { return w.advisers.Nodes.Now() }
 
 // ended returns ErrClosed if the Locker is closed, ctx's error if ctx has ended, and otherwise nil. It does not
 // consider the wait limit.
-func (w *waiter) ended() error { return w.locker.nodes.Err(w.ctx) }
+func (w *Waiter) ended() error { return w.advisers.Nodes.Err(w.ctx) }

@@ -1,4 +1,4 @@
-package redlock
+package contend
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -17,7 +18,7 @@ import (
 
 // queue waits until the caller has a place in the line of each of its keys. It returns false if the wait limit, ctx or
 // Close ends the wait first.
-func (w *waiter) queue(last *lease.Failure) (seated bool) {
+func (w *Waiter) queue(last *lease.Failure) (seated bool) {
 	w.state = queued
 	w.report(last)
 	w.listenAt(lease.NoGate)
@@ -38,7 +39,7 @@ func (w *waiter) queue(last *lease.Failure) (seated bool) {
 				continue
 			}
 		case <-w.ctx.Done():
-		case <-w.locker.nodes.Context().Done():
+		case <-w.advisers.Nodes.Context().Done():
 		}
 		return false
 	}
@@ -46,7 +47,7 @@ func (w *waiter) queue(last *lease.Failure) (seated bool) {
 
 // sleepOrFollow waits until the next attempt should begin, and reports whether there should be another attempt. While
 // the caller sleeps, it keeps only its place in the line of the key that was not free.
-func (w *waiter) sleepOrFollow(failure *lease.Failure) bool {
+func (w *Waiter) sleepOrFollow(failure *lease.Failure) bool {
 	moved := w.moveTo(failure)
 	w.postpone()
 	if w.mayFollow(failure) {
@@ -62,7 +63,7 @@ func (w *waiter) sleepOrFollow(failure *lease.Failure) bool {
 	}
 	delay, over := w.pace.Fit(place.PlanPoll(delay), now, w.jitter())
 	if delay > 0 {
-		w.locker.lines.Keep(&w.caller)
+		w.advisers.Lines.Keep(&w.caller)
 		w.announce(delay, w.gate)
 		w.report(failure)
 	}
@@ -75,15 +76,15 @@ func (w *waiter) sleepOrFollow(failure *lease.Failure) bool {
 
 // postpone makes the wait limit count from the moment when nodes that were started together may vote. It reports
 // whether the wait now ends later than before.
-func (w *waiter) postpone() bool {
-	return w.pace.CountFrom(w.locker.nodes.Guard.Opens(w.request.forGuard(), w.now()))
+func (w *Waiter) postpone() bool {
+	return w.pace.CountFrom(w.advisers.Nodes.Guard.Opens(w.request.Request, w.now()))
 }
 
 // jitter returns a random number in [0, 1), which keeps waiters from asking in step.
-func (w *waiter) jitter() float64 { return w.locker.nodes.Chance.Float64(w.request.owner) }
+func (w *Waiter) jitter() float64 { return w.advisers.Nodes.Chance.Float64(w.request.Owner) }
 
 // mayFollow reports whether the caller can leave further attempts to the poller of its line.
-func (w *waiter) mayFollow(f *lease.Failure) bool {
+func (w *Waiter) mayFollow(f *lease.Failure) bool {
 	if w.polls || w.gate == lease.NoGate || !f.Denied {
 		return false
 	}
@@ -92,7 +93,7 @@ func (w *waiter) mayFollow(f *lease.Failure) bool {
 }
 
 // follow sleeps until the caller is woken, or becomes the poller. It reports whether there should be another attempt.
-func (w *waiter) follow(f *lease.Failure) bool {
+func (w *Waiter) follow(f *lease.Failure) bool {
 	pollIn := time.Duration(math.MaxInt64)
 	if f.RefusedAtGate() && f.Gate.Timed {
 		pollIn = f.Gate.Left
@@ -109,7 +110,7 @@ func (w *waiter) follow(f *lease.Failure) bool {
 
 // moveTo makes a caller with several keys wait in the line of the key that was not free. It reports whether the caller
 // has changed lines.
-func (w *waiter) moveTo(failure *lease.Failure) (moved bool) {
+func (w *Waiter) moveTo(failure *lease.Failure) (moved bool) {
 	places := w.caller.Places
 	if len(places) == 1 || !failure.Denied {
 		return false
@@ -121,14 +122,14 @@ func (w *waiter) moveTo(failure *lease.Failure) (moved bool) {
 }
 
 // lossOf returns why an attempt was lost, in the terms needed to plan the next one.
-func (w *waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting.Loss {
+func (w *Waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting.Loss {
 	loss := waiting.Loss{
 		Held: f.Denied, Gated: f.Gate != nil && w.gate != lease.NoGate, Foreign: waiting.NotForeign, Elapsed: f.Elapsed,
 	}
 	if !loss.Gated || !f.RefusedAtGate() {
 		return loss
 	}
-	listener, listed := w.locker.nodes.Node(w.gate).Listener, w.caller.List.IsListed()
+	listener, listed := w.advisers.Nodes.Node(w.gate).Listener, w.caller.List.IsListed()
 	loss.Refused = !moved
 	loss.Deaf = listed && w.isDeaf()
 	loss.Listed = listed && listener.IsHearing() && !loss.Deaf
@@ -141,17 +142,17 @@ func (w *waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting
 }
 
 // isDeaf reports whether wake-ups from the gate are known not to arrive.
-func (w *waiter) isDeaf() bool {
-	return w.locker.nodes.Node(w.gate).Listener.Polling() != nil || w.caller.List.HasMissedTurn()
+func (w *Waiter) isDeaf() bool {
+	return w.advisers.Nodes.Node(w.gate).Listener.Polling() != nil || w.caller.List.HasMissedTurn()
 }
 
 // listenAt makes the waiter listen for wake-ups from the given gate instead of its previous gate. With NoGate, the
 // waiter stops listening.
-func (w *waiter) listenAt(gate int) {
+func (w *Waiter) listenAt(gate int) {
 	if gate == w.gate {
 		return
 	}
-	nodes := w.locker.nodes
+	nodes := w.advisers.Nodes
 	if w.gate != lease.NoGate {
 		nodes.Node(w.gate).Listener.Quit()
 	}
@@ -163,7 +164,7 @@ func (w *waiter) listenAt(gate int) {
 
 // sleep blocks until d has passed, a notice is due, or ctx or Close ends the call. It reports whether a notice ended
 // the sleep. Once the time to wait is over, sleep ignores notices, because ctx is about to end the call.
-func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
+func (w *Waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	place := w.caller.List
@@ -185,21 +186,19 @@ func (w *waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 			return false
 		case <-w.ctx.Done():
 			return false
-		case <-w.locker.nodes.Context().Done():
+		case <-w.advisers.Nodes.Context().Done():
 			return false
 		}
 	}
 }
 
-// announce calls Trace.Waiting when the caller starts to wait, and before each further stretch of waiting. d is the
-// planned length of the stretch, or 0 if the caller is queued or follows a poller.
-func (w *waiter) announce(d time.Duration, gate int) {
-	info := WaitInfo{Key: w.request.keys[0], Attempts: w.attempts, Delay: d}
+// announce tells of a stretch of waiting.
+func (w *Waiter) announce(d time.Duration, gate int) {
+	name := ""
 	if gate != lease.NoGate {
-		info.Gate = w.locker.nodes.Node(gate).Name
+		name = w.advisers.Nodes.Node(gate).Name
 	}
-	w.locker.observer.waitsFor(w.ctx, info, !w.announced)
-	w.announced = true
+	w.events.Waiting(w.attempts, d, name)
 }
 
 const (
@@ -211,8 +210,8 @@ const (
 )
 
 // nextReport returns a channel that tells a sleeping caller to report again, or nil without OnWait.
-func (w *waiter) nextReport() <-chan time.Time {
-	if w.request.onWait == nil {
+func (w *Waiter) nextReport() <-chan time.Time {
+	if !w.reports {
 		return nil
 	}
 	return time.After(reportPeriod)
@@ -220,23 +219,35 @@ func (w *waiter) nextReport() <-chan time.Time {
 
 // report calls OnWait with the reason for waiting, if the class of that reason has changed since the last call. During
 // an outage it also calls OnWait once every outageReportPeriod.
-func (w *waiter) report(failure *lease.Failure) {
-	if w.request.onWait == nil {
+func (w *Waiter) report(failure *lease.Failure) {
+	if !w.reports {
 		return
 	}
 	if failure.Denied {
-		failure = cmp.Or(w.locker.outage(&w.request), failure)
+		failure = cmp.Or(w.outage(), failure)
 	}
-	now, class := w.now(), ErrNoQuorum
-	if failure.Denied {
-		class = ErrHeld
-	}
-	isOutageDue := class == ErrNoQuorum && now.Since(w.reportedAt) >= outageReportPeriod
-	if class == w.reported && !isOutageDue {
+	now := w.now()
+	isOutageDue := !failure.Denied && now.Since(w.reportedAt) >= outageReportPeriod
+	if w.reported != nil && w.reported.Denied == failure.Denied && !isOutageDue {
 		return
 	}
-	w.reported, w.reportedAt = class, now
-	s := shield{name: "OnWait", log: w.locker.cfg.logger} // a panic would leave the local queue blocked
-	defer s.catch()
-	(*w.request.onWait)(w.locker.requestError(&w.request, failure.After(now.Since(w.begin))))
+	w.reported, w.reportedAt = failure, now
+	w.events.Report(failure)
+}
+
+// outage returns a failure if too few nodes could vote now, and otherwise nil. A refusal by the gate says nothing about
+// the other nodes, so without this check a standby that could never take over would look healthy.
+func (w *Waiter) outage() *lease.Failure {
+	nodes, f := w.advisers.Nodes, &lease.Failure{Op: lease.OpAcquire, TTL: w.request.TTL}
+	for i, n := range nodes.All() {
+		err := cmp.Or(n.Err(), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
+		if err != nil {
+			f.Tally.Failed++
+		}
+		f.Reasons = append(f.Reasons, cmp.Or(err, round.ErrNotAsked))
+	}
+	if nodes.Len()-f.Tally.Failed >= nodes.Quorum {
+		return nil
+	}
+	return f
 }

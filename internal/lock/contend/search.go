@@ -1,4 +1,4 @@
-package redlock
+package contend
 
 import (
 	"context"
@@ -24,7 +24,7 @@ type search struct {
 	check gateCheck
 
 	// via is the route of the next round.
-	via route
+	via Route
 
 	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
 	// either the first sampleSize candidates or all candidates. The field is nil until the search needs the list, for
@@ -34,29 +34,20 @@ type search struct {
 	surveyed bool
 }
 
-// searchPermit runs rounds until it wins a permit, or until no permit is left that the caller could get.
-func (l *Locker) searchPermit(ctx context.Context, q *request, via route) (*Lock, *lease.Failure) {
-	s := search{check: l.newGateCheck(q, via.checkBy), via: via}
-	if via.Way == lease.Direct {
+// begin prepares the first round. The search goes on until it wins a permit, or none is left that the caller could get.
+func (s *search) begin() {
+	nodes := s.check.advisers.Nodes
+	if s.via.Way == lease.Direct {
 		s.via.Way = lease.GateFirst
-		s.via.Gate = l.nodes.ConnectedGate(s.check.keys[0], l.nodes.Now())
+		s.via.Gate = nodes.ConnectedGate(s.check.keys[0], nodes.Now())
 	}
 	switch {
-	case via.Way == lease.OnItsTurn:
+	case s.via.Way == lease.OnItsTurn:
 		// The gate has named the permit.
-	case q.permits > sampleSize && !via.offersAll:
-		s.via.Permits = withFirst(s.sample(), via.Permits)
+	case s.check.permits > sampleSize && !s.via.offersAll:
+		s.via.Permits = withFirst(s.sample(), s.via.Permits)
 	default:
 		s.offer(s.all())
-	}
-	for {
-		k, failure := l.runRounds(ctx, q, s.via.Route)
-		if failure == nil || failure.Cause != nil {
-			return k, failure
-		}
-		if final := s.next(ctx, failure); final != nil {
-			return nil, final
-		}
 	}
 }
 
@@ -69,7 +60,7 @@ func (s *search) sample() []int {
 	c := &s.check
 	permits := make([]int, 0, sampleSize)
 	for largest := c.permits - sampleSize; largest < c.permits; largest++ {
-		permit := c.locker.nodes.Chance.IntN(c.owner, largest+1)
+		permit := c.advisers.Nodes.Chance.IntN(c.owner, largest+1)
 		if slices.Contains(permits, permit) {
 			permit = largest
 		}
@@ -104,7 +95,7 @@ func (s *search) offer(permits []int) {
 // returns the failure that ends the search. The results of afterRefusal and afterSurvey mean the same.
 func (s *search) next(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	switch {
-	case s.check.isOver():
+	case f.Cause != nil, s.check.isOver():
 		return f
 	case s.via.Way == lease.OnItsTurn: // the caller goes back to waiting, and tries again from there
 		return f
@@ -150,7 +141,7 @@ func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) (final *lea
 		}
 		return f
 	}
-	if s.check.locker.nodes.Len() == 1 || !s.via.doubtsGate(f) {
+	if s.check.advisers.Nodes.Len() == 1 || !s.via.doubtsGate(f) {
 		return f
 	}
 	return s.afterSurvey(ctx, f)
@@ -159,7 +150,7 @@ func (s *search) afterRefusal(ctx context.Context, f *lease.Failure) (final *lea
 // passToVoter handles a gate whose vote is withheld: it makes the next node that can vote the gate of this search. It
 // reports whether it has changed the gate.
 func (s *search) passToVoter(f *lease.Failure) bool {
-	nodes := s.check.locker.nodes
+	nodes := s.check.advisers.Nodes
 	if _, withheld := f.Reasons[s.via.Gate].(nodeset.WithheldError); !withheld {
 		return false
 	}
@@ -170,7 +161,7 @@ func (s *search) passToVoter(f *lease.Failure) bool {
 // changeGate lets another node choose the permit: the first node, in the key's order of gates, for which fits returns
 // true. It reports whether it has found a node. The waiting list stays at the former gate.
 func (s *search) changeGate(fits func(*nodeset.Node) bool) bool {
-	nodes := s.check.locker.nodes
+	nodes := s.check.advisers.Nodes
 	other := func(n *nodeset.Node) bool { return n.Index != s.via.Gate && fits(n) }
 	gate := nodes.GateAmong(s.check.keys[0], other)
 	if !other(nodes.Node(gate)) {

@@ -1,0 +1,16 @@
+// Package contend decides when and how a caller asks again for a key that others want too. It never runs a round, and
+// never sees a lock. The root package asks an adviser for a route, asks the nodes by that route, and hands back the
+// failure. The adviser answers with another route, or with the failure that ends the call.
+//
+//	Waiter   plans the attempts of a call that waits (waiter.go, sleep.go)
+//	Tie      plans the attempts after rivals have split the votes (tie.go)
+//	Attempt  plans the rounds of a waiter (gate.go), a permit (search.go) or a reader (reader.go)
+//
+// A plain first attempt needs no adviser.
+//
+// # Why an audit may skip this package
+//
+// Whatever the route, a lock needs the votes of a quorum, which package round counts. So a mistake here costs speed or
+// fairness, but not exclusion. The one exception is the number of a permit, which must be below the caller's limit. Only
+// search.sample and gateCheck.shuffled draw these numbers, and package waiting checks the number that a wake-up names.
+package contend

@@ -1,0 +1,93 @@
+package contend
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// Callers that ask for a free key at the same moment may split the votes, so that all of them fail. For one node
+// timeout, they then try again through a gate: they all ask the same node first, and ask the other nodes only if the
+// gate grants, so one caller gets ahead. The refusals may also come from a holder whose token is missing on some nodes,
+// so the callers look for a holder before each attempt. The gate of a tie is the voter with the largest run_id, so
+// callers agree on it whatever names they have for the nodes.
+
+// Tie plans the attempts after one that has split the votes. Only the goroutine of the call uses it.
+type Tie struct {
+	advisers *Advisers
+	request  Request
+	trip     time.Duration // how long the round took that has split the votes
+	end      clock.Instant
+	tries    int
+}
+
+// NewTie returns the adviser for a call whose attempt has ended in this failure.
+func (a *Advisers) NewTie(q Request, f *lease.Failure) Tie {
+	return Tie{advisers: a, request: q, trip: f.RoundTime, end: a.Nodes.Now().Add(a.lingerFor(q.TTL))}
+}
+
+// Next returns the route of the attempt after one that has failed. It returns the failure that ends the call instead if
+// it finds a holder, if the attempt has failed for another reason than a tie, or if time has run out.
+func (t *Tie) Next(ctx context.Context, f *lease.Failure) (_ Route, final *lease.Failure) {
+	nodes, q, try := t.advisers.Nodes, &t.request, t.tries
+	t.tries++
+	if !mayBeUnsettled(f) {
+		return Route{}, f
+	}
+	patience := max(t.trip+t.trip/2, time.Millisecond) // a hung node must not use up the time for the tie
+	if t.findsHolder(ctx, f.Key, min(patience, t.end.Left(nodes.Now()))) {
+		return Route{}, f.AsDenied()
+	}
+	if try > 0 {
+		longest, jitter := t.advisers.lingerFor(q.TTL)/8, nodes.Chance.Float64("")
+		_ = nodes.Sleep(ctx, waiting.Backoff(max(t.trip, time.Millisecond)/2, longest, try-1, jitter))
+	}
+	if err := nodes.Err(ctx); err != nil {
+		return Route{}, f.WithCause(err)
+	}
+	if try > 0 && t.end.Over(nodes.Now()) {
+		return Route{}, f
+	}
+	via := lease.Route{Way: tieWay(q, try), Gate: nodes.TieGate(f.Key, q.Request, nodes.Now())}
+	return Route{Route: via, doubtsGate: always, checkBy: t.end}, nil
+}
+
+// mayBeUnsettled reports whether the refusals in an attempt may come from the attempts of rivals.
+func mayBeUnsettled(f *lease.Failure) bool {
+	if f.Cause != nil || f.IsWritersTurn() {
+		return false
+	}
+	return f.Denied || f.IsTie()
+}
+
+// findsHolder surveys the nodes, and reports whether every permit of key has a holder on a quorum. key is the name as
+// stored on the nodes. For a reader, other readers do not count as holders.
+func (t *Tie) findsHolder(ctx context.Context, key string, timeout time.Duration) bool {
+	except := wire.Free
+	if t.request.Shared {
+		except = wire.HolderOf(wire.Readers)
+	}
+	return t.advisers.Nodes.AreHeld(ctx, wire.PermitNames(wire.KeyOf(key), t.request.Permits), except, timeout)
+}
+
+// tieWay returns the way in which a retry asks the nodes; try counts from 0. Every fourth retry bypasses the gate,
+// because the gate may keep a dead token (gate.go).
+func tieWay(q *Request, try int) lease.Way {
+	passes := try%4 == 3
+	switch {
+	case q.Permits > 1: // no need to bypass the gate: the search for a permit checks it (search.go)
+		return lease.GateFirst
+	case q.Shared && passes:
+		return lease.WithVeto
+	case q.Shared:
+		return lease.GateFirst
+	case passes:
+		return lease.PastGate
+	default:
+		return lease.Tiebreak
+	}
+}
