@@ -5,25 +5,12 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/dropin"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 )
 
-// This file exists only for contrib/redsync. Package dropin documents the functions that are set here.
-
-func init() {
-	memory := new(guard.Memory)
-	dropin.ThroughClients = func(timeout time.Duration) any {
-		return Option(func(c *config) { c.throughClients, c.nodeTimeout, c.memory = true, timeout, memory })
-	}
-	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
-	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
-	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
-		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
-	}
-}
+// This file exists only for contrib/redsync. Package dropin says what it needs, and seam.go hands that over.
 
 // timeoutOf returns how long a round of an acquire waits for the nodes.
 func (l *Locker) timeoutOf(q *request) time.Duration {

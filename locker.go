@@ -7,14 +7,11 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
-	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -204,19 +201,3 @@ func (l *Locker) Close() error {
 func (l *Locker) enter() bool { return !l.isZero() && l.nodes.Enter() }
 
 func (l *Locker) isZero() bool { return l.nodes == nil }
-
-// The tests of this module reach behind the public API only through these.
-func init() {
-	seam.Scripts = scripts
-	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
-		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })
-	}
-	seam.WithChance = func(source chance.Source) any {
-		return Option(func(c *config) { c.chance = source })
-	}
-	seam.LayersOf = func(locker any) seam.Layers {
-		l := locker.(*Locker)
-		return seam.Layers{Nodes: l.nodes, Leases: l.leases, Lines: l.lines}
-	}
-	seam.LeaseOf = func(lock any) *lease.Lease { return &lock.(*Lock).lease }
-}

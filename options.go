@@ -226,10 +226,6 @@ func WithTLS(settings *tls.Config) Option {
 	}
 }
 
-func init() {
-	address.WithSecrets = func(secrets []address.Secrets) any { return Option(func(c *config) { c.secrets = secrets }) }
-}
-
 // WithTrace sets functions to call when things happen. The Trace is copied.
 func WithTrace(t *Trace) Option {
 	return func(c *config) {

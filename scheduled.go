@@ -45,10 +45,6 @@ const (
 	lastRetries = 2 * time.Second
 )
 
-func init() {
-	jobretry.Option = func(call *jobretry.Call) any { return AcquireOption(func(c *acquireConfig) { c.job = call }) }
-}
-
 var errScheduledWaits = errors.New("redlock: Scheduled: a call that waits would run the job on every instance in turn; " +
 	"use TryDo or TryAcquire")
 

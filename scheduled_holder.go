@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/deadtoken"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
@@ -21,10 +20,6 @@ import (
 
 // watchTime is how long another instance gets for its rollback, which normally takes up to two node timeouts.
 const watchTime = time.Second
-
-func init() {
-	deadtoken.Of = func(locker any) *deadtoken.Record { return locker.(*Locker).cfg.dead }
-}
 
 // noteFailedAttempt records the token of an attempt, if it could pass for a holder.
 func (l *Locker) noteFailedAttempt(k *Lock, q *request) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
@@ -37,7 +38,7 @@ func (s Settings) Open(opts ...redlock.Option) (*redlock.Locker, error) {
 	if settings != nil {
 		opts = append(opts, redlock.WithTLS(settings))
 	}
-	l, err := redlock.Open(s.Nodes, append(opts, address.WithSecrets(secrets).(redlock.Option))...)
+	l, err := redlock.Open(s.Nodes, append(opts, seam.WithSecrets(secrets).(redlock.Option))...)
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}
 	}

@@ -1,6 +1,5 @@
-// Package seam gives this module's tests the little that the public API does not offer. Package redlock sets
-// the variables when it is initialized, and never reads them. Because it imports this package, its types
-// appear here as any.
+// Package seam gives this module's tools and tests the little that the public API does not offer. Package redlock sets
+// the variables when it is initialized. Because it imports this package, its types appear here as any.
 package seam
 
 import (
@@ -8,9 +7,12 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/lock/deadtoken"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -19,9 +21,16 @@ type Layers struct {
 	Nodes  *nodeset.Set
 	Leases *lease.Table
 	Lines  *waiting.Lines
+	Dead   *deadtoken.Record
 }
 
 var (
+	// WithSecrets returns a redlock.Option for Open, with the secrets of each URL.
+	WithSecrets func(secrets []address.Secrets) any
+
+	// AsJob returns the redlock.AcquireOption by which the command uses the retries of Scheduled.
+	AsJob func(*jobretry.Call) any
+
 	// WithClocks returns a redlock.Option that replaces the clock for elapsed time, and that for the time of day.
 	WithClocks func(now func() clock.Instant, wallClock func() time.Time) any
 

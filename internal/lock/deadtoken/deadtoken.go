@@ -10,9 +10,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
-// Of returns the Record of a *redlock.Locker, for the command. Package redlock sets it when it is initialized.
-var Of func(locker any) *Record
-
 // A Record keeps at least this many of the latest tokens, and at most twice as many. Age is no reason to forget a token,
 // because the command that stores it can arrive at any time.
 const (

@@ -33,7 +33,3 @@ type Call struct {
 	// IsOutage reports whether an ErrHeld may be the result of an outage, and should be retried too.
 	IsOutage func(refusal error) bool
 }
-
-// Option returns the redlock.AcquireOption for a Call. Package redlock sets it, and imports this package, so the type
-// appears here as any.
-var Option func(*Call) any

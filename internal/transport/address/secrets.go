@@ -20,10 +20,6 @@ type Secrets struct {
 	Certificates     func(settings *tls.Config) // sets the authorities and the client certificate
 }
 
-// WithSecrets returns a redlock.Option for Open, with the secrets of each URL. It is for the tools of this module.
-// Package redlock sets it, and imports this one, so the type of the option cannot be named here.
-var WithSecrets func(secrets []Secrets) any
-
 // followPassword makes new connections to one server use the latest password that this server has accepted. A password
 // may reach the client before the server has it, or be read while it is half written, so it is tried before it replaces
 // the former one.

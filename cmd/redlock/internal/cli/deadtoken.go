@@ -7,13 +7,13 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/deadtoken"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // MayBeOwnRefusal reports whether err may be a refusal by the token of an earlier attempt of l, which a node has executed
 // although the attempt timed out. The token may be gone by now, so only another holder rules that out.
 func MayBeOwnRefusal(l *redlock.Locker, keys []string, h Holders, err error) bool {
-	if !errors.Is(err, redlock.ErrHeld) || deadtoken.Of(l).IsEmpty() {
+	if !errors.Is(err, redlock.ErrHeld) || seam.LayersOf(l).Dead.IsEmpty() {
 		return false
 	}
 	mayBeFree := func(s *redlock.State) bool { return !s.Held || isOwnDeadToken(l, s) }
@@ -38,5 +38,5 @@ func blockedByOwnToken(l *redlock.Locker, found [][]*redlock.State) error {
 }
 
 func isOwnDeadToken(l *redlock.Locker, s *redlock.State) bool {
-	return deadtoken.Of(l).Has(s.Token, clock.Now())
+	return seam.LayersOf(l).Dead.Has(s.Token, clock.Now())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // try acquires the lock without waiting for a running command. It does wait out the last moment of
@@ -54,7 +55,7 @@ func (r *run) tryThroughOutage(ctx context.Context, begun time.Time) (*redlock.L
 	if isLate {
 		call.Late = time.Since(begun)
 	}
-	options = append(options, jobretry.Option(&call).(redlock.AcquireOption))
+	options = append(options, seam.AsJob(&call).(redlock.AcquireOption))
 	lock, err := r.locker.TryAcquireAll(ctx, r.keys, r.ttl, options...)
 	if call.Late > 0 {
 		r.keptUntil = begun.Add(r.minHold)

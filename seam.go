@@ -1,0 +1,46 @@
+package redlock
+
+import (
+	"context"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/dropin"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/transport/address"
+)
+
+// This file has every way behind the public API. The module's tools, tests and adapters need a few things that users should
+// not get. They find them in the packages seam and dropin, whose variables are set here because those packages cannot
+// import this one. The library never reads these variables.
+
+func init() {
+	seam.WithSecrets = func(secrets []address.Secrets) any { return Option(func(c *config) { c.secrets = secrets }) }
+	seam.AsJob = func(call *jobretry.Call) any { return AcquireOption(func(c *acquireConfig) { c.job = call }) }
+	seam.Scripts = scripts
+	seam.WithClocks = func(now func() clock.Instant, wallClock func() time.Time) any {
+		return Option(func(c *config) { c.now, c.wallClock = now, wallClock })
+	}
+	seam.WithChance = func(source chance.Source) any {
+		return Option(func(c *config) { c.chance = source })
+	}
+	seam.LayersOf = func(locker any) seam.Layers {
+		l := locker.(*Locker)
+		return seam.Layers{Nodes: l.nodes, Leases: l.leases, Lines: l.lines, Dead: l.cfg.dead}
+	}
+	seam.LeaseOf = func(lock any) *lease.Lease { return &lock.(*Lock).lease }
+
+	memory := new(guard.Memory)
+	dropin.ThroughClients = func(timeout time.Duration) any {
+		return Option(func(c *config) { c.throughClients, c.nodeTimeout, c.memory = true, timeout, memory })
+	}
+	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
+	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
+	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
+		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
+	}
+}
