@@ -1,4 +1,4 @@
-package redlock_test
+package api
 
 import (
 	"context"
@@ -142,8 +142,8 @@ func TestAHoldThatOneNodeKeepsTooLongSkipsNoJobInAStall(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		instances := connect(t, 1, w.OpenDefault)
 		w.Nodes[0].Store("report", wire.Released("web1", wire.NewToken("web1")), time.Minute)
-		stall(w.Nodes[1])
-		stall(w.Nodes[2])
+		muteBriefly(w.Nodes[1])
+		muteBriefly(w.Nodes[2])
 		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
 	})
 }

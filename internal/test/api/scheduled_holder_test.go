@@ -1,4 +1,4 @@
-package redlock_test
+package api
 
 import (
 	"context"
@@ -35,7 +35,7 @@ func strand(f *world.Node, d time.Duration, fault func(*world.Node)) {
 	})
 }
 
-func stall(f *world.Node) {
+func muteBriefly(f *world.Node) {
 	f.Mute()
 	time.AfterFunc(300*time.Millisecond, f.Resume)
 }
@@ -45,10 +45,10 @@ func TestAJobIsNeverSkippedForADeadTokenOfItsOwnLocker(t *testing.T) {
 		fault   func(*world.Node)
 		earlier redlock.AcquireOption // of a call before the tick
 	}{
-		"a stall":             {fault: stall},
+		"a stall":             {fault: muteBriefly},
 		"a broken connection": {fault: (*world.Node).Cut},
-		"an earlier tick":     {stall, redlock.Scheduled(0, 0)},
-		"an earlier lock":     {stall, redlock.AutoRenew()},
+		"an earlier tick":     {muteBriefly, redlock.Scheduled(0, 0)},
+		"an earlier lock":     {muteBriefly, redlock.AutoRenew()},
 	} {
 		for rollback, runs := range map[time.Duration]bool{6 * time.Second: true, time.Minute: false} {
 			for _, n := range []int{1, 3} {
@@ -88,8 +88,8 @@ func TestTheTokenOfAFailedReleaseIsARunOnlyWithinItsHold(t *testing.T) {
 	})
 }
 
-// failOnce makes the first attempt of a job meet an outage. The second follows 250 ms later.
-func failOnce(nodes redlocktest.Set) {
+// failFirstAttempt makes the first attempt of a job meet an outage. The second follows 250 ms later.
+func failFirstAttempt(nodes redlocktest.Set) {
 	nodes.Fail("BUSY")
 	time.AfterFunc(10*time.Millisecond, func() { nodes.Fail("") })
 }
@@ -110,7 +110,7 @@ func TestTheDeadTokenOfAnotherInstanceDoesNotPassForARun(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 1)
 		instances := connect(t, 3, nodes.Locker)
 		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), jobTTL).Err())
-		failOnce(nodes)
+		failFirstAttempt(nodes)
 		time.AfterFunc(900*time.Millisecond, nodes.Forget)
 		require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed))
 	})
@@ -131,7 +131,7 @@ func TestARunThatEndsWhileItIsWatchedIsNotRepeated(t *testing.T) {
 			require.NoError(t, err)
 			defer time.AfterFunc(test.lasts, func() { _ = lock.Release(t.Context()) }).Stop()
 			time.Sleep(test.late)
-			failOnce(nodes)
+			failFirstAttempt(nodes)
 			begun := time.Now().Add(250 * ms)
 			require.ErrorIs(t, instances[1].TryDo(t.Context(), "report", jobTTL, succeed, scheduled), redlock.ErrHeld, name)
 			require.WithinDuration(t, begun.Add(test.skipsIn), time.Now(), 10*ms, name)
@@ -146,9 +146,9 @@ func TestASkipStaysSilentIfTheWatchIsCutShort(t *testing.T) {
 		require.NoError(t, nodes[0].Client().Set(t.Context(), "report", wire.NewToken("web1"), jobTTL).Err())
 		ctx, cancel := context.WithTimeout(t.Context(), 350*time.Millisecond)
 		defer cancel()
-		failOnce(nodes)
+		failFirstAttempt(nodes)
 		require.Zero(t, tick(ctx, instances, "report", time.Hour, succeed), "by ctx")
-		failOnce(nodes)
+		failFirstAttempt(nodes)
 		time.AfterFunc(350*time.Millisecond, nodes.Hang)
 		require.Zero(t, tick(t.Context(), instances, "report", time.Hour, succeed), "by an outage")
 	})
