@@ -1,4 +1,4 @@
-// Package promises checks docs/stability.md against the real code of the commits that the page names.
+// Package promises checks docs/stability.md against the real code of the commits in .ci/promises.txt.
 // Its tests are skipped unless ".ci/run promises" has prepared those commits.
 package promises
 
