@@ -174,6 +174,7 @@ type (
 	Severity   = check.Severity
 )
 
+// These are the values of a Finding's Severity, from the mildest to the gravest.
 const (
 	Info     = check.Info
 	Warning  = check.Warning

@@ -148,14 +148,8 @@ func WithFenceLife(d time.Duration) Option {
 type GuardMode uint8
 
 const (
-	// GuardAuto is the default. A node has no vote until it has run for the guard window.
-	//
-	// There is one exception. Nodes that all started within about a second of each other, as in a new
-	// deployment or after a power cut, vote two seconds after they take commands. Calls wait for
-	// that, and holders restore their keys meanwhile. A holder that is paused or cut off for longer,
-	// or whose Locker is closed, is not protected then. A single node always falls under this
-	// exception. For a Sentinel set, and through clients that hide their connections, it applies only at
-	// the first contact.
+	// GuardAuto is the default. A node has no vote until it has run for the guard window. Only nodes that have all
+	// started together vote sooner, so that a new deployment need not wait.
 	GuardAuto GuardMode = iota
 
 	// GuardStrict makes no exception for nodes that were started together. Its guard window also
@@ -167,15 +161,9 @@ const (
 	// keep every write.
 	GuardOff
 
-	// GuardBrief withholds a vote for only two seconds after any restart or failover, and calls wait for
-	// that. Holders restore their keys meanwhile; one that is paused or cut off for longer is not
-	// protected. It is for a single Sentinel set, Cluster or managed server, where GuardAuto would refuse
-	// locks for a TTL. Independent nodes do not need it.
-	//
-	// The two seconds begin when the server has loaded its data, and a server does not tell when that
-	// was. If it may have loaded any, each new Locker therefore waits up to two seconds once, until the
-	// server has run for the guard window. A Locker that is opened after a failover cannot see it, and
-	// does not wait for the holders.
+	// GuardBrief treats every restart and failover like that of nodes that have started together, and so does not protect
+	// a holder that is paused or cut off meanwhile. It is for a single Sentinel set, Cluster or managed server, where
+	// GuardAuto would refuse locks for a TTL.
 	GuardBrief
 )
 
@@ -187,23 +175,13 @@ const (
 // twice the drift allowance. A Locker also restores the keys of its held locks on a node that has
 // restarted.
 //
-// A new Locker knows only the nodes' uptimes, so it may wait where a running one would not:
+// In a Cluster, the guard withholds only the votes on slots that may have lost keys. After a failover, the window counts
+// from when the Locker meets the new server. The manual has the [exception and the limits].
 //
-//   - If one node restarts while the others are younger than the guard window, it waits until a quorum is old enough.
-//   - After a common start, and while the nodes are younger than the guard window, it waits two seconds if a
-//     node is missing or the nodes do not report when they began to accept commands. They do not if they have loaded
-//     data, use an append-only file, predate Redis 7 or are Clusters.
-//   - A node whose clock is set back looks restarted, so start the time service before the server.
+// The guard recognises a node by the run_id in INFO. If a node has never told one and refuses that for good, its votes
+// count all the same; NodeStats.Unguarded, the log and Check report that. Any other node has no vote until it tells it.
 //
-// In a Cluster, the guard withholds only the votes on slots that may have lost keys, and a planned failover
-// normally loses none. docs/sentinel-cluster.md says what each kind of maintenance costs.
-//
-// The guard recognises a node by its run_id. It reads the run_id from INFO on every new connection.
-// If a client given to New hides its connections (see New), the guard reads it with every batch of
-// calls. After a failover, the window counts from when the Locker meets the new server.
-// If a node has never told a run_id and refuses that for good, its votes count although the guard cannot
-// notice its restarts; NodeStats.Unguarded, the log and Check report that. After any other error, and if
-// a node stops telling its run_id, it has no vote until it tells it.
+// [exception and the limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#restarts
 func WithRestartGuard(mode GuardMode) Option { return func(c *config) { c.guard = mode } }
 
 // WithMaxTTL is the longest TTL that any client uses on these nodes, for the restart guard. Set it

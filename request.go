@@ -219,21 +219,9 @@ func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = 
 // own token and TTL, so one that crashes is gone after its TTL even while others renew.
 //
 // Readers and writers take turns like all callers of Acquire, and readers that are next in line get the key together.
-// Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. A writer that does not
-// wait, or belongs to another library, has no turn, and gets the key only if it finds no reader. A writer with several
-// keys has a turn at only one key at a time, so readers of its other keys can starve it. Besides a quorum, a reader
-// needs an answer from the node that keeps track of waiting writers; see the [time limits].
-//
-// Turns have these further limits, none of which admits a reader beside a writer:
-//
-//   - If readers and a writer are woken within one round trip, either may win. A reader also loses its turn if it
-//     reaches a node that it needs before the holder's release does.
-//   - A writer can lose its turn if it stalls for a second, or if the node that keeps track of it restarts or does not
-//     answer a reader in time.
-//   - A writer that freezes or crashes while it waits keeps readers out for about 2.3 s, and each further such writer
-//     adds a second. A writer whose connection has closed is skipped, unless it was polling or the node is a Cluster.
-//   - A refused reader occupies a node for a moment if the writer's key is missing there. If many processes try all the
-//     time instead of waiting, the writer never finds that node free, and loses its lock when another node fails.
+// Once a writer waits, later readers wait behind it, or get ErrHeld from TryAcquire and TryDo. Turns have [rare limits],
+// none of which admits a reader beside a writer. Besides a quorum, a reader needs an answer from the node that keeps
+// track of waiting writers; see the [time limits].
 //
 // Do, TryDo and Lock.Context give a reader a ctx. A second reader of the key whose ctx descends from that ctx does not
 // wait for writers while the first reader holds the key. With any other ctx, a reader that acquires its key a second
@@ -243,6 +231,7 @@ func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = 
 // several keys and Lead are refused with this option, and Resume takes the token of a reader only with KeepToken.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
+// [rare limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#waiting
 func Shared() AcquireOption { return func(c *acquireConfig) { c.shared = true } }
 
 // checkReader returns an error if the options, or the number of keys, are not allowed for a reader.

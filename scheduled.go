@@ -17,19 +17,18 @@ import (
 // maxHold is as for [MaxHold], and ends a job that hangs. Make it shorter than the interval too.
 // Zero turns either off.
 //
-// [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. Any exclusive
-// lock of this library looks like a run, so give the job a key of its own. A token that this Locker has left behind in an
-// outage never does. The call does not wait for a running job. But if it has met an outage itself, or the key is about to
-// expire, it watches another instance's token for up to a second, and retries if that goes without leaving a hold.
+// [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. Any other
+// holder of the key is taken for the job, so give the job a key of its own. The call does not wait for a running job.
 //
-// While it finds neither a run nor a free key, the call retries for ten seconds. If the restart guard is in the way,
-// these count from the end of its pause. The retries never take more than a quarter of minHold, so a longer pause is not
-// waited for, and they do not move the end of the hold. After that the job may have run nowhere, and the error is an
-// [ErrNotAcquired] that gives the reason, such as [ErrNoQuorum], readers, or an attempt that timed out. A lock of another
-// library gives such an error without retries, because it may be the same job; errors.As then finds the refusal.
+// In an outage the call [retries] for at most a quarter of minHold. If it gets neither the key nor a sign of the job, the
+// job may have run nowhere, and the error is an [ErrNotAcquired] that gives the reason. If that is another library's lock,
+// errors.As finds the refusal. Some faults can [repeat or skip a job].
 //
 // MinHold, MaxHold, Shared, Permits, Reentrant and several keys are refused beside this option. Calls that wait, and
 // Resume, refuse it.
+//
+// [retries]: https://github.com/redlock-go/redlock/blob/main/docs/jobs.md#scheduled-jobs
+// [repeat or skip a job]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#when-a-finished-job-can-run-again
 func Scheduled(minHold, maxHold time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.scheduled, c.minHold, c.maxHold = true, minHold, maxHold }
 }

@@ -44,7 +44,7 @@
 //
 // The lock is the real one. A node is a miniredis, a Redis server written in Go, behind connections
 // in memory. It says that it was started 30 days ago, so its votes count at once. After a restart
-// they do not count for one TTL, or for two seconds if all nodes restart together: see
+// they do not count for one TTL, unless all nodes restart together: see
 // redlock.WithRestartGuard. Holders restore their keys after a restart, so use Hang, Stop or Forget
 // to make them lose a lock.
 //

@@ -19,4 +19,6 @@
 //	handshake  dial, log in and greet
 //	pipeline   commands through go-redis, and the errors and panics of hooks
 //	lookup     slow name servers, and the name behind a connection
+//
+// internal/test/e2e/undocumented_test.go tests what the layer assumes of go-redis and the servers beyond their manuals.
 package transport

@@ -127,7 +127,7 @@ func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Durat
 // longest returns for how long other clients may have stored the key of r.
 func (s *Settings) longest(r Request) time.Duration {
 	longest := max(r.TTL, s.MaxTTL)
-	if s.Strict {
+	if s.Strict { // only then, because it refuses a job for hours after a restart
 		longest = max(longest, r.MinHold)
 	}
 	return longest

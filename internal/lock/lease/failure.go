@@ -40,7 +40,7 @@ const (
 // Failure says why an operation found no quorum, and what its caller needs for the next try.
 //
 // A Failure does not change once it has been returned, so code that has more to add makes a copy. The one exception
-// is [Failure.Complete], which sets the two facts that are known only at the end of an attempt.
+// is Elapsed, which the root package sets at the end of an attempt or a query.
 type Failure struct {
 	Op        Op
 	TTL       time.Duration

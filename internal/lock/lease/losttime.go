@@ -9,7 +9,9 @@ import (
 )
 
 // If this machine is paused together with its clock, or its clock is being slowed down, keys expire sooner than their
-// holders believe. Renewals and the wall clock reveal the lost time.
+// holders believe. Renewals and the wall clock reveal the lost time. A single node with too little time left is reported
+// but keeps its vote, because withholding it would refuse free keys. If a quorum has too little, or the wall clock jumps
+// ahead, each lock's validity is shortened to how long a quorum keeps its key, and locks with AutoRenew are renewed.
 
 const (
 	watchPeriod = 500 * time.Millisecond

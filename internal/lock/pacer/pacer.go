@@ -1,5 +1,5 @@
-// Package pacer decides when automatic renewals are launched. While too many are in flight, the
-// others wait in a queue. The lock that ends first goes first.
+// Package pacer decides when automatic renewals are launched, because thousands of independent ones would flood the nodes
+// and time out together. While too many are in flight, the others wait in a queue. The lock that ends first goes first.
 //
 //	if !p.Enter() {
 //		p.Wait(lock, ends)

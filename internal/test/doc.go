@@ -1,0 +1,39 @@
+// Package test has no code. It is the map of the tests that are not beside their package, and of their rigs.
+//
+//	api, e2e        the public API in virtual time, and on real servers; files by subject
+//	sim             the simulator and its negative controls
+//	quiet           what a client costs when nothing fails
+//	promises        comparisons with released commits (.ci/run promises)
+//	docs            links, listings, the table of claims, and the walls between the layers
+//	powershell      the Windows script and the PowerShell examples, with stand-ins
+//
+//	world           the harness of api; it gets behind the API through package seam
+//	fakenode        nodes in memory with faults; luascript runs their scripts
+//	redistest       real servers, Sentinel sets and Clusters to start, secure, pause and kill
+//	resp, hook      the server's side of the protocol; a go-redis hook from a function
+//	dns, tempfile   a name server in memory; files that end with a test
+//	seeded, long    seeds for virtual time; the switches for long and slow tests
+//
+// # Environment
+//
+// Tests in virtual time get a new seed in each run, and a failure prints the command that repeats it. These variables
+// change what the tests do:
+//
+//	REDLOCK_LONG_TESTS=1       adds the long tests and gives the others their full size, as in CI
+//	REDLOCK_SEED=n             the seed for those tests
+//	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or a C compiler on Linux
+//	REDIS_SERVER=PATH:PATH     the server binaries to use; several mix versions
+//	SOAK_FOR=10m               the length of the soak test, and of other tests that keep real servers busy
+//	LIMITS=1                   adds measurements on real servers that need a quiet machine and minutes
+//	SIM_FROM=n, SIM_SEEDS=n    the simulator's first seed, and how many it runs
+//	SIM_PART=name, SIM_CONTROL=name the only episode to simulate; the negative control to switch on
+//	SIM_LOG=1                  prints the log of each simulated run
+//	REDSYNC_SEEDS=n            how many sequences compare the adapter with redsync
+//	REDLOCK_SCREENSHOTS=DIR    keeps the pictures from the long test of the benchmark's report in a browser
+//
+// # Coverage
+//
+// Most tests of the library are outside its packages, so measure their coverage with -coverpkg:
+//
+//	go test -coverprofile=cover.out -coverpkg=.,./internal/lock/... . ./internal/lock/... ./internal/test/api
+package test
