@@ -20,8 +20,8 @@
 //	acquire   TryAcquire → attempt → runRound  │ Acquire → [round] → Begin, or Rollback
 //	renewal   Renew                            │ renew → [round] → applyRenewal → healMissing
 //	          (automatic)                      │ planRenewal → onTimer → pacer → autoRenew → renew
-//	release   Release                          │ endByRelease → [round]; a node that fails is owed it
-//	restart   identify → Hooks.Started         │ Restore → healing; withheld keeps acquires away
+//	release   Release                          │ endByRelease → [round]; a node that misses it gets it later
+//	restart   identify → Hooks.Started         │ Restore → healing → checkGaps; withheld keeps acquires away
 //
-// model/README.md names the test and the function for each claim of docs/safety.md.
+// model/README.md names the test and the function for each rule and argument of docs/safety.md.
 package lock

@@ -1,16 +1,16 @@
 // Package transport is a Redis client for locks. It brings a command to one node and the answer back, and knows nothing
 // of votes or of other nodes. To check who may hold a key, you can skip this layer, and rely on the promises of [node].
 //
-// This package is the layer's door. [FromURLs] and [FromClients] decide how each node is reached: as a server, a Sentinel
+// This package is the way into the layer. [FromURLs] and [FromClients] decide how each node is reached: as a server, a Sentinel
 // set, a Cluster or a client that hides its connections. [Endpoint.NewNode] then assembles the node with its listener.
 //
 // The layer above also uses these packages:
 //
-//	node      when a call is sent: the queue, batches, the breaker and debts
+//	node      when a call is sent, when a node is down, and releases that it has missed
 //	address   URLs, client options, TLS and secrets that change
 //	slotdate  which slots of a Cluster may lack keys
 //
-// The others are behind the door, in internal. Each imports only those below it:
+// The others are in internal, where only this layer can import them. Each imports only those below it:
 //
 //	listener   wake-ups for waiters
 //	opaque     a client that hides its connections, as one server

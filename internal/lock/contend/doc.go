@@ -1,6 +1,6 @@
-// Package contend decides when and how a caller asks again for a key that others want too. It never runs a round, and
-// never sees a lock. The root package asks an adviser for a route, asks the nodes by that route, and hands back the
-// failure. The adviser answers with another route, or with the failure that ends the call.
+// Package contend decides when and how a caller asks again for a key that others want too. It never runs a round or changes
+// a lock. Its types are advisers: the root package asks one for a route, which is the order in which to ask the nodes,
+// runs the round, and hands back the failure. The adviser answers with another route, or with the failure that ends the call.
 //
 //	Waiter   plans the attempts of a call that waits (waiter.go, sleep.go)
 //	Tie      plans the attempts after rivals have split the votes (tie.go)

@@ -273,6 +273,25 @@ func TestReleaseIsNotALossWhereAMinorityForgot(t *testing.T) {
 	})
 }
 
+func TestALockEndsBeforeAnyNodeGetsItsRelease(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k, states := w.Hold(w.Open(), "orders", time.Minute), make(chan error, len(w.Nodes))
+		time.Sleep(time.Millisecond)
+		w.Each(func(f *world.Node) {
+			f.Fail(func(command string) string {
+				if strings.HasPrefix(command, "EVALSHA ") {
+					states <- k.Err()
+				}
+				return ""
+			})
+		})
+		require.NoError(t, k.Release(t.Context()))
+		for range w.Nodes {
+			require.ErrorIs(t, <-states, redlock.ErrReleased)
+		}
+	})
+}
+
 func TestReleaseComesBackAtTheNodeTimeoutWhenNoQuorumConfirms(t *testing.T) {
 	for ttl, timeout := range map[time.Duration]time.Duration{time.Minute: 200 * time.Millisecond, 400 * time.Millisecond: 100 * time.Millisecond} {
 		world.Run(t, 5, func(t *testing.T, w *world.World) {
@@ -284,7 +303,7 @@ func TestReleaseComesBackAtTheNodeTimeoutWhenNoQuorumConfirms(t *testing.T) {
 			begin := time.Now()
 			releasing := world.Go(func() error { return k.Release(t.Context()) })
 			time.Sleep(time.Millisecond)
-			require.ErrorIs(t, k.Err(), redlock.ErrReleased, "before any node has answered")
+			require.ErrorIs(t, k.Err(), redlock.ErrReleased, "before a quorum has answered")
 			err := <-releasing
 			require.Equal(t, timeout, time.Since(begin))
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)

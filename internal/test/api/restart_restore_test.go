@@ -346,6 +346,7 @@ func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
 			})
 		},
 	} {
+		grants := 0
 		for d := 900 * time.Millisecond; d < 2300*time.Millisecond; d += long.Size(5*37*time.Millisecond, 37*time.Millisecond) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				k, rival := w.Hold(w.Open(), "job", 20*time.Second, redlock.AutoRenew()), w.Open()
@@ -353,6 +354,7 @@ func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
 				w.Each(func(f *world.Node) { f.RestartEmpty(); obstruct(f, d) })
 				time.Sleep(d)
 				if _, err := rival.TryAcquire(t.Context(), "job", 20*time.Second); err == nil {
+					grants++
 					require.ErrorIs(t, k.Err(), redlock.ErrLost, "%s for %v", name, d)
 				}
 				if d < 1300*time.Millisecond {
@@ -360,6 +362,7 @@ func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
 				}
 			})
 		}
+		require.Positive(t, grants, name)
 	}
 }
 
