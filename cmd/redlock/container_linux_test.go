@@ -93,12 +93,25 @@ func TestTheFirstProcessOfAContainerWaitsForOrphansWhileItWaitsForTheLock(t *tes
 	assert.Equal(t, 128+int(syscall.SIGTERM), c.ProcessState.ExitCode())
 }
 
+// newHostName is the environment variable with which the test binary renames the host. Only real root may write the
+// name to /proc, and hostname(1) refuses odd names.
+const newHostName = "ISOLATED_TEST_HOST_NAME"
+
+func init() {
+	if name := os.Getenv(newHostName); name != "" {
+		if err := syscall.Sethostname([]byte(name)); err != nil {
+			panic(err)
+		}
+	}
+}
+
 func TestAnyNameOfTheHostWillDo(t *testing.T) {
 	_, i := embedded(t, 3)
-	c := redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "job", "--", roletest.Program(), "0")
-	c.Args = append([]string{"sh", "-c", `echo "my host" >/proc/sys/kernel/hostname && exec "$0" "$@"`}, c.Args...)
-	output, err := isolated(t, c, "--uts").CombinedOutput()
+	c := isolated(t, redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", "echo $REDLOCK_TOKEN"), "--uts")
+	c.Env = append(c.Env, newHostName+"=my host")
+	output, err := c.CombinedOutput()
 	assert.NoError(t, err, "%s", output)
+	assert.Regexp(t, `^my\Shost:`, string(output))
 }
 
 func TestAHomeThatCannotBeReadIsPassedOver(t *testing.T) {
@@ -109,7 +122,10 @@ func TestAHomeThatCannotBeReadIsPassedOver(t *testing.T) {
 		_ = os.Chown(filepath.Join(home, ".config"), 12345, 12345) // nobody in the namespace, so its root may not read it
 	}
 	run := func(env ...string) (status int, text string) {
-		c := isolated(t, redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "job", "--", roletest.Program(), "0"))
+		c := redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "job", "--", roletest.Program(), "0")
+		if os.Getuid() == 0 { // any other user is locked out as it is, and would own the folder as the namespace's root
+			c = isolated(t, c)
+		}
 		c.Env = append(append(c.Env, "HOME="+home, "XDG_CONFIG_HOME="), env...)
 		out, _ := c.CombinedOutput()
 		return c.ProcessState.ExitCode(), string(out)
