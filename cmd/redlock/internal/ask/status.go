@@ -102,7 +102,7 @@ func (s *status) execute(ctx context.Context, l *redlock.Locker, keys []string) 
 		s.printOrigin()
 	}
 	if len(views) == 0 && !s.json {
-		fmt.Fprintln(s.app.Err, "redlock: no locks of redlock are held here; name a key to see the lock of another library")
+		_, _ = fmt.Fprintln(s.app.Err, "redlock: no locks of redlock are held here; name a key to see that of another library")
 		return nil
 	}
 	if err := s.print(views); err != nil {
