@@ -1,5 +1,6 @@
 // Package transport is a Redis client for locks. It brings a command to one node and the answer back, and knows nothing
-// of votes or of other nodes. To check who may hold a key, you can skip this layer, and rely on the promises of [node].
+// of votes or of other nodes. To check who may hold a key, you can skip this layer, and rely on the promises of [node]
+// and of package slotdate.
 //
 // This package is the way into the layer. [FromURLs] and [FromClients] decide how each node is reached: as a server, a Sentinel
 // set, a Cluster or a client that hides its connections. [Endpoint.NewNode] then assembles the node with its listener.
