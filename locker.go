@@ -124,7 +124,7 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients, Memory: cfg.memory,
 			Prefix: cfg.prefix,
 		},
-		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Chance: cfg.chance, Hooks: l.nodeHooks(),
+		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Chance: cfg.chance, HooksOf: l.hooksOf,
 	}, endpoints)
 	l.leases = lease.NewTable(l.nodes, lease.Config{
 		Drift: cfg.drift, Scripts: scripts, Prefix: cfg.prefix, MinTTL: minTTL, MaxTTL: cfg.longestTTL(),
@@ -138,37 +138,6 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 	}
 	startWorkers(&l.nodes.Workers, l.nodes.All()) // last, because the hooks use the leases
 	return l
-}
-
-// nodeHooks returns what the Locker does about the events of its nodes.
-func (l *Locker) nodeHooks() nodeset.Hooks {
-	o := l.observer
-	hooks := nodeset.Hooks{
-		Started:   func(n *nodeset.Node, run int32) { l.leases.Restore(n, run) },
-		Restarted: o.nodeRestarted,
-		Down: func(n *nodeset.Node, err error) {
-			o.nodeDown(n, err)
-			l.lines.WakeAll(n.Index)
-		},
-		Up:         o.nodeUp,
-		Refusing:   o.nodeRefusing,
-		Duplicate:  o.nodeDuplicate,
-		Moved:      o.nodeMoved,
-		Unguarded:  o.nodeUnguarded,
-		NoSentinel: o.nodeWithoutSentinel,
-		Wake:       func(n *nodeset.Node, message string) { l.lines.Wake(n.Index, message) },
-		Missed:     func(n *nodeset.Node) { l.lines.WakeAll(n.Index) },
-		Polling:    o.nodePolling,
-	}
-	if paid := o.trace.DebtPaid; paid != nil {
-		hooks.Paid = func(n *nodeset.Node, key string) { paid(n.Name, key) }
-	}
-	if done := o.trace.NodeDone; done != nil {
-		hooks.Sent = func(n *nodeset.Node, calls int, elapsed time.Duration, err error) {
-			done(NodeInfo{Node: n.Name, Calls: calls, Elapsed: elapsed, Err: err})
-		}
-	}
-	return hooks
 }
 
 // Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held

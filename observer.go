@@ -20,12 +20,14 @@ import (
 // Trace or a logger, it only updates the counters.
 type observer struct {
 	trace Trace
-	log   *slog.Logger
+	log   *slog.Logger // noLog if the Locker has none
 
 	waiting, waitTime                               atomic.Int64
 	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
 	released, unconfirmed, waited                   atomic.Uint64
 }
+
+var noLog = slog.New(slog.DiscardHandler)
 
 // newObserver returns an observer that recovers from panics in Trace functions and in the log handler. On a goroutine
 // of the Locker, a panic would end the process. On a caller's goroutine, it would leave a lock without a holder.
@@ -44,7 +46,7 @@ func newObserver(t Trace, log *slog.Logger) *observer {
 	t.DebtPaid = shielded2(named("DebtPaid"), t.DebtPaid)
 	t.ScheduledDone = shielded2(named("ScheduledDone"), t.ScheduledDone)
 	if log == nil {
-		return &observer{trace: t}
+		return &observer{trace: t, log: noLog}
 	}
 	return &observer{trace: t, log: shieldedLogger(log)}
 }
@@ -114,9 +116,7 @@ func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
 	o.released.Add(1)
 	if info.Err != nil && !errors.Is(info.Err, ErrLost) {
 		o.unconfirmed.Add(1)
-		if o.log != nil {
-			o.log.Warn("redlock: release not confirmed", "key", keyname.Shorten(info.Key), "error", info.Err)
-		}
+		o.log.Warn("redlock: release not confirmed", "key", keyname.Shorten(info.Key), "error", info.Err)
 	}
 	if o.trace.Released != nil {
 		o.trace.Released(ctx, info)
@@ -127,107 +127,87 @@ func (o *observer) releaseDone(ctx context.Context, info ReleaseInfo) {
 // mutex.
 func (o *observer) LockLost(ctx context.Context, key string, err error) {
 	o.lost.Add(1)
-	if o.trace.Lost == nil && o.log == nil {
+	if o.trace.Lost == nil && o.log == noLog {
 		return
 	}
 	go func() {
-		if o.log != nil {
-			o.log.Error("redlock: lock lost", "key", keyname.Shorten(key), "error", err)
-		}
+		o.log.Error("redlock: lock lost", "key", keyname.Shorten(key), "error", err)
 		if o.trace.Lost != nil {
 			o.trace.Lost(ctx, key, err)
 		}
 	}()
 }
 
-func (o *observer) nodeDown(n *nodeset.Node, err error) {
-	if o.log != nil {
+// hooksOf returns what the Locker does about the events of a node.
+func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
+	o := l.observer
+	h.Started = func(run int32) {
+		l.leases.Restore(n, run)
+		if run > 1 {
+			o.log.Warn("redlock: node restarted: it may have lost keys", "node", n.Name)
+		}
+	}
+	h.Down = func(err error) {
 		o.log.Warn("redlock: node down", "node", n.Name, "error", err)
+		o.traceHealth(n, err, 0)
+		l.lines.WakeAll(n.Index)
 	}
-	if o.trace.NodeDown != nil {
-		o.trace.NodeDown(n.Name, err)
-	}
-}
-
-func (o *observer) nodeUp(n *nodeset.Node, down time.Duration) {
-	if o.log != nil {
+	h.Up = func(down time.Duration) {
 		o.log.Info("redlock: node up", "node", n.Name, "down", down)
+		o.traceHealth(n, nil, down)
 	}
-	if o.trace.NodeUp != nil {
-		o.trace.NodeUp(n.Name, down)
+	h.Refusing = func(err error) {
+		o.logCondition(n, err, "node answers every command with an error", "node answers commands again")
+		o.traceHealth(n, err, 0)
 	}
-}
-
-// nodeRefusing reports a node that answers every command with an error. If err is nil, the node
-// answers commands again.
-func (o *observer) nodeRefusing(n *nodeset.Node, err error) {
-	switch {
-	case err == nil && o.log != nil:
-		o.log.Info("redlock: node answers commands again", "node", n.Name)
-	case o.log != nil:
-		o.log.Warn("redlock: node answers every command with an error", "node", n.Name, "error", err)
+	h.Duplicate = func(err error) {
+		o.logCondition(n, err, "two nodes are one server", "node has a server of its own again")
+		o.traceHealth(n, err, 0)
 	}
-	o.tellHealth(n, err)
-}
-
-// nodeDuplicate reports two nodes that are one server. If err is nil, the node has its own server
-// again.
-func (o *observer) nodeDuplicate(n *nodeset.Node, err error) {
-	switch {
-	case err == nil && o.log != nil:
-		o.log.Info("redlock: node has a server of its own again", "node", n.Name)
-	case o.log != nil:
-		o.log.Warn("redlock: two nodes are one server", "node", n.Name, "error", err)
+	h.NoSentinel = func(err error) {
+		o.logCondition(n, err, "the node's Sentinels have failed, so a failover would go unnoticed",
+			"a Sentinel names the primary again")
 	}
-	o.tellHealth(n, err)
-}
-
-// tellHealth calls Trace.NodeDown for a node that is reachable but cannot be used. If err is nil, the node can be used
-// again, and tellHealth calls Trace.NodeUp.
-func (o *observer) tellHealth(n *nodeset.Node, err error) {
-	switch {
-	case err == nil && o.trace.NodeUp != nil:
-		o.trace.NodeUp(n.Name, 0)
-	case err != nil && o.trace.NodeDown != nil:
-		o.trace.NodeDown(n.Name, err)
-	}
-}
-
-func (o *observer) nodeRestarted(n *nodeset.Node) {
-	if o.log != nil {
-		o.log.Warn("redlock: node restarted: it may have lost keys", "node", n.Name)
-	}
-}
-
-func (o *observer) nodeMoved(n *nodeset.Node, host string) {
-	if o.log != nil {
+	h.Moved = func(host string) {
 		o.log.Warn("redlock: node moved: its host name leads to another server", "node", n.Name, "host", host)
 	}
-}
-
-func (o *observer) nodeUnguarded(n *nodeset.Node, why error) {
-	if o.log != nil {
+	h.Unguarded = func(why error) {
 		o.log.Warn("redlock: the node's restarts go unnoticed, so it may grant a lock that is still held: "+
 			"allow INFO, or persist every write", "node", n.Name, "error", why)
 	}
+	h.Wake = func(message string) { l.lines.Wake(n.Index, message) }
+	h.Missed = func() { l.lines.WakeAll(n.Index) }
+	h.Polling = func(cause error) {
+		o.log.Warn("redlock: waiting callers cannot be woken, so they poll", "node", n.Name, "error", cause)
+	}
+	if paid := o.trace.DebtPaid; paid != nil {
+		h.Paid = func(key string) { paid(n.Name, key) }
+	}
+	if done := o.trace.NodeDone; done != nil {
+		h.Sent = func(calls int, elapsed time.Duration, err error) {
+			done(NodeInfo{Node: n.Name, Calls: calls, Elapsed: elapsed, Err: err})
+		}
+	}
+	return h
 }
 
-// nodeWithoutSentinel reports that none of a node's Sentinels names the primary. If err is nil, a Sentinel names the
-// primary again.
-func (o *observer) nodeWithoutSentinel(n *nodeset.Node, err error) {
-	switch {
-	case o.log == nil:
-	case err == nil:
-		o.log.Info("redlock: a Sentinel names the primary again", "node", n.Name)
-	default:
-		o.log.Warn("redlock: the node's Sentinels have failed, so a failover would go unnoticed",
-			"node", n.Name, "error", err)
+// logCondition logs that a condition of a node has begun with err, or that it has ended if err is nil.
+func (o *observer) logCondition(n *nodeset.Node, err error, begun, ended string) {
+	if err != nil {
+		o.log.Warn("redlock: "+begun, "node", n.Name, "error", err)
+	} else {
+		o.log.Info("redlock: "+ended, "node", n.Name)
 	}
 }
 
-func (o *observer) nodePolling(n *nodeset.Node, cause error) {
-	if o.log != nil {
-		o.log.Warn("redlock: waiting callers cannot be woken, so they poll", "node", n.Name, "error", cause)
+// traceHealth calls Trace.NodeDown for a node that cannot be used. If err is nil, the node can be used again, and
+// traceHealth calls Trace.NodeUp.
+func (o *observer) traceHealth(n *nodeset.Node, err error, down time.Duration) {
+	switch {
+	case err == nil && o.trace.NodeUp != nil:
+		o.trace.NodeUp(n.Name, down)
+	case err != nil && o.trace.NodeDown != nil:
+		o.trace.NodeDown(n.Name, err)
 	}
 }
 
@@ -238,17 +218,13 @@ func (o *observer) VoteWithheld(node, key string, reason error) {
 }
 
 func (o *observer) NodeLostTime(node string, missing time.Duration) {
-	if o.log != nil {
-		o.log.Warn("redlock: a node's clock runs ahead, or a TTL was changed there by hand",
-			"node", node, "missing", missing)
-	}
+	o.log.Warn("redlock: a node's clock runs ahead, or a TTL was changed there by hand",
+		"node", node, "missing", missing)
 }
 
 func (o *observer) ClockLostTime(missing time.Duration) {
-	if o.log != nil {
-		o.log.Warn("redlock: a key expires too early on a quorum: this machine's clock may have lost time",
-			"missing", missing)
-	}
+	o.log.Warn("redlock: a key expires too early on a quorum: this machine's clock may have lost time",
+		"missing", missing)
 }
 
 // shield recovers from the panics of one function. It logs only the first panic, because there may be thousands a

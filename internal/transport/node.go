@@ -28,8 +28,9 @@ type Node struct {
 	sentinels *sentinel.Set // nil unless the node is a Sentinel set from a URL
 }
 
-// Hooks report the events of a node that [node.Hooks] lack.
+// Hooks report the events of a Node.
 type Hooks struct {
+	node.Hooks
 	NoSentinel func(err error)      // no Sentinel names the primary; err is nil when that ends
 	Wake       func(message string) // a wake-up has arrived
 	Missed     func()               // wake-ups may have been lost
@@ -40,7 +41,7 @@ type Hooks struct {
 func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel string, hooks Hooks) Node {
 	lookUps := cmp.Or(e.lookUps, new(lookup.Watcher))
 	n := Node{LookUps: lookUps, SentinelWait: e.sentinelWait(), sentinels: e.sentinels}
-	options.Explain = lookUps.Explain
+	options.Hooks, options.Explain = hooks.Hooks, lookUps.Explain
 	if e.sentinels != nil {
 		n.OwnClient = e.sentinels
 		options.Explain = func(err error) error { return lookUps.Explain(e.sentinels.Explain(err)) }

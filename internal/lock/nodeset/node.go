@@ -22,6 +22,7 @@ type Node struct {
 
 	hash     uint64 // the hash of the node's address, which GateAmong uses to order the nodes
 	guard    *guard.Guard
+	hooks    Hooks
 	lostTime atomic.Pointer[lostTime] // what SetLostTime has last recorded, or nil
 	hidden   atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
 }
@@ -71,38 +72,15 @@ func (n *Node) LostTime() time.Duration {
 func (s *Set) newNode(i int, e transport.Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{
-		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance, Hooks: s.hooksOf(n),
+		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance,
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,
 		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Dates: s.Guard.Slots(i),
 	}
-	h := s.cfg.Hooks
-	n.Node = e.NewNode(s.ctx, options, s.cfg.Channel, transport.Hooks{
-		NoSentinel: func(err error) { h.NoSentinel(n, err) },
-		Wake:       func(message string) { h.Wake(n, message) },
-		Missed:     func() { h.Missed(n) },
-		Polling:    func(cause error) { h.Polling(n, cause) },
-	})
+	n.hooks = s.cfg.HooksOf(n)
+	n.hooks.Met = func(info string, err error, sent clock.Instant) bool { return s.identify(n, info, err, sent) }
+	n.hooks.Introduced = s.endFirstContact
+	n.Node = e.NewNode(s.ctx, options, s.cfg.Channel, n.hooks.Hooks)
 	return n
-}
-
-// hooksOf returns the hooks for n, which pass the node's events on to the hooks of the set.
-func (s *Set) hooksOf(n *Node) node.Hooks {
-	h := s.cfg.Hooks
-	hooks := node.Hooks{
-		Met:        func(info string, err error, sent clock.Instant) bool { return s.identify(n, info, err, sent) },
-		Introduced: s.endFirstContact,
-		Down:       func(err error) { h.Down(n, err) },
-		Up:         func(down time.Duration) { h.Up(n, down) },
-		Moved:      func(host string) { h.Moved(n, host) },
-		Refusing:   func(err error) { h.Refusing(n, err) },
-	}
-	if h.Paid != nil {
-		hooks.Paid = func(key string) { h.Paid(n, key) }
-	}
-	if h.Sent != nil {
-		hooks.Sent = func(calls int, elapsed time.Duration, err error) { h.Sent(n, calls, elapsed, err) }
-	}
-	return hooks
 }
 
 // identify processes the node's reply to INFO; sent is when the INFO was sent. This is where a restart is noticed.
@@ -124,13 +102,10 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 		s.noteHidden(n, err)
 	}
 	if started {
-		s.cfg.Hooks.Started(n, n.Identity().Runs)
-	}
-	if started && n.Identity().Runs > 1 {
-		s.cfg.Hooks.Restarted(n)
+		n.hooks.Started(n.Identity().Runs)
 	}
 	for _, i := range duplicates {
-		s.cfg.Hooks.Duplicate(s.nodes[i], s.Guard.SameServer(i))
+		s.nodes[i].hooks.Duplicate(s.Guard.SameServer(i))
 	}
 	stoppedTelling := known && info.RunID == ""
 	return !info.Loading && !stoppedTelling
@@ -144,6 +119,6 @@ func (s *Set) noteHidden(n *Node, refusal error) {
 		why = fmt.Errorf("it does not tell its run_id: %w", refusal)
 	}
 	if n.hidden.Swap(&why) == nil && !s.Guard.Off {
-		s.cfg.Hooks.Unguarded(n, why)
+		n.hooks.Unguarded(why)
 	}
 }

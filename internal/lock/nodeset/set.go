@@ -27,27 +27,17 @@ type Config struct {
 	Channel string               // the channel on which releases wake the waiters of this process
 	Now     func() clock.Instant // elapsed time, including suspensions
 	Chance  chance.Source
-	Hooks   Hooks
+	HooksOf func(n *Node) Hooks // is called once for each node, before n has anything but its name
 }
 
-// Hooks report what happens to the nodes. Each is called on the goroutine of the event, without a mutex held. Only Paid
+// Hooks report what happens to one node. Each is called on the goroutine of the event, without a mutex held. Only Paid
 // and Sent may be nil. Refusing, Duplicate and NoSentinel are called again with a nil error when the condition ends.
 type Hooks struct {
-	Started    func(n *Node, run int32)          // n has told its first run_id, or a new one; run counts the run_ids
-	Restarted  func(n *Node)                     // called after Started, unless the run_id was the first
-	Down       func(n *Node, err error)          // calls to n fail from now on
-	Up         func(n *Node, down time.Duration) // n takes calls again
-	Refusing   func(n *Node, err error)          // n answers every command with err
-	Duplicate  func(n *Node, err error)          // n leads to the same server as another node
-	Moved      func(n *Node, host string)        // n has followed its host name to another server
-	Unguarded  func(n *Node, why error)          // n hides its run_id, but still votes; called once
-	NoSentinel func(n *Node, err error)          // none of n's Sentinels names the primary
-	Paid       func(n *Node, key string)         // a release that n had missed has reached it
-	Sent       func(n *Node, calls int, elapsed time.Duration, err error)
+	transport.Hooks // except Met and Introduced, which the Set handles itself
 
-	Wake    func(n *Node, message string) // a wake-up has arrived on Config.Channel
-	Missed  func(n *Node)                 // wake-ups from n may have been lost
-	Polling func(n *Node, cause error)    // n cannot wake waiters; called once
+	Started   func(run int32) // the node has told its first run_id, or a new one; run counts the run_ids
+	Duplicate func(err error) // the node leads to the same server as another node
+	Unguarded func(why error) // the node hides its run_id, but still votes; called once
 }
 
 // Set is the nodes of one Locker. Its exported fields are never reassigned.

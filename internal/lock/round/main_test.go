@@ -69,7 +69,10 @@ func newNodes(t *testing.T, n int, opaque []int) *nodeset.Set {
 		Quorum: majority(n), Timeout: time.Second, Chance: chance.Runtime{},
 		Guard: guard.Settings{Allowance: func(time.Duration) time.Duration { return 0 }},
 		Now:   func() clock.Instant { return clock.At(time.Now(), 0) },
-		Hooks: nodeset.Hooks{Down: func(*nodeset.Node, error) {}},
+		HooksOf: func(*nodeset.Node) (h nodeset.Hooks) {
+			h.Down = func(error) {}
+			return h
+		},
 	}, endpoints)
 	t.Cleanup(func() {
 		nodes.Shutdown()
