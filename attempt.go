@@ -132,8 +132,8 @@ func (l *Locker) take(ctx context.Context, q *request, via contend.Route) (*Lock
 	default:
 		return l.runRounds(ctx, q, via.Route)
 	}
-	adviser := l.advisers.NewAttempt(q.forAdvisers(), keys, via)
-	for route := adviser.First(ctx); ; {
+	adviser, route := l.advisers.NewAttempt(ctx, q.forAdvisers(), keys, via)
+	for {
 		k, failure := l.runRounds(ctx, q, route)
 		if failure != nil {
 			route, failure = adviser.Next(ctx, failure)

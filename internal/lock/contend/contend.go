@@ -64,43 +64,54 @@ func (a *Advisers) lingerFor(ttl time.Duration) time.Duration {
 // Attempt plans the rounds of one attempt by a reader, a caller that wants a permit, or a waiter that has a place in the
 // waiting list. Only the goroutine of the call uses it.
 type Attempt struct {
-	reader   reader // for a request with Shared
-	search   search // for any other; a key without permits needs only its check and via
-	isShared bool
+	advisers *Advisers
+	request  Request
+	via      Route // of the next round
+
+	readKey string // the key of a reader, as stored
+
+	// Any other caller has these, to check its gate (gate.go).
+	keys []string // as stored
+	by   nodeset.Deadline
+
+	// These belong to the search for a permit (search.go).
+	surveyed bool
+
+	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
+	// either the first sampleSize candidates or all candidates. The field is nil until the search needs the list, for
+	// example while the first round offers a random sample.
+	candidates []int
+
+	// refused has the permits that the other nodes refused after the gate had chosen them. Surveys leave them out.
+	refused []int
 }
 
-// NewAttempt returns the adviser for an attempt that begins by via. keys are as the nodes have them, and a reader needs none.
-func (a *Advisers) NewAttempt(q Request, keys []string, via Route) Attempt {
-	if q.Shared {
-		return Attempt{reader: reader{advisers: a, request: q, key: a.Prefix + q.Key, via: via}, isShared: true}
-	}
-	return Attempt{search: search{check: a.newGateCheck(q, keys, via.checkBy), via: via}}
-}
-
-// First returns the route of the first round.
-func (t *Attempt) First(ctx context.Context) lease.Route {
+// NewAttempt returns the adviser for an attempt that begins by via, and the route of its first round. keys are as the nodes
+// have them, and a reader needs none.
+func (a *Advisers) NewAttempt(ctx context.Context, q Request, keys []string, via Route) (Attempt, lease.Route) {
+	t := Attempt{advisers: a, request: q, via: via, keys: keys}
 	switch {
-	case t.isShared:
-		t.reader.begin(ctx)
-		return t.reader.via.Route
-	case t.search.check.permits > 1:
-		t.search.begin()
+	case q.Shared:
+		t.beginReading(ctx)
+	case q.Permits > 1:
+		t.limitChecks()
+		t.beginSearch()
 	default:
-		t.search.via.Permits = nil // a notice names permit 0, which is the key itself
+		t.limitChecks()
+		t.via.Permits = nil // a notice names permit 0, which is the key itself
 	}
-	return t.search.via.Route
+	return t, t.via.Route
 }
 
 // Next returns the route of the round after one that has failed, or else the failure that ends the attempt.
 func (t *Attempt) Next(ctx context.Context, f *lease.Failure) (_ lease.Route, final *lease.Failure) {
 	switch {
-	case t.isShared:
-		final = t.reader.next(ctx, f)
-		return t.reader.via.Route, final
-	case t.search.check.permits > 1:
-		final = t.search.next(ctx, f)
+	case t.request.Shared:
+		final = t.nextForReader(ctx, f)
+	case t.request.Permits > 1:
+		final = t.nextInSearch(ctx, f)
 	default:
-		final = t.search.check.nextInTurn(ctx, &t.search.via, f)
+		final = t.nextInTurn(ctx, f)
 	}
-	return t.search.via.Route, final
+	return t.via.Route, final
 }

@@ -12,5 +12,5 @@
 //
 // Whatever the route, a lock needs the votes of a quorum, which package round counts. So a mistake here costs speed or
 // fairness, but not exclusion. The one exception is the number of a permit, which must be below the caller's limit. Only
-// search.sample and gateCheck.shuffled draw these numbers, and the gate wakes a waiter only for such a permit (turns.lua).
+// Attempt.sample and Attempt.shuffled draw these numbers, and the gate wakes a waiter only for such a permit (turns.lua).
 package contend

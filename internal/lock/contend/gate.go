@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -25,108 +24,95 @@ import (
 //
 // For the same reason, the release of a held lock wakes the next waiter whatever the gate holds.
 
-// nextInTurn decides how a waiter goes on after a failed round, if its key has no permits. It either changes via to pass
-// the gate and returns nil, or returns the failure that ends the attempt.
-func (c *gateCheck) nextInTurn(ctx context.Context, via *Route, f *lease.Failure) (final *lease.Failure) {
-	if !c.mayBeDeadToken(via.Way, f) || !via.doubtsGate(f) {
+// nextInTurn decides how a waiter goes on after a failed round, if its key has no permits. It either changes the route
+// to pass the gate and returns nil, or returns the failure that ends the attempt.
+func (t *Attempt) nextInTurn(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
+	if !t.mayBeDeadToken(f) || !t.via.doubtsGate(f) {
 		return f
 	}
-	passes, err := c.shouldPass(ctx, via.Route, f)
+	passes, err := t.shouldPass(ctx, f)
 	if !passes {
 		return f.WithCause(err)
 	}
-	via.Way = lease.PastGate
+	t.via.Way = lease.PastGate
 	return nil
 }
 
 // gateCheckTimeouts is after how many node timeouts an attempt begins no further step to check its gate.
 const gateCheckTimeouts = 3
 
-// gateCheck asks all nodes whether a gate is right, during one attempt.
-type gateCheck struct {
-	advisers *Advisers
-	keys     []string // as stored
-	owner    string
-	permits  int
-	asked    guard.Request
-	by       nodeset.Deadline
-
-	// refused has the permits that the other nodes refused after the gate had chosen them. Surveys leave them out.
-	refused []int
-}
-
-func (a *Advisers) newGateCheck(q Request, keys []string, end clock.Instant) gateCheck {
-	now, limit := a.Nodes.Now(), gateCheckTimeouts*a.Nodes.TimeoutFor(q.TTL)
-	if end != (clock.Instant{}) {
+// limitChecks sets the deadline for checking the gate.
+func (t *Attempt) limitChecks() {
+	nodes := t.advisers.Nodes
+	now, limit := nodes.Now(), gateCheckTimeouts*nodes.TimeoutFor(t.request.TTL)
+	if end := t.via.checkBy; end != (clock.Instant{}) {
 		limit = min(limit, end.Left(now))
 	}
-	return gateCheck{
-		advisers: a, keys: keys, owner: q.Owner, permits: q.Permits, asked: q.Request, by: a.Nodes.Deadline(now, limit),
-	}
+	t.by = nodes.Deadline(now, limit)
 }
 
-func (c *gateCheck) isOver() bool { return c.advisers.Nodes.Left(c.by) <= 0 }
+func (t *Attempt) isOver() bool { return t.advisers.Nodes.Left(t.by) <= 0 }
 
 // mayBeDeadToken reports whether a token at the gate has kept a round from the other nodes, and there is time to ask them.
-func (c *gateCheck) mayBeDeadToken(way lease.Way, f *lease.Failure) bool {
-	if f.Cause != nil || c.isOver() || c.advisers.Nodes.Len() == 1 {
+func (t *Attempt) mayBeDeadToken(f *lease.Failure) bool {
+	if f.Cause != nil || t.isOver() || t.advisers.Nodes.Len() == 1 {
 		return false
 	}
-	return way.AsksGateFirst() && f.RefusedAtGate() && f.Gate.Holder != wire.Reserved
+	return t.via.Way.AsksGateFirst() && f.RefusedAtGate() && f.Gate.Holder != wire.Reserved
 }
 
 // shouldPass reports whether a waiter should ask all nodes in spite of the gate's refusal. The error, here and in the
 // other methods, is that of ctx or ErrClosed.
-func (c *gateCheck) shouldPass(ctx context.Context, via lease.Route, refusal *lease.Failure) (bool, error) {
-	first, err := c.survey(ctx, via.Gate)
+func (t *Attempt) shouldPass(ctx context.Context, refusal *lease.Failure) (bool, error) {
+	first, err := t.survey(ctx, t.via.Gate)
 	if first == nil {
 		return false, err
 	}
-	stuck, err := c.behindDeadTokens(ctx, via, refusal, first)
-	if err != nil || c.isOver() {
+	stuck, err := t.behindDeadTokens(ctx, refusal, first)
+	if err != nil || t.isOver() {
 		return false, err
 	}
-	return len(stuck) > 0 || c.mayHaveRecovered(first), nil
+	return len(stuck) > 0 || t.mayHaveRecovered(first), nil
 }
 
 // survey asks all nodes which permits are free, in random order. It returns nil if all have been refused.
-func (c *gateCheck) survey(ctx context.Context, gate int) (*nodeset.Vacancies, error) {
-	permits := slices.DeleteFunc(c.shuffled(), func(permit int) bool { return slices.Contains(c.refused, permit) })
+func (t *Attempt) survey(ctx context.Context, gate int) (*nodeset.Vacancies, error) {
+	permits := slices.DeleteFunc(t.shuffled(), func(permit int) bool { return slices.Contains(t.refused, permit) })
 	if len(permits) == 0 {
 		return nil, nil
 	}
-	return c.advisers.Nodes.FindVacancies(ctx, c.keys, permits, c.asked, gate)
+	return t.advisers.Nodes.FindVacancies(ctx, t.keys, permits, t.request.Request, gate)
 }
 
-func (c *gateCheck) shuffled() []int { return c.advisers.Nodes.Chance.Perm(c.owner, c.permits) }
+func (t *Attempt) shuffled() []int {
+	return t.advisers.Nodes.Chance.Perm(t.request.Owner, t.request.Permits)
+}
 
 // behindDeadTokens returns the permits that the first survey has found free on a quorum, but not at the gate. For a
 // waiter, a second survey must find them behind the same token.
-func (c *gateCheck) behindDeadTokens(
-	ctx context.Context, via lease.Route, refusal *lease.Failure, first *nodeset.Vacancies,
-) ([]int, error) {
-	_, stuck := first.At(via.Gate)
-	if len(stuck) == 0 || via.List == nil || c.isOver() {
+func (t *Attempt) behindDeadTokens(ctx context.Context, refusal *lease.Failure, first *nodeset.Vacancies) ([]int, error) {
+	_, stuck := first.At(t.via.Gate)
+	if len(stuck) == 0 || t.via.List == nil || t.isOver() {
 		return stuck, nil
 	}
-	if waited, err := c.outwaitHandOver(ctx, via, refusal); !waited {
+	if waited, err := t.outwaitHandOver(ctx, refusal); !waited {
 		return nil, err
 	}
-	second, err := c.survey(ctx, via.Gate)
+	second, err := t.survey(ctx, t.via.Gate)
 	if second == nil {
 		return nil, err
 	}
-	_, stuck = second.At(via.Gate)
+	_, stuck = second.At(t.via.Gate)
 	return slices.DeleteFunc(stuck, func(permit int) bool {
-		return !slices.Equal(first.HoldersOf(via.Gate, permit), second.HoldersOf(via.Gate, permit))
+		return !slices.Equal(first.HoldersOf(t.via.Gate, permit), second.HoldersOf(t.via.Gate, permit))
 	}), nil
 }
 
 // outwaitHandOver pauses for as long as a distant waiter may take from the gate to the other nodes. It returns false
 // if the caller should not go on: the token at the gate expires sooner, or the caller is woken or cancelled.
-func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusal *lease.Failure) (bool, error) {
-	nodes, gate := c.advisers.Nodes, refusal.Gate
-	pause := min(c.advisers.lingerFor(c.asked.TTL)/2, nodes.Left(c.by))
+func (t *Attempt) outwaitHandOver(ctx context.Context, refusal *lease.Failure) (bool, error) {
+	nodes, gate := t.advisers.Nodes, refusal.Gate
+	pause := min(t.advisers.lingerFor(t.request.TTL)/2, nodes.Left(t.by))
 	expiresSooner := gate.Timed && gate.Left < pause
 	if expiresSooner && gate.Holder != wire.Reserved {
 		return false, nil
@@ -134,7 +120,7 @@ func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusa
 	select {
 	case <-time.After(pause):
 		return true, nil
-	case <-via.List.Signal():
+	case <-t.via.List.Signal():
 	case <-ctx.Done():
 	case <-nodes.Context().Done():
 	}
@@ -144,8 +130,8 @@ func (c *gateCheck) outwaitHandOver(ctx context.Context, via lease.Route, refusa
 // mayHaveRecovered reports whether a node that has refused all acquires has answered a survey. That is another reason
 // for a waiter to pass the gate: only an acquire shows that the node accepts them again, and a standby would never
 // send it one.
-func (c *gateCheck) mayHaveRecovered(v *nodeset.Vacancies) bool {
-	return slices.ContainsFunc(c.advisers.Nodes.All(), func(n *nodeset.Node) bool {
+func (t *Attempt) mayHaveRecovered(v *nodeset.Vacancies) bool {
+	return slices.ContainsFunc(t.advisers.Nodes.All(), func(n *nodeset.Node) bool {
 		return v.HasVoted(n) && n.Stats().Refusing != nil
 	})
 }

@@ -8,26 +8,19 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// reader holds the state of one attempt with Shared.
-type reader struct {
-	advisers *Advisers
-	request  Request
-	key      string // as stored
-	via      Route  // of the next round
-}
-
-// begin adapts the route to a reader. Readers do not compete with each other, so they normally ask all nodes
+// beginReading adapts the route to a reader. Readers do not compete with each other, so they normally ask all nodes
 // at the same time, and the gate has a veto. But even a grant that is rolled back keeps a writer from storing its token
 // on a node that lacks it. So a reader asks the gate first if it is waiting, or if readers of its Locker were refused
 // recently. If that refusal came from a writer whose token the gate lacks, a survey checks for the writer before the
 // gate is asked.
-func (r *reader) begin(ctx context.Context) {
-	nodes, via, outer := r.advisers.Nodes, &r.via, r.request.Outer
+func (t *Attempt) beginReading(ctx context.Context) {
+	t.readKey = t.advisers.Prefix + t.request.Key
+	nodes, via, outer := t.advisers.Nodes, &t.via, t.request.Outer
 	via.Places = nil // a reader's lock does not keep its place in the line, which the next readers need
-	writer := r.advisers.Lines.Writer(r.key)
+	writer := t.advisers.Lines.Writer(t.readKey)
 	if via.Way == lease.Direct {
 		// Not ConnectedGate, or a process that has just started would often miss the veto.
-		via.Gate = nodes.Gate(r.key, nodes.Now())
+		via.Gate = nodes.Gate(t.readKey, nodes.Now())
 		via.Way = lease.GateFirst
 		if writer == waiting.NoWriter {
 			via.Way = lease.WithVeto
@@ -36,40 +29,40 @@ func (r *reader) begin(ctx context.Context) {
 	switch {
 	case outer != nil && outer.Err() == nil:
 		via.Way = lease.Nested
-	case writer == waiting.WriterPastGate && r.isHeldByWriter(ctx):
+	case writer == waiting.WriterPastGate && t.isHeldByWriter(ctx):
 		via.Way = lease.GateFirst
 		via.KnownHeld = true
 	}
 }
 
-// next decides how a reader goes on after a failed round. If the gate's refusal may be due to a dead token, and a survey
-// finds no writer, it prepares a round that asks all nodes, and returns nil. Otherwise it notes in the Locker's lines
-// where a writer has caused the refusal, and returns the failure that ends the attempt.
-func (r *reader) next(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
-	if mayBeDeadWriter(r.via, f) && r.via.doubtsGate(f) {
-		held := r.isHeldByWriter(ctx)
-		if err := r.advisers.Nodes.Err(ctx); err != nil {
+// nextForReader decides how a reader goes on after a failed round. If the gate's refusal may be due to a dead token, and a
+// survey finds no writer, it prepares a round that asks all nodes, and returns nil. Otherwise it notes in the Locker's
+// lines where a writer has caused the refusal, and returns the failure that ends the attempt.
+func (t *Attempt) nextForReader(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
+	if mayBeDeadWriter(t.via, f) && t.via.doubtsGate(f) {
+		held := t.isHeldByWriter(ctx)
+		if err := t.advisers.Nodes.Err(ctx); err != nil {
 			f = f.WithCause(err)
 		} else if !held {
-			r.via.Route = lease.Route{Way: lease.WithVeto, Gate: r.via.Gate}
+			t.via.Route = lease.Route{Way: lease.WithVeto, Gate: t.via.Gate}
 			return nil
 		}
 	}
 	switch {
 	case f.RefusedAtGate():
-		r.advisers.Lines.NoteWriter(r.key, waiting.WriterAtGate)
+		t.advisers.Lines.NoteWriter(t.readKey, waiting.WriterAtGate)
 	case f.Denied:
-		r.advisers.Lines.NoteWriter(r.key, waiting.WriterPastGate)
+		t.advisers.Lines.NoteWriter(t.readKey, waiting.WriterPastGate)
 	}
 	return f
 }
 
 // isHeldByWriter reports whether a survey shows a writer that holds the key on a quorum. It is called only after a
 // refusal, so with a single node it returns true without asking again.
-func (r *reader) isHeldByWriter(ctx context.Context) bool {
-	nodes := r.advisers.Nodes
-	timeout := nodes.TimeoutFor(r.request.TTL)
-	return nodes.Len() == 1 || nodes.AreHeld(ctx, []string{r.key}, wire.HolderOf(wire.Readers), timeout)
+func (t *Attempt) isHeldByWriter(ctx context.Context) bool {
+	nodes := t.advisers.Nodes
+	timeout := nodes.TimeoutFor(t.request.TTL)
+	return nodes.Len() == 1 || nodes.AreHeld(ctx, []string{t.readKey}, wire.HolderOf(wire.Readers), timeout)
 }
 
 // mayBeDeadWriter reports whether a token at the gate has kept a reader from asking the other nodes, and the attempt is

@@ -12,7 +12,7 @@ import (
 
 func TestSampleHasDifferentPermitsBelowTheLimit(t *testing.T) {
 	for permits := sampleSize + 1; permits <= 1024; permits++ {
-		s := search{check: gateCheck{advisers: &Advisers{Nodes: &nodeset.Set{Chance: chance.Runtime{}}}, permits: permits}}
+		s := Attempt{advisers: &Advisers{Nodes: &nodeset.Set{Chance: chance.Runtime{}}}, request: Request{Permits: permits}}
 		sample := withFirst(s.sample(), []int{permits / 2})
 		require.Equal(t, permits/2, sample[0])
 		slices.Sort(sample)

@@ -14,17 +14,17 @@ var permitControls = []control{
 	}}},
 	{name: "one permit too many", rule: PermitFits, mutations: []mutation{{
 		"internal/lock/contend/search.go",
-		"withFirst(s.check.shuffled()",
-		"withFirst(s.check.advisers.Nodes.Chance.Perm(s.check.owner, s.check.permits+1)",
+		"withFirst(t.shuffled()",
+		"withFirst(t.advisers.Nodes.Chance.Perm(t.request.Owner, t.request.Permits+1)",
 	}}},
 	{name: "the gate overlooks a permit", rule: FreeIsGranted, mutations: []mutation{{
 		"internal/lock/contend/search.go",
-		"withFirst(s.check.shuffled()",
-		"withFirst(s.check.shuffled()[1:]",
+		"withFirst(t.shuffled()",
+		"withFirst(t.shuffled()[1:]",
 	}, {
 		"internal/lock/contend/gate.go", // or the survey would find it
-		"DeleteFunc(c.shuffled()",
-		"DeleteFunc(c.shuffled()[1:]",
+		"DeleteFunc(t.shuffled()",
+		"DeleteFunc(t.shuffled()[1:]",
 	}}},
 	{name: "reservation without expiry", rule: WaitersLeave, mutations: []mutation{{
 		luaDir + "turns.lua",
