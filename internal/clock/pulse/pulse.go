@@ -15,6 +15,7 @@
 package pulse
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -230,4 +231,22 @@ func (t *Timer) Over() bool {
 func (t *Timer) Stop() {
 	t.timer.Stop()
 	t.pulse.LetGo()
+}
+
+// Receive returns the next value from c. It returns false if this process runs for d without one, or if ctx ends.
+func Receive[T any](ctx context.Context, p *Pulse, d time.Duration, c <-chan T) (value T, ok bool) {
+	limit := p.Timer(d)
+	defer limit.Stop()
+	for {
+		select {
+		case value = <-c:
+			return value, true
+		case <-ctx.Done():
+			return value, false
+		case <-limit.C:
+			if limit.Over() {
+				return value, false
+			}
+		}
+	}
 }

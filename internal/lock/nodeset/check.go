@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -24,19 +25,11 @@ func (s *Set) Check(ctx context.Context, settings check.Settings, timeout time.D
 	}
 	report := make(chan *check.Report, 1)
 	go func() { report <- check.Run(ctx, targets, settings, s.isNewDeployment) }()
-
-	limit := s.Pulse.Timer(timeout)
-	defer limit.Stop()
-	for {
-		select {
-		case r := <-report:
-			return r
-		case <-limit.C:
-			if limit.Over() {
-				cancel()
-			}
-		}
+	if r, inTime := pulse.Receive(ctx, s.Pulse, timeout, report); inTime {
+		return r
 	}
+	cancel()
+	return <-report
 }
 
 func (s *Set) isNewDeployment() bool {
@@ -88,21 +81,13 @@ func (t checkTarget) Put(ctx context.Context, args ...any) (await func() check.A
 }
 
 func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) check.Answer {
-	limit := t.set.Pulse.Timer(t.node.Timeout)
-	defer limit.Stop()
-	for {
-		select {
-		case a := <-answered:
-			return a
-		case <-limit.C:
-			if limit.Over() {
-				err := t.node.LookUps.Explain(fmt.Errorf("no answer within %v", t.node.Timeout))
-				return check.Answer{Err: err, Heard: t.set.Now()}
-			}
-		case <-ctx.Done():
-			return check.Answer{Err: check.ErrSlow, Heard: t.set.Now()}
-		}
+	if a, inTime := pulse.Receive(ctx, t.set.Pulse, t.node.Timeout, answered); inTime {
+		return a
 	}
+	if ctx.Err() != nil {
+		return check.Answer{Err: check.ErrSlow, Heard: t.set.Now()}
+	}
+	return check.Answer{Err: t.node.LookUps.Explain(fmt.Errorf("no answer within %v", t.node.Timeout)), Heard: t.set.Now()}
 }
 
 func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscribe error) {

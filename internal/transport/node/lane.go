@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -178,7 +179,7 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 		done <- result
 	})
 	patience := n.patienceBesideLanes()
-	if result, ok := br.await(done, patience); ok {
+	if result, ok := pulse.Receive(br.ctx, n.Pulse, patience, done); ok {
 		return result
 	}
 	c.mu.Lock()
@@ -187,7 +188,7 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 	if othersAreAnswered {
 		return outcome{err: pipeline.HookError{Err: broken(errors.New("the client has held up the commands for this key")), Silent: true}}
 	}
-	if result, ok := br.await(done, n.Timeout-patience); ok {
+	if result, ok := pulse.Receive(br.ctx, n.Pulse, n.Timeout-patience, done); ok {
 		return result
 	}
 	return outcome{err: pipeline.HookError{Err: fmt.Errorf("no answer within %v", n.Timeout), Silent: true}}
@@ -196,25 +197,6 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 // patienceBesideLanes returns the longer limit that replaces [Node.patience] while there are lanes. Each lane may need
 // a new connection, and the client serves the waiting pipelines in any order.
 func (n *Node) patienceBesideLanes() time.Duration { return n.Timeout * 3 / 4 }
-
-// await returns the outcome that arrives on done. It returns false if no outcome arrives within d, measured by the
-// pulse, or if the connection ends first.
-func (br *bridge) await(done <-chan outcome, d time.Duration) (outcome, bool) {
-	limit := br.conn.node.Pulse.Timer(d)
-	defer limit.Stop()
-	for {
-		select {
-		case result := <-done:
-			return result, true
-		case <-br.ctx.Done():
-			return outcome{}, false
-		case <-limit.C:
-			if limit.Over() {
-				return outcome{}, false
-			}
-		}
-	}
-}
 
 // intercepted ends a batch that a hook has stopped, and makes suspects of the batch's keys. If all calls in the batch
 // have the same key and class, they fail with the hook's error. Otherwise each call gets another try: if nothing was
