@@ -84,23 +84,6 @@ func isPort(text string) bool {
 	return err == nil && 1 <= port && port <= 65535
 }
 
-// HasPassword reports whether the name of a node includes a password.
-func HasPassword(node string) bool {
-	if !address.HasScheme(node) {
-		node = "redis://" + node
-	}
-	u, err := url.Parse(node)
-	return err == nil && address.HasPassword(u)
-}
-
-// PasswordVariable returns the variable for a password that the name of a node includes.
-func PasswordVariable(node string) string {
-	if u, err := url.Parse(node); err == nil && address.HasSentinelPassword(u) {
-		return "REDLOCK_SENTINEL_PASSWORD"
-	}
-	return "REDLOCK_PASSWORD"
-}
-
 // url completes the name of a node to a URL, and tells which of its passwords can change. A name that cannot be parsed
 // is left to the library, whose errors do not show it.
 func (s Settings) url(node string) (full string, secrets address.Secrets) {
@@ -115,12 +98,12 @@ func (s Settings) url(node string) (full string, secrets address.Secrets) {
 	if err != nil {
 		return node, secrets
 	}
-	if s.Password != "" && !address.HasDataPassword(u) {
-		address.SetPassword(u, s.Username, s.Password)
+	if s.Password != "" && !hasDataPassword(u) {
+		setDataPassword(u, s.Username, s.Password)
 		node, secrets.Password = u.String(), s.passwordFrom.latest
 	}
-	if s.SentinelPassword != "" && address.IsSentinelSet(u) && !address.HasSentinelPassword(u) {
-		address.SetSentinelPassword(u, s.SentinelUsername, s.SentinelPassword)
+	if s.SentinelPassword != "" && address.IsSentinelSet(u) && !hasSentinelPassword(u) {
+		setLogin(u, s.SentinelUsername, s.SentinelPassword)
 		node, secrets.SentinelPassword = u.String(), s.sentinelPasswordFrom.latest
 	}
 	return node, secrets

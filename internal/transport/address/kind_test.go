@@ -3,13 +3,11 @@ package address
 import (
 	"crypto/tls"
 	"fmt"
-	"net/url"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 )
 
 func TestURLsOfSetsMeanTheSameAsToTheClientLibrary(t *testing.T) {
@@ -109,22 +107,6 @@ func TestASetMustNotVoteTwice(t *testing.T) {
 		_, err := Parse(urls[:], time.Second)
 		require.Equal(t, distinct, err == nil, "%v: %v", urls, err)
 	}
-}
-
-func TestAConfiguredPasswordIsThatOfThePrimaryAndNotOfTheSentinels(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		password := rapid.StringN(1, 20, -1).Draw(t, "password")
-		u, err := url.Parse("redis+sentinel://:watch@a:26379?master_name=main")
-		require.NoError(t, err)
-		require.True(t, HasPassword(u))
-		require.False(t, HasDataPassword(u))
-		SetPassword(u, "locks", password)
-		require.True(t, HasDataPassword(u))
-		n, err := parse(u.String())
-		require.NoError(t, err)
-		o := n.sentinel
-		require.Equal(t, []string{"watch", "locks", password}, []string{o.SentinelPassword, o.Username, o.Password})
-	})
 }
 
 // A piece of a password must not become the name of a node, which errors would show.

@@ -1,7 +1,6 @@
 package address
 
 import (
-	"cmp"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,59 +12,15 @@ func HasScheme(node string) bool {
 	return strings.Contains(node, "://") || strings.HasPrefix(node, "unix:/")
 }
 
-// HasPassword reports whether a URL includes any password.
-func HasPassword(u *url.URL) bool {
-	_, hasOwn := u.User.Password()
-	return hasOwn || HasDataPassword(u)
-}
-
-// HasDataPassword reports whether a URL includes the password of the servers that store the locks. That of a Sentinel
-// set has it in a parameter, and the Sentinels' own before the host.
-func HasDataPassword(u *url.URL) bool {
-	if IsSentinelSet(u) {
-		return hasParameter(u.RawQuery, "password")
-	}
-	_, has := u.User.Password()
-	return has
-}
-
-func hasParameter(query, name string) bool {
-	return slices.ContainsFunc(parametersOf(query), func(p parameter) bool { return p.name == name })
-}
-
-// SetPassword puts the password of the servers that store the locks into a URL, and their username unless the URL has
-// one.
-func SetPassword(u *url.URL, username, password string) {
-	if IsSentinelSet(u) {
-		login := url.Values{"password": {password}}
-		if username != "" && !hasParameter(u.RawQuery, "username") {
-			login.Set("username", username)
-		}
-		u.RawQuery += "&" + login.Encode()
-		return
-	}
-	if u.User == nil && u.Host == "" { // after credentials, Parse would suspect an @ of ending the password
-		u.RawPath = strings.ReplaceAll(u.EscapedPath(), "@", "%40")
-	}
-	u.User = url.UserPassword(cmp.Or(u.User.Username(), username), password)
-}
-
-// HasSentinelPassword reports whether a URL is that of a Sentinel set, and includes the password of the Sentinels.
-func HasSentinelPassword(u *url.URL) bool {
-	_, has := u.User.Password()
-	return has && IsSentinelSet(u)
-}
-
 // IsSentinelSet reports whether a URL is that of a Sentinel set.
 func IsSentinelSet(u *url.URL) bool {
 	_, k := splitScheme(u.Scheme)
 	return k == sentinelSet
 }
 
-// SetSentinelPassword puts the password of the Sentinels into the URL of their set, and their username unless the URL
-// has one.
-func SetSentinelPassword(u *url.URL, username, password string) {
-	u.User = url.UserPassword(cmp.Or(u.User.Username(), username), password)
+// HasParameter reports whether a URL has a parameter with this name, even if its value is invalid.
+func HasParameter(u *url.URL, name string) bool {
+	return slices.ContainsFunc(parametersOf(u.RawQuery), func(p parameter) bool { return p.name == name })
 }
 
 // Split cuts a list of nodes at each separator, except within the password of a URL. Elements may be empty. A
