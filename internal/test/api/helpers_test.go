@@ -54,11 +54,13 @@ func (b *logbook) Write(p []byte) (int, error) {
 	return b.text.Write(p)
 }
 
-func (b *logbook) count(part string) int {
+func (b *logbook) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return strings.Count(b.text.String(), part)
+	return b.text.String()
 }
+
+func (b *logbook) count(part string) int { return strings.Count(b.String(), part) }
 
 func (b *logbook) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
 
