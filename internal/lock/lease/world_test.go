@@ -86,7 +86,8 @@ func deafTable(like *Table, now func() clock.Instant) *Table {
 	}
 	return NewTable(nodeset.New(nodeset.Config{
 		Quorum: like.nodes.Quorum, Timeout: time.Second, Chance: chance.Runtime{}, Now: now,
-		Guard: guard.Settings{Allowance: like.cfg.Drift.Allowance},
+		Guard:   guard.Settings{Allowance: like.cfg.Drift.Allowance},
+		HooksOf: func(*nodeset.Node) nodeset.Hooks { return nodeset.Hooks{} },
 	}, endpoints), like.cfg)
 }
 
