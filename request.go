@@ -209,7 +209,7 @@ func MinHold(d time.Duration) AcquireOption {
 // holder of permit 0.
 //
 // One node chooses a free permit before the others vote, which costs a round trip; see the [time limits].
-// Callers that wait take turns as for a plain lock, and TryAcquire does not overtake them unless its n is 1.
+// Callers that wait take turns as described for Acquire, and TryAcquire does not overtake them unless its n is 1.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = n } }

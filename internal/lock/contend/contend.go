@@ -87,7 +87,7 @@ type Attempt struct {
 }
 
 // NewAttempt returns the adviser for an attempt that begins by via, and the route of its first round. keys are as the nodes
-// have them, and a reader needs none.
+// have them, and a reader needs none. For a reader it may first survey the nodes, for a node timeout at most.
 func (a *Advisers) NewAttempt(ctx context.Context, q Request, keys []string, via Route) (Attempt, lease.Route) {
 	t := Attempt{advisers: a, request: q, via: via, keys: keys}
 	switch {

@@ -109,6 +109,13 @@ func TestASetMustNotVoteTwice(t *testing.T) {
 	}
 }
 
+func TestTheLoginBeforeTheHostIsThatOfTheSentinels(t *testing.T) {
+	n, err := parse("redis+sentinel://:watch@a:26379?master_name=main&username=locks&password=secret")
+	require.NoError(t, err)
+	o := n.sentinel
+	require.Equal(t, []string{"watch", "locks", "secret"}, []string{o.SentinelPassword, o.Username, o.Password})
+}
+
 // A piece of a password must not become the name of a node, which errors would show.
 func TestAPasswordAtTheEndOfAURLLastsUntilTheNextURL(t *testing.T) {
 	const set = "redis+sentinel://a?master_name=main&password=top"

@@ -203,9 +203,7 @@ func (n *Node) countRefusal(err error) {
 	default:
 		return
 	}
-	if n.Hooks.Refusing != nil {
-		n.Hooks.Refusing(err)
-	}
+	n.Hooks.Refusing(err)
 }
 
 // A node that is down may come back while this process is frozen; cloud platforms freeze a function between requests.

@@ -45,8 +45,8 @@ type Options struct {
 	Explain func(err error) error
 }
 
-// Hooks report events, on the goroutine of the event and without a lock held. Sent, Paid and
-// Refusing may be nil.
+// Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid
+// may be nil.
 type Hooks struct {
 	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
@@ -157,7 +157,7 @@ func (n *Node) newClient(client pipeline.Client) *opaque.Client {
 }
 
 func (n *Node) noteRenaming() {
-	if !n.misnamed.Swap(true) && n.Hooks.Refusing != nil {
+	if !n.misnamed.Swap(true) {
 		n.Hooks.Refusing(errRenames)
 	}
 }
