@@ -64,7 +64,7 @@ type Release struct {
 	Key, Token any    // strings
 	Listed     bool   // it also concerns the waiting list of the key
 	Channel    string // is taken off this list; "" for none
-	Always     bool   // wake the next waiter even if the key holds another token
+	Wake       Wake
 }
 
 // RenewArgs returns the arguments to renew a lock. fence is "" for a lock without a fence, and "0"
@@ -150,7 +150,7 @@ func ReleaseArgs(room []any, s Script, releases []Release) []any {
 	}
 	lists := args[3+2*n:]
 	for i, r := range releases[n-listed:] {
-		lists[i], lists[listed+i], lists[2*listed+i] = ListName(r.Key.(string)), r.Channel, r.flag()
+		lists[i], lists[listed+i], lists[2*listed+i] = ListName(r.Key.(string)), r.Channel, string(r.Wake)
 	}
 	return args
 }
@@ -173,16 +173,9 @@ func AppendReleases(b []byte, s Script, releases []Release) []byte {
 		b = appendText(b, r.Channel)
 	}
 	for _, r := range releases[n-listed:] {
-		b = appendText(b, r.flag())
+		b = appendText(b, string(r.Wake))
 	}
 	return b
-}
-
-func (r *Release) flag() string {
-	if r.Always {
-		return "always"
-	}
-	return ""
 }
 
 func listedOf(releases []Release) (n int) {

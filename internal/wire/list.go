@@ -31,14 +31,14 @@ func Entry(channel string, permits int, id uint64) string {
 	if permits == 1 {
 		return channel
 	}
-	return numberedEntry(channel, permits, id)
+	return numberedEntry(channel, permits, id) + "@+"
 }
 
 // ReaderEntry is Entry for a reader. To older versions it is a waiter for one of one permits, so they wake it too.
-func ReaderEntry(channel string, id uint64) string { return numberedEntry(channel, 1, id) }
+func ReaderEntry(channel string, id uint64) string { return numberedEntry(channel, 1, id) + "+" }
 
 func numberedEntry(channel string, permits int, id uint64) string {
-	return channel + " " + strconv.Itoa(permits) + " " + strconv.FormatUint(id, 10) + "+"
+	return channel + " " + strconv.Itoa(permits) + " " + strconv.FormatUint(id, 10)
 }
 
 // Waiter is a member of a waiting list.
@@ -68,11 +68,23 @@ type Listing struct {
 	Others []Waiter // of the same process, which enter the list too
 }
 
+// Wake says when a release wakes the next waiter.
+type Wake string
+
+const (
+	WakeIfFree Wake = ""
+	WakeAlways Wake = "always" // even if the key holds another token
+)
+
+// WakeForHold is WakeAlways for a key that stays held for the rest of its MinHold.
+func WakeForHold(rest time.Duration) Wake { return Wake(strconv.FormatInt(rest.Milliseconds(), 10)) }
+
 // WakeUp is a message from a gate to a waiter.
 type WakeUp struct {
-	Entry  string
-	Key    string // the name of the permit that is free; "" if an older version has not told it
-	Second bool   // the key is reserved for the waiter before this one
+	Entry   string
+	Key     string        // the name of the permit that is free; "" if an older version has not told it
+	Second  bool          // the key is reserved for the waiter before this one
+	HeldFor time.Duration // if not zero, the key is not free until the end of its MinHold
 }
 
 // ReadWakeUp reads a message that has arrived on channel.
@@ -82,5 +94,10 @@ func ReadWakeUp(channel, message string) WakeUp {
 		return WakeUp{Entry: channel, Key: message, Second: second}
 	}
 	entry, key, _ := strings.Cut(message, "+")
-	return WakeUp{Entry: entry + "+", Key: key, Second: second}
+	w := WakeUp{Entry: entry + "+", Key: key, Second: second}
+	if name, millis, _ := strings.Cut(entry, "@"); millis != "" {
+		w.Entry = name + "@+"
+		w.HeldFor, _ = time.ParseDuration(millis + "ms") // at worst the waiter asks at once
+	}
+	return w
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -18,6 +19,9 @@ func TestWakeUpsOfAllVersionsAreRead(t *testing.T) {
 		entry:                       {Entry: entry},
 		entry + permit:              {Entry: entry, Key: permit},
 		entry + permit + ListSuffix: {Entry: entry, Key: permit, Second: true},
+		channel + " 5 7@1500+a@1+b": {Entry: entry, Key: "a@1+b", HeldFor: 1500 * time.Millisecond},
+		channel + " 5 7@x+orders":   {Entry: entry, Key: "orders"},
+		channel + " 1 7+a@1":        {Entry: ReaderEntry(channel, 7), Key: "a@1"},
 	} {
 		require.Equal(t, want, ReadWakeUp(channel, message))
 	}
@@ -34,7 +38,7 @@ func FuzzWakeUpKeepsItsKey(f *testing.F) {
 		if second {
 			message += ListSuffix
 		}
-		require.Equal(t, WakeUp{entry, key, second}, ReadWakeUp("redlock/me", message))
+		require.Equal(t, WakeUp{Entry: entry, Key: key, Second: second}, ReadWakeUp("redlock/me", message))
 	})
 }
 

@@ -48,7 +48,7 @@ func TestTheCommandsOnTheWire(t *testing.T) {
 func TestReleasesTravelTogetherAndThoseThatConcernAListComeLastAndNameIt(t *testing.T) {
 	together := []Release{
 		{Key: "b", Token: "me/2"}, {Key: "e", Token: "me/5"},
-		{Key: "a", Token: "me/1", Listed: true, Always: true}, {Key: "{d}", Token: "me/4", Listed: true, Channel: "redlock/me"},
+		{Key: "a", Token: "me/1", Listed: true, Wake: WakeAlways}, {Key: "{d}", Token: "me/4", Listed: true, Channel: "redlock/me"},
 	}
 	args := ReleaseArgs(nil, releases, together)
 	require.Equal(t, []any{

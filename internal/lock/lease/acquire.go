@@ -90,7 +90,7 @@ func (l *Lease) Rollback(via Route) {
 
 	d.round.SendAll()
 	if wakesAll {
-		l.table.wakeNext(l.keys, nil, false)
+		l.table.wakeNext(l.keys, nil, wire.WakeIfFree)
 	}
 }
 

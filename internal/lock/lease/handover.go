@@ -68,20 +68,19 @@ func (h *handover) pass() {
 	}
 }
 
-// wakeNext wakes the next waiter of each key. Unless always is set, it does so only if the key is free. If h is not
-// nil, this process also leaves the waiting lists of the keys. If h is nil, the waiter that is woken may be a caller
-// of this process.
-func (t *Table) wakeNext(keys []any, h *handover, always bool) {
+// wakeNext wakes the next waiter of each key. If h is not nil, this process also leaves the waiting lists of the keys.
+// If h is nil, the waiter that is woken may be a caller of this process.
+func (t *Table) wakeNext(keys []any, h *handover, wake wire.Wake) {
 	for i, key := range keys {
 		name, now := key.(string), t.nodes.Now()
 		gate := t.nodes.Node(t.nodes.Gate(name, now))
 		if h == nil {
-			gate.WakeNext(name, t.cfg.Channel, always)
+			gate.WakeNext(name, t.cfg.Channel, wake)
 			continue
 		}
 		place := h.places[i] // the places are passed on only after the last gate was asked
 		place.Release(gate.Index)
-		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry, Always: always}}
+		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry, Wake: wake}}
 		refused := gate.Ask(wire.ReleaseArgs(nil, t.cfg.Scripts.Release, leave), now, func(reply wire.Value, _ error) {
 			part, _ := wire.ReplyToRelease(reply, 0, 1)
 			h.onReply(i, wire.ReadRelease(part).Woke)

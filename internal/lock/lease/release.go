@@ -42,7 +42,7 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	// The round has no gate if the lease has several keys, each with its own gate, or leaves a hold. The next waiter
 	// is woken for a hold too, because it must learn when the hold ends.
 	if d.gate == NoGate {
-		l.table.wakeNext(l.keys, h, lost == nil)
+		l.table.wakeNext(l.keys, h, d.wakeAfter(lost))
 	}
 	err := l.awaitRelease(d, by)
 	if h != nil {
@@ -94,7 +94,10 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 		return l.newDeletion(releaseCmd, NoGate, now), h
 	}
 	d = l.newDeletion(releaseCmd, l.nodes.Gate(l.storedKey(0), now), now)
-	d.handover, d.endsTurn = h, valid
+	d.handover = h
+	if valid {
+		d.wake = wire.WakeAlways
+	}
 	if h != nil && h.places[0].Release(d.gate) {
 		d.leaves = h.places[0].Entry
 	}
@@ -129,7 +132,7 @@ type deletion struct {
 	operation
 	gate     int       // the node on which the release also wakes the next waiter, or NoGate
 	leaves   string    // the entry that the release takes off the waiting list; "" for none
-	endsTurn bool      // the lease was held, so the next waiter is woken even if the gate has another token
+	wake     wire.Wake // if the lease was held, the next waiter is woken even if the gate has another token
 	handover *handover // waits for the answer of the gate; may be nil
 
 	checks []*runCheck // guarded by lease.mu
@@ -161,6 +164,17 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 	return d
 }
 
+// wakeAfter returns how a release without a gate wakes the next waiter. lost is why the lease had ended before, or nil.
+func (d *deletion) wakeAfter(lost error) wire.Wake {
+	switch {
+	case lost != nil:
+		return wire.WakeIfFree
+	case d.cmd == keepCmd:
+		return wire.WakeForHold(d.ttl)
+	}
+	return wire.WakeAlways
+}
+
 // Take returns the command for a node. The release of a single key may share a command with others.
 func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	if why := d.lease.tooLate(d.round.Start()); why != nil {
@@ -175,7 +189,7 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	}
 	cmd.Release = wire.Release{
 		Key: d.lease.keys[0], Token: d.lease.token,
-		Listed: int(c.Index) == d.gate, Channel: d.leaves, Always: d.endsTurn,
+		Listed: int(c.Index) == d.gate, Channel: d.leaves, Wake: d.wake,
 	}
 	return cmd, true
 }

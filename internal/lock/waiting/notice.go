@@ -47,6 +47,8 @@ func (s *Lines) Wake(gate int, message string) {
 		if permit != NoPermit {
 			s.cfg.Leave(w.Key, w.Entry, gate)
 		}
+	case w.HeldFor > 0:
+		p.post(Notice{Due: now.Add(w.HeldFor + expiryGrain), Permit: permit})
 	case w.Second:
 		// The second waiter does not need to yield. When the reservation ends, it is first in the list, unless the
 		// first waiter has woken up and entered the list again.
@@ -65,7 +67,7 @@ func (p *Place) canUse(w wire.WakeUp, permit int) bool {
 		return false
 	}
 	hasOtherTurn := p.notice.Turn && p.notice.Permit != permit
-	return w.Second || !hasOtherTurn
+	return w.Second || w.HeldFor > 0 || !hasOtherTurn
 }
 
 // WakeAll tells the callers that poll the given gate to try again, because wake-ups and entries of the waiting lists
@@ -92,10 +94,7 @@ func (s *Lines) WakeAll(gate int) {
 func (p *Place) Yield(permit int, left time.Duration) {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
-	p.yield(permit, p.lines.cfg.Now().Add(left))
-}
-
-func (p *Place) yield(permit int, until clock.Instant) {
+	until := p.lines.cfg.Now().Add(left)
 	p.post(Notice{Due: until.Add(expiryGrain), Permit: permit, Yields: until})
 }
 

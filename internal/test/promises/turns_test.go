@@ -19,6 +19,23 @@ func TestWaitersForPermitsTakeTurnsAcrossVersions(t *testing.T) {
 	forEach(t, withPermits(t), func(t *testing.T, old version) { takeTurns(t, old, 2) })
 }
 
+// The hold is not on permit 0, which a waiter would ask for if it could not read the name in its wake-up.
+func TestWaitersForPermitsLearnOfHoldsAcrossVersions(t *testing.T) {
+	bothWays(t, withPermits(t), func(t *testing.T, first, second version) {
+		n := startNodes(t)
+		n.peer(t, current, notPolling).do("try", "key")
+		n.awaitAll(t, "key")
+		n.flags = []string{"-permits=2"}
+		waiter, holder := n.peer(t, second, notPolling), n.peer(t, first, notPolling, "-min-hold=3s")
+		holder.do("try", "key")
+		waiter.send("acquire", "key")
+		n.awaitListeners(t, "key", 1)
+		n.awaitQuiet(t)
+		holder.do("release", "key")
+		waiter.wokenGrant()
+	})
+}
+
 // takeTurns passes a lock from its holder through a list of three waiters that do not poll. The holder and the first
 // two waiters have either version, in every combination. The last shows that the second has kept its place.
 func takeTurns(t *testing.T, old version, permits int) {

@@ -117,7 +117,7 @@ var basicControls = []control{
 	}}},
 	{name: "release wakes nobody", rule: WakingWorks, mutations: []mutation{{
 		luaDir + "release.lua",
-		"return isFree and wake(list, key, math.huge, result == otherToken)",
+		"return isFree and wake(list, key, math.huge, result == otherToken, heldFor)",
 		"return false",
 	}}},
 	{name: "wake-ups are not heard", rule: WakingWorks, mutations: []mutation{{

@@ -20,7 +20,7 @@ type Debt struct {
 	Hold        Hold          // if set, this is sent instead, once; it decides whether it is still owed then
 
 	due      clock.Instant // when to repeat it
-	always   bool          // see WakeNext
+	wake     wire.Wake     // see WakeNext
 	again    bool          // it has been paid once; this is the second payment
 	courtesy bool          // it is sent once, and may get lost
 }
@@ -86,9 +86,9 @@ func (n *Node) Withdraw(key, channel string) {
 	n.hint(Debt{Key: key, Token: channel, Channel: channel})
 }
 
-// WakeNext wakes the first waiter in the list of a key: always, or only if the key is free. Nobody has the token.
-func (n *Node) WakeNext(key, token string, always bool) {
-	n.hint(Debt{Key: key, Token: token, always: always})
+// WakeNext wakes the first waiter in the list of a key. Nobody has the token.
+func (n *Node) WakeNext(key, token string, wake wire.Wake) {
+	n.hint(Debt{Key: key, Token: token, wake: wake})
 }
 
 // Tell sends a command about a waiting list once, in order with those of Withdraw.
@@ -139,7 +139,7 @@ func (p *payment) Take(*Call) (wire.Command, bool) {
 	if d.Args != nil {
 		return wire.Command{Args: d.Args}, true
 	}
-	release := wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel, Always: d.always}
+	release := wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel, Wake: d.wake}
 	return wire.Command{Release: release}, true
 }
 

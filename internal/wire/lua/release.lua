@@ -33,7 +33,7 @@ end
 -- passTurn deletes the caller's reservation, and wakes the next waiter if due is true or the key is missing. It reports
 -- whether it has woken a waiter. due means that a lock has just ended, so a reservation for another waiter is out of
 -- date and is deleted too. Without due, another waiter's reservation stays, and no waiter is woken.
-local function passTurn(list, key, entry, due, result)
+local function passTurn(list, key, entry, due, result, heldFor)
 	local reservation = reservationOf(list, key)
 	local reservedFor = not due and try('GET', reservation)
 	if type(reservedFor) == 'string' and reservedFor ~= entry then
@@ -41,7 +41,7 @@ local function passTurn(list, key, entry, due, result)
 	end
 	try('DEL', reservation)
 	local isFree = due or result == missing
-	return isFree and wake(list, key, math.huge, result == otherToken)
+	return isFree and wake(list, key, math.huge, result == otherToken, heldFor)
 end
 
 local results, gone = deleteOurs()
@@ -63,8 +63,9 @@ for i = 1, atGate do
 		result = missing
 	end
 	if type(result) == 'number' and not woken[key] then
-		local due = result == deleted or ARGV[flags + i] == 'always'
-		woken[key] = passTurn(ARGV[lists + i], key, ARGV[entries + i], due, result)
+		local flag = ARGV[flags + i]
+		local due, heldFor = result == deleted or flag ~= '', tonumber(flag) and flag
+		woken[key] = passTurn(ARGV[lists + i], key, ARGV[entries + i], due, result, heldFor)
 		result = woken[key] and result + wokeWaiter or result
 	end
 	results[at] = result

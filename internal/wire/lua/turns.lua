@@ -3,7 +3,7 @@
 --
 -- A waiting list is a sorted set of entries, scored by their time of arrival in µs. An extra half µs in the score marks
 -- a waiter that polls because it cannot hear wake-ups. An entry is the channel of the waiter's process, or "channel n
--- id+" if the waiter takes any of n > 1 permits, or "channel 1 id+" for a reader.
+-- id@+" if the waiter takes any of n > 1 permits, or "channel 1 id+" for a reader.
 --
 -- When a key becomes free, wake takes the first waiter off the list, sends it a wake-up, and briefly reserves the key
 -- for that waiter. Meanwhile the gate refuses the other waiters, so that a waiter nearer to the gate cannot overtake
@@ -39,11 +39,14 @@ local function limitTTL(list)
 end
 
 -- publish sends a waiter a wake-up for a key, and returns the reply to PUBLISH. An entry that has an id but no final +
--- comes from an older version, which expects the entry without the key.
-local function publish(entry, key, suffix)
+-- comes from an older version, which expects the entry without the key. If heldFor is given, it goes behind the @ of
+-- the entry, and tells the waiter in how many ms to ask. A waiter without an @, as in older versions, asks at once.
+local function publish(entry, key, suffix, heldFor)
 	local channel, message = string.match(entry, '^%S*'), entry
 	if channel == entry then
 		message = key
+	elseif heldFor and string.sub(entry, -2) == '@+' then
+		message = string.sub(entry, 1, -2) .. heldFor .. '+' .. key
 	elseif string.sub(entry, -1) == '+' then
 		message = entry .. key
 	end
@@ -54,7 +57,7 @@ end
 -- {entry, score}. It returns nil if the list runs out, or at the first waiter that did not arrive earlier than the time
 -- before. Waiters that neither listen nor poll are dropped. Any other waiter that is popped and not returned is
 -- appended to the table stay, so that wake can put it back.
-local function notifyFirst(list, key, before, suffix, stay)
+local function notifyFirst(list, key, before, suffix, stay, heldFor)
 	while true do
 		local waiter = try('ZPOPMIN', list)
 		local entry, arrival = waiter[1], tonumber(waiter[2] or 0) or 0
@@ -66,7 +69,7 @@ local function notifyFirst(list, key, before, suffix, stay)
 		elseif tonumber(permitOf(key)) >= permitsOf(entry) then
 			stay[#stay + 1] = waiter
 		else
-			local listeners = publish(entry, key, suffix)
+			local listeners = publish(entry, key, suffix, heldFor)
 			local polls = arrival % 1 > 0
 			local listens = type(listeners) == 'number' and listeners > 0
 			if polls or listens then
@@ -85,10 +88,11 @@ end
 -- The first waiter leaves the list, with two exceptions:
 -- 1. If the Redis user may not store the reservation, the waiter stays, because its entry also keeps later waiters out.
 -- 2. If taken is true, the key is not free yet, as during MinHold. A waiter that would take any of several permits then
---    stays, or it would miss another permit that becomes free sooner.
-local function wake(list, key, before, taken)
+--    stays, or it would miss another permit that becomes free sooner. For the same reason it gets no turn for a hold,
+--    but is told heldFor, the ms until the hold ends.
+local function wake(list, key, before, taken, heldFor)
 	local stay = {}
-	local first = notifyFirst(list, key, before, '', stay)
+	local first = notifyFirst(list, key, before, '', stay, taken and heldFor)
 	if first then
 		local second = notifyFirst(list, key, before, ':redlock-waiters', stay) -- the suffix says "you are second"
 		stay[#stay + 1] = second
