@@ -111,7 +111,8 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 	channel := wire.NewToken("redlock")
 	l.lines = waiting.New(waiting.Config{
 		Now: cfg.now, Backoff: cfg.backoffMax, Channel: channel,
-		Leave: func(key, entry string, gate int) { l.nodes.Node(gate).Withdraw(key, entry) },
+		RoundTrip: func(gate int) time.Duration { return l.nodes.Node(gate).RoundTrip() },
+		Leave:     func(key, entry string, gate int) { l.nodes.Node(gate).Withdraw(key, entry) },
 		Admit: func(key, entry string, gate int) {
 			l.nodes.Node(gate).Tell(wire.Share{Script: scripts.Share, Key: key}.AdmitArgs(entry))
 		},

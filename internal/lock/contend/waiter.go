@@ -231,10 +231,10 @@ func (w *Waiter) throughGate(now clock.Instant) Route {
 	via.Deaf = w.polls && w.isDeaf()
 
 	notice := place.TakeNotice()
-	w.woken = w.woken || notice.Turn
+	w.woken = w.woken || notice.Turn || notice.Ending
 	if notice.Permit != waiting.NoPermit {
 		via.Permits = []int{notice.Permit}
-		if notice.Turn {
+		if notice.Turn || notice.Ending {
 			via.Way = lease.OnItsTurn
 		} else if notice.HasYielded(now) {
 			via.Way = lease.AfterYield

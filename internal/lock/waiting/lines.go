@@ -18,6 +18,8 @@ type Config struct {
 	Backoff time.Duration // the longest one; a key also counts as crowded for so long after others waited for it
 	Channel string        // on which this process is woken
 
+	RoundTrip func(gate int) time.Duration // the usual one
+
 	// Leave takes an entry off the waiting list at a gate, and passes on its reservation of the key, which
 	// names a permit. The calls come in the order in which the process enters and leaves the lists.
 	Leave func(key, entry string, gate int)

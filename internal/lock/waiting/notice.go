@@ -15,6 +15,7 @@ type Notice struct {
 	Due    clock.Instant
 	Permit int           // the permit to ask for first, or NoPermit
 	Turn   bool          // whether the gate has reserved the permit for this place
+	Ending bool          // whether the permit's hold will be over when an attempt arrives; a turn replaces such a Notice
 	Yields clock.Instant // when another waiter's reservation of the permit ends; zero if there is no reservation
 }
 
@@ -48,7 +49,12 @@ func (s *Lines) Wake(gate int, message string) {
 			s.cfg.Leave(w.Key, w.Entry, gate)
 		}
 	case w.HeldFor > 0:
-		p.post(Notice{Due: now.Add(w.HeldFor + expiryGrain), Permit: permit})
+		n := Notice{Due: now.Add(w.HeldFor + expiryGrain), Permit: permit}
+		p.pollWithin(w.HeldFor+expiryGrain, now) // this caller may leave before then
+		if w.HeldFor <= s.cfg.RoundTrip(gate) {
+			n.Due, n.Ending = now, true
+		}
+		p.post(n)
 	case w.Second:
 		// The second waiter does not need to yield. When the reservation ends, it is first in the list, unless the
 		// first waiter has woken up and entered the list again.

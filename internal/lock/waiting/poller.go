@@ -53,11 +53,16 @@ func (p *Place) Follow(pollIn time.Duration) bool {
 		p.reenter = now
 		pollIn = min(pollIn, p.lines.cfg.Backoff)
 	}
-	if pollIn < p.nextPoll.Left(now) {
-		p.nextPoll = now.Add(pollIn)
-		p.poller.post(Notice{Due: p.nextPoll, Permit: NoPermit})
-	}
+	p.pollWithin(pollIn, now)
 	return true
+}
+
+// pollWithin makes the line's poller, or its successor, ask the gate within d. Lines.mu is held.
+func (ln *line) pollWithin(d time.Duration, now clock.Instant) {
+	if ln.poller != nil && d < ln.nextPoll.Left(now) {
+		ln.nextPoll = now.Add(d)
+		ln.poller.post(Notice{Due: ln.nextPoll, Permit: NoPermit})
+	}
 }
 
 // resign does nothing unless the place is the poller of its line. It then hands that role to the follower that arrived

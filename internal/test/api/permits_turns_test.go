@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -102,5 +103,42 @@ func TestWaiterKeepsItsPlaceIfTheGateLacksAHold(t *testing.T) {
 		require.NoError(t, freed.Release(t.Context()))
 		time.Sleep(10 * trip)
 		require.True(t, first.IsOver())
+	})
+}
+
+func TestHoldThatEndsWithinARoundTripCostsOneRound(t *testing.T) {
+	const permits, trip, hold = 2, 50 * time.Millisecond, 5 * time.Second
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		end := time.Now().Add(hold)
+		locks := holdPermits(w, l, permits, redlock.MinHold(hold))
+		first, _ := waitFarAndNear(w, permits, trip, trip)
+		time.Sleep(time.Until(end) - trip/2)
+		released := time.Now()
+		require.NoError(t, locks[1].Release(t.Context()))
+		first.Granted(t)
+		require.Less(t, first.At.Sub(released), 2*trip, "the wake-up and one round")
+	})
+}
+
+// The gate tells only the first two waiters of a release.
+func TestLineRemembersTheEndOfAHoldWhenItsFirstWaitersLeave(t *testing.T) {
+	const permits, hold = 3, 5 * time.Second
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, waiters := w.Open(), w.Open(world.Patient)
+		end := time.Now().Add(hold)
+		locks := holdPermits(w, l, permits, redlock.MinHold(hold))
+		ctx, giveUp := context.WithCancel(t.Context())
+		defer giveUp()
+		for range 2 {
+			w.StartAcquire(ctx, waiters, "exports", time.Minute, redlock.Permits(permits), redlock.WaitForever())
+			time.Sleep(time.Second)
+		}
+		third := w.StartWaiting(waiters, "exports", redlock.Permits(permits))
+		require.NoError(t, locks[1].Release(t.Context()))
+		time.Sleep(world.HandoverTime)
+		giveUp()
+		third.Granted(t)
+		require.Less(t, third.At.Sub(end), 10*time.Millisecond)
 	})
 }
