@@ -26,7 +26,11 @@ func TestWaitersForPermitsLearnOfHoldsAcrossVersions(t *testing.T) {
 		n.peer(t, current, notPolling).do("try", "key")
 		n.awaitAll(t, "key")
 		n.flags = []string{"-permits=2"}
-		waiter, holder := n.peer(t, second, notPolling), n.peer(t, first, notPolling, "-min-hold=3s")
+		backoff := notPolling
+		if first == "e1b9315" { // it wakes no waiter for a key that is still held
+			backoff = "1s"
+		}
+		waiter, holder := n.peer(t, second, backoff), n.peer(t, first, notPolling, "-min-hold=3s")
 		holder.do("try", "key")
 		waiter.send("acquire", "key")
 		n.awaitListeners(t, "key", 1)
