@@ -153,8 +153,9 @@ func (g *guardian) awaitRelease(signals <-chan os.Signal, release func() error) 
 // left returns the time until the end of the lock's validity. For a lost lock this is the end it
 // would have had, by the clock with less time left.
 func (g *guardian) left() time.Duration {
+	validity := g.lock.Validity() // before Err, because a loss in between would make it 0
 	if g.lock.Err() == nil {
-		return g.lock.Validity()
+		return validity
 	}
 	until := g.lock.Until()
 	return min(time.Until(until), until.Round(0).Sub(time.Now().Round(0)))

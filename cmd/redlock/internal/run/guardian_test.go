@@ -226,6 +226,42 @@ func TestALockThatWasTakenAwayLateEndsTheCommandBeforeUntil(t *testing.T) {
 	})
 }
 
+// fadingLock is lost right after its state has been read a number of times.
+type fadingLock struct {
+	*stubLock
+	reads int
+}
+
+func (l *fadingLock) Err() error {
+	defer l.countRead()
+	return l.stubLock.Err()
+}
+
+func (l *fadingLock) Validity() time.Duration {
+	defer l.countRead()
+	return l.stubLock.Validity()
+}
+
+func (l *fadingLock) countRead() {
+	if l.reads--; l.reads == 0 {
+		l.lose("deleted")
+	}
+}
+
+func TestALossBetweenTwoReadsOfTheLockLeavesTheCommandItsGrace(t *testing.T) {
+	for reads := 1; reads <= 4; reads++ { // a look reads Err and Validity, for the guardian and for the keeper
+		inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
+			g.lock = &fadingLock{l, reads}
+			assert.ErrorIs(t, g.watch(p, nil), redlock.ErrLost)
+			assert.Equal(t, []string{"terminate at 0s", "kill at 5s"}, p.events, "lost after %d reads", reads)
+		})
+		inWatch(t, func(l *stubLock, _ *stubProcess, g *guardian) {
+			g.lock = &fadingLock{l, reads}
+			assert.Equal(t, 19750*time.Millisecond, g.keeperLimit(), "lost after %d reads", reads)
+		})
+	}
+}
+
 func TestWithoutGraceACommandIsEndedAtOnce(t *testing.T) {
 	inWatch(t, func(l *stubLock, p *stubProcess, g *guardian) {
 		g.grace = 0
