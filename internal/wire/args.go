@@ -150,7 +150,7 @@ func ReleaseArgs(room []any, s Script, releases []Release) []any {
 	}
 	lists := args[3+2*n:]
 	for i, r := range releases[n-listed:] {
-		lists[i], lists[listed+i], lists[2*listed+i] = ListName(r.Key.(string)), r.Channel, string(r.Wake)
+		lists[i], lists[listed+i], lists[2*listed+i] = ListName(r.Key.(string)), r.Channel, int64(r.Wake)
 	}
 	return args
 }
@@ -173,7 +173,7 @@ func AppendReleases(b []byte, s Script, releases []Release) []byte {
 		b = appendText(b, r.Channel)
 	}
 	for _, r := range releases[n-listed:] {
-		b = appendText(b, string(r.Wake))
+		b = appendInt(b, int64(r.Wake))
 	}
 	return b
 }

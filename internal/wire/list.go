@@ -31,14 +31,14 @@ func Entry(channel string, permits int, id uint64) string {
 	if permits == 1 {
 		return channel
 	}
-	return numberedEntry(channel, permits, id) + "@+"
+	return numberedEntry(channel, permits, id, "@+")
 }
 
 // ReaderEntry is Entry for a reader. To older versions it is a waiter for one of one permits, so they wake it too.
-func ReaderEntry(channel string, id uint64) string { return numberedEntry(channel, 1, id) + "+" }
+func ReaderEntry(channel string, id uint64) string { return numberedEntry(channel, 1, id, "+") }
 
-func numberedEntry(channel string, permits int, id uint64) string {
-	return channel + " " + strconv.Itoa(permits) + " " + strconv.FormatUint(id, 10)
+func numberedEntry(channel string, permits int, id uint64, end string) string {
+	return channel + " " + strconv.Itoa(permits) + " " + strconv.FormatUint(id, 10) + end
 }
 
 // Waiter is a member of a waiting list.
@@ -69,15 +69,15 @@ type Listing struct {
 }
 
 // Wake says when a release wakes the next waiter.
-type Wake string
+type Wake int64
 
 const (
-	WakeIfFree Wake = ""
-	WakeAlways Wake = "always" // even if the key holds another token
+	WakeIfFree Wake = 0
+	WakeAlways Wake = -1 // even if the key holds another token
 )
 
-// WakeForHold is WakeAlways for a key that stays held for the rest of its MinHold.
-func WakeForHold(rest time.Duration) Wake { return Wake(strconv.FormatInt(rest.Milliseconds(), 10)) }
+// WakeForHold is WakeAlways for a key that stays held for the rest of its MinHold, at least 1 ms.
+func WakeForHold(rest time.Duration) Wake { return Wake(rest.Milliseconds()) }
 
 // WakeUp is a message from a gate to a waiter.
 type WakeUp struct {

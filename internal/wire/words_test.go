@@ -53,7 +53,7 @@ func TestReleasesTravelTogetherAndThoseThatConcernAListComeLastAndNameIt(t *test
 	args := ReleaseArgs(nil, releases, together)
 	require.Equal(t, []any{
 		"evalsha", releases.SHA, 4, "b", "e", "a", "{d}", "me/2", "me/5", "me/1", "me/4",
-		"{a}:redlock-waiters", "{d}:redlock-waiters", "", "redlock/me", "always", "",
+		"{a}:redlock-waiters", "{d}:redlock-waiters", "", "redlock/me", int64(-1), int64(0),
 	}, args)
 	require.Equal(t, string(AppendCommand(nil, args)), string(AppendReleases(nil, releases, together)))
 	for i := range 2 {

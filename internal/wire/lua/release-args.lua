@@ -4,7 +4,7 @@
 -- sections, each with one value for each of those keys:
 --   lists     the name of the key's waiting list
 --   entries   the caller's entry in that list, or ''
---   flags     'always' wakes the next waiter even if the key holds another token here; so does a number, which
+--   flags     any number but 0 wakes the next waiter even if the key holds another token here; a positive one
 --             is the rest of the key's MinHold in ms
 if #ARGV == 0 then -- a trial, which only shows that the script may be called
 	return {}

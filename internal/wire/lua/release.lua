@@ -64,7 +64,7 @@ for i = 1, atGate do
 	end
 	if type(result) == 'number' and not woken[key] then
 		local flag = ARGV[flags + i]
-		local due, heldFor = result == deleted or flag ~= '', tonumber(flag) and flag
+		local due, heldFor = result == deleted or flag ~= '0', tonumber(flag) > 0 and flag
 		woken[key] = passTurn(ARGV[lists + i], key, ARGV[entries + i], due, result, heldFor)
 		result = woken[key] and result + wokeWaiter or result
 	end
