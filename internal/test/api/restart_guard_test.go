@@ -261,10 +261,10 @@ func TestTheWindowIsThatOfTheLongestTTLInUse(t *testing.T) {
 			f.StartEmpty()
 		}
 		notice(w, l)
-		time.Sleep(17 * time.Second)
+		time.Sleep(26 * time.Second) // notice took 3 s, so the nodes are 29 s old
 		_, err := l.TryAcquire(t.Context(), "orders", time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		time.Sleep(15 * time.Second)
+		time.Sleep(6 * time.Second)
 		k := w.Hold(l, "orders", time.Second)
 		_, err = l.TryAcquire(t.Context(), "other", 31*time.Second)
 		require.ErrorContains(t, err, "WithMaxTTL")
