@@ -24,7 +24,7 @@ import (
 // Renew and Release run a script on all nodes (scripts.lua). It extends or deletes the key only if that still
 // holds the token, so a client that has lost its lock cannot touch the next holder's. A renewal needs a majority
 // too, and gives a validity in the same way. A holder also heals nodes that lack its key by storing it again.
-// Such a node votes from the next renewal on, so healing cannot win a round that was lost. Nodes that restart
+// Such a node votes from the next round on, so healing cannot win a round that was lost. Nodes that restart
 // are healed without waiting for a renewal (internal/lock/lease/gap.go).
 //
 // The packages below do each step, and deal with replies that are late or lost, and with restarts. To check them,

@@ -10,7 +10,7 @@ import (
 )
 
 // healMissing stores the token again on the nodes that lacked it in this closed round, and lets healLate do the same
-// for nodes that answer later. The healed nodes count from the next renewal on. The caller holds lease.mu.
+// for nodes that answer later. The healed nodes count from the next round on. The caller holds lease.mu.
 func (x *operation) healMissing() {
 	x.heals = true
 	for i := range x.lease.on {
