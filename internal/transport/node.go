@@ -82,6 +82,14 @@ func (n *Node) NoSentinel() error {
 	return n.sentinels.Err()
 }
 
+// Tenure returns for how long the Sentinels have named the node's primary, if they are known to have failed over to it.
+func (n *Node) Tenure() (atLeast time.Duration, ok bool) {
+	if n.sentinels == nil {
+		return 0, false
+	}
+	return n.sentinels.Tenure()
+}
+
 // SentinelTrial is what a new client would get from one Sentinel.
 type SentinelTrial = sentinel.Trial
 

@@ -16,7 +16,7 @@ var (
 
 	// keyCause matches the errors that depend on the key of a command.
 	keyCause = regexp.MustCompile(
-		`^(WRONGTYPE|CROSSSLOT|CLUSTERDOWN the primary of slot|FENCEFULL)\b|permissions to access|can't access`)
+		`^(WRONGTYPE|CROSSSLOT|CLUSTERDOWN the primary of slot|TRYAGAIN|FENCEFULL)\b|permissions to access|can't access`)
 
 	// lastingCause matches the wording with which servers, scripts and proxies refuse a command for what it is.
 	lastingCause = regexp.MustCompile(`(?i)` + strings.Join([]string{

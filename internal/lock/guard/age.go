@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"math"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -59,6 +60,7 @@ type Identity struct {
 	Exposed   clock.Instant // no client finds that the Grace is over before then, however it dates the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Together  bool          // it was started together with all other nodes
+	Contested bool          // older clients may count its votes before Exposed, so another token may be a new holder's
 
 	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string
@@ -67,6 +69,7 @@ type Identity struct {
 	earliest clock.Instant // the earliest instant at which it can have started
 	met      clock.Instant // when it first told this run_id
 	ready    clock.Instant // since when it takes commands, at the latest
+	promoted clock.Instant // see Info
 	opens    clock.Instant // if Together: the Grace after the last node's start, or later while one is missing
 }
 
@@ -93,15 +96,13 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		if s.Loaded { // holders count from the end of loading, and INFO does not tell when that was
 			n.ready = now
 		}
-		if s.ClusterDown {
-			n.ready = now.Add(rejoinDelay)
-		}
+		n.ready, n.promoted = n.ready.Add(s.rejoinTime()), s.Promoted
 		if s.AtMost > Grace { // we did not see it come back
 			n.RestoreBy = n.earliest.Add(Grace)
 		}
 	}
 	if n.loading {
-		n.loading, n.ready = s.Loading, now
+		n.loading, n.ready = s.Loading, now.Add(s.rejoinTime())
 	}
 	if n.loading { // no client can have found it ready before this question was sent
 		n.RestoreBy, n.Exposed = sent.Add(Grace), sent.Add(Grace)
@@ -122,6 +123,15 @@ func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Durat
 	}
 	// Holders have restored their keys by then.
 	return min(left, max(n.opens.Ago(now), Grace-now.Ago(n.ready)))
+}
+
+// settlesIn returns how much longer holders may need to restore their keys after a Sentinel failover. A Locker that has
+// not met the former primary would otherwise not wait at all, because the new one has a long uptime.
+func (s *Settings) settlesIn(n *Identity, r Request, now clock.Instant) time.Duration {
+	if n.promoted == (clock.Instant{}) {
+		return math.MinInt64
+	}
+	return min(Grace, s.window(s.longest(r))) - now.Ago(n.promoted)
 }
 
 // longest returns for how long other clients may have stored the key of r.

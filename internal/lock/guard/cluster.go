@@ -8,17 +8,50 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// rejoinDelay is how long a primary of a Redis Cluster refuses commands with keys after it has loaded its data. A
-// holder cannot restore its keys meanwhile, and through a wrapper it cannot even see the restart.
-const rejoinDelay = 2 * time.Second
+const (
+	// rejoinDelay is how long a primary of a Redis Cluster refuses commands with keys after it has loaded its data. A
+	// holder cannot restore its keys meanwhile, and through a wrapper it cannot even see the restart.
+	rejoinDelay = 2 * time.Second
 
-// allowForRejoin gives holders more time on a run of a Cluster whose youngest primary refuses keys; start is the earliest
-// instant at which that primary can have started. No client counts its vote before rejoinDelay and the Grace have passed
-// since then. One that meets it while it refuses keys waits for both (see ClusterDown in told), and one that meets it
-// later waits for the Grace, which then begins after rejoinDelay. Our clock and theirs may each be off by the allowance.
-func (s *Settings) allowForRejoin(n *Identity, start clock.Instant) {
-	votes := start.Add(rejoinDelay + Grace - 2*s.Allowance(rejoinDelay))
-	n.Exposed, n.RestoreBy = clock.Later(n.Exposed, votes), clock.Later(n.RestoreBy, votes)
+	// longestLoad limits the loads that holders and rivals allow for, so that a failover to an old server costs no
+	// rejoinDelay.
+	longestLoad = 5 * time.Minute
+)
+
+// rejoinTime returns for how long the server may refuse keys once it has loaded its data.
+func (s Info) rejoinTime() time.Duration {
+	if s.ClusterDown || s.MayRejoin {
+		return rejoinDelay
+	}
+	return 0
+}
+
+// allowForRejoin sets the holders' deadlines on a new run of a Cluster, which was asked for info at sent. load may be nil.
+//
+// While the youngest primary refuses keys, holders have rejoinDelay and the Grace from the earliest instant at which it can
+// have loaded its data, less an allowance each for our clock and a rival's. No rival counts its vote before then:
+//
+//   - One that has met the former run waits for a TTL, unless it has GuardBrief, with which it acts like a new one.
+//   - A new one that finds the primary refusing keys waits for both times. If it finds it serving, as a wrapper always
+//     does, rejoinDelay is over, and it waits for the Grace. A primary that is still loading has no vote.
+//   - One that cannot find out, because it has a plain URL or no right to the greeting's key, waits for both (MayRejoin).
+//     Versions from before 0.1.0 wait only for the Grace in this case, so docs/upgrading.md has a step for them.
+//
+// A rival tries only the primary that looks youngest to it. If that may be another one than has loaded data, the rival's
+// Grace can end as soon as the latter serves keys, so the holders there must have stopped by then.
+func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, load *slotdate.Load) {
+	loaded := sent.Add(-info.AtMost)
+	if load != nil {
+		n.Exposed = clock.Earlier(n.Exposed, load.EndedAfter.Add(Grace))
+		if load.IsEvident && info.AtMost <= longestLoad {
+			loaded = clock.Later(loaded, load.EndedAfter)
+			n.Contested = true
+		}
+	}
+	if info.ClusterDown {
+		votes := loaded.Add(rejoinDelay + Grace - 2*s.Allowance(rejoinDelay))
+		n.Exposed, n.RestoreBy = clock.Later(n.Exposed, votes), clock.Later(n.RestoreBy, votes)
+	}
 }
 
 // endsFirstContact reports whether a reply to INFO only adds primaries of a cluster that were too slow for the first
@@ -43,7 +76,7 @@ func (g *Guard) Slots(node int) *slotdate.Book { return &g.slots[node] }
 // pause returns how long a node, whose identity is n, has no vote on r; 0 or less if it has one. A Cluster has a vote
 // if either the rule of age or the date of the key's slot allows it.
 func (g *Guard) pause(node int, n *Identity, r Request, now clock.Instant) time.Duration {
-	left := g.votesIn(n, r, now)
+	left := max(g.votesIn(n, r, now), g.settlesIn(n, r, now))
 	if left <= 0 {
 		return left
 	}

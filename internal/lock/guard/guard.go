@@ -68,8 +68,8 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 		}
 	}
 	started = nodes[node].Runs > was.Runs
-	if started && s.ClusterDown {
-		g.allowForRejoin(&nodes[node], sent.Add(-s.AtMost))
+	if started {
+		g.allowForRejoin(&nodes[node], s, sent, g.slots[node].LatestLoad.Load())
 	}
 	if started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)
@@ -99,6 +99,9 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 	if n.loading {
 		return errors.New("it is still loading its data, and has no vote before it has finished")
 	}
+	if left > g.votesIn(n, r, now) {
+		return fmt.Errorf("failed over %v ago, vote withheld for %v", clock.Rounded(now.Ago(n.promoted)), clock.Rounded(left))
+	}
 	text := "started %v ago and may have forgotten keys; its vote counts in %v"
 	switch {
 	case n.Replaced:
@@ -121,8 +124,8 @@ func (g *Guard) VotesIn(node int, r Request, now clock.Instant) time.Duration {
 }
 
 // Opens returns when the last node of a common start gets, or got, its vote. Nodes that need longer
-// than the Grace are left out. While it is not clear whether a start was common, Opens assumes so.
-// It also allows a moment for the proof that a failover has lost nothing. Otherwise the result is long ago.
+// than the Grace once they take commands are left out. While it is not clear whether a start was common, Opens assumes so.
+// It also allows for settlesIn, and for the proof that a failover has lost nothing. Otherwise the result is long ago.
 func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 	nodes := *g.nodes.Load()
 	for i := range nodes {
@@ -130,10 +133,10 @@ func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
 		opens = clock.Later(opens, g.proofDue(i, r))
 		switch left := g.pause(i, n, r, now); {
 		case g.Off || n.Runs == 0:
-		case g.Brief && !n.loading:
+		case g.Brief && !n.loading, left == g.settlesIn(n, r, now):
 			opens = clock.Later(opens, now.Add(left))
 		case !g.mayExcept(n):
-		case n.Together && left <= Grace:
+		case n.Together && left <= Grace+max(0, n.ready.Ago(now)):
 			opens = clock.Later(opens, now.Add(left))
 		case g.StartedAlone(i):
 		case n.Runs == 1: // the other nodes may be about to start

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -16,6 +17,9 @@ type Info struct {
 	Loading         bool          // it is loading its data, and takes no commands
 	Loaded          bool          // it may have loaded data, so it may have taken no commands for a part of its age
 	ClusterDown     bool          // it stands for a Redis Cluster, whose youngest primary refuses commands with keys
+	MayRejoin       bool          // it is young and in cluster mode, and nothing shows whether it still refuses them
+
+	Promoted clock.Instant // since when its Sentinels have named it, at the latest; zero if unknown. INFO does not tell
 }
 
 const oldest = 366 * 24 * time.Hour // longer than any window
@@ -37,8 +41,11 @@ func ParseInfo(text string) (s Info) {
 			s.Loaded = number > 0
 		case name == "rdb_last_load_keys_loaded", name == "aof_enabled":
 			s.Loaded = s.Loaded || number > 0
-		case name == "cluster_state": // it comes last; the other primaries may have loaded data too
-			s.Loaded, s.ClusterDown = true, value != "ok"
+		case name == "redis_mode", name == "server_mode":
+			s.MayRejoin = value == "cluster"
+		case name == "cluster_state": // package cluster adds it, after all other fields
+			s.ClusterDown, s.MayRejoin = value == "fail", value == "unknown" && s.Loaded
+			s.Loaded = true // the other primaries may have loaded data
 		case name == "uptime_in_seconds" && err == nil:
 			uptime = time.Duration(max(0, min(number, int64(oldest/time.Second)))) * time.Second
 		case name == "server_time_usec" && err == nil && number > 0:
@@ -48,6 +55,7 @@ func ParseInfo(text string) (s Info) {
 	if s.AtLeast, s.AtMost = max(0, uptime-time.Second), uptime+time.Second; fraction >= 0 {
 		s.AtLeast, s.AtMost = max(0, uptime-time.Second+fraction), uptime+fraction+100*time.Millisecond
 	}
+	s.MayRejoin = s.MayRejoin && s.AtLeast < longestLoad+rejoinDelay
 	return s
 }
 

@@ -16,7 +16,7 @@ import (
 //     GuardBrief they do so after every restart. A node that is restored after the Grace has a gap, in which it may
 //     have granted the key to another client.
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
-//     new Locker cannot see the replacement and does not wait at all. So under GuardBrief, which is for a single
+//     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single
 //     node, any other token on the node is taken to belong to a new holder.
 //   - A Cluster begins a new run when any of its primaries changes. If the date of the lease's slot shows that the
 //     Cluster has kept the token, there is nothing to restore, and no gap.
@@ -122,7 +122,7 @@ func (t *Table) exposedAt(i int) clock.Instant {
 func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(l.nodes.Now())
-	votedAtOnce := id.Replaced && l.nodes.Guard.Brief
+	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
 	switch p := &l.on[i]; {
 	case outcome == wire.Done: // the token was there already, because the node has loaded it from its disk
 		p.found = inTime

@@ -97,6 +97,9 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
 		return false // this process was paused, so the node's age is too imprecise to compare: ask again
 	}
+	if tenure, ok := n.Tenure(); ok {
+		info.Promoted = s.Now().Add(-tenure)
+	}
 	started, duplicates := s.Guard.Met(n.Index, info, sent, s.Now())
 	if !known && info.RunID == "" {
 		s.noteHidden(n, err)

@@ -3,6 +3,7 @@ package e2e
 import (
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -201,5 +202,45 @@ func TestClusterKeepsALockWhileItsSlotMovesToANewPrimary(t *testing.T) {
 	})
 	for _, k := range held {
 		awaitQuorum(t, func() error { return k.Renew(t.Context(), ampleTTL) })
+	}
+}
+
+func TestClusterFailsOnlyTheVotesInTheFirstSlotOfANewPrimary(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	tag, elsewhere := tagOn(cluster, 0), tagOn(cluster, 1)
+	var failedBatches atomic.Int32
+	trace := redlock.WithTrace(&redlock.Trace{NodeDone: func(b redlock.NodeInfo) {
+		if b.Err != nil {
+			failedBatches.Add(1)
+		}
+	}})
+	lockers := []*redlock.Locker{
+		openCluster(t, cluster, trace), deployment{clusterClients(cluster)["wrapper"]}.open(t, trace),
+		deployment{relayedCluster(cluster, "ClusterClient", redistest.RelayForTest(t, forbidsInfoInScripts))}.open(t, trace),
+	}
+	tryBoth := func() {
+		for _, l := range lockers {
+			_, err := l.TryAcquire(t.Context(), unused(tag), ampleTTL)
+			require.ErrorContains(t, err, slotMoving)
+			take(t, l, unused(elsewhere))
+		}
+	}
+	cluster.MoveSlotToNewPrimary(tag, func(step string) {
+		if step != "migrating" {
+			return
+		}
+		tryBoth() // the first such vote looks like a failover
+		failedBatches.Store(0)
+		for range 10 {
+			tryBoth()
+		}
+		require.Zero(t, failedBatches.Load())
+		target := plainClient(t, cluster.Primary(redistest.Primaries))
+		eventually(t, func() bool { return target.DBSize(t.Context()).Val() == 0 }, "the attempts are rolled back")
+	})
+	for _, l := range lockers {
+		awaitPause(t, l, unused(tag))
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -36,6 +38,24 @@ func TestSentinelURLLeavesTheFormerPrimaryWithOnlyTheRightToAsk(t *testing.T) {
 	(&witness{strict: idle, upset: upset{failover: true}}).awaitWithheld(t, "held")
 	primary := plainClient(t, set.Primary())
 	eventually(t, func() bool { return primary.Get(t.Context(), "held").Val() == held.Token() }, "the key is restored")
+}
+
+func TestSentinelURLMakesANewLockerWaitForRestoresAfterAFailover(t *testing.T) {
+	t.Parallel()
+	set := redistest.SentinelSetForTest(t)
+	set.FailOver()
+	named := time.Now() // by the first Sentinel to do so
+	for _, s := range set.Sentinels() {
+		asked, state := time.Now(), redis.NewMapStringStringCmd(t.Context(), "sentinel", "master", "locks")
+		require.NoError(t, plainClient(t, s).Process(t.Context(), state))
+		tenure, err := time.ParseDuration(state.Val()["role-reported-time"] + "ms")
+		require.NoError(t, err)
+		if since := asked.Add(-tenure - 2*time.Millisecond); since.Before(named) { // both readings are rounded
+			named = since
+		}
+	}
+	take(t, openURLs(t, []string{set.URL()}), "free")
+	require.GreaterOrEqual(t, time.Since(named), guard.Grace)
 }
 
 // A single server would vote after two seconds.

@@ -117,6 +117,9 @@ func (c *Cluster) Servers() (servers []*Server) {
 	return servers
 }
 
+// Primary returns primary i.
+func (c *Cluster) Primary(i int) *Server { return c.shards[i].primary.server }
+
 // KeyOn returns a key that begins with stem and lies on primary i. Unless stem has braces, so does every key that
 // has the result as its {tag}.
 func (c *Cluster) KeyOn(i int, stem string) string {
@@ -196,13 +199,19 @@ func (c *Cluster) Promote(i int) {
 	c.awaitAgreement()
 }
 
-// Restart kills primary i and starts it again, with its slots and without its keys. It returns when all servers take
-// writes.
+// Restart kills primary i and starts it again, with its slots, and with no keys but those of a Snapshot. It returns when
+// all servers take writes.
 func (c *Cluster) Restart(i int) {
 	c.tb.Helper()
 	primary := c.shards[i].primary
 	must(c.tb, primary.do("cluster", "saveconfig"))
 	primary.restart(c.tb)
+	await(c.tb, "a primary to rejoin", func() error { // with a short node timeout, the others would take it for dead
+		if info := primary.client.ClusterInfo(context.Background()); !strings.Contains(info.Val(), "cluster_state:ok") {
+			return errors.New(info.String())
+		}
+		return nil
+	})
 	c.awaitAgreement()
 }
 

@@ -1,8 +1,14 @@
 package redistest
 
 import (
+	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
+	"testing"
+	"time"
 )
 
 // Persistent returns arguments that make a server keep its keys over Kill and Restart. Each write
@@ -11,8 +17,30 @@ func Persistent() []string {
 	return []string{"--appendonly", "yes", "--appendfsync", "always"}
 }
 
+// Snapshot stores an application's data under keys that begin with stem, and saves all keys. After a Restart, loading them
+// takes about loadTime, as millions of keys would, and the server answers INFO meanwhile. That needs Redis 7.
+func (s *Server) Snapshot(tb testing.TB, stem string, loadTime time.Duration) {
+	tb.Helper()
+	ctx, client := context.Background(), newMember(tb, s, "").client
+	var data []string
+	for i := range 200 {
+		value := make([]byte, 512) // random, because the server compresses values
+		_, _ = rand.Read(value)
+		data = append(data, fmt.Sprint(stem, i), string(value))
+	}
+	must(tb, client.MSet(ctx, data).Err())
+	keys, err := client.DBSize(ctx).Result()
+	must(tb, err)
+	await(tb, "a snapshot", func() error { return client.Save(ctx).Err() }) // one for a replica may be under way
+	s.ops.Lock()
+	defer s.ops.Unlock()
+	s.args = slices.Concat(s.args, []string{
+		"--key-load-delay", fmt.Sprint(loadTime.Microseconds() / keys), "--loading-process-events-interval-bytes", "1024",
+	})
+}
+
 // Restart starts a killed server again on the same port, and waits until it answers. The server has
-// the keys from its directory. Without the arguments of Persistent there are none.
+// the keys from its directory. Without Snapshot or the arguments of Persistent there are none.
 func (s *Server) Restart() error {
 	return s.restart("restart", func() error { return nil })
 }

@@ -96,6 +96,15 @@ func (s *SentinelSet) FailOver() {
 	s.awaitSwitch()
 }
 
+// FailOverPaused is the planned failover of the manual: the primary takes no writes from before the failover, and is
+// killed afterwards.
+func (s *SentinelSet) FailOverPaused() {
+	s.tb.Helper()
+	must(s.tb, s.primary.do("client", "pause", 20000, "write"))
+	s.FailOver()
+	must(s.tb, s.replica.server.Kill())
+}
+
 // Crash kills the primary, when the replica has all that was written before the call. The set has no primary until
 // Promote.
 func (s *SentinelSet) Crash() {

@@ -2,6 +2,7 @@ package slotdate
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -13,6 +14,15 @@ type Book struct {
 	dates     *dates // nil before the first look, and after Abandon
 	firstLook clock.Instant
 	abandoned bool
+
+	// LatestLoad is nil unless the latest greeting has found a primary that has just loaded its data.
+	LatestLoad atomic.Pointer[Load]
+}
+
+// Load dates the end of a primary's loading, which its uptime does not show.
+type Load struct {
+	EndedAfter clock.Instant // a question that was sent then has still found it loading
+	IsEvident  bool          // it refuses keys, and every client takes it for the youngest primary
 }
 
 // Saw records a look at the Cluster that has ended before now. It must be called before the restart guard learns of

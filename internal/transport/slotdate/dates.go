@@ -27,6 +27,7 @@ type dates struct {
 // owner is a primary as it has last described itself.
 type owner struct {
 	Server
+	name       string     // see [Primary]
 	exportedAt moment     // neither it nor its predecessors have exported anything between then and the latest look
 	failovers  []failover // by which its slots came to it, in order
 
@@ -58,7 +59,8 @@ func (d *dates) next(t Topology, now moment) *dates {
 	}
 	hasNewcomer := false
 	for _, p := range t.Primaries {
-		o, former := d.recognize(p.Server, t, now)
+		o, former := d.recognize(p, t, now)
+		o.name = p.Name
 		o.isSuspect = false
 		hasNewcomer = hasNewcomer || former == noOwner
 		exportsLostAt := min(o.exportedAt, next.missedAt)
@@ -87,9 +89,10 @@ func (d *dates) assign(slot int, date moment) {
 	d.dateOf[slot] = date
 }
 
-// recognize returns the owner for the primary s of t. former is the owner in d whose dates it keeps, which is the
+// recognize returns the owner for the primary p of t. former is the owner in d whose dates it keeps, which is the
 // same primary or its predecessor in a failover, or else noOwner.
-func (d *dates) recognize(s Server, t Topology, now moment) (o owner, former int) {
+func (d *dates) recognize(p Primary, t Topology, now moment) (o owner, former int) {
+	s := p.Server
 	for i, was := range d.owners {
 		switch {
 		case s.is(was.Server):
@@ -98,6 +101,7 @@ func (d *dates) recognize(s Server, t Topology, now moment) (o owner, former int
 			}
 			was.Server = s
 			return was, i
+		case p.Name == was.name && s.Run != was.Run: // a restart, although a snapshot lets it continue its own history
 		case s.continues(was.Server) && t.lacks(was):
 			return was.succeededBy(s, now), i
 		}

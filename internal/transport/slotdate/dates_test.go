@@ -114,6 +114,25 @@ func TestOnlyTheCallersOfItsShardWaitAMomentForTheProofOfAFailover(t *testing.T)
 	require.Zero(t, waits(0))
 }
 
+func TestASilentPrimaryIsSuspectWhenAnotherRestartsEvenFromASnapshot(t *testing.T) {
+	for _, fromSnapshot := range []bool{false, true} {
+		c := newCluster()
+		l, s := newLocker(c), c.shards[0]
+		l.after(time.Second)
+		c.acquire(c.slots[1])
+		c.shards[1].isSilent = true
+		l.after(time.Second)
+		require.True(t, l.goesOn(1, c.locks[0]))
+		history := s.primary.history
+		c.restart(s)
+		if fromSnapshot {
+			s.primary.formerHistory = history
+		}
+		l.after(time.Second)
+		require.False(t, l.goesOn(1, c.locks[0]), "from a snapshot: %v", fromSnapshot)
+	}
+}
+
 func TestAnAbandonedBookStaysWithoutDates(t *testing.T) {
 	c := newCluster()
 	l := newLocker(c)

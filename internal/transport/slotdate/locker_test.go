@@ -2,6 +2,7 @@ package slotdate_test
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"time"
 
@@ -51,7 +52,7 @@ func (l *locker) look() bool {
 			t.Degraded = true
 			seen.isSilent = true
 		default:
-			t.Primaries = append(t.Primaries, slotdate.Primary{Server: l.ask(s.primary), Slots: slots})
+			t.Primaries = append(t.Primaries, slotdate.Primary{Server: l.ask(s.primary), Name: fmt.Sprintf("%p", s.primary), Slots: slots})
 			seen = sighting{run: s.primary.run, stats: maps.Clone(s.primary.stats)}
 			age = min(age, l.cluster.now-s.primary.started)
 			for _, r := range slots {

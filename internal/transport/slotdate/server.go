@@ -17,6 +17,7 @@ type Topology struct {
 // Primary is a server with the slots that it owns.
 type Primary struct {
 	Server
+	Name  string // in the Cluster; unlike its Run, the name outlasts a restart
 	Slots []Range
 }
 

@@ -36,6 +36,7 @@ type Cluster struct {
 
 	wasGreeted  atomic.Bool
 	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
+	doubted     atomic.Pointer[topology] // that of the latest Link to get a vote from an unknown server, or nil
 	discoveries atomic.Uint32            // counts the discoveries, so that each discovery uses different routes
 	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; if nil, routes begin with Prefix
 	witnesses   witnesses                // see dates.go
@@ -100,11 +101,10 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 		return nil, discoveryErr
 	}
 	key := c.cfg.Prefix + wire.GreetingKey
-	mayBeRejoining := false
 	if found != nil {
-		key, mayBeRejoining = found.youngest().route, found.youngest().uptime() <= rejoinSeconds
+		key = found.youngest().route
 	}
-	serving, err := c.tryScripts(ctx, &greeting, key, mayBeRejoining)
+	refusal, err := c.tryScripts(ctx, &greeting, key)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	l := &Link{cluster: c, life: life, topology: found, checked: greeting.Asked.Clock}
 	switch {
 	case found != nil:
-		greeting.Identity = found.identity(serving)
+		greeting.Identity = found.identity(refusal)
 	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
 		greeting.Identity = refusing(errNoRoute)
 		l.seeksKey = true
@@ -121,6 +121,7 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	}
 	l.Greeting = greeting
 	if greeting.Identity.InClusterMode() && !c.cfg.Trusted && ctx.Err() == nil {
+		c.cfg.Dates.LatestLoad.Store(found.latestLoad(refusal, c.cfg.Clock()))
 		c.noteDates(life, found)
 	} else if !c.cfg.Dates.HasDates() {
 		c.witnesses.keepOnly(nil)
@@ -133,24 +134,20 @@ func refusing(why wire.Error) wire.Identity {
 	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
 }
 
-// rejoinSeconds is the largest uptime at which a primary may still refuse keys because it has just started.
-const rejoinSeconds = 2
-
-// tryScripts notes in g how scripts can be called, and reports whether the primary of a key takes commands now. A server
-// checks rights before the state of its cluster, so if it refuses the trial for good, mayBeRejoining decides.
-func (c *Cluster) tryScripts(
-	ctx context.Context, g *handshake.Greeting, key string, mayBeRejoining bool,
-) (serving bool, err error) {
+// tryScripts notes in g how scripts can be called. refusal is nil if the primary of the key takes commands for it now.
+func (c *Cluster) tryScripts(ctx context.Context, g *handshake.Greeting, key string) (refusal, err error) {
 	send := handshake.Through(ctx, c.sender)
 	trial := c.cfg.Release.Trial(key)
 	sent := c.cfg.Pulse.Moment()
 	replies, err := send(trial)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	g.RoundTrip = c.cfg.Pulse.Moment().Latency(sent)
 	failure := replies[0].Err()
 	g.Scripting, err = wire.ScriptingOf(errNoLoad, failure, c.cfg.TryEval(send, trial))
-	refusesOnlyScript := wire.UnknownScript(replies[0]) || wire.IsLasting(failure) && !mayBeRejoining
-	return failure == nil || refusesOnlyScript, err
+	if wire.UnknownScript(replies[0]) {
+		return nil, err
+	}
+	return failure, err
 }

@@ -62,7 +62,7 @@ func (w *witnesses) keepOnly(runs []string) {
 func (c *Cluster) noteDates(ctx context.Context, t *topology) {
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
-		dated := slotdate.Primary{Server: slotdate.ReadServer(p.info)}
+		dated := slotdate.Primary{Server: slotdate.ReadServer(p.info), Name: p.name}
 		for _, s := range p.slots {
 			dated.Slots = append(dated.Slots, slotdate.Range{First: s.Start, Last: s.End})
 		}

@@ -156,7 +156,7 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
 		patience *= 4 // the client must connect first
 	}
-	asked := slices.Clone(t.primaries)
+	asked, sent := slices.Clone(t.primaries), c.cfg.Clock()
 	for i := range t.primaries {
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
@@ -170,6 +170,9 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 			p.err = r.err
 			if p.err == nil {
 				p.err = p.describe(r.reply.Text)
+			}
+			if p.err == errLoading {
+				p.loading = sighting{run: wire.RunOf(r.reply.Text), sent: sent}
 			}
 			if p.err == nil && limit.C == nil {
 				limit = c.cfg.Pulse.Timer(patience)

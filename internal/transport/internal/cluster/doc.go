@@ -4,7 +4,7 @@
 // # Promises
 //
 //   - The run of that server changes when a primary restarts, fails over, joins or leaves.
-//   - If a pipeline asks for INFO, [Link.Send] fails unless each of its votes comes from a primary of the Link. A
+//   - If a pipeline asks for INFO, [Link.Send] returns only votes that come from a primary of the Link. A
 //     successful renewal counts from any server. This needs servers that allow the discovery.
 //   - If the greeting has found a primary down, commands for its keys fail at once, and the other keys are served.
 //   - Whatever fails, no slot gets an earlier date than package slotdate can justify.
@@ -20,5 +20,5 @@
 //
 // topology.go has the primaries as values, and discovery.go finds them. cluster.go greets them, and link.go checks
 // their votes. route.go reaches a single primary, reload.go renews the client's map of slots, and dates.go gathers the
-// facts about which slots may lack keys.
+// facts about which slots may lack keys. rejoin.go finds out whether a primary that has restarted takes commands yet.
 package cluster

@@ -46,8 +46,9 @@ type Link struct {
 	// has refused runIDScript, provided that the client shows its primaries.
 	asksDirectly atomic.Bool
 
-	mu      sync.Mutex    // guards checked
-	checked clock.Instant // when all primaries were last asked who they are
+	mu           sync.Mutex    // guards the fields below
+	checked      clock.Instant // when all primaries were last asked who they are
+	rediscovered clock.Instant // when a vote from an unknown server has last led to a discovery
 }
 
 // keyedCommand is a command with keys that was sent to a cluster.
@@ -70,7 +71,7 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	}
 	identifies := sections != nil && l.topology != nil
 	awaitOthers := func() error { return nil }
-	if identifies && l.takeCheck() {
+	if identifies && l.takeTurn(&l.checked) {
 		awaitOthers = l.checkAll(ctx)
 	}
 	byScript := identifies && !l.asksDirectly.Load()
@@ -90,16 +91,15 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	return replies, pipeline.MayHaveRun(awaitOthers())
 }
 
-// takeCheck reports whether it is time to ask all primaries who they are. If so, it records the check as done, and the
-// caller must ask them.
-func (l *Link) takeCheck() bool {
+// takeTurn reports whether a CheckPeriod has passed since last. If so, it sets last, and the caller must do that check.
+func (l *Link) takeTurn(last *clock.Instant) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.cluster.cfg.Clock()
-	if now.Since(l.checked) < l.cluster.cfg.CheckPeriod {
+	if now.Since(*last) < l.cluster.cfg.CheckPeriod {
 		return false
 	}
-	l.checked = now
+	*last = now
 	return true
 }
 
@@ -166,7 +166,7 @@ func callsScript(args []any, s wire.Script) bool {
 	return args[1] == s.SHA || args[1] == s.Body
 }
 
-// checkVotes returns an error unless all votes come from primaries of the topology.
+// checkVotes makes sure that only votes from primaries of the topology count. It returns an error if the Link must end.
 func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 	votes = slices.DeleteFunc(slices.Clone(votes), l.needsNoCheck)
 	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
@@ -179,13 +179,34 @@ func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 	}
 	for _, v := range votes {
 		if info, _ := v.servedBy(); v.runID.Kind != wire.Text || !l.topology.has(info) {
-			return errClusterChanged
+			if !l.outlivesUnknownVoter(ctx) {
+				return errClusterChanged
+			}
+			*v.reply = unknownVoter
 		}
 	}
 	for _, v := range votes { // not before, or the first vote of a successor would cost its slot the date
-		l.cluster.noteVote(v)
+		if v.reply.Kind != wire.Failure {
+			l.cluster.noteVote(v)
+		}
 	}
 	return nil
+}
+
+// unknownVoter replaces the vote of a server that is importing a slot, if the restart guard may not know that server.
+var unknownVoter = wire.Value{Kind: wire.Failure, Text: "TRYAGAIN the server that has answered does not own the slot yet"}
+
+// outlivesUnknownVoter reports whether the primaries are the same although another server has voted. A new primary does
+// that while it receives its first slot. The first such vote ends the Link unchecked, so that no failover is delayed.
+func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
+	if doubted := l.cluster.doubted.Swap(l.topology); doubted == nil || !doubted.isLike(l.topology) {
+		return false
+	}
+	if !l.takeTurn(&l.rediscovered) {
+		return true
+	}
+	found, err := l.cluster.discoverTopology(ctx)
+	return err == nil && found.isLike(l.topology)
 }
 
 // servedBy reads the reply to [runIDScript]: what the server has said about itself, and the key that it has seen.
@@ -218,7 +239,7 @@ func (l *Link) needsNoCheck(v *keyedCommand) bool {
 // serves the keys, by answering EXISTS for them without a redirection.
 func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 	var primaries []*redis.Client
-	questions := make(map[*redis.Client][][]any)
+	questions, about := make(map[*redis.Client][][]any), make(map[*redis.Client][]*keyedCommand)
 	for _, v := range votes {
 		key := v.route()
 		primary, err := l.cluster.primaryOf(ctx, key)
@@ -229,14 +250,21 @@ func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 			primaries = append(primaries, primary)
 		}
 		questions[primary] = append(questions[primary], []any{"exists", key})
+		about[primary] = append(about[primary], v)
 	}
 	return allAgree(l.cluster.sender, len(primaries), func(i int) (bool, error) {
 		replies, err := l.cluster.sender.SendBy(ctx, primaries[i], append(questions[primaries[i]], infoDefault)...)
 		if err != nil {
 			return false, err
 		}
-		failed := slices.ContainsFunc(replies, func(v wire.Value) bool { return v.Kind == wire.Failure })
-		return !failed && l.topology.has(replies[len(replies)-1].Text), nil
+		for j, v := range about[primaries[i]] {
+			if strings.HasPrefix(replies[j].Text, "ASK ") {
+				*v.reply = unknownVoter
+			} else if replies[j].Kind == wire.Failure {
+				return false, nil
+			}
+		}
+		return l.topology.has(replies[len(replies)-1].Text), nil
 	})()
 }
 

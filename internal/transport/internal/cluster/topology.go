@@ -33,6 +33,8 @@ type primary struct {
 	run   string              // made by [wire.PrimaryRun]; a primary that is down keeps the former topology's value
 	info  string              // the primary's reply to INFO, if the primary is up
 	err   error               // why the primary is down; nil if it is up
+
+	loading sighting // the latest that has found it loading its data, in this topology or a former one
 }
 
 func (p *primary) serves(slot int) bool {
@@ -107,7 +109,7 @@ func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 		widest := slices.MaxFunc(p.slots, byWidth)
 		middle := (widest.Start + widest.End) / 2 // resharding usually takes slots from the ends of a range
 		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
-			p.run = was.run
+			p.run, p.loading = was.run, was.loading
 		}
 	}
 	return t
@@ -183,20 +185,16 @@ func (t *topology) youngest() primary {
 	return slices.MinFunc(t.up(), func(a, b primary) int { return cmp.Compare(a.uptime(), b.uptime()) })
 }
 
-// identity returns the identity of the single server that the cluster poses as. serving tells whether the youngest
-// primary accepts commands with keys.
-func (t *topology) identity(serving bool) wire.Identity {
+// identity returns the identity of the single server that the cluster poses as. refusal is the error with which the
+// youngest primary has answered a command with a key, or nil.
+func (t *topology) identity(refusal error) wire.Identity {
 	text, _, _ := strings.Cut(t.youngest().info, "# Commandstats") // the identity is read again with each vote
 	info := wire.Value{Kind: wire.Text, Text: text}
 	id := wire.Identity{Server: info, Replication: info}
 	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.
 	id.Server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"
-	switch {
-	case !id.InClusterMode():
-	case serving:
-		id.Server.Text += "cluster_state:ok\r\n"
-	default:
-		id.Server.Text += "cluster_state:fail\r\n"
+	if id.InClusterMode() {
+		id.Server.Text += "cluster_state:" + t.youngest().state(refusal) + "\r\n"
 	}
 	return id
 }

@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -20,6 +21,8 @@ type term struct {
 	ctx  context.Context // ends with the term; its cause is the error for the connections
 	end  context.CancelCauseFunc
 
+	began *clock.Instant // when the Sentinels failed over to addr, at the latest; nil if no failover is known
+
 	// These are guarded by the mutex of the Set.
 	known      view   // the most that its Sentinels have known
 	rival      string // another server that the majority names, or ""
@@ -30,6 +33,8 @@ type term struct {
 type view struct {
 	epoch int64 // grows with each failover
 	heard int   // the other Sentinels from which it has heard lately, and which would have corrected it
+
+	namedSince *clock.Instant // since when it has named its primary, at the latest; nil unless it knows of a failover
 }
 
 const unknown = -1
@@ -37,7 +42,11 @@ const unknown = -1
 var noView = view{epoch: unknown, heard: unknown}
 
 func (v view) merge(other view) view {
-	return view{epoch: max(v.epoch, other.epoch), heard: max(v.heard, other.heard)}
+	since := cmp.Or(v.namedSince, other.namedSince)
+	if other.namedSince != nil && other.namedSince.Over(*since) { // the earliest, because a Sentinel's restart resets it
+		since = other.namedSince
+	}
+	return view{epoch: max(v.epoch, other.epoch), heard: max(v.heard, other.heard), namedSince: since}
 }
 
 func (v view) isAheadOf(other view) bool { return other.epoch != unknown && v.epoch > other.epoch }
@@ -100,7 +109,7 @@ func (s *Set) review() {
 		t.rival, t.rivalSince = rival, clock.Now()
 	}
 	if rival != "" && s.yieldsToRival(t) {
-		s.follow(rival)
+		s.follow(rival, new(clock.Now()))
 	}
 }
 
@@ -126,8 +135,8 @@ func (s *Set) yieldsToRival(t *term) bool {
 	return lasted >= maxDissent
 }
 
-// follow makes addr the primary, unless it is "".
-func (s *Set) follow(addr string) {
+// follow makes addr the primary, unless it is "". began is nil unless the Set has seen the change.
+func (s *Set) follow(addr string, began *clock.Instant) {
 	if addr == "" || s.primary != nil && s.primary.addr == addr {
 		return
 	}
@@ -135,6 +144,6 @@ func (s *Set) follow(addr string) {
 		s.primary.end(&setError{fmt.Sprintf("the Sentinels have replaced the primary %s by %s", s.primary.addr, addr)})
 	}
 	_, known := s.support(addr)
-	s.primary = &term{addr: addr, known: known}
+	s.primary = &term{addr: addr, began: cmp.Or(began, known.namedSince), known: known}
 	s.primary.ctx, s.primary.end = context.WithCancelCause(context.Background())
 }

@@ -105,3 +105,37 @@ func TestRebuiltSetIsFollowedOnceItsSentinelsHaveMet(t *testing.T) {
 		require.Less(w.t, use(conn, time.Minute), noticed)
 	})
 }
+
+func TestTenureIsTheLongestThatASentinelWithAFailoverReports(t *testing.T) {
+	const none = -1
+	type reply struct{ epoch, describes, roleMillis string }
+	for name, c := range map[string]struct {
+		replies [2]reply
+		want    time.Duration
+	}{
+		"a recent failover":            {[2]reply{{"1", "a", "900"}, {"1", "a", "400"}}, 900 * time.Millisecond},
+		"one Sentinel has restarted":   {[2]reply{{"1", "a", "10"}, {"1", "a", "60000"}}, time.Minute},
+		"the leader has not finished":  {[2]reply{{"1", "former", "60000"}, {}}, 0},
+		"there was never a failover":   {[2]reply{{"0", "a", "10"}, {"0", "a", "10"}}, none},
+		"the user may not ask":         {[2]reply{}, none},
+		"a time that cannot be stored": {[2]reply{{"1", "a", "-5"}, {"1", "a", "9223372036854775807"}}, none},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, allNameA, func(w *world) {
+				for i, r := range c.replies {
+					w.change(func(f *fake) { f.epoch, f.describes, f.roleMillis = r.epoch, r.describes, r.roleMillis }, i)
+				}
+				conn := w.connect("a")
+				tenure, ok := w.Tenure()
+				require.Equal(w.t, c.want != none, ok)
+				if ok {
+					require.InDelta(w.t, c.want+nodeTimeout, tenure, float64(10*time.Millisecond))
+				}
+				w.change(naming("b"), 0)
+				use(conn, time.Minute)
+				tenure, ok = w.Tenure()
+				require.True(w.t, ok && tenure < nodeTimeout, "the Set has seen this change itself: %v", tenure)
+			})
+		})
+	}
+}

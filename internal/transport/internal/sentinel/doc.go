@@ -33,7 +33,7 @@
 // # Rights and traffic
 //
 // Without the subscription, a failover is noticed up to 0.7 s later. SENTINEL sentinels finds the Sentinels that the URL
-// lacks, and SENTINEL master tells a Sentinel that has lost its state from a failover.
+// lacks, and SENTINEL master tells a Sentinel that has lost its state from a failover, and dates the latest failover.
 //
 // The Set opens two connections to each Sentinel. It asks each once in 10 s while its Locker is idle, twice a second
 // while that holds a lock, and never more than 2.5 times a second. Two more questions follow once a minute.

@@ -41,6 +41,8 @@ type fake struct {
 	down, hangs bool
 	deaf        bool          // it refuses SUBSCRIBE
 	epoch       string        // without one, it refuses SENTINEL MASTER
+	describes   string        // the host in its reply to SENTINEL MASTER
+	roleMillis  string        // the role-reported-time there
 	alone       bool          // it knows no other Sentinel
 	discreet    bool          // it refuses SENTINEL SENTINELS
 	lookUp      time.Duration // of its name
@@ -150,7 +152,7 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 		f.questions++
 		reply = list(f.names, "1")
 	case command == "[sentinel master locks]" && f.epoch != "":
-		reply = list("config-epoch", f.epoch)
+		reply = list("config-epoch", f.epoch, "ip", f.describes, "port", "1", "role-reported-time", f.roleMillis)
 	case command == "[sentinel sentinels locks]" && !f.discreet && f.alone:
 		reply = "*0\r\n"
 	case command == "[sentinel sentinels locks]" && !f.discreet:

@@ -190,7 +190,7 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	named, err := m.ask(ctx, client, state, others)
 	v := noView
 	if epoch, err := strconv.ParseInt(state.Val()["config-epoch"], 10, 64); err == nil {
-		v.epoch = epoch
+		v.epoch, v.namedSince = epoch, namedSince(named, state.Val())
 	}
 	if err != nil || others.Err() != nil {
 		return named, v, err
@@ -209,6 +209,20 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 		m.peers = peers
 	}
 	return named, v, nil
+}
+
+// namedSince returns that field of a view, from the reply to SENTINEL MASTER that has just arrived.
+func namedSince(named string, state map[string]string) *clock.Instant {
+	millis, err := strconv.ParseUint(state["role-reported-time"], 10, 43) // more would overflow a Duration
+	switch {
+	case err != nil:
+		return nil
+	case net.JoinHostPort(state["ip"], state["port"]) != named: // it leads a failover, and still describes the former primary
+		millis = 0
+	case state["config-epoch"] == "0":
+		return nil
+	}
+	return new(clock.Now().Add(-time.Duration(millis) * time.Millisecond))
 }
 
 // listen makes the member ask whenever the Sentinel announces a failover, until ctx ends or the Sentinel refuses.

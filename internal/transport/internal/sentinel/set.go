@@ -89,6 +89,16 @@ func (s *Set) OnOutage(report func(err error)) {
 	})
 }
 
+// Tenure returns for how long the Sentinels have named the primary, if they are known to have failed over to it.
+func (s *Set) Tenure() (atLeast time.Duration, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.primary == nil || s.primary.began == nil {
+		return 0, false
+	}
+	return clock.Now().Ago(*s.primary.began), true
+}
+
 // Close ends the connections to the Sentinels, and waits for their goroutines. It always returns nil.
 func (s *Set) Close() error {
 	s.cancel()
@@ -177,7 +187,7 @@ func (s *Set) find(ctx context.Context) (*term, error) {
 		return nil, s.outage()
 	}
 	if s.primary == nil {
-		s.follow(s.majority())
+		s.follow(s.majority(), nil)
 	}
 	if s.primary == nil {
 		return nil, s.disagreement()
@@ -197,7 +207,7 @@ func (s *Set) record(m *member, former string, a answer) {
 	s.updateStandIns()
 	changed := former != "" && a.named != "" && a.named != former
 	if changed && (s.primary == nil || s.servers.same(former, s.primary.addr)) {
-		s.follow(a.named)
+		s.follow(a.named, new(clock.Now()))
 		s.lagsUntil = clock.Now().Add(maxLag)
 	}
 	s.review()

@@ -1,0 +1,110 @@
+package guard
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+)
+
+// loader is a primary of a Cluster that starts at after(0), and loads data for so long.
+type loader time.Duration
+
+// The ways in which a client sees a loader.
+const (
+	asCluster   = "a Cluster's URL or client"
+	withoutKey  = "no right to the greeting's key"
+	asPlain     = "a plain URL"
+	behindOther = "another primary is younger, and serves keys"
+)
+
+func (l loader) infoAt(age time.Duration, way string) Info {
+	text := fmt.Sprintf("run_id:a=2\nredis_mode:cluster\nuptime_in_seconds:%d\nserver_time_usec:%d\n"+
+		"rdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:%d\n", age/time.Second, (time.Hour + age).Microseconds(), l)
+	isRejoining := age < time.Duration(l)+rejoinDelay
+	switch {
+	case age < time.Duration(l):
+		text += "loading:1"
+	case way == asPlain:
+	case way == withoutKey && age > rejoinDelay:
+		text += "cluster_state:unknown"
+	case way != behindOther && isRejoining:
+		text += "cluster_state:fail"
+	default:
+		text += "cluster_state:ok"
+	}
+	return ParseInfo(text)
+}
+
+// runningGuard has known the former run until heard.
+func runningGuard(heard time.Duration) *Guard {
+	g := newGuard(1, after(-time.Minute))
+	g.Met(0, old("a=1"), after(-time.Minute), after(-time.Minute))
+	g.Heard(0, after(heard))
+	return g
+}
+
+// firstVote returns when the quickest rival that sees l in this way counts its vote.
+func (l loader) firstVote(t *testing.T, way string) time.Duration {
+	first, loaded, r := 2*time.Hour, time.Duration(l), Request{TTL: time.Hour}
+	for met := loaded; met < loaded+2*rejoinDelay; met += 50 * time.Millisecond {
+		rivals := []*Guard{newGuard(1, after(met)), runningGuard(-time.Second), runningGuard(met)}
+		rivals[2].Brief = true
+		if way == asPlain && loaded > 0 { // otherwise a primary that is loading counts as down
+			rivals = append(rivals, newGuard(1, after(0)))
+			rivals[3].Met(0, l.infoAt(0, way), after(0), after(0))
+		}
+		for _, g := range rivals {
+			g.Met(0, l.infoAt(met, way), after(met), after(met))
+			votes := met + g.VotesIn(0, r, after(met))
+			require.Equal(t, after(votes), g.Opens(r, after(met)), "calls wait for the vote")
+			first = min(first, votes)
+		}
+	}
+	return first
+}
+
+// holder returns what a holder knows that has seen l loading at the last moment, and finds it again a little later.
+func (l loader) holder(way string) *Identity {
+	met := time.Duration(l) + 250*time.Millisecond
+	g := runningGuard(met)
+	g.Slots(0).LatestLoad.Store(&slotdate.Load{EndedAfter: after(time.Duration(l)), IsEvident: way == asCluster})
+	g.Met(0, l.infoAt(met, way), after(met), after(met))
+	return g.Identity(0)
+}
+
+func TestHoldersOnAPrimaryThatHasLoadedDataStopBeforeAnyRivalVotes(t *testing.T) {
+	margin := 2 * newGuard(1, after(0)).Allowance(rejoinDelay)
+	for _, load := range []time.Duration{0, time.Second, 4 * time.Second, longestLoad - time.Second} {
+		holder := loader(load).holder(asCluster)
+		for _, way := range []string{asCluster, withoutKey, asPlain} {
+			votes := loader(load).firstVote(t, way)
+			require.LessOrEqual(t, holder.Exposed.Since(after(0)), votes-margin, "%v, %s", load, way)
+			require.LessOrEqual(t, holder.RestoreBy.Since(after(0)), votes, "%v, %s", load, way)
+		}
+		require.Equal(t, load+rejoinDelay+Grace-margin, holder.Exposed.Since(after(0)), "the time for a restore")
+	}
+}
+
+func TestHoldersGetNoTimeForALoadThatRivalsMayOverlook(t *testing.T) {
+	usual, endless := loader(4*time.Second), loader(2*longestLoad)
+	require.LessOrEqual(t, usual.holder(behindOther).Exposed.Since(after(0)), usual.firstVote(t, behindOther))
+	require.LessOrEqual(t, endless.holder(asCluster).Exposed.Since(after(0)), endless.firstVote(t, asPlain))
+}
+
+func TestAPrimaryThatTheSentinelsHaveJustNamedVotesAfterTheGrace(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		g, info, r := newGuard(1, after(0)), old("a"), Request{TTL: time.Minute}
+		g.Strict, info.Promoted = strict, after(-Grace/4)
+		g.Met(0, info, after(0), after(0))
+		require.EqualError(t, g.Withheld(0, r, after(0)), "failed over 500ms ago, vote withheld for 1.5s")
+		votes := info.Promoted.Add(Grace)
+		require.Equal(t, votes, g.Opens(r, after(0)))
+		require.Equal(t, votes, g.Opens(r, after(Grace)), "the limit of a wait counts from then")
+		require.NoError(t, g.Withheld(0, r, votes))
+		require.NoError(t, g.Withheld(0, Request{TTL: Grace / 10}, after(0)), "such a lock is over")
+	}
+}
