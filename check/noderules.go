@@ -104,7 +104,8 @@ func (s *survey) hasReplicas(f *facts) remark {
 		plural = ""
 	}
 	return warning("has %d replica%s: a failover can lose the latest keys, and clients that start afterwards "+
-		"do not wait for their holders; use nodes without replicas, or this one as one of three", f.Replicas, plural)
+		"may not wait for their holders; use nodes without replicas, or this one as one of three, and pause writes "+
+		"before a planned Sentinel failover (CLIENT PAUSE; see docs/sentinel-cluster.md#a-planned-failover)", f.Replicas, plural)
 }
 
 // isClusterMember reports whether the node is one server of a cluster, instead of the whole.

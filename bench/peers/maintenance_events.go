@@ -15,6 +15,7 @@ const (
 const (
 	downTime  = 1500 * time.Millisecond // of a server that restarts, and before a crash may be noticed
 	stepPause = 5 * time.Second         // between the steps of an operator
+	loadTime  = 4 * time.Second         // of a server with data
 
 	slowFailover = 15 * time.Second // the default cluster-node-timeout
 )
@@ -35,13 +36,16 @@ func events() []event {
 		{"cluster-failover", classLight, clusterFailsOver},
 		{"cluster-crash", classLight, clusterLoses((*redistest.Cluster).Crash, downTime)},
 		{"cluster-restart", classLight, clusterRestarts},
+		{"cluster-restart-data", classLight, clusterRestartsWithData},
 		{"cluster-join", classLight, clusterGrows},
 		{"cluster-leave", classLight, clusterShrinks},
 		{"sentinel-first-config", classLight, sentinelForgets},
 		{"sentinel-rolling", classLight, sentinelSetRolls},
 		{"sentinel-failover", classLight, sentinelSetFailsOver},
+		{"sentinel-recipe", classLight, sentinelSetFailsOverPaused},
 		{"sentinel-crash", classLight, sentinelSetCrashes},
 		{"server-restart", classLight, serverRestarts},
+		{"server-restart-data", classLight, serverRestartsWithData},
 		{"three-rolling", classLight, threeServersRoll},
 		{"three-restart", classLight, oneOfThreeRestarts},
 		{"three-crash", classLight, oneOfThreeCrashes},
@@ -65,6 +69,14 @@ func (s *stage) restart(server *redistest.Server) {
 func serverRestarts(s *stage) {
 	server := redistest.ForTest(s.tb, 1)[0]
 	s.measure(oneServerEntrants(server.Addr()), allKeys, func() { s.restart(server) })
+}
+
+func serverRestartsWithData(s *stage) {
+	server := redistest.ForTest(s.tb, 1)[0]
+	s.measure(oneServerEntrants(server.Addr()), allKeys, func() {
+		server.Snapshot(s.tb, "data", loadTime)
+		s.restart(server)
+	})
 }
 
 func (s *stage) onThreeServers(disturb func([]*redistest.Server)) {
@@ -96,6 +108,11 @@ func sentinelSetFailsOver(s *stage) {
 		set.FailOver()
 		s.sleep(12 * time.Second) // until the Sentinels have made the former primary a replica
 	})
+}
+
+func sentinelSetFailsOverPaused(s *stage) {
+	set := redistest.SentinelSetForTest(s.tb)
+	s.measure(sentinelEntrants(set.Options()), allKeys, set.FailOverPaused)
 }
 
 func sentinelSetCrashes(s *stage) {
@@ -168,6 +185,14 @@ func clusterLoses(fail func(*redistest.Cluster, int), replacedAfter time.Duratio
 func clusterRestarts(s *stage) {
 	c := redistest.ClusterForTest(s.tb)
 	s.measure(clusterEntrants(c), byShard(c), func() { c.Restart(0) })
+}
+
+func clusterRestartsWithData(s *stage) {
+	c := redistest.ReplicatedClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), byShard(c), func() {
+		c.Primary(0).Snapshot(s.tb, "{"+c.KeyOn(0, "data")+"}", loadTime)
+		c.Restart(0)
+	})
 }
 
 // clusterLosesOnlyPrimary promotes the replica at once, so the refused seconds count from the promotion.
