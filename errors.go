@@ -41,8 +41,8 @@ var (
 	// the *QuorumError in it is.
 	ErrLost = lease.ErrLost
 
-	// ErrReleased means that Release was called before. A Lock that was never acquired returns it
-	// too.
+	// ErrReleased means that Release or Detach was called before. A Lock that was never acquired
+	// returns it too.
 	ErrReleased = lease.ErrReleased
 
 	// ErrClosed means that the Locker was closed.
@@ -115,6 +115,7 @@ type QuorumError struct {
 	cause error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
 	waited    bool     // the call has waited, and has now given up
+	metData   bool     // the gate has found another type under the key, or a foreign value without an expiry
 	isTunable bool     // the Locker has one node, and WithNodeTimeout would give it more time
 	wereDown  []string // the nodes that were down before the call began, so their errors are older than the call
 }
@@ -162,6 +163,7 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 	e.isTunable = len(f.Reasons) == 1 && !l.cfg.throughClients && !isCappedByTTL
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
+		e.metData = f.Gate.Holder == "" || !f.Gate.Timed && e.owner == ""
 	}
 	if f.Reasons != nil {
 		e.Nodes = make([]NodeError, len(f.Reasons))
@@ -210,7 +212,7 @@ func (e *QuorumError) Error() string {
 	switch {
 	case !e.waited:
 		return e.outcome()
-	case e.cause != nil, e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
+	case e.cause != nil, e.metData, e.class == ErrNoQuorum && e.lasts == 0: // a longer wait does not mend a wrong password
 		return fmt.Sprintf("%s; waited %v", e.outcome(), clock.Rounded(e.Elapsed))
 	}
 	return fmt.Sprintf("%s; waited %v (allow more with redlock.Wait)", e.outcome(), clock.Rounded(e.Elapsed))
@@ -246,6 +248,9 @@ func (e *QuorumError) verdict() string {
 	case nil, ErrNotAcquired:
 		return ""
 	case ErrHeld:
+		if e.metData {
+			return fmt.Sprintf("%v by a value that %s", ErrHeld, wire.MayBeData)
+		}
 		return fmt.Sprintf("%v by %s", ErrHeld, cmp.Or(e.owner, "another caller"))
 	case ErrNoQuorum:
 		return e.noQuorum()

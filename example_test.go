@@ -642,14 +642,14 @@ func ExampleLock_Fence() {
 		return 'written'`)
 
 	ctx := context.Background()
-	late, err := locker.Acquire(ctx, "account:1", 300*time.Millisecond)
+	late, err := locker.Acquire(ctx, "lock:account:1", 300*time.Millisecond)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	<-late.Done() // as if this process had been paused here, and did not know
 
-	next, err := locker.Acquire(ctx, "account:1", 10*time.Second)
+	next, err := locker.Acquire(ctx, "lock:account:1", 10*time.Second)
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -711,7 +711,7 @@ func ExampleLocker_AcquireAll() {
 	defer cancel()
 	balance := map[string]int{"anna": 10, "bert": 10}
 	transfer := func(from, to string, amount int) error {
-		lock, err := locker.AcquireAll(ctx, []string{"account:" + from, "account:" + to}, 10*time.Second,
+		lock, err := locker.AcquireAll(ctx, []string{"lock:account:" + from, "lock:account:" + to}, 10*time.Second,
 			redlock.Wait(2*time.Second)) // leaves the transfer most of ctx's time
 		if err != nil {
 			return err
@@ -745,7 +745,7 @@ func ExampleLocker_Resume() {
 		fmt.Println(err)
 		return
 	}
-	token := lock.Token() // goes to the new process, with what remains to be done
+	token := lock.Detach() // goes to the new process, with what remains to be done
 
 	successor, err := redlock.Open(nodes.urls, redlock.WithOwner("worker:2"))
 	if err != nil {
@@ -759,9 +759,118 @@ func ExampleLocker_Resume() {
 		return
 	}
 	defer lock.Release(ctx)
-	_ = old.Close() // or it would restore the old token on nodes that restart
 	fmt.Println("held, acquired by", lock.Owner())
 	// Output: held, acquired by worker:1
+}
+
+// A web service locks a video, and a queue's worker unlocks it. The TTL must cover the time in the queue.
+func ExampleLock_Detach() {
+	nodes := startNodes(3)
+	defer nodes.stop()
+	locker, err := redlock.Open(nodes.urls) // the worker usually has its own, in another process
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer locker.Close()
+
+	queue := make(chan string, 1)
+	submit := func(ctx context.Context) error {
+		lock, err := locker.TryAcquire(ctx, "lock:video:7", time.Minute)
+		if err != nil {
+			return err
+		}
+		defer lock.Release(ctx) // frees the key if the job could not be queued
+		select {
+		case queue <- lock.Token():
+			lock.Detach()
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	work := func(ctx context.Context, token string) error {
+		lock, err := locker.Resume(ctx, "lock:video:7", token, time.Minute, redlock.AutoRenew())
+		if err != nil {
+			return err // ErrLost: the lock has ended in the queue, or another worker has the job
+		}
+		fmt.Println("converting")
+		return lock.Release(ctx)
+	}
+
+	ctx := context.Background()
+	if err := submit(ctx); err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println("a second request is refused:", errors.Is(submit(ctx), redlock.ErrHeld))
+	fmt.Println(work(ctx, <-queue))
+	// Output:
+	// a second request is refused: true
+	// converting
+	// <nil>
+}
+
+// A reminder is sent at most once an hour. A TTL of an hour would also keep a restarted node from voting for that long.
+func ExampleMinHold() {
+	nodes := startNodes(3)
+	defer nodes.stop()
+	locker, err := redlock.Open(nodes.urls)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer locker.Close()
+
+	remind := func(context.Context, *redlock.Lock) error {
+		fmt.Println("reminded")
+		return nil
+	}
+	for range 2 {
+		err := locker.TryDo(context.Background(), "lock:remind:anna", 20*time.Second, remind, redlock.MinHold(time.Hour))
+		if errors.Is(err, redlock.ErrHeld) {
+			fmt.Println("too soon")
+		} else if err != nil {
+			fmt.Println(err)
+		}
+	}
+	// Output:
+	// reminded
+	// too soon
+}
+
+// A stuck lock is freed by its name. Stop its holder first, because that notices only at its next renewal.
+func ExampleLocker_Resume_stuckLock() {
+	nodes := startNodes(3)
+	defer nodes.stop()
+	locker, err := redlock.Open(nodes.urls)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer locker.Close()
+
+	free := func(ctx context.Context, key string) error {
+		state, err := locker.Inspect(ctx, key)
+		if err != nil || !state.Held {
+			return err
+		}
+		lock, err := locker.Resume(ctx, key, state.Token, 20*time.Second, redlock.KeepToken())
+		if err != nil {
+			return err // ErrLost: that lock has ended meanwhile
+		}
+		return lock.Release(ctx)
+	}
+
+	ctx := context.Background()
+	for range 2 {
+		stuck, err := locker.TryAcquire(ctx, "lock:import", time.Minute)
+		stuck.Detach() // as if its process had crashed
+		fmt.Println("acquired:", err == nil, "freed:", free(ctx, "lock:import") == nil)
+	}
+	// Output:
+	// acquired: true freed: true
+	// acquired: true freed: true
 }
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Lock is the handle of one grant. It starts held and ends once, as lost or as released. A new
+// Lock is the handle of one grant. It starts held and ends once, as lost, released or detached. A new
 // grant is a new handle. All methods are safe for concurrent use. A zero or nil Lock was never
 // held: its methods return zero values, or ErrReleased.
 type Lock struct {

@@ -51,9 +51,9 @@ func newObserver(t Trace, log *slog.Logger) *observer {
 	return &observer{trace: t, log: shieldedLogger(log)}
 }
 
-// Detach returns the context to pass with the later events of a lock. The context is never cancelled, and carries the
+// ValuesOf returns the context to pass with the later events of a lock. The context is never cancelled, and carries the
 // values of ctx only if a Trace function will receive it.
-func (o *observer) Detach(ctx context.Context) context.Context {
+func (o *observer) ValuesOf(ctx context.Context) context.Context {
 	if o.trace.Renewed == nil && o.trace.Lost == nil {
 		return context.Background()
 	}

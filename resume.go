@@ -18,6 +18,23 @@ import (
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
+// Detach ends the handle without freeing its keys, and returns the token for [Locker.Resume]. It returns "" and does
+// nothing if the lock is not held: lost, released, detached or zero. It does not wait for the nodes.
+//
+// The lock's context ends, and Err, Renew and Release return [ErrReleased], so a deferred Release frees nothing. Do, TryDo,
+// Lead and nested calls go on as if their function had released the lock. The lock leaves Stats.Holding, but is neither
+// counted nor traced as released or lost.
+//
+// Until Resume, the keys are not renewed, nor restored after a restart, so the next holder may act only once its Resume
+// has succeeded. Without a Resume they expire with their TTL, even within MinHold. AutoRenew, MinHold and MaxHold end with
+// the handle, so give them to Resume again. Resume also says how to take over several keys, permits, readers and fences.
+func (k *Lock) Detach() string {
+	if k.isZero() || !k.lease.Detach() {
+		return ""
+	}
+	return k.Token()
+}
+
 // Resume takes over a lock that is held. token is Lock.Token of the former handle, from this
 // process or another, or a copy kept through a restart. Resume swaps it for a fresh token with the
 // same owner, and succeeds if a quorum still held it. It never acquires the key anew. So of several
@@ -31,10 +48,9 @@ import (
 // A node that restarts during the call does not count, because it may have forgotten another holder.
 // A Locker that meets a node during the call cannot tell this from a start up to two seconds before.
 //
-// The former holder must stop acting before the call. Its handle ends as lost: at once in this
-// Locker, and in another one at its next renewal or at Until. There, release it after the hand-over
-// or close its Locker, because until then it restores its token on nodes that restart. Its Release
-// does not touch the new lock.
+// The former holder must stop acting before the call, and should call [Lock.Detach]. Otherwise its
+// handle ends as lost: at once in this Locker, and in another one at its next renewal or at Until. Until
+// then it restores its token on nodes that restart. Its Release does not touch the new lock.
 //
 // Errors: ErrLost if a quorum no longer holds the token. ErrNoQuorum if too few nodes answered to
 // know. If the end of ctx or Close ended the call, the error also wraps ctx's error or ErrClosed.

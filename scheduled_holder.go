@@ -48,8 +48,11 @@ func (l *Locker) explainRefusal(ctx context.Context, q *request, refusal error, 
 	case !state.Held:
 		retry = !l.mayBeForeign(state)
 		err = errors.New("its key was taken, but no holder was found; check whether it ran")
+		if i := slices.IndexFunc(state.Nodes, func(n NodeState) bool { return n.Token == "" && n.TTL != 0 }); i >= 0 {
+			err = fmt.Errorf("on %s, its key has a value that %s", state.Nodes[i].Node, wire.MayBeData)
+		}
 	case state.TTL < 0:
-		err = errors.New("its key has a value without an expiry; delete that, or give the job another key")
+		err = errors.New("its key has a value without an expiry, which " + wire.MayBeData)
 	case state.Owner == "":
 		retry = false
 		err = fmt.Errorf("another program has set its key (%w)", hide(refusal, ErrHeld))

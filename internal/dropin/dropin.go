@@ -31,6 +31,9 @@ var (
 	// Release deletes key on the nodes of a *redlock.Locker where it holds value, like the Release of a lock with
 	// this TTL.
 	Release func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error
+
+	// LeaveLine stops the callers of a Locker from queueing behind its *redlock.Lock, which stays held.
+	LeaveLine func(lock any)
 )
 
 // IsToken reports whether a value has the shape of a token that a Locker has drawn.

@@ -81,7 +81,7 @@ var advice = []struct{ prefix, text string }{
 	{"unknown command", lacking},
 	{"Unknown Redis command", lacking}, // in a script
 	{"NOTIME", "shared locks need TIME in scripts; other locks work without it"},
-	{"WRONGTYPE", "the key holds something else than a lock"},
+	{"WRONGTYPE", "the key holds something else than a lock, which " + MayBeData},
 	{"FENCEFULL",
 		"set this machine's clock if it is wrong; or else delete {key}:redlock-fence on all nodes, " +
 			"and the number that the guarded resource has stored"},
@@ -182,3 +182,6 @@ func Unexpected(v Value, to string) error {
 	text := RedactReply(v.String())
 	return Advised(fmt.Errorf("unexpected reply %.100q to %s", text, to), text)
 }
+
+// MayBeData ends a sentence about a value under a lock's key that no lock has stored.
+const MayBeData = `may be data; keep locks apart from data with a prefix such as "lock:" (WithKeyPrefix)`

@@ -75,6 +75,35 @@ func (l *Lease) endByClose() {
 	l.end(dropped, fmt.Errorf("redlock: %s: %w: %w", keyname.List(l.Keys()), ErrLost, nodeset.ErrClosed))
 }
 
+// Detach ends the lease without a loss or a release, and reports whether it was held.
+func (l *Lease) Detach() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.checkTime(l.nodes.Now())
+	if l.stage != held {
+		return false
+	}
+	if l.latest != nil && l.latest.round.IsClosed() {
+		l.latest = nil // end would withdraw its calls to the slower nodes, which nobody heals afterwards
+	}
+	l.end(detached, &endError{lease: l, class: ErrReleased, why: "its handle was detached"})
+	return true
+}
+
+// LeaveLines lets the callers of this process ask the nodes for the keys, because another process may release them.
+func (l *Lease) LeaveLines() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.leaveLines()
+}
+
+func (l *Lease) leaveLines() {
+	if len(l.places) > 0 {
+		l.table.cfg.Lines.Abandon(l.places)
+		l.places = nil
+	}
+}
+
 // end ends the lease if it is held. It sends nothing: Release frees the keys, or they expire.
 func (l *Lease) end(next stage, cause error) {
 	if l.stage != held {
@@ -97,10 +126,7 @@ func (l *Lease) end(next stage, cause error) {
 	if next != kept {
 		l.table.remove(l)
 	}
-	if next == dropped && len(l.places) > 0 { // a release passes the places on by itself
-		l.table.cfg.Lines.Abandon(l.places)
-		l.places = nil
-	}
+	l.leaveLines() // a release has taken the places already, to pass them on
 	if next == dropped {
 		l.table.cfg.Observer.LockLost(l.holder.values, l.Key(), cause)
 	}

@@ -81,15 +81,16 @@ type holder struct {
 	stopWork context.CancelCauseFunc // stops the holder's work when the lease ends; see Supervise
 }
 
-// stage is how far a lease has come. In dropped and the later stages, no round stores or extends the lease's token.
+// stage is how far a lease has come. In dropped and the later stages, no new round stores or extends the token.
 type stage uint8
 
 const (
 	acquiring stage = iota
 	held
-	dropped // lost, or not resumed: the keys are left to expire
-	kept    // released within MinHold: the keys stay, and are restored
-	freed   // released or rolled back: the nodes must delete the token
+	dropped  // lost, or not resumed: the keys are left to expire
+	kept     // released within MinHold: the keys stay, and are restored
+	freed    // released or rolled back: the nodes must delete the token
+	detached // passed on: the keys are left to whoever gets the token
 )
 
 // lifetime is a context that ends with a lease.
@@ -114,7 +115,7 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 	l.minHold, l.maxHold = terms.MinHold, terms.MaxHold
 	l.renewal.auto = terms.AutoRenew
 	l.repeats = terms.Repeats
-	l.holder.values = t.cfg.Observer.Detach(ctx)
+	l.holder.values = t.cfg.Observer.ValuesOf(ctx)
 	l.on = make([]presence, t.nodes.Len())
 
 	if len(terms.Keys) == 1 && permits == nil {

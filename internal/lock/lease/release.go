@@ -18,7 +18,7 @@ import (
 // Only the values of ctx are used. redlock.Lock.Release has the whole contract.
 func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	l.mu.Lock()
-	if l.stage == kept || l.stage == freed {
+	if l.stage == kept || l.stage == freed || l.stage == detached {
 		l.mu.Unlock()
 		return fmt.Errorf("redlock: release %s: %w", keyname.List(l.Keys()), ErrReleased)
 	}

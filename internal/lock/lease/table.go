@@ -46,8 +46,8 @@ type Drift interface {
 
 // Observer is told what happens to leases. LockLost may be called with the mutex of the lease held.
 type Observer interface {
-	// Detach returns the context to pass with the events of a lease that is acquired with ctx.
-	Detach(ctx context.Context) context.Context
+	// ValuesOf returns the context to pass with the events of a lease that is acquired with ctx.
+	ValuesOf(ctx context.Context) context.Context
 
 	RenewalDone(ctx context.Context, r Renewal)
 	LockLost(ctx context.Context, key string, err error)

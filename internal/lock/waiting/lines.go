@@ -225,8 +225,8 @@ func (s *Lines) Pass(places []*Place) {
 	s.free(places)
 }
 
-// Abandon gives up the places of a lock after its loss. It also takes the process off the waiting lists,
-// because no release does so.
+// Abandon gives up the places of a lock that is lost, or that another process may release. It also takes the
+// process off the waiting lists, because no release does so.
 func (s *Lines) Abandon(places []*Place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

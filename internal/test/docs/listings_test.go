@@ -27,6 +27,8 @@ import ("github.com/redis/go-redis/v9"; "github.com/redlock-go/redlock")
 
 var client *redis.Client
 var db *sql.DB
+var lock *redlock.Lock
+var enqueue func(key, token string) error
 var settle func(balance int64) int64
 var transfer func(context.Context) error
 var roots *x509.CertPool

@@ -40,6 +40,9 @@ func (a *actor) handOn(o *operation, ttl time.Duration) (done bool) {
 	a.log.add(o.name, "goes on in %s for %v, on %d nodes, fence %d", name, lock.Validity(), lock.Nodes(), lock.Fence())
 	a.watch(o.name, lock)
 	a.pause(timeout / 10)
+	if o.renewed {
+		former.Detach() // as a service does whose worker was quicker
+	}
 	a.calls.discard(o.name, former)
 	if heir != a.locker && chance(a.rng, 0.3) { // as in a restart of the process
 		a.pause(ttl / 10)

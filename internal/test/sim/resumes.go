@@ -8,16 +8,20 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-// competingResumes hands a lock on several times, each time to two lockers at once. Some resumptions are
-// cancelled, and a node may miss the last one.
+// competingResumes hands a lock on several times, each time to two lockers at once. One holder detaches its
+// handle first. Some resumptions are cancelled, and a node may miss the last one.
 func (e *episode) competingResumes() {
 	o, holder := e.take(e.holder, []string{"estate"}, e.ttl), e.holder
 	if o == nil {
 		return
 	}
-	for range 3 {
+	for i := range 3 {
 		if chance(e.rng, 0.5) {
 			holder = e.cancelHeir(o, holder)
+		}
+		if i == 1 {
+			e.check.expect(o.lock.Detach() == o.lock.Token(), LocksLive, "%s cannot be detached", o.name)
+			e.calls.discard(o.name, o.lock) // the heirs must find the token all the same
 		}
 		holder = e.raceHeirs(o, holder)
 	}
