@@ -36,6 +36,8 @@
 //     waits. With several pools, the node has no vote for one expiry, unless all start together. From uses the
 //     guard of your Locker. For tests that start their own server, the environment variable
 //     REDSYNC_RESTART_GUARD=off turns all this off; after a restart, a held lock can then be granted again.
+//   - Unlock by another process: the process that has locked does not learn of it, so a restart within the
+//     expiry can [bring the key back].
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
 //     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, a hook that renames keys must
 //     also rename those of EVALSHA, and a mock that expects redsync's commands fails. Calls at the same moment may
@@ -49,4 +51,6 @@
 //     or with Close.
 //
 // New code should use redlock itself: its handle tells you when the lock is lost.
+//
+// [bring the key back]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#application-developers
 package redsync

@@ -42,7 +42,8 @@ type state struct {
 
 // holding is the lock of the last Lock, or the value of WithValue.
 type holding struct {
-	lock      *redlock.Lock // nil if this process has not held it yet
+	lock      *redlock.Lock   // nil if this process has not held it yet
+	locker    *redlock.Locker // which has granted lock
 	value     string
 	mayRepeat bool // the value is the caller's, so a later lock may have it too
 }
@@ -59,8 +60,13 @@ func (m *Mutex) shared() *state {
 // Name returns the name, which is the key.
 func (m *Mutex) Name() string { return m.name }
 
-// Value returns the value on the nodes: empty before Lock, unless WithValue gave it.
-func (m *Mutex) Value() string { return m.current().value }
+// Value returns the value on the nodes: empty before Lock, unless WithValue gave it. Another process can
+// extend or unlock the lock with it.
+func (m *Mutex) Value() string {
+	h := m.current()
+	h.disclose()
+	return h.value
+}
 
 // Until returns when the validity ends, and zero before Lock.
 func (m *Mutex) Until() time.Time {
@@ -113,7 +119,12 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 		if err != nil {
 			return lockError(ctx, err)
 		}
-		m.adopt(lock, m.genValueFunc != nil)
+		h := holding{lock: lock, locker: locker, value: lock.Token(), mayRepeat: m.genValueFunc != nil}
+		h.endPredecessor()
+		m.adopt(h)
+		if h.mayRepeat {
+			h.disclose()
+		}
 		return nil
 	})
 }
@@ -268,7 +279,8 @@ func (m *Mutex) ExtendContext(ctx context.Context) (bool, error) {
 		if err != nil {
 			return extendError(ctx, err)
 		}
-		m.adopt(lock, h.mayRepeat)
+		h.lock, h.locker = lock, locker
+		m.adopt(h)
 		return nil
 	})
 	return err == nil, err
@@ -280,7 +292,7 @@ func (m *Mutex) Valid() (bool, error) { return m.ValidContext(context.Background
 // ValidContext asks the nodes whether a quorum has the value. The error is about the nodes that do not, so it may come
 // with true.
 func (m *Mutex) ValidContext(ctx context.Context) (valid bool, err error) {
-	ctx, value := orBackground(ctx), m.Value()
+	ctx, value := orBackground(ctx), m.current().value
 	err = m.shared().redsync.use(m.expiry, func(locker *redlock.Locker) error {
 		if value == "" {
 			return takenOnAll(locker)
@@ -314,11 +326,11 @@ func (m *Mutex) current() holding {
 	return s.holding
 }
 
-func (m *Mutex) adopt(lock *redlock.Lock, mayRepeat bool) {
+func (m *Mutex) adopt(h holding) {
 	s := m.shared()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.holding = holding{lock: lock, value: lock.Token(), mayRepeat: mayRepeat}
+	s.holding = h
 }
 
 func orBackground(ctx context.Context) context.Context {
