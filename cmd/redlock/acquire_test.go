@@ -53,6 +53,15 @@ func TestALockCanBeTakenRenewedAndReleasedByThreeCommands(t *testing.T) {
 	assert.Equal(t, cli.ExitUsage, i.run(t, "renew", "it's", "--ttl", "5m").status)
 }
 
+func TestRenewAndReleaseTakeKeyAndTokenAsAFileOfVariablesKeepsThem(t *testing.T) {
+	servers, i := embedded(t, 3)
+	printed := regexp.MustCompile(`KEY=(.*)\n.*TOKEN=(.*)`).FindStringSubmatch(i.run(t, "acquire", "it's", "--ttl", "1m").out)
+	require.NotNil(t, printed)
+	require.Zero(t, i.run(t, "renew", printed[1], "--token", printed[2], "--ttl", "1m").status)
+	require.Zero(t, i.run(t, "release", printed[1], "--token", printed[2]).status)
+	unlocked(t, "it's", servers)
+}
+
 func TestALockWhoseTokenNobodyLearnsIsReleased(t *testing.T) {
 	servers, i := embedded(t, 3)
 	var err strings.Builder
@@ -98,7 +107,7 @@ func TestAKeyWithAValueThatIsNoLockIsNotCalledHeld(t *testing.T) {
 	for _, s := range servers {
 		s.HSet("cart", "apples", "2")
 	}
-	text := `"cart" cannot be locked: ` + servers[2].Addr() + " holds a hash, not a lock; choose another key\n"
+	text := `"cart" cannot be locked: ` + servers[2].Addr() + " holds a hash, not a lock; " + mayBeData
 	for _, args := range [][]string{
 		{"acquire", "cart", "--ttl", "30s"}, {"run", "cart", "--", os.Args[0]}, {"run", "--exit-held", "0", "cart", "--", os.Args[0]},
 	} {
@@ -148,3 +157,5 @@ func TestRenewStoresTheKeyAgainOnANodeThatHasLostIt(t *testing.T) {
 	require.Zero(t, i.run(t, "renew", "deploy", "--token", token, "--ttl", "5m").status)
 	require.Equal(t, 3, holders("deploy", servers))
 }
+
+const mayBeData = `it may be data; keep locks apart from data with a prefix such as "lock:" (--prefix)` + "\n"

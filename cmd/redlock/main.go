@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
@@ -25,7 +26,11 @@ func main() {
 		Redraws: canRedraw(os.Stdout),
 		Keeper:  keeper,
 	}
-	os.Exit(execute(a, os.Args[1:]))
+	status := execute(a, os.Args[1:])
+	if a.Interrupted() {
+		child.DieOfInterrupt()
+	}
+	os.Exit(status)
 }
 
 // keeperEnv is the environment of the keeper. It must not have the mark of an outer job.

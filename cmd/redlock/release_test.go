@@ -92,7 +92,7 @@ func TestForceOnAKeyThatIsNotHeldSaysSo(t *testing.T) {
 
 	put(t, "empty", "", 0, servers[2])
 	got = i.run(t, "release", "empty", "--force", "--yes")
-	assert.Equal(t, "redlock: \"empty\" is not held; "+servers[2].Addr()+": holds an empty value, not a lock; redis-cli DEL deletes it\n", got.err)
+	assert.Equal(t, "redlock: \"empty\" is not held; "+servers[2].Addr()+": holds an empty value, not a lock; "+mayBeData, got.err)
 }
 
 func TestForceAsksAPersonAndNobodyElse(t *testing.T) {

@@ -109,10 +109,14 @@ func TestWithoutATerminalTTINAndTTOUFreezeNoProcessOfTheJob(t *testing.T) {
 	}
 }
 
+// withoutTerminal keeps a process from the terminal at which the tests may run.
+var withoutTerminal = &syscall.SysProcAttr{Setsid: true}
+
 func TestRunForwardsSignalsAndTellsWhichEndedTheCommand(t *testing.T) {
 	servers, i := embedded(t, 3)
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP} {
 		c := redlockCommand(i.env["REDLOCK_NODES"], "hang", "run", "job", "--", roletest.Program())
+		c.SysProcAttr = withoutTerminal
 		output := startWithOutput(t, c)
 		assert.Equal(t, "ready\n", roletest.ReadLine(t, output))
 		require.NoError(t, c.Process.Signal(s))
@@ -158,6 +162,7 @@ func TestASignalEndsTheWaitingForTheLock(t *testing.T) {
 		before := servers[0].CommandCount()
 		c := redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "--wait", "forever", "job", "--", roletest.Program(), "0")
 		c.Stderr = &errText
+		c.SysProcAttr = withoutTerminal
 		require.NoError(t, c.Start())
 		// Wait until it asks for the lock.
 		require.Eventually(t, func() bool { return servers[0].CommandCount() > before+2 }, roletest.Patience, time.Millisecond)
@@ -199,6 +204,7 @@ func TestAnInterruptDoesNotWaitForNodesThatHang(t *testing.T) {
 	for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		for command, status := range map[string]int{"ttl": cli.ExitInterrupted, "status": cli.ExitInterrupted, "status --watch": 0} {
 			c := redlockCommand(hung.Addr().String(), "", append(strings.Fields(command), "--node-timeout", "1h", "job")...)
+			c.SysProcAttr = withoutTerminal
 			require.NoError(t, c.Start())
 			conn, err := hung.Accept() // so it listens to signals, or is about to
 			require.NoError(t, err)

@@ -141,6 +141,10 @@ have --grace before they are killed, and then the lock is released. These four a
 the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait, and
 a standby that has just taken over gives its command 250ms to start before it passes them on.
 
+At a terminal, Ctrl-C also stops the script that has called redlock: the lock is released, the
+script gets INT, and redlock dies of it. Ctrl-\ reaches the script in the same way. Neither happens
+if the command handles the key and exits with 0.
+
 With --single-child, only the command gets the signals, so a worker can let its tasks finish. The
 processes that remain when it exits always get TERM, and --grace as above. A lost lock, --max-hold,
 TSTP, CONT and the keys of a terminal still reach all processes. On Windows the flag has no effect,

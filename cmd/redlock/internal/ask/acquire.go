@@ -110,6 +110,7 @@ nodes answered. In that case the lock lasts at least until the time that was pri
 		}),
 		RunE: func(_ *cobra.Command, keys []string) error {
 			q.keys = keys
+			q.keys[0], q.token = cli.Unquoted(keys[0], q.token)
 			return q.renew()
 		},
 	}
@@ -233,7 +234,7 @@ func (q *acquire) print(lock *redlock.Lock) error {
 		return writeJSON(q.app.Out, g)
 	}
 	var b strings.Builder
-	assign := func(name, value string) { fmt.Fprintf(&b, "%s=%s\n", name, quoted(value)) }
+	assign := func(name, value string) { fmt.Fprintf(&b, "%s=%s\n", name, cli.Quoted(value)) }
 	assign("REDLOCK_KEY", g.Key)
 	assign(cli.TokenVariable, g.Token)
 	if g.Fence != 0 {
@@ -246,6 +247,3 @@ func (q *acquire) print(lock *redlock.Lock) error {
 	_, err := io.WriteString(q.app.Out, b.String())
 	return err
 }
-
-// quoted is a text as a POSIX shell reads it back.
-func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

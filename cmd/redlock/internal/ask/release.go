@@ -59,7 +59,7 @@ you said no; 69 if too few nodes answered. In that case the lock may be gone on 
 			return cli.NeedKeys(1, 1)(c, args)
 		},
 		RunE: func(_ *cobra.Command, keys []string) error {
-			r.key = keys[0]
+			r.key, r.token = cli.Unquoted(keys[0], r.token)
 			return a.WithNodes(r.execute)
 		},
 	}
@@ -176,7 +176,7 @@ func (r *release) releaseAdopted(ctx context.Context, h holding, lock *redlock.L
 func (r *release) nothing(state *redlock.State) error {
 	for _, n := range state.Nodes {
 		if n.Err == nil && n.TTL != 0 {
-			n.Err = errors.New("holds an empty value, not a lock; redis-cli DEL deletes it")
+			n.Err = errors.New("holds an empty value, not a lock; it " + wire.MayBeData)
 		}
 		if n.Err != nil {
 			return cli.Exit(cli.ExitNo, fmt.Errorf("%q is not held; %s: %w", r.key, n.Node, n.Err))

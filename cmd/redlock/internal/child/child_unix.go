@@ -27,6 +27,9 @@ type Child struct {
 	keeper   *keeper
 	mayGoOn  func() bool
 	terminal *terminal
+	witness  *witness       // nil without a terminal
+	key      os.Signal      // see Key
+	pausing  bool           // we have passed on a Ctrl-Z, and the command has not stopped yet; only watch uses it
 	changes  chan os.Signal // SIGCHLD: the command has ended or was stopped
 	control  chan os.Signal // the signals of job control, sent to us
 	over     chan struct{}
@@ -132,6 +135,9 @@ func (c *Child) start(cmd *exec.Cmd) error {
 	c.pgid = cmd.Process.Pid
 	unkept := c.unkept
 	c.mu.Unlock()
+	if c.terminal.fd >= 0 {
+		c.witness = startWitness(cmd.Process.Pid)
+	}
 	if unkept {
 		_ = c.Kill()
 	}
@@ -173,6 +179,7 @@ func (c *Child) watch() {
 				// Its id is still ours, because only this loop waits for it.
 				_ = syscall.Kill(c.pgid, s.(syscall.Signal))
 			default:
+				c.pausing = c.terminal.fd >= 0
 				_ = c.signalGroup(s.(syscall.Signal)) // if it stops, so do we, and then no process may run on
 			}
 		case <-c.changes:
@@ -182,6 +189,7 @@ func (c *Child) watch() {
 				c.stopped(status.StopSignal())
 			case status.Exited() || status.Signaled():
 				disown(c.pgid)
+				c.key = c.witness.dismiss()
 				if !c.hasEndedByItself() {
 					c.awaitRest()
 				}

@@ -211,3 +211,12 @@ func InBackground() bool { return false }
 
 // EndsWaitAtTerminal is true, because Windows has no signal that a wait at a console should ignore.
 func EndsWaitAtTerminal(os.Signal) bool { return true }
+
+// Key returns nil: a console sends its keys to all its processes.
+func (c *Child) Key() os.Signal { return nil }
+
+// PassKey does nothing.
+func PassKey(os.Signal) {}
+
+// DieOfInterrupt does nothing.
+func DieOfInterrupt() {}

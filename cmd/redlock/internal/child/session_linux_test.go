@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -118,29 +117,10 @@ type session struct {
 	answers  *bufio.Reader
 }
 
-func newTerminal(t *testing.T) (master, slave *os.File) {
-	t.Helper()
-	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
-	if err != nil {
-		t.Skip("no terminals here: ", err)
-	}
-	master = os.NewFile(uintptr(fd), "terminal")
-	t.Cleanup(func() { _ = master.Close() })
-	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
-	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	require.NoError(t, err)
-	slave, err = os.OpenFile("/dev/pts/"+strconv.Itoa(n), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Skip("no terminals here: ", err)
-	}
-	require.NoError(t, master.SetReadDeadline(time.Now().Add(roletest.Patience)))
-	return master, slave
-}
-
 // lead starts this test program in a role as the leader of a session with a terminal.
 func lead(t *testing.T, environment []string, role string, args ...string) *session {
 	t.Helper()
-	master, slave := newTerminal(t)
+	master, slave := roletest.NewTerminal(t)
 	ordersR, orders, err := os.Pipe()
 	require.NoError(t, err)
 	answers, answersW, err := os.Pipe()

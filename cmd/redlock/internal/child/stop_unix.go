@@ -12,13 +12,15 @@ import (
 // stopped decides what to do after the command was stopped.
 func (c *Child) stopped(by syscall.Signal) {
 	wantsTerminal := by == syscall.SIGTTIN || by == syscall.SIGTTOU
+	byKey := c.pausing || c.terminal.isWith(c.pgid) // some programs answer Ctrl-Z with SIGSTOP, as an inner redlock does
+	c.pausing = false
 	switch {
 	case wantsTerminal && c.terminal.fd < 0: // there is no terminal to wait for, and no shell to continue it
 		c.goOn(c.mayGoOn())
 	case wantsTerminal && c.terminal.isOurs():
 		c.terminal.lendTo(c.pgid)
 		c.goOn(true)
-	case by == syscall.SIGSTOP && !c.terminal.isWith(c.pgid):
+	case by == syscall.SIGSTOP && !byKey:
 		// Somebody else did it, and will let it go on. The lock is renewed meanwhile.
 	default:
 		c.suspend(wantsTerminal)

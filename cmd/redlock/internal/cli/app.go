@@ -27,8 +27,23 @@ type App struct {
 
 	Command *cobra.Command // the command that runs, once its arguments are parsed
 
-	used Settings // the last result of Settings, for errors
+	// MissedKey is the signal of a key that the terminal has sent only to the command of run, or nil.
+	MissedKey os.Signal
+
+	used       Settings       // the last result of Settings, for errors
+	interrupts chan os.Signal // see WatchInterrupts
 }
+
+// WatchInterrupts makes Interrupted report each SIGINT from now on, and forgets earlier ones.
+func (a *App) WatchInterrupts() {
+	a.interrupts = make(chan os.Signal, 1)
+	if !signal.Ignored(os.Interrupt) {
+		signal.Notify(a.interrupts, os.Interrupt)
+	}
+}
+
+// Interrupted reports whether the program should end as one that Ctrl-C has stopped.
+func (a *App) Interrupted() bool { return len(a.interrupts) > 0 || a.MissedKey == os.Interrupt }
 
 // WithNodesFunc does the work of a command.
 type WithNodesFunc func(ctx context.Context, s Settings, l *redlock.Locker) error
@@ -40,6 +55,7 @@ func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
 	if err != nil {
 		return err
 	}
+	a.WatchInterrupts()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	l, err := s.Open(opts...)
@@ -47,6 +63,9 @@ func (a *App) WithNodes(f WithNodesFunc, opts ...redlock.Option) error {
 		return err
 	}
 	err = s.Explain(f(ctx, s, l))
+	if err == nil { // the work is done, or Ctrl-C is its normal end, as with status --watch
+		a.WatchInterrupts()
+	}
 	if ctx.Err() != nil { // no Close: it may wait for hung nodes
 		if errors.Is(err, ctx.Err()) {
 			err = Exit(ExitInterrupted, nil)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/config"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Exit statuses, most of them from sysexits.h.
@@ -101,6 +102,7 @@ func ErrorLine(err error) string {
 	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")
 	round, _ := errors.AsType[*redlock.QuorumError](err) // only this tells that an outage caused a loss
 	_, hasAdvice := errors.AsType[*outerLockError](err)
+	hasAdvice = hasAdvice || strings.Contains(err.Error(), wire.MayBeData)
 	for _, a := range advice {
 		if !hasAdvice && (errors.Is(err, a.class) || round != nil && errors.Is(round, a.class)) {
 			text += " (" + a.text + ")"

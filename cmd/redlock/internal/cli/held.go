@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // askHolder is how long the question for the holder may take.
@@ -82,7 +83,7 @@ func Blocked(s *redlock.State) (err error) {
 	for _, n := range s.Nodes {
 		if n.Err != nil && n.TTL != 0 {
 			usable--
-			err = fmt.Errorf("%q cannot be locked: %s %w; choose another key", s.Key, n.Node, n.Err)
+			err = fmt.Errorf("%q cannot be locked: %s %w; it %s", s.Key, n.Node, n.Err, wire.MayBeData)
 		}
 	}
 	if usable > len(s.Nodes)/2 {

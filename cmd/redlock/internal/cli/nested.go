@@ -22,7 +22,7 @@ type Outer []string
 
 // Outer reads them from the environment.
 func (a *App) Outer() Outer {
-	return strings.Fields(a.Getenv(TokenVariable) + " " + a.Getenv(OuterTokensVariable))
+	return strings.Fields(unquote(a.Getenv(TokenVariable)) + " " + a.Getenv(OuterTokensVariable))
 }
 
 // Admit returns the ctx for acquiring key. If the caller and an outer lock are both readers of key, the caller does not

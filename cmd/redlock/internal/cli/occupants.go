@@ -66,6 +66,8 @@ func (o Occupants) withTTL() string {
 	switch {
 	case len(o.running) != 1 || len(o.finished) > 0:
 		return o.String()
+	case o.running[0].TTL < 0 && o.running[0].Owner == "":
+		return o.String() + ", without an end; that " + wire.MayBeData
 	case o.running[0].TTL < 0:
 		return o.String() + ", without an end"
 	}

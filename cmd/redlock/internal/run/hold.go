@@ -43,11 +43,19 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 		g.ready = time.Now().Add(startupTime)
 	}
 	failed := g.watch(c, signals)
+	if c.Status() == 0 { // any Ctrl-C was meant for the command, as in a pager or a database's shell
+		r.app.WatchInterrupts()
+	} else if !g.asked { // or the signal came through us
+		r.app.MissedKey = c.Key()
+	}
 	lost := lock.Err()
 	if (r.verbose || r.app.Asks) && c.LeftOthers() {
 		r.tell("the command has ended, but processes that it started run on without the lock")
 	}
 	released := r.release(lock, c.Status(), func(step func() error) error { return g.awaitRelease(signals, step) })
+	if key := r.app.MissedKey; key != nil { // at once, because the release may have woken another job of our caller
+		child.PassKey(key)
+	}
 	if lost == nil && provesLoss(released, g.left()) {
 		lost = released
 	}

@@ -25,6 +25,7 @@ func (r *run) execute() error {
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, child.Forwarded()...)
 	defer signal.Stop(signals)
+	r.app.WatchInterrupts()
 	s, err := r.app.Settings()
 	if err != nil {
 		return err
