@@ -186,7 +186,7 @@ func TestACommandThatWasStoppedUntilItsLockRanOutNeverGoesOn(t *testing.T) {
 	var status syscall.WaitStatus
 	_, err := syscall.Wait4(c.Process.Pid, &status, syscall.WUNTRACED, nil)
 	require.NoError(t, err)
-	require.True(t, status.Stopped())
+	require.False(t, status.Exited() || status.Signaled(), "it is stopped") // Stopped is false for SIGSTOP on macOS
 	time.Sleep(shortTTL)
 	require.NoError(t, c.Process.Signal(syscall.SIGCONT))
 	rest, err := io.ReadAll(output)

@@ -71,8 +71,9 @@ Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a c
     prefix: "app1:"             # like --prefix; also node-timeout, max-ttl and restart-guard
 
 The config file is --config, $REDLOCK_CONFIG, ~/.config/redlock/config.yaml or
-/etc/redlock/config.yaml, in that order (on Windows %AppData%\redlock\config.yaml, then
-%ProgramData%\redlock\config.yaml). A flag comes before the environment, and that before the file.
+/etc/redlock/config.yaml, in that order. $XDG_CONFIG_HOME replaces ~/.config, but on macOS
+~/Library/Application Support does. On Windows, the last two are %AppData%\redlock\config.yaml and
+%ProgramData%\redlock\config.yaml. A flag comes before the environment, and that before the file.
 Files may be in UTF-8 or UTF-16, with any line endings. Values are used literally: variables like
 ${APP} are not expanded, and cause a warning.
 

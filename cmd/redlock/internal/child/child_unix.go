@@ -100,6 +100,10 @@ func (c *Child) run(cmd *exec.Cmd, started chan<- error) {
 	// we must not stop when we touch the terminal, or when a neighbour in our process group reads
 	// from it: nobody would renew.
 	signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU)
+	if err == nil && c.terminal.fd >= 0 {
+		signal.Ignore(syscall.SIGTSTP) // or a Ctrl-Z could stop the witness before its exec, for which we wait
+		c.witness = startWitness(c.pgid)
+	}
 	if err == nil {
 		signal.Notify(c.control, c.terminal.controlSignals()...)
 	}
@@ -135,9 +139,6 @@ func (c *Child) start(cmd *exec.Cmd) error {
 	c.pgid = cmd.Process.Pid
 	unkept := c.unkept
 	c.mu.Unlock()
-	if c.terminal.fd >= 0 {
-		c.witness = startWitness(cmd.Process.Pid)
-	}
 	if unkept {
 		_ = c.Kill()
 	}
@@ -185,8 +186,8 @@ func (c *Child) watch() {
 		case <-c.changes:
 			switch status := c.look(); {
 			case status == unchanged:
-			case status.Stopped():
-				c.stopped(status.StopSignal())
+			case stopSignal(status) != 0:
+				c.stopped(stopSignal(status))
 			case status.Exited() || status.Signaled():
 				disown(c.pgid)
 				c.key = c.witness.dismiss()
@@ -290,10 +291,13 @@ func (c *Child) lookForGroup() (gone, killed bool) {
 		// As the first process of a container we are the one to wait for orphans.
 		for pid := 1; pid > 0; pid, _ = syscall.Wait4(-c.pgid, nil, syscall.WNOHANG, nil) {
 		}
-		c.gone = syscall.Kill(-c.pgid, 0) == syscall.ESRCH || isDead(c.pgid)
+		c.gone = isGone(c.pgid)
 	}
 	return c.gone, c.killed
 }
+
+// isGone reports whether a process group has only zombies, if any process. macOS answers a signal to those with EPERM.
+func isGone(pgid int) bool { return syscall.Kill(-pgid, 0) == syscall.ESRCH || isDead(pgid) }
 
 // Terminate asks all processes of the command to end (SIGTERM). It wakes stopped
 // processes for that, and does not wait. From now on Done waits for all of them.
@@ -332,7 +336,7 @@ func (c *Child) signal(s syscall.Signal) error {
 	if c.gone || c.pgid == 0 {
 		return nil
 	}
-	if err := syscall.Kill(-c.pgid, s); err != nil && err != syscall.ESRCH {
+	if err := syscall.Kill(-c.pgid, s); err != nil && !isGone(c.pgid) {
 		return fmt.Errorf("send %s to process group %d: %w", unix.SignalName(s), c.pgid, err)
 	}
 	return nil
@@ -365,8 +369,7 @@ func (c *Child) Done() <-chan struct{} { return c.over }
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
 // Call it after Done.
 func (c *Child) LeftOthers() bool {
-	return c.hasEndedByItself() &&
-		(syscall.Kill(-c.pgid, 0) != syscall.ESRCH && !isDead(c.pgid) || strays(c.mark, c.pgid, 0) > 0)
+	return c.hasEndedByItself() && (!isGone(c.pgid) || strays(c.mark, c.pgid, 0) > 0)
 }
 
 // Status is the command's exit status, or 128+n if signal n ended it. Call it after Done.

@@ -9,6 +9,15 @@ import (
 	"syscall"
 )
 
+// stopSignal returns the signal that has stopped a process, or 0. On macOS, the methods of WaitStatus overlook SIGSTOP.
+func stopSignal(status syscall.WaitStatus) syscall.Signal {
+	const stopped = 0x7f
+	if status&0xff != stopped {
+		return 0
+	}
+	return syscall.Signal(status >> 8 & 0xff)
+}
+
 // stopped decides what to do after the command was stopped.
 func (c *Child) stopped(by syscall.Signal) {
 	wantsTerminal := by == syscall.SIGTTIN || by == syscall.SIGTTOU
@@ -92,7 +101,7 @@ func isOrphaned() bool {
 	for err == syscall.EINTR {
 		_, err = syscall.Wait4(probe.Process.Pid, &status, syscall.WUNTRACED, nil)
 	}
-	if err != nil || !status.Stopped() {
+	if err != nil || stopSignal(status) == 0 {
 		_ = probe.Process.Release()
 		return true
 	}

@@ -6,5 +6,3 @@ import "syscall"
 
 // strays finds none: there is no /proc to look at.
 func strays(string, int, syscall.Signal) int { return 0 }
-
-func isDead(int) bool { return false }

@@ -69,7 +69,7 @@ func (t *terminal) takeBack(pgid int) bool {
 		return false
 	}
 	now := t.foreground()
-	if now != pgid && syscall.Kill(-now, 0) != syscall.ESRCH {
+	if now != pgid && !isGone(now) {
 		return false
 	}
 	t.lent = false

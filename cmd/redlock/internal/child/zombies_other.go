@@ -1,0 +1,5 @@
+//go:build unix && !linux && !darwin
+
+package child
+
+func isDead(int) bool { return false }
