@@ -32,10 +32,11 @@ func (s Info) rejoinTime() time.Duration {
 // have loaded its data, less an allowance each for our clock and a rival's. No rival counts its vote before then:
 //
 //   - One that has met the former run waits for a TTL, unless it has GuardBrief, with which it acts like a new one.
-//   - A new one that finds the primary refusing keys waits for both times. If it finds it serving, as a wrapper always
+//   - A new one that finds the primary refusing keys waits for both times. If it finds it serving, as a wrapper usually
 //     does, rejoinDelay is over, and it waits for the Grace. A primary that is still loading has no vote.
 //   - One that cannot find out, because it has a plain URL or no right to the greeting's key, waits for both (MayRejoin).
-//     Versions from before 0.1.0 wait only for the Grace in this case, so docs/upgrading.md has a step for them.
+//     So does one that finds the primary serving only reads. Versions from before 0.1.0 wait only for the Grace in these
+//     cases, so docs/upgrading.md has a step for them.
 //
 // A rival tries only the primary that looks youngest to it. If that may be another one than has loaded data, the rival's
 // Grace can end as soon as the latter serves keys, so the holders there must have stopped by then.

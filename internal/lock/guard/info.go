@@ -17,7 +17,7 @@ type Info struct {
 	Loading         bool          // it is loading its data, and takes no commands
 	Loaded          bool          // it may have loaded data, so it may have taken no commands for a part of its age
 	ClusterDown     bool          // it stands for a Redis Cluster, whose youngest primary refuses commands with keys
-	MayRejoin       bool          // it is young and in cluster mode, and nothing shows whether it still refuses them
+	MayRejoin       bool          // it is young and in cluster mode, and may refuse writes although it is not ClusterDown
 
 	Promoted clock.Instant // since when its Sentinels have named it, at the latest; zero if unknown. INFO does not tell
 }
@@ -44,7 +44,8 @@ func ParseInfo(text string) (s Info) {
 		case name == "redis_mode", name == "server_mode":
 			s.MayRejoin = value == "cluster"
 		case name == "cluster_state": // package cluster adds it, after all other fields
-			s.ClusterDown, s.MayRejoin = value == "fail", value == "unknown" && s.Loaded
+			s.ClusterDown = value == "fail"
+			s.MayRejoin = value == "reads" || value == "unknown" && s.Loaded
 			s.Loaded = true // the other primaries may have loaded data
 		case name == "uptime_in_seconds" && err == nil:
 			uptime = time.Duration(max(0, min(number, int64(oldest/time.Second)))) * time.Second

@@ -155,6 +155,14 @@ func TestClusterOfOneShardHasTheSamePauseHoweverItIsReached(t *testing.T) {
 	slowRestartIn(t, redistest.OneShardClusterForTest(t)).run(t)
 }
 
+func TestClusterThatAllowsReadsWhileItIsDownHasTheSamePause(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.OneShardClusterForTest(t)
+	cluster.Primary(0).AddArgs("--cluster-allow-reads-when-down", "yes")
+	slowRestartIn(t, cluster).run(t)
+}
+
 // The other token is gone again before the holder's deadline, like that of an older client that has not waited.
 func TestClusterEndsAHolderThatFindsAnotherTokenAfterALoad(t *testing.T) {
 	long.Test(t)

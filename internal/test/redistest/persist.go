@@ -32,11 +32,14 @@ func (s *Server) Snapshot(tb testing.TB, stem string, loadTime time.Duration) {
 	keys, err := client.DBSize(ctx).Result()
 	must(tb, err)
 	await(tb, "a snapshot", func() error { return client.Save(ctx).Err() }) // one for a replica may be under way
+	s.AddArgs("--key-load-delay", fmt.Sprint(loadTime.Microseconds()/keys), "--loading-process-events-interval-bytes", "1024")
+}
+
+// AddArgs gives the server more arguments from its next Restart on.
+func (s *Server) AddArgs(args ...string) {
 	s.ops.Lock()
 	defer s.ops.Unlock()
-	s.args = slices.Concat(s.args, []string{
-		"--key-load-delay", fmt.Sprint(loadTime.Microseconds() / keys), "--loading-process-events-interval-bytes", "1024",
-	})
+	s.args = slices.Concat(s.args, args)
 }
 
 // Restart starts a killed server again on the same port, and waits until it answers. The server has

@@ -112,6 +112,9 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	l := &Link{cluster: c, life: life, topology: found, checked: greeting.Asked.Clock}
 	switch {
 	case found != nil:
+		if refusal == nil && !c.cfg.Trusted {
+			refusal = c.tryWrite(ctx, found.youngest())
+		}
 		greeting.Identity = found.identity(refusal)
 	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
 		greeting.Identity = refusing(errNoRoute)

@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -10,9 +13,25 @@ import (
 )
 
 const (
-	rejoinSeconds = 2 // for so long after its start, or the end of its loading, a primary refuses keys
-	uptimeError   = 2 // two clients may disagree by so many seconds about the difference of two uptimes
+	rejoinSeconds = 2   // for so long after its start, or the end of its loading, a primary refuses keys
+	uptimeError   = 2   // two clients may disagree by so many seconds about the difference of two uptimes
+	youngSeconds  = 360 // more than the longest load that the restart guard allows for
 )
+
+var errOnlyReads = errors.New("the primary refuses writes")
+
+// tryWrite returns errOnlyReads if p, which has taken a script, is still rejoining. With cluster-allow-reads-when-down,
+// only a write shows that. This write has an invalid argument, so it changes nothing.
+func (c *Cluster) tryWrite(ctx context.Context, p primary) error {
+	if p.uptime() > youngSeconds {
+		return nil
+	}
+	reply, _ := c.sender.Ask(ctx, c.sender.Client, []any{"pexpire", p.route, "never"})
+	if !strings.Contains(reply.Text, "not an integer") { // without that answer, assume the worst
+		return errOnlyReads
+	}
+	return nil
+}
 
 // sighting is a run that has answered, and when the question was sent.
 type sighting struct {
@@ -25,14 +44,16 @@ func (p primary) state(refusal error) string {
 	switch {
 	case refusal == nil:
 		return "ok"
+	case refusal == errOnlyReads: // not "fail", because older clients take it for "ok", so holders must get no more time
+		return "reads"
 	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // a server checks rights before the state of its cluster
 		return "unknown"
 	}
 	return "fail"
 }
 
-// latestLoad returns the load of a primary that must still be rejoining, or nil. Of several, it returns the one that may
-// have ended first. refusal is that of the youngest primary.
+// latestLoad returns the load of a primary that must still be rejoining, or nil if none changes the holders' deadlines. Of
+// several, it returns the one that may have ended first. refusal is that of the youngest primary.
 func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 	rejoining := slices.DeleteFunc(t.up(), func(p primary) bool {
 		return p.loading.run != wire.RunOf(p.info) || now.Since(p.loading.sent) > rejoinSeconds*time.Second
@@ -44,6 +65,9 @@ func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 	mayLookYounger := func(other primary) bool {
 		return other.name != p.name && (other.err != nil || other.uptime() <= p.uptime()+uptimeError)
 	}
-	refusesKeys := refusal != nil && !wire.IsLasting(refusal)
-	return &slotdate.Load{EndedAfter: p.loading.sent, IsEvident: refusesKeys && !slices.ContainsFunc(t.primaries, mayLookYounger)}
+	isYoungest := !slices.ContainsFunc(t.primaries, mayLookYounger)
+	if isYoungest && (refusal == errOnlyReads || wire.IsLasting(refusal)) { // an older client with our settings would not wait
+		return nil
+	}
+	return &slotdate.Load{EndedAfter: p.loading.sent, IsEvident: isYoungest && refusal != nil}
 }
