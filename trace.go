@@ -259,8 +259,10 @@ func statsOf(n *nodeset.Node) NodeStats {
 	if why := n.Unguarded(); why != nil {
 		stats.Unguarded = why.Error()
 	}
-	if why := n.NoSentinel(); why != nil {
-		stats.NoSentinel = why.Error()
+	if n.Sentinels != nil {
+		if why := n.Sentinels.Err(); why != nil {
+			stats.NoSentinel = why.Error()
+		}
 	}
 	return stats
 }

@@ -3,7 +3,8 @@
 // and of package slotdate.
 //
 // This package is the way into the layer. [FromURLs] and [FromClients] decide how each node is reached: as a server, a Sentinel
-// set, a Cluster or a client that hides its connections. [Endpoint.NewNode] then assembles the node with its listener.
+// set, a Cluster or a client that hides its connections. [Endpoint.NewNode] then assembles the node with its listener,
+// and door.go has their contracts.
 //
 // The layer above also uses these packages:
 //

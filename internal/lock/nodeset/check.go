@@ -99,9 +99,12 @@ func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscr
 const sentinelTimeouts = 5
 
 func (t checkTarget) TrySentinels(ctx context.Context) []transport.SentinelTrial {
+	if t.node.Sentinels == nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeouts*t.node.Timeout)
 	defer cancel()
-	return t.node.TrySentinels(ctx)
+	return t.node.Sentinels.Try(ctx)
 }
 
 func (t checkTarget) Owe(key, token string, ttl time.Duration) {

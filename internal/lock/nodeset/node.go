@@ -68,8 +68,8 @@ func (n *Node) LostTime() time.Duration {
 	return 0
 }
 
-// newNode creates node i and its listener, but starts neither.
-func (s *Set) newNode(i int, e transport.Endpoint) *Node {
+// newNode creates node i and its listener, but starts neither. As a method, it would lead from a Locker to go-redis.
+func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance,
@@ -97,8 +97,10 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
 		return false // this process was paused, so the node's age is too imprecise to compare: ask again
 	}
-	if tenure, ok := n.Tenure(); ok {
-		info.Promoted = s.Now().Add(-tenure)
+	if n.Sentinels != nil {
+		if tenure, ok := n.Sentinels.Tenure(); ok {
+			info.Promoted = s.Now().Add(-tenure)
+		}
 	}
 	started, duplicates := s.Guard.Met(n.Index, info, sent, s.Now())
 	if !known && info.RunID == "" {

@@ -74,7 +74,7 @@ func New(cfg Config, endpoints []transport.Endpoint) *Set {
 	s.connecting.Store(int32(len(endpoints)))
 	s.contacted.Store(new(make(chan struct{})))
 	for i, e := range endpoints {
-		s.nodes = append(s.nodes, s.newNode(i, e))
+		s.nodes = append(s.nodes, newNode(s, i, e))
 	}
 	return s
 }

@@ -69,7 +69,7 @@ func countJobs(f *world.Node) int {
 }
 
 func TestRefusingNodeGetsLittleTrafficUntilItRecovers(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	minHold := redlock.MinHold(time.Hour)
 	restart := func(f *world.Node) {
 		f.RestartEmpty()

@@ -190,7 +190,7 @@ var shortFaults = map[string]func(s *busyService, end time.Time){
 }
 
 func TestBusyServiceRecoversWithinTwoSecondsOfAShortFault(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for name, begin := range shortFaults {
 		for keys, trip := range map[int]time.Duration{30: 200 * time.Microsecond, 2000: 10 * time.Millisecond} {
 			t.Run(fmt.Sprint(name, ", ", keys, " keys"), func(t *testing.T) {
@@ -240,7 +240,7 @@ func TestRestoresHoldsAndDebtsDoNotProlongAShortFault(t *testing.T) {
 }
 
 func TestOneKeyAmongThousandsCostsTheOthersNothingLasting(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for _, how := range []string{"refuses", "marks the commands", "blocks until ctx ends", "blocks for ever"} {
 		t.Run(how, func(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {

@@ -123,7 +123,7 @@ func TestAHolderThatCannotRestoreEndsBeforeANewLockerGetsItsKey(t *testing.T) {
 }
 
 func TestADeadPrimaryStarvesNoRenewalOfAnotherShard(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		low, high := primariesOf(w)
 		l := openSharded(w)
@@ -142,7 +142,7 @@ func TestADeadPrimaryStarvesNoRenewalOfAnotherShard(t *testing.T) {
 
 // The retries alone are more than the Locker can send.
 func TestRetriesOnOneShardDoNotCrowdOutTheRenewalsOfAnother(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		low, high := primariesOf(w)
 		l := openSharded(w, redlock.WithNodeTimeout(time.Second))
@@ -164,7 +164,7 @@ func TestRetriesOnOneShardDoNotCrowdOutTheRenewalsOfAnother(t *testing.T) {
 }
 
 func TestRenewalsAreLaunchedSlowlyWhileAWholeClusterIsDown(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for _, fault := range []func(*primary){
 		(*primary).Stop,
 		func(p *primary) { p.refuse(func(string) bool { return true }) },

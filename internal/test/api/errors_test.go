@@ -17,7 +17,6 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -75,7 +74,6 @@ func TestAGrantThatComesTooLateTellsHowLongItTook(t *testing.T) {
 
 // Texts end in logs, line by line, whatever keys callers choose and whatever nodes say.
 func TestTextsStayShort(t *testing.T) {
-	long.SkipIfShort(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		var log bytes.Buffer
 		key := strings.Repeat("\x01", 1<<20)
@@ -84,7 +82,7 @@ func TestTextsStayShort(t *testing.T) {
 		_, held := l.TryAcquire(t.Context(), key, 30*time.Second)
 		require.ErrorIs(t, held, redlock.ErrHeld)
 		for _, f := range w.Nodes {
-			f.Fail(func(string) string { return "ERR odd " + strings.Repeat("x", 60_000) + " end" })
+			f.Fail(func(string) string { return "ERR odd " + strings.Repeat("x", 5_000) + " end" })
 		}
 		renewal := k.Renew(t.Context(), 30*time.Second)
 		require.ErrorContains(t, renewal, "ERR odd xxx")

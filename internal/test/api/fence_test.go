@@ -304,7 +304,7 @@ func TestNumbersLiveAsLongAsTheOptionSaysButNoShorterThanTheLock(t *testing.T) {
 
 // One client's clock is ten days ahead, once.
 func TestTheNumberOfAClockThatWasAheadIsKeptUntilTheOthersHaveCaughtUp(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		life := redlock.WithFenceLife(7 * day) // as the default is in real days
 		fast, l := w.Open(redlock.WithFencing(), life, wallClockAhead(10*day)), w.Open(redlock.WithFencing(), life)

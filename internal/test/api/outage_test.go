@@ -344,7 +344,7 @@ func TestADeadNodeIsProbedAFewTimesASecondAndCostsNothing(t *testing.T) {
 }
 
 func TestANodeThatCutsEveryConnectionIsNotDialledInALoop(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		w.Nodes[1].Fail(func(command string) string {

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
-	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -294,9 +293,7 @@ func TestSeveralKeysHaveTheSamePermit(t *testing.T) {
 func TestWokenWaiterKeepsItsPermitOrPassesItOn(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l, slow := w.Open(), w.Open(world.Patient)
-		for _, n := range seam.LayersOf(slow).Nodes.All() {
-			n.Listener.Wake = func(string) {}
-		}
+		freeze(slow)
 		locks := holdPermits(w, l, 2)
 		ctx, giveUp := context.WithCancel(t.Context())
 		w.StartAcquire(ctx, slow, "exports", time.Minute, redlock.Permits(2), redlock.Wait(0))

@@ -119,7 +119,7 @@ func TestReaderWithAShortWaitPassesADeadTokenBehindOneWithALongWait(t *testing.T
 }
 
 func TestQueuedReaderInheritsNoTurnBeforeAWriter(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	const places = 1024
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := w.Open(world.Patient)

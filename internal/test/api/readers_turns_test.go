@@ -232,7 +232,7 @@ func readContinuously(t *testing.T, lockers []*redlock.Locker, longest time.Dura
 }
 
 func TestWriterWaitsOnlyForTheReadersBeforeIt(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	writes := long.Size(3, 15)
 	for _, c := range []struct {
 		longest time.Duration

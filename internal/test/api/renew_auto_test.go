@@ -16,7 +16,7 @@ import (
 )
 
 func TestRenewalsDoNotStarveBehindOtherTraffic(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		var late time.Duration
 		var mu sync.Mutex

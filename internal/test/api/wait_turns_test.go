@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -80,8 +81,10 @@ func freeze(l *redlock.Locker) { freezable(l).Store(true) }
 func freezable(l *redlock.Locker) *atomic.Bool {
 	frozen := new(atomic.Bool)
 	for _, n := range seam.LayersOf(l).Nodes.All() {
-		wake := n.Listener.Wake
-		n.Listener.Wake = func(message string) {
+		// The listener's type is internal to the transport.
+		hook := reflect.ValueOf(n.Listener).Elem().FieldByName("Wake").Addr().Interface().(*func(string))
+		wake := *hook
+		*hook = func(message string) {
 			if !frozen.Load() {
 				wake(message)
 			}
@@ -93,13 +96,10 @@ func freezable(l *redlock.Locker) *atomic.Bool {
 var unequalTrips = []time.Duration{0, 0, 2 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond}
 
 func TestWaitersTakeTurnsAtAnyDistance(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for _, nodes := range []int{1, 3} {
 		for _, c := range []struct{ permits, callers int }{{1, 1}, {1, 3}, {3, 3}, {20, 10}} {
 			t.Run(fmt.Sprintf("%d nodes, %d permits, %d callers", nodes, c.permits, c.callers), func(t *testing.T) {
-				if nodes == 1 || c.permits == 20 {
-					long.Test(t)
-				}
 				world.Run(t, nodes, func(t *testing.T, w *world.World) {
 					total := max(100, 20*c.permits)
 					requireFair(t, takeTurns(t, openAt(w, unequalTrips...), c.callers, total, time.Second, redlock.Permits(c.permits)))
@@ -111,7 +111,7 @@ func TestWaitersTakeTurnsAtAnyDistance(t *testing.T) {
 
 // The holds end before, with and after the promise that their release makes.
 func TestWaitersTakeTurnsAfterMinHold(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for _, ms := range []time.Duration{100, 230, 250, 270, 2000} {
 		t.Run(fmt.Sprint(ms*time.Millisecond), func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -126,7 +126,7 @@ func TestWaitersTakeTurnsAfterMinHold(t *testing.T) {
 // Without stored promises the order is not strict: a waiter that has waited out one turn may take the key while a
 // distant waiter has a later one. So the shares are equal only in the long run.
 func TestWaitersTakeTurnsWithoutTheRightToPromisesOrTheTime(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for forbidden, total := range map[string]int{wire.ReservationName("orders", 0): 400, "TIME": 100} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			w.Each(func(f *world.Node) {
@@ -145,7 +145,7 @@ func TestWaitersTakeTurnsWithoutTheRightToPromisesOrTheTime(t *testing.T) {
 // With two permits, a Locker's turns also depend on how long it works and how late it polls. So the shares are equal
 // only in the long run.
 func TestLockersThatCannotBeWokenTakeTurns(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for _, right := range []string{"SUBSCRIBE", "PUBLISH"} {
 		for permits, total := range map[int]int{1: 100, 2: 300} {
 			t.Run(fmt.Sprint(right, "/", permits), func(t *testing.T) {
@@ -166,7 +166,7 @@ func TestLockersThatCannotBeWokenTakeTurns(t *testing.T) {
 }
 
 func TestALockerWhoseWakeUpsVanishGetsItsTurns(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for _, work := range []time.Duration{20 * time.Millisecond, 5 * time.Second} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			lockers := openAt(w, 0, 0, 0)
@@ -178,7 +178,7 @@ func TestALockerWhoseWakeUpsVanishGetsItsTurns(t *testing.T) {
 }
 
 func TestWaitersTakeTurnsAfterExpiries(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		w.Hold(w.Open(), "orders", 10*time.Second)
 		lockers := openAt(w, 50*time.Millisecond, 20*time.Millisecond, 0, 0)
@@ -249,7 +249,7 @@ func keyAt(l *redlock.Locker, gate int) string {
 }
 
 func TestTheOrderOfArrivalHoldsWhereTheGateIsFarAway(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	const hold = 50 * time.Millisecond
 	for _, away := range []time.Duration{0, 20 * time.Millisecond, 150 * time.Millisecond} {
 		for _, callers := range []int{1, 3} {

@@ -58,3 +58,19 @@ func TestEveryRuleOfSafetyHasAClaim(t *testing.T) {
 		assert.True(t, strings.Contains(table, "| rule "+rule[1]+": "), "rule %s has no claim", rule[1])
 	}
 }
+
+func TestTheRulesOfSafetyNeedNoLongTest(t *testing.T) {
+	sources := readFiles(t, `_test\.go$`)
+	for _, row := range claims(t) {
+		if !strings.HasPrefix(row, "| rule ") {
+			continue
+		}
+		for _, name := range regexp.MustCompile(`Test\w+`).FindAllString(row, -1) {
+			for _, source := range sources {
+				_, body, _ := strings.Cut(source, "\nfunc "+name+"(")
+				body, _, _ = strings.Cut(body, "\n}")
+				assert.NotContains(t, body, "\n\tlong.Test(", name)
+			}
+		}
+	}
+}

@@ -1,8 +1,12 @@
 package docs
 
 import (
+	"go/importer"
 	"go/parser"
 	"go/token"
+	"go/types"
+	"iter"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -29,4 +33,67 @@ func TestLayersKeepTheirWalls(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The compiler makes over a thousand wrappers for the client of go-redis in every package that can reach its type.
+func TestOnlyNewLeadsToATypeOfGoRedis(t *testing.T) {
+	if _, err := exec.LookPath("go"); err != nil {
+		t.Skip("needs the go command")
+	}
+	const library = "github.com/redlock-go/redlock"
+	api, err := importer.ForCompiler(token.NewFileSet(), "gc", exportData(t, []string{library})).Import(library)
+	require.NoError(t, err)
+	for _, name := range api.Scope().Names() {
+		if token.IsExported(name) {
+			way := wayToGoRedis(api.Scope().Lookup(name).Type(), make(map[types.Type]bool))
+			assert.Equal(t, name == "New", way != "", "%s%s", name, way)
+		}
+	}
+}
+
+// wayToGoRedis returns the named types through which a type leads to one of go-redis, or "".
+func wayToGoRedis(from types.Type, seen map[types.Type]bool) (way string) {
+	from = types.Unalias(from)
+	if seen[from] {
+		return ""
+	}
+	seen[from] = true
+	if named, ok := from.(*types.Named); ok {
+		way = " → " + named.String()
+	}
+	if strings.Contains(way, "/go-redis/") {
+		return way
+	}
+	for _, part := range partsOf(from) {
+		if rest := wayToGoRedis(part, seen); rest != "" {
+			return way + rest
+		}
+	}
+	return ""
+}
+
+// partsOf includes private fields and methods.
+func partsOf(whole types.Type) []types.Type {
+	switch t := whole.(type) {
+	case *types.Named:
+		return append(typesOf(t.Methods()), t.Underlying())
+	case *types.Interface:
+		return typesOf(t.Methods())
+	case *types.Struct:
+		return typesOf(t.Fields())
+	case *types.Signature:
+		return append(typesOf(t.Params().Variables()), typesOf(t.Results().Variables())...)
+	case *types.Map:
+		return []types.Type{t.Key(), t.Elem()}
+	case interface{ Elem() types.Type }:
+		return []types.Type{t.Elem()}
+	}
+	return nil
+}
+
+func typesOf[O types.Object](objects iter.Seq[O]) (all []types.Type) {
+	for o := range objects {
+		all = append(all, o.Type())
+	}
+	return all
 }

@@ -55,7 +55,7 @@ var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 // Each page is a package. Checking types is enough, and the compiler would take seconds for each package that depends
 // on go-redis.
 func TestTheExamplesOfTheDocsCompile(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skip("needs the go command")
 	}
