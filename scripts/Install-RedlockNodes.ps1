@@ -43,7 +43,7 @@ Who may read the config besides administrators and SYSTEM: a name, or * and a SI
 How long to wait between starting one node and restarting another. It should exceed your longest TTL.
 
 .PARAMETER Memurai
-The path of memurai.exe.
+The path of memurai.exe, or of a native redis-server.exe that knows --service-install.
 
 .PARAMETER Remove
 Removes what this script has made, including the nodes' data.
@@ -178,8 +178,10 @@ function Format-Value([string] $Text) {
     '"' + ($parts -join '') + '"'
 }
 
-# Versions before 4.2 would not start with a license-file line. A version of 0.0 means that the program does not tell.
+# Other servers, and Memurai before 4.2, would not start with a license-file line.
+# A version of 0.0 means that the program does not tell.
 function Test-TakesLicense {
+    if ($Memurai -match '(redis|valkey)-server[^\\/]*$') { return $false }
     $info = (Get-Item -LiteralPath $Memurai).VersionInfo
     $version = [version]::new($info.ProductMajorPart, $info.ProductMinorPart)
     $version.Major -eq 0 -or $version -ge [version]'4.2'
@@ -195,7 +197,7 @@ function Read-License([string] $Path) {
 function Get-NewLicense {
     if (-not $LicenseFile) { return '' }
     if (-not (Test-TakesLicense)) {
-        Write-Warning 'redlock: -LicenseFile is left out, because Memurai takes one only from version 4.2 on'
+        Write-Warning 'redlock: -LicenseFile is left out, because only Memurai takes one, and only from version 4.2 on'
         return ''
     }
     $license = Read-License $LicenseFile
@@ -219,9 +221,11 @@ function Format-NodeConfig($Node, [string] $Secret, [string] $License) {
         "bind $((@($Address, '127.0.0.1') | Select-Object -Unique) -join ' ')"
         "port $($Node.Port)"
         "requirepass $(Format-Value $Secret)"
+        # Windows Update can restart all machines in one night, and no process restores the hold of a finished task.
         'appendonly yes'
         'appendfsync always'
-        'maxmemory 256mb'
+        'save ""' # a snapshot that fails, as when a backup has its file open, would stop all writes
+        'maxmemory 256mb' # no container limits it here, and a lower value could fill a node that is in use
         'maxmemory-policy noeviction'
         "dir $(Format-Value $folder)"
         "logfile $(Format-Value "$folder/memurai.log")"
@@ -262,10 +266,7 @@ function Get-Obstacle($Wanted, $Saved) {
         if ((Test-Path -LiteralPath $node.Folder) -and -not $node.OwnFolder) { "the folder $($node.Folder)" }
         if ($node.Service -and -not $node.OwnService) { "the service $($node.Name)" }
         if ($node.Rule -and -not $node.OwnRule) { "the firewall rule $($node.Name)" }
-        if (-not $node.Running) {
-            $listener = Get-NetTCPConnection -State Listen -LocalPort $node.Port -ErrorAction SilentlyContinue
-            if ($listener) { "the program that listens on port $($node.Port)" }
-        }
+        if (-not $node.Running -and (Test-Listener $node.Port)) { "the program that listens on port $($node.Port)" }
     }
 }
 
@@ -293,6 +294,18 @@ function Set-Recovery($Node) {
     Invoke-Program sc.exe 'failureflag', $Node.Name, '1'
 }
 
+function Test-Listener([int] $Port) {
+    [bool](Get-NetTCPConnection -State Listen -LocalPort $Port -ErrorAction SilentlyContinue)
+}
+
+# A service may report that it runs before its server has read the settings.
+function Wait-Node($Node) {
+    for ($waited = 0; -not (Test-Listener $Node.Port); $waited++) {
+        if ($waited -eq 30) { throw "nothing listens on port $($Node.Port) after $waited s" }
+        Start-Sleep -Seconds 1
+    }
+}
+
 function Start-Node($Node, [string] $Text, [string] $License) {
     # The files change only while the node is down, so an interrupted run cannot leave it running on old settings.
     if ($Node.Running) { Stop-Service -Name $Node.Name }
@@ -305,6 +318,7 @@ function Start-Node($Node, [string] $Text, [string] $License) {
     if (-not $Node.Service) { Invoke-Program $Memurai '--service-install', '--service-name', $Node.Name, $Node.Conf }
     try {
         Start-Service -Name $Node.Name
+        Wait-Node $Node
     } catch {
         throw "redlock: $($Node.Name) did not start; see memurai.log in $($Node.Folder): $_"
     }

@@ -44,6 +44,8 @@ func TestPowerShellScript(t *testing.T) {
 		"keeps a license that was added by hand":   keepsALicenseThatWasAddedByHand,
 		"warns of the license for development":     warnsOfTheLicenseForDevelopment,
 		"gives older versions no license":          givesOlderVersionsNoLicense,
+		"gives a port of Redis no license":         givesAPortOfRedisNoLicense,
+		"turns snapshots off":                      turnsSnapshotsOff,
 		"changes nothing with WhatIf":              changesNothingWithWhatIf,
 		"removes what it made":                     removesWhatItMade,
 		"keeps what was added or replaced":         keepsWhatWasAddedOrReplaced,
@@ -151,10 +153,25 @@ func restartsNoNodeWhileOneIsDown(t *testing.T, m *machine) {
 	assert.Equal(t, "stop 6379, start 6379", m.refuse(typed, "redlock-node-6379 did not start").restarts())
 	m.remove("fail-redlock-node-6379")
 	m.write("crash-redlock-node-6379", "")
-	assert.Equal(t, "start 6379, sleep 70", m.refuse("", "port 6379 is down").restarts())
+	assert.Equal(t, "start 6379"+strings.Repeat(", sleep 1", 30), m.refuse("", "see memurai.log in").restarts())
 	m.remove("crash-redlock-node-6379")
+	m.write("dies-later", "redlock-node-6379")
+	assert.Equal(t, "start 6379, sleep 70", m.refuse("", "port 6379 is down").restarts())
+	m.remove("dies-later")
 	m.install("")
 	assert.Contains(t, m.read("Program Data/redlock-node-6381/memurai.conf"), "a-typed-password")
+}
+
+func givesAPortOfRedisNoLicense(t *testing.T, m *machine) {
+	m.write("redis-server.exe", m.read("Program Files/Memurai/memurai.exe"))
+	assert.NotContains(t, m.install("-Memurai ./redis-server.exe").output, "ten days")
+	assert.Contains(t, m.install("-Memurai ./redis-server.exe -LicenseFile license.txt").output, "left out")
+	assert.NotContains(t, m.read("Program Data/redlock-node-6379/memurai.conf"), "license-file")
+}
+
+func turnsSnapshotsOff(t *testing.T, m *machine) {
+	m.install("")
+	assert.Contains(t, m.read("Program Data/redlock-node-6379/memurai.conf"), "\nsave \"\"\n")
 }
 
 func installsKeepsAndRenewsALicense(t *testing.T, m *machine) {

@@ -54,7 +54,7 @@ func newSession(t *testing.T, directories ...string) *session {
 
 func pwsh(t *testing.T) string {
 	t.Helper()
-	long.SkipIfShort(t)
+	long.Test(t)
 	path, err := exec.LookPath("pwsh")
 	if err != nil {
 		t.Skipf("needs PowerShell 7: %v", err)

@@ -35,11 +35,15 @@ function Stop-Service($Name) {
     Remove-State "running-$Name"
 }
 
-function Start-Sleep($Seconds) { Add-Call "sleep $Seconds" }
+function Start-Sleep($Seconds) {
+    Add-Call "sleep $Seconds"
+    if (Test-State dies-later) { Remove-State "running-$(Get-State dies-later)" }
+}
 
 function Get-NetTCPConnection {
     [CmdletBinding()] param($State, $LocalPort)
-    if (Test-State "listener-$LocalPort") { @{ LocalPort = $LocalPort } } else { Write-Error 'No such connection.' }
+    $listens = (Test-State "listener-$LocalPort") -or (Test-State "running-redlock-node-$LocalPort")
+    if ($listens) { @{ LocalPort = $LocalPort } } else { Write-Error 'No such connection.' }
 }
 
 function Get-NetFirewallRule {
