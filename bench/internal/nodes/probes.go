@@ -21,6 +21,10 @@ const (
 	pingEvery = 5 * time.Millisecond // often enough for a p99; every 2 ms cost 4 % of the throughput at 256 callers
 	pingLimit = time.Second
 	pingHangs = 200 * time.Millisecond // the library's node timeout: a node this slow has no say in a lock
+
+	// After a timeout, a Cluster's client sends the ping to another server, whose answer would hide the rest of a stall.
+	// So it waits for longer than any stall that a node timeout should outlast.
+	clusterPingLimit = 15 * time.Second
 )
 
 // unknown stands for a version that could not be learnt.
@@ -90,6 +94,9 @@ func probeOptions(c config.Settings) ([]address.Node, error) {
 		options.DialTimeout = limit
 		options.ReadTimeout = limit
 		options.WriteTimeout = limit
+		if options.IsCluster() {
+			options.ReadTimeout = max(limit, clusterPingLimit)
+		}
 	}
 	return all, err
 }

@@ -75,8 +75,11 @@ func longestOf(stalls []stall) (longest stall) {
 
 // toOutlast returns the longest stall that a node timeout should outlast.
 func toOutlast(r *result.Result) stall {
-	return longestOf(slices.DeleteFunc(stallsOf(r), stall.isOutage))
+	return longestOf(slices.DeleteFunc(stallsOf(r), func(s stall) bool { return s.isOutage() || s.sparesQuorum(r) }))
 }
+
+// sparesQuorum reports whether a quorum of the nodes has never stalled for nearly as long.
+func (s stall) sparesQuorum(r *result.Result) bool { return s.length/2 > quorumWait(r) }
 
 // quorumWait returns the longest time for which stalls or distance can have kept a call from a quorum. It is
 // math.MaxInt64 if a quorum needs a node that was out of service.
@@ -108,6 +111,8 @@ func adviseStalls(r *result.Result) []advice {
 			parts = append(parts, s.where+" gave no answer for the last "+s.lengthText()+" of the run")
 		case s.isOutage():
 			parts = append(parts, s.where+" gave no answer for "+s.lengthText()+", which no node timeout should outlast")
+		case s.sparesQuorum(r):
+			parts = append(parts, s.where+" gave no answer for up to "+s.lengthText()+", which matters only while another node is down")
 		default:
 			parts = append(parts, s.where+" gave no answer for up to "+s.lengthText())
 		}

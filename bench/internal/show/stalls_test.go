@@ -41,6 +41,18 @@ func TestTheAdvisedTimeoutOutlastsTheStalls(t *testing.T) {
 	require.Contains(t, advised(short, "node timeout"), "would have avoided up to 92 of")
 }
 
+func TestAStallOfAMinorityIsNamedButNotOutlasted(t *testing.T) {
+	r := stalled(3000, 0)
+	r.Nodes[0].LongestUs = 0
+	require.Equal(t, "b:1 gave no answer for up to 3.00 s, which matters only while another node is down", advised(r, "stalls"))
+	require.NotContains(t, advised(r, "node timeout")+advised(r, "ttl"), "too short")
+
+	r.Nodes[0].LongestUs = 400e3
+	require.Contains(t, advised(r, "node timeout"), "set WithNodeTimeout to 600 ms", "a quorum may have stalled for 400 ms")
+	r.Nodes[0] = result.Node{Node: "a:1", Failures: 9}
+	require.Contains(t, advised(r, "node timeout"), "set WithNodeTimeout to 5 s", "another node is down")
+}
+
 func TestOnABusyMachineOnlyAFarLongerStallIsTheNodes(t *testing.T) {
 	r := stalled(600, 92)
 	r.Machine.StallMs = 40

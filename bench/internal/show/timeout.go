@@ -18,7 +18,7 @@ const (
 )
 
 // adviseNodeTimeout also returns the timeout, as a base for the other advice. The timeout allows for the usual round
-// trips and for the longest stall.
+// trips and for the longest stall that can have held up a quorum.
 func adviseNodeTimeout(r *result.Result) (time.Duration, advice) {
 	timeout, a := timeoutForRoundTrips(r)
 	s := toOutlast(r)
