@@ -4,6 +4,7 @@ project_name: redlock
 env:
   - IMAGE={{ envOrDefault "REDLOCK_IMAGE" "redlock" }} # with the registry to push to
 snapshot: {version_template: "0.0.0-snapshot-{{ .ShortCommit }}"} # the latest tag may be that of an adapter
+git: {prerelease_suffix: "-"} # or a release on the commit of its candidate would take the candidate's name
 before:
   hooks:
     - scripts/manpages dist-extra
@@ -82,7 +83,7 @@ winget:
     short_description: Locks on a quorum of Redis nodes, for the command line
     homepage: https://github.com/redlock-go/redlock
     license: MIT
-    repository: {owner: redlock-go, name: winget-pkgs}
+    repository: {owner: redlock-go, name: winget-pkgs, branch: "redlock-{{ .Version }}"}
     skip_upload: auto
 checksum: {name_template: checksums.txt}
 changelog: {disable: true} # CHANGELOG.md

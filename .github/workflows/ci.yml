@@ -10,7 +10,7 @@ concurrency:
 
 jobs:
   check: # with the oldest supported Go, which the pinned linters understand
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
@@ -24,7 +24,7 @@ jobs:
   test: # the tests that need no redis-server, with the latest Go
     strategy:
       fail-fast: false
-      matrix: {os: [ubuntu-latest, windows-latest, macos-latest]}
+      matrix: {os: [ubuntu-24.04, windows-latest, macos-latest]}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     steps:
