@@ -10,7 +10,7 @@ FOR      ?= 10m
 
 check: lint test race
 
-# gofmt, and go vet for this system and for Windows.
+# gofmt, and go vet for this system, Windows and macOS.
 lint:
 	@.ci/run lint
 
@@ -20,7 +20,7 @@ test:
 
 # The race detector on the core of the library. `.ci/run race` has all packages.
 race:
-	go test -race -short . ./redlocktest ./internal/lock/... ./internal/transport/...
+	go test -race . ./redlocktest ./internal/lock/... ./internal/transport/...
 
 # All tests of the adapters, also the long ones, on real servers.
 contrib:

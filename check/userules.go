@@ -135,7 +135,7 @@ func (s *survey) noPublishPermission(f *facts) remark {
 	if err == nil {
 		command, err = "SUBSCRIBE", f.subscribe
 	}
-	if err == nil || f.sameAnswer() != "" {
+	if err == nil || f.sameAnswer() != "" || answered(err, "OOM") { // a full Redis 8.8 refuses SUBSCRIBE too
 		return remark{}
 	}
 	return warning("waiting callers cannot be woken there (%s: %s), so they poll; "+

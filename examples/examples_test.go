@@ -25,9 +25,7 @@ func TestMain(m *testing.M) {
 
 func needGo(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	long.Test(t)
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skip("needs the go command")
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,8 +34,6 @@ type answer struct {
 	Error  string `json:"error"` // why the call failed, or one of the load's
 	Calls  int64  `json:"calls"`
 	Failed int64  `json:"failed"`
-	Early  uint64 `json:"early"` // bytes in use after a third of the load
-	Late   uint64 `json:"late"`  // and at its end
 }
 
 // server is the inside of a machine.
@@ -145,10 +142,7 @@ func (m *server) load(ctx context.Context, o order) answer {
 	for i := range o.Callers {
 		callers.Go(func() { m.cycles(ctx, &t, fmt.Sprintf("%s:%d", o.Key, i), ends) })
 	}
-	time.Sleep(length / 3)
-	a.Early = bytesInUse()
 	time.Sleep(time.Until(ends))
-	a.Late = bytesInUse()
 	if err := within(func() error { callers.Wait(); return nil }); err != nil {
 		for range t.open.Load() {
 			t.fail(err)
@@ -172,11 +166,4 @@ func (m *server) cycles(ctx context.Context, t *tally, key string, ends time.Tim
 		}
 		_ = t.call(func() error { return lock.Release(ctx) })
 	}
-}
-
-func bytesInUse() uint64 {
-	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return stats.HeapAlloc + stats.StackInuse
 }

@@ -19,9 +19,8 @@ type trial struct {
 	row  string // in the table
 	run  func(w *world) (verdict, error)
 
-	worlds int           // how often, each time with new servers; 0: once
-	ttl    time.Duration // 0: that of the other measurements
-	stops  bool          // it stops processes, which Windows cannot
+	worlds int  // how often, each time with new servers; 0: once
+	stops  bool // it stops processes, which Windows cannot
 }
 
 // A verdict is one cell of the table.
@@ -33,10 +32,7 @@ type verdict struct {
 
 func (v verdict) String() string {
 	text := fmt.Sprintf("%s of %s", units.Count(v.failed), units.Count(v.of))
-	switch {
-	case v.of == 0:
-		return v.note
-	case v.note != "":
+	if v.note != "" {
 		return text + ", " + v.note
 	}
 	return text
@@ -55,7 +51,6 @@ func (v *verdict) count(err error) {
 type world struct {
 	ctx     context.Context
 	of      library
-	ttl     time.Duration
 	servers []*redistest.Server
 	proxies []*redistest.Proxy
 	running []*machine
@@ -71,7 +66,7 @@ func (b *bench) runTrials(ctx context.Context) error {
 	var t table
 	t.add(append([]string{"failed"}, mapped(b.contestants(), func(c library) string { return c.name })...)...)
 	for _, one := range trials() {
-		if !b.cfg.wantsSection(one.name) || one.stops && !canStop {
+		if !b.cfg.wantsSection(one.name) || one.stops && !redistest.CanPause() {
 			continue
 		}
 		row := []string{one.row}
@@ -116,7 +111,7 @@ func (b *bench) tryOnce(ctx context.Context, t trial, c library) (v verdict, err
 	if err != nil {
 		return v, err
 	}
-	w := &world{ctx: ctx, of: c, ttl: cmp.Or(t.ttl, ttl), servers: servers}
+	w := &world{ctx: ctx, of: c, servers: servers}
 	defer func() { err = errors.Join(err, w.end()) }()
 	return t.run(w)
 }
@@ -131,10 +126,11 @@ func (w *world) end() error {
 // machine starts one on the given nodes, and lets it lock a few times. On a busy machine some
 // libraries fail now and then.
 func (w *world) machine(urls []string) (*machine, error) {
-	m, err := w.coldMachine(urls)
+	m, err := startMachine(machineProcess(w.ctx, w.of, ttl, urls))
 	if err != nil {
 		return nil, err
 	}
+	w.running = append(w.running, m)
 	for done, ends := 0, time.Now().Add(warmLimit); done < warmCycles; {
 		if err = m.cycle(); err == nil {
 			done++
@@ -146,14 +142,6 @@ func (w *world) machine(urls []string) (*machine, error) {
 }
 
 const warmLimit = 10 * time.Second
-
-func (w *world) coldMachine(urls []string) (*machine, error) {
-	m, err := startMachine(machineProcess(w.ctx, w.of, w.ttl, urls))
-	if err == nil {
-		w.running = append(w.running, m)
-	}
-	return m, err
-}
 
 // behindProxies puts new proxies before all servers, for one machine alone.
 func (w *world) behindProxies() ([]*redistest.Proxy, error) {
@@ -178,20 +166,20 @@ func (w *world) proxiedMachines(n int) ([]*machine, error) {
 }
 
 // load lets callers acquire and release for a time.
-func (m *machine) load(callers int, length time.Duration) (verdict, answer, error) {
+func (m *machine) load(callers int, length time.Duration) (verdict, error) {
 	a, err := m.do(order{Do: "load", Key: newKey(), Callers: callers, Millis: length.Milliseconds()})
 	v := verdict{failed: a.Failed, of: a.Calls}
 	if v.failed > 0 {
 		v.cause, err = err, nil
 	}
-	return v, a, err
+	return v, err
 }
 
 // disturbedLoad repeats a fault during a load, with a pause before each time.
 func (m *machine) disturbedLoad(callers int, length, pause time.Duration, fault func() error) (verdict, error) {
 	over, done := make(chan struct{}), make(chan error, 1)
 	go func() { done <- untilOver(over, pause, fault) }()
-	v, _, err := m.load(callers, length)
+	v, err := m.load(callers, length)
 	close(over)
 	return v, errors.Join(err, <-done)
 }

@@ -14,24 +14,14 @@ import (
 func trials() []trial {
 	return []trial{
 		{name: "tie3", row: "3 machines ask at once for a free key: nobody gets it", run: tie(3, 20)},
-		{name: "tie12", row: "12 machines ask at once: nobody gets it", run: tie(12, 20)},
-		{name: "idle-reset", row: "connections died while idle, reset when used", run: idle((*redistest.Proxy).Disown)},
 		{name: "idle-silent", row: "connections died while idle, silent when used",
 			run: idle((*redistest.Proxy).Forget)},
 		{name: "reset", row: "all connections reset every 300 ms", run: connectionsReset},
-		{name: "process", row: "the process stopped for 300 ms, again and again", run: processStopped, stops: true},
-		{name: "stopped1", row: "one node stopped", run: nodesStopped(1), stops: true},
 		{name: "stopped2", row: "two nodes stopped", run: nodesStopped(2), stops: true},
-		{name: "far", row: "one node 80 ms away, 64 callers; memory after 1.3 and 4 s", run: farNode},
-		{name: "restart", row: "lock on a bare quorum, a node restarts empty: second grants",
-			run: restartOnBareQuorum, worlds: 3},
 		{name: "rolling", row: "three nodes restart empty in turn: second grants", run: rollingRestart(true),
 			worlds: 3},
 		{name: "rolling-free", row: "three nodes restart empty in turn: a free key refused",
 			run: rollingRestart(false), worlds: 3},
-		{name: "scripts", row: "scripts flushed every 20 ms", run: scriptsFlushed},
-		{name: "fresh", row: "first call of a process, nodes 0 to 4 s old, ttl 2 s", run: freshNodes,
-			ttl: 2 * time.Second},
 	}
 }
 
@@ -149,21 +139,6 @@ func connectionsReset(w *world) (v verdict, err error) {
 	})
 }
 
-func processStopped(w *world) (v verdict, err error) {
-	const runs, stops = 150 * time.Millisecond, 300 * time.Millisecond
-	m, err := w.machine(redistest.URLs(w.servers))
-	if err != nil {
-		return v, err
-	}
-	return m.disturbedLoad(16, 3*time.Second, runs, func() error {
-		if err := stopProcess(m.process.Process); err != nil {
-			return err
-		}
-		time.Sleep(stops)
-		return contProcess(m.process.Process)
-	})
-}
-
 // nodesStopped stops the first nodes. The libraries with one node use the first.
 func nodesStopped(n int) func(*world) (verdict, error) {
 	return func(w *world) (v verdict, err error) {
@@ -174,49 +149,6 @@ func nodesStopped(n int) func(*world) (verdict, error) {
 		if err := forAll(w.servers[:n], (*redistest.Server).Pause); err != nil {
 			return v, err
 		}
-		v, _, err = m.load(8, 2*time.Second)
-		return v, err
+		return m.load(8, 2*time.Second)
 	}
-}
-
-// farNode delays the last node, which the libraries with one node do not use.
-func farNode(w *world) (v verdict, err error) {
-	proxies, err := w.behindProxies()
-	if err != nil {
-		return v, err
-	}
-	last := len(proxies) - 1
-	proxies[last].Delay(40*time.Millisecond, 40*time.Millisecond)
-	urls := redistest.URLs(w.servers)
-	urls[last] = proxies[last].URL()
-	m, err := w.machine(urls)
-	if err != nil {
-		return v, err
-	}
-	v, a, err := m.load(64, 4*time.Second)
-	v.note = fmt.Sprintf("%.0f, %.0f MB", float64(a.Early)/1e6, float64(a.Late)/1e6)
-	return v, err
-}
-
-func scriptsFlushed(w *world) (v verdict, err error) {
-	m, err := w.machine(redistest.URLs(w.servers))
-	if err != nil {
-		return v, err
-	}
-	return m.disturbedLoad(8, time.Second, 20*time.Millisecond, func() error {
-		return forAll(w.servers, (*redistest.Server).FlushScripts)
-	})
-}
-
-// freshNodes starts a process again and again, while the nodes are as old as a ttl or two.
-func freshNodes(w *world) (v verdict, err error) {
-	for started := time.Now(); time.Since(started) < 2*w.ttl; {
-		m, err := w.coldMachine(redistest.URLs(w.servers))
-		if err != nil {
-			return v, err
-		}
-		v.count(m.acquire(newKey()))
-		time.Sleep(100 * time.Millisecond)
-	}
-	return v, nil
 }

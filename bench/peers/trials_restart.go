@@ -6,31 +6,6 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// restartOnBareQuorum lets a machine lock while a minority of the nodes is unreachable. Then one of
-// the granting nodes restarts without its keys, and another machine asks.
-func restartOnBareQuorum(w *world) (v verdict, err error) {
-	holders, err := w.proxiedMachines(1)
-	if err != nil {
-		return v, err
-	}
-	other, err := w.machine(redistest.URLs(w.servers))
-	if err != nil {
-		return v, err
-	}
-	for _, p := range w.proxies[len(w.proxies)/2+1:] {
-		p.Refuse()
-		p.Reset()
-	}
-	key := newKey()
-	if err := holders[0].acquire(key); err != nil {
-		return verdict{note: "no lock", cause: err}, nil // with a minority cut off
-	}
-	if err := restart(w.servers[0]); err != nil {
-		return v, err
-	}
-	return askForHeld(other, key)
-}
-
 // rollingRestart restarts a quorum of the nodes without their keys, one after the other. Then
 // another machine asks: for the held key, or for a free one.
 func rollingRestart(held bool) func(*world) (verdict, error) {

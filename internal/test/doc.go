@@ -12,7 +12,7 @@
 //	redistest       real servers, Sentinel sets and Clusters to start, secure, pause and kill
 //	resp, hook      the server's side of the protocol; a go-redis hook from a function
 //	dns, tempfile   a name server in memory; files that end with a test
-//	seeded, long    seeds for virtual time; the switches for long and slow tests
+//	seeded, long    seeds for virtual time; the switch for long tests
 //
 // # Environment
 //
@@ -21,10 +21,10 @@
 //
 //	REDLOCK_LONG_TESTS=1       adds the long tests and gives the others their full size, as in CI
 //	REDLOCK_SEED=n             the seed for those tests
-//	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or a C compiler on Linux
+//	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or on Linux TLS or a C compiler
 //	REDIS_SERVER=PATH:PATH     the server binaries to use; several mix versions
 //	SOAK_FOR=10m               the length of the soak test, and of other tests that keep real servers busy
-//	LIMITS=1                   adds measurements on real servers that need a quiet machine and minutes
+//	LIMITS=1                   adds the tests that need a quiet machine and minutes (.ci/run limits)
 //	SIM_FROM=n, SIM_SEEDS=n    the simulator's first seed, and how many it runs
 //	SIM_PART=name, SIM_CONTROL=name the only episode to simulate; the negative control to switch on
 //	SIM_LOG=1                  prints the log of each simulated run

@@ -94,7 +94,10 @@ func TestRealServersOverAUnixSocket(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("servers for Windows have no Unix sockets")
 	}
-	socket := filepath.Join(t.TempDir(), "redis.sock")
+	dir, err := os.MkdirTemp("", "") // t.TempDir has the test's name, and macOS allows a socket's path only 103 bytes
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	socket := filepath.Join(dir, "redis.sock")
 	r := startReal(t, 1, "--unixsocket", socket)
 	l := openURLs(t, []string{"unix://" + socket + "?db=2"})
 	k, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)

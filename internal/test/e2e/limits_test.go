@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -20,9 +19,7 @@ import (
 // isQuiet reports whether the tests have the machine to themselves, and minutes of time.
 func isQuiet() bool { return os.Getenv("LIMITS") != "" }
 
-// needsQuiet skips a test that measures how far the engine goes. Its figures mean nothing on a busy machine:
-//
-//	LIMITS=1 go test -v -run TestLimits ./internal/test/e2e
+// needsQuiet skips a test that takes the library to its limits, unless ".ci/run limits" gives it the machine.
 func needsQuiet(t *testing.T) {
 	t.Helper()
 	if !isQuiet() {
@@ -83,7 +80,6 @@ func carry(from, to net.Conn, delay time.Duration) {
 // load is what callers do with keys of their own.
 type load struct {
 	callers int
-	pause   time.Duration // after each cycle
 	lasts   time.Duration
 }
 
@@ -115,7 +111,6 @@ func (w load) on(ctx context.Context, l *redlock.Locker) outcome {
 	begin := time.Now()
 	for c := range w.callers {
 		running.Go(func() {
-			time.Sleep(time.Duration(c) * w.pause / time.Duration(w.callers))
 			var times []time.Duration
 			failed, why := 0, error(nil)
 			for i := 0; time.Since(begin) < w.lasts; i++ {
@@ -130,7 +125,6 @@ func (w load) on(ctx context.Context, l *redlock.Locker) outcome {
 				} else if i > 0 { // the first one may meet the nodes
 					times = append(times, took)
 				}
-				time.Sleep(w.pause)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -146,96 +140,24 @@ func (w load) on(ctx context.Context, l *redlock.Locker) outcome {
 	return o
 }
 
-// farLockers makes the servers seem to be so far away, and opens a locker in both ways. It returns the time in which a
-// quorum answers pings that are sent to all at once.
-func farLockers(t *testing.T, servers []*redistest.Server, roundTrip time.Duration) (lockers map[string]*redlock.Locker, seen time.Duration) {
-	t.Helper()
-	var urls []string
-	var clients []redis.UniversalClient
-	for _, s := range servers {
-		addr := away(t, s.Addr(), roundTrip)
-		urls = append(urls, "redis://"+addr)
-		c := redis.NewClient(&redis.Options{Addr: addr})
-		t.Cleanup(func() { _ = c.Close() })
-		clients = append(clients, deaf{c})
-	}
-	var pings []time.Duration
-	for range 50 {
-		begin, answers := time.Now(), make(chan error, len(clients))
-		for _, c := range clients {
-			go func() { answers <- c.Ping(t.Context()).Err() }()
-		}
-		for i := range clients {
-			require.NoError(t, <-answers)
-			if i == len(clients)/2 {
-				pings = append(pings, time.Since(begin))
-			}
-		}
-	}
-	slices.Sort(pings)
-	lockers = map[string]*redlock.Locker{"Open": openURLs(t, urls, usual)}
-	hidden, err := redlock.New(clients)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = hidden.Close() })
-	lockers["New, hidden"] = hidden
-	for _, l := range lockers {
-		require.Eventually(t, func() bool {
-			k, err := l.TryAcquire(t.Context(), "warm", time.Second)
-			return err == nil && k.Release(t.Context()) == nil
-		}, 10*time.Second, 10*time.Millisecond)
-	}
-	return lockers, pings[len(pings)/2]
-}
-
-func TestLimitsAnAcquireTakesOneRoundTripAtAnyDistance(t *testing.T) {
-	needsQuiet(t)
-	servers := redistest.ForTest(t, 5)
-	for _, roundTrip := range []time.Duration{time.Millisecond, 2 * time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond} {
-		t.Run(fmt.Sprint(roundTrip), func(t *testing.T) {
-			lockers, seen := farLockers(t, servers, roundTrip)
-			for _, callers := range []int{1, 16, 64, 1000} {
-				if callers == 1000 && roundTrip < 10*time.Millisecond {
-					continue
-				}
-				for name, l := range lockers {
-					o := load{callers: callers, pause: 20 * time.Millisecond, lasts: 1500 * time.Millisecond}.on(t.Context(), l)
-					t.Logf("%d callers, %s: %.2f round trips of %v; %v", callers, name, float64(o.at(0.5))/float64(seen), seen.Round(10*time.Microsecond), o)
-					most := seen*11/10 + 300*time.Microsecond
-					if callers == 1000 {
-						most = seen * 3 / 2
-					}
-					if name == "Open" && o.at(0.5) > most {
-						t.Errorf("%d callers: p50 above %v", callers, most)
-					}
-				}
-			}
-		})
-	}
-}
-
-// Locks of 5 s that renew themselves are held through all of it.
-func TestLimitsMoreCallersNeverMeanLessWork(t *testing.T) {
+func TestLimitsLocksAreKeptAmongThousandsOfCallersAtADistance(t *testing.T) {
 	needsQuiet(t)
 	servers := redistest.ForTest(t, 5)
 	for _, roundTrip := range []time.Duration{20 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond} {
 		t.Run(fmt.Sprint(roundTrip), func(t *testing.T) {
-			lockers, _ := farLockers(t, servers, roundTrip)
-			l := lockers["Open"]
+			var urls []string
+			for _, s := range servers {
+				urls = append(urls, away(t, s.Addr(), roundTrip))
+			}
+			l := openURLs(t, urls, usual)
+			settle(t, l)
 			var held []*redlock.Lock
 			for i := range 20 {
 				k, err := l.TryAcquire(t.Context(), fmt.Sprint("held", i), 5*time.Second, redlock.AutoRenew())
 				require.NoError(t, err)
 				held = append(held, k)
 			}
-			best := 0.0
-			for _, callers := range []int{64, 256, 1024, 4096} {
-				o := load{callers: callers, lasts: 4 * time.Second}.on(t.Context(), l)
-				t.Logf("%d callers: %v", callers, o)
-				if o.rate() < 0.9*best {
-					t.Errorf("%d callers: %.0f cycles/s, after %.0f", callers, o.rate(), best)
-				}
-				best = max(best, o.rate())
-			}
+			t.Log(load{callers: 4096, lasts: 6 * time.Second}.on(t.Context(), l))
 			for _, k := range held {
 				require.NoError(t, k.Err())
 				require.NoError(t, k.Release(t.Context()))

@@ -18,15 +18,6 @@ func Test(t testing.TB) {
 	}
 }
 
-// SkipIfShort skips a test under go test -short, which the runs with the race detector pass. It is for tests that are
-// too slow there, or that only run other programs.
-func SkipIfShort(t testing.TB) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("is slow, and left out by -short")
-	}
-}
-
 // Size returns full if the long tests are wanted, and otherwise quick.
 func Size[T any](quick, full T) T {
 	if Enabled() {

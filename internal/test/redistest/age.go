@@ -2,8 +2,6 @@ package redistest
 
 import (
 	"errors"
-	"os"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -28,12 +26,8 @@ func NeedOldServers(tb testing.TB) {
 	info, err := ask(probe.addr, "INFO server")
 	must(tb, errors.Join(err, probe.Stop()))
 	const why = "needs servers that look old, which takes Linux and a C compiler (Debian, Ubuntu: apt-get install gcc libc6-dev)"
-	switch {
-	case guard.ParseInfo(info).AtLeast >= 5*time.Minute:
-	case runtime.GOOS == "linux" && os.Getenv(requireServers) == "1":
-		tb.Fatal(why)
-	default:
-		tb.Skip(why)
+	if guard.ParseInfo(info).AtLeast < 5*time.Minute {
+		skipOrFail(tb, why)
 	}
 }
 

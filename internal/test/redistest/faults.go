@@ -14,6 +14,15 @@ const (
 	reply
 )
 
+// cut is the moment to cut a connection that is about to pass on a request.
+type cut int
+
+const (
+	noCut cut = iota
+	cutBefore
+	cutAfter
+)
+
 // faults are the present faults of a proxy. The zero value has none.
 type faults struct {
 	delay  [2]time.Duration // by direction
@@ -95,8 +104,8 @@ func (p *Proxy) CutEachBefore() {
 	p.change("cut before each request", func(f *faults) { f.before.always = true })
 }
 
-// CutAfter cuts a connection after its next request. The server has executed it then, with the rest
-// of the same piece of a pipeline, and no byte of the reply reaches the client. Each further call
+// CutAfter cuts a connection after its next request. The server has executed the commands in its
+// first 4 KiB then, and no further reply reaches the client. Each further call
 // cuts one more. The requests of a client's handshake count too.
 func (p *Proxy) CutAfter() {
 	p.change("cut after the next request", func(f *faults) { f.after.left++ })
@@ -139,7 +148,7 @@ func (p *Proxy) Reset() {
 func (p *Proxy) Heal() {
 	p.change("heal", func(f *faults) { *f = faults{} })
 	for _, l := range p.open() {
-		if l.ledger.spoilt() {
+		if l.torn.Load() {
 			l.close()
 		}
 	}

@@ -146,7 +146,7 @@ func TestDroppedRepliesLeaveNoConnectionOutOfStep(t *testing.T) {
 // spoilt counts the connections that Heal would close.
 func (p *Proxy) spoilt() (n int) {
 	for _, l := range p.open() {
-		if l.ledger.spoilt() {
+		if l.torn.Load() {
 			n++
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,7 +29,7 @@ type link struct {
 	client net.Conn
 	server net.Conn // set before the goroutines that use it start
 	kept   [2]chan piece
-	ledger ledger
+	torn   atomic.Bool   // a reply was withheld, or will be, so no later one may pass
 	done   chan struct{} // closed by close
 	dead   chan struct{} // closed by forget: nothing passes from then on
 
@@ -209,17 +210,17 @@ func (l *link) forwardRequests() {
 			_ = l.server.(*net.TCPConn).CloseWrite()
 			return
 		}
-		pass, doomed := l.ledger.request(p.bytes, l.proxy.nextCut)
-		_, err := l.server.Write(pass)
-		if doomed {
+		switch l.proxy.nextCut() {
+		case cutBefore:
 			l.close()
 			return
+		case cutAfter: // the server hangs up when it has executed all that it has got, and that ends the link
+			l.torn.Store(true)
+			_, _ = l.server.Write(p.bytes)
+			_ = l.server.(*net.TCPConn).CloseWrite()
+			return
 		}
-		sealed, due := l.ledger.seal()
-		if due {
-			l.close()
-		}
-		if sealed || err != nil { // the other direction sees the same error and ends the link
+		if _, err := l.server.Write(p.bytes); err != nil { // the other direction sees the same error and ends the link
 			return
 		}
 	}
@@ -234,13 +235,12 @@ func (l *link) forwardReplies() {
 		if !ok || p.end {
 			return
 		}
-		pass, due := l.ledger.reply(p.bytes, l.proxy.dropping)
-		if len(pass) > 0 && !gone {
-			_, err := l.client.Write(pass)
-			gone = err != nil
+		if l.proxy.dropping() {
+			l.torn.Store(true)
 		}
-		if due {
-			return
+		if !l.torn.Load() && !gone {
+			_, err := l.client.Write(p.bytes)
+			gone = err != nil
 		}
 	}
 }

@@ -93,7 +93,7 @@ func (p *process) failure() error {
 	if p.err != nil {
 		cause = fmt.Errorf("it ended by itself: %w", p.err)
 	}
-	if p.output.mentions("address already in use") {
+	if p.output.mentions("could not create server tcp listening socket") { // the cause follows in the words of the system
 		cause = fmt.Errorf("%w: %w", errPortTaken, cause)
 	}
 	return fmt.Errorf("%w%s", cause, p.output.quoted())

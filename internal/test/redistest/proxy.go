@@ -14,7 +14,7 @@ import (
 // connected, but without an answer.
 const maxLinks = 256
 
-// Proxy is a TCP proxy on 127.0.0.1 in front of one server that speaks RESP without TLS. You can
+// Proxy is a TCP proxy on 127.0.0.1 in front of one server. You can
 // switch its faults while it runs. A fault also affects data under way. If the server cannot be
 // reached, the proxy resets the connection. All methods are safe for concurrent use. All but Close
 // return at once.

@@ -14,6 +14,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,6 +25,15 @@ import (
 // requireServers is an environment variable. If it is set, a missing redis-server fails a test
 // instead of skipping it.
 const requireServers = "REDLOCK_REQUIRE_SERVERS"
+
+// skipOrFail skips a test for what its servers lack. On Linux with REDLOCK_REQUIRE_SERVERS=1, it fails the test instead.
+func skipOrFail(tb testing.TB, why string) {
+	tb.Helper()
+	if runtime.GOOS == "linux" && os.Getenv(requireServers) == "1" {
+		tb.Fatal(why)
+	}
+	tb.Skip(why)
+}
 
 // Start starts n servers in parallel, and returns when all answer. After a few seconds it returns
 // an error with the output of the server. After an error no server is left running. args follow the
@@ -49,13 +60,14 @@ func start(n int, k kind, args []string) ([]*Server, error) {
 		return nil, err
 	}
 	for try := 1; ; try++ {
-		servers, begin := make([]*Server, n), time.Now()
+		servers, ready := make([]*Server, n), make([]time.Time, n)
 		err := each(servers, func(i int) error {
 			server, err := startServer(paths[i%len(paths)], k, args)
-			servers[i] = server
+			servers[i], ready[i] = server, time.Now()
 			return err
 		})
-		if err == nil && (n == 1 || k.sentinel != "" || time.Since(begin) <= together || try == startTries) {
+		slices.SortFunc(ready, time.Time.Compare)
+		if err == nil && (k.sentinel != "" || ready[n-1].Sub(ready[0]) <= together || try == startTries) {
 			if !k.fresh {
 				awaitAge(servers)
 			}

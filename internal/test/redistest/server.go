@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -170,6 +171,9 @@ func (s *Server) start() error {
 	arguments := []string{
 		"--bind", "127.0.0.1", "--port", port, "--dir", s.dir,
 		"--save", "", "--appendonly", "no", "--daemonize", "no", "--loglevel", "warning",
+	}
+	if runtime.GOOS == "windows" { // a native port cannot replicate without a file
+		arguments = append(arguments, "--repl-diskless-sync", "no")
 	}
 	if s.config != "" {
 		arguments = slices.Insert(arguments, 0, s.config) // the server takes it in no other place

@@ -38,7 +38,7 @@ type Site struct {
 }
 
 // SiteForTest makes a Site whose users have these rules of ACL SETUSER. The test is skipped on a system with only one
-// loopback address, or if the servers have no users with rights to channels.
+// loopback address, or if the servers lack TLS or users with rights to channels.
 func SiteForTest(tb testing.TB, rights, sentinelRights string) *Site {
 	tb.Helper()
 	listener, err := net.Listen("tcp", machines[1]+":0")
@@ -46,7 +46,8 @@ func SiteForTest(tb testing.TB, rights, sentinelRights string) *Site {
 		tb.Skipf("needs several loopback addresses: %v", err)
 	}
 	must(tb, listener.Close())
-	err = membersOf(tb, ForTest(tb, 1))[0].do("acl", "setuser", LockUser, "resetchannels")
+	probe, _ := TLSForTest(tb, CertificateForTest(tb, machines[0]))
+	err = newMember(tb, probe, "").do("acl", "setuser", LockUser, "resetchannels")
 	if err != nil && strings.Contains(err.Error(), "ERR ") { // the server has refused the command or the rule
 		tb.Skipf("needs Redis 6.2 or later: %v", err)
 	}

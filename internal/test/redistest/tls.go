@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -62,12 +63,16 @@ func writeCertificate(tb testing.TB, files Certificate, host string, issuer *sig
 }
 
 // TLSForTest is ForTest for one server that also speaks TLS, at addr. There it requires a client certificate, unless
-// args say otherwise.
+// args say otherwise. The test is skipped if the server lacks TLS.
 func TLSForTest(tb testing.TB, c Certificate, args ...string) (server *Server, addr string) {
 	tb.Helper()
 	port := PortForTest(tb)
 	tls := []string{
 		"--tls-port", port, "--tls-cert-file", c.Cert, "--tls-key-file", c.Key, "--tls-ca-cert-file", c.Cert,
 	}
-	return ForTest(tb, 1, append(tls, args...)...)[0], net.JoinHostPort("127.0.0.1", port)
+	servers, err := Start(1, append(tls, args...)...)
+	if err != nil && strings.Contains(strings.ToLower(err.Error()), "tls") {
+		skipOrFail(tb, "needs a server that was built with TLS: "+err.Error())
+	}
+	return forTest(tb, servers, err)[0], net.JoinHostPort("127.0.0.1", port)
 }

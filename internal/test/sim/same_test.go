@@ -16,7 +16,7 @@ import (
 // If two events share an instant, the Go runtime draws their order, so a seed may have a few logs.
 // A number or clock that is not seeded gives it a new one each time.
 func TestTheSameSeedIsTheSameRun(t *testing.T) {
-	long.SkipIfShort(t)
+	long.Test(t)
 	for seed, left := 1001, long.Size(4, 16); left > 0; seed++ {
 		if p := newPlan(uint64(seed)); p.actors > 1 || p.hidden { // they share instants all the time
 			continue

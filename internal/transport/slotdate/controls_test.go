@@ -49,7 +49,6 @@ var clauses = map[string]clause{
 
 func TestThePropertyFailsWithoutAnyOneClause(t *testing.T) {
 	long.Test(t)
-	long.SkipIfShort(t)
 	for name, clause := range clauses {
 		t.Run(name, func(t *testing.T) {
 			require.Contains(t, clause.testWithout(t, "NoDateLifts"), "a vote on a lost key counts")
@@ -59,7 +58,6 @@ func TestThePropertyFailsWithoutAnyOneClause(t *testing.T) {
 
 func TestThePropertyOfHoldersFailsIfALockMayBeOlderThanItsDate(t *testing.T) {
 	long.Test(t)
-	long.SkipIfShort(t)
 	margin := clause{"../../lock/guard/cluster.go", "storedAgo < now.Ago(date)", "storedAgo < now.Ago(date)+time.Second/10"}
 	require.Contains(t, margin.testWithout(t, "NoHolderGoesOn"), "a holder goes on with a lost key")
 }
