@@ -21,6 +21,7 @@ const confinedUser = "--user locks on >s3cret ~app:* ~{app:* &* " +
 	"+@read +@write +@scripting +@pubsub +@connection -@dangerous +info +config|get +time"
 
 func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing.T) {
+	long.Test(t)
 	pair := redistest.CertificateForTest(t, "nodes.example")
 	var addrs []string
 	var admins []*redis.Client

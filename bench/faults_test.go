@@ -6,11 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 // Package load checks the exact figures of an outage in virtual time.
 func TestStoppedMajorityHoldsUpAcquiresForTheReportedTime(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	redistest.ForTest(t, 1)[0].PauseForTest(t) // skips where there is none, or none that can be paused
 	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-rate", "50", "-d", "4s", "-fault", "stop:0@1s+1500ms,stop:1@1s+1500ms")

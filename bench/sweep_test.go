@@ -25,6 +25,7 @@ func parseSweep(t *testing.T, text string) result.SweepResult {
 }
 
 func TestSweepOverNodesMeasuresEachNumberOfThem(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	path := t.TempDir() + "/sweep.html"
 	status, stdout, stderr := runFor(t, t.Context(), "-embed", "-sweep", "nodes", "-runs", "1", "-d", "600ms", paced,
@@ -51,6 +52,7 @@ func TestSweepOverNodesMeasuresEachNumberOfThem(t *testing.T) {
 
 // This test is not parallel, because thousands of callers would starve the others.
 func TestSweepOverCallersKeepsTheNodes(t *testing.T) {
+	long.Test(t)
 	urls := redistest.URLs(redistest.ForTest(t, 3))
 	status, stdout, stderr := runFor(t, t.Context(), "-sweep", "callers", "-nodes", strings.Join(urls, ","), "-d", "50ms",
 		"-runs", long.Size("1", "2"))

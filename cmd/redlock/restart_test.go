@@ -11,10 +11,12 @@ import (
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func TestRealServersThatHaveJustStartedRefuseOnlyUnderTheStrictGuard(t *testing.T) {
+	longtests.Test(t)
 	t.Parallel()
 	nodes, job := nodeList(redistest.FreshForTest(t, 3)), roletest.Program()
 	var running sync.WaitGroup

@@ -68,6 +68,7 @@ func requireCommandsWork(t *testing.T, url string, keys ...string) {
 }
 
 func TestRealClusterIsUsedByItsURL(t *testing.T) {
+	longtests.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	redistest.DemandLogin(t, cluster.Servers(), "locks", setPassword)

@@ -21,6 +21,7 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/transport/node"
 )
@@ -335,6 +336,7 @@ func eventful(w *world.World, l *redlock.Locker, k *redlock.Lock) {
 }
 
 func TestCloseSendsAllReleasesThatAreOwed(t *testing.T) {
+	long.Test(t)
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		const many = 1000
 		l := w.Open()

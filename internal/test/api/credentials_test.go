@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
@@ -215,6 +216,7 @@ func TestAServerWithoutHELLOTellsTheRealReason(t *testing.T) {
 }
 
 func TestARealServerWithoutAUTHShowsNoCredentials(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := redistest.ForTest(t, 1, "--rename-command", "AUTH", "")[0]
 	o := redis.Options{Addr: s.Addr(), Username: secretUser, Password: strings.Repeat(secretPassword+"\r\n", 10)}

@@ -179,6 +179,7 @@ func runJobs(ctx context.Context, t *testing.T, l *redlock.Locker, n int, minHol
 }
 
 func TestTheSpreadOfManyJobsCostsNoneItsLastRetry(t *testing.T) {
+	long.Test(t)
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
 		jobs                    int

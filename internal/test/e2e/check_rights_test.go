@@ -14,10 +14,12 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func TestRealServersCheckTellsOfMissingRightsAndShowsNoPassword(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	servers := redistest.ForTest(t, 1)
 	needs(t, servers[0], 6, 2, "rights to channels")

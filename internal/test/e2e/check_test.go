@@ -16,6 +16,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -170,6 +171,7 @@ func TestRealServersCheckFindsAServerThatIsGivenTwice(t *testing.T) {
 }
 
 func TestRealServersCheckNamesAStoppedNodeAndTheLoserOfAQuorum(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
 	l := openURLs(t, redistest.URLs(servers), redlock.WithNodeTimeout(time.Second))

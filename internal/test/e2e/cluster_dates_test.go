@@ -110,6 +110,7 @@ func (prefixHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 }
 
 func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	redistest.NeedOldServers(t)
 	cluster := redistest.ClusterForTest(t)

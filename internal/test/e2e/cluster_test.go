@@ -114,6 +114,7 @@ func forEachPrimary(t *testing.T, failover bool, happen func(cluster *redistest.
 }
 
 func TestClusterPausesAShardAfterAPlannedFailoverBehindAWrapper(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	redistest.NeedOldServers(t)
 	cluster := redistest.ReplicatedClusterForTest(t)
@@ -240,6 +241,7 @@ func TestClusterAsOneOfThreeNodesKeepsLocksExclusiveAndHeldThroughFailoversAndAM
 
 // A restarted primary refuses keys for two seconds, in which no holder can restore one.
 func TestClusterUnderGuardBriefLeavesTimeToRestoreOnceItsPrimaryServesKeys(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
 	rival := deployment{clusterClients(cluster)["ClusterClient"]}.open(t, redlock.WithRestartGuard(redlock.GuardBrief))

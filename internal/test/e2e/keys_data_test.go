@@ -7,9 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 func TestErrorsAdviseAPrefixIfTheKeyMayHoldData(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	r := startReal(t, 1)
 	plainly(t, r.servers, "hset", "hash", "balance", 100)

@@ -106,6 +106,7 @@ func restartAndWatchLoading(t *testing.T, server *redistest.Server) (loadedAfter
 }
 
 func TestServerOrSentinelSetThatLoadsDataKeepsItsHoldersAndVotesAfterTheGrace(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	plain := plainNode(set.Primary())

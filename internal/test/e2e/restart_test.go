@@ -79,6 +79,7 @@ func TestTwoOfThreeNodesRestartedEmptyGrantNoHeldKey(t *testing.T) {
 }
 
 func TestNodesRestartedEmptyVoteAgainOnceTheirLocksAreOver(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const ttl = 5 * time.Second
 	r := startReal(t, 3)

@@ -125,6 +125,7 @@ func sharesNoKey(t *testing.T, early, late *redlock.Locker, client redis.Univers
 }
 
 func TestSentinelSetHasNoVoteForAWhileAfterAPlannedFailover(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	kinds := make(map[string]newClient)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -59,6 +60,7 @@ func TestRealServersHandTheKeyOverInTheOrderOfArrival(t *testing.T) {
 }
 
 func TestRealServersACrashedHoldersKeyIsTakenWhenItExpires(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const ttl = 8 * time.Second
 	servers := redistest.ForTest(t, 5)

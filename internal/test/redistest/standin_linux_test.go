@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/long"
 )
 
 // runBeforeServers makes each new server run a line of sh first, and returns the script's path.
@@ -20,6 +22,7 @@ func runBeforeServers(t *testing.T, line string) string {
 }
 
 func TestServersThatAreEquallySlowHaveStartedTogether(t *testing.T) {
+	long.Test(t)
 	script := runBeforeServers(t, `echo >>"$0.starts"; sleep 1.1`)
 	FreshForTest(t, 2)
 	starts, err := os.ReadFile(script + ".starts")
