@@ -48,8 +48,8 @@
 //
 // # Limits
 //
-// Paused holders, wrong clocks and nodes that lose keys can break the promise. The limits and their
-// remedies are listed in https://github.com/redlock-go/redlock/blob/main/docs/safety.md.
+// Paused holders, wrong clocks and nodes that lose keys can break the promise. For the rules and
+// limits, start at https://github.com/redlock-go/redlock/blob/main/docs/safety.md.
 //
 // A holder that acquires its key again waits for itself, unless both calls are Reentrant or Shared.
 //

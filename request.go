@@ -15,8 +15,7 @@ import (
 
 // An option for one call is a field of acquireConfig, a function that sets it, and a check of its value in
 // forAcquire. A call that cannot honour it refuses it itself, as TryAcquireAll does with Wait. If the option
-// matters after the acquire, terms passes it to Lease.Init, which copies it into the lease. docs/use.md lists
-// all options.
+// matters after the acquire, terms passes it to Lease.Init, which copies it into the lease.
 
 // request is one call that acquires or resumes a lock, with its arguments checked.
 type request struct {
@@ -231,7 +230,7 @@ func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = 
 // several keys and Lead are refused with this option, and Resume takes the token of a reader only with KeepToken.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
-// [rare limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#waiting
+// [rare limits]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#other-kinds-of-lock
 func Shared() AcquireOption { return func(c *acquireConfig) { c.shared = true } }
 
 // checkReader returns an error if the options, or the number of keys, are not allowed for a reader.

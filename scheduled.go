@@ -28,7 +28,7 @@ import (
 // Resume, refuse it.
 //
 // [retries]: https://github.com/redlock-go/redlock/blob/main/docs/jobs.md#scheduled-jobs
-// [repeat or skip a job]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#when-a-finished-job-can-run-again
+// [repeat or skip a job]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#scheduled-jobs
 func Scheduled(minHold, maxHold time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.scheduled, c.minHold, c.maxHold = true, minHold, maxHold }
 }

@@ -29,7 +29,7 @@ import (
 // unless too few nodes are known to work.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
-// [overtaken]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#waiting
+// [overtaken]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#waiting
 func (l *Locker) Acquire(ctx context.Context, key string, ttl time.Duration, opts ...AcquireOption) (*Lock, error) {
 	return l.AcquireAll(ctx, []string{key}, ttl, opts...)
 }

@@ -34,15 +34,11 @@ var transfer func(context.Context) error
 var roots *x509.CertPool
 var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
-var job, lead, migrate, compact func(context.Context, *redlock.Lock) error
+var job, lead, migrate func(context.Context, *redlock.Lock) error
 
 func writeReports(context.Context) error { return nil }
 func step()                              {}
 func alert(error)                        {}
-
-type oldLock interface {
-	take(ctx context.Context, key string) (release func(), err error)
-}
 `
 
 var docsImports = map[string]string{

@@ -15,7 +15,7 @@ import (
 
 // Child is a running command in a job object, together with the processes it starts. They end with
 // the command, and with us, however we end. A process that Windows creates outside the job object,
-// as it does for WMI, is out of reach: see docs/safety.md#users-of-the-command. Safe for concurrent
+// as it does for WMI, is out of reach: see docs/limits.md#windows. Safe for concurrent
 // use.
 type Child struct {
 	cmd    *exec.Cmd
