@@ -14,7 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
-// This file has every way behind the public API. The module's tools, tests and adapters need a few things that users should
+// The module's tools, tests and adapters need a few unexported things of this package, which users should
 // not get. They find them in the packages seam and dropin, whose variables are set here because those packages cannot
 // import this one. The library never reads these variables.
 

@@ -127,7 +127,7 @@ func TestForgottenKeysAreASecondGrant(t *testing.T) {
 	inBubble(t, func(t *testing.T, nodes redlocktest.Set, locker *redlock.Locker, lock *redlock.Lock) {
 		nodes[:2].Forget()
 		second, err := locker.TryAcquire(t.Context(), "orders", ttl)
-		require.NoError(t, err, "what the README does not promise: the first holder has not noticed")
+		require.NoError(t, err, "rule 3 of docs/safety.md: the first holder has not noticed")
 		require.NoError(t, lock.Err())
 		require.ErrorIs(t, lock.Renew(t.Context(), ttl), redlock.ErrLost)
 		require.NoError(t, second.Release(t.Context()))

@@ -59,7 +59,7 @@ func TestTheShopUnderEachFault(t *testing.T) {
 		fault   string
 		happens func(n nodes)
 		lost    bool // the first instance loses its lock
-		late    bool // it may learn that too late: see "Not promised" in the README
+		late    bool // it may learn that too late: see the rules in docs/safety.md
 	}{
 		{fault: "none", happens: func(nodes) {}},
 		{fault: "one node stops", happens: func(n nodes) { n[0].Stop() }},

@@ -33,9 +33,8 @@ type config struct {
 	plan        plan            // of -waiting
 }
 
-// Values of -pool. More connections spare a caller the wait for one. They are not always faster: at
-// 256 callers redsync made 20 to 40 % more cycles with go-redis' own size in one series, and no
-// more in another. So the output says which size it was.
+// Values of -pool. More connections spare a caller the wait for one, but are not always faster, so the
+// output says which size was used.
 const (
 	poolRaised  = "raised"
 	poolDefault = "default"

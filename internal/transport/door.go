@@ -63,6 +63,6 @@ type Listener interface {
 // Sentinels name the primary of a Sentinel set from a URL.
 type Sentinels interface {
 	Err() error                               // why none of them names it, or nil if one does or may still do so
-	Tenure() (atLeast time.Duration, ok bool) // for how long they have named it, if a failover is known
+	Tenure() (atLeast time.Duration, ok bool) // how long ago the latest failover was, if one is known
 	Try(ctx context.Context) []SentinelTrial  // asks each on a new connection
 }

@@ -21,7 +21,7 @@ type Node struct {
 	Listener     Listener
 	Sentinels    Sentinels       // nil unless the node is a Sentinel set from a URL
 	LookUps      *lookup.Watcher // tells whether an error is due to a slow name server
-	SentinelWait time.Duration   // see check.Suspicions
+	SentinelWait time.Duration   // how long a failover client waits for a hung Sentinel, which Check reports
 
 	// The owner must close these after Stop. Each may be nil.
 	OwnClient  io.Closer // the node's client or Sentinels; closing it may block

@@ -3,7 +3,6 @@ package wire
 import (
 	"crypto/sha1"
 	"encoding/hex"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -139,11 +138,10 @@ func ReleaseAllArgs(s Script, keys []any, token any) []any {
 }
 
 // ReleaseArgs puts many releases into one command, because a script call costs a server about as
-// much as the two or three commands inside it. Releases with a waiting list must come last. The
-// arguments are stored in room if it is large enough.
-func ReleaseArgs(room []any, s Script, releases []Release) []any {
+// much as the two or three commands inside it. Releases with a waiting list must come last.
+func ReleaseArgs(s Script, releases []Release) []any {
 	listed, n := listedOf(releases), len(releases)
-	args := slices.Grow(room[:0], 3+2*n+3*listed)[:3+2*n+3*listed]
+	args := make([]any, 3+2*n+3*listed)
 	args[0], args[1], args[2] = "evalsha", s.SHA, n
 	for i, r := range releases {
 		args[3+i], args[3+n+i] = r.Key, r.Token
@@ -243,7 +241,7 @@ func besideOnly(key, suffix string) string {
 	return beside(key, suffix)
 }
 
-// appendBeside appends this name to b as an argument.
+// appendBeside appends the result of [beside] to b as an argument, without allocating it.
 func appendBeside(b []byte, key, suffix string) []byte {
 	if tagged(key) {
 		b = appendHead(b, '$', int64(len(key)+len(suffix)))

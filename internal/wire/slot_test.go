@@ -37,7 +37,7 @@ func TestColocateGivesEachSideKeyOneNameInTheSlotOfItsLock(t *testing.T) {
 		}
 
 		require.Equal(t, keys[:1], KeysOf(Colocated(Set{Key: permit, Token: "token"}.Args())))
-		release := Colocated(ReleaseArgs(nil, Script{}, []Release{{Key: permit, Token: "token", Listed: true}}))
+		release := Colocated(ReleaseArgs(Script{}, []Release{{Key: permit, Token: "token", Listed: true}}))
 		require.Equal(t, keys[:1], KeysOf(release))
 		require.Contains(t, release, list)
 		require.Subset(t, Colocated(InspectArgs(Script{}, permit, "")), keys)

@@ -50,7 +50,7 @@ func TestReleasesTravelTogetherAndThoseThatConcernAListComeLastAndNameIt(t *test
 		{Key: "b", Token: "me/2"}, {Key: "e", Token: "me/5"},
 		{Key: "a", Token: "me/1", Listed: true, Wake: WakeAlways}, {Key: "{d}", Token: "me/4", Listed: true, Channel: "redlock/me"},
 	}
-	args := ReleaseArgs(nil, releases, together)
+	args := ReleaseArgs(releases, together)
 	require.Equal(t, []any{
 		"evalsha", releases.SHA, 4, "b", "e", "a", "{d}", "me/2", "me/5", "me/1", "me/4",
 		"{a}:redlock-waiters", "{d}:redlock-waiters", "", "redlock/me", int64(-1), int64(0),

@@ -109,7 +109,7 @@ func wrongValue(err error) error {
 	return fmt.Errorf("it is not as bench -json writes it: %w", err)
 }
 
-// WriteJSON prints a result or a sweep as one document; the types result and sweepResult describe them.
+// WriteJSON prints a [Result] or a [SweepResult] as one document.
 func WriteJSON(w io.Writer, document any) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false) // error messages are for people

@@ -15,7 +15,7 @@ import (
 type Advisers struct {
 	Nodes  *nodeset.Set
 	Lines  *waiting.Lines
-	Prefix string // of all keys
+	Prefix string // the prefix that is added to every key
 
 	// MaxLinger caps the node timeout where it is the time that rivals get to roll back their attempts.
 	MaxLinger time.Duration
@@ -23,11 +23,11 @@ type Advisers struct {
 
 // Request is what an adviser knows of a call.
 type Request struct {
-	guard.Request // with the TTL, and the first key as the caller has given it
+	guard.Request // has the TTL, and the first key as the caller has given it
 	Owner         string
 	Permits       int
 	Shared        bool
-	Outer         Holder // of a reader: another reader of the key, inside which it runs; or nil
+	Outer         Holder // if this reader runs inside another reader of the key, that reader; otherwise nil
 }
 
 // Holder is either a lock, or a ctx that stands for a reader in another process. It has its key as long as Err returns nil.
@@ -66,16 +66,16 @@ func (a *Advisers) lingerFor(ttl time.Duration) time.Duration {
 type Attempt struct {
 	advisers *Advisers
 	request  Request
-	via      Route // of the next round
+	via      Route // the route of the next round
 
-	readKey string // the key of a reader, as stored
+	readKey string // a reader's key as the nodes store it; "" for other callers
 
-	// Any other caller has these, to check its gate (gate.go).
-	keys []string // as stored
-	by   nodeset.Deadline
+	// A caller that is not a reader uses these to check the gate's refusal with the other nodes (gate.go).
+	keys []string         // the keys as the nodes store them
+	by   nodeset.Deadline // when the check must end
 
 	// These belong to the search for a permit (search.go).
-	surveyed bool
+	surveyed bool // this attempt has already asked all nodes which permits are free
 
 	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
 	// either the first sampleSize candidates or all candidates. The field is nil until the search needs the list, for

@@ -20,9 +20,9 @@ import (
 type Tie struct {
 	advisers *Advisers
 	request  Request
-	trip     time.Duration // how long the round took that has split the votes
-	end      clock.Instant
-	tries    int
+	trip     time.Duration // the duration of the round that split the votes
+	end      clock.Instant // after this instant, no further attempt begins, except for the first
+	tries    int           // how often Next has been called
 }
 
 // NewTie returns the adviser for a call whose attempt has ended in this failure.

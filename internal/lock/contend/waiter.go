@@ -79,7 +79,7 @@ type Waiter struct {
 	tiedAt     clock.Instant  // when an attempt last ended in a tie; zero if no attempt has
 
 	// These fields are for Trace and OnWait (sleep.go).
-	reports    bool
+	reports    bool           // whether the caller wants to be told why it waits
 	woken      bool           // whether the latest attempt followed a wake-up from the gate, or a wait in the queue
 	reported   *lease.Failure // the latest reason for Events.Report, or nil
 	reportedAt clock.Instant
@@ -153,7 +153,7 @@ func (w *Waiter) takeSeat() bool {
 
 // Won ends the wait of a caller that has the lock. isStoredOn reports whether a node has its token.
 func (w *Waiter) Won(isStoredOn func(node int) bool) {
-	if w.request.Shared && w.gate != lease.NoGate && !isStoredOn(w.gate) { // it has the key from the other nodes alone
+	if w.request.Shared && w.gate != lease.NoGate && !isStoredOn(w.gate) { // the reader has won without the gate
 		w.caller.List.Admit()
 	}
 	w.listenAt(lease.NoGate)

@@ -13,15 +13,15 @@ import (
 // A Record keeps at least this many of the latest tokens, and at most twice as many. Age is no reason to forget a token,
 // because the command that stores it can arrive at any time.
 const (
-	keptOfJobs   = 1 << 16 // as many as a node can be owed releases
+	keptOfJobs   = 1 << 16 // equals the number of missed releases that are kept for a node
 	keptOfOthers = 1 << 8
 )
 
 // Record is a set of dead tokens. Its zero value is empty, and it is safe for concurrent use.
 type Record struct {
-	mu           sync.Mutex
-	jobs, others generations // apart, so that the failures of a busy service do not displace those of its jobs
-	epoch        clock.Instant
+	mu           sync.Mutex    // guards all other fields
+	jobs, others generations   // scheduled jobs have a separate set, so that a busy service does not displace their tokens
+	epoch        clock.Instant // the instant from which the stored times count; the first Add sets it
 }
 
 // generations maps the hash of a token to the time from the epoch until the token counts as dead.

@@ -13,7 +13,7 @@ const maxRemembered = 1024
 // not tell that, so each new guard would otherwise wait for the Grace again. It is safe for concurrent use.
 type Memory struct {
 	mu    sync.Mutex
-	ready map[string]clock.Instant // by run_id
+	ready map[string]clock.Instant // for each run_id, since when that run has taken commands; guarded by mu
 }
 
 // earliest notes that a run takes commands from ready on at the latest, and returns the earliest such instant so far.

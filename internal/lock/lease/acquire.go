@@ -108,7 +108,7 @@ type gateRequest struct {
 	proposal  string       // the proposed fence; "" without fencing
 	listing   wire.Listing // the place in the waiting list, if the caller waits
 	withheld  error        // why the gate has no vote and only keeps the list, or nil; set when the call is sent
-	knownHeld bool         // see Route
+	knownHeld bool         // a survey has shown a holder, so the gate must store no token
 	result    wire.Result  // the gate's answer; guarded by lease.mu until the round is closed
 
 	// late receives the gate's answer if the answer comes after the verdict. It has a capacity of 1, and is nil

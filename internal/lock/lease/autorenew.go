@@ -76,7 +76,7 @@ func (t *Table) mayFailByShard() bool {
 // first and retry all the time, so in a Cluster each failure puts a lease further back. Otherwise a busy or distant
 // Locker would never get to the other shards. The caller holds l.mu.
 func (l *Lease) rank() clock.Instant {
-	const steps = 8 // to the TTL
+	const steps = 8 // each failure puts the lease back by this fraction of its TTL
 	if l.renewal.failures == 0 || !l.table.mayFailByShard() {
 		return l.until
 	}

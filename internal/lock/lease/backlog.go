@@ -21,7 +21,7 @@ const (
 // cost as many again.
 type backlog struct {
 	node  *nodeset.Node
-	run   int32
+	run   int32 // the number of the node's run, which grows with each restart
 	queue []unrestored
 	size  int // the size of the next batch
 }

@@ -35,7 +35,7 @@ func readRenewal(v wire.Value, _ int) wire.Result { return wire.ReadRenewal(v) }
 type answer struct {
 	wire.Result
 	delivery    delivery
-	intercepted bool // see event
+	intercepted bool // a hook of the client has stopped the command
 	vote        round.Vote
 	err         error // nil only for a grant
 }

@@ -11,7 +11,7 @@ import (
 // fenceTally finds the largest fence among the grants of a round, and how many nodes have stored it.
 type fenceTally struct {
 	largest  int64
-	stored   int
+	stored   int   // how many nodes have stored the largest fence
 	smallest int64 // the smallest fence, not counting nodes that have no fence
 }
 

@@ -81,7 +81,7 @@ func (t *Table) wakeNext(keys []any, h *handover, wake wire.Wake) {
 		place := h.places[i] // the places are passed on only after the last gate was asked
 		place.Release(gate.Index)
 		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry, Wake: wake}}
-		refused := gate.Ask(wire.ReleaseArgs(nil, t.cfg.Scripts.Release, leave), now, func(reply wire.Value, _ error) {
+		refused := gate.Ask(wire.ReleaseArgs(t.cfg.Scripts.Release, leave), now, func(reply wire.Value, _ error) {
 			part, _ := wire.ReplyToRelease(reply, 0, 1)
 			h.onReply(i, wire.ReadRelease(part).Woke)
 		})

@@ -49,7 +49,7 @@ type Lease struct {
 	fence      int64 // 0 without fencing
 	keepsToken bool  // other handles may have this token too
 	repeats    bool  // later leases may have this token too: see value.go
-	reader     bool  // see reader.go
+	reader     bool  // the lease shares its key with other readers (reader.go)
 	fenced     bool  // the table uses fencing, and the lease does not belong to a reader
 
 	stage   stage // guarded by mu, like all fields below

@@ -25,7 +25,7 @@ type operation struct {
 	args  []any         // nil for commands that are encoded when they are sent
 	ttl   time.Duration // the TTL that the command sets; 0 for a release that leaves no hold
 
-	caller context.Context // see Context; set before the first send
+	caller context.Context // the caller's ctx, whose values the client's hooks may read; set before the first send
 
 	// Guarded by lease.mu.
 	fences  fenceTally // the fences of the grants that were counted

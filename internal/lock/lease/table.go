@@ -78,7 +78,7 @@ type Table struct {
 	watcher *time.Timer        // the latest timer of watchClock, or nil
 	doubted clockDoubt         // the latest doubt about our clock
 
-	watchesClock bool // until watchClock finds the table empty
+	watchesClock bool // watchClock is scheduled; it clears this field when it finds the table empty
 }
 
 // entry is a key on the nodes and its token.

@@ -15,7 +15,7 @@ type Vacancies struct {
 	width    int         // the number of keys in each permit
 	first    map[int]int // for each permit, the index of its first key in the survey
 	withheld []error     // why each node has no vote; nil for a node that has a vote
-	free     []int
+	free     []int       // the permits that are free on a quorum; count rewrites the list
 }
 
 // FindVacancies surveys the given permits of the keys. It returns once a permit is known to be free or the pending

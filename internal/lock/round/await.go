@@ -78,11 +78,11 @@ func (r *Round) reached(g goal) bool {
 // timers still running, and most rounds do not have to set a timer.
 type waiter struct {
 	goal  goal
-	woken chan struct{} // has capacity 1
+	woken chan struct{} // has capacity 1, so that a wake-up neither blocks nor gets lost
 	timer *time.Timer
 	due   time.Duration // when the timer fires, by the pulse; 0 once it has fired
 
-	wakeEarly func() // wake, which would be allocated for each use
+	wakeEarly func() // the method wake, stored once because a method value is allocated on each use
 }
 
 func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {

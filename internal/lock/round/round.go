@@ -49,25 +49,25 @@ type Spec struct {
 // change its result.
 type Round struct {
 	runner     *Runner
-	mu         *sync.Mutex
+	mu         *sync.Mutex // the owner's mutex; this field and its three neighbours are set only by Begin
 	start      clock.Instant
 	mustArrive bool
 
 	// Guarded by mu.
-	closed     bool
-	withdrawn  bool
-	unanswered int32
-	calls      []call
+	closed     bool   // no more votes are counted
+	withdrawn  bool   // calls that have not departed must not be sent
+	unanswered int32  // how many calls are still open, even after the round has closed
+	calls      []call // one call for each node, by node index
 	tally      Tally
 	reasons    []error // why each node did not grant; nil until there is a vote other than a grant
-	cause      error
+	cause      error   // why the round was cancelled or overruled; if it is not nil, the round is lost
 	waiter     *waiter // the caller that is blocked in await, or nil
 }
 
 type call struct {
 	node.Call
 	asked    bool // the call was submitted or skipped; only the round's caller uses this field
-	departed bool
+	departed bool // the call has left the node's queue, so it may reach the server
 	vote     Vote
 	epoch    uint32 // the node's Epoch when the call departed
 }

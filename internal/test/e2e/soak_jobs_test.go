@@ -93,7 +93,7 @@ func (s *schedule) lacking(k *redlock.Lock) (nodes []int) {
 	return nodes
 }
 
-// reruns returns the runs within the hold of an earlier one. It only counts those that docs/safety.md allows.
+// reruns returns the runs within the hold of an earlier one. It only counts those that docs/limits.md allows.
 func (s *schedule) reruns() (excused int, found []string) {
 	slices.SortFunc(s.runs, func(a, b jobRun) int { return cmp.Compare(a.got, b.got) })
 	for i, first := range s.runs {

@@ -15,7 +15,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/long"
 )
 
-// What the tests take from the environment. CONTRIBUTING.md describes it.
+// What the tests take from the environment. internal/test/doc.go describes it.
 const (
 	envSeeds   = "SIM_SEEDS"
 	envFrom    = "SIM_FROM"

@@ -39,8 +39,8 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 // has used up its time also misses its next turn, or it could be drawn first again.
 type slotsLimit struct {
 	limit     time.Duration
-	hasOthers bool // the URL names several servers
-	wasSilent atomic.Bool
+	hasOthers bool        // the URL names several servers
+	wasSilent atomic.Bool // the server has used up its time, and must miss its next turn
 }
 
 func (s *slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {

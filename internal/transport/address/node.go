@@ -19,7 +19,7 @@ type Node struct {
 	Secrets Secrets
 	LookUps *lookup.Watcher // sees the dials of a Cluster's client; may be nil
 
-	hasServerName bool // WithTLS has given the name in the certificates
+	hasServerName bool // WithTLS has set a ServerName, which every server's certificate must have
 
 	// At most one of these is set.
 	sentinel *redis.FailoverOptions // nil unless it is a Sentinel set

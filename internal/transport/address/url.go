@@ -98,8 +98,8 @@ func endsPasswordLate(u *url.URL, parameters []parameter) bool {
 
 // parameter is one part of a query.
 type parameter struct {
-	text string // as written: name=value
-	name string // decoded; "" if that fails
+	text string // name=value, as it is written in the URL
+	name string // the name without its URL escapes; "" if they are invalid
 }
 
 // parametersOf keeps the order and the invalid parts of a query, which url.ParseQuery does not.

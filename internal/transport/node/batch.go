@@ -253,7 +253,7 @@ func (e *encoder) joinReleases(requests []request) int {
 		e.joined = append(e.joined, r.cmd.Release)
 	}
 	if e.mayEval(misses) || e.keepsArgs {
-		e.write(e.spell(wire.ReleaseArgs(nil, e.node.Release, e.joined), misses))
+		e.write(e.spell(wire.ReleaseArgs(e.node.Release, e.joined), misses))
 	} else {
 		e.bytes = wire.AppendReleases(e.bytes, e.node.Release, e.joined)
 	}

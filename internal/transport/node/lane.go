@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
+// A bridge (bridge.go) stands in for a socket: it sends each batch through a go-redis client, as one pipeline.
 // A hook of the client sees whole pipelines, so if it refuses, panics on or holds up one key, it stops all calls in the
 // pipeline, and does not say why. So the keys of a stopped pipeline become suspects (suspects.go), and their calls are
 // diverted to lanes. A lane is a goroutine that sends smaller pipelines, whose failure is not a failure of the node.
@@ -31,8 +32,8 @@ import (
 //     reconnect can use up the limit.
 
 const (
-	maxLanes     = 6  // each takes a connection from the client's pool
-	culpritLanes = 2  // the others are kept for keys that may be innocent
+	maxLanes     = 6  // each lane takes a connection from the client's pool
+	culpritLanes = 2  // how many lanes may serve keys that were stopped alone; the rest serve keys that may be innocent
 	maxSingles   = 32 // the most keys that are tried one by one
 )
 
@@ -40,7 +41,7 @@ const (
 type diverted struct {
 	request
 	id    keyID
-	since time.Duration // by the pulse
+	since time.Duration // when the request began to wait, by Node.Pulse
 }
 
 // divert takes out the requests for suspects, and those that would overtake them. The worker calls it.

@@ -53,26 +53,26 @@ func (r *request) keys() []string {
 	return []string{r.cmd.Release.Key.(string)}
 }
 
-// suspects holds the keys that a hook of the client may refuse or hold up. A key stays a suspect after the end of the
-// bridge on which its pipeline failed. The methods are safe for concurrent use.
+// suspects holds the keys that a hook of the client may refuse or hold up. A key becomes a suspect when a pipeline with
+// it is stopped, and stays one across reconnections. Its calls travel in lanes (lane.go). It is safe for concurrent use.
 type suspects struct {
-	mu     sync.Mutex
+	mu     sync.Mutex // guards all other fields
 	byKey  map[keyID]suspect
-	until  clock.Instant // the latest until of any suspect
-	budget int           // how many more of their pipelines may be answered before all suspects travel together
-	open   []keyID       // their pipelines that are in the client: the only key of each, or 0 if it has several
+	until  clock.Instant // when the last suspicion expires, so that byKey can be dropped
+	budget int           // after this many more answered pipelines, the search gives up, and suspects share pipelines again
+	open   []keyID       // an entry for each lane's pipeline that has not returned: its only key, or 0 if it has several
 }
 
 type suspect struct {
 	group
-	until   clock.Instant
-	classes uint8 // a bit for each Class that was stopped, and has not been answered since
+	until   clock.Instant // when the key stops being a suspect, unless it is stopped again
+	classes uint8         // a bit for each Class of call that was stopped for this key, and has not been answered since
 }
 
-// group is what the keys in one pipeline have in common.
+// group says how a suspect is sent. Only keys with equal groups share a pipeline.
 type group struct {
 	width     int  // how many keys the pipeline may have
-	isCulprit bool // the key has been stopped alone
+	isCulprit bool // a pipeline with only this key was stopped, so no other key can be the cause
 }
 
 var cleared = group{width: maxBatch}
@@ -127,7 +127,7 @@ func (s *suspects) acquit(calls []request) {
 	}
 }
 
-// merge lets all culprits travel together, and so all other suspects, until the next pipeline is split.
+// merge ends the search until the next pipeline is split: culprits share pipelines, and so do the other suspects.
 func (s *suspects) merge() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

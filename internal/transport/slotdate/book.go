@@ -10,9 +10,9 @@ import (
 
 // Book keeps the dates of one Cluster. The zero Book has no dates. Its methods are safe for concurrent use.
 type Book struct {
-	mu        sync.Mutex
-	dates     *dates // nil before the first look, and after Abandon
-	firstLook clock.Instant
+	mu        sync.Mutex    // guards the three fields below
+	dates     *dates        // nil before the first call of Saw, and after Abandon
+	firstLook clock.Instant // the time of that first call, from which every moment counts
 	abandoned bool
 
 	// LatestLoad is nil unless the latest greeting has found a primary that has just loaded its data.
@@ -21,8 +21,8 @@ type Book struct {
 
 // Load dates the end of a primary's loading, which its uptime does not show.
 type Load struct {
-	EndedAfter clock.Instant // a question that was sent then has still found it loading
-	IsEvident  bool          // it refuses keys, and every client takes it for the youngest primary
+	EndedAfter clock.Instant // the primary was still loading at this instant or later
+	IsEvident  bool          // the primary refuses keys and is clearly the youngest, so every client will wait for it
 }
 
 // Saw records a look at the Cluster that has ended before now. It must be called before the restart guard learns of

@@ -16,22 +16,22 @@ const (
 	noOwner        = -1
 )
 
-// dates holds the owner and the date of each slot, in 160 KiB.
+// dates holds the owner and the date of each slot, in 160 KiB. Book.mu guards it.
 type dates struct {
 	owners   []owner
-	ownerOf  [wire.Slots]int16 // an index into owners, or noOwner
-	dateOf   [wire.Slots]moment
-	missedAt moment // of the latest look at which an owner was down or gone
+	ownerOf  [wire.Slots]int16  // an index into owners, or noOwner
+	dateOf   [wire.Slots]moment // for each slot, the moment since which it has lost no key, except in its owner's failovers
+	missedAt moment             // when a look at the Cluster has last found an owner down or gone
 }
 
 // owner is a primary as it has last described itself.
 type owner struct {
 	Server
-	name       string     // see [Primary]
-	exportedAt moment     // neither it nor its predecessors have exported anything between then and the latest look
-	failovers  []failover // by which its slots came to it, in order
+	name       string     // the server's ID in the Cluster, which outlasts a restart
+	exportedAt moment     // since then, neither this server nor its predecessors have moved keys or slots to another shard
+	failovers  []failover // the failovers that have led to this primary, the oldest first
 
-	// isSuspect means that it has been silent since a look that found a primary newly started. Servers often restart
+	// isSuspect means that this owner has been silent since another primary was found newly started. Servers often restart
 	// together, so its slots have no date until it answers.
 	isSuspect bool
 }

@@ -18,6 +18,6 @@
 //
 // A failover is an exception to the first rule if it has provably lost nothing (failover.go).
 //
-// [dates.next] has the rules as a pure function, and a [Book] keeps its latest result. docs/safety.md lists the losses
+// [dates.next] has the rules as a pure function, and a [Book] keeps its latest result. docs/limits.md lists the losses
 // that leave no trace, and that the promise does not cover.
 package slotdate

@@ -42,7 +42,7 @@ func (o owner) succeededBy(s Server, now moment) owner {
 	next.failovers = append(slices.Clone(o.failovers), failover{from: o.Server, at: now, lead: unproved})
 	if len(next.failovers) > maxFailovers {
 		next.failovers = next.failovers[1:]
-		next.failovers[0].lead = unproved // it now stands for all earlier ones
+		next.failovers[0].lead = unproved // the oldest entry now stands for the forgotten failovers too
 	}
 	return next
 }

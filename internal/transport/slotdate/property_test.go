@@ -67,7 +67,7 @@ type scenario struct {
 	log        []string
 	isViolated bool
 
-	inGap  map[*lock]bool // docs/safety.md names the way in which the lock was lost
+	inGap  map[*lock]bool // docs/limits.md names the way in which the lock was lost
 	unseen map[*lock]bool // the lock was harmed after the latest look
 }
 

@@ -10,14 +10,14 @@ import (
 
 // Topology is the result of one look at a Cluster.
 type Topology struct {
-	Primaries []Primary // those that have answered
-	Degraded  bool      // another primary has not
+	Primaries []Primary // the primaries that have answered
+	Degraded  bool      // at least one primary has not answered
 }
 
 // Primary is a server with the slots that it owns.
 type Primary struct {
 	Server
-	Name  string // in the Cluster; unlike its Run, the name outlasts a restart
+	Name  string // the server's ID in the Cluster; unlike its Run, the ID outlasts a restart
 	Slots []Range
 }
 
@@ -26,7 +26,7 @@ type Range struct{ First, Last int }
 
 // Server is what a server has said about itself.
 type Server struct {
-	Run string // see [wire.RunOf]
+	Run string // identifies the server's process, so it changes with each restart
 
 	// history names the sequence of writes that the server has. A replica begins a new history when it is promoted.
 	// formerHistory is the one that history continues, and a full synchronization clears it.
@@ -34,13 +34,13 @@ type Server struct {
 
 	counts  counts
 	counted bool          // the server keeps the counts, and has shown them
-	age     time.Duration // at least
-	clock   time.Time     // zero if unknown
+	age     time.Duration // a lower bound of the server's uptime
+	clock   time.Time     // the server's time of day when it answered; zero if unknown
 }
 
 // counts are the statistics that change when a primary gives keys or slots away. They are only compared.
 type counts struct {
-	exports string // "" if the server has exported nothing
+	exports string // changes when keys or slots move away; "" if none ever has
 	resets  string // changes with CONFIG RESETSTAT, which erases the exports
 }
 

@@ -17,15 +17,15 @@ import (
 // Config has the settings of a Cluster.
 type Config struct {
 	handshake.Greeter
-	Renew   wire.Script   // one of the Scripts
+	Renew   wire.Script   // the script that renews a lock; it is also in Greeter.Scripts
 	Timeout time.Duration // the node timeout
 	Clock   func() clock.Instant
-	Dates   *slotdate.Book  // is kept up to date in cluster mode, unless the servers are Trusted
-	Life    context.Context // ends the reloads of the client's map
+	Dates   *slotdate.Book  // which slots may lack keys; the Cluster updates it in cluster mode, unless the servers are Trusted
+	Life    context.Context // when this ctx ends, the Cluster stops reloading the client's map of slots
 
-	CheckPeriod   time.Duration // between two checks of all primaries, and between two discoveries while one is down
-	RefusedPeriod time.Duration // between two discoveries while the servers refuse them
-	MaxBusy       int           // those discoveries pause while so many pipelines are open
+	CheckPeriod   time.Duration // how often all primaries are asked who they are, or are discovered again while one is down
+	RefusedPeriod time.Duration // how often a discovery is tried again while the servers refuse it
+	MaxBusy       int           // the repeated discoveries pause while this many pipelines are open
 	MaxPatience   time.Duration // how long a discovery waits for a known primary, once another has answered
 }
 
@@ -36,11 +36,11 @@ type Cluster struct {
 
 	wasGreeted  atomic.Bool
 	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
-	doubted     atomic.Pointer[topology] // that of the latest Link to get a vote from an unknown server, or nil
+	doubted     atomic.Pointer[topology] // the topology under which an unknown server has last voted, or nil
 	discoveries atomic.Uint32            // counts the discoveries, so that each discovery uses different routes
 	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; if nil, routes begin with Prefix
-	witnesses   witnesses                // see dates.go
-	reloads     reloader                 // see reload.go
+	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
+	reloads     reloader
 }
 
 // New returns a Cluster for a client that may lead to one. It sends nothing.

@@ -31,7 +31,7 @@ const (
 )
 
 // witnesses holds the clients of the servers that have been asked directly, by run. A cluster client hands out only
-// those of the present primaries, whereas a proof needs that of a former one.
+// those of the present primaries, but only a former primary can prove that a failover has lost no key.
 type witnesses struct {
 	mu    sync.Mutex
 	byRun map[string]*redis.Client

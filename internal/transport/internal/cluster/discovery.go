@@ -54,7 +54,7 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 // Valkey 8.0.0.
 func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
 	defer pipeline.Rescue("the client", &err)
-	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as with Sentinel
+	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // go-redis's failover cluster client does this
 		slots, err = client.Options().ClusterSlots(ctx)
 		return slots, wire.Redact(err)
 	}
@@ -72,7 +72,7 @@ func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err
 }
 
 const (
-	firstQuestions = 3 // see askAny
+	firstQuestions = 3 // how many questions askAny sends at first
 	laterQuestions = 5
 )
 
@@ -188,7 +188,7 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 
 // result is the outcome of one of several questions.
 type result struct {
-	index int
+	index int // the position of the question in its list
 	reply wire.Value
 	err   error
 }

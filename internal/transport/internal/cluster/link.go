@@ -38,9 +38,9 @@ type Link struct {
 	// These are set by the greeting, and do not change afterwards.
 	Greeting handshake.Greeting // its Identity is what the cluster answers to INFO
 	cluster  *Cluster
-	life     context.Context
-	topology *topology // nil if the primaries refuse to be discovered
-	seeksKey bool      // the discovery has failed only because the user has no right to the keys of the routes
+	life     context.Context // ends when the Link is closed, which stops its background work
+	topology *topology       // nil if the primaries refuse to be discovered
+	seeksKey bool            // the discovery has failed only because the user has no right to the keys of the routes
 
 	// asksDirectly means that votes are checked by [Link.checkDirectly]. It is set permanently once a primary
 	// has refused runIDScript, provided that the client shows its primaries.
@@ -55,7 +55,7 @@ type Link struct {
 type keyedCommand struct {
 	args   []any
 	key    string      // the command's first key
-	index  int         // in the pipeline
+	index  int         // the command's position in the pipeline
 	hooked []any       // args as the client's hooks have left them
 	reply  *wire.Value // where the command's reply is stored
 	runID  wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	rejoinSeconds = 2   // for so long after its start, or the end of its loading, a primary refuses keys
+	rejoinSeconds = 2   // how long a primary refuses keys after its start, or after the end of its loading
 	uptimeError   = 2   // two clients may disagree by so many seconds about the difference of two uptimes
 	youngSeconds  = 360 // more than the longest load that the restart guard allows for
 )
@@ -33,13 +33,13 @@ func (c *Cluster) tryWrite(ctx context.Context, p primary) error {
 	return nil
 }
 
-// sighting is a run that has answered, and when the question was sent.
+// sighting records which run of a server has answered a question, and when that question was sent.
 type sighting struct {
 	run  string
 	sent clock.Instant
 }
 
-// state tells the restart guard whether p takes commands with keys, from its refusal of one, which may be nil.
+// state tells the restart guard whether p takes commands with keys. refusal is p's error for such a command, or nil.
 func (p primary) state(refusal error) string {
 	switch {
 	case refusal == nil:

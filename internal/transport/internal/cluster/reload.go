@@ -21,22 +21,22 @@ import (
 // run side by side. Later versions let all callers share one reload, and the next takes over when its ctx ends.
 
 const (
-	reloadPause = 200 * time.Millisecond // between the starts of two reloads
+	reloadPause = 200 * time.Millisecond // the time between the starts of two reloads
 	reloadTries = 5                      // how many reloads begin unless one comes back
-	maxReloads  = 128                    // how many may wait for dead servers
+	maxReloads  = 128                    // how many reloads may wait for dead servers
 	reloadLimit = 7 * time.Second        // more than the default ReadTimeout, after which a reload asks the next server
 )
 
-// primaryVisitor is not a part of [clusterClient], because a wrapper may pass on only the methods of that.
+// primaryVisitor is not a part of [clusterClient], because a wrapper may pass on only the methods of that interface.
 type primaryVisitor interface {
 	ForEachMaster(ctx context.Context, fn func(context.Context, *redis.Client) error) error
 }
 
 // reloader is the state of [Cluster.reload].
 type reloader struct {
-	running atomic.Bool  // a goroutine starts the reloads
-	wanted  atomic.Int32 // how many more it should start
-	open    atomic.Int32 // how many have not come back
+	running atomic.Bool  // the goroutine that starts the reloads is running; there is at most one
+	wanted  atomic.Int32 // how many more reloads it should start; any reload that returns sets this to 0
+	open    atomic.Int32 // how many reloads have started and not returned
 }
 
 // reload makes the client read its map of slots again soon. It does not wait.
@@ -62,7 +62,7 @@ func (c *Cluster) reload() {
 // for it at its end, or a hung replica would make Close fail.
 func (c *Cluster) reloadOnce() {
 	ctx := c.cfg.Life
-	if !strings.HasPrefix(redis.Version(), "9.23.") { // at a limit, that one goes back to all addresses it has ever known
+	if !strings.HasPrefix(redis.Version(), "9.23.") { // after a timeout, 9.23 would try every address that it has ever known
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, reloadLimit)
 		defer cancel()

@@ -34,7 +34,7 @@ type primary struct {
 	info  string              // the primary's reply to INFO, if the primary is up
 	err   error               // why the primary is down; nil if it is up
 
-	loading sighting // the latest that has found it loading its data, in this topology or a former one
+	loading sighting // when the server was last seen loading its data; later topologies inherit this
 }
 
 func (p *primary) serves(slot int) bool {

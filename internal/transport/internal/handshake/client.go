@@ -58,7 +58,7 @@ func Subscribing(life context.Context) context.Context {
 // tiedConn is closed when the life of its locker ends.
 type tiedConn struct {
 	net.Conn
-	untie func() bool
+	untie func() bool // cancels the automatic close; returns false if that close has begun
 }
 
 func (c tiedConn) Close() error {
@@ -66,5 +66,5 @@ func (c tiedConn) Close() error {
 	if err := c.Conn.Close(); first {
 		return err
 	}
-	return nil // its life has ended, and closes it too: the second to do so would get an error
+	return nil // the automatic close has begun, and a second close would fail
 }

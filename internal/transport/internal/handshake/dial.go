@@ -13,9 +13,9 @@ import (
 
 // Dialer connects to one server. Its fields are set once, and its methods are safe for concurrent use.
 type Dialer struct {
-	Greeter         // with Settings
-	Borrowed bool   // Settings are those of a client of the application
-	Rotated  func() // the Login of a Socket has fresh credentials
+	Greeter         // its Settings must not be nil
+	Borrowed bool   // Settings were copied from a client of the application, and do not come from a URL
+	Rotated  func() // is called when the Login of a Socket has received new credentials
 }
 
 // Socket is a connection that has logged in and greeted. Its methods do not panic.
@@ -48,7 +48,7 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket)}
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	err = d.logIn(ctx, s)
-	if !stop() { // it has closed the connection, so err says nothing about the node
+	if !stop() { // the end of ctx has closed the connection, so err says nothing about the node
 		err = context.DeadlineExceeded
 	}
 	if err != nil {

@@ -14,20 +14,20 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Greeter has what a greeting needs to know.
+// Greeter has the settings for a greeting, which is the first questions on a new connection. They never change.
 type Greeter struct {
 	Settings *redis.Options // how the server is reached; nil if its client hides that
 	Pulse    *pulse.Pulse
-	Scripts  []wire.Script // they are loaded
-	Release  wire.Script   // one of them, which is tried
-	Prefix   string        // of all keys, if that is known; the user may lack the right to others
-	Trusted  bool          // a restart of the server does not matter
+	Scripts  []wire.Script // the scripts that the greeting loads into the server
+	Release  wire.Script   // the script that the greeting calls, to find out whether and how scripts work
+	Prefix   string        // the prefix of all keys, or ""; the trial uses it because an ACL may forbid other keys
+	Trusted  bool          // the restart guard is off, so a restart of the server does not matter
 }
 
 // Greeting is what a greeting has found out.
 type Greeting struct {
 	Identity  wire.Identity
-	Asked     pulse.Moment // for the Identity
+	Asked     pulse.Moment // when the server was asked for its Identity
 	RoundTrip time.Duration
 	Scripting wire.Scripting
 }

@@ -25,16 +25,16 @@ type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 
 // Watcher knows the look-ups of the dials that are under way. The zero value is ready, and safe for concurrent use.
 type Watcher struct {
-	mu    sync.Mutex
-	dials []*query // the oldest first
+	mu    sync.Mutex // guards dials, and the fields of each query
+	dials []*query   // one query for each dial that is under way, the oldest first
 }
 
 // query is the latest look-up of one dial. It is zero if there was none.
 type query struct {
 	host  string
 	began time.Time
-	open  bool
-	took  time.Duration // once it is over
+	open  bool          // the name server has not answered yet
+	took  time.Duration // how long the look-up took; 0 while it is open
 }
 
 // Watch returns a dialer whose look-ups w sees.

@@ -19,15 +19,15 @@ const MaxStuck = 8
 // Config has the settings of a Client. Its functions must not wait for the Client.
 type Config struct {
 	cluster.Config
-	HasRoom func() // a pipeline has come back while at least MaxStuck were open
-	Renames func() // a hook names keys by the ctx; this comes before Send returns the replies
+	HasRoom func() // is called when a pipeline returns while at least MaxStuck were open
+	Renames func() // is called when a hook is found to name keys by the ctx, before Send returns the replies
 }
 
 // History is what the user of a Client has seen of the server so far.
 type History interface {
 	Ended() uint32       // how many connections have ended
 	Introduced() bool    // the first contact is over
-	LatestRunID() string // or "" if no server has told one
+	LatestRunID() string // the latest run_id that a server has reported, or ""
 }
 
 // Client is a client that hides its connections. Its methods are safe for concurrent use.
@@ -35,9 +35,9 @@ type Client struct {
 	cfg     Config
 	sender  *pipeline.Sender
 	cluster *cluster.Cluster // idle if the client leads to a single server
-	vetted  vetted           // see renaming.go
-	ended   atomic.Uint32    // the result of History.Ended at the latest Connect
-	refused atomic.Bool      // a hook has ended the latest Link, so pings would only use up what the hook allows
+	vetted  vetted           // what the hooks do with keys and ctx values that was found harmless
+	ended   atomic.Uint32    // how many connections had ended at the latest Connect; only Connect writes it
+	refused atomic.Bool      // a hook has ended the latest Link; it may be a rate limiter, so the next Connect sends no pings
 }
 
 // New returns a Client that sends through client. It sends nothing yet.

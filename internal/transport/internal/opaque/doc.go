@@ -9,6 +9,6 @@
 //   - The server may restart between any two pipelines, so [Link.Send] asks who it is after the other commands.
 //   - Connect does not blame the server for dead idle connections in the client's pool.
 //   - Hooks see the values of a caller's ctx only in a pipeline for that caller alone, and never its end.
-//   - A hook that names keys by a value in the ctx is reported before the replies count. docs/safety.md lists the hooks
+//   - A hook that names keys by a value in the ctx is reported before the replies count. docs/limits.md lists the hooks
 //     that cannot be noticed.
 package opaque

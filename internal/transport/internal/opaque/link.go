@@ -17,7 +17,7 @@ type Link struct {
 	client   *Client
 	cluster  *cluster.Link // nil for a single server
 	pipeline pipelineFunc
-	life     context.Context
+	life     context.Context // ends at Close; like all fields, it is set by the greeting and never changes
 	end      context.CancelFunc
 }
 

@@ -35,7 +35,7 @@ type pipelineCtx struct {
 	client  *Client
 	callers []Caller
 
-	mu       sync.Mutex // hooks may run on several goroutines
+	mu       sync.Mutex // guards the fields below, because hooks may run on several goroutines
 	watched  *Caller    // the first acquire whose ctx has a value that a hook has asked for
 	valueKey any        // the ctx key with which the hook has asked for the value
 	sentAs   string     // the name of the watched acquire's key after the hooks have run

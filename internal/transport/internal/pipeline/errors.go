@@ -40,7 +40,7 @@ func blameHook(err error, unsent bool) error {
 	if _, panicked := errors.AsType[panicError](err); panicked || unsent {
 		return HookError{Err: err, Unsent: unsent}
 	}
-	_, fromNetwork := errors.AsType[net.Error](err) // as is the end of a time limit
+	_, fromNetwork := errors.AsType[net.Error](err) // context.DeadlineExceeded is a net.Error too
 	_, fromServer := errors.AsType[redis.Error](err)
 	if err == nil || fromNetwork || fromServer || WasClosed(err) || strings.Contains(err.Error(), "redis: ") {
 		return err

@@ -16,12 +16,12 @@ import (
 // set once, and its methods are safe for concurrent use.
 type Sender struct {
 	Client   Client
-	Timeout  time.Duration  // of the ctx of each pipeline, which the client may ignore
-	Observe  Observer       // may be nil
-	Returned func(busy int) // a pipeline has come back, and so many have not
+	Timeout  time.Duration  // the time limit in each pipeline's ctx, which the client may ignore
+	Observe  Observer       // sees each pipeline's commands as the hooks have left them; may be nil
+	Returned func(busy int) // is called after each pipeline, with the number of those that are still open
 
-	group sync.WaitGroup
-	busy  atomic.Int32
+	group sync.WaitGroup // counts the goroutines that Go has started
+	busy  atomic.Int32   // how many pipelines and commands have not returned
 }
 
 // Send sends the commands as one pipeline. It returns the replies up to the first that is missing, and why that one is.

@@ -21,20 +21,20 @@ type term struct {
 	ctx  context.Context // ends with the term; its cause is the error for the connections
 	end  context.CancelCauseFunc
 
-	began *clock.Instant // when the Sentinels failed over to addr, at the latest; nil if no failover is known
+	began *clock.Instant // an instant by which the Sentinels had failed over to addr; nil if no failover is known
 
 	// These are guarded by the mutex of the Set.
-	known      view   // the most that its Sentinels have known
-	rival      string // another server that the majority names, or ""
-	rivalSince clock.Instant
+	known      view          // the best view of any Sentinel that has named addr
+	rival      string        // another server that most Sentinels now name as the primary, or ""
+	rivalSince clock.Instant // when rival last changed
 }
 
 // view tells how well a Sentinel is informed. A field is unknown if the user lacks the right to ask for it.
 type view struct {
-	epoch int64 // grows with each failover
-	heard int   // the other Sentinels from which it has heard lately, and which would have corrected it
+	epoch int64 // the Sentinel's config-epoch, which grows with each failover
+	heard int   // from how many other Sentinels it has heard lately; they would have corrected a stale answer
 
-	namedSince *clock.Instant // since when it has named its primary, at the latest; nil unless it knows of a failover
+	namedSince *clock.Instant // an instant by which the Sentinel had switched to its primary; nil if it knows of no failover
 }
 
 const unknown = -1

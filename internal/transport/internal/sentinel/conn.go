@@ -49,13 +49,13 @@ type primaryConn struct {
 	net.Conn
 	set   *Set
 	term  *term
-	untie func() bool // from the end of the term
+	untie func() bool // cancels the automatic close at the end of the term; returns false if that close has begun
 
 	// doubt is set by a write that was made while the Sentinels' answers were too old, and taken by the next read.
 	doubt atomic.Pointer[doubt]
 }
 
-// doubt is a wait for the Sentinels.
+// doubt holds back the primary's reply until the Sentinels have answered the question from asked, at most to until.
 type doubt struct{ asked, until clock.Instant }
 
 func (c *primaryConn) Write(p []byte) (int, error) {
@@ -78,7 +78,7 @@ func (c *primaryConn) Read(p []byte) (int, error) {
 }
 
 func (c *primaryConn) Close() error {
-	if !c.untie() { // the end of the term closes it, and the second to do so would get an error
+	if !c.untie() { // the automatic close has begun, and a second close would fail
 		return nil
 	}
 	return c.Conn.Close()

@@ -17,8 +17,8 @@ import (
 
 const (
 	replyLimit    = time.Second
-	dialTimeouts  = 3           // node timeouts for a dial without a slow look-up, but at least the replyLimit
-	viewPeriod    = time.Minute // Sentinels join and leave a set
+	dialTimeouts  = 3           // a dial may take this many node timeouts or replyLimit, and longer after a slow look-up
+	viewPeriod    = time.Minute // how often a view is refreshed, because Sentinels join and leave a set
 	switchChannel = "+switch-master"
 )
 
@@ -27,23 +27,23 @@ type member struct {
 	set      *Set
 	addr     string
 	settings *redis.Options
-	wake     chan struct{}   // has room for one request to ask
-	ctx      context.Context // ends the goroutine
+	wake     chan struct{}   // a send makes the goroutine ask the Sentinel; the capacity of 1 merges such requests
+	ctx      context.Context // the goroutine exits when ctx ends
 	stop     context.CancelFunc
-	reached  atomic.Bool // it has replied before, so both sides agree about TLS
+	reached  atomic.Bool // the Sentinel has replied before, so a later error is not due to a wrong choice of TLS
 	lookUps  lookup.Watcher
 
 	// These are guarded by set.mu.
-	answer          // to the latest question that is over
-	peers  []string // the other Sentinels that it has told of
+	answer          // the outcome of the latest question; Set.record replaces it
+	peers  []string // the addresses of the other Sentinels that this one knows
 }
 
 // answer is the outcome of a question for the primary. Before the first, it has neither named nor err.
 type answer struct {
-	asked clock.Instant
-	named string // the address of the primary
-	view  view   // when it was last asked for that
-	err   error  // why there is none, in words that are safe to show
+	asked clock.Instant // when the question began
+	named string        // the address of the primary
+	view  view          // may be older than named, because most questions do not ask for the view
+	err   error         // why no primary was named; the text contains no password
 }
 
 // owes reports whether the member has yet to finish a question that began at asked or later.
@@ -113,14 +113,14 @@ func (m *member) serve(asked clock.Instant) error {
 type link struct {
 	*redis.Client
 	conn  net.Conn
-	untie func() bool // from the ctx that closes conn
+	untie func() bool // cancels the automatic close of conn at the end of connect's ctx
 }
 
 // connect returns a link whose connection is closed when ctx ends. The client library does not dial by itself, because
-// it would print each failure to standard error. overdue is that of [lookup.Within].
+// it would print each failure to standard error. overdue is passed to [lookup.Within].
 func (m *member) connect(ctx context.Context, overdue func(why error)) (l *link, err error) {
 	defer func() {
-		if value := recover(); value != nil { // in a callback of the TLS settings
+		if value := recover(); value != nil { // a callback of the TLS settings may panic
 			err = fmt.Errorf("the dialer panicked: %v", value)
 		}
 	}()
@@ -183,7 +183,7 @@ func (m *member) noteRemoval() {
 	}
 }
 
-// askWithView is ask with the questions to which the user need not have the right. It notes the other Sentinels.
+// askWithView is like ask, and also returns the Sentinel's view and notes its peers, if the user may ask for those.
 func (m *member) askWithView(ctx context.Context, client *link) (string, view, error) {
 	state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", m.set.cfg.Master)
 	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", m.set.cfg.Master)
@@ -205,19 +205,19 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	}
 	m.set.mu.Lock()
 	defer m.set.mu.Unlock()
-	if len(peers) > 0 { // it may have forgotten them in a restart
+	if len(peers) > 0 { // a Sentinel that has just restarted may know no peers yet
 		m.peers = peers
 	}
 	return named, v, nil
 }
 
-// namedSince returns that field of a view, from the reply to SENTINEL MASTER that has just arrived.
+// namedSince computes view.namedSince from the reply to SENTINEL MASTER that has just arrived.
 func namedSince(named string, state map[string]string) *clock.Instant {
 	millis, err := strconv.ParseUint(state["role-reported-time"], 10, 43) // more would overflow a Duration
 	switch {
 	case err != nil:
 		return nil
-	case net.JoinHostPort(state["ip"], state["port"]) != named: // it leads a failover, and still describes the former primary
+	case net.JoinHostPort(state["ip"], state["port"]) != named: // the leader of a failover still describes the former primary
 		millis = 0
 	case state["config-epoch"] == "0":
 		return nil

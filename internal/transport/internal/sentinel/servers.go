@@ -14,23 +14,23 @@ type Role int
 // These are the roles.
 const (
 	Silent  Role = iota // it has not answered
-	Primary             // also if it refuses to tell
+	Primary             // a server that refuses to tell its role also counts as a primary
 	Replica
 )
 
 // Server is what a server says about itself.
 type Server struct {
 	Role  Role
-	RunID string // "" if it has not told
+	RunID string // "" if the server has not reported its run_id
 }
 
-// servers has the latest probe of each address while there are several for the primary.
+// servers has the latest probe of each address. It is empty unless the Sentinels disagree about the primary.
 type servers map[string]*probe
 
 type probe struct {
-	Server
-	began clock.Instant
-	open  bool
+	Server               // the latest answer; like the other fields, it is guarded by Set.mu
+	began  clock.Instant // when the server was last asked
+	open   bool          // that question is still under way
 }
 
 func (s servers) role(addr string) Role {
@@ -59,7 +59,7 @@ func (s servers) anyOpen() bool {
 
 // probeServers asks the servers who they are, if that is due. The caller holds s.mu.
 func (s *Set) probeServers() {
-	now, period := clock.Now(), askPeriod/2 // with each round of questions
+	now, period := clock.Now(), askPeriod/2 // short enough to probe whenever the Sentinels are asked
 	named := make(map[string]bool)
 	for _, m := range s.members {
 		if m.named != "" {

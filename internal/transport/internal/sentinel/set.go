@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	askPeriod   = 400 * time.Millisecond // less than the 500 ms between the writes of a Locker that holds a lock
-	trustPeriod = 700 * time.Millisecond // the replies to a later write wait for new answers
-	maxPatience = 500 * time.Millisecond // of that wait, however long the node timeout is
+	askPeriod   = 400 * time.Millisecond // a write asks the Sentinels again after this time; a holder writes every 500 ms
+	trustPeriod = 700 * time.Millisecond // if the Sentinels' answers are older, the primary's replies wait for new ones
+	maxPatience = 500 * time.Millisecond // the limit of that wait, however long the node timeout is
 	maxLag      = 5 * time.Second        // Sentinels tell each other their view every two seconds
 	maxMembers  = 16                     // no more Sentinels are taken from the replies of others
 )
@@ -44,15 +44,15 @@ type Set struct {
 	cancel context.CancelFunc
 	group  sync.WaitGroup // the goroutines of the members, the probes and the reports
 
-	outageChanged chan struct{} // has room for one
+	outageChanged chan struct{} // signals OnOutage when the last Sentinel fails, or one answers again
 
-	mu        sync.Mutex
-	members   []*member // the given ones, followed by those that stand in for them
-	primary   *term     // nil until the Sentinels have named one
+	mu        sync.Mutex // guards the fields below
+	members   []*member  // the given Sentinels and, while all of them fail, the others that they have told of
+	primary   *term      // nil until the Sentinels have named one
 	servers   servers
-	lagsUntil clock.Instant // a question from before then says nothing against the primary
+	lagsUntil clock.Instant // after a failover, Sentinels may lag until then, so earlier answers cannot replace the primary
 	asked     clock.Instant // when all members were last told to ask
-	waitUntil clock.Instant // replies wait for the answers to those questions until then
+	waitUntil clock.Instant // until then, the primary's replies are held back if a member has yet to answer
 	recorded  chan struct{} // closed and replaced after each answer or failure
 }
 

@@ -10,10 +10,10 @@ import (
 // Trial is what a new client would get from one Sentinel.
 type Trial struct {
 	Addr    string
-	Primary string // the address that it names; "" with Err
-	RunID   string // of that server, which Sentinels may spell differently; "" if unknown
+	Primary string // the address that the Sentinel names; "" if Err is set
+	RunID   string // the run_id of that server, which shows whether two addresses mean one server; "" if unknown
 	Err     error
-	Deaf    bool // it answers, but refuses the subscription to its failovers
+	Deaf    bool // the Sentinel answers, but refuses the subscription to its failovers
 }
 
 // Try asks each Sentinel of the URL on a new connection. Those that have not answered when ctx ends have an Err.
@@ -43,7 +43,7 @@ func (m *member) try(ctx context.Context) Trial {
 	switch {
 	case err == nil:
 		t.Deaf = wire.Barred(m.subscribe(ctx, func() (goOn bool) { return false }))
-	case ctx.Err() != nil: // it has closed the connection, so err says nothing about the Sentinel
+	case ctx.Err() != nil: // the end of ctx has closed the connection, so err says nothing about the Sentinel
 		t.Err = m.explain(context.DeadlineExceeded)
 	default:
 		t.Err = err
