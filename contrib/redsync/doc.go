@@ -52,5 +52,5 @@
 //
 // New code should use redlock itself: its handle tells you when the lock is lost.
 //
-// [bring the key back]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#the-library
+// [bring the key back]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#passing-locks-on
 package redsync
