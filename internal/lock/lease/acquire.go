@@ -57,7 +57,7 @@ func (l *Lease) Acquire(ctx context.Context, via Route, by *nodeset.Deadline) (G
 	return Grants{operation: &a.operation}, nil
 }
 
-// updatePlace tells the caller's place what the gate has answered, if anything. The round is closed.
+// updatePlace records the gate's answer, if there is one, in the caller's place. The round must be closed.
 func (a *acquisition) updatePlace(place *waiting.Place) {
 	if a.gate == nil || a.gate.result.Outcome == wire.Unknown {
 		return
@@ -107,7 +107,7 @@ type gateRequest struct {
 	node      int
 	proposal  string       // the proposed fence; "" without fencing
 	listing   wire.Listing // the place in the waiting list, if the caller waits
-	withheld  error        // why the gate has no vote and only keeps the list, or nil; set when the call is sent
+	withheld  error        // why the gate has no vote and only keeps the waiting list, or nil; set by Take
 	knownHeld bool         // a survey has shown a holder, so the gate must store no token
 	result    wire.Result  // the gate's answer; guarded by lease.mu until the round is closed
 
@@ -135,7 +135,7 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	if a == nil {
 		a = new(acquisition)
 	}
-	*a = acquisition{operation: operation{round: a.round, pool: &l.table.acquisitions}} // the round keeps its memory
+	*a = acquisition{operation: operation{round: a.round, pool: &l.table.acquisitions}} // reuses the round's buffers
 	a.begin(l, a, setCmd, l.start, l.ttl)
 
 	proposal := "" // the same for all nodes: the fence is final when a quorum stores one number
@@ -154,7 +154,7 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	return a
 }
 
-// listing returns what to ask the gate.
+// listing returns the part of the gate's request that concerns the waiting list.
 func (l *Lease) listing(via *Route) wire.Listing {
 	at := wire.Listing{Polls: via.Deaf, Claim: via.Way.claim(), Width: len(l.keys) / max(1, len(via.Permits))}
 	if via.List != nil {
@@ -163,7 +163,7 @@ func (l *Lease) listing(via *Route) wire.Listing {
 		at.Index = slices.IndexFunc(l.keys, func(key any) bool { return wire.KeyOf(key.(string)) == via.List.Key })
 	}
 	if via.Deaf {
-		at.Others = nil // the other waiters of this process would not hear their wake-ups either
+		at.Others = nil // this process cannot receive wake-ups, so its other waiters are not listed
 	}
 	if l.nodes.Node(via.Gate).IsCluster() {
 		at.Polls = true // PUBLISH counts only the listeners at its own server, so the caller would seem to be gone
@@ -211,7 +211,7 @@ func (a *acquisition) takeChosenPermit(by nodeset.Deadline) bool {
 	}
 	width := a.gate.listing.Width
 	first := a.gate.result.Chosen / width * width
-	l.keys = slices.Clone(l.keys[first : first+width]) // the only call has ended, so no node reads l.keys
+	l.keys = slices.Clone(l.keys[first : first+width]) // safe, because only the gate was asked, and its call has ended
 	a.chooseCommand(a.gate.proposal)
 	return !a.round.IsClosed()
 }
@@ -304,7 +304,6 @@ func (a *acquisition) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	return cmd, a.depart(i)
 }
 
-// Answer counts the vote of a node.
 func (a *acquisition) Answer(c *node.Call, from node.Answer) {
 	i, l, cmd := int(c.Index), a.lease, a.cmd
 	if a.isGate(i) {

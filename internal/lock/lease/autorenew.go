@@ -72,11 +72,11 @@ func (t *Table) mayFailByShard() bool {
 	return hasCluster && up >= t.nodes.Quorum
 }
 
-// rank returns the lease's place in the pacer's queue, which is the end of its validity. The locks on a dead primary end
-// first and retry all the time, so in a Cluster each failure puts a lease further back. Otherwise a busy or distant
-// Locker would never get to the other shards. The caller holds l.mu.
+// rank returns the lease's sort key in the pacer's queue, normally the end of its validity. In a Cluster, each failed
+// renewal moves the lease further back. Otherwise the leases on a dead primary, which expire first and keep retrying,
+// would stop a busy or distant Locker from renewing the leases on other shards. The caller holds l.mu.
 func (l *Lease) rank() clock.Instant {
-	const steps = 8 // each failure puts the lease back by this fraction of its TTL
+	const steps = 8 // each failure moves the lease back by ttl/steps
 	if l.renewal.failures == 0 || !l.table.mayFailByShard() {
 		return l.until
 	}

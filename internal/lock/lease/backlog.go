@@ -17,8 +17,8 @@ const (
 
 // backlog holds the leases that still have to be restored on one run of a node. The leases are tried in turn, in
 // batches whose size depends on the progress of the previous batch. So a node that refuses every restore gets little
-// traffic, however many leases there are: 80 requests a second, or 160 if other clients have the keys. Holds
-// cost as many again.
+// traffic, however many leases there are: 80 requests a second, or 160 if other clients have the keys. Holds have a
+// separate backlog, which can double that traffic. Only the goroutine of [Table.restore] uses a backlog.
 type backlog struct {
 	node  *nodeset.Node
 	run   int32 // the number of the node's run, which grows with each restart

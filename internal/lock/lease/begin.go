@@ -17,7 +17,8 @@ type Grants struct {
 	Outlast bool
 }
 
-// Begin makes the lease held, and valid up to until. It fails if until has passed, or after the shutdown of the nodes.
+// Begin marks the lease as held, with a validity that ends at until. It fails if that instant has passed, or the nodes
+// have been shut down.
 //
 // Normally Begin sends nothing. But if a connection that carried a grant has ended, or the nodes have stored
 // different fences, Begin first confirms the token in another round, because a rollback would give the key away. The
@@ -72,7 +73,7 @@ func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	switch {
 	case until.Over(now):
 		err = &tooLateError{now.Since(l.start), l.ttl}
-	// add comes before stands, so that either stands sees a restart, or the restore finds the lease in the table.
+	// [Table.add] comes first, so that either [operation.stands] sees a restart, or the restore finds the lease in the table.
 	case !l.table.add(l):
 		err = nodeset.ErrClosed
 	case !x.stands(now):

@@ -8,7 +8,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// command is one kind of request to the nodes, and the strict reading of its reply.
+// command describes one kind of request to the nodes, and how to parse its reply.
 type command struct {
 	op     Op
 	class  node.Class // the priority in a node's queue; the restart guard may withhold votes of class Acquire
@@ -18,7 +18,7 @@ type command struct {
 
 var (
 	setCmd     = &command{OpAcquire, node.Acquire, takes, readSet}          // SET NX PX
-	acquireCmd = &command{OpAcquire, node.Acquire, takes, wire.ReadAcquire} // several keys, a fence, a gate
+	acquireCmd = &command{OpAcquire, node.Acquire, takes, wire.ReadAcquire} // for several keys, a fence, a gate or a reader
 	confirmCmd = &command{OpAcquire, node.Acquire, extends, readRenewal}
 	resumeCmd  = &command{OpResume, node.Acquire, extends, readRenewal}
 	renewCmd   = &command{OpRenew, node.Renew, extends, readRenewal}
@@ -35,7 +35,7 @@ func readRenewal(v wire.Value, _ int) wire.Result { return wire.ReadRenewal(v) }
 type answer struct {
 	wire.Result
 	delivery    delivery
-	intercepted bool // a hook of the client has stopped the command
+	intercepted bool // a hook of the client or the node's ACL has stopped the command
 	vote        round.Vote
 	err         error // nil only for a grant
 }
@@ -53,13 +53,13 @@ func (c *command) answerTo(from *node.Answer, keys int) answer {
 	case from.Reply.Kind == wire.Failure:
 		a := failed(answered, wire.Explain(from.Reply.Err()))
 		if (c.effect == takes || c.effect == deletes) && wire.WasDeniedUnrun(from.Reply.Err()) {
-			// Otherwise the node would be owed a rollback, and would deny the rollback too until the TTL is over.
+			// The ACL has denied the command. If it counted as sent, the node would be owed a rollback, and deny that too.
 			a.delivery, a.intercepted = unsent, true
 		}
 		return a
 	}
 	result := c.read(from.Reply, keys)
-	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // no round heals
+	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // rounds never ask the script to heal
 		return failed(answered, wire.Unexpected(from.Reply, string(c.op)))
 	}
 	vote, err := c.vote(result.Outcome)
@@ -75,7 +75,7 @@ func (c *command) vote(outcome wire.Outcome) (round.Vote, error) {
 		return round.Granted, nil
 	case outcome == wire.OtherToken:
 		return round.Refused, ErrOtherToken
-	case c == confirmCmd: // a refusal would say that another client holds the key
+	case c == confirmCmd: // the key is only missing, and Refused would tell the caller that another client holds it
 		return round.Failed, ErrMissing
 	}
 	return round.Refused, ErrMissing

@@ -84,13 +84,14 @@ func (l *Lease) Detach() bool {
 		return false
 	}
 	if l.latest != nil && l.latest.round.IsClosed() {
-		l.latest = nil // end would withdraw its calls to the slower nodes, which nobody heals afterwards
+		l.latest = nil // keeps [Lease.end] from withdrawing the calls to slow nodes, which a detached lease never heals
 	}
 	l.end(detached, &endError{lease: l, class: ErrReleased, why: "its handle was detached"})
 	return true
 }
 
-// LeaveLines lets the callers of this process ask the nodes for the keys, because another process may release them.
+// LeaveLines gives up the lease's places, so that other callers of this process can ask the nodes for its keys. It is for
+// a lease that another process may release, which the callers in line would not notice.
 func (l *Lease) LeaveLines() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,7 +127,7 @@ func (l *Lease) end(next stage, cause error) {
 	if next != kept {
 		l.table.remove(l)
 	}
-	l.leaveLines() // a release has taken the places already, to pass them on
+	l.leaveLines() // does nothing in a release, where endByRelease has moved the places to a handover
 	if next == dropped {
 		l.table.cfg.Observer.LockLost(l.holder.values, l.Key(), cause)
 	}

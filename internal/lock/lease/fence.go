@@ -49,8 +49,7 @@ func (l *Lease) chooseFence(ctx context.Context, grants fenceTally) (final bool)
 	return grants.stored >= l.nodes.Quorum
 }
 
-// findFence asks all nodes for the fence that the lease's token was granted with. It returns 0 if the answers do not
-// show the fence.
+// findFence asks all nodes for the fence that the lease's token was granted with. It returns 0 if they cannot tell.
 func (l *Lease) findFence(ctx context.Context) int64 {
 	readings, err := l.nodes.Inspect(ctx, []string{l.storedKey(0)}, l.nodes.TimeoutFor(l.ttl), nil)
 	if err != nil { // the next round notices the end of ctx

@@ -18,20 +18,21 @@ import (
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single
 //     node, any other token on the node is taken to belong to a new holder.
-//   - A Cluster begins a new run when any of its primaries changes. If the date of the lease's slot shows that the
-//     Cluster has kept the token, there is nothing to restore, and no gap.
+//   - A Cluster begins a new run when any of its primaries changes. If the lease's slot is known to have kept the
+//     token ([guard.Guard.HasKept]), there is nothing to restore, and no gap.
 //
 // A lease with gaps on a quorum is lost. Ending the lease cannot take back a grant to another client, but it tells
 // the holder. A renewal that comes before the restore starts the restore, and does not treat the missing key as a
 // loss, unless the guard is off and restarts go unnoticed. [guard.Identity] shows the instants of a restart on a
 // timeline.
 
-// restoration says whether the token came back to a node in time after the node's latest start.
+// restoration says whether the token came back to a node in time after the node's latest start. The deadlines RestoreBy
+// and Exposed are fields of [guard.Identity].
 type restoration uint8
 
 const (
 	inTime    restoration = iota // the token was back before RestoreBy, can still be back by then, or was never gone
-	late                         // the key was free, but only after RestoreBy
+	late                         // the restore found the key free, but only after RestoreBy
 	overdue                      // a try has failed, the token is still missing, and Exposed has passed
 	overtaken                    // another token was there, and may belong to a new holder
 )
@@ -45,12 +46,12 @@ const (
 	unclear                   // other nodes have not told yet whether they have restarted too
 )
 
-// urgency says what an unclear restart means to the caller.
+// urgency tells [hasGap] how to judge a late restore while it is not known whether the node has restarted alone.
 type urgency bool
 
 const (
-	mayWait    urgency = false // the caller will check again later
-	mustDecide urgency = true  // the caller is about to tell the holder that all is well, so it assumes the worst
+	mayWait    urgency = false // assume no gap for now, because the lease will be checked again
+	mustDecide urgency = true  // assume a gap, because a renewal or a release is about to report success to the holder
 )
 
 // hasGap reports whether a node may have given the key to another client before it was restored.
@@ -88,7 +89,7 @@ func (l *Lease) restorationOn(i int) restoration {
 // the token.
 func (l *Lease) noteIntact(i int) bool {
 	g, p, now := l.nodes.Guard, &l.on[i], l.nodes.Now()
-	run := g.Identity(i).Runs // first, so that the dates are at least as recent
+	run := g.Identity(i).Runs // read before HasKept, whose answer may not hold for a run that begins later
 	// One of several nodes may have missed so many renewals that its key has expired.
 	hadToken := p.token == present || p.token == maybe && p.run > 0 && l.nodes.Len() == 1
 	if !hadToken || !g.HasKept(i, guard.Request{TTL: l.ttl, Key: l.keyName(0)}, now.Since(l.start.Add(p.set)), now) {
@@ -117,8 +118,8 @@ func (t *Table) exposedAt(i int) clock.Instant {
 }
 
 // noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the
-// token. Finding another token also counts as a failed try. So even if noteGap records that outcome as inTime, the
-// restore still becomes overdue.
+// token. If a restore finds another token, noteGap may record inTime, but [Lease.noteRestore] records a failed try, so
+// the restore still becomes overdue.
 func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(l.nodes.Now())

@@ -21,7 +21,7 @@ type handover struct {
 	mu      sync.Mutex
 	places  []*waiting.Place // the places of the released lease; nil once they are passed on
 	pending int              // how many gates have not answered
-	timer   *time.Timer      // calls pass when the limit that passBy has set is over
+	timer   *time.Timer      // calls [handover.pass] if the gates take too long; set by passBy
 }
 
 // onReply records the answer of the gate of key i, and passes the places on after the last answer. woke says whether
@@ -78,7 +78,7 @@ func (t *Table) wakeNext(keys []any, h *handover, wake wire.Wake) {
 			gate.WakeNext(name, t.cfg.Channel, wake)
 			continue
 		}
-		place := h.places[i] // the places are passed on only after the last gate was asked
+		place := h.places[i] // needs no mutex, because h.places is cleared only after the last gate was asked
 		place.Release(gate.Index)
 		leave := []wire.Release{{Key: name, Token: t.cfg.Channel, Listed: true, Channel: place.Entry, Wake: wake}}
 		refused := gate.Ask(wire.ReleaseArgs(t.cfg.Scripts.Release, leave), now, func(reply wire.Value, _ error) {

@@ -67,12 +67,13 @@ func (x *operation) lostConnection() bool {
 }
 
 // healing is one try to store a token again on a node that lacks it, for the time that the lease has left. A healing
-// never overwrites another token, does not change the lease's until, and is not a vote.
+// never overwrites another token, does not extend the validity, and is not a vote. Once it is submitted, only its Take
+// and Answer write its fields.
 type healing struct {
 	lease  *Lease
 	node   int
 	plain  bool            // send SET NX, which costs the server far less than the script
-	owed   bool            // the healing comes from the node's ledger, and returns there if it fails
+	owed   bool            // the healing is a debt in the node's ledger, and is entered there again if it fails
 	group  *sync.WaitGroup // is told when the healing ends; nil if no goroutine waits for the healing
 	stored bool            // the result: the node has the token or the hold, or no longer needs either
 	taken  bool            // the result: the node has another token
@@ -112,7 +113,8 @@ func (h *healing) end() {
 	}
 }
 
-// Take returns the command to send, unless the lease is by now neither held nor within its MinHold.
+// Take returns the command to send. It declines, and sets h.stored, if the lease is by now neither held nor within its
+// MinHold, or if the node is a second address of another node's server (Guard.SameServer).
 func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	l, now := h.lease, h.lease.nodes.Now()
 	l.mu.Lock()
@@ -160,7 +162,7 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		l.noteGap(h.node, e.outcome)
 	}
 	if e.outcome == wire.Healed && l.stage == freed && !h.plain {
-		e.delivery = cutOff // if the server lacked the script at first, the release may have overtaken the healing
+		e.delivery = cutOff // a healing that was resent after NOSCRIPT may have run after the release, so release again
 	}
 	switch owed := l.learn(h.node, &e); owed {
 	case releaseNow, releaseUntilExpiry, releaseAgain:

@@ -28,15 +28,15 @@ type Terms struct {
 // Lease is one token for some keys, and what is known about that token on the nodes. A Lease must not be copied after
 // Init.
 //
-// The stage of a lease only moves forward, and until is never later than the time up to which a quorum keeps the token.
+// The stage of a lease only moves forward, and its validity never outlasts the time for which a quorum keeps the token.
 type Lease struct {
 	table *Table
 	nodes *nodeset.Set
 
 	// The fields from here to fenced do not change once the lease has begun.
 
-	// keys holds the keys as the nodes store them, sorted. Like token, they are strings that are boxed once for package
-	// wire.
+	// keys holds the keys as the nodes store them, sorted. The keys and the token are strings, kept as type any so that
+	// they are not converted again for each command.
 	keys []any
 
 	given      *[]string // the keys in the caller's order; nil if that order was already sorted
@@ -81,7 +81,7 @@ type holder struct {
 	stopWork context.CancelCauseFunc // stops the holder's work when the lease ends; see Supervise
 }
 
-// stage is how far a lease has come. In dropped and the later stages, no new round stores or extends the token.
+// stage is how far a lease has come. From the stage [dropped] on, no new round stores or extends the token.
 type stage uint8
 
 const (

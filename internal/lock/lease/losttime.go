@@ -44,15 +44,15 @@ func (loss *timeLoss) with(node int, since clock.Instant, missing time.Duration)
 	return &timeLoss{loss.since, append(loss.nodes, node), append(loss.missing, missing)}
 }
 
-// clockDoubt records when our clock was last doubted, and how much time it was found to have lost.
+// clockDoubt records when [Table.doubtClock] last began to verify the leases, and how much time our clock had lost.
 type clockDoubt struct {
 	at   clock.Instant
 	lost time.Duration
 }
 
 // noteLostTime checks whether node i had less of the TTL left than the drift allowance explains. It must be called
-// before record, which replaces the TTL that the lease remembers for the node. It returns the lost time that the
-// round has found so far, or nil. The caller holds lease.mu.
+// before [operation.record], which replaces the TTL that the lease remembers for the node. It returns the lost time that
+// the round has found so far, or nil. The caller holds lease.mu.
 func (x *operation) noteLostTime(i int, a *answer) *timeLoss {
 	l, p := x.lease, &x.lease.on[i]
 	tellsTimeLeft := a.Timed && a.vote == round.Granted

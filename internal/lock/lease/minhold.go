@@ -13,7 +13,6 @@ import (
 // A release within MinHold leaves a hold: a value that marks the job as finished. The process may exit right after
 // the release, so the hold goes to every node, and then survives the restart of a minority without a restore.
 
-// holdToken returns the token of the hold.
 func (l *Lease) holdToken() string {
 	return wire.Released(cmp.Or(wire.OwnerOf(l.Token()), "redlock"), l.Token())
 }
@@ -59,7 +58,7 @@ func (l *Lease) planEndOfHold() {
 	})
 }
 
-// oweHold enters the hold in the ledger of node i. The caller holds l.mu.
+// oweHold records the hold as a debt, which node i is sent in the background. The caller holds l.mu.
 func (l *Lease) oweHold(i int, owed debt) {
 	d := node.Debt{Hold: &healing{lease: l, node: i, owed: true}, Expires: l.minHoldEnd()}
 	if owed == holdAgain {

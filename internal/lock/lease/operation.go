@@ -98,7 +98,7 @@ func (x *operation) withheld(i int) (why error) {
 	l, g := x.lease, x.lease.nodes.Guard
 	request := guard.Request{TTL: x.ttl, MinHold: l.minHold, Key: l.keyName(0)}
 	switch {
-	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so age does not matter
+	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so earlier restarts do not matter
 		why = errRestartedInCall
 	case x.cmd.op == OpAcquire && g.Withheld(i, request, x.round.Start()) != nil:
 		// The first check uses the start of the round, so that the clock is not read for nodes that are old enough.
@@ -131,7 +131,7 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 		a.err = errUnidentified
 	case x.round.IsStale(i): // a restart may have been noticed since the call left
 		a.err = x.withheld(i)
-	case x.lease.nodes.Node(i).IsCluster(): // this very reply may have cost the key's slot its date
+	case x.lease.nodes.Node(i).IsCluster(): // this very reply may have shown that the key's slot may lack keys
 		a.err = x.withheld(i)
 	}
 	if a.err != nil {
@@ -168,8 +168,8 @@ const (
 	restartTime = 10 * time.Millisecond
 
 	// loneVoteTime replaces restartTime if there is only one node, because then no vote comes later. A restart after
-	// the vote is no worse than a restart after the lock was granted, provided that the holder asks the node again as
-	// early as it would if it had held the lock since the vote.
+	// the vote is no worse than a restart while the lock is held, provided that it is noticed as quickly. So the limit is
+	// the interval at which a holder checks the node for restarts.
 	loneVoteTime = node.WatchedPeriod
 )
 
@@ -203,7 +203,6 @@ func (x *operation) failure() *Failure {
 	return f
 }
 
-// userError converts a failure into the error that users get.
 func (l *Lease) userError(f *Failure) error { return l.table.cfg.Error(l.Keys(), f) }
 
 // retire ends the caller's use of a closed round. The round goes back to its pool once all its calls have ended.

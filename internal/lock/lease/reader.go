@@ -16,7 +16,6 @@ import (
 // so all its commands call the share script. Second, only the gate knows that a writer waits, so the gate has a veto
 // over the other nodes.
 
-// share returns the wire.Share that builds the commands of a reader.
 func (l *Lease) share() wire.Share {
 	return wire.Share{Script: l.table.cfg.Scripts.Share, Key: l.storedKey(0), Token: l.Token()}
 }

@@ -89,7 +89,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 		return l.newDeletion(keepCmd, NoGate, now), h
 	}
 	l.end(freed, cause)
-	l.stage = freed // end does not set the stage of a lease that had already ended
+	l.stage = freed // [Lease.end] does not set the stage of a lease that had already ended
 	if len(l.keys) > 1 {
 		return l.newDeletion(releaseCmd, NoGate, now), h
 	}
@@ -109,14 +109,14 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 	d.runWithChecks(by)
 	for d.shouldRepeat(by) && !l.repeats {
 		l.mu.Lock()
-		if l.holdMayBeOver(l.nodes.Now()) { // a node without the key no longer counts against the lease
+		if l.holdMayBeOver(l.nodes.Now()) { // the hold may have expired, so a missing key no longer shows a loss
 			l.endHold()
 		}
 		cmd := recheckCmd
 		if l.stage == kept {
 			cmd = keepCmd
 		}
-		d = l.newDeletion(cmd, NoGate, l.nodes.Now()) // a gate that has not answered is owed the wake-up
+		d = l.newDeletion(cmd, NoGate, l.nodes.Now()) // if the gate has missed the first round, its debt wakes the waiter
 		l.mu.Unlock()
 		d.round.Run(context.Background(), by)
 	}
@@ -132,10 +132,10 @@ type deletion struct {
 	operation
 	gate     int       // the node on which the release also wakes the next waiter, or NoGate
 	leaves   string    // the entry that the release takes off the waiting list; "" for none
-	wake     wire.Wake // if the lease was held, the next waiter is woken even if the gate has another token
+	wake     wire.Wake // WakeAlways if the lease was still valid at its release, and otherwise WakeIfFree
 	handover *handover // waits for the answer of the gate; may be nil
 
-	checks []*runCheck // guarded by lease.mu
+	checks []*runCheck // the checks for a restart that delay votes of this round; guarded by lease.mu
 }
 
 // newDeletion makes a round that goes to the gate, to the nodes that may have the token, and to the nodes that have
@@ -145,7 +145,7 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 	if d == nil {
 		d = new(deletion)
 	}
-	*d = deletion{operation: operation{round: d.round, pool: &l.table.deletions}, gate: gate} // the round keeps its memory
+	*d = deletion{operation: operation{round: d.round, pool: &l.table.deletions}, gate: gate} // reuses the round's buffers
 	d.begin(l, d, cmd, now, 0)
 	switch {
 	case cmd == keepCmd:
@@ -194,7 +194,7 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	return cmd, true
 }
 
-// Answer takes the answer of a node.
+// Answer counts the vote of a node, after a [runCheck] if an unnoticed restart could explain a missing token.
 func (d *deletion) Answer(c *node.Call, from node.Answer) {
 	i := int(c.Index)
 	reply := d.read(i, d.cmd, &from)

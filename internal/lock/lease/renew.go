@@ -26,10 +26,10 @@ type Renewal struct {
 	Err     error
 }
 
-// renewalState is what a lease knows of its renewals.
+// renewalState is what a lease knows of its renewals. Lease.mu guards all fields except position.
 type renewalState struct {
 	auto     bool          // the lease is renewed automatically; never changes after Init
-	final    bool          // the last renewal lasts until the end of MaxHold
+	final    bool          // the latest renewal lasts until the end of MaxHold, so no more are planned
 	queued   bool          // an automatic renewal is due, and waits for the pacer
 	running  bool          // a renewal is under way; renewals of one lease do not overlap
 	position int32         // the lease's position in the pacer's queue; only the pacer uses this field
@@ -142,7 +142,7 @@ func (l *Lease) newRenewal(ttl time.Duration) *extension {
 	}
 	l.longest = max(l.longest, ttl)
 	l.renewal.final = false
-	// A node may set the shorter TTL before its answer arrives, so until is shortened before the round is sent.
+	// A node may set the shorter TTL before its answer arrives, so l.until is moved before the round is sent.
 	l.until = clock.Earlier(l.until, l.table.cfg.Drift.Until(now, ttl))
 	l.setTimer(now)
 	return e
@@ -153,7 +153,7 @@ func (l *Lease) applyRenewal(e *extension) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r, now := &e.round, l.nodes.Now()
-	l.checkTime(now) // a verdict after until is too late
+	l.checkTime(now) // even a won round cannot save a lease whose validity has ended meanwhile
 	if r.Won() {
 		l.checkGaps(mustDecide)
 	} else {
@@ -205,7 +205,7 @@ func (l *Lease) newExtension(cmd *command, start clock.Instant, ttl time.Duratio
 // quorumTTL returns how long a quorum keeps the key after a won round. With a quorum of q, the result is the q-th
 // longest trusted TTL among the nodes that have granted. The caller holds lease.mu.
 func (e *extension) quorumTTL() time.Duration {
-	trusted := make([]time.Duration, 0, 9) // on the stack
+	trusted := make([]time.Duration, 0, 9) // the constant capacity avoids a heap allocation
 	for i, p := range e.lease.on {
 		if e.round.Vote(i) == round.Granted {
 			trusted = append(trusted, p.trustedTTL(e.ttl))

@@ -25,7 +25,7 @@ func (t *Table) watchNodes(on bool) {
 // Restore puts the keys of all leases back on a node that has begun a new run: first the held leases, in the order in
 // which they end, and then the holds that MinHold has left. It works in the background until each lease is restored
 // or over, the node starts again, or the nodes are shut down. A restore is not a renewal: it does not change the
-// until of any lease, and is not a vote.
+// validity of any lease, and is not a vote.
 func (t *Table) Restore(n *nodeset.Node, run int32) {
 	t.spawn(func() { t.restore(n, run) })
 }
@@ -51,8 +51,8 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 	if isOver() {
 		return
 	}
-	// Each held lease gets a first try whatever the node answers, because the lease's gap is judged by the result of
-	// that try.
+	// Each held lease gets a first try whatever the node answers, because [Lease.checkGaps] needs the result of that try
+	// to decide whether the lease is lost.
 	locks, holds := newBacklog(n, run, held), newBacklog(n, run, kept)
 	if missed := locks.tryAll(); len(missed) > 0 {
 		t.spawn(func() { t.endUnrestored(n, run, missed) })
@@ -97,8 +97,8 @@ func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
 	}
 }
 
-// endUnrestored checks the gaps of the leases whose first restore has failed, just before other clients may count the
-// node's vote. The check cannot wait for the next try to restore, since the key can become free at any moment.
+// endUnrestored waits until just before other clients may count the node's vote, and then ends the given leases if a quorum
+// was not restored in time. It cannot wait for the next try to restore, since the key can become free at any moment.
 func (t *Table) endUnrestored(n *nodeset.Node, run int32, leases []*Lease) {
 	for n.Identity().Runs == run {
 		left := t.exposedAt(n.Index).Left(t.nodes.Now()) // exposedAt moves while the node loads its data

@@ -13,7 +13,7 @@ import (
 type Takeover struct {
 	Token     string
 	KeepToken bool // become another handle for Token, instead of replacing Token with the lease's fresh token
-	GateFirst bool // ask the gate before the other nodes, so that one of several callers with Token is ahead
+	GateFirst bool // ask the gate first, so that callers who resume Token at the same time do not split the votes
 }
 
 // Swap is the counterpart of Acquire for a key that is held: it replaces the holder's token on every node that has

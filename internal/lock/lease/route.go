@@ -42,7 +42,7 @@ const (
 	// the whole list, because otherwise each frozen waiter in the list would cost one more reservation.
 	AfterYield
 
-	// Tiebreak ignores turns, like the direct round that has ended in the tie.
+	// Tiebreak is for the round after a tie. It ignores turns, as the [Direct] round that has tied did.
 	Tiebreak
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// maxRunChecks is how often a runCheck asks at most. The first question may find a new run, and the second question
-// is answered after the next greeting.
+// maxRunChecks is how often a runCheck sends INFO at most. If the first reply shows a new run_id, the node is greeted
+// again, and the restart is on record only by the second reply.
 const maxRunChecks = 2
 
 // runCheck asks a node for its run_id after a release has found no token there, before the missing token counts as a

@@ -70,13 +70,13 @@ type Table struct {
 	acquisitions, deletions sync.Pool
 
 	kept      atomic.Int32 // how many leases in the table are released, but within MinHold
-	hasCopies atomic.Bool  // copies has been used, so a release must look for other handles
+	hasCopies atomic.Bool  // other handles may share a lease's token, so a release must look for them; never reset
 
 	mu      sync.Mutex
 	leases  map[string]*Lease  // the leases whose token no other handle has, by token
 	copies  map[entry][]*Lease // the leases whose token other handles may have too, by first key and token
 	watcher *time.Timer        // the latest timer of watchClock, or nil
-	doubted clockDoubt         // the latest doubt about our clock
+	doubted clockDoubt         // lets doubtClock skip lost time that it has already handled
 
 	watchesClock bool // watchClock is scheduled; it clears this field when it finds the table empty
 }
@@ -130,7 +130,7 @@ func (t *Table) All() []*Lease {
 	entries := make([]dated, 0, len(leases))
 	for _, l := range leases {
 		l.mu.Lock()
-		if l.stage != acquiring { // a lease that is still acquiring was removed again, because its votes did not stand
+		if l.stage != acquiring { // skips a lease that [Lease.accept] has added and then removed again
 			entries = append(entries, dated{l, l.until})
 		}
 		l.mu.Unlock()

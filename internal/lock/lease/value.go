@@ -12,8 +12,8 @@ import (
 // late release could free the later lock. So the release of such a token is not repeated, is not entered in a ledger,
 // and is not sent after its timeout. A late rollback could do the same, so an attempt uses a fresh token at first.
 
-// Replace takes the place of Acquire for a lease whose token is the caller's value. won is a lease whose Acquire has
-// succeeded. Replace swaps the token of won for value on the nodes, and takes over the places of won. While
+// Replace is used instead of Acquire for a lease whose token the caller has chosen. The parameter won is another lease,
+// whose Acquire has succeeded. Replace swaps that lease's token for value on the nodes, and takes over its places. While
 // connections break, it repeats its round for up to a node timeout.
 //
 // The caller must call Begin after a success. After a failure the nodes may keep the value for the TTL.

@@ -52,8 +52,8 @@ func (t *Table) doubtful(leases []*Lease, keys []string) (indexes []int) {
 }
 
 // verify asks the nodes how long they really keep each of these leases, and asks again until a quorum has answered.
-// lost is the time that our clock may have lost. Simply subtracting lost from the validity of each lease would let a
-// manual EXPIRE on one key end all other leases.
+// The parameter lost is the time that our clock may have lost. Simply subtracting that time from the validity of each
+// lease would let a manual EXPIRE on one key end all other leases.
 func (t *Table) verify(leases []*Lease, lost time.Duration) {
 	for ; len(leases) > 0 && !t.nodes.IsClosed(); lost = 0 {
 		var group errgroup.Group
@@ -84,7 +84,7 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 		return true
 	}
 	readings, err := l.nodes.InspectAs(l.nodes.Context(), key, l.Token())
-	if err != nil { // closed
+	if err != nil { // the nodes have been shut down
 		return true
 	}
 	until := start.Add(l.keptFor(readings.ByNode, start, believed.Left(start), lost))
