@@ -11,13 +11,13 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 )
 
-// Advisers makes the advisers of one Locker. Its fields never change.
+// Advisers creates the [Waiter], [Tie] and [Attempt] values of one Locker. Its fields never change.
 type Advisers struct {
 	Nodes  *nodeset.Set
 	Lines  *waiting.Lines
 	Prefix string // the prefix that is added to every key
 
-	// MaxLinger caps the node timeout where it is the time that rivals get to roll back their attempts.
+	// MaxLinger limits how long an acquire waits for rivals to roll back their attempts; see [Advisers.lingerFor].
 	MaxLinger time.Duration
 }
 
@@ -30,7 +30,7 @@ type Request struct {
 	Outer         Holder // if this reader runs inside another reader of the key, that reader; otherwise nil
 }
 
-// Holder is either a lock, or a ctx that stands for a reader in another process. It has its key as long as Err returns nil.
+// Holder is either a lock, or a ctx that stands for a reader in another process. The key is held while Err returns nil.
 type Holder interface{ Err() error }
 
 // Route says how the first round of an attempt asks the nodes, and what the attempt may do if the gate refuses.
@@ -43,7 +43,7 @@ type Route struct {
 	offersAll bool
 
 	// doubtsGate reports whether a refusal by the gate is worth checking with the other nodes. The field is nil only if
-	// the attempt is direct and its key has no permits.
+	// Way is [lease.Direct] and the key has no permits.
 	doubtsGate func(refusal *lease.Failure) bool
 
 	// checkBy is the deadline for checking the gate's refusal with the other nodes. If checkBy is zero, only the usual
@@ -74,7 +74,7 @@ type Attempt struct {
 	keys []string         // the keys as the nodes store them
 	by   nodeset.Deadline // when the check must end
 
-	// These belong to the search for a permit (search.go).
+	// These fields belong to the search for a permit (search.go).
 	surveyed bool // this attempt has already asked all nodes which permits are free
 
 	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
@@ -86,8 +86,8 @@ type Attempt struct {
 	refused []int
 }
 
-// NewAttempt returns the adviser for an attempt that begins by via, and the route of its first round. keys are as the nodes
-// have them, and a reader needs none. For a reader it may first survey the nodes, for a node timeout at most.
+// NewAttempt returns the adviser for an attempt, and the route of the first round, which it derives from via. keys include
+// the prefix, and are ignored for a reader. For a reader, NewAttempt may first survey the nodes for up to a node timeout.
 func (a *Advisers) NewAttempt(ctx context.Context, q Request, keys []string, via Route) (Attempt, lease.Route) {
 	t := Attempt{advisers: a, request: q, via: via, keys: keys}
 	switch {
@@ -98,12 +98,12 @@ func (a *Advisers) NewAttempt(ctx context.Context, q Request, keys []string, via
 		t.beginSearch()
 	default:
 		t.limitChecks()
-		t.via.Permits = nil // a notice names permit 0, which is the key itself
+		t.via.Permits = nil // a wake-up names permit 0 even for a plain lock, which has no permits to choose from
 	}
 	return t, t.via.Route
 }
 
-// Next returns the route of the round after one that has failed, or else the failure that ends the attempt.
+// Next takes the failure of a round. It returns the route of the next round, or else the failure that ends the attempt.
 func (t *Attempt) Next(ctx context.Context, f *lease.Failure) (_ lease.Route, final *lease.Failure) {
 	switch {
 	case t.request.Shared:

@@ -19,7 +19,7 @@ func (t *Attempt) beginReading(ctx context.Context) {
 	via.Places = nil // a reader's lock does not keep its place in the line, which the next readers need
 	writer := t.advisers.Lines.Writer(t.readKey)
 	if via.Way == lease.Direct {
-		// Not ConnectedGate, or a process that has just started would often miss the veto.
+		// ConnectedGate would skip a gate that is still connecting, so a new process would often miss the veto.
 		via.Gate = nodes.Gate(t.readKey, nodes.Now())
 		via.Way = lease.GateFirst
 		if writer == waiting.NoWriter {

@@ -28,7 +28,7 @@ func (t *Attempt) beginSearch() {
 	}
 	switch {
 	case t.via.Way == lease.OnItsTurn:
-		// The gate has named the permit.
+		// The gate's wake-up has named the permit, which is already in t.via.Permits.
 	case t.request.Permits > sampleSize && !t.via.offersAll:
 		t.via.Permits = withFirst(t.sample(), t.via.Permits)
 	default:

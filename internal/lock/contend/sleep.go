@@ -88,7 +88,7 @@ func (w *Waiter) mayFollow(f *lease.Failure) bool {
 	if w.polls || w.gate == lease.NoGate || !f.Denied {
 		return false
 	}
-	lostTurnElsewhere := w.way == lease.OnItsTurn && !f.RefusedAtGate() // then the caller must enter the list again
+	lostTurnElsewhere := w.way == lease.OnItsTurn && !f.RefusedAtGate() // the turn removed the caller from the waiting list
 	return !lostTurnElsewhere
 }
 
@@ -192,7 +192,7 @@ func (w *Waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	}
 }
 
-// announce tells of a stretch of waiting.
+// announce calls [Events.Waiting] with the planned delay d and the name of the gate.
 func (w *Waiter) announce(d time.Duration, gate int) {
 	name := ""
 	if gate != lease.NoGate {

@@ -16,7 +16,7 @@ import (
 // so the callers look for a holder before each attempt. The gate of a tie is the voter with the largest run_id, so
 // callers agree on it whatever names they have for the nodes.
 
-// Tie plans the attempts after one that has split the votes. Only the goroutine of the call uses it.
+// Tie plans the attempts that follow a split vote. Only the goroutine of the call uses it.
 type Tie struct {
 	advisers *Advisers
 	request  Request
@@ -30,8 +30,8 @@ func (a *Advisers) NewTie(q Request, f *lease.Failure) Tie {
 	return Tie{advisers: a, request: q, trip: f.RoundTime, end: a.Nodes.Now().Add(a.lingerFor(q.TTL))}
 }
 
-// Next returns the route of the attempt after one that has failed. It returns the failure that ends the call instead if
-// it finds a holder, if the attempt has failed for another reason than a tie, or if time has run out.
+// Next takes the failure of an attempt, and returns the route of the next attempt. It returns the failure that ends the call
+// instead if it finds a holder, if the attempt has failed for a reason other than a tie, or if time has run out.
 func (t *Tie) Next(ctx context.Context, f *lease.Failure) (_ Route, final *lease.Failure) {
 	nodes, q, try := t.advisers.Nodes, &t.request, t.tries
 	t.tries++

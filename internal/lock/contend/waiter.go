@@ -46,8 +46,7 @@ import (
 //	               └──────────┘      └───────────┘
 //	     wakes, and another caller has its place for one of several keys
 //
-// A sleep may have zero length. The call can end in any state: when its time to wait is over, when ctx ends, or on
-// Close.
+// A sleep may have zero length. The call can end in any state: when its time to wait is over, when ctx ends, or on Close.
 type waiterState uint8
 
 const (
@@ -75,7 +74,7 @@ type Waiter struct {
 	last       *lease.Failure // what the call would fail with now; nil before the first attempt or wait
 	way        lease.Way      // how the latest attempt asked the nodes
 	polls      bool           // whether the latest attempt polled the gate, for the line or for several keys
-	trustsGate bool           // true until an attempt is direct, or calls doubtsGate while polling
+	trustsGate bool           // true until an attempt uses lease.Direct, or calls [Waiter.doubtsGate] while polling
 	tiedAt     clock.Instant  // when an attempt last ended in a tie; zero if no attempt has
 
 	// These fields are for Trace and OnWait (sleep.go).
@@ -91,12 +90,12 @@ type Events interface {
 	// follows a poller. gate is the name of the node at which the caller listens, or "".
 	Waiting(attempts int, delay time.Duration, gate string)
 
-	// Report is called with the reason for waiting, but only if the waiter was made with reports.
+	// Report is called with the reason for waiting, but only if the reports argument of [Advisers.NewWaiter] was true.
 	Report(reason *lease.Failure)
 }
 
-// NewWaiter returns the adviser for a call that waits at this pace. keys are as the nodes have them. The call must end with
-// Won, or with a failure from Next.
+// NewWaiter returns the adviser for a call that waits. pace sets its delays and its wait limit, and keys include the prefix.
+// The call must end with [Waiter.Won], or with a failure from [Waiter.Next].
 func (a *Advisers) NewWaiter(
 	ctx context.Context, q Request, keys []string, pace waiting.Pace, events Events, reports bool,
 ) Waiter {
@@ -157,7 +156,7 @@ func (w *Waiter) Won(isStoredOn func(node int) bool) {
 		w.caller.List.Admit()
 	}
 	w.listenAt(lease.NoGate)
-	if w.request.Shared { // any other lock keeps the caller's places
+	if w.request.Shared { // a reader frees its place now, whereas a writer's places have passed to its lock
 		w.advisers.Lines.Quit(&w.caller)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // A Record keeps at least this many of the latest tokens, and at most twice as many. Age is no reason to forget a token,
 // because the command that stores it can arrive at any time.
 const (
-	keptOfJobs   = 1 << 16 // equals the number of missed releases that are kept for a node
+	keptOfJobs   = 1 << 16 // equals maxDebts in package node, because each release that is still owed may leave a dead token
 	keptOfOthers = 1 << 8
 )
 
@@ -24,12 +24,12 @@ type Record struct {
 	epoch        clock.Instant // the instant from which the stored times count; the first Add sets it
 }
 
-// generations maps the hash of a token to the time from the epoch until the token counts as dead.
+// generations maps a token's hash to the time from Record.epoch until the token is dead. When young is full, it replaces old.
 type generations struct{ young, old map[uint64]time.Duration }
 
 var seed = maphash.MakeSeed()
 
-// Add records that token is dead from the given instant on.
+// Add records that token is dead from the given instant on. ofJob says whether the token belongs to a scheduled job.
 func (r *Record) Add(token string, from clock.Instant, ofJob bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

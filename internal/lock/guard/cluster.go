@@ -10,11 +10,11 @@ import (
 
 const (
 	// rejoinDelay is how long a primary of a Redis Cluster refuses commands with keys after it has loaded its data. A
-	// holder cannot restore its keys meanwhile, and through a wrapper it cannot even see the restart.
+	// holder cannot restore its keys meanwhile, and through a wrapped go-redis client it cannot even see the restart.
 	rejoinDelay = 2 * time.Second
 
-	// longestLoad limits the loads that holders and rivals allow for, so that a failover to an old server costs no
-	// rejoinDelay.
+	// longestLoad is the longest time that a server is assumed to spend loading its data. Without this limit, a server of
+	// any age might have just finished loading, and a failover to an old server would cost a rejoinDelay too.
 	longestLoad = 5 * time.Minute
 )
 
@@ -26,20 +26,21 @@ func (s Info) rejoinTime() time.Duration {
 	return 0
 }
 
-// allowForRejoin sets the holders' deadlines on a new run of a Cluster, which was asked for info at sent. load may be nil.
+// allowForRejoin adjusts the holders' deadlines, n.Exposed and n.RestoreBy, for a new run of a Cluster. sent is when INFO
+// was sent. load is nil unless a primary has just loaded its data.
 //
-// While the youngest primary refuses keys, holders have rejoinDelay and the Grace from the earliest instant at which it can
-// have loaded its data, less an allowance each for our clock and a rival's. No rival counts its vote before then:
+// While the youngest primary refuses keys, holders get rejoinDelay plus [Grace] from the earliest instant at which it can have
+// finished loading, less the drift of our clock and of a rival's clock. No rival counts the Cluster's vote before then:
 //
-//   - One that has met the former run waits for a TTL, unless it has GuardBrief, with which it acts like a new one.
-//   - A new one that finds the primary refusing keys waits for both times. If it finds it serving, as a wrapper usually
-//     does, rejoinDelay is over, and it waits for the Grace. A primary that is still loading has no vote.
-//   - One that cannot find out, because it has a plain URL or no right to the greeting's key, waits for both (MayRejoin).
-//     So does one that finds the primary serving only reads. Versions from before 0.1.0 wait only for the Grace in these
-//     cases, so docs/upgrading.md has a step for them.
+//   - A rival that has met the former run waits for a TTL. With GuardBrief, it acts like a new rival instead.
+//   - A new rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys, as a wrapped
+//     client usually finds, rejoinDelay is over, and the rival waits for Grace. A primary that is still loading has no vote.
+//   - A rival that cannot tell, because it has a non-Cluster URL or may not access the key that the greeting tries, waits for
+//     rejoinDelay plus Grace (Info.MayRejoin). So does a rival that finds the primary serving only reads. Versions of redlock
+//     before 0.1.0 wait only for Grace in these cases, so docs/upgrading.md has a step for them.
 //
-// A rival tries only the primary that looks youngest to it. If that may be another one than has loaded data, the rival's
-// Grace can end as soon as the latter serves keys, so the holders there must have stopped by then.
+// A rival tests only the primary that looks youngest to it. If a different primary has loaded data, the rival's Grace can end
+// as soon as that primary serves keys. So unless load.IsEvident rules this out, holders must have stopped by then.
 func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, load *slotdate.Load) {
 	loaded := sent.Add(-info.AtMost)
 	if load != nil {
@@ -55,8 +56,8 @@ func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, lo
 	}
 }
 
-// endsFirstContact reports whether a reply to INFO only adds primaries of a cluster that were too slow for the first
-// one, and have not started since. That is not a failover, so the uptime tells the node's age, as it did then.
+// endsFirstContact reports whether s only adds primaries of a Cluster that were too slow for the first INFO, and have not
+// restarted since. Such a change is not a failover, so the uptime still gives the node's age.
 func (n *Identity) endsFirstContact(s Info, now clock.Instant) bool {
 	return n.Runs == 1 && wire.Completes(n.runID, s.RunID) && now.Add(-s.AtLeast).Since(n.met) <= 0
 }
@@ -66,16 +67,16 @@ const (
 	// TTL may be shorter.
 	maxLead = 100 * time.Millisecond
 
-	// proofTime is how long after a failover the callers of that shard wait for its proof instead of being refused.
-	// Otherwise the call by which a Locker finds the failover would always fail.
+	// proofTime is how long the callers of a shard wait for proof that its failover has lost no keys, instead of being
+	// refused. Otherwise the call by which a Locker finds the failover would always fail.
 	proofTime = 100 * time.Millisecond
 )
 
-// Slots returns the dates of a node's slots, which the node must keep if it is a Cluster.
+// Slots returns the record of when each slot of a node may last have lost keys. A node that is a Cluster must update it.
 func (g *Guard) Slots(node int) *slotdate.Book { return &g.slots[node] }
 
-// pause returns how long a node, whose identity is n, has no vote on r; 0 or less if it has one. A Cluster has a vote
-// if either the rule of age or the date of the key's slot allows it.
+// pause returns how much longer the node with identity n has no vote on r, or 0 or less if it can vote. A Cluster can vote
+// if it is old enough, or if the key's slot has lost no keys for long enough ([Guard.dateOf]).
 func (g *Guard) pause(node int, n *Identity, r Request, now clock.Instant) time.Duration {
 	left := max(g.votesIn(n, r, now), g.settlesIn(n, r, now))
 	if left <= 0 {
@@ -87,7 +88,7 @@ func (g *Guard) pause(node int, n *Identity, r Request, now clock.Instant) time.
 	return left
 }
 
-// HasKept reports whether a node is a Cluster that is known to have a lock that it stored so long ago, whatever has
+// HasKept reports whether a node is a Cluster that is known to still have a lock stored storedAgo before now, whatever has
 // happened to its primaries since. The holder of such a lock may go on without a restore: other clients may count the
 // Cluster's vote at once, but that vote is a refusal. The answer holds for the run that the node had before the call.
 func (g *Guard) HasKept(node int, r Request, storedAgo time.Duration, now clock.Instant) bool {
@@ -95,7 +96,7 @@ func (g *Guard) HasKept(node int, r Request, storedAgo time.Duration, now clock.
 	return ok && storedAgo < now.Ago(date)
 }
 
-// dateOf returns the date of the slot of r, if the node is a Cluster and has one.
+// dateOf returns the instant since which the slot of r has lost no keys. ok is false unless the node is a Cluster that knows it.
 func (g *Guard) dateOf(node int, r Request) (date clock.Instant, ok bool) {
 	if !g.hasDates(node, r) {
 		return date, false
@@ -104,7 +105,7 @@ func (g *Guard) dateOf(node int, r Request) (date clock.Instant, ok bool) {
 	return g.slots[node].Date(g.slotOf(r), tolerance)
 }
 
-// proofDue returns until when r should wait for the proof of a failover. The result is long ago if none is awaited.
+// proofDue returns until when r should wait for proof that a failover has lost no keys, or zero if no proof is pending.
 func (g *Guard) proofDue(node int, r Request) (due clock.Instant) {
 	if g.hasDates(node, r) {
 		if seen, ok := g.slots[node].UnprovedSince(g.slotOf(r)); ok {
@@ -116,5 +117,5 @@ func (g *Guard) proofDue(node int, r Request) (due clock.Instant) {
 
 func (g *Guard) hasDates(node int, r Request) bool { return r.Key != "" && g.slots[node].HasDates() }
 
-// slotOf returns the slot of a lock. A Cluster keeps all its keys, permits and side keys there.
+// slotOf returns the Cluster slot that has all keys of a lock, including its permits and its waiting list.
 func (g *Guard) slotOf(r Request) int { return wire.Slot(g.Prefix + r.Key) }

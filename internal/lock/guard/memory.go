@@ -9,14 +9,14 @@ import (
 // maxRemembered bounds a [Memory], which forgets all runs when it is full.
 const maxRemembered = 1024
 
-// Memory tells guards since when a run of a server has taken commands, if an earlier guard has met it. A server does
-// not tell that, so each new guard would otherwise wait for the Grace again. It is safe for concurrent use.
+// Memory lets guards share the instant since which each run of a server has accepted commands. A server does not report
+// that instant, so each new guard would otherwise wait for [Grace] again. A Memory is safe for concurrent use.
 type Memory struct {
 	mu    sync.Mutex
 	ready map[string]clock.Instant // for each run_id, since when that run has taken commands; guarded by mu
 }
 
-// earliest notes that a run takes commands from ready on at the latest, and returns the earliest such instant so far.
+// earliest records that a run accepts commands by the instant ready, and returns the earliest instant recorded for the run.
 func (m *Memory) earliest(runID string, ready clock.Instant) clock.Instant {
 	m.mu.Lock()
 	defer m.mu.Unlock()

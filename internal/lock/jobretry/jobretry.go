@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// ErrHasRun is in the ErrHeld of a job whose hold was found while the restart guard prevented a quorum, and so perhaps
-// on one node only.
+// ErrHasRun is wrapped together with ErrHeld if a job finds the hold of an earlier run while the restart guard prevents a
+// quorum. The hold may then have been seen on only one node.
 var ErrHasRun = errors.New("a node shows that the job has run")
 
-// patience is how long a job retries while nothing tells when the obstacle will go.
+// patience is how long a job retries if it cannot tell when the outage will end.
 const patience = 10 * time.Second
 
 // Limit returns for how long a job with this hold retries. guardEnds is when the restart guard will allow a quorum, or
@@ -25,9 +25,10 @@ func Limit(hold, guardEnds time.Duration) time.Duration {
 	return min(guardEnds+patience, hold/4)
 }
 
-// Call is a TryAcquireAll with MinHold that retries an outage as with Scheduled, but judges refusals itself.
+// Call makes a TryAcquireAll with MinHold retry during an outage, as Scheduled does. The command passes it to seam.AsJob.
 type Call struct {
-	// Late is the time since the job's start, which is taken off the hold. The call adds that of its retries.
+	// Late is how long after the job's start the latest attempt began; the hold is shortened by that much. The command sets
+	// Late for the first attempt, and TryAcquireAll updates it before returning.
 	Late time.Duration
 
 	// IsOutage reports whether an ErrHeld may be the result of an outage, and should be retried too.

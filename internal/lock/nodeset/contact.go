@@ -31,7 +31,7 @@ func (s *Set) AwaitContact(ctx context.Context, r guard.Request, begin clock.Ins
 	return Contact{deadline: by, connecting: s.awaitConnected(ctx, r, s.Quorum, by)}
 }
 
-// awaitConnected waits until the number of nodes that can vote reaches enough, a quorum is out of reach, or the
+// awaitConnected waits until the given number of nodes (enough) can vote, a quorum is out of reach, or the
 // deadline has passed. It returns the nodes that are still connecting. A node that is too young to vote counts neither
 // as a voter nor as down, because its vote depends on the age of the other nodes.
 func (s *Set) awaitConnected(ctx context.Context, r guard.Request, enough int, by Deadline) []int {

@@ -10,7 +10,7 @@ import (
 
 // Deadline is the end of a timeout. All rounds that repeat a command share the same Deadline.
 type Deadline struct {
-	At      time.Duration // when the timeout ends, by Set.Pulse
+	At      time.Duration // when the timeout ends, as a reading of Set.Pulse
 	Timeout time.Duration // the full length of the timeout
 }
 
@@ -19,8 +19,8 @@ type TimeoutError time.Duration
 
 func (e TimeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
 
-// Deadline returns the end of a timeout that begins at now. The caller must hold the Pulse for as long as it
-// uses the Deadline.
+// Deadline returns the end of a timeout that begins at now. The caller must keep the pulse running with Pulse.Hold for as
+// long as it uses the Deadline.
 func (s *Set) Deadline(now clock.Instant, timeout time.Duration) Deadline {
 	return Deadline{At: s.Pulse.At(now) + timeout, Timeout: timeout}
 }

@@ -70,8 +70,8 @@ func (r Readings) Answered() (n int) {
 // Inspect asks all nodes who holds the keys, and waits for the answers until the timeout. It returns one Readings for
 // each key, or ctx.Err() if ctx ends first.
 //
-// If enough is not nil, it is called after each answer, with the index of the answer's key as latest, and Inspect
-// returns as soon as enough returns true. Only if enough is not nil does Shutdown also end the wait, with ErrClosed.
+// The callback enough may be nil. Otherwise Inspect calls it after each answer, with latest set to the index of the answer's
+// key, and returns as soon as the callback returns true. With a callback, Shutdown also ends the wait, with ErrClosed.
 func (s *Set) Inspect(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(all []Readings, latest int) bool,
 ) ([]Readings, error) {
@@ -124,9 +124,8 @@ type questions[T any] struct {
 	record           func(command, node int, answer T) (enough bool) // stores an answer, on the caller's goroutine
 }
 
-// ask sends the commands, and returns nil when all answers are recorded, when record reports that it has enough, or at
-// the timeout. It returns ctx.Err() if ctx ends first, and ErrClosed if endsWithShutdown is set and Shutdown comes
-// first.
+// ask sends the commands, and returns nil when all answers are recorded, when q.record returns true, or at the timeout.
+// It returns ctx.Err() if ctx ends first, and ErrClosed if q.endsWithShutdown is set and Shutdown comes first.
 func (q questions[T]) ask(ctx context.Context, s *Set) error {
 	type arrival struct {
 		command, node int
@@ -168,8 +167,8 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 
 // query queues a question, and reports whether the node accepted it. It calls onReply once, with the reply or an error.
 //
-// If the connection breaks, query sends the question again, until a node timeout has passed after since, which is a
-// reading of the pulse. onReply is then called with repeated set, because the node may also run an earlier copy of the
+// If the connection breaks, query sends the question again, for up to a node timeout from the pulse reading in the argument
+// since. onReply is then called with repeated set, because the node may also run an earlier copy of the
 // question, before or after the copy that it has answered.
 func (n *Node) query(
 	args []any, since time.Duration, onReply func(reply wire.Value, repeated bool, err error),

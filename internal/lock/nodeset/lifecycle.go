@@ -27,8 +27,7 @@ func (s *Set) Err(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Enter begins a call that AwaitCalls waits for, and that must end with Leave. After Shutdown it returns
-// false instead.
+// Enter begins a call that AwaitCalls waits for, and that must end with Leave. After Shutdown it returns false instead.
 func (s *Set) Enter() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,8 +59,8 @@ func (s *Set) Go(f func() error) bool {
 	return true
 }
 
-// Shutdown refuses new calls and ends Context. The nodes take commands until Stop. Only the first call
-// returns true.
+// Shutdown refuses new calls and cancels [Set.Context]. The nodes accept commands until [Set.Stop]. Only the first call
+// of Shutdown returns true.
 func (s *Set) Shutdown() (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +84,7 @@ func (s *Set) AwaitCalls(limit time.Duration) {
 
 // Stop must be called after Shutdown. It lets the workers send what is queued or owed, waits up to limit for them, and
 // closes the connections. The error names the nodes whose client is still busy by then. If the workers have
-// exited, Stop also waits for the goroutines of Go, which must end with Context.
+// exited, Stop also waits for the goroutines started by [Set.Go], which must return when [Set.Context] ends.
 func (s *Set) Stop(limit time.Duration) error {
 	for _, n := range s.nodes {
 		n.Stop()

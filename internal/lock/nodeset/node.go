@@ -35,7 +35,7 @@ type lostTime struct {
 // IsDown reports whether the node cannot be reached.
 func (n *Node) IsDown() bool { return n.Stats().Fault != nil }
 
-// Err returns why the node is unreachable or useless, and nil if it is up.
+// Err returns why the node is unreachable, refuses commands or duplicates another node, and otherwise nil.
 func (n *Node) Err() error {
 	s := n.Stats()
 	return cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
@@ -68,7 +68,8 @@ func (n *Node) LostTime() time.Duration {
 	return 0
 }
 
-// newNode creates node i and its listener, but starts neither. As a method, it would lead from a Locker to go-redis.
+// newNode creates node i and its listener, but starts neither. It is not a method of Set, because the compiler could then
+// reach the client type of go-redis from a Locker, which slows the build of every package that uses a Locker.
 func newNode(s *Set, i int, e transport.Endpoint) *Node {
 	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{

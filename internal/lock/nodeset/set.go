@@ -33,7 +33,7 @@ type Config struct {
 // Hooks report what happens to one node. Each is called on the goroutine of the event, without a mutex held. Only Paid
 // and Sent may be nil. Refusing, Duplicate and NoSentinel are called again with a nil error when the condition ends.
 type Hooks struct {
-	transport.Hooks // except Met and Introduced, which the Set handles itself
+	transport.Hooks // the Set overwrites the hooks Met and Introduced with its own functions
 
 	Started   func(run int32) // the node has told its first run_id, or a new one; run counts the run_ids
 	Duplicate func(err error) // the node leads to the same server as another node
@@ -84,7 +84,7 @@ func newGuard(cfg Config, endpoints []transport.Endpoint) *guard.Guard {
 	var opaque []int
 	for i, e := range endpoints {
 		names[i] = e.Name
-		if e.MayFailOver() { // a new primary that has just started is not part of a common start
+		if e.MayFailOver() { // a newly started primary must not count as a node that was started together with the others
 			opaque = append(opaque, i)
 		}
 	}

@@ -26,9 +26,9 @@ func (v *Survey) Count(k int, holder wire.Holder) (n int) {
 	return n
 }
 
-// Survey asks all nodes who holds the keys, with one command for each node. It calls enough after each answer, and
-// returns when enough returns true, when all nodes have answered, or at the timeout. It returns ctx.Err() if ctx ends
-// the wait, and ErrClosed if Shutdown does.
+// Survey asks all nodes who holds the keys, with one command for each node. It runs the callback enough after each answer,
+// and returns when the callback returns true, when all nodes have answered, or at the timeout. It returns ctx.Err() if ctx
+// ends the wait, and ErrClosed if Shutdown does.
 func (s *Set) Survey(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(*Survey) bool,
 ) (*Survey, error) {
@@ -78,7 +78,7 @@ func (s *Set) AreHeld(ctx context.Context, keys []string, except wire.Holder, ti
 	return held
 }
 
-// agreeing returns how many nodes have the most common token of key k, ignoring the holder except.
+// agreeing returns how many nodes have the most common token of key k. The holder given as except is ignored.
 func (v *Survey) agreeing(k int, except wire.Holder) (most int) {
 	for _, holders := range v.Holders {
 		if holders != nil && holders[k] != wire.Free && holders[k] != except {

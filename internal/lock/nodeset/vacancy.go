@@ -15,12 +15,12 @@ type Vacancies struct {
 	width    int         // the number of keys in each permit
 	first    map[int]int // for each permit, the index of its first key in the survey
 	withheld []error     // why each node has no vote; nil for a node that has a vote
-	free     []int       // the permits that are free on a quorum; count rewrites the list
+	free     []int       // the permits that are free on a quorum; [Vacancies.count] rewrites the list
 }
 
 // FindVacancies surveys the given permits of the keys. It returns once a permit is known to be free or the pending
 // nodes can no longer change the outcome, and at the latest after the timeout of a round. Within that timeout it also
-// waits for the answer of the node gate, unless gate is negative. It returns ctx.Err() if ctx ends the wait, and
+// waits for the node whose index is gate, unless gate is negative. It returns ctx.Err() if ctx ends the wait, and
 // ErrClosed if Shutdown does.
 func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r guard.Request, gate int) (*Vacancies, error) {
 	v := &Vacancies{width: len(keys), first: make(map[int]int, len(permits)), withheld: make([]error, len(s.nodes))}

@@ -80,9 +80,9 @@ type waiter struct {
 	goal  goal
 	woken chan struct{} // has capacity 1, so that a wake-up neither blocks nor gets lost
 	timer *time.Timer
-	due   time.Duration // when the timer fires, by the pulse; 0 once it has fired
+	due   time.Duration // the pulse reading at which the timer fires; 0 once it has fired
 
-	wakeEarly func() // the method wake, stored once because a method value is allocated on each use
+	wakeEarly func() // [waiter.wake], stored once because a method value is allocated on each use
 }
 
 func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
@@ -99,7 +99,7 @@ func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 	defer r.mu.Unlock()
 	for !r.reached(g) {
 		now := p.Now()
-		if now >= by.At { // not Set.Left, because some rounds outlast the shutdown
+		if now >= by.At { // Set.Left would return 0 after Shutdown, but a round with MustArrive must keep waiting
 			return
 		}
 		r.waiter = w
@@ -116,10 +116,10 @@ func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 	}
 }
 
-// wakeBy makes sure that the timer fires no later than the deadline. now is by the pulse.
+// wakeBy makes sure that the timer fires no later than the deadline. now is a reading of the pulse.
 func (w *waiter) wakeBy(by nodeset.Deadline, now time.Duration) {
-	// An overdue timer would fire inside the select in sleep. Under synctest, Go's race detector crashes if several
-	// timers fire that way at once.
+	// An overdue timer would fire inside the select in [Round.sleep]. Under synctest, Go's race detector crashes if
+	// several timers fire that way at once.
 	overdue := w.due <= now
 	if overdue || w.due > by.At {
 		w.due = by.At

@@ -29,8 +29,8 @@ func (r *Round) IsWorthRepeating() bool {
 }
 
 // Stands reports whether a quorum of the grants still counts. A node forgets its vote when it restarts, and a restart
-// ends the node's connections, so a vote counts only while the connection that brought it is open. An opaque node does
-// not show when its connections end, so its grant counts only if trustOpaque is true.
+// ends the node's connections, so a vote counts only while the connection that brought it is open. A node that sends through
+// a go-redis client (Opaque) may lose connections unnoticed, so its grant counts only if trustOpaque is true.
 func (r *Round) Stands(trustOpaque bool) bool {
 	count := 0
 	for i, n := range r.runner.nodes.All() {

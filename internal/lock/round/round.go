@@ -15,7 +15,7 @@ var (
 	ErrNotHeard = errors.New("not heard before the decision")
 )
 
-// ErrStale is the cause with which a caller overrules a won round that no longer Stands.
+// ErrStale is the cause to pass to [Round.Overrule] if a round was won, but [Round.Stands] has become false.
 var ErrStale = errors.New("nodes may have restarted since they voted")
 
 // Runner begins the rounds over one set of nodes. It is safe for concurrent use.
@@ -49,7 +49,7 @@ type Spec struct {
 // change its result.
 type Round struct {
 	runner     *Runner
-	mu         *sync.Mutex // the owner's mutex; this field and its three neighbours are set only by Begin
+	mu         *sync.Mutex // the owner's mutex; only Begin sets runner, mu, start and mustArrive
 	start      clock.Instant
 	mustArrive bool
 

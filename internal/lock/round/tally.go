@@ -56,7 +56,7 @@ func (t Tally) Tied() bool { return t.Granted > 0 && t.Refused > 0 && t.Granted+
 // MayTie reports whether the pending votes of a lost round can still make it Tied.
 func (t Tally) MayTie() bool {
 	voted := t.Granted + t.Refused
-	mayGetGrant := t.Granted > 0 || t.Nodes == 2 // of two nodes, the first refusal decides before any grant
+	mayGetGrant := t.Granted > 0 || t.Nodes == 2 // with two nodes, one refusal decides the round before the grant can arrive
 	mayBeSplit := t.Refused > 0 && mayGetGrant
 	return mayBeSplit && voted < t.Quorum && voted+t.pending() >= t.Quorum
 }

@@ -15,7 +15,7 @@ type Notice struct {
 	Due    clock.Instant
 	Permit int           // the permit to ask for first, or NoPermit
 	Turn   bool          // whether the gate has reserved the permit for this place
-	Ending bool          // whether the permit's hold will be over when an attempt arrives; a turn replaces such a Notice
+	Ending bool          // whether the permit's hold ends before an attempt can arrive; a Notice with Turn overrides this
 	Yields clock.Instant // when another waiter's reservation of the permit ends; zero if there is no reservation
 }
 
@@ -50,14 +50,14 @@ func (s *Lines) Wake(gate int, message string) {
 		}
 	case w.HeldFor > 0:
 		n := Notice{Due: now.Add(w.HeldFor + expiryGrain), Permit: permit}
-		p.pollWithin(w.HeldFor+expiryGrain, now) // this caller may leave before then
+		p.pollWithin(w.HeldFor+expiryGrain, now) // the poller must ask too, because this caller may give up before the hold ends
 		if w.HeldFor <= s.cfg.RoundTrip(gate) {
 			n.Due, n.Ending = now, true
 		}
 		p.post(n)
 	case w.Second:
-		// The second waiter does not need to yield. When the reservation ends, it is first in the list, unless the
-		// first waiter has woken up and entered the list again.
+		// The second waiter's Notice needs no Yields to get ahead. When the reservation ends, that waiter is first in the
+		// list, unless the first waiter has woken up and entered the list again.
 		p.post(Notice{Due: now.Add(wire.ReservationTTL + expiryGrain), Permit: permit})
 	default:
 		p.permit = max(0, permit)

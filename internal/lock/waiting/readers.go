@@ -24,7 +24,7 @@ func NewReader(key string, nested bool) Caller {
 
 type outerReaderKey struct{}
 
-// WithOuterReader marks ctx for a reader that runs inside a reader of another process, as nested commands do.
+// WithOuterReader marks ctx for a reader that runs inside a reader of another process, as in a nested "redlock run".
 func WithOuterReader(ctx context.Context) context.Context {
 	return context.WithValue(ctx, outerReaderKey{}, true)
 }
@@ -81,8 +81,8 @@ func (s *Lines) NoteWriter(key string, where Writer) {
 	s.drop(ln)
 }
 
-// Writer returns what NoteWriter last recorded for key. It returns NoWriter once no caller has been refused or seen
-// waiting in the readers' line for the longest back-off.
+// Writer returns what NoteWriter last recorded for key. It returns NoWriter once the longest backoff delay has passed since
+// a reader of key was last refused or seen waiting.
 func (s *Lines) Writer(key string) Writer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
