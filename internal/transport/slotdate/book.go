@@ -8,25 +8,25 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
-// Book keeps the dates of one Cluster. The zero Book has no dates. Its methods are safe for concurrent use.
+// Book keeps each slot's date: the time since which it has lost no key. The zero Book has no dates. It is safe for concurrent use.
 type Book struct {
 	mu        sync.Mutex    // guards the three fields below
 	dates     *dates        // nil before the first call of Saw, and after Abandon
-	firstLook clock.Instant // the time of that first call, from which every moment counts
+	firstLook clock.Instant // the time of the first call of Saw, from which every [moment] counts
 	abandoned bool
 
-	// LatestLoad is nil unless the latest greeting has found a primary that has just loaded its data.
+	// LatestLoad is nil unless the latest greeting has found a primary that has just loaded its data. Package cluster sets it.
 	LatestLoad atomic.Pointer[Load]
 }
 
-// Load dates the end of a primary's loading, which its uptime does not show.
+// Load tells when a restarted primary has finished loading its data, which its uptime does not show.
 type Load struct {
 	EndedAfter clock.Instant // the primary was still loading at this instant or later
 	IsEvident  bool          // the primary refuses keys and is clearly the youngest, so every client will wait for it
 }
 
-// Saw records a look at the Cluster that has ended before now. It must be called before the restart guard learns of
-// any change that this look has found.
+// Saw updates the dates with the result of a discovery that has ended before now. It must be called before the restart guard
+// learns of any change that this discovery has found.
 func (b *Book) Saw(t Topology, now clock.Instant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -39,7 +39,7 @@ func (b *Book) Saw(t Topology, now clock.Instant) {
 	b.dates = b.dates.next(t, now.Ago(b.firstLook))
 }
 
-// Voted records which run has answered for a slot. If that is not the owner, the slot has no date until the next look.
+// Voted records which run has answered for a slot. If that is not the owner, the slot has no date until the next [Book.Saw].
 // A vote may rely on a date only if Date was called after Voted.
 func (b *Book) Voted(slot int, run string) {
 	b.mu.Lock()
@@ -64,7 +64,8 @@ func (b *Book) HasDates() bool {
 	return b.dates != nil
 }
 
-// Date returns the date of a slot, if it has one. Locks from after the date expire early by at most tolerance.
+// Date returns the time since which a slot has lost no key, if that is known. A failover counts as a loss if the clocks of
+// the new primaries may make keys expire early by more than tolerance.
 func (b *Book) Date(slot int, tolerance time.Duration) (date clock.Instant, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// moment is an instant, counted from the first look at the Cluster.
+// moment is an instant, counted from the first call of [Book.Saw].
 type moment = time.Duration
 
 const (
@@ -21,7 +21,7 @@ type dates struct {
 	owners   []owner
 	ownerOf  [wire.Slots]int16  // an index into owners, or noOwner
 	dateOf   [wire.Slots]moment // for each slot, the moment since which it has lost no key, except in its owner's failovers
-	missedAt moment             // when a look at the Cluster has last found an owner down or gone
+	missedAt moment             // when a discovery has last found an owner down or gone
 }
 
 // owner is a primary as it has last described itself.
@@ -44,8 +44,7 @@ func newDates() *dates {
 	return d
 }
 
-// next returns the dates after a look at the Cluster, which has found t and ended before now. d is nil at the first
-// look. next does not change d.
+// next returns the dates after a discovery that has found t and ended before now. It does not change d, which is nil at first.
 func (d *dates) next(t Topology, now moment) *dates {
 	newDate := now
 	if d == nil {
@@ -83,14 +82,14 @@ func (d *dates) next(t Topology, now moment) *dates {
 	return next
 }
 
-// assign gives a slot to the owner that is appended next.
+// assign gives a slot to the owner that the caller will append to d.owners next.
 func (d *dates) assign(slot int, date moment) {
 	d.ownerOf[slot] = int16(len(d.owners))
 	d.dateOf[slot] = date
 }
 
-// recognize returns the owner for the primary p of t. former is the owner in d whose dates it keeps, which is the
-// same primary or its predecessor in a failover, or else noOwner.
+// recognize returns the owner for the primary p of t. former is the index in d.owners of the owner whose dates p keeps: the
+// same primary, or its predecessor in a failover. If there is neither, former is noOwner.
 func (d *dates) recognize(p Primary, t Topology, now moment) (o owner, former int) {
 	s := p.Server
 	for i, was := range d.owners {
@@ -101,7 +100,7 @@ func (d *dates) recognize(p Primary, t Topology, now moment) (o owner, former in
 			}
 			was.Server = s
 			return was, i
-		case p.Name == was.name && s.Run != was.Run: // a restart, although a snapshot lets it continue its own history
+		case p.Name == was.name && s.Run != was.Run: // p has restarted; after loading a snapshot, it could pass for its own successor
 		case s.continues(was.Server) && t.lacks(was):
 			return was.succeededBy(s, now), i
 		}

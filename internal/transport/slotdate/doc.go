@@ -1,5 +1,5 @@
 // Package slotdate tells which slots of a Redis Cluster may lack keys, so that a change of one primary need not pause
-// the whole Cluster. It talks to no server.
+// the whole Cluster. It talks to no server: its caller reports each look, which is one discovery of the primaries.
 //
 // Each slot has an owner, which is one run of one primary, and a date. The promise is this: the owner has every lock
 // of the slot that was acquired or renewed after the date. Once the date is a TTL ago, the restart guard may therefore
@@ -11,9 +11,9 @@
 //  1. Another run owned the slot. So a slot gets a new date whenever it gets a new owner. The date belongs to the slot
 //     and not to the primary, because a slot can move from a primary that has restarted to an old one.
 //  2. The lock went to a primary that was importing the slot, and then either primary was replaced. The lock got there
-//     by MIGRATE or by an ASK redirection, as did each of its renewals, and the owner counts both. So when any primary
-//     is missing, no date stays earlier than its owner's latest export. A Locker cannot tell when the exports before
-//     its first look took place, and assumes the worst.
+//     by MIGRATE or by an ASK redirection, as did each of its renewals. Both are exports, which the owner's statistics count.
+//     So when any primary is missing, no date stays earlier than its owner's latest export. A Locker cannot tell when the
+//     exports before its first look took place, and assumes the worst.
 //  3. A primary restarted before the first look at the Cluster. So the first date is the latest start of any primary.
 //
 // A failover is an exception to the first rule if it has provably lost nothing (failover.go).

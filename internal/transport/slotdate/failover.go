@@ -24,10 +24,10 @@ const (
 type failover struct {
 	from Server        // the former primary
 	at   moment        // when the successor was first seen
-	lead time.Duration // the most by which the successor's clock is ahead, or unproved
+	lead time.Duration // the most by which the successor's clock is ahead; [unproved] if keys may have been lost
 }
 
-// continues reports whether s has taken up the history of the primary was, with or without its latest writes.
+// continues reports whether s has taken up the replication history of the given primary, with or without its latest writes.
 func (s Server) continues(was Server) bool {
 	return was.history != "" && s.formerHistory == was.history
 }
@@ -42,19 +42,19 @@ func (o owner) succeededBy(s Server, now moment) owner {
 	next.failovers = append(slices.Clone(o.failovers), failover{from: o.Server, at: now, lead: unproved})
 	if len(next.failovers) > maxFailovers {
 		next.failovers = next.failovers[1:]
-		next.failovers[0].lead = unproved // the oldest entry now stands for the forgotten failovers too
+		next.failovers[0].lead = unproved // the dropped failover may have lost keys, so treat this later one as if it had
 	}
 	return next
 }
 
-// leadBy returns the lead that these replies prove, or unproved. The successor was asked after the former primary had
-// answered, so the difference of their clocks is an upper bound.
+// leadBy returns the most by which the successor's clock is ahead, or [unproved] unless the replies prove that f lost no key.
+// The successor was asked after the former primary had answered, so the difference of their clocks is an upper bound.
 func (f failover) leadBy(former, successor Server) time.Duration {
 	switch {
 	case former.Run != f.from.Run: // it has restarted, perhaps from a snapshot without its last writes
 	case !former.continues(f.from): // it has needed a full synchronization, or follows no other server yet
 	case former.history != successor.history: // it is not a replica of the successor
-	case former.hasExportedSince(f.from): // a successor does not know of a move that was under way
+	case former.hasExportedSince(f.from): // it may have moved keys to another shard, which the successor would not know
 	case former.clock.IsZero() || successor.clock.IsZero():
 	default:
 		return max(0, successor.clock.Sub(former.clock))
@@ -62,8 +62,8 @@ func (f failover) leadBy(former, successor Server) time.Duration {
 	return unproved
 }
 
-// lastLossyFailover returns the moment of the latest failover that may have lost keys, or that makes keys expire
-// early by more than tolerance, together with the failovers after it.
+// lastLossyFailover returns the moment of the latest failover that may have lost keys, or whose clock lead, added to the leads
+// of all later failovers, makes keys expire early by more than tolerance. If there is none, it returns longAgo.
 func (o owner) lastLossyFailover(tolerance time.Duration) moment {
 	for _, f := range slices.Backward(o.failovers) {
 		if f.lead > tolerance {

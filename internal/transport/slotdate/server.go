@@ -8,7 +8,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Topology is the result of one look at a Cluster.
+// Topology is the result of one discovery of a Cluster's primaries.
 type Topology struct {
 	Primaries []Primary // the primaries that have answered
 	Degraded  bool      // at least one primary has not answered
@@ -28,12 +28,12 @@ type Range struct{ First, Last int }
 type Server struct {
 	Run string // identifies the server's process, so it changes with each restart
 
-	// history names the sequence of writes that the server has. A replica begins a new history when it is promoted.
-	// formerHistory is the one that history continues, and a full synchronization clears it.
+	// history (master_replid) names the sequence of writes that the server has. A promoted replica begins a new sequence.
+	// formerHistory (master_replid2) names the sequence before that, and a full synchronization clears it.
 	history, formerHistory string
 
 	counts  counts
-	counted bool          // the server keeps the counts, and has shown them
+	counted bool          // INFO had complete command and error statistics, so counts can be trusted
 	age     time.Duration // a lower bound of the server's uptime
 	clock   time.Time     // the server's time of day when it answered; zero if unknown
 }
@@ -51,7 +51,7 @@ var exportFields = []string{
 	"errorstat_ASK",
 	"cmdstat_cluster|getkeysinslot", // tools that move a slot ask this even if the slot is empty
 	"cmdstat_cluster|migrateslots",  // the atomic migration of Valkey, on the source
-	"cmdstat_cluster|migration",     // that of Redis, on the target
+	"cmdstat_cluster|migration",     // the atomic migration of Redis, on the target
 }
 
 // ReadServer reads a reply to INFO that has the default sections and commandstats. It keeps no reference to info.
@@ -75,13 +75,13 @@ func ReadServer(info string) Server {
 	return s
 }
 
-// is reports whether two primaries are the same run, which has not been a replica in between. It ignores history,
-// because that also changes when a primary gets its first replica.
+// is reports whether two primaries are the same run, which has not been a replica in between. It ignores [Server.history],
+// because that field also changes when a primary gets its first replica.
 func (s Server) is(other Server) bool {
 	return s.Run == other.Run && s.formerHistory == other.formerHistory
 }
 
-// hasExportedSince reports whether the server may have exported anything since it described itself as was.
+// hasExportedSince reports whether s may have moved keys or slots to another shard since the given earlier description of it.
 func (s Server) hasExportedSince(was Server) bool { return !s.counted || s.counts != was.counts }
 
 func (s Server) hasEverExported() bool { return !s.counted || s.counts.exports != "" }

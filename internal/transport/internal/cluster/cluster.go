@@ -29,7 +29,7 @@ type Config struct {
 	MaxPatience   time.Duration // how long a discovery waits for a known primary, once another has answered
 }
 
-// Cluster is what is known of the servers behind one client. Its methods are safe for concurrent use.
+// Cluster is what is known of the servers behind one client. It is safe for concurrent use: any goroutine may update its state.
 type Cluster struct {
 	cfg    Config
 	sender *pipeline.Sender
@@ -37,13 +37,13 @@ type Cluster struct {
 	wasGreeted  atomic.Bool
 	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
 	doubted     atomic.Pointer[topology] // the topology under which an unknown server has last voted, or nil
-	discoveries atomic.Uint32            // counts the discoveries, so that each discovery uses different routes
-	allowedKey  atomic.Pointer[string]   // the start of a key that the user may use; if nil, routes begin with Prefix
+	discoveries atomic.Uint32            // counts the discoveries, so that each probes with new keys; see [Cluster.route]
+	allowedKey  atomic.Pointer[string]   // the start of a key that the ACL allows, or nil; see [Cluster.noteAllowed]
 	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
 	reloads     reloader
 }
 
-// New returns a Cluster for a client that may lead to one. It sends nothing.
+// New returns a Cluster for the sender's client, which may turn out to lead to a single server. It sends nothing.
 func New(cfg Config, sender *pipeline.Sender) *Cluster { return &Cluster{cfg: cfg, sender: sender} }
 
 // WasGreeted reports whether Greet has been called.
@@ -69,8 +69,8 @@ func (c *Cluster) Detect(ctx context.Context, mayAsk bool) (bool, error) {
 	return id.InClusterMode(), nil
 }
 
-// spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those refuse a transaction without keys,
-// and no client sends anything for an empty one.
+// spreadsKeys reports whether a wrapper hides a ClusterClient or a Ring. Only those clients refuse a Watch without keys,
+// and no client sends anything to a server for such a Watch.
 func (c *Cluster) spreadsKeys(ctx context.Context) bool {
 	client, ok := c.sender.Client.(redis.UniversalClient)
 	refuses := false
@@ -86,7 +86,7 @@ func (c *Cluster) spreadsKeys(ctx context.Context) bool {
 const errNoLoad = wire.Error("ERR SCRIPT LOAD is not supported")
 
 // errNoRoute is used as a cluster's reply to INFO while the cluster cannot be discovered, because no key is known yet
-// that the user has the right to.
+// that the ACL allows the Redis user to access.
 const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the key of the first lock")
 
 // Greet discovers the primaries of the cluster, and returns a Link to them, whose background work ends with life. If the
@@ -94,7 +94,7 @@ const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the 
 func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	greeting := handshake.Greeting{Asked: c.cfg.Pulse.Moment()}
 	if c.wasGreeted.Swap(true) {
-		c.reload() // whatever has gone wrong since, the client's map may lead to a server that is gone
+		c.reload() // an earlier Link or greeting has failed, so the client's map of slots may lead to a server that is gone
 	}
 	found, discoveryErr := c.discoverTopology(ctx)
 	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
@@ -132,7 +132,6 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	return l, nil
 }
 
-// refusing returns the identity of a server that answers INFO with an error.
 func refusing(why wire.Error) wire.Identity {
 	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
 }

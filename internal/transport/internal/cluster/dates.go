@@ -16,22 +16,22 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// This file gathers the facts from which package slotdate tells which slots may lack keys. Whatever fails here leaves
-// a slot with a later date, and so costs at most the pause that the whole cluster would have without dates.
+// This file gathers the facts from which package slotdate computes each slot's date: the time since which it has lost no key.
+// A failure here only makes a date later, so at worst locks pause as they would on the whole cluster without dates.
 
 const (
 	// refreshPeriod is how often a healthy cluster is discovered again. Slots move without a sign, and a move that was
 	// first seen at a failover would look as recent as the failover.
 	refreshPeriod = 30 * time.Second
 
-	// A former primary is asked for the proof after pauses that grow from minProofPause, until proofLimit has passed.
-	// It usually follows its successor within milliseconds.
+	// [Cluster.seekProof] repeats its questions after pauses that grow from minProofPause, until proofLimit has passed.
+	// A former primary usually becomes a replica of its successor within milliseconds.
 	minProofPause = 5 * time.Millisecond
 	proofLimit    = 5 * time.Second
 )
 
 // witnesses holds the clients of the servers that have been asked directly, by run. A cluster client hands out only
-// those of the present primaries, but only a former primary can prove that a failover has lost no key.
+// the clients of the present primaries, but only a former primary can prove that a failover has lost no key.
 type witnesses struct {
 	mu    sync.Mutex
 	byRun map[string]*redis.Client
@@ -58,7 +58,7 @@ func (w *witnesses) keepOnly(runs []string) {
 	maps.DeleteFunc(w.byRun, func(run string, _ *redis.Client) bool { return !slices.Contains(runs, run) })
 }
 
-// noteDates enters a discovery into the dates, and seeks the proof of any recent failover until ctx ends.
+// noteDates records t in Config.Dates, and starts [Cluster.seekProof] for any recent failover. ctx limits that search.
 func (c *Cluster) noteDates(ctx context.Context, t *topology) {
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
@@ -78,13 +78,13 @@ func (c *Cluster) noteDates(ctx context.Context, t *topology) {
 			c.sender.Go(func() { c.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
 		}
 	}
-	if !seen.Degraded { // a primary that is down may turn out to have a successor
+	if !seen.Degraded { // otherwise keep all clients: a primary that is down may have to prove a failover later
 		c.witnesses.keepOnly(needed)
 	}
 }
 
-// noteVote tells the dates which run has served a vote. The guard works out the slot from the name of the lock, so
-// dates are of no use with a hook that gives keys a name in another slot.
+// noteVote tells Config.Dates which run has served a vote. The restart guard works out the slot from the name of the lock,
+// so the dates are abandoned if a hook renames a key into another slot.
 func (c *Cluster) noteVote(v *keyedCommand) {
 	info, key := v.servedBy()
 	slot := wire.Slot(v.key)

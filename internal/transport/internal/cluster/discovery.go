@@ -54,7 +54,7 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 // Valkey 8.0.0.
 func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
 	defer pipeline.Rescue("the client", &err)
-	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // go-redis's failover cluster client does this
+	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as a failover cluster client has
 		slots, err = client.Options().ClusterSlots(ctx)
 		return slots, wire.Redact(err)
 	}
@@ -73,13 +73,13 @@ func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err
 
 const (
 	firstQuestions = 3 // how many questions askAny sends at first
-	laterQuestions = 5
+	laterQuestions = 5 // how many it may add, one at a time, while none is answered
 )
 
 // askAny returns the first reply to a question without a key. It asks several times at once, because the client sends
-// each question to a different server, and any of these may be dead. A new client also has questions of its own for
-// random servers, on which all of ours can get stuck. So until the cluster is known, more follow while none is answered.
-// The node does not wait for the others at its end, or a hung server would make Close fail although all work is done.
+// each question to a different server, and any of these may be dead. A new client also sends commands of its own to random
+// servers, which can block all our questions. So before the first discovery, askAny adds questions while none is answered.
+// [pipeline.Sender.Wait] does not cover the unanswered questions, or a hung server would make the node's Close fail.
 func (c *Cluster) askAny(ctx context.Context, ask func() (wire.Value, error)) (wire.Value, error) {
 	asked, most := firstQuestions, firstQuestions+laterQuestions
 	if t := c.topology.Load(); t != nil {
@@ -186,7 +186,6 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 	}
 }
 
-// result is the outcome of one of several questions.
 type result struct {
 	index int // the position of the question in its list
 	reply wire.Value

@@ -1,5 +1,5 @@
-// Package cluster lets the primaries behind a client that spreads keys pose as one server. It knows no call, batch or
-// node. [Cluster.Greet] discovers the primaries, and returns a [Link] that lasts for as long as they stay the same.
+// Package cluster makes the primaries behind a cluster client pose as one server. It does not depend on package node.
+// [Cluster.Greet] discovers the primaries, and returns a [Link] that lasts for as long as they stay the same.
 //
 // # Promises
 //
@@ -7,7 +7,7 @@
 //   - If a pipeline asks for INFO, [Link.Send] returns only votes that come from a primary of the Link. A
 //     successful renewal counts from any server. This needs servers that allow the discovery.
 //   - If the greeting has found a primary down, commands for its keys fail at once, and the other keys are served.
-//   - Whatever fails, no slot gets an earlier date than package slotdate can justify.
+//   - Whatever fails, a slot's date (the time since which it has lost no key) is never earlier than package slotdate allows.
 //
 // # Traffic
 //

@@ -40,7 +40,7 @@ type Link struct {
 	cluster  *Cluster
 	life     context.Context // ends when the Link is closed, which stops its background work
 	topology *topology       // nil if the primaries refuse to be discovered
-	seeksKey bool            // the discovery has failed only because the user has no right to the keys of the routes
+	seeksKey bool            // the discovery has failed only because the ACL denies its keys; see [Link.findKey]
 
 	// asksDirectly means that votes are checked by [Link.checkDirectly]. It is set permanently once a primary
 	// has refused runIDScript, provided that the client shows its primaries.
@@ -91,7 +91,7 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	return replies, pipeline.MayHaveRun(awaitOthers())
 }
 
-// takeTurn reports whether a CheckPeriod has passed since last. If so, it sets last, and the caller must do that check.
+// takeTurn reports whether a periodic check is due, a CheckPeriod after *last. If so, it sets *last, and the caller must check.
 func (l *Link) takeTurn(last *clock.Instant) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +115,7 @@ func (l *Link) send(
 			args = wire.Colocated(args)
 		}
 		keys := wire.KeysOf(args)
-		if outage := l.outageOf(keys); outage != nil { // the client would hold up the whole pipeline with its dials
+		if outage := l.outageOf(keys); outage != nil { // if sent, its dials to the dead primary would delay the whole pipeline
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
@@ -135,9 +135,9 @@ func (l *Link) send(
 		return nil, nil
 	}
 	answers, hooked, err := l.cluster.sender.SendAndShow(ctx, sent)
-	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a pipeline that is given up ends with its ctx
+	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // ctx ends if the node stops waiting
 	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
-		l.cluster.reload() // a key may lead to a server that is gone, and no greeting follows a failure in a lane
+		l.cluster.reload() // a key may lead to a server that is gone; Greet reloads too, but not every failure ends the Link
 	}
 	if err != nil {
 		return nil, err
@@ -158,7 +158,6 @@ func (l *Link) outageOf(keys []string) error {
 	return l.topology.outageOf(keys[0])
 }
 
-// callsScript reports whether a command with keys is a call of s.
 func callsScript(args []any, s wire.Script) bool {
 	if args[0] == "set" {
 		return false
@@ -185,7 +184,7 @@ func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 			*v.reply = unknownVoter
 		}
 	}
-	for _, v := range votes { // not before, or the first vote of a successor would cost its slot the date
+	for _, v := range votes { // only after all checks, or the vote of an undiscovered successor would erase its slot's date
 		if v.reply.Kind != wire.Failure {
 			l.cluster.noteVote(v)
 		}
@@ -196,8 +195,9 @@ func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 // unknownVoter replaces the vote of a server that is importing a slot, if the restart guard may not know that server.
 var unknownVoter = wire.Value{Kind: wire.Failure, Text: "TRYAGAIN the server that has answered does not own the slot yet"}
 
-// outlivesUnknownVoter reports whether the primaries are the same although another server has voted. A new primary does
-// that while it receives its first slot. The first such vote ends the Link unchecked, so that no failover is delayed.
+// outlivesUnknownVoter reports whether the Link can go on after a vote from a server outside its topology, because the primaries
+// are unchanged. A new primary casts such votes while it imports its first slot. The first such vote ends the Link without
+// a discovery, so that no failover is delayed.
 func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
 	if doubted := l.cluster.doubted.Swap(l.topology); doubted == nil || !doubted.isLike(l.topology) {
 		return false
@@ -216,7 +216,7 @@ func (v *keyedCommand) servedBy() (info, key string) {
 }
 
 // route returns a key in the slot to which the command went. It prefers the name from before the hooks, because a hook
-// of the primary's own client would rename the other a second time, and the user may lack the right to the result.
+// of the primary's own client would rename a renamed key a second time, and the ACL may deny the result.
 func (v *keyedCommand) route() string {
 	if renamed := fmt.Sprintf("%s", v.hooked[wire.FirstKeyIndex(v.args)]); wire.Slot(renamed) != wire.Slot(v.key) {
 		return renamed
@@ -298,9 +298,8 @@ func allAgree(sender *pipeline.Sender, n int, confirms func(i int) (bool, error)
 	}
 }
 
-// findKey looks for a command that has succeeded, which shows that the user has the right to the command's key. If
-// there is such a command, findKey records the key for the routes of the next discovery, and returns errFoundRoute to
-// end the Link.
+// findKey looks for a command that has succeeded, which shows that the ACL allows its key. If there is one, findKey passes
+// the key to [Cluster.noteAllowed], and returns errFoundRoute to end the Link, so that the discovery is tried again.
 func (l *Link) findKey(votes []*keyedCommand) error {
 	for _, v := range votes {
 		if v.reply.Kind != wire.Failure {
@@ -330,7 +329,7 @@ func (l *Link) awaitChange(changed func(error)) {
 		period = c.cfg.RefusedPeriod
 	}
 	for clock.Sleep(l.life, period) {
-		if c.sender.Busy() >= c.cfg.MaxBusy { // the questions for a hung server must leave room for a dial
+		if c.sender.Busy() >= c.cfg.MaxBusy { // questions stuck on a hung server must not pile up until the node stops dialing
 			continue
 		}
 		if found, err := c.discoverTopology(l.life); err == nil && (was == nil || !found.isLike(was)) {
@@ -345,7 +344,7 @@ func (l *Link) refreshDates(changed func(error)) {
 	c, was := l.cluster, l.topology
 	for c.cfg.Dates.HasDates() && clock.Sleep(l.life, refreshPeriod) {
 		switch found, err := c.discoverTopology(l.life); {
-		case err != nil || found.isDegraded(): // Send has its own checks, and more patience
+		case err != nil || found.isDegraded(): // perhaps only a slow primary; [Link.Send] checks too, with a longer timeout
 		case found.isLike(was):
 			c.noteDates(l.life, found)
 		default:

@@ -15,13 +15,13 @@ import (
 const (
 	rejoinSeconds = 2   // how long a primary refuses keys after its start, or after the end of its loading
 	uptimeError   = 2   // two clients may disagree by so many seconds about the difference of two uptimes
-	youngSeconds  = 360 // more than the longest load that the restart guard allows for
+	youngSeconds  = 360 // an older primary is taken to have rejoined; this exceeds longestLoad in package guard
 )
 
 var errOnlyReads = errors.New("the primary refuses writes")
 
-// tryWrite returns errOnlyReads if p, which has taken a script, is still rejoining. With cluster-allow-reads-when-down,
-// only a write shows that. This write has an invalid argument, so it changes nothing.
+// tryWrite returns errOnlyReads if p accepts scripts but still refuses writes, as it does after a restart with
+// cluster-allow-reads-when-down. The write that it tries has an invalid argument, so it changes nothing.
 func (c *Cluster) tryWrite(ctx context.Context, p primary) error {
 	if p.uptime() > youngSeconds {
 		return nil
@@ -39,21 +39,24 @@ type sighting struct {
 	sent clock.Instant
 }
 
-// state tells the restart guard whether p takes commands with keys. refusal is p's error for such a command, or nil.
+// state returns the cluster_state that tells the restart guard whether p serves keys. refusal is p's error for a key, or nil.
 func (p primary) state(refusal error) string {
 	switch {
 	case refusal == nil:
 		return "ok"
-	case refusal == errOnlyReads: // not "fail", because older clients take it for "ok", so holders must get no more time
+	case refusal == errOnlyReads: // "fail" would give holders more time, but rivals with redlock before 0.1.0 do not wait here
 		return "reads"
-	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // a server checks rights before the state of its cluster
+	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // the ACL is checked first, so its error hides the state
 		return "unknown"
 	}
 	return "fail"
 }
 
-// latestLoad returns the load of a primary that must still be rejoining, or nil if none changes the holders' deadlines. Of
-// several, it returns the one that may have ended first. refusal is that of the youngest primary.
+// latestLoad describes a primary that was seen loading its data in the last rejoinSeconds, and so must still refuse keys. Of
+// several, it picks the one that may have finished first. refusal is the youngest primary's error for a key, or nil.
+// The result sets the holders' deadlines: see allowForRejoin in package guard. It is nil if there is no such primary, or if the
+// primary is clearly the youngest but refuses only writes, or refuses permanently. A rival with our settings and redlock before
+// 0.1.0 would then not wait for the primary to rejoin, so holders must get no extra time.
 func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 	rejoining := slices.DeleteFunc(t.up(), func(p primary) bool {
 		return p.loading.run != wire.RunOf(p.info) || now.Since(p.loading.sent) > rejoinSeconds*time.Second
@@ -66,7 +69,7 @@ func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 		return other.name != p.name && (other.err != nil || other.uptime() <= p.uptime()+uptimeError)
 	}
 	isYoungest := !slices.ContainsFunc(t.primaries, mayLookYounger)
-	if isYoungest && (refusal == errOnlyReads || wire.IsLasting(refusal)) { // an older client with our settings would not wait
+	if isYoungest && (refusal == errOnlyReads || wire.IsLasting(refusal)) {
 		return nil
 	}
 	return &slotdate.Load{EndedAfter: p.loading.sent, IsEvident: isYoungest && refusal != nil}

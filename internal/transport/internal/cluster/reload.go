@@ -18,11 +18,11 @@ import (
 // A cluster client reads its map of slots again only once a minute or after a redirection, and a dead primary sends no
 // redirection. That reload, which ReloadState also starts, asks one server after the other in random order, so a
 // single dead address holds it up for half a minute. The node therefore runs reloads of its own. In go-redis 9.23 they
-// run side by side. Later versions let all callers share one reload, and the next takes over when its ctx ends.
+// run side by side. Later versions share one reload among all callers, and another caller takes over when the first one's ctx ends.
 
 const (
 	reloadPause = 200 * time.Millisecond // the time between the starts of two reloads
-	reloadTries = 5                      // how many reloads begin unless one comes back
+	reloadTries = 5                      // how many reloads are started in a row while none returns
 	maxReloads  = 128                    // how many reloads may wait for dead servers
 	reloadLimit = 7 * time.Second        // more than the default ReadTimeout, after which a reload asks the next server
 )
@@ -58,8 +58,8 @@ func (c *Cluster) reload() {
 	})
 }
 
-// reloadOnce calls a method that begins by reading the map. As with the client's own reloads, the node does not wait
-// for it at its end, or a hung replica would make Close fail.
+// reloadOnce calls a method of the client that begins by reloading the map of slots. The node's Close waits neither for
+// reloadOnce nor for the client's own reloads, because a hung replica would make Close fail.
 func (c *Cluster) reloadOnce() {
 	ctx := c.cfg.Life
 	if !strings.HasPrefix(redis.Version(), "9.23.") { // after a timeout, 9.23 would try every address that it has ever known
@@ -82,9 +82,9 @@ func (c *Cluster) reloadOnce() {
 	c.reloads.open.Add(-1)
 }
 
-// reloadDegraded is reload while a primary of t is down. Through a wrapper, each DBSIZE would then fail before the eyes
-// of its hooks, and a hook may also refuse that command. So a working primary answers a script with a redirection,
-// which starts the client's own reload, and DBSIZE is added only once there is a successor to find.
+// reloadDegraded replaces [Cluster.reload] while a primary of t is down. A wrapped client is reloaded with DBSIZE, which its hooks
+// would then see fail each time, or may refuse. So a script makes a working primary reply with MOVED, which starts the
+// client's own reload, and DBSIZE is sent as well only once there is a successor to find.
 func (c *Cluster) reloadDegraded(t *topology) {
 	if c.showsPrimaries() || slices.ContainsFunc(t.primaries, primary.isUnreachedSuccessor) {
 		c.reload()

@@ -35,7 +35,7 @@ type infoQuestion struct {
 var (
 	withoutCounts = infoQuestion{[][]any{infoDefault}, `return redis.call('INFO')`}
 
-	// withCounts adds the statistics that the dates of the slots need.
+	// withCounts also asks for commandstats, from which package slotdate learns that keys have moved.
 	withCounts = infoQuestion{
 		[][]any{infoDefault, {"info", "commandstats"}},
 		`local info, counts = redis.call('INFO'), redis.pcall('INFO', 'commandstats')
@@ -43,7 +43,6 @@ return info .. (type(counts) == 'string' and counts or '')`,
 	}
 )
 
-// infoOf asks the primary that serves key, and returns the reply.
 func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
 	script := []any{"eval", q.script, 1, key}
 	if !c.showsPrimaries() {
@@ -69,7 +68,8 @@ func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.
 }
 
 // identify returns the reply of p to INFO, with its statistics. A client picks any server for a slot that its map lacks,
-// as it may while the slot's primary has failed. So a server at another address must not redirect the route.
+// as it may while the slot's primary has failed. So if the reply comes from another address than p's, identify checks with
+// EXISTS that this server serves p.route, and returns errStaleSlots if it does not.
 func (c *Cluster) identify(ctx context.Context, p primary) (wire.Value, error) {
 	info, err := c.infoOf(ctx, p.route, withCounts)
 	server := c.witnesses.of(wire.RunOf(info.Text))
@@ -144,7 +144,8 @@ func keyOn(p *primary, stem string) string {
 // maxStem is how many bytes of a lock's key are copied into a route at most. No key pattern in an ACL needs more.
 const maxStem = 256
 
-// noteAllowed records a key that the user has the right to, so that later routes begin like this key.
+// noteAllowed records a key that the ACL allows the Redis user to access. Later discoveries reach each primary with a key
+// that begins the same way (see [Cluster.route]), and so probably matches the same ACL pattern.
 func (c *Cluster) noteAllowed(key string) {
 	c.allowedKey.Store(new(key[:min(len(key), maxStem)]))
 }

@@ -29,7 +29,7 @@ var (
 type primary struct {
 	name  string              // unique within the topology
 	slots []redis.ClusterSlot // never empty
-	route string              // a key in one of the primary's slots
+	route string              // a key in one of the primary's slots, with which a command is routed to this primary
 	run   string              // made by [wire.PrimaryRun]; a primary that is down keeps the former topology's value
 	info  string              // the primary's reply to INFO, if the primary is up
 	err   error               // why the primary is down; nil if it is up
@@ -137,7 +137,6 @@ func (t *topology) ownerOf(slot int) *primary {
 	return nil
 }
 
-// up returns the primaries that have answered.
 func (t *topology) up() []primary {
 	return slices.DeleteFunc(slices.Clone(t.primaries), func(p primary) bool { return p.err != nil })
 }
@@ -146,8 +145,7 @@ func (t *topology) isDegraded() bool {
 	return slices.ContainsFunc(t.primaries, func(p primary) bool { return p.err != nil })
 }
 
-// check returns an error if the topology is unusable, because no primary is up or because two routes lead to the same
-// server.
+// check returns an error if the topology is unusable, because no primary is up or one server has answered for two primaries.
 func (t *topology) check() error {
 	var failures []error
 	reached := make(map[string]bool)
@@ -155,7 +153,7 @@ func (t *topology) check() error {
 		switch runID := wire.RunOf(p.info); {
 		case p.err != nil:
 			failures = append(failures, p.err)
-		case reached[runID]: // two routes lead to one server
+		case reached[runID]:
 			return errStaleSlots
 		default:
 			reached[runID] = true
@@ -188,7 +186,7 @@ func (t *topology) youngest() primary {
 // identity returns the identity of the single server that the cluster poses as. refusal is the error with which the
 // youngest primary has answered a command with a key, or nil.
 func (t *topology) identity(refusal error) wire.Identity {
-	text, _, _ := strings.Cut(t.youngest().info, "# Commandstats") // the identity is read again with each vote
+	text, _, _ := strings.Cut(t.youngest().info, "# Commandstats") // keeps the text short, because it is parsed with each vote
 	info := wire.Value{Kind: wire.Text, Text: text}
 	id := wire.Identity{Server: info, Replication: info}
 	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.

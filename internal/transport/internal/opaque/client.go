@@ -13,20 +13,20 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// MaxStuck is how many pipelines may be stuck in a client before its user should stop connecting.
+// MaxStuck is how many pipelines may be stuck in a client before the node should stop calling [Client.Connect].
 const MaxStuck = 8
 
 // Config has the settings of a Client. Its functions must not wait for the Client.
 type Config struct {
 	cluster.Config
 	HasRoom func() // is called when a pipeline returns while at least MaxStuck were open
-	Renames func() // is called when a hook is found to name keys by the ctx, before Send returns the replies
+	Renames func() // is called when a hook is found to build key names from ctx values, before [Link.Send] returns
 }
 
-// History is what the user of a Client has seen of the server so far.
+// History is what the node that uses a Client has seen of the server so far.
 type History interface {
 	Ended() uint32       // how many connections have ended
-	Introduced() bool    // the first contact is over
+	Introduced() bool    // the first attempt to connect is over, successful or not
 	LatestRunID() string // the latest run_id that a server has reported, or ""
 }
 
@@ -35,9 +35,9 @@ type Client struct {
 	cfg     Config
 	sender  *pipeline.Sender
 	cluster *cluster.Cluster // idle if the client leads to a single server
-	vetted  vetted           // what the hooks do with keys and ctx values that was found harmless
+	vetted  vetted           // the hooks' uses of ctx values that [Link.checkNames] has found harmless
 	ended   atomic.Uint32    // how many connections had ended at the latest Connect; only Connect writes it
-	refused atomic.Bool      // a hook has ended the latest Link; it may be a rate limiter, so the next Connect sends no pings
+	refused atomic.Bool      // a hook, perhaps a rate limiter, has ended the latest Link, so the next Connect sends no pings
 }
 
 // New returns a Client that sends through client. It sends nothing yet.
@@ -57,10 +57,10 @@ func (c *Client) Busy() int { return c.sender.Busy() }
 // Go runs f, which uses the client, on a new goroutine.
 func (c *Client) Go(f func()) { c.sender.Go(f) }
 
-// Wait waits for the goroutines of Go and of the Links.
+// Wait waits for the goroutines that [Client.Go] has started, and for the background work of the Links.
 func (c *Client) Wait() { c.sender.Wait() }
 
-// IsCluster reports whether the client has been greeted as that of a cluster.
+// IsCluster reports whether [Client.Connect] has ever tried to greet the client's servers as a cluster.
 func (c *Client) IsCluster() bool { return c.cluster.WasGreeted() }
 
 // NoteFailure tells the next Connect which error of a pipeline has ended a Link.
@@ -72,13 +72,13 @@ func (c *Client) RefusesAll(ctx context.Context) bool {
 	return pipeline.IsHookError(err)
 }
 
-// RunID returns the run of the server that client reaches with a single command, or "" if that server tells none.
+// RunID returns the run of the server that client reaches outside a pipeline, or "" if that server reports no run_id.
 func (c *Client) RunID(ctx context.Context, client *redis.Client) (string, error) {
 	reply, err := c.sender.Process(ctx, client, wire.InfoServer)
 	return wire.RunOf(reply.Text), err
 }
 
-// Advise adds advice to an error of a server that was never reached.
+// Advise takes the error of a server that was never reached. For a ClusterClient, it may add a hint about TLS.
 func (c *Client) Advise(err error) error {
 	if client, ok := c.sender.Client.(*redis.ClusterClient); ok && client.Options().ClusterSlots == nil {
 		return handshake.AdviseOnTLS(handshake.Late(err, c.sender.Timeout), client.Options().TLSConfig != nil, "+cluster")
@@ -102,7 +102,7 @@ func (c *Client) Connect(ctx context.Context, past History) (*Link, error) {
 			return link, nil
 		}
 		metDeadIdle := idleMayBeDead && pipeline.WasClosed(err)
-		// A slow look-up outlasts a pipeline, but the client keeps the connection for the next one.
+		// A slow DNS lookup can outlast a pipeline's timeout, but the client keeps the connection for the next pipeline.
 		mayBeLookingUp := !past.Introduced() && handshake.IsLate(err)
 		if !metDeadIdle && !mayBeLookingUp || tries == MaxStuck {
 			return nil, err
@@ -110,9 +110,8 @@ func (c *Client) Connect(ctx context.Context, past History) (*Link, error) {
 	}
 }
 
-// shouldUseUpIdle reports whether Connect should call useUpIdle: the client must have room for more pipelines, and must
-// not be known to lead to a cluster. A cluster needs no pings, because a discovery succeeds even if some of the
-// cluster's servers are dead.
+// shouldUseUpIdle reports whether Connect should call [Client.useUpIdle]. A cluster needs no pings, because a discovery
+// succeeds even if some of the cluster's servers are dead.
 func (c *Client) shouldUseUpIdle() bool {
 	return c.Busy() < MaxStuck && !c.cluster.IsDiscovered()
 }
@@ -154,7 +153,7 @@ func (c *Client) greet(ctx context.Context, past History) (*Link, error) {
 	_, isOneServer := c.sender.Client.(*redis.Client)
 	discoveryRefused := err == nil && link.Greeting.Identity.Server.Kind == wire.Failure
 	if isOneServer && discoveryRefused {
-		link.Close() // this client needs no topology to reach the server that it has asked
+		link.Close() // a *redis.Client talks to only one server, so it can do without the discovery
 		return single, nil
 	}
 	single.Close()

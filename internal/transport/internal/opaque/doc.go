@@ -1,5 +1,5 @@
 // Package opaque makes a go-redis client that hides its connections look like one server. That may be a wrapper, a
-// Ring, a failover client or a ClusterClient. The package knows no call, batch or node.
+// Ring, a failover client or a ClusterClient. The package does not depend on package node.
 //
 // [Client.Connect] greets whatever is behind the client, and returns a [Link]. If that is a cluster, package cluster
 // does the work.
@@ -8,7 +8,7 @@
 //
 //   - The server may restart between any two pipelines, so [Link.Send] asks who it is after the other commands.
 //   - Connect does not blame the server for dead idle connections in the client's pool.
-//   - Hooks see the values of a caller's ctx only in a pipeline for that caller alone, and never its end.
+//   - Hooks see the values of a caller's ctx only in a pipeline for that caller alone, and never its deadline or cancellation.
 //   - A hook that names keys by a value in the ctx is reported before the replies count. docs/limits.md lists the hooks
 //     that cannot be noticed.
 package opaque

@@ -9,7 +9,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Link is the way to a server that has been greeted. Several pipelines may be under way at a time, and they may overtake
+// Link sends pipelines to a server that has been greeted. Several may be under way at a time, and they may overtake
 // each other.
 type Link struct {
 	Greeting handshake.Greeting
@@ -21,8 +21,8 @@ type Link struct {
 	end      context.CancelFunc
 }
 
-// pipelineFunc sends one pipeline, and returns the replies to the questions for these sections of INFO, followed by
-// those to the commands. It asks the questions last, and is safe for concurrent use.
+// pipelineFunc sends one pipeline. It returns a reply for each of the sections of INFO, followed by the replies to the
+// commands, although it asks for INFO after the commands. It is safe for concurrent use.
 type pipelineFunc func(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error)
 
 // Send sends the commands as one pipeline, and returns a reply to each. Questions for sections of INFO at the front are
@@ -56,7 +56,6 @@ func (l *Link) Context() context.Context { return l.life }
 // Close ends the Link's background work. It does not wait.
 func (l *Link) Close() { l.end() }
 
-// splitInfo takes the questions for sections of INFO off the front of a batch's commands.
 func splitInfo(commands [][]any) (sections []string, rest [][]any) {
 	for len(commands) > 0 && asksForSection(commands[0]) {
 		sections = append(sections, commands[0][1].(string))

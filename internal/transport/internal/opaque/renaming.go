@@ -18,8 +18,7 @@ import (
 // the key a different name the second time, the node refuses all acquires from then on. The key of that first lock may stay
 // until it expires.
 
-// maxVetted is the most entries that [vetted] stores. For anything that does not fit, the names are compared again each
-// time.
+// maxVetted is the most entries that [vetted] stores. For anything that does not fit, [Link.checkNames] checks each time.
 const maxVetted = 256
 
 // Caller describes a call in a pipeline, if the call has a ctx from the application.

@@ -27,7 +27,7 @@ func IsHookError(err error) bool {
 	return byHook
 }
 
-// MayHaveRun returns err without any claim that nothing was sent.
+// MayHaveRun clears Unsent and Silent if err is a [HookError]. It is for errors that occur once commands may have been sent.
 func MayHaveRun(err error) error {
 	if refusal, ok := errors.AsType[HookError](err); ok {
 		return HookError{Err: refusal.Err}
@@ -70,7 +70,7 @@ type panicError string
 
 func (e panicError) Error() string { return string(e) }
 
-// Safely calls code of the application.
+// Safely calls f, which runs code of the application, and turns a panic into an error that names culprit.
 func Safely(culprit string, f func() error) (err error) {
 	defer Rescue(culprit, &err)
 	return f()

@@ -27,8 +27,8 @@ func (c Command) isTouched() bool {
 	return !isUnanswered || c.Err() != nil
 }
 
-// unanswered is the value of a command until the client reads a reply to it. Only this tells a server's error in
-// reply to the command from one in reply to the client's login, which the client may put on every command.
+// unanswered is the value of a command until the client reads a reply to it. The client may set the error of a refused login
+// on every command, and only this value distinguishes that error from an error reply to the command itself.
 type unanswered struct{}
 
 func newCmd(ctx context.Context, args []any) *redis.Cmd {
@@ -40,9 +40,9 @@ func newCmd(ctx context.Context, args []any) *redis.Cmd {
 // Observer gets the arguments of a pipeline as they were before the hooks ran, and the same commands afterwards.
 type Observer func(ctx context.Context, commands [][]any, sent []Command)
 
-// Run sends commands through a client. It returns the replies up to the first that is missing, and
-// why that one is. unsent means that a hook has returned that error without touching any command, whereas the client
-// library gives each a reply or an error, unless the server has refused its login.
+// Run sends commands through a client. If a reply is missing, it returns the earlier replies and the reason. unsent means that
+// a hook has stopped the pipeline before it was sent. Run infers that when no command has a reply or an error, because
+// go-redis gives every command one or the other, unless the server has refused the login.
 func Run(
 	ctx context.Context, client Client, commands [][]any, observe Observer,
 ) (replies []wire.Value, unsent bool, err error) {
@@ -74,7 +74,7 @@ func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
 	reply, err := cmd.Result()
 	_, isUnanswered := reply.(unanswered)
 	switch {
-	case errors.Is(err, redis.Nil) && !isUnanswered: // OnConnect or a provider of credentials may return it too
+	case errors.Is(err, redis.Nil) && !isUnanswered: // if unanswered, the redis.Nil is from OnConnect or a credentials provider
 		return wire.Value{Kind: wire.Nil}, nil
 	case err != nil && !wire.IsReply(err):
 		return wire.Value{}, err

@@ -12,19 +12,19 @@ import (
 )
 
 // Sender sends pipelines through a client of the application. The client may block on a pipeline for as long as its own
-// settings allow, so the Sender counts the open pipelines, and owns the goroutines that use the client. Its fields are
-// set once, and its methods are safe for concurrent use.
+// settings allow, so the Sender counts the open pipelines, and owns the goroutines that use the client. Its exported fields
+// are set once, and its methods are safe for concurrent use.
 type Sender struct {
 	Client   Client
 	Timeout  time.Duration  // the time limit in each pipeline's ctx, which the client may ignore
 	Observe  Observer       // sees each pipeline's commands as the hooks have left them; may be nil
 	Returned func(busy int) // is called after each pipeline, with the number of those that are still open
 
-	group sync.WaitGroup // counts the goroutines that Go has started
+	group sync.WaitGroup // counts the goroutines that [Sender.Go] has started
 	busy  atomic.Int32   // how many pipelines and commands have not returned
 }
 
-// Send sends the commands as one pipeline. It returns the replies up to the first that is missing, and why that one is.
+// Send sends the commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
 // The error is redacted, and may be a [HookError].
 func (s *Sender) Send(ctx context.Context, commands ...[]any) ([]wire.Value, error) {
 	return s.SendBy(ctx, s.Client, commands...)
@@ -82,5 +82,5 @@ func (s *Sender) Busy() int { return int(s.busy.Load()) }
 // Go runs f, which uses the client, on a new goroutine.
 func (s *Sender) Go(f func()) { s.group.Go(f) }
 
-// Wait waits for the goroutines of Go.
+// Wait waits for the goroutines that [Sender.Go] has started.
 func (s *Sender) Wait() { s.group.Wait() }
