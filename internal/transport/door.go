@@ -15,8 +15,8 @@ import (
 
 // Carrier brings commands to one node, and keeps the promises of package node.
 type Carrier interface {
-	// Submit queues a call, or returns why it will never be sent. Its command runs at most once, but may still do so after
-	// an answer with an error, unless that is Unsent. Ask does the same for a command outside any lock.
+	// Submit queues a call, or returns why it will never be sent. The command runs at most once, but may still run after
+	// an answer with an error, unless Answer.Unsent is set. Ask does the same for a command outside any lock.
 	Submit(c *node.Call, now clock.Instant) error
 	Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error
 
@@ -30,7 +30,7 @@ type Carrier interface {
 	Tell(args []any)
 
 	Watch(on bool)   // while on, the server is asked twice a second whether it has restarted
-	Ended() uint32   // counts the connections that have ended; votes from before a change must not count
+	Ended() uint32   // how many connections have ended; once the number grows, earlier votes must not count
 	Opaque() bool    // a client hides the connections, so Ended can miss a restart
 	IsCluster() bool // one key can fail, or be lost, while others work
 
@@ -48,13 +48,13 @@ type Carrier interface {
 
 // Listener receives the wake-ups that one node publishes. No lock depends on it for safety.
 type Listener interface {
-	// Join adds a waiter, which must Quit later. The subscription runs on a goroutine from spawn while there are any.
+	// Join adds a waiter, which must Quit later. While there are waiters, the subscription runs on a goroutine from spawn.
 	Join(key string, spawn func(func() error) bool)
 	Quit()
 
-	IsHearing() bool          // the subscription stands, as far as is known
+	IsHearing() bool          // the subscription is active, as far as is known
 	Polling() error           // why the latest waiters could not be woken, or nil
-	Running() <-chan struct{} // is closed unless the goroutine runs
+	Running() <-chan struct{} // the channel is open only while the subscription's goroutine runs
 
 	// Sample returns the replies of n new connections to INFO, and the error of a new subscription.
 	Sample(ctx context.Context, n int) (infos []string, subscribe error)
@@ -62,7 +62,7 @@ type Listener interface {
 
 // Sentinels name the primary of a Sentinel set from a URL.
 type Sentinels interface {
-	Err() error                               // why none of them names it, or nil if one does or may still do so
+	Err() error                               // why no Sentinel names the primary, or nil if one does or may still do so
 	Tenure() (atLeast time.Duration, ok bool) // how long ago the latest failover was, if one is known
-	Try(ctx context.Context) []SentinelTrial  // asks each on a new connection
+	Try(ctx context.Context) []SentinelTrial  // asks each Sentinel in the URL for the primary, on a new connection
 }

@@ -75,16 +75,16 @@ func FromClients(clients []redis.UniversalClient, timeout time.Duration, through
 // failoverAddr is the address in the options of a client that asks Sentinels.
 const failoverAddr = "FailoverClient"
 
-// endpointOf returns the endpoint for a client of the application. If the client shows its settings,
-// the node makes its own connections with them. A failover client is the exception, because it moves to a new
-// primary without notice, while the former primary may still take writes.
+// endpointOf returns the endpoint for a client of the application. For a *redis.Client, the node makes its own
+// connections with the client's options. A failover client is the exception, because it moves to a new primary without
+// notice, while the former primary may still take writes.
 func endpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
 	single, ok := client.(*redis.Client)
 	if !ok || single.Options().Addr == failoverAddr {
 		return Endpoint{Name: name, Client: client}
 	}
 	settings := address.Tuned(address.SettingsOf(single), timeout)
-	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // the application has turned deadlines off with -2
+	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // set to -2, so connections may not support deadlines
 		settings.Dialer = handshake.WithDeadlines(settings.Dialer)
 	}
 	return Endpoint{Name: name, Settings: settings, follows: single}
@@ -97,5 +97,5 @@ func (e Endpoint) sentinelWait() time.Duration {
 	if !ok || client.Options().Addr != failoverAddr {
 		return 0
 	}
-	return cmp.Or(client.Options().ReadTimeout, -1) // the client library stores no limit as 0
+	return cmp.Or(client.Options().ReadTimeout, -1) // go-redis stores an unlimited ReadTimeout as 0
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/node"
 )
 
-// Node is a [Carrier] with all that belongs to its endpoint.
+// Node is a [Carrier] together with the listener, Sentinels and clients of the same [Endpoint].
 type Node struct {
 	Carrier
 	node.Options
@@ -31,13 +31,13 @@ type Node struct {
 // Hooks report the events of a Node.
 type Hooks struct {
 	node.Hooks
-	NoSentinel func(err error)      // no Sentinel names the primary; err is nil when that ends
+	NoSentinel func(err error)      // no Sentinel names the primary; called with nil when a Sentinel does again
 	Wake       func(message string) // a wake-up has arrived
 	Missed     func()               // wake-ups may have been lost
 	Polling    func(cause error)    // the node cannot wake waiters; called once
 }
 
-// NewNode creates a node and its listener, but starts neither. The listener subscribes to channel until ctx ends at most.
+// NewNode creates a node and its listener, but starts neither. The listener uses the Pub/Sub channel, and stops when ctx ends.
 func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel string, hooks Hooks) Node {
 	lookUps := cmp.Or(e.lookUps, new(lookup.Watcher))
 	n := Node{LookUps: lookUps, SentinelWait: e.sentinelWait()}

@@ -34,13 +34,13 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 	return redis.NewClusterClient(&o)
 }
 
-// slotsLimit is a hook that limits the wait for one server's map of slots. The client library asks one server after
-// the other, in random order, so a primary that hangs would hide its successor for the whole ReadTimeout. A server that
-// has used up its time also misses its next turn, or it could be drawn first again.
+// slotsLimit is a hook that limits the wait for one server's map of slots. go-redis asks one server after the other,
+// in random order, so a primary that hangs would hide its successor for the whole ReadTimeout. After a timeout, the
+// next request to that server fails immediately, because go-redis may pick the same server first again.
 type slotsLimit struct {
 	limit     time.Duration
 	hasOthers bool        // the URL names several servers
-	wasSilent atomic.Bool // the server has used up its time, and must miss its next turn
+	wasSilent atomic.Bool // the latest request timed out, so ProcessHook fails the next request
 }
 
 func (s *slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
@@ -55,7 +55,7 @@ func (s *slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		defer cancel()
 		begin := time.Now()
 		err := next(ctx, cmd)
-		s.wasSilent.Store(s.hasOthers && err != nil && time.Since(begin) > s.limit/2) // the caller's ctx may end sooner
+		s.wasSilent.Store(s.hasOthers && err != nil && time.Since(begin) > s.limit/2) // half, because the caller may give up first
 		return err
 	}
 }

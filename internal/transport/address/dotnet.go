@@ -47,7 +47,7 @@ func RefuseConnectionString(list, passwordAdvice string) error {
 	return errors.New(text)
 }
 
-// connectionString is the hosts that are safe to show, and the options by their names in lower case.
+// connectionString holds the parts of a .NET connection string: the hosts that are safe to show, and the options by lower-case name.
 type connectionString struct {
 	hosts   []string
 	options map[string]string
@@ -61,7 +61,7 @@ func readConnectionString(list string) connectionString {
 		switch option := dotnetOption.FindStringSubmatch(part); {
 		case option != nil:
 			c.options[strings.ToLower(option[1])] = option[2]
-		case afterPassword && !usualPort.MatchString(part): // it may be the rest of a password with a comma
+		case afterPassword && !usualPort.MatchString(part): // skip part, which may be the rest of a password with a comma
 		case plainHost.MatchString(part):
 			c.hosts = append(c.hosts, part)
 		}

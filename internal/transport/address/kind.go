@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// kind is what a URL leads to. Its value ends the scheme.
+// kind is what a URL leads to. Its value is the suffix of the URL's scheme.
 type kind string
 
 const (
@@ -20,8 +20,8 @@ const (
 	cluster     kind = "+cluster"
 )
 
-// splitScheme returns the client library's name for a scheme, or "" if it is unknown, and the kind. Other libraries
-// have schemes like redis-sentinel and rediscluster, which tell the kind too.
+// splitScheme returns go-redis's name for a scheme, or "" if the scheme is not supported, and the kind. It also recognizes
+// the kind in the schemes of other libraries, such as redis-sentinel, so that an error can show the right form.
 func splitScheme(scheme string) (string, kind) {
 	for _, k := range []kind{sentinelSet, cluster} {
 		if plain, found := strings.CutSuffix(scheme, string(k)); found && plain != "unix" {
@@ -34,7 +34,7 @@ func splitScheme(scheme string) (string, kind) {
 	return schemes[scheme], server
 }
 
-// read lets the client library read a URL of this kind with a plain scheme. Its errors may quote any part.
+// read has go-redis parse a URL of this kind, whose scheme must lack the kind's suffix. The error may quote the password.
 func (k kind) read(raw string) (Node, error) {
 	switch k {
 	case sentinelSet:
@@ -95,8 +95,8 @@ func (k kind) malformed() error {
 	return errMalformed
 }
 
-// severalHosts returns the error for the URL of a set whose hosts are separated by commas, as other libraries have it,
-// and otherwise nil. It shows the hosts only if none of them can be a piece of a password.
+// severalHosts returns an error if a Sentinel or Cluster URL has hosts separated by commas, as other libraries allow,
+// and otherwise nil. The error shows the hosts only if none of them can be a piece of a password.
 func (k kind) severalHosts(raw string) error {
 	scheme, rest, _ := strings.Cut(raw, "://")
 	end := strings.IndexAny(rest+"/", "/?#")
@@ -130,7 +130,7 @@ func (k kind) severalHosts(raw string) error {
 		cmp.Or(plain, "redis"), k, login, hosts[0], strings.Join(query, "&"))
 }
 
-// checkSet refuses what the client library would accept in the URL of a set, and then drop or show.
+// checkSet refuses mistakes that go-redis accepts in a Sentinel or Cluster URL, and would then ignore or quote in errors.
 func checkSet(u *url.URL, n Node) error {
 	switch {
 	case n.cluster != nil && strings.Trim(u.Path, "/0") != "":

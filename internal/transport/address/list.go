@@ -12,7 +12,7 @@ func HasScheme(node string) bool {
 	return strings.Contains(node, "://") || strings.HasPrefix(node, "unix:/")
 }
 
-// IsSentinelSet reports whether a URL is that of a Sentinel set.
+// IsSentinelSet reports whether a URL names a Sentinel set.
 func IsSentinelSet(u *url.URL) bool {
 	_, k := splitScheme(u.Scheme)
 	return k == sentinelSet
@@ -25,8 +25,8 @@ func HasParameter(u *url.URL, name string) bool {
 
 // Split cuts a list of nodes at each separator, except within the password of a URL. Elements may be empty. A
 // separator counts as part of a password if the URL before it is incomplete, and an @ follows before the next URL.
-// A password at the end of a URL lasts until the next URL. The URL of a Sentinel set lasts at least until its
-// parameters, so that a list of hosts in it is refused as one.
+// A Sentinel URL extends at least to its parameters, so that a list of hosts in it stays together and gets one error.
+// If its last parameter is the password, it extends to the next URL.
 func Split(list string, isSeparator func(rune) bool) (nodes []string) {
 	for {
 		end := endOfFirst(list, isSeparator)
@@ -78,7 +78,7 @@ func isSentinelURL(raw string) bool {
 	return isURL && k == sentinelSet
 }
 
-// isOpenEnded reports whether a URL is that of a Sentinel set, and has no parameters or ends with the password.
+// isOpenEnded reports whether raw is a Sentinel URL that may go on after a separator: it has no parameters, or password is last.
 func isOpenEnded(raw string) bool {
 	endsWithPassword := strings.HasPrefix(raw[strings.LastIndexAny(raw, "?&")+1:], "password=")
 	return isSentinelURL(raw) && (endsWithPassword || !strings.Contains(raw, "?"))

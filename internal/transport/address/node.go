@@ -13,8 +13,8 @@ import (
 
 // Node is what a URL names: one server, a Sentinel set or a Cluster.
 type Node struct {
-	// Options are those for the one server, or for the primary of a Sentinel set. A Cluster takes only the timeouts and
-	// TLSConfig from here. For either kind of set, Addr is only a name.
+	// Options apply to the single server, or to the primary of a Sentinel set. A Cluster takes TLSConfig and tuning such
+	// as timeouts from here, but not its login. For a Sentinel set or a Cluster, Addr is only the node's name.
 	*redis.Options
 	Secrets Secrets
 	LookUps *lookup.Watcher // sees the dials of a Cluster's client; may be nil
@@ -32,7 +32,7 @@ func (n Node) IsServer() bool { return n.sentinel == nil && n.cluster == nil }
 // IsCluster reports whether the node is a Cluster.
 func (n Node) IsCluster() bool { return n.cluster != nil }
 
-// places returns what must not occur in another node: the addresses that are given, with the name of a Sentinel set.
+// places returns the node's addresses, which no other node may share. Each Sentinel's address is combined with master_name.
 func (n Node) places() []string {
 	switch {
 	case n.cluster != nil:
@@ -50,7 +50,7 @@ func (n Node) places() []string {
 func sentinelName(master, addr string) string { return master + " via " + addr }
 
 // Settings returns the options for connections to a server or to the primary of a Sentinel set, with a Dialer. For a
-// Sentinel set it also returns what that Dialer uses, which the caller closes.
+// Sentinel set it also returns the [sentinel.Set] that the Dialer uses, which the caller must close.
 func (n Node) Settings() (settings *redis.Options, sentinels *sentinel.Set) {
 	settings = new(*n.Options)
 	settings.Dialer = n.dial
@@ -86,8 +86,8 @@ func (n Node) newSentinelSet() *sentinel.Set {
 	})
 }
 
-// identify asks a server who it is, on a connection of its own. The client library does not dial, because it would print
-// a failure to standard error.
+// identify asks a server for its role and run_id on a new connection. It dials that connection itself, because
+// go-redis would print a failed dial to standard error.
 func identify(ctx context.Context, o redis.Options, addr string) sentinel.Server {
 	conn, err := lookup.Within(o.DialTimeout, o.Dialer, nil)(ctx, "tcp", addr)
 	if err != nil {
@@ -115,7 +115,7 @@ func (n Node) NewClient() redis.UniversalClient {
 	if n.cluster != nil {
 		return n.newClusterClient()
 	}
-	own := *n.Options // a client changes them
+	own := *n.Options // a copy, because the code below changes the options
 	own.Dialer = n.dial
 	if n.sentinel != nil {
 		own.Dialer = n.dialPresentPrimary

@@ -52,7 +52,7 @@ func followPassword(o *redis.Options, latest func() string) {
 	}
 }
 
-// tryPassword reports whether the server accepts a login. A refusal leaves the connection fit for another.
+// tryPassword reports whether the server accepts a login. After a refusal, conn can still be used for another login.
 func tryPassword(ctx context.Context, conn net.Conn, user, password string) (works bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, ConnectLimit)
 	defer cancel()

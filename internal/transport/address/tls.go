@@ -9,7 +9,7 @@ import (
 	"net/netip"
 )
 
-// WithTLS gives the settings of the option WithTLS to the nodes reached by TLS.
+// WithTLS applies settings, the argument of redlock.WithTLS, to the nodes that use TLS. It fails if no node does.
 func WithTLS(nodes []Node, settings *tls.Config) error {
 	if settings == nil {
 		return nil
@@ -34,8 +34,8 @@ func WithTLS(nodes []Node, settings *tls.Config) error {
 
 // tlsFor returns the settings for a new connection to one server of the node, or nil without TLS.
 //
-// The servers of a set usually have a certificate each. But some services announce bare addresses, and have only one
-// certificate, for the host in the URL. So either name is accepted, unless WithTLS has given one.
+// The servers of a Sentinel set or Cluster usually have a certificate each, but some services announce bare addresses and have
+// one certificate, for the URL's host. So both that host and the dialed host are accepted, unless WithTLS has set a ServerName.
 func (n Node) tlsFor(addr string) *tls.Config {
 	if n.TLSConfig == nil {
 		return nil
@@ -48,10 +48,10 @@ func (n Node) tlsFor(addr string) *tls.Config {
 	if err != nil || n.IsServer() || n.hasServerName {
 		return settings
 	}
-	inURL := cmp.Or(settings.ServerName, dialed) // it is empty with tls_verify_node_host
+	inURL := cmp.Or(settings.ServerName, dialed) // ServerName is empty if the URL sets tls_verify_node_host
 	settings.ServerName = dialed
 	if _, err := netip.ParseAddr(dialed); err == nil {
-		settings.ServerName = inURL // the handshake cannot name an IP address
+		settings.ServerName = inURL // SNI cannot carry an IP address
 	}
 	if inURL != dialed && !settings.InsecureSkipVerify {
 		acceptEither(settings, dialed, inURL)
@@ -59,8 +59,8 @@ func (n Node) tlsFor(addr string) *tls.Config {
 	return settings
 }
 
-// acceptEither replaces the verification of package tls, which knows only one name. The application's own callbacks
-// run afterwards, and get the verified chains.
+// acceptEither makes settings accept a certificate for name or otherName. It replaces the verification of package tls,
+// which takes only one name. The application's own callbacks run afterwards, and get the verified chains.
 func acceptEither(settings *tls.Config, name, otherName string) {
 	verifyCertificate, verifyConnection := settings.VerifyPeerCertificate, settings.VerifyConnection
 	settings.InsecureSkipVerify = true
@@ -70,7 +70,7 @@ func acceptEither(settings *tls.Config, name, otherName string) {
 		if settings.Time != nil {
 			options.CurrentTime = settings.Time()
 		}
-		leaf := state.PeerCertificates[0] // a client always gets one
+		leaf := state.PeerCertificates[0] // on the client side, PeerCertificates is never empty
 		if leaf.VerifyHostname(otherName) == nil {
 			options.DNSName = otherName
 		}

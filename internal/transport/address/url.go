@@ -22,7 +22,7 @@ var errMalformed = errors.New("not of the form host:port, redis://[user:password
 var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": "redis", "valkeys": "rediss",
 	"unix": "unix"}
 
-// parse returns where and as whom a URL connects, and none of its other settings.
+// parse returns the node that a URL names. It checks all parameters, but applies only those listed in [effective].
 func parse(raw string) (Node, error) {
 	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
 	plainScheme, k := splitScheme(scheme)
@@ -119,7 +119,7 @@ var effective = []string{
 	"auth_empty_password", "sentinel_auth_empty_password", "tls_verify_node_host",
 }
 
-// strayPassword matches a password that has become a part of something else, which errors or the server would show.
+// strayPassword matches a password parameter inside a path or another value, where errors or the server would show the password.
 var strayPassword = regexp.MustCompile(`(?i)(pass|password|passwd|pwd)=`)
 
 // swallowsParameter reports whether the value of p includes another parameter, after a wrong separator.
@@ -146,7 +146,7 @@ func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, err
 		switch {
 		case !k.knows(p.name):
 			return "", k.unknownParameter(p, i+1, afterPassword)
-		case isRepeated && p.name != "addr": // the last one counts
+		case isRepeated && p.name != "addr": // skip p, because the last parameter of a name counts
 		case !k.takes(p.text):
 			return "", fmt.Errorf("parameter %s has an invalid value; correct or remove it", p.name)
 		case p.swallowsParameter():
@@ -162,14 +162,14 @@ func (k kind) effectiveQuery(parameters []parameter, scheme string) (string, err
 	return strings.Join(kept, "&"), nil
 }
 
-// knows reports whether this kind of URL has a parameter.
+// knows reports whether name is a valid parameter for this kind of URL.
 func (k kind) knows(name string) bool {
 	return k.takes(url.QueryEscape(name)+"=") || k != server && name == "addr"
 }
 
-// takes reports whether the client library understands a query. Its own errors would quote values.
+// takes reports whether go-redis accepts a query. It does not return the error, which might quote a password.
 func (k kind) takes(query string) bool {
-	if _, err := url.ParseQuery(query); err != nil { // the client library would drop it without a word
+	if _, err := url.ParseQuery(query); err != nil { // go-redis would silently ignore a malformed parameter
 		return false
 	}
 	_, err := k.read("rediss://host?" + query)
@@ -197,7 +197,7 @@ func (k kind) unknownParameter(p parameter, number int, afterPassword bool) erro
 	return fmt.Errorf("parameter %s is unknown; %s", p.name, advice)
 }
 
-// login tells people where this kind of URL has the user and the password.
+// login returns, for error messages, how to write the user and the password in this kind of URL.
 func (k kind) login() string {
 	if k == sentinelSet {
 		return "redis+sentinel://user:password@host for the Sentinels, and &username=…&password=… for the primary"

@@ -19,8 +19,8 @@ import (
 // diverted to lanes. A lane is a goroutine that sends smaller pipelines, whose failure is not a failure of the node.
 //
 // More often the cause is a stall, a rate limiter or a circuit breaker, which more pipelines would make worse. So there
-// are only a few lanes, a key is cleared as soon as it gets through, and the suspects travel together again once a
-// search finds nothing, or a hook refuses a pipeline without keys.
+// are only a few lanes, and a key stops being a suspect as soon as it gets through. The suspects share pipelines again
+// once the search for the offending key finds nothing, or a hook refuses a pipeline without keys.
 //
 // These limits remain:
 //
@@ -33,7 +33,7 @@ import (
 
 const (
 	maxLanes     = 6  // each lane takes a connection from the client's pool
-	culpritLanes = 2  // how many lanes may serve keys that were stopped alone; the rest serve keys that may be innocent
+	culpritLanes = 2  // how many lanes may serve keys with [group.isCulprit]; the rest serve keys that may be innocent
 	maxSingles   = 32 // the most keys that are tried one by one
 )
 
@@ -44,7 +44,7 @@ type diverted struct {
 	since time.Duration // when the request began to wait, by Node.Pulse
 }
 
-// divert takes out the requests for suspects, and those that would overtake them. The worker calls it.
+// divert moves requests to br.waiting if their key is a suspect or has earlier calls there or in a lane. The worker calls it.
 func (br *bridge) divert(requests []request) (others []request) {
 	c, suspects := br.conn, br.suspects
 	c.mu.Lock()
@@ -235,8 +235,8 @@ func (br *bridge) putBack(requests []request) {
 	br.addLane()
 }
 
-// suspect calls [suspects.add]. If singly is set, the keys are tried one by one, provided that this takes at most a
-// quarter of the node timeout. That takes more pipelines than splitting does, but no other key is stopped again.
+// suspect calls [suspects.add]. If singly is set, each key gets its own pipeline, provided that all take at most a quarter
+// of the node timeout. That needs more pipelines than splitting the keys into groups, but no innocent key is stopped again.
 func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
 	n, few := br.conn.node, 1
 	if singly {

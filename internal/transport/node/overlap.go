@@ -38,7 +38,7 @@ func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	if busy == nil {
 		return never
 	}
-	if wait := latest.Pulse + trip/maxOverlap - now.Pulse; wait > 0 { // evenly spaced batches keep waits short
+	if wait := latest.Pulse + trip/maxOverlap - now.Pulse; wait > 0 { // space batches evenly, so that no call waits long
 		return wait
 	}
 	w.collectBeside(busy, now)

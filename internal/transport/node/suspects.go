@@ -19,7 +19,7 @@ const (
 	maxSuspects   = 1 << 14     // at this many suspects, all are forgotten
 	maxHeldUp     = 3           // how many pipelines for one key may be stuck in the client
 	maxAllHeldUp  = 12          // the same for all suspects together
-	oneClass      = 0           // the width of a key whose pipelines have no other key, and calls of only one class
+	oneClass      = 0           // a special group.width: each pipeline has one key, and calls of only one Class
 )
 
 var errHeldUp = errors.New("earlier commands are still held up in the client, probably by a hook")
@@ -59,7 +59,7 @@ type suspects struct {
 	mu     sync.Mutex // guards all other fields
 	byKey  map[keyID]suspect
 	until  clock.Instant // when the last suspicion expires, so that byKey can be dropped
-	budget int           // after this many more answered pipelines, the search gives up, and suspects share pipelines again
+	budget int           // how many more pipelines may be answered before the search for a culprit ends, as in [suspects.merge]
 	open   []keyID       // an entry for each lane's pipeline that has not returned: its only key, or 0 if it has several
 }
 
@@ -77,8 +77,8 @@ type group struct {
 
 var cleared = group{width: maxBatch}
 
-// add makes suspects of the keys of a stopped pipeline. More than few keys are split into quarters, and otherwise each
-// travels alone. add reports whether all calls have the same key and class, so that there is nothing left to split.
+// add makes suspects of the keys of a stopped pipeline. If their number exceeds the argument few, they are split into about four
+// groups; otherwise each is sent alone. add reports whether all calls have the same key and Class, leaving nothing to split.
 func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bool) {
 	classes, width := make(map[keyID]uint8), 1
 	for _, r := range calls {
@@ -89,7 +89,7 @@ func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bo
 	} else if len(classes) == 1 {
 		width = oneClass
 		areAlike = bits.OnesCount8(classes[calls[0].keyID()]) == 1
-		if calls[0].call.Key == AnyKey { // a lock of several keys owes a release for each
+		if calls[0].call.Key == AnyKey { // a lock of several keys has a separate Debt for each, so suspect each key too
 			for _, key := range calls[0].keys() {
 				classes[keyID(maphash.String(keySeed, wire.KeyOf(key)))] |= 1 << Release
 			}
@@ -111,7 +111,7 @@ func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bo
 	return areAlike
 }
 
-// acquit notes that a pipeline with these calls was answered.
+// acquit notes that these calls were answered. A key stops being a suspect once each Class that was stopped has got through.
 func (s *suspects) acquit(calls []request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -127,15 +127,15 @@ func (s *suspects) acquit(calls []request) {
 	}
 }
 
-// merge ends the search until the next pipeline is split: culprits share pipelines, and so do the other suspects.
+// merge ends the search for a culprit until [suspects.add] restarts it: known culprits share pipelines, and so do other suspects.
 func (s *suspects) merge() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.budget = 0
 }
 
-// groupOf returns the group of a key, which is cleared unless the key needs a lane. While the lanes have no room in the
-// client, only the keys that are known to be stuck there need one.
+// groupOf returns the group of a key, or [cleared] if the key needs no lane. While [maxAllHeldUp] pipelines are stuck
+// in the client, only the keys in s.open need a lane.
 func (s *suspects) groupOf(id keyID, now clock.Instant) group {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +151,7 @@ func (s *suspects) groupOf(id keyID, now clock.Instant) group {
 	}
 }
 
-// count returns how many suspects there may be, and how many of their pipelines are in the client.
+// count returns the number of suspects, some of which may have expired, and of the lanes' pipelines that have not returned.
 func (s *suspects) count(now func() clock.Instant) (keys, open int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,7 +161,7 @@ func (s *suspects) count(now func() clock.Instant) (keys, open int) {
 	return len(s.byKey), len(s.open)
 }
 
-// enter adds a pipeline to s.open until leave is called, or returns the pipeline's error if there is no room.
+// enter adds a pipeline to s.open until [suspects.leave]. If too many are stuck in the client, it returns an error instead.
 func (s *suspects) enter(id keyID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +171,7 @@ func (s *suspects) enter(id keyID) error {
 		return pipeline.HookError{Err: errHeldUp, Unsent: true}
 	}
 	if isFull {
-		return errHeldUp // this ends the connection, and the next one takes the calls without lanes
+		return errHeldUp // not a HookError, so the connection ends; the next connection sends these calls without lanes
 	}
 	s.open = append(s.open, id)
 	return nil

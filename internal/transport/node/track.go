@@ -119,7 +119,7 @@ func (t *tracker) takeAnswer(now pulse.Moment) {
 	t.seen = countsOf(t.client)
 	t.reached = cmp.Or(answer.runID, t.reached)
 	t.shouldRetry = answer.err != nil && !wire.IsLasting(answer.err)
-	t.nextAt = now.Clock.Add(min(10*(now.Pulse-t.asked.Pulse), time.Second)) // some pools dial all the time
+	t.nextAt = now.Clock.Add(min(10*(now.Pulse-t.asked.Pulse), time.Second)) // pause, as some pools change constantly
 }
 
 // hasMoved reports whether the client has reached another server than the node's own connection.
@@ -182,28 +182,28 @@ func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, erro
 	return bridged, err
 }
 
-// A host name can move to another server while the former one stays up, and then clients that connect later lock
-// elsewhere. So the node looks the name up again, beside its other work. A missing address alone proves nothing,
-// because a load balancer lists other addresses all the time.
+// A host name can move to another server while the former server stays up, and clients that connect later then lock
+// elsewhere. So the node keeps looking the name up in the background. If the connection's IP address is missing from the
+// result, the node checks with a trial connection, because the name of a load balancer changes its addresses all the time.
 
 const (
 	lookUpPeriod = 5 * time.Second
 
-	// minAbsences is how many answers in a row must lack the address. Each move pauses locks like a failover, and a name
-	// may alternate between servers, so the number doubles with each move until the node has stayed for settledAfter.
+	// minAbsences is how many look-ups in a row must lack the address before a trial. A name may alternate between servers, and
+	// each move pauses locks like a failover, so the number doubles with each move until a connection has lasted for settledAfter.
 	minAbsences  = 2
 	settledAfter = time.Hour
 
-	// Each trial costs a login, so the number also doubles with each alias: an address that has led to the same server.
-	// That ends once the name lists the latest alias after aliasSettledAfter.
+	// A trial costs a login, so the required absences also double, up to maxAliases times, with each alias: a new address
+	// of the same server. The count of aliases is reset if the name still lists the latest alias after aliasSettledAfter.
 	maxAliases        = 5
 	aliasSettledAfter = 5 * time.Minute
 )
 
 var errNameMoved = errors.New("the host name leads to another server")
 
-// followName ends c once the name by which it was dialed has left its address and leads to another primary. A failed
-// look-up or trial connection changes nothing. followName returns when ctx ends.
+// followName ends c once the host name by which c was dialed no longer resolves to c's address, and leads to another
+// primary. A failed look-up or trial connection changes nothing. followName returns when ctx ends.
 func (n *Node) followName(ctx context.Context, c *conn) {
 	origin, absences, aliases, use := c.socket.Origin, 0, 0, n.clientsUse()
 	begin, latestAlias := n.Clock(), n.Clock()
@@ -218,7 +218,7 @@ func (n *Node) followName(ctx context.Context, c *conn) {
 			aliases = 0
 		}
 		switch {
-		case isListed, use != formerUse: // a client that the application uses decides where the node goes
+		case isListed, use != formerUse: // while the application uses its client, [worker.track] follows that client instead
 			absences = 0
 		case err == nil:
 			absences++
@@ -232,7 +232,7 @@ func (n *Node) followName(ctx context.Context, c *conn) {
 		}
 		trial.hangUp()
 		switch {
-		case trial.runID() == c.runID(): // from now on, the name must list the address of the trial
+		case trial.runID() == c.runID(): // the same server has a new address, so expect that address from now on
 			origin, latestAlias = cmp.Or(trial.socket.Origin, origin), n.Clock()
 			absences, aliases = 0, min(aliases+1, maxAliases)
 		case isWorkingPrimary(&trial.greeting.Identity):

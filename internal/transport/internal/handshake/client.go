@@ -28,8 +28,8 @@ func safeClient(
 	return redis.NewClient(&o)
 }
 
-// NewSubscriber returns a client for subscriptions whose ctx comes from Subscribing. A subscription
-// takes no AUTH, so it keeps its credentials until the server ends it.
+// NewSubscriber returns a client for subscriptions whose ctx comes from [Subscribing]. A subscribed connection cannot
+// send AUTH, so it keeps its first credentials until the server closes it.
 func NewSubscriber(o *redis.Options) *redis.Client {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dialSafely(ctx, o.Dialer, network, addr)
@@ -46,16 +46,16 @@ func NewSubscriber(o *redis.Options) *redis.Client {
 	return safeClient(*o, dial, credentials, func() {})
 }
 
-// subscribing is the ctx key for the life of a subscription's locker.
+// subscribing is the context key under which [Subscribing] stores its argument.
 type subscribing struct{}
 
-// Subscribing returns a ctx for a subscription. Its connection is closed when life ends, because
-// reads and the client's greeting ignore their ctx.
+// Subscribing returns a ctx for a subscription. A client from [NewSubscriber] closes the subscription's connection
+// when the context life ends, because go-redis ignores cancellation while it reads or logs in.
 func Subscribing(life context.Context) context.Context {
 	return context.WithValue(life, subscribing{}, life)
 }
 
-// tiedConn is closed when the life of its locker ends.
+// tiedConn is a connection that is closed when the context given to [Subscribing] ends.
 type tiedConn struct {
 	net.Conn
 	untie func() bool // cancels the automatic close; returns false if that close has begun

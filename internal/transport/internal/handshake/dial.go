@@ -37,13 +37,13 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var presumed string
-	if d.Borrowed && d.Settings.TLSConfig != nil { // with TLS, the client library's dialer drops the ctx
+	if d.Borrowed && d.Settings.TLSConfig != nil { // go-redis's TLS dialer ignores ctx, so lookup.Trace cannot see the host
 		presumed = d.Settings.Addr
 	}
 	traced, originOf := lookup.Trace(ctx, presumed)
 	socket, err := dialSafely(traced, d.Settings.Dialer, cmp.Or(d.Settings.Network, "tcp"), d.Settings.Addr)
 	if err != nil {
-		return nil, Late(wire.Redact(err), limit) // the dialer may have logged in to a Sentinel
+		return nil, Late(wire.Redact(err), limit) // err may quote a password if the dialer has logged in to a Sentinel
 	}
 	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket)}
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
@@ -59,7 +59,7 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	return s, nil
 }
 
-// logIn lends a new connection to a client, which authenticates as its options say, and greets through it.
+// logIn lends s to a temporary go-redis client, which logs in as d.Settings say, and sends the greeting through that client.
 func (d *Dialer) logIn(ctx context.Context, s *Socket) error {
 	g, settings := &recorder{Conn: s.Conn}, *d.Settings
 	settings.ReadTimeout, settings.WriteTimeout = -1, -1 // ctx is the only limit
@@ -73,7 +73,7 @@ func (d *Dialer) logIn(ctx context.Context, s *Socket) error {
 	send := func(commands ...[]any) ([]wire.Value, error) {
 		replies, _, err := pipeline.Run(ctx, held, commands, nil)
 		s.Login.redactAll(replies)
-		secret := s.Login.HasPassword() || settings.OnConnect != nil // which may log in too
+		secret := s.Login.HasPassword() || settings.OnConnect != nil // OnConnect may send a password too
 		if err != nil && len(replies) == 0 {
 			err = g.explain(err, secret)
 		}

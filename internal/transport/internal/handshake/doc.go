@@ -4,8 +4,8 @@
 //
 // # Promises
 //
-//   - A dial fails unless the login has finished, and the server has said who it is or has refused that for good.
-//     A Trusted server may also answer with an error that is not known to pass.
+//   - A dial fails unless the login has finished, and the server has answered INFO or has refused it permanently.
+//     With [Greeter.Trusted], an error reply to INFO fails the dial only if the error is known to be temporary.
 //   - A greeting fails if there is no way to call scripts.
 //   - A Socket logs in as a go-redis client with the same options would, and follows credentials that change.
 //   - A panic in a dialer, connection or provider is an error.

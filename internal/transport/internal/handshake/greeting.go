@@ -20,7 +20,7 @@ type Greeter struct {
 	Pulse    *pulse.Pulse
 	Scripts  []wire.Script // the scripts that the greeting loads into the server
 	Release  wire.Script   // the script that the greeting calls, to find out whether and how scripts work
-	Prefix   string        // the prefix of all keys, or ""; the trial uses it because an ACL may forbid other keys
+	Prefix   string        // the prefix of all keys, or ""; the call of Release uses it, as an ACL may forbid other keys
 	Trusted  bool          // the restart guard is off, so a restart of the server does not matter
 }
 
@@ -32,7 +32,7 @@ type Greeting struct {
 	Scripting wire.Scripting
 }
 
-// SendFunc sends commands as one pipeline. It returns the replies up to the first that is missing, and why that one is.
+// SendFunc sends commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
 type SendFunc func(commands ...[]any) ([]wire.Value, error)
 
 // Greet greets the server behind a client, which logs in by itself.
@@ -42,9 +42,9 @@ func (g *Greeter) Greet(send SendFunc) (Greeting, error) {
 	return result, err
 }
 
-// greet asks who the server is, loads the scripts and tries one. It fails if the server cannot say now who it is. It
-// also fails if there is no way to call scripts, because a lock could be neither renewed nor released then. send may
-// move result.Asked past its login.
+// greet sends INFO, loads g.Scripts and tries g.Release. It fails if the server cannot identify itself at present. It
+// also fails if there is no way to call scripts, because a lock could then be neither renewed nor released. If send
+// has to log in first, it may reset result.Asked afterwards, so that the round trip excludes the login.
 func (g *Greeter) greet(send SendFunc, result *Greeting) error {
 	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
 	for _, s := range g.Scripts {
@@ -61,7 +61,7 @@ func (g *Greeter) greet(send SendFunc, result *Greeting) error {
 	}
 	result.RoundTrip = g.Pulse.Moment().Latency(result.Asked)
 	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
-	// Without the guard, an error that is not known here keeps no server out.
+	// A Trusted server need not identify itself, so only an error that is known to be temporary fails its greeting.
 	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}
 	}
@@ -76,7 +76,7 @@ func (g *Greeter) greet(send SendFunc, result *Greeting) error {
 	return err
 }
 
-// sentinelError tells the URL of the set that a Sentinel watches, with a placeholder for its name unless there is one.
+// sentinelError says that the server is a Sentinel, and which URL to use. It fills in master_name if the Sentinel knows only one.
 func (g *Greeter) sentinelError(send SendFunc) error {
 	scheme, name := "redis", "NAME"
 	if g.Settings.TLSConfig != nil {
@@ -92,7 +92,7 @@ func (g *Greeter) sentinelError(send SendFunc) error {
 	return &wire.Unfit{Text: text, IsSentinel: true}
 }
 
-// TryEval returns a function that sends the trial by EVAL, and returns its error.
+// TryEval returns a function that sends trial, a test call of g.Release, by EVAL and returns the call's error.
 func (g *Greeter) TryEval(send SendFunc, trial []any) func() error {
 	return func() error {
 		replies, err := send(g.Release.ByEval(trial))

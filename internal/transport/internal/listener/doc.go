@@ -3,7 +3,7 @@
 // # Promises
 //
 //   - A [Listener] is subscribed while there are waiters. Without any, it disconnects after a silent [ListenPeriod].
-//   - It calls Missed whenever wake-ups may have been lost: when a subscription ends, and when one begins.
+//   - It calls [Listener.Missed] whenever wake-ups may have been lost: when a subscription ends, and when one begins.
 //   - It follows its node to another server.
 //   - If waiters cannot be woken although the node is up, it reports that once.
 //   - No lock depends on it for safety, and Join and Quit never wait for the server.

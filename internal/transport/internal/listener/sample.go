@@ -16,7 +16,7 @@ const sampleTimeouts = 3
 
 // Sample finds out what new clients would meet. It opens n connections and one subscription, and returns the
 // connections' replies to INFO server and the error of the subscription. It leaves out results that have not arrived
-// within three node timeouts or before ctx ends. Over an opaque client it only subscribes.
+// within three node timeouts or before ctx ends. If the node's client hides its connections, Sample only subscribes.
 //
 // The connections are closed in the background, because a dialer may ignore its ctx.
 func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe error) {

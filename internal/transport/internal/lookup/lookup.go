@@ -17,7 +17,7 @@ import (
 // Limit is how long a dial with a slow look-up may take.
 const Limit = 10 * time.Second
 
-// slow is less than the default node timeout, after which a node that reconnects is reported as down.
+// slow is the time after which errors blame a look-up. It is below the default node timeout, when a node is reported as down.
 const slow = 150 * time.Millisecond
 
 // DialFunc makes a connection.
@@ -85,9 +85,9 @@ func (w *Watcher) Explain(err error) error {
 	return err
 }
 
-// Within returns a dialer that gives up after limit, so that a dead address is soon tried anew. A dial with a slow
-// look-up would never succeed that way, so it goes on until [Limit], and overdue is told why. overdue may be nil, and is
-// not called after the dial has returned.
+// Within returns a dialer that gives up after limit, so that a dead address is soon tried again. A dial with a slow
+// look-up would never succeed that way, so the dialer calls overdue with the reason instead, and goes on until
+// [Limit]. overdue may be nil, and is not called after the dial has returned.
 func Within(limit time.Duration, dial DialFunc, overdue func(why error)) DialFunc {
 	return func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 		ctx, cancel := context.WithTimeout(ctx, max(limit, Limit))

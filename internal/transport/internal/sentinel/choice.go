@@ -11,8 +11,8 @@ import (
 
 // The callers of the Set's methods in this file hold s.mu.
 
-// maxDissent is how long the Set holds out against a few Sentinels that are behind, if no others answer. New clients
-// believe them, so holding out for ever would split the clients for ever.
+// maxDissent is how long the Set keeps a working primary when only a minority of Sentinels answers, and names another server
+// from an outdated view. New clients believe that minority, so without a limit old and new clients would never agree.
 const maxDissent = time.Minute
 
 // term is the time during which one server is the primary.
@@ -29,7 +29,7 @@ type term struct {
 	rivalSince clock.Instant // when rival last changed
 }
 
-// view tells how well a Sentinel is informed. A field is unknown if the user lacks the right to ask for it.
+// view tells how well a Sentinel is informed. epoch and heard are [unknown] if the Sentinel's ACL forbids asking for them.
 type view struct {
 	epoch int64 // the Sentinel's config-epoch, which grows with each failover
 	heard int   // from how many other Sentinels it has heard lately; they would have corrected a stale answer
@@ -43,7 +43,7 @@ var noView = view{epoch: unknown, heard: unknown}
 
 func (v view) merge(other view) view {
 	since := cmp.Or(v.namedSince, other.namedSince)
-	if other.namedSince != nil && other.namedSince.Over(*since) { // the earliest, because a Sentinel's restart resets it
+	if other.namedSince != nil && other.namedSince.Over(*since) { // keep the earlier time: a restarted Sentinel reports a late one
 		since = other.namedSince
 	}
 	return view{epoch: max(v.epoch, other.epoch), heard: max(v.heard, other.heard), namedSince: since}
@@ -80,7 +80,7 @@ func (s *Set) majority() (addr string) {
 	return addr
 }
 
-// support returns how many Sentinels name a server, and the most that they know.
+// support returns how many Sentinels name addr as the primary, and their merged views.
 func (s *Set) support(addr string) (votes int, best view) {
 	best = noView
 	for _, m := range s.members {
@@ -92,8 +92,8 @@ func (s *Set) support(addr string) (votes int, best view) {
 	return votes, best
 }
 
-// review follows the majority to another server, if that is due. It leaves the first choice to find, which waits for
-// more than one answer.
+// review switches to the server that most Sentinels name, if [Set.yieldsToRival] allows that. It does nothing while s.primary
+// is nil, because the quickest Sentinel would then decide alone; [Set.find] waits for the others and chooses the first primary.
 func (s *Set) review() {
 	t := s.primary
 	if t == nil {
@@ -113,7 +113,7 @@ func (s *Set) review() {
 	}
 }
 
-// yieldsToRival tells a failover that no Sentinel was seen to make from Sentinels with an old configuration.
+// yieldsToRival reports whether to switch to t.rival now. Its Sentinels may know of a failover that the Set missed, or be outdated.
 func (s *Set) yieldsToRival(t *term) bool {
 	votes, theirs := s.support(t.rival)
 	lasted := clock.Now().Since(t.rivalSince)
@@ -129,13 +129,13 @@ func (s *Set) yieldsToRival(t *term) bool {
 		return role == Primary || lasted >= maxLag
 	}
 	areMost := 2*max(votes, 1+theirs.heard) > max(len(s.given), 1+t.known.heard)
-	if areMost || !works { // the set was built anew
+	if areMost || !works { // the Sentinels have probably been configured anew, which resets their epoch
 		return lasted >= maxLag
 	}
 	return lasted >= maxDissent
 }
 
-// follow makes addr the primary, unless it is "". began is nil unless the Set has seen the change.
+// follow makes addr the primary, unless addr is "". began is when the Set saw the failover, or nil if it saw none.
 func (s *Set) follow(addr string, began *clock.Instant) {
 	if addr == "" || s.primary != nil && s.primary.addr == addr {
 		return

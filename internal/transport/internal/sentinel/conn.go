@@ -55,7 +55,7 @@ type primaryConn struct {
 	doubt atomic.Pointer[doubt]
 }
 
-// doubt holds back the primary's reply until the Sentinels have answered the question from asked, at most to until.
+// doubt makes Read wait for the Sentinels to answer the question sent at doubt.asked. The wait ends by doubt.until.
 type doubt struct{ asked, until clock.Instant }
 
 func (c *primaryConn) Write(p []byte) (int, error) {

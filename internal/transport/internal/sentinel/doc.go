@@ -1,13 +1,13 @@
 // Package sentinel connects to the primary of a Sentinel set, and ends the connection when the Sentinels name another
-// primary. It knows nothing of locks: the node meets the new server like any other that replaces its own. The
+// primary. It knows nothing of locks: to package node, a failover looks like any other replacement of its server. The
 // failover client of go-redis would hide who has refused a login, and whether it still hears of failovers.
 //
 // # When the Sentinels are asked
 //
-// A write to the primary makes the [Set] ask every Sentinel, unless it has done so within [askPeriod]. So the traffic
-// follows that of the connection. If the former answers are older than [trustPeriod], the primary's reply is held back
-// until the new answers are in, or for a quarter of the node timeout. A subscription to +switch-master only makes the
-// Set ask sooner, so nothing depends on it.
+// A write to the primary makes the [Set] ask every Sentinel, unless it has done so within [askPeriod], so an idle
+// connection causes no questions. If the previous answers are older than [trustPeriod], the primary's reply is held
+// back until the new answers are in, or for a quarter of the node timeout. A subscription to +switch-master only makes
+// the Set ask sooner, so nothing depends on it.
 //
 // # Whom the Set believes
 //
@@ -22,21 +22,21 @@
 //   - Sentinels restart with an old configuration, so the first answer on a connection is not a change. The Set follows
 //     such a majority at once if its config epoch is higher, or if its server says that it is a primary. But Sentinels
 //     with a lower epoch, or that have lost touch with all others, must insist for [maxLag], and for [maxDissent] if
-//     they are a minority of the whole set and the primary works. They need not if only their server is a working
-//     primary, or if the Set has seen an operator remove the former one.
-//   - A failover is taken back. That is another change, or a majority against the Sentinel that was followed.
+//     they are a minority of the whole set and the primary works. That wait does not apply if only their server is a
+//     working primary, or if the Set has seen an operator remove the former primary from a Sentinel.
+//   - A failover is undone. The Set sees another changed answer, or a majority against the Sentinel that it followed.
 //   - They name a replica. The Set keeps a primary that works, unless there was a failover. Otherwise it connects to
 //     the replica, where the node grants nothing and keeps dialing.
-//   - None in the URL answers. The Set turns to the other Sentinels that those have told it of, until one is back.
+//   - No Sentinel in the URL answers. Until one is back, the Set asks the other Sentinels that they had listed.
 //   - None answers at all. Open connections go on, new ones are refused, and [Set.Err] tells why.
 //
 // # Rights and traffic
 //
-// Without the subscription, a failover is noticed up to 0.7 s later. SENTINEL sentinels finds the Sentinels that the URL
-// lacks, and SENTINEL master tells a Sentinel that has lost its state from a failover, and dates the latest failover.
+// Without the subscription, a failover is noticed up to 0.7 s later. SENTINEL sentinels finds the Sentinels that the URL lacks.
+// SENTINEL master gives the time of the latest failover, and the epoch, which exposes a Sentinel that has lost its state.
 //
 // The Set opens two connections to each Sentinel. It asks each once in 10 s while its Locker is idle, twice a second
-// while that holds a lock, and never more than 2.5 times a second. Two more questions follow once a minute.
+// while the Locker holds a lock, and never more than 2.5 times a second. The two commands above are sent once a minute.
 //
 // set.go collects the answers, choice.go decides whom to believe, member.go asks one Sentinel, servers.go asks the
 // servers, conn.go has the connections to the primary, trial.go serves checks, and errors.go says what is wrong.

@@ -13,7 +13,7 @@ import (
 )
 
 // setError is an error that the Sentinels have caused, and not the primary. It wraps nothing, because other layers
-// would take the reply of a Sentinel for one of the primary, and add the wrong advice.
+// would mistake a Sentinel's reply for a reply of the primary, and add the wrong advice.
 type setError struct{ text string }
 
 func (e *setError) Error() string { return e.text }
@@ -132,7 +132,7 @@ func (m *member) explainReply(err error) error {
 	return errors.New(wire.Explain(m.redact(err)).Error())
 }
 
-// redact omits nothing if the Sentinel has not been sent a password.
+// redact applies [wire.Redact] to err, unless m.settings has no password that err could quote.
 func (m *member) redact(err error) error {
 	if m.settings.Password == "" {
 		return err

@@ -17,7 +17,7 @@ import (
 
 const (
 	replyLimit    = time.Second
-	dialTimeouts  = 3           // a dial may take this many node timeouts or replyLimit, and longer after a slow look-up
+	dialTimeouts  = 3           // a dial's limit in node timeouts; at least replyLimit, and longer after a slow look-up
 	viewPeriod    = time.Minute // how often a view is refreshed, because Sentinels join and leave a set
 	switchChannel = "+switch-master"
 )
@@ -38,7 +38,7 @@ type member struct {
 	peers  []string // the addresses of the other Sentinels that this one knows
 }
 
-// answer is the outcome of a question for the primary. Before the first, it has neither named nor err.
+// answer is the outcome of asking a Sentinel for the primary. Until the first outcome, the fields named and err are both empty.
 type answer struct {
 	asked clock.Instant // when the question began
 	named string        // the address of the primary
@@ -46,12 +46,12 @@ type answer struct {
 	err   error         // why no primary was named; the text contains no password
 }
 
-// owes reports whether the member has yet to finish a question that began at asked or later.
+// owes reports whether the member has yet to finish a question that began at or after the given instant.
 func (m *member) owes(asked clock.Instant) bool { return !asked.Over(m.asked) }
 
 func (m *member) askSoon() { notify(m.wake) }
 
-// awaitWake returns false if the member was stopped.
+// awaitWake waits for [member.askSoon]. It returns false if the member is stopped instead.
 func (m *member) awaitWake() bool {
 	select {
 	case <-m.wake:
@@ -70,12 +70,12 @@ func (m *member) run() {
 	}
 }
 
-// serve asks on one connection for as long as that works. It returns an error only if the first question fails. A
-// later failure may be that of the connection alone, so the question is repeated on a new one.
+// serve connects, asks the Sentinel, and asks again after each [member.askSoon]. It returns an error only if it gets no first
+// answer. A later failure may only mean a broken connection, so serve then has [member.run] ask again on a new connection.
 func (m *member) serve(asked clock.Instant) error {
 	ctx, cancel := context.WithCancel(m.ctx)
 	defer cancel()
-	// During a slow look-up, other Sentinels stand in, but the member still owes its answer.
+	// A slow look-up counts as a failure, so that other Sentinels can stand in. m.asked is kept, so [Set.find] still waits.
 	client, err := m.connect(ctx, func(why error) { m.set.record(m, "", answer{asked: m.asked, err: why}) })
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (l *link) close() {
 func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (string, error) {
 	question := redis.NewStringSliceCmd(ctx, "sentinel", "get-master-addr-by-name", m.set.cfg.Master)
 	pipe := client.Pipeline()
-	_ = pipe.BatchProcess(ctx, append(others, question)...) // last, so that an old address never gets a newer epoch
+	_ = pipe.BatchProcess(ctx, append(others, question)...) // question goes last, so the address is never older than the epoch
 	_, failure := pipe.Exec(ctx)
 	reply, err := question.Result()
 	if err == nil && reply == nil { // the login was refused
@@ -162,7 +162,7 @@ func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (
 	case err == redis.Nil:
 		m.noteRemoval()
 		info := redis.NewStringCmd(ctx, "info", "sentinel")
-		_ = client.Process(ctx, info) // its user may lack the right
+		_ = client.Process(ctx, info) // only improves the error, so the ACL may forbid INFO
 		return "", unknownMaster(m.set.cfg.Master, wire.MasterNames(info.Val()))
 	case err != nil:
 		return "", m.explain(err)
@@ -172,8 +172,8 @@ func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (
 	return net.JoinHostPort(reply[0], reply[1]), nil
 }
 
-// noteRemoval follows a reply that the Sentinel does not know the primary's name. An operator is configuring it anew, so
-// a lower epoch is no longer a sign of an old configuration.
+// noteRemoval is called when the Sentinel does not know master_name. If it did before, an operator is configuring it
+// anew, so noteRemoval forgets the known epoch: a lower epoch is no longer a sign of an old configuration.
 func (m *member) noteRemoval() {
 	s := m.set
 	s.mu.Lock()
@@ -183,7 +183,7 @@ func (m *member) noteRemoval() {
 	}
 }
 
-// askWithView is like ask, and also returns the Sentinel's view and notes its peers, if the user may ask for those.
+// askWithView is like [member.ask], but also returns the Sentinel's view and updates m.peers, as far as the ACL allows.
 func (m *member) askWithView(ctx context.Context, client *link) (string, view, error) {
 	state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", m.set.cfg.Master)
 	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", m.set.cfg.Master)
@@ -213,7 +213,7 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 
 // namedSince computes view.namedSince from the reply to SENTINEL MASTER that has just arrived.
 func namedSince(named string, state map[string]string) *clock.Instant {
-	millis, err := strconv.ParseUint(state["role-reported-time"], 10, 43) // more would overflow a Duration
+	millis, err := strconv.ParseUint(state["role-reported-time"], 10, 43) // more than 43 bits would overflow a Duration
 	switch {
 	case err != nil:
 		return nil
@@ -240,7 +240,7 @@ func (m *member) listen(ctx context.Context) {
 	}
 }
 
-// subscribe calls heard when the subscription stands and after each message, until heard returns false.
+// subscribe listens on [switchChannel]. It calls heard once subscribed and after each message, until heard returns false.
 func (m *member) subscribe(ctx context.Context, heard func() (goOn bool)) error {
 	client, err := m.connect(ctx, nil)
 	if err != nil {

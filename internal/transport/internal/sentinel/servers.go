@@ -13,7 +13,7 @@ type Role int
 
 // These are the roles.
 const (
-	Silent  Role = iota // it has not answered
+	Silent  Role = iota // the server has not answered
 	Primary             // a server that refuses to tell its role also counts as a primary
 	Replica
 )
@@ -57,7 +57,7 @@ func (s servers) anyOpen() bool {
 	return false
 }
 
-// probeServers asks the servers who they are, if that is due. The caller holds s.mu.
+// probeServers asks the candidates for primary for role and run_id, if there are several and a probe is due. The caller holds s.mu.
 func (s *Set) probeServers() {
 	now, period := clock.Now(), askPeriod/2 // short enough to probe whenever the Sentinels are asked
 	named := make(map[string]bool)
@@ -95,7 +95,7 @@ func (s *Set) runProbe(addr string, p *probe) {
 	defer s.mu.Unlock()
 	p.open = false
 	p.Role = server.Role
-	p.RunID = cmp.Or(server.RunID, p.RunID) // the failover of a dead primary may be told in either spelling
+	p.RunID = cmp.Or(server.RunID, p.RunID) // keep a dead primary's run_id, so that [servers.same] still matches its addresses
 	if s.ctx.Err() == nil {
 		s.review()
 	}

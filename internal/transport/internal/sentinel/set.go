@@ -17,7 +17,7 @@ const (
 	trustPeriod = 700 * time.Millisecond // if the Sentinels' answers are older, the primary's replies wait for new ones
 	maxPatience = 500 * time.Millisecond // the limit of that wait, however long the node timeout is
 	maxLag      = 5 * time.Second        // Sentinels tell each other their view every two seconds
-	maxMembers  = 16                     // no more Sentinels are taken from the replies of others
+	maxMembers  = 16                     // Sentinels that the URL lacks are added only up to this total
 )
 
 // Config describes a Sentinel set.
@@ -119,7 +119,7 @@ func (s *Set) add(addr string) (added *member) {
 	return m
 }
 
-// patience returns how long a reply or a dial waits for a Sentinel that has answered the question before.
+// patience returns how long a reply or a dial waits for a Sentinel whose previous question did not fail.
 func (s *Set) patience() time.Duration { return min(s.cfg.Timeout/4, maxPatience) }
 
 // refresh tells all members to ask if that is due. It returns when they were last told so, and how much longer
@@ -159,8 +159,8 @@ func (s *Set) await(ctx context.Context, isOver func() bool) {
 	}
 }
 
-// awaitHealthy waits, for limit at most, until no Sentinel that was well owes the answer to a question from asked,
-// and no server owes an answer that may end the term.
+// awaitHealthy waits, for limit at most, until each Sentinel has either failed or answered a question sent at or after the
+// given instant. If most Sentinels name a server other than s.primary, it also waits for the probes of [Set.probeServers].
 func (s *Set) awaitHealthy(ctx context.Context, asked clock.Instant, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -195,7 +195,7 @@ func (s *Set) find(ctx context.Context) (*term, error) {
 	return s.primary, nil
 }
 
-// record takes the outcome of a question. former is the answer before it on the same connection, or "".
+// record stores m's answer and acts on it. former is the primary that m named before on the same connection, or "".
 func (s *Set) record(m *member, former string, a answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,7 +218,7 @@ func (s *Set) record(m *member, former string, a answer) {
 	}
 }
 
-// signal makes await look again. The caller holds s.mu.
+// signal makes [Set.await] check its condition again. The caller holds s.mu.
 func (s *Set) signal() {
 	close(s.recorded)
 	s.recorded = make(chan struct{})
@@ -238,8 +238,8 @@ func (s *Set) hasRival() bool {
 	return s.primary != nil && s.primary.rival != ""
 }
 
-// updateStandIns asks other Sentinels for as long as all in the URL fail. Asking them always would count a Sentinel
-// twice if the URL spells its address differently. The caller holds s.mu.
+// updateStandIns adds the known peers to s.members while all Sentinels in the URL fail, and removes them afterwards.
+// Keeping them would count a Sentinel twice if the URL spells its address differently. The caller holds s.mu.
 func (s *Set) updateStandIns() {
 	if !allFailed(s.given) {
 		for _, m := range s.members[len(s.given):] {

@@ -23,7 +23,7 @@ func (s *Set) Try(ctx context.Context) []Trial {
 	for i, m := range s.given {
 		group.Go(func() {
 			t := m.try(ctx)
-			if t.Err == nil && len(s.given) > 1 { // now, because a Sentinel that hangs uses up ctx
+			if t.Err == nil && len(s.given) > 1 { // not after group.Wait, because a Sentinel that hangs would use up ctx
 				t.RunID = s.identify(ctx, t.Primary).RunID
 			}
 			trials[i] = t
