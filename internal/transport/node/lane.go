@@ -18,9 +18,10 @@ import (
 // pipeline, and does not say why. So the keys of a stopped pipeline become suspects (suspects.go), and their calls are
 // diverted to lanes. A lane is a goroutine that sends smaller pipelines, whose failure is not a failure of the node.
 //
-// More often the cause is a stall, a rate limiter or a circuit breaker, which more pipelines would make worse. So there
-// are only a few lanes, and a key stops being a suspect as soon as it gets through. The suspects share pipelines again
-// once the search for the offending key finds nothing, or a hook refuses a pipeline without keys.
+// Lanes search for the offending key by splitting the suspects into ever smaller pipelines. But usually no key is at
+// fault: the cause is a stall, a rate limiter or a circuit breaker, which more pipelines make worse. So lanes are few,
+// and a key is cleared once its stopped calls get through. The splitting ends if it finds no offender, or if a hook
+// refuses even a pipeline without keys.
 //
 // These limits remain:
 //
