@@ -23,7 +23,7 @@ type Endpoint struct {
 	follows    *redis.Client   // the application's client from which Settings were copied; may be nil
 	ownsClient bool            // the node must close Client
 	sentinels  *sentinel.Set   // the Sentinels that Settings.Dialer asks for the primary, or nil
-	lookUps    *lookup.Watcher // sees the dials of Client; may be nil
+	lookUps    *lookup.Watcher // tracks Client's look-ups of host names, to explain timeouts; may be nil
 }
 
 // MayFailOver reports whether another server can take the node's place unseen.
@@ -84,7 +84,8 @@ func endpointOf(name string, client redis.UniversalClient, timeout time.Duration
 		return Endpoint{Name: name, Client: client}
 	}
 	settings := address.Tuned(address.SettingsOf(single), timeout)
-	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 { // set to -2, so connections may not support deadlines
+	// A negative timeout here tells go-redis never to set deadlines, so the Dialer's connections may not support them.
+	if o := single.Options(); o.ReadTimeout < 0 || o.WriteTimeout < 0 {
 		settings.Dialer = handshake.WithDeadlines(settings.Dialer)
 	}
 	return Endpoint{Name: name, Settings: settings, follows: single}

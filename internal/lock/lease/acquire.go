@@ -111,8 +111,8 @@ type gateRequest struct {
 	knownHeld bool         // a survey has shown a holder, so the gate must store no token
 	result    wire.Result  // the gate's answer; guarded by lease.mu until the round is closed
 
-	// late receives the gate's answer if the answer comes after the verdict. It has a capacity of 1, and is nil
-	// unless the gate has a veto.
+	// late receives the gate's answer if that comes after the round is closed. It has a capacity of 1, and is nil unless the gate
+	// has a veto.
 	late chan wire.Result
 }
 
@@ -138,7 +138,7 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	*a = acquisition{operation: operation{round: a.round, pool: &l.table.acquisitions}} // reuses the round's buffers
 	a.begin(l, a, setCmd, l.start, l.ttl)
 
-	proposal := "" // the same for all nodes: the fence is final when a quorum stores one number
+	proposal := "" // all nodes get the same proposed fence, because a second round is needed unless a quorum agrees
 	if l.fenced {
 		proposal = strconv.FormatInt(l.proposeFence(), 10)
 	}
@@ -166,7 +166,8 @@ func (l *Lease) listing(via *Route) wire.Listing {
 		at.Others = nil // this process cannot receive wake-ups, so its other waiters are not listed
 	}
 	if l.nodes.Node(via.Gate).IsCluster() {
-		at.Polls = true // PUBLISH counts only the listeners at its own server, so the caller would seem to be gone
+		// The gate skips a waiter that neither polls nor listens, and in a Cluster it cannot see listeners at other servers.
+		at.Polls = true
 	}
 	at.Name = wire.ListName(l.storedKey(at.Index))
 	return at
@@ -211,7 +212,7 @@ func (a *acquisition) takeChosenPermit(by nodeset.Deadline) bool {
 	}
 	width := a.gate.listing.Width
 	first := a.gate.result.Chosen / width * width
-	l.keys = slices.Clone(l.keys[first : first+width]) // safe, because only the gate was asked, and its call has ended
+	l.keys = slices.Clone(l.keys[first : first+width]) // no call is reading l.keys: only the gate was asked, and it has answered
 	a.chooseCommand(a.gate.proposal)
 	return !a.round.IsClosed()
 }

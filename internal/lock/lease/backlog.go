@@ -11,7 +11,7 @@ const (
 	// renewal has to queue behind.
 	restoreBatch = 2048
 
-	// restoreProbe is the size of the batch that follows a batch without progress.
+	// restoreProbe is the smallest batch size, which is used while a node accepts no restores.
 	restoreProbe = 8
 )
 
@@ -52,12 +52,12 @@ func (b *backlog) tryAll() (missed []*Lease) {
 	return missed
 }
 
-// trySome tries the next batch, and reports whether any lease in the batch has made progress.
+// trySome tries to restore the next batch of leases, and reports whether any was restored or newly found to be taken.
 func (b *backlog) trySome() bool { return b.try(min(len(b.queue), b.size)) > 0 }
 
-// try restores the first n leases, and moves the leases that fail to the end of the queue. It returns how many leases
-// have made progress. A lease also makes progress when it first meets another token, because that shows that the node
-// works and may accept the leases further back.
+// try restores the first n leases, and moves the leases that fail to the end of the queue. progress counts the leases that were
+// restored, and those whose key was found to hold another token for the first time. The latter count because they show that the
+// node works, and may accept the leases further back.
 func (b *backlog) try(n int) (progress int) {
 	batch := b.queue[:n]
 	b.queue = b.queue[n:]
@@ -66,7 +66,7 @@ func (b *backlog) try(n int) (progress int) {
 	tries := make([]healing, n)
 	for i, u := range batch {
 		l := u.lease
-		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // SET NX would turn a reader into a writer
+		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // whether SET NX is enough; it would make a reader a writer
 		tries[i] = healing{lease: l, node: b.node.Index, plain: plain, group: &group}
 		tries[i].submit()
 	}

@@ -11,7 +11,7 @@ import (
 // command describes one kind of request to the nodes, and how to parse its reply.
 type command struct {
 	op     Op
-	class  node.Class // the priority in a node's queue; the restart guard may withhold votes of class Acquire
+	class  node.Class // the priority in a node's queue; votes of class Acquire may be withheld after a restart
 	effect effect
 	read   func(reply wire.Value, keys int) wire.Result
 }
@@ -31,7 +31,6 @@ var (
 func readSet(v wire.Value, _ int) wire.Result     { return wire.ReadSet(v) }
 func readRenewal(v wire.Value, _ int) wire.Result { return wire.ReadRenewal(v) }
 
-// answer is the outcome of a command on one node.
 type answer struct {
 	wire.Result
 	delivery    delivery
@@ -53,13 +52,13 @@ func (c *command) answerTo(from *node.Answer, keys int) answer {
 	case from.Reply.Kind == wire.Failure:
 		a := failed(answered, wire.Explain(from.Reply.Err()))
 		if (c.effect == takes || c.effect == deletes) && wire.WasDeniedUnrun(from.Reply.Err()) {
-			// The ACL has denied the command. If it counted as sent, the node would be owed a rollback, and deny that too.
+			// The ACL has denied the command. Treat it as unsent, or we would owe the node a release that it may deny too.
 			a.delivery, a.intercepted = unsent, true
 		}
 		return a
 	}
 	result := c.read(from.Reply, keys)
-	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // rounds never ask the script to heal
+	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // Healed is unexpected, as no round asks for it
 		return failed(answered, wire.Unexpected(from.Reply, string(c.op)))
 	}
 	vote, err := c.vote(result.Outcome)
@@ -71,11 +70,11 @@ func (c *command) vote(outcome wire.Outcome) (round.Vote, error) {
 	switch {
 	case outcome == wire.Done:
 		return round.Granted, nil
-	case c == recheckCmd: // the first release may have freed the key, and the next holder may have it
+	case c == recheckCmd: // the token is gone, perhaps through our first release, so the repeated release succeeds
 		return round.Granted, nil
 	case outcome == wire.OtherToken:
 		return round.Refused, ErrOtherToken
-	case c == confirmCmd: // the key is only missing, and Refused would tell the caller that another client holds it
+	case c == confirmCmd: // the key has vanished during the acquire; Refused would wrongly report another holder
 		return round.Failed, ErrMissing
 	}
 	return round.Refused, ErrMissing

@@ -97,7 +97,6 @@ func (f *Failure) RefusedAtGate() bool { return f.Gate != nil && f.Gate.Outcome 
 // IsWritersTurn reports whether the gate has refused a reader because a writer has waited for longer.
 func (f *Failure) IsWritersTurn() bool { return f.Gate != nil && f.Gate.Holder == wire.WritersTurn }
 
-// Has reports whether a node gave this reason.
 func (f *Failure) Has(reason error) bool { return slices.Contains(f.Reasons, reason) }
 
 // tooLateError is the cause of an attempt that failed because a quorum granted only after the validity was over.

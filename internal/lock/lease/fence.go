@@ -38,7 +38,8 @@ func (l *Lease) chooseFence(ctx context.Context, grants fenceTally) (final bool)
 	switch {
 	case !l.fenced:
 		return true
-	case grants.largest == 0 || l.former != nil: // Swap has only read the stored fences
+	case grants.largest == 0 || l.former != nil:
+		// The round has made no new fence: the nodes have none, or a takeover has only read the former holder's fence.
 		l.fence = max(grants.largest+1, l.proposeFence())
 		return false
 	case l.keepsToken && grants.stored < l.nodes.Quorum:
@@ -52,7 +53,7 @@ func (l *Lease) chooseFence(ctx context.Context, grants fenceTally) (final bool)
 // findFence asks all nodes for the fence that the lease's token was granted with. It returns 0 if they cannot tell.
 func (l *Lease) findFence(ctx context.Context) int64 {
 	readings, err := l.nodes.Inspect(ctx, []string{l.storedKey(0)}, l.nodes.TimeoutFor(l.ttl), nil)
-	if err != nil { // the next round notices the end of ctx
+	if err != nil { // no need to report it: if ctx has ended, the round that follows fails too
 		return 0
 	}
 	lacksToken := func(r wire.Reading) bool { return r.Token != l.Token() }

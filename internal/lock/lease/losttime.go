@@ -16,8 +16,8 @@ import (
 const (
 	watchPeriod = 500 * time.Millisecond
 
-	// wallJump is how far the wall clock may run ahead of our clock in one watchPeriod. Time services slew the wall
-	// clock by less.
+	// wallJump is how far the wall clock may run ahead of our monotonic clock in one watchPeriod before we suspect a pause of this
+	// machine. The gradual corrections of NTP are smaller.
 	wallJump = 100 * time.Millisecond
 )
 
@@ -66,9 +66,9 @@ func (x *operation) noteLostTime(i int, a *answer) *timeLoss {
 	return x.loss
 }
 
-// judgeLostTime acts on the result of noteLostTime after each answer of a round. If a quorum had too little of the
-// TTL left, our own clock is doubted. If fewer nodes had too little, they are only reported, once the round is
-// complete. The only node of a Locker is a quorum, but is reported as well.
+// judgeLostTime is called after each answer of a round. If a quorum had too little of the TTL left, our own clock may be at
+// fault, so all leases are verified. If fewer nodes had too little, they are reported to the Observer once the round is
+// complete. With a single node either clock may be at fault, so both are done.
 func (t *Table) judgeLostTime(loss *timeLoss, complete bool) {
 	if loss == nil {
 		return
@@ -108,9 +108,8 @@ func (t *Table) watchClock(then clock.Instant, wallThen time.Time) {
 	}
 }
 
-// doubtClock verifies all leases, because our clock may have lost time after the instant since. Every lease would
-// report the same lost time at its next renewal, so doubtClock ignores a loss for which the leases were already
-// verified.
+// doubtClock asks the nodes how long they keep each lease, because our clock may have lost time after the instant since. Every
+// lease would report the same loss at its next renewal, so doubtClock ignores a loss that it has already handled.
 func (t *Table) doubtClock(since clock.Instant, lost time.Duration) {
 	t.mu.Lock()
 	known := !t.doubted.at.Over(since) && lost <= t.doubted.lost+wallJump

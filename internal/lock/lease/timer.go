@@ -30,8 +30,7 @@ func (l *Lease) nextEventIn(now clock.Instant) time.Duration {
 	return max(0, next.Left(now))
 }
 
-// onTimer runs when the validity is over or a renewal is due. If too many renewals are in flight, the pacer
-// calls autoRenew later.
+// onTimer runs when the validity is over or a renewal is due. If too many renewals are in flight, the renewal is queued.
 func (l *Lease) onTimer() {
 	l.mu.Lock()
 	now, admitted := l.nodes.Now(), false

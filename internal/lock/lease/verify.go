@@ -12,9 +12,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Verify checks the leases that hold key with one of these tokens, and ends each lease whose permit of the key is
-// gone from a quorum. key is the key as stored. Verify works in the background, and leaves a lease alone if too few
-// nodes answer.
+// Verify checks the leases that hold key with one of these tokens, and ends each lease whose token is no longer on a quorum. key
+// is the key as stored. Verify works in the background, and leaves a lease alone if too few nodes answer.
 func (t *Table) Verify(key string, tokens []string) {
 	t.spawn(func() {
 		var leases []*Lease
@@ -92,7 +91,7 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.nodes.Now()
-	renewed := l.until != believed // a renewal in the meantime has newer information
+	renewed := l.until != believed // if so, the renewal's result is newer than these readings, and is kept
 	if l.stage == held && !renewed && !believed.Over(until) {
 		l.until = until
 		l.renewal.next, l.renewal.final = now, false
@@ -125,7 +124,7 @@ func (l *Lease) keptFor(readings []wire.Reading, start clock.Instant, valid, los
 	return trusted[len(trusted)-l.nodes.Quorum]
 }
 
-// mayBeRestored reports whether a question to node i, sent at start, may have come before a restore.
+// mayBeRestored reports whether node i has restarted, and may not have had the token restored yet when it was asked at start.
 func (l *Lease) mayBeRestored(i int, start clock.Instant) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

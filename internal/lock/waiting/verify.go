@@ -18,7 +18,8 @@ func (ln *line) verifySoon() {
 	ln.verifyDelay = verifyDelayMin
 	now := ln.lines.cfg.Now()
 	delay := verifyDelayMin - now.Since(ln.verified)
-	if delay <= 0 { // under synctest, timers that are due when they are set can crash the race detector
+	// If the check is due, start it without a timer: under synctest, a timer with no delay can crash the race detector.
+	if delay <= 0 {
 		ln.verified, delay = now, verifyDelayMin
 		go ln.verify()
 	}

@@ -18,7 +18,7 @@ var errMalformed = errors.New("not of the form host:port, redis://[user:password
 	"unix:///path, redis+sentinel://host:port?master_name=NAME or redis+cluster://host:port " +
 	"(special characters in user and password must be percent-encoded)")
 
-// schemes maps the schemes of URLs to the client library's names for them.
+// schemes maps the schemes of URLs to the names that go-redis has for them.
 var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": "redis", "valkeys": "rediss",
 	"unix": "unix"}
 
@@ -55,14 +55,14 @@ func parse(raw string) (Node, error) {
 	case strings.ContainsFunc(n.ClientName, func(r rune) bool { return r < '!' || r > '~' }):
 		return Node{}, errors.New("client_name has a space or another character that servers refuse; take printable ASCII")
 	}
-	n.DB = max(n.DB, 0) // the client library selects no database for a negative number
+	n.DB = max(n.DB, 0) // go-redis stays in database 0 if the number is negative
 	return n, checkSet(u, n)
 }
 
 // plainPlace reports whether the address in a URL is unambiguous. If a password has special characters, the parser
 // may take a piece of it for the host. This piece would be looked up, and shown with every failure of the node.
 func plainPlace(u *url.URL) bool {
-	if u.Scheme == "" || u.Opaque != "" { // the client library would take "redis:6379" for localhost
+	if u.Scheme == "" || u.Opaque != "" { // go-redis would take "redis:6379" for localhost
 		return false
 	}
 	host, port := u.Hostname(), u.Port()
@@ -96,7 +96,6 @@ func endsPasswordLate(u *url.URL, parameters []parameter) bool {
 	})
 }
 
-// parameter is one part of a query.
 type parameter struct {
 	text string // name=value, as it is written in the URL
 	name string // the name without its URL escapes; "" if they are invalid
@@ -176,8 +175,8 @@ func (k kind) takes(query string) bool {
 	return err == nil
 }
 
-// nameAndValue matches words with a value, like ssl_cert_reqs=none or connectTimeout=5. It does not match a lone
-// word, or a generated secret with its digits, random capitals or padding.
+// nameAndValue matches parameters whose name is safe to show in an error, like ssl_cert_reqs=none or connectTimeout=5. It does
+// not match what may be a password: a lone word, or a generated secret with digits, random capitals or padding.
 var nameAndValue = regexp.MustCompile(
 	`^([A-Z]{1,12}|[A-Z]?[a-z]{1,16})([_.-][a-zA-Z]{1,16}|[A-Z][a-z]{1,16}){0,4}=[^=]`)
 

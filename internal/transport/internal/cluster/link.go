@@ -36,14 +36,14 @@ var errFoundRoute = errors.New("the cluster can be asked who it is now")
 // Link sends pipelines to a cluster. Several pipelines may be under way at a time.
 type Link struct {
 	// These are set by the greeting, and do not change afterwards.
-	Greeting handshake.Greeting // its Identity is what the cluster answers to INFO
+	Greeting handshake.Greeting // Send answers INFO with Greeting.Identity
 	cluster  *Cluster
 	life     context.Context // ends when the Link is closed, which stops its background work
 	topology *topology       // nil if the primaries refuse to be discovered
-	seeksKey bool            // the discovery has failed only because the ACL denies its keys; see [Link.findKey]
+	seeksKey bool            // the discovery failed only because the ACL denies the keys that it made up to reach primaries
 
-	// asksDirectly means that votes are checked by [Link.checkDirectly]. It is set permanently once a primary
-	// has refused runIDScript, provided that the client shows its primaries.
+	// asksDirectly means that votes are checked with a separate INFO to each primary. It is set permanently once a primary has
+	// refused runIDScript, provided that the cluster client gives access to its client for each primary.
 	asksDirectly atomic.Bool
 
 	mu           sync.Mutex    // guards the fields below
@@ -85,7 +85,8 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	if err != nil {
 		return nil, err
 	}
-	for i := len(sections); i < len(replies); i++ { // after a redirection, a refused login looks like a reply
+	// If go-redis cannot log in after a redirection, it returns that error as the reply, and the error may quote a password.
+	for i := len(sections); i < len(replies); i++ {
 		replies[i] = wire.RedactUnknown(replies[i])
 	}
 	return replies, pipeline.MayHaveRun(awaitOthers())
@@ -115,7 +116,7 @@ func (l *Link) send(
 			args = wire.Colocated(args)
 		}
 		keys := wire.KeysOf(args)
-		if outage := l.outageOf(keys); outage != nil { // if sent, its dials to the dead primary would delay the whole pipeline
+		if outage := l.outageOf(keys); outage != nil { // go-redis would dial the dead primary, delaying the whole pipeline
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
@@ -135,9 +136,10 @@ func (l *Link) send(
 		return nil, nil
 	}
 	answers, hooked, err := l.cluster.sender.SendAndShow(ctx, sent)
-	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // ctx ends if the node stops waiting
+	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a hook's error counts if we gave up waiting
 	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
-		l.cluster.reload() // a key may lead to a server that is gone; Greet reloads too, but not every failure ends the Link
+		// The client may map a slot to a server that is gone. The next greeting would correct that, but this Link may go on.
+		l.cluster.reload()
 	}
 	if err != nil {
 		return nil, err
@@ -184,7 +186,8 @@ func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 			*v.reply = unknownVoter
 		}
 	}
-	for _, v := range votes { // only after all checks, or the vote of an undiscovered successor would erase its slot's date
+	// A vote from an undiscovered primary would erase its slot's date, so votes are noted only after all have been checked.
+	for _, v := range votes {
 		if v.reply.Kind != wire.Failure {
 			l.cluster.noteVote(v)
 		}
@@ -192,12 +195,12 @@ func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 	return nil
 }
 
-// unknownVoter replaces the vote of a server that is importing a slot, if the restart guard may not know that server.
+// unknownVoter replaces the vote of a server that is importing a slot, since a restart of that server might go unnoticed.
 var unknownVoter = wire.Value{Kind: wire.Failure, Text: "TRYAGAIN the server that has answered does not own the slot yet"}
 
-// outlivesUnknownVoter reports whether the Link can go on after a vote from a server outside its topology, because the primaries
-// are unchanged. A new primary casts such votes while it imports its first slot. The first such vote ends the Link without
-// a discovery, so that no failover is delayed.
+// outlivesUnknownVoter reports whether the Link can go on after a vote from a server outside its topology. Such a vote may mean
+// a failover, so the first one ends the Link at once. But it may also come from a new primary that is importing its first slot.
+// So after further such votes, the Link goes on for as long as discoveries find the same primaries.
 func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
 	if doubted := l.cluster.doubted.Swap(l.topology); doubted == nil || !doubted.isLike(l.topology) {
 		return false
@@ -215,8 +218,8 @@ func (v *keyedCommand) servedBy() (info, key string) {
 	return info, key
 }
 
-// route returns a key in the slot to which the command went. It prefers the name from before the hooks, because a hook
-// of the primary's own client would rename a renamed key a second time, and the ACL may deny the result.
+// route returns a key in the slot to which the command went. If a go-redis hook has renamed the key within its slot, route
+// returns the original name, because a hook may rename the result again, and the ACL may deny a key that is renamed twice.
 func (v *keyedCommand) route() string {
 	if renamed := fmt.Sprintf("%s", v.hooked[wire.FirstKeyIndex(v.args)]); wire.Slot(renamed) != wire.Slot(v.key) {
 		return renamed
@@ -329,7 +332,8 @@ func (l *Link) awaitChange(changed func(error)) {
 		period = c.cfg.RefusedPeriod
 	}
 	for clock.Sleep(l.life, period) {
-		if c.sender.Busy() >= c.cfg.MaxBusy { // questions stuck on a hung server must not pile up until the node stops dialing
+		// A hung server leaves our pipelines open, and with too many open pipelines the node would stop reconnecting.
+		if c.sender.Busy() >= c.cfg.MaxBusy {
 			continue
 		}
 		if found, err := c.discoverTopology(l.life); err == nil && (was == nil || !found.isLike(was)) {
@@ -338,13 +342,13 @@ func (l *Link) awaitChange(changed func(error)) {
 	}
 }
 
-// refreshDates repeats the discovery of a healthy cluster. It reports a change if a primary has joined, whose restarts
-// would otherwise go unnoticed.
+// refreshDates repeats the discovery of a healthy cluster, to keep the dates of its slots current. It reports a change if the
+// primaries differ, because the restarts of a primary that has joined would otherwise go unnoticed.
 func (l *Link) refreshDates(changed func(error)) {
 	c, was := l.cluster, l.topology
 	for c.cfg.Dates.HasDates() && clock.Sleep(l.life, refreshPeriod) {
 		switch found, err := c.discoverTopology(l.life); {
-		case err != nil || found.isDegraded(): // perhaps only a slow primary; [Link.Send] checks too, with a longer timeout
+		case err != nil || found.isDegraded(): // a primary may only be slow, so leave it to Send, whose check waits longer
 		case found.isLike(was):
 			c.noteDates(l.life, found)
 		default:

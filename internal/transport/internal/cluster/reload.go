@@ -23,19 +23,18 @@ import (
 const (
 	reloadPause = 200 * time.Millisecond // the time between the starts of two reloads
 	reloadTries = 5                      // how many reloads are started in a row while none returns
-	maxReloads  = 128                    // how many reloads may wait for dead servers
-	reloadLimit = 7 * time.Second        // more than the default ReadTimeout, after which a reload asks the next server
+	maxReloads  = 128                    // how many reloads may be under way at a time
+	reloadLimit = 7 * time.Second        // a reload's timeout; outlasts the default ReadTimeout, so a hung server is skipped
 )
 
-// primaryVisitor is not a part of [clusterClient], because a wrapper may pass on only the methods of that interface.
+// primaryVisitor is a client with ForEachMaster. [clusterClient] does not require this method, because a wrapper may lack it.
 type primaryVisitor interface {
 	ForEachMaster(ctx context.Context, fn func(context.Context, *redis.Client) error) error
 }
 
-// reloader is the state of [Cluster.reload].
 type reloader struct {
 	running atomic.Bool  // the goroutine that starts the reloads is running; there is at most one
-	wanted  atomic.Int32 // how many more reloads it should start; any reload that returns sets this to 0
+	wanted  atomic.Int32 // how many more reloads that goroutine should start; any reload that returns sets this to 0
 	open    atomic.Int32 // how many reloads have started and not returned
 }
 
@@ -62,7 +61,8 @@ func (c *Cluster) reload() {
 // reloadOnce nor for the client's own reloads, because a hung replica would make Close fail.
 func (c *Cluster) reloadOnce() {
 	ctx := c.cfg.Life
-	if !strings.HasPrefix(redis.Version(), "9.23.") { // after a timeout, 9.23 would try every address that it has ever known
+	// go-redis 9.23 gets no timeout, because a reload that times out there tries every address that the client has ever known.
+	if !strings.HasPrefix(redis.Version(), "9.23.") {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, reloadLimit)
 		defer cancel()
@@ -82,9 +82,10 @@ func (c *Cluster) reloadOnce() {
 	c.reloads.open.Add(-1)
 }
 
-// reloadDegraded replaces [Cluster.reload] while a primary of t is down. A wrapped client is reloaded with DBSIZE, which its hooks
-// would then see fail each time, or may refuse. So a script makes a working primary reply with MOVED, which starts the
-// client's own reload, and DBSIZE is sent as well only once there is a successor to find.
+// reloadDegraded makes the client read its map of slots again while a primary of t is down. For a wrapped client,
+// [Cluster.reload] does that by sending DBSIZE, but the application's hooks would see each DBSIZE fail, or may refuse it. So a
+// script makes a working primary reply with MOVED, which also causes a reload. DBSIZE is sent as well only if t has a new
+// primary that has not been reached yet.
 func (c *Cluster) reloadDegraded(t *topology) {
 	if c.showsPrimaries() || slices.ContainsFunc(t.primaries, primary.isUnreachedSuccessor) {
 		c.reload()
@@ -94,7 +95,7 @@ func (c *Cluster) reloadDegraded(t *topology) {
 	}
 	i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil })
 	from := t.primaries[i]
-	to := t.primaries[(i+1)%len(t.primaries)] // a client may close a connection that redirects to itself
+	to := t.primaries[(i+1)%len(t.primaries)] // another primary, as go-redis may disconnect if a server redirects to itself
 	moved := fmt.Sprintf("MOVED %d %s", wire.Slot(to.route), to.addr())
 	script := []any{"eval", "return redis.error_reply(ARGV[1])", 1, from.route, moved}
 	c.sender.Go(func() { _, _ = c.sender.Send(c.cfg.Life, script) })

@@ -58,7 +58,8 @@ func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.
 		return reply, refusalOf(err, "INFO")
 	}
 	c.witnesses.add(wire.RunOf(reply.Text), client)
-	if wire.IsReplicasInfo(reply.Text) { // the client's map is out of date, but the script follows a redirection
+	// The client's outdated map of slots has led to a replica. Unlike INFO, a script with a key is redirected to the primary.
+	if wire.IsReplicasInfo(reply.Text) {
 		c.reload()
 		if redirected, err := c.sender.Ask(ctx, c.sender.Client, script); err == nil {
 			return redirected, nil
@@ -67,16 +68,16 @@ func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.
 	return reply, nil
 }
 
-// identify returns the reply of p to INFO, with its statistics. A client picks any server for a slot that its map lacks,
-// as it may while the slot's primary has failed. So if the reply comes from another address than p's, identify checks with
-// EXISTS that this server serves p.route, and returns errStaleSlots if it does not.
+// identify returns the reply of p to INFO, with its statistics. If p has failed, the client's map may lack p's slots, and the
+// client then picks any server. So if the reply comes from another address than p's, identify sends that server EXISTS for one
+// of p's keys, and returns errStaleSlots if the server says that it does not serve the slot.
 func (c *Cluster) identify(ctx context.Context, p primary) (wire.Value, error) {
 	info, err := c.infoOf(ctx, p.route, withCounts)
 	server := c.witnesses.of(wire.RunOf(info.Text))
 	if err != nil || server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
 		return info, err
 	}
-	reply, _ := c.sender.Ask(ctx, server, []any{"exists", p.route}) // any other failure says nothing about the slot
+	reply, _ := c.sender.Ask(ctx, server, []any{"exists", p.route}) // only the two errors below show a wrong server
 	if strings.HasPrefix(reply.Text, "MOVED ") || isFromRemovedServer(reply) {
 		return info, errStaleSlots
 	}
@@ -114,8 +115,8 @@ func (c *Cluster) primaryOf(ctx context.Context, key string) (client *redis.Clie
 	return client, nil
 }
 
-// route gives each primary of t its route. Each discovery uses new keys as routes, because a key whose slot is moving
-// leads to two primaries.
+// route gives each primary of t a key in one of its slots, by which commands reach it. Each discovery uses new keys, so that it
+// does not keep hitting a slot that is moving, whose keys may lead to either of two primaries.
 func (c *Cluster) route(t *topology) {
 	stem := c.cfg.Prefix + wire.GreetingKey
 	if allowed := c.allowedKey.Load(); allowed != nil {
@@ -132,7 +133,7 @@ func keyOn(p *primary, stem string) string {
 	if p.serves(wire.Slot(stem)) {
 		return stem
 	}
-	stem, _, _ = strings.Cut(stem, "}") // a {tag} would decide the slot
+	stem, _, _ = strings.Cut(stem, "}") // with a complete {tag}, the suffix below could not change the slot
 	for n := 0; ; n++ {
 		key := stem + strconv.Itoa(n)
 		if p.serves(wire.Slot(key)) {
@@ -141,7 +142,7 @@ func keyOn(p *primary, stem string) string {
 	}
 }
 
-// maxStem is how many bytes of a lock's key are copied into a route at most. No key pattern in an ACL needs more.
+// maxStem is how many bytes of a key noteAllowed keeps at most, which is enough to match the key pattern of an ACL.
 const maxStem = 256
 
 // noteAllowed records a key that the ACL allows the Redis user to access. Later discoveries reach each primary with a key

@@ -30,7 +30,7 @@ type primary struct {
 	name  string              // unique within the topology
 	slots []redis.ClusterSlot // never empty
 	route string              // a key in one of the primary's slots, with which a command is routed to this primary
-	run   string              // made by [wire.PrimaryRun]; a primary that is down keeps the former topology's value
+	run   string              // name and run_id; while the primary is down, the value from the previous topology
 	info  string              // the primary's reply to INFO, if the primary is up
 	err   error               // why the primary is down; nil if it is up
 
@@ -60,7 +60,7 @@ func (p *primary) describe(info string) error {
 // isUnmet reports whether p has never reported its run_id.
 func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
 
-// isUnreachedSuccessor reports whether p is down, and still has the run of its predecessor.
+// isUnreachedSuccessor reports whether p has replaced another primary but has not answered yet, so p.run is still the old one.
 func (p primary) isUnreachedSuccessor() bool {
 	return !strings.HasPrefix(p.run, wire.PrimaryRun(p.name, ""))
 }
@@ -107,7 +107,8 @@ func newTopology(slots []redis.ClusterSlot, former *topology) *topology {
 	for i := range t.primaries {
 		p := &t.primaries[i]
 		widest := slices.MaxFunc(p.slots, byWidth)
-		middle := (widest.Start + widest.End) / 2 // resharding usually takes slots from the ends of a range
+		// The predecessor is the former owner of a slot in the middle, as resharding usually moves the ends of a range.
+		middle := (widest.Start + widest.End) / 2
 		if was := cmp.Or(former.find(p.name), former.ownerOf(middle)); was != nil {
 			p.run, p.loading = was.run, was.loading
 		}
@@ -174,7 +175,7 @@ func runOf(primaries []primary) string {
 	return wire.ClusterRun(runs)
 }
 
-// isLike reports whether two topologies have the same runs, and agree on which of these runs are up.
+// isLike reports whether two topologies have the same primaries with the same run_ids, and agree on which are up.
 func (t *topology) isLike(other *topology) bool {
 	return runOf(t.up()) == runOf(other.up()) && runOf(t.primaries) == runOf(other.primaries)
 }
@@ -197,7 +198,7 @@ func (t *topology) identity(refusal error) wire.Identity {
 	return id
 }
 
-// has reports whether a reply to INFO comes from a primary that is up.
+// has reports whether a reply to INFO comes from one of the primaries that are up in t.
 func (t *topology) has(info string) bool {
 	runID := wire.RunOf(info)
 	return !wire.IsReplicasInfo(info) && slices.ContainsFunc(t.primaries, func(p primary) bool {

@@ -36,7 +36,7 @@ func (s *Set) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	return &primaryConn{Conn: conn, set: s, term: t, untie: untie}, nil
 }
 
-// reasonOr returns why the term has ended, or err if it has not.
+// reasonOr returns err while t.addr is still used as the primary, and afterwards the reason why it no longer is.
 func (t *term) reasonOr(err error) error {
 	if t.ctx.Err() != nil {
 		return context.Cause(t.ctx)
@@ -44,14 +44,14 @@ func (t *term) reasonOr(err error) error {
 	return err
 }
 
-// primaryConn is a connection that lasts for one term.
+// primaryConn is a connection that is closed automatically when its server's term as the primary ends.
 type primaryConn struct {
 	net.Conn
 	set   *Set
 	term  *term
 	untie func() bool // cancels the automatic close at the end of the term; returns false if that close has begun
 
-	// doubt is set by a write that was made while the Sentinels' answers were too old, and taken by the next read.
+	// Write sets doubt if the Sentinels have not confirmed the primary recently. The next Read clears it.
 	doubt atomic.Pointer[doubt]
 }
 
