@@ -39,8 +39,8 @@ func (h *handover) onReply(i int, woke bool) {
 	}
 }
 
-// passBy limits the wait for the gates to the deadline by, once the release round has ended. If the first contact
-// with a gate is still under way, the wait lasts at most as long again as the release has taken so far.
+// passBy is called after the release round, and passes the places on at the deadline even if a gate has not answered. If the
+// first attempt to connect to a gate is still under way, the wait is also limited to the time that the release has taken so far.
 func (h *handover) passBy(by nodeset.Deadline) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

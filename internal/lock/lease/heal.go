@@ -25,7 +25,7 @@ func (x *operation) healMissing() {
 	}
 }
 
-// healLate handles an answer of node i that came after the verdict. If the node needs healing, healLate heals the
+// healLate handles an answer of node i that came after the round was decided. If the node needs healing, healLate heals the
 // node, or notes it for healMissing. The caller holds lease.mu.
 func (x *operation) healLate(i int, reason error) {
 	if reason == nil {
@@ -33,7 +33,7 @@ func (x *operation) healLate(i int, reason error) {
 	}
 	lacksWonToken := x.round.Won() && x.shouldHeal(reason)
 	switch {
-	case !x.heals: // healMissing is still to come
+	case !x.heals: // healMissing has not run yet, so leave the healing to it
 		if lacksWonToken {
 			x.lacking = append(x.lacking, i)
 		}
@@ -79,7 +79,7 @@ type healing struct {
 	taken  bool            // the result: the node has another token
 
 	retryIn time.Duration // the delay before a retry if the node has another token; 0 for no retry
-	stage   stage         // the stage of the lease when the command was sent
+	stage   stage         // Lease.stage when the command was sent, to notice if the lease has ended since
 	event   event
 }
 
@@ -101,7 +101,7 @@ func (h *healing) submit() {
 	}
 }
 
-// Key returns the Key for the node.Call that carries the healing.
+// Key returns the lease's key, or node.AnyKey if the lease has several.
 func (h *healing) Key() string { return h.lease.onlyKey() }
 
 // IsStored reports whether the node has the token or the hold, or no longer needs either. Call it after Answer.
@@ -162,13 +162,15 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		l.noteGap(h.node, e.outcome)
 	}
 	if e.outcome == wire.Healed && l.stage == freed && !h.plain {
-		e.delivery = cutOff // a healing that was resent after NOSCRIPT may have run after the release, so release again
+		// A script that was resent after NOSCRIPT may have stored the token after the release.
+		// Treat the healing as unanswered, so that the node is sent another release.
+		e.delivery = cutOff
 	}
 	switch owed := l.learn(h.node, &e); owed {
 	case releaseNow, releaseUntilExpiry, releaseAgain:
 		l.owe(h.node, owed, listDuty{})
 	case holdNow, holdAgain:
-		if h.owed && !l.nodes.Node(h.node).Stopping() { // a restore needs no debt, because its backlog retries it
+		if h.owed && !l.nodes.Node(h.node).Stopping() { // [Table.restore] retries its own healings, so they need no debt
 			l.oweHold(h.node, owed)
 		}
 	}

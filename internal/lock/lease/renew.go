@@ -30,9 +30,9 @@ type Renewal struct {
 type renewalState struct {
 	auto     bool          // the lease is renewed automatically; never changes after Init
 	final    bool          // the latest renewal lasts until the end of MaxHold, so no more are planned
-	queued   bool          // an automatic renewal is due, and waits for the pacer
+	queued   bool          // an automatic renewal is due, but waits for the pacer, which limits concurrent renewals
 	running  bool          // a renewal is under way; renewals of one lease do not overlap
-	position int32         // the lease's position in the pacer's queue; only the pacer uses this field
+	position int32         // the lease's position in the queue of due renewals; only package pacer uses this field
 	failures int           // how many renewals in a row have failed
 	next     clock.Instant // when the next automatic renewal is due
 	err      error         // the error of the last renewal; nil if that renewal succeeded
@@ -89,7 +89,8 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 	begin := l.nodes.Now()
 	by := l.nodes.Deadline(begin, l.nodes.TimeoutFor(ttl))
 	var e *extension
-	for range 1 + 2*l.nodes.Len() { // the rounds are limited, because a node may refuse to be healed
+	// A node that has lost the key is healed and asked again. Healing may fail every time, so the number of rounds is limited.
+	for range 1 + 2*l.nodes.Len() {
 		e = l.newRenewal(ttl)
 		e.caller = ctx
 		e.round.Run(ctx, by)
@@ -125,7 +126,7 @@ func (l *Lease) renew(ctx context.Context, ttl time.Duration) Renewal {
 func (l *Lease) newRenewal(ttl time.Duration) *extension {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := l.nodes.Now() // before the first send
+	now := l.nodes.Now() // the validity counts from here, so read the clock before anything is sent
 	if l.maxHold > 0 {
 		ttl = min(ttl, max(l.table.cfg.MinTTL, wholeMillis(l.maxHoldEnd().Left(now))))
 	}
@@ -142,13 +143,13 @@ func (l *Lease) newRenewal(ttl time.Duration) *extension {
 	}
 	l.longest = max(l.longest, ttl)
 	l.renewal.final = false
-	// A node may set the shorter TTL before its answer arrives, so l.until is moved before the round is sent.
+	// If ttl is less than the key has left, a node may shorten the key's TTL before we hear of it. So lower l.until before sending.
 	l.until = clock.Earlier(l.until, l.table.cfg.Drift.Until(now, ttl))
 	l.setTimer(now)
 	return e
 }
 
-// applyRenewal applies the result of a closed round to the lease, or overrules the round.
+// applyRenewal applies a finished round to the lease. A won round counts as lost if the lease has ended or its votes are stale.
 func (l *Lease) applyRenewal(e *extension) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -160,7 +161,7 @@ func (l *Lease) applyRenewal(e *extension) {
 		l.checkGaps(mayWait)
 	}
 	switch {
-	case l.nodes.IsClosed(): // Close may not have come to this lease yet
+	case l.nodes.IsClosed(): // the Locker is closing, but may not have ended this lease yet
 		l.beginClose()
 		r.Overrule(cmp.Or(l.err, nodeset.ErrClosed))
 		return
@@ -180,7 +181,7 @@ func (l *Lease) applyRenewal(e *extension) {
 
 // extendValidity moves l.until after a quorum has confirmed ttl in a round that began at start. The caller holds l.mu.
 func (l *Lease) extendValidity(start clock.Instant, ttl time.Duration) {
-	l.until = clock.Later(l.until, l.table.cfg.Drift.Until(start, ttl)) // the TTL of an earlier quorum still counts
+	l.until = clock.Later(l.until, l.table.cfg.Drift.Until(start, ttl)) // the validity from earlier rounds may last longer
 	if l.maxHold > 0 {
 		l.until = clock.Earlier(l.until, l.maxHoldEnd())
 		l.renewal.final = wholeMillis(l.maxHoldEnd().Left(start)) <= ttl
@@ -202,8 +203,8 @@ func (l *Lease) newExtension(cmd *command, start clock.Instant, ttl time.Duratio
 	return e
 }
 
-// quorumTTL returns how long a quorum keeps the key after a won round. With a quorum of q, the result is the q-th
-// longest trusted TTL among the nodes that have granted. The caller holds lease.mu.
+// quorumTTL returns how long a quorum is sure to keep the key after a won round. That can be less than the round's TTL, because
+// an earlier renewal with a shorter TTL may still reach a node on a broken connection. The caller holds lease.mu.
 func (e *extension) quorumTTL() time.Duration {
 	trusted := make([]time.Duration, 0, 9) // the constant capacity avoids a heap allocation
 	for i, p := range e.lease.on {
@@ -215,7 +216,7 @@ func (e *extension) quorumTTL() time.Duration {
 	return trusted[len(trusted)-e.lease.nodes.Quorum]
 }
 
-// Take returns the command for a node that has a vote.
+// Take returns the command to send to a node. If the node's vote is withheld, it fails the call instead.
 func (e *extension) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	if why := e.withheld(int(c.Index)); why != nil {
 		e.Answer(c, node.Answer{Err: why, Unsent: true})
@@ -224,7 +225,7 @@ func (e *extension) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	return wire.Command{Args: e.args}, e.depart(int(c.Index))
 }
 
-// Answer counts the vote of a node, and compares the time that its key had left with our clock.
+// Answer counts the vote of a node. It also checks the key's remaining TTL, to notice if our clock has fallen behind the node's.
 func (e *extension) Answer(c *node.Call, from node.Answer) {
 	i, l := int(c.Index), e.lease
 	reply := e.read(i, e.cmd, &from)

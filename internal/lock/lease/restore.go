@@ -51,8 +51,8 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 	if isOver() {
 		return
 	}
-	// Each held lease gets a first try whatever the node answers, because [Lease.checkGaps] needs the result of that try
-	// to decide whether the lease is lost.
+	// Try every held lease once, even if the node keeps failing, because the result of that try is needed to decide whether
+	// the restart has cost the lease its quorum.
 	locks, holds := newBacklog(n, run, held), newBacklog(n, run, kept)
 	if missed := locks.tryAll(); len(missed) > 0 {
 		t.spawn(func() { t.endUnrestored(n, run, missed) })
@@ -93,7 +93,7 @@ func (t *Table) mayBeForgotten(n *nodeset.Node) (held, holds []*Lease) {
 func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
 	t.sleep(time.Second) // by then each node has been asked twice whether it has restarted
 	if !n.Identity().Together {
-		t.verify(leases, 0) // our clock has lost no time
+		t.verify(leases, 0) // 0 means that our clock is not suspected of having fallen behind
 	}
 }
 
@@ -101,7 +101,8 @@ func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
 // was not restored in time. It cannot wait for the next try to restore, since the key can become free at any moment.
 func (t *Table) endUnrestored(n *nodeset.Node, run int32, leases []*Lease) {
 	for n.Identity().Runs == run {
-		left := t.exposedAt(n.Index).Left(t.nodes.Now()) // exposedAt moves while the node loads its data
+		// Other clients count the node's vote later if it takes long to load its data, so read that time again after each sleep.
+		left := t.exposedAt(n.Index).Left(t.nodes.Now())
 		if left <= 0 {
 			break
 		}

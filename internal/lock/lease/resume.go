@@ -30,13 +30,14 @@ func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 	}
 
 	start, timeout := l.nodes.Now(), l.nodes.TimeoutFor(l.ttl)
-	e := l.newExtension(resumeCmd, start, l.ttl, wire.Extends) // no other goroutine knows the lease yet
+	e := l.newExtension(resumeCmd, start, l.ttl, wire.Extends) // needs no l.mu: no other goroutine knows the lease yet
 	e.caller = ctx
 	if from.GateFirst && l.nodes.Len() > 1 {
 		gate := l.nodes.ConnectedGate(l.storedKey(0), start)
-		// The gate may be the only node that lacks the token, so its refusal only delays the calls to the other nodes.
+		// If the gate refuses, another caller is probably resuming the token, so give that caller two round trips to finish.
+		// Then ask the other nodes anyway, because the gate may be the only node that lacks the token.
 		if !e.askFirst(ctx, gate, l.nodes.Deadline(start, timeout/4)) {
-			_ = l.nodes.Sleep(ctx, 2*l.nodes.Now().Since(start)) // the round notices if ctx ends or the nodes shut down
+			_ = l.nodes.Sleep(ctx, 2*l.nodes.Now().Since(start)) // if the sleep is cut short, Run below fails for the same reason
 		}
 	}
 	e.round.Run(ctx, l.nodes.Deadline(l.nodes.Now(), timeout))
@@ -50,7 +51,7 @@ func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
 func (l *Lease) keepToken(token string) {
 	l.token = token
 	l.keepsToken = true
-	l.repeats = l.repeats || token == wire.Readers // the next readers will have the same marker
+	l.repeats = l.repeats || token == wire.Readers // all readers store this marker, so later leases will have the same token
 	for i := range l.on {
 		l.on[i].token = maybe
 	}
@@ -91,7 +92,7 @@ func (l *Lease) releaseFormer() {
 // endOthers ends the hold too.
 func (l *Lease) endOthers(token, why string) {
 	for _, other := range l.table.handlesOf(token, l.keys) {
-		// Each key of a lease is resumed by itself, so handles of one token may have different keys.
+		// Resume takes over one key at a time, so two handles with the same token may have no key in common.
 		sharesKey := slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(l.keys, key) })
 		if other == l || !sharesKey {
 			continue
@@ -99,7 +100,7 @@ func (l *Lease) endOthers(token, why string) {
 		other.mu.Lock()
 		other.lose(why)
 		if wire.IsReleased(token) {
-			other.endHold() // otherwise a retry would store the hold again
+			other.endHold() // otherwise that handle could store the hold on the nodes again
 		}
 		other.mu.Unlock()
 	}

@@ -9,14 +9,14 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Gate returns the node that keeps the waiting list of a key: the first node in the key's order that answers. If
+// Gate returns the node that keeps the waiting list of a key: the working node with the largest hash of key and address. If
 // Lockers disagree about the gate, waiting is slower but locks stay safe.
 func (s *Set) Gate(key string, now clock.Instant) int {
 	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) })
 }
 
-// ConnectedGate is like Gate, but skips nodes whose first contact is still under way. Any of these nodes may be hung,
-// which does not show until its first contact ends.
+// ConnectedGate is like Gate, but skips a node while the first attempt to connect to it is under way, because until that
+// attempt ends, a hung node looks like a working one.
 func (s *Set) ConnectedGate(key string, now clock.Instant) int {
 	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) && n.Introduced() })
 }

@@ -26,7 +26,7 @@ func (v *Survey) Count(k int, holder wire.Holder) (n int) {
 	return n
 }
 
-// Survey asks all nodes who holds the keys, with one command for each node. It runs the callback enough after each answer,
+// Survey asks all nodes who holds the keys, with one command for each node. After each answer it runs the given callback,
 // and returns when the callback returns true, when all nodes have answered, or at the timeout. It returns ctx.Err() if ctx
 // ends the wait, and ErrClosed if Shutdown does.
 func (s *Set) Survey(

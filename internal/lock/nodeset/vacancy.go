@@ -9,10 +9,10 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Vacancies tells which permits of some keys are free on a quorum of voters.
+// Vacancies tells which permits of some keys are free on a quorum, not counting nodes whose vote is withheld.
 type Vacancies struct {
 	*Survey
-	width    int         // the number of keys in each permit
+	width    int         // how many keys the lock has; the survey asks about each of them once per permit
 	first    map[int]int // for each permit, the index of its first key in the survey
 	withheld []error     // why each node has no vote; nil for a node that has a vote
 	free     []int       // the permits that are free on a quorum; [Vacancies.count] rewrites the list

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	suspectPeriod = time.Minute // how long a key stays a suspect, unless the calls that were stopped get through
-	maxSuspects   = 1 << 14     // at this many suspects, all are forgotten
+	suspectPeriod = time.Minute // how long a key is suspected of making a go-redis hook stop pipelines
+	maxSuspects   = 1 << 14     // when this many keys are suspects, all are forgotten, to limit memory
 	maxHeldUp     = 3           // how many pipelines for one key may be stuck in the client
-	maxAllHeldUp  = 12          // the same for all suspects together
+	maxAllHeldUp  = 12          // how many pipelines may be stuck in the client for all suspected keys together
 	oneClass      = 0           // a special group.width: each pipeline has one key, and calls of only one Class
 )
 
 var errHeldUp = errors.New("earlier commands are still held up in the client, probably by a hook")
 
-// keyID identifies the keys of a call. It is a hash, because a hook may have refused the keys for being too long.
+// keyID identifies the keys of a call. It is a hash to save memory, since a key that a go-redis hook refuses may be huge.
 type keyID uint64
 
 var keySeed = maphash.MakeSeed()
@@ -42,7 +42,6 @@ func (r *request) keyID() keyID {
 	return keyID(maphash.String(keySeed, name))
 }
 
-// keys returns the keys that the request's command declares.
 func (r *request) keys() []string {
 	switch {
 	case r.cmd.Args != nil:
@@ -53,20 +52,21 @@ func (r *request) keys() []string {
 	return []string{r.cmd.Release.Key.(string)}
 }
 
-// suspects holds the keys that a hook of the client may refuse or hold up. A key becomes a suspect when a pipeline with
-// it is stopped, and stays one across reconnections. Its calls travel in lanes (lane.go). It is safe for concurrent use.
+// suspects holds the keys that a hook of the go-redis client may refuse or hold up. A key becomes a suspect when a hook stops a
+// pipeline with that key, and stays one across reconnections. Extra goroutines, the lanes of lane.go, send the calls of suspects
+// in ever smaller pipelines to find the key at fault, the culprit. The type is safe for concurrent use.
 type suspects struct {
 	mu     sync.Mutex // guards all other fields
 	byKey  map[keyID]suspect
 	until  clock.Instant // when the last suspicion expires, so that byKey can be dropped
-	budget int           // how many more pipelines may be answered before the search for a culprit ends, as in [suspects.merge]
-	open   []keyID       // an entry for each lane's pipeline that has not returned: its only key, or 0 if it has several
+	budget int           // how many more pipelines may succeed before suspects are no longer split up to find the key at fault
+	open   []keyID       // an entry for each pipeline of suspects that has not returned: its only key, or 0 if it has several
 }
 
 type suspect struct {
 	group
-	until   clock.Instant // when the key stops being a suspect, unless it is stopped again
-	classes uint8         // a bit for each Class of call that was stopped for this key, and has not been answered since
+	until   clock.Instant // when the key stops being a suspect, unless a hook stops another pipeline with the key
+	classes uint8         // a bit for each Class of call that a hook has stopped for this key, and has not let through since
 }
 
 // group says how a suspect is sent. Only keys with equal groups share a pipeline.
@@ -85,11 +85,12 @@ func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bo
 		classes[r.keyID()] |= 1 << r.call.Class
 	}
 	if len(classes) > few {
-		width <<= bits.Len(uint(len(classes)-1) / 4) // a power of two, so that there are few different widths
+		width <<= bits.Len(uint(len(classes)-1) / 4) // about a quarter of the keys; a power of two, so that more groups are equal
 	} else if len(classes) == 1 {
 		width = oneClass
 		areAlike = bits.OnesCount8(classes[calls[0].keyID()]) == 1
-		if calls[0].call.Key == AnyKey { // a lock of several keys has a separate Debt for each, so suspect each key too
+		// The missed release of a lock with several keys is retried key by key, so each key becomes a suspect too.
+		if calls[0].call.Key == AnyKey {
 			for _, key := range calls[0].keys() {
 				classes[keyID(maphash.String(keySeed, wire.KeyOf(key)))] |= 1 << Release
 			}
@@ -106,7 +107,7 @@ func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bo
 		s.byKey[id] = suspect{group{width, was.isCulprit || width == oneClass}, s.until, was.classes | stopped}
 	}
 	if !areAlike {
-		s.budget = 2 * maxSingles // enough for a rollback and a new acquire of each key
+		s.budget = 2 * maxSingles // a rollback and a new acquire for each key that may get a pipeline of its own
 	}
 	return areAlike
 }
@@ -127,15 +128,15 @@ func (s *suspects) acquit(calls []request) {
 	}
 }
 
-// merge ends the search for a culprit until [suspects.add] restarts it: known culprits share pipelines, and so do other suspects.
+// merge stops splitting the suspects until [suspects.add] resumes. Keys known to be at fault stay apart from the others.
 func (s *suspects) merge() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.budget = 0
 }
 
-// groupOf returns the group of a key, or [cleared] if the key needs no lane. While [maxAllHeldUp] pipelines are stuck
-// in the client, only the keys in s.open need a lane.
+// groupOf returns the group of a key, or [cleared] if its calls may go in ordinary pipelines. While [maxAllHeldUp] pipelines
+// are stuck in the client, every key is cleared unless it is the only key of a stuck pipeline.
 func (s *suspects) groupOf(id keyID, now clock.Instant) group {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +152,7 @@ func (s *suspects) groupOf(id keyID, now clock.Instant) group {
 	}
 }
 
-// count returns the number of suspects, some of which may have expired, and of the lanes' pipelines that have not returned.
+// count returns the number of suspects, some of which may have expired, and of their pipelines that have not returned.
 func (s *suspects) count(now func() clock.Instant) (keys, open int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +172,7 @@ func (s *suspects) enter(id keyID) error {
 		return pipeline.HookError{Err: errHeldUp, Unsent: true}
 	}
 	if isFull {
-		return errHeldUp // not a HookError, so the connection ends; the next connection sends these calls without lanes
+		return errHeldUp // not a HookError, so the connection ends; the next one sends these calls in ordinary pipelines
 	}
 	s.open = append(s.open, id)
 	return nil

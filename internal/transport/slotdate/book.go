@@ -12,7 +12,7 @@ import (
 type Book struct {
 	mu        sync.Mutex    // guards the three fields below
 	dates     *dates        // nil before the first call of Saw, and after Abandon
-	firstLook clock.Instant // the time of the first call of Saw, from which every [moment] counts
+	firstLook clock.Instant // when Saw was first called; the times in dates are offsets from this instant
 	abandoned bool
 
 	// LatestLoad is nil unless the latest greeting has found a primary that has just loaded its data. Package cluster sets it.
@@ -22,7 +22,7 @@ type Book struct {
 // Load tells when a restarted primary has finished loading its data, which its uptime does not show.
 type Load struct {
 	EndedAfter clock.Instant // the primary was still loading at this instant or later
-	IsEvident  bool          // the primary refuses keys and is clearly the youngest, so every client will wait for it
+	IsEvident  bool          // the primary refuses keys and clearly has the lowest uptime, so all clients test it and wait
 }
 
 // Saw updates the dates with the result of a discovery that has ended before now. It must be called before the restart guard
@@ -39,8 +39,8 @@ func (b *Book) Saw(t Topology, now clock.Instant) {
 	b.dates = b.dates.next(t, now.Ago(b.firstLook))
 }
 
-// Voted records which run has answered for a slot. If that is not the owner, the slot has no date until the next [Book.Saw].
-// A vote may rely on a date only if Date was called after Voted.
+// Voted records which run has answered for a slot. If the latest discovery found another run owning the slot, the slot has no
+// date until the next [Book.Saw]. A vote may rely on a date only if Date was called after Voted.
 func (b *Book) Voted(slot int, run string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,8 +99,8 @@ func (b *Book) Predecessor(s Server) (run string, seen clock.Instant) {
 }
 
 // Prove records what the two servers of a failover say, and reports whether that proves that no key was lost. The
-// successor must have been asked after the former primary had answered. Further proofs can lower the bound on the
-// difference of their clocks.
+// successor must have been asked after the former primary had answered. Further calls can narrow down how far the successor's
+// clock may be ahead, and so how early keys may expire.
 func (b *Book) Prove(former, successor Server) (proved bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -38,10 +38,10 @@ type Server struct {
 	clock   time.Time     // the server's time of day when it answered; zero if unknown
 }
 
-// counts are the statistics that change when a primary gives keys or slots away. They are only compared.
+// counts are the statistics that change when a primary gives keys or slots away. Only a change matters, so they stay unparsed.
 type counts struct {
 	exports string // changes when keys or slots move away; "" if none ever has
-	resets  string // changes with CONFIG RESETSTAT, which erases the exports
+	resets  string // changes with CONFIG RESETSTAT, which clears the statistics and so could hide a move
 }
 
 // exportFields are the lines of INFO that make up [counts.exports]. The first two show keys that go to another

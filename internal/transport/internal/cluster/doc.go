@@ -4,8 +4,8 @@
 // # Promises
 //
 //   - The run of that server changes when a primary restarts, fails over, joins or leaves.
-//   - If a pipeline asks for INFO, [Link.Send] returns only votes that come from a primary of the Link. A
-//     successful renewal counts from any server. This needs servers that allow the discovery.
+//   - If a pipeline includes INFO, [Link.Send] returns only votes that come from a primary of the Link, provided that the
+//     servers permit the commands of the discovery. A successful renewal counts from any server.
 //   - If the greeting has found a primary down, commands for its keys fail at once, and the other keys are served.
 //   - Whatever fails, a slot's date (the time since which it has lost no key) is never earlier than package slotdate allows.
 //
@@ -14,7 +14,8 @@
 // Each acquire and renewal is followed by a script that names its server. A busy Link asks every primary who it is up
 // to four times a second, and sends about ten requests a second to each while another primary is down. Every 30 s it
 // asks for the slots and for each primary's statistics. INFO goes straight to the servers of a ClusterClient, so its
-// hooks do not see that. The search for a successor opens up to five connections a second, and 128 in all.
+// hooks do not see that. To find the successor of a dead primary, the client's map of slots is reloaded, which opens up to
+// five connections a second, and at most 128 at a time.
 //
 // # Reading order
 //

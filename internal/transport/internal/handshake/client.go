@@ -46,11 +46,10 @@ func NewSubscriber(o *redis.Options) *redis.Client {
 	return safeClient(*o, dial, credentials, func() {})
 }
 
-// subscribing is the context key under which [Subscribing] stores its argument.
 type subscribing struct{}
 
 // Subscribing returns a ctx for a subscription. A client from [NewSubscriber] closes the subscription's connection
-// when the context life ends, because go-redis ignores cancellation while it reads or logs in.
+// when the given context ends, because go-redis ignores cancellation while it reads or logs in.
 func Subscribing(life context.Context) context.Context {
 	return context.WithValue(life, subscribing{}, life)
 }
@@ -66,5 +65,5 @@ func (c tiedConn) Close() error {
 	if err := c.Conn.Close(); first {
 		return err
 	}
-	return nil // the automatic close has begun, and a second close would fail
+	return nil // the end of the context has closed the connection too, so the error of closing it twice is ignored
 }

@@ -26,7 +26,7 @@ type Socket struct {
 	Origin   lookup.Origin
 }
 
-// HangUp closes the connection, and stops following its credentials.
+// HangUp closes the connection, and unsubscribes from the streaming credentials provider, if there is one.
 func (s *Socket) HangUp() {
 	_ = s.Close()
 	s.Login.end()
@@ -37,7 +37,8 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var presumed string
-	if d.Borrowed && d.Settings.TLSConfig != nil { // go-redis's TLS dialer ignores ctx, so lookup.Trace cannot see the host
+	// go-redis's TLS dialer ignores ctx, so its look-up cannot be traced. Assume that it resolves the configured address.
+	if d.Borrowed && d.Settings.TLSConfig != nil {
 		presumed = d.Settings.Addr
 	}
 	traced, originOf := lookup.Trace(ctx, presumed)
@@ -66,7 +67,7 @@ func (d *Dialer) logIn(ctx context.Context, s *Socket) error {
 	client := safeClient(settings,
 		func(context.Context, string, string) (net.Conn, error) { return g, nil },
 		func(ctx context.Context) (string, string, error) { return s.Login.begin(ctx, d.Settings) },
-		func() { s.Greeting.Asked = d.Pulse.Moment() }) // authentication is not a part of the round trip
+		func() { s.Greeting.Asked = d.Pulse.Moment() }) // time the greeting's round trip from the end of the login
 	defer func() { _ = client.Close() }()
 	held := client.EphemeralConn()
 	defer func() { _ = held.Close() }()

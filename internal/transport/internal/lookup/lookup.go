@@ -17,10 +17,9 @@ import (
 // Limit is how long a dial with a slow look-up may take.
 const Limit = 10 * time.Second
 
-// slow is the time after which errors blame a look-up. It is below the default node timeout, when a node is reported as down.
+// slow is how long a look-up must take for errors to mention it. It is below the default node timeout, so that timeout errors do.
 const slow = 150 * time.Millisecond
 
-// DialFunc makes a connection.
 type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // Watcher knows the look-ups of the dials that are under way. The zero value is ready, and safe for concurrent use.
@@ -77,7 +76,7 @@ func (w *Watcher) Err() error {
 	return nil
 }
 
-// Explain adds [Watcher.Err] to the error of a node.
+// Explain returns err, and adds a note about the name server if a dial that is under way has a slow look-up.
 func (w *Watcher) Explain(err error) error {
 	if why := w.Err(); why != nil {
 		return fmt.Errorf("%w; %v", err, why)
@@ -112,7 +111,7 @@ func Within(limit time.Duration, dial DialFunc, overdue func(why error)) DialFun
 	}
 }
 
-// timedOut returns the error that a cancelled dial would have had at a deadline.
+// timedOut turns the error of a dial that [Within] has cancelled into a timeout error.
 func timedOut(err error) error {
 	if op, ok := err.(*net.OpError); ok {
 		return &net.OpError{Op: op.Op, Net: op.Net, Addr: op.Addr, Err: context.DeadlineExceeded}

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	askPeriod   = 400 * time.Millisecond // a write asks the Sentinels again after this time; a holder writes every 500 ms
+	askPeriod   = 400 * time.Millisecond // writes to the primary (every 500 ms for a holder) query Sentinels at most this often
 	trustPeriod = 700 * time.Millisecond // if the Sentinels' answers are older, the primary's replies wait for new ones
-	maxPatience = 500 * time.Millisecond // the limit of that wait, however long the node timeout is
-	maxLag      = 5 * time.Second        // Sentinels tell each other their view every two seconds
+	maxPatience = 500 * time.Millisecond // the longest that a reply waits for the Sentinels, however long the node timeout is
+	maxLag      = 5 * time.Second        // how long a Sentinel may take to hear of a failover; they exchange news every 2 s
 	maxMembers  = 16                     // Sentinels that the URL lacks are added only up to this total
 )
 
@@ -29,8 +29,7 @@ type Config struct {
 	// Settings returns new client options for one Sentinel, with a Dialer and the login.
 	Settings func(addr string) *redis.Options
 
-	// Dial connects to the primary.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error) // connects to the primary
 
 	// Identify asks a server who it is. It limits its own time, and returns when ctx ends.
 	Identify func(ctx context.Context, addr string) Server
@@ -42,18 +41,18 @@ type Set struct {
 	given  []*member       // the Sentinels in the URL
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
-	group  sync.WaitGroup // the goroutines of the members, the probes and the reports
+	group  sync.WaitGroup // all goroutines that Close waits for
 
 	outageChanged chan struct{} // signals OnOutage when the last Sentinel fails, or one answers again
 
 	mu        sync.Mutex // guards the fields below
-	members   []*member  // the given Sentinels and, while all of them fail, the others that they have told of
+	members   []*member  // the Sentinels in use: those in the URL and, while all of those fail, the peers that they have reported
 	primary   *term      // nil until the Sentinels have named one
 	servers   servers
-	lagsUntil clock.Instant // after a failover, Sentinels may lag until then, so earlier answers cannot replace the primary
-	asked     clock.Instant // when all members were last told to ask
-	waitUntil clock.Instant // until then, the primary's replies are held back if a member has yet to answer
-	recorded  chan struct{} // closed and replaced after each answer or failure
+	lagsUntil clock.Instant // maxLag after the latest failover; answers from before then may be stale, and form no majority
+	asked     clock.Instant // when [Set.refresh] last began to query all Sentinels
+	waitUntil clock.Instant // until then, the primary's replies are held back if a Sentinel has yet to answer
+	recorded  chan struct{} // closed and replaced after each answer or failure, to wake the callers of [Set.await]
 }
 
 // New makes a Set. It connects only when it is used, and must be closed.
@@ -71,8 +70,8 @@ func New(cfg Config) *Set {
 	return s
 }
 
-// OnOutage sets a function that gets the result of [Set.Err] when the last Sentinel has failed, and nil when one
-// answers again. It runs on a goroutine of its own, so a log that blocks delays no question. Call OnOutage at most once.
+// OnOutage calls report with [Set.Err] when all Sentinels have failed, and with nil when one answers again. report runs on
+// its own goroutine, so it may block without delaying the queries to the Sentinels. Call OnOutage at most once.
 func (s *Set) OnOutage(report func(err error)) {
 	s.group.Go(func() {
 		for wasOut := false; ; {
@@ -106,7 +105,7 @@ func (s *Set) Close() error {
 	return nil
 }
 
-// add starts a member, unless there is one with this address. The caller holds s.mu.
+// add starts the goroutine that queries the Sentinel at addr, or returns nil if that Sentinel is in use. The caller holds s.mu.
 func (s *Set) add(addr string) (added *member) {
 	if slices.ContainsFunc(s.members, func(m *member) bool { return m.addr == addr }) {
 		return nil
@@ -119,11 +118,11 @@ func (s *Set) add(addr string) (added *member) {
 	return m
 }
 
-// patience returns how long a reply or a dial waits for a Sentinel whose previous question did not fail.
+// patience returns how long a dial, or a reply of the primary, is held back for the answers of the working Sentinels.
 func (s *Set) patience() time.Duration { return min(s.cfg.Timeout/4, maxPatience) }
 
-// refresh tells all members to ask if that is due. It returns when they were last told so, and how much longer
-// replies must wait for their answers.
+// refresh begins to ask all Sentinels who the primary is, unless it has done so within askPeriod. It returns when the latest
+// such query began, and for how much longer the primary's replies must wait for the Sentinels' answers.
 func (s *Set) refresh() (asked clock.Instant, wait time.Duration) {
 	now := clock.Now()
 	s.mu.Lock()
@@ -160,7 +159,7 @@ func (s *Set) await(ctx context.Context, isOver func() bool) {
 }
 
 // awaitHealthy waits, for limit at most, until each Sentinel has either failed or answered a question sent at or after the
-// given instant. If most Sentinels name a server other than s.primary, it also waits for the probes of [Set.probeServers].
+// given instant. If most Sentinels name a server other than s.primary, it also waits for the named servers to tell their roles.
 func (s *Set) awaitHealthy(ctx context.Context, asked clock.Instant, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -172,7 +171,7 @@ func (s *Set) awaitHealthy(ctx context.Context, asked clock.Instant, limit time.
 	})
 }
 
-// find returns the term of the primary that the Sentinels name now.
+// find waits for recent answers from the Sentinels, and returns the current primary.
 func (s *Set) find(ctx context.Context) (*term, error) {
 	asked, _ := s.refresh()
 	hasNamed := func(m *member) bool { return m.named != "" && !m.owes(asked) }
@@ -231,14 +230,14 @@ func notify(c chan<- struct{}) {
 	}
 }
 
-// hasRival reports whether the Set is holding on to its primary against the majority.
+// hasRival reports whether the Set keeps its primary although most Sentinels name another server.
 func (s *Set) hasRival() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.primary != nil && s.primary.rival != ""
 }
 
-// updateStandIns adds the known peers to s.members while all Sentinels in the URL fail, and removes them afterwards.
+// updateStandIns adds the other known Sentinels to s.members while all those in the URL fail, and removes them afterwards.
 // Keeping them would count a Sentinel twice if the URL spells its address differently. The caller holds s.mu.
 func (s *Set) updateStandIns() {
 	if !allFailed(s.given) {
