@@ -14,14 +14,14 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/node"
 )
 
-// Node is a [Carrier] together with the listener, Sentinels and clients of the same [Endpoint].
+// Node bundles what redlock uses to talk to one node: a [Carrier] for commands, a [Listener] for wake-ups, and their clients.
 type Node struct {
 	Carrier
 	node.Options
 	Listener     Listener
 	Sentinels    Sentinels       // nil unless the node is a Sentinel set from a URL
 	LookUps      *lookup.Watcher // tells whether an error is due to a slow name server
-	SentinelWait time.Duration   // how long a failover client waits for a hung Sentinel, which Check reports
+	SentinelWait time.Duration   // how long the client waits for a hung Sentinel, if it is a go-redis failover client
 
 	// The owner must close these after Stop. Each may be nil.
 	OwnClient  io.Closer // the node's client or Sentinels; closing it may block
@@ -37,7 +37,7 @@ type Hooks struct {
 	Polling    func(cause error)    // the node cannot wake waiters; called once
 }
 
-// NewNode creates a node and its listener, but starts neither. The listener uses the Pub/Sub channel, and stops when ctx ends.
+// NewNode creates a node and its listener, but starts neither. The listener receives wake-ups on channel until ctx ends.
 func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel string, hooks Hooks) Node {
 	lookUps := cmp.Or(e.lookUps, new(lookup.Watcher))
 	n := Node{LookUps: lookUps, SentinelWait: e.sentinelWait()}
@@ -75,5 +75,5 @@ func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel str
 	return n
 }
 
-// SentinelTrial is what a new client would get from one Sentinel.
+// SentinelTrial is the result of asking one Sentinel for the primary on a new connection.
 type SentinelTrial = sentinel.Trial

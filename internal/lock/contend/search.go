@@ -19,7 +19,7 @@ import (
 // permits the key has.
 const sampleSize = 16
 
-// beginSearch prepares the first round. The search goes on until it wins a permit, or none is left for the caller.
+// beginSearch prepares the first round of the search for a free permit, which ends when one is won or none is left to try.
 func (t *Attempt) beginSearch() {
 	nodes := t.advisers.Nodes
 	if t.via.Way == lease.Direct {
@@ -36,11 +36,10 @@ func (t *Attempt) beginSearch() {
 	}
 }
 
-// all returns all permits of the key in random order, except that the route's first permit, if any, comes first.
+// all returns all permits of the key in random order, except that the preferred permit, t.via.Permits[0], stays first if set.
 func (t *Attempt) all() []int { return withFirst(t.shuffled(), t.via.Permits) }
 
-// sample draws sampleSize different permits with Floyd's algorithm, whose cost does not depend on how many permits the
-// key has.
+// sample draws sampleSize different permits with Floyd's algorithm, whose cost is independent of the number of permits.
 func (t *Attempt) sample() []int {
 	permits := make([]int, 0, sampleSize)
 	for largest := t.request.Permits - sampleSize; largest < t.request.Permits; largest++ {
@@ -75,15 +74,15 @@ func (t *Attempt) offer(permits []int) {
 	}
 }
 
-// nextInSearch decides how the search goes on after a failed round. It either prepares another round and returns nil, or
-// returns the failure that ends the search. The results of afterRefusal and afterSurvey mean the same.
+// nextInSearch decides how the search for a free permit goes on after a failed round. Like afterRefusal and afterSurvey,
+// it either prepares another round and returns nil, or returns the failure that ends the search.
 func (t *Attempt) nextInSearch(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	switch {
 	case f.Cause != nil, t.isOver():
 		return f
-	case t.via.Way == lease.OnItsTurn: // the caller goes back to waiting, and tries again from there
+	case t.via.Way == lease.OnItsTurn: // the caller was woken for one particular permit, so it waits again instead of trying others
 		return f
-	case f.Gate == nil: // the failure comes from a later round of the lease, which does not involve the gate
+	case f.Gate == nil: // a later step, such as storing the fence, has failed, so another permit would not help
 		return f
 	case t.gateRefused(f):
 		return t.afterRefusal(ctx, f)
@@ -111,14 +110,14 @@ func (t *Attempt) gateFailed(f *lease.Failure) bool {
 	return t.via.Way.AsksGateFirst() && !f.RefusedAtGate() && f.Reasons[t.via.Gate] != nil
 }
 
-// afterRefusal continues the search after the gate has refused. If the gate was offered only a sample, the next round
-// may offer all candidates. Otherwise a survey may check the refusal.
+// afterRefusal continues the search for a free permit after the gate has refused. If the gate was offered only some of the
+// permits, the next round may offer all of them. Otherwise a survey may check whether the gate was right.
 func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	if t.candidates == nil {
 		t.candidates = t.all()
 	}
 	if len(t.via.Permits) < len(t.candidates) {
-		// If other waiters are in the list, the sample was enough, because a free permit would have gone to them.
+		// Offering the remaining permits is usually pointless if others are waiting, because a free permit would go to them.
 		if f.Gate.Place.Alone || t.surveyed || t.via.doubtsGate(f) {
 			t.via.Permits = t.candidates
 			return nil
@@ -131,8 +130,8 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 	return t.afterSurvey(ctx, f)
 }
 
-// passToVoter handles a gate whose vote is withheld: it makes the next node that can vote the gate of this search. It
-// reports whether it has changed the gate.
+// passToVoter checks whether the gate's vote was withheld, and if so lets the next node that can vote choose the permit.
+// It reports whether it has changed the gate.
 func (t *Attempt) passToVoter(f *lease.Failure) bool {
 	nodes := t.advisers.Nodes
 	if _, withheld := f.Reasons[t.via.Gate].(nodeset.WithheldError); !withheld {
@@ -171,7 +170,8 @@ func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lea
 		t.changeGate(v.HasVoted)
 	}
 	var open, stuck []int
-	if t.gateRefused(f) { // then the permits that look open at the gate are reserved for other waiters
+	// If the gate has refused, any permits that look free there are reserved for other waiters, so they are not offered again.
+	if t.gateRefused(f) {
 		stuck, err = t.stuckAfterRefusal(ctx, f, v)
 	} else {
 		open, stuck = v.At(t.via.Gate)
@@ -196,8 +196,7 @@ func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lea
 	return nil
 }
 
-// stuckAfterRefusal is called when the gate has refused every permit. It returns the permits for which the caller
-// should bypass the gate.
+// stuckAfterRefusal returns the permits to try directly on all nodes, because survey v suggests that the gate refused wrongly.
 func (t *Attempt) stuckAfterRefusal(ctx context.Context, f *lease.Failure, v *nodeset.Vacancies) ([]int, error) {
 	stuck, err := t.behindDeadTokens(ctx, f, v)
 	if len(stuck) > 0 {

@@ -47,10 +47,10 @@ type Lease struct {
 	minHold    time.Duration
 	maxHold    time.Duration
 	fence      int64 // 0 without fencing
-	keepsToken bool  // other handles may have this token too
-	repeats    bool  // later leases may have this token too: see value.go
+	keepsToken bool  // the token was not generated for this lease, so other leases may have it at the same time
+	repeats    bool  // the caller has chosen the token, so later leases may have it too (value.go)
 	reader     bool  // the lease shares its key with other readers (reader.go)
-	fenced     bool  // the table uses fencing, and the lease does not belong to a reader
+	fenced     bool  // fencing is enabled, and the lease does not belong to a reader
 
 	stage   stage // guarded by mu, like all fields below
 	mu      sync.Mutex
@@ -63,15 +63,15 @@ type Lease struct {
 	// timer fires when the validity ends, the next renewal is due, or MinHold ends.
 	timer *time.Timer
 
-	// places holds the lease's places at the heads of this process's lines. The lease keeps them so that the process
-	// does not compete with itself.
+	// places keeps the lease at the head of the Locker's line for each key, so that the Locker's other callers wait instead
+	// of asking the nodes for a key that it holds.
 	places []*waiting.Place
 
 	err      error     // why the lease has ended; nil until then
 	lifetime *lifetime // nil until Context is called
 
 	lossAtRelease error  // the loss of the lease, if it was first noticed by Release
-	holder        holder // zero once the lease has ended, because a hold may stay in memory for days
+	holder        holder // cleared when the lease ends, because MinHold may keep the lease in memory for days
 }
 
 // holder contains every reference that a lease keeps to its caller.
@@ -87,21 +87,20 @@ type stage uint8
 const (
 	acquiring stage = iota
 	held
-	dropped  // lost, or not resumed: the keys are left to expire
-	kept     // released within MinHold: the keys stay, and are restored
+	dropped  // lost, or its takeover has failed: the keys are left to expire
+	kept     // released within MinHold: the keys stay as a hold, which is restored if a node restarts
 	freed    // released or rolled back: the nodes must delete the token
-	detached // passed on: the keys are left to whoever gets the token
+	detached // given up without a release: the keys stay, so that another process can resume the lock
 )
 
-// lifetime is a context that ends with a lease.
 type lifetime struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 }
 
-// Init gives a zero Lease a fresh token. The validity of the lease will count from start, so the caller must read
-// start from the clock before it calls Acquire or Swap. The lease has the keys of all the given permits until the
-// gate has chosen a permit; nil permits stand for permit 0. The Observer gets the values of ctx.
+// Init gives a zero Lease a fresh token. The validity will count from start, so the caller must read start from the clock
+// before it calls Acquire or Swap. permits lists the permits among which the gate may choose, and nil means only permit 0.
+// Until the gate has chosen, l.keys has the keys of all of them. The values of ctx are passed to the Observer with each event.
 func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, start clock.Instant) {
 	l.table, l.nodes = t, t.nodes
 	l.reader, l.fenced = terms.Shared, t.cfg.Fencing && !terms.Shared
@@ -252,7 +251,8 @@ func (l *Lease) renewArgs(token, former any, ttl time.Duration, mode wire.Mode) 
 		return l.share().RenewArgs(ttl, mode)
 	}
 	cfg, fence := &l.table.cfg, ""
-	if l.fenced && l.stage != dropped { // a failed Resume raises no fence
+	// After a failed takeover, the script only puts the former token back, and must not change the stored fences.
+	if l.fenced && l.stage != dropped {
 		fence = strconv.FormatInt(l.fence, 10) // with a fence of 0, the script only reads the stored fences
 	}
 	args := wire.RenewArgs(cfg.Scripts.Renew, l.keys, token, ttl, mode, fence, cfg.FenceLife)

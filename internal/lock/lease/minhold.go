@@ -25,13 +25,13 @@ func (l *Lease) holdTTL(now clock.Instant) time.Duration {
 	return wholeMillis(max(0, l.minHoldEnd().Left(now))) + time.Millisecond
 }
 
-// holdMayBeOver reports whether a hold that the present release has stored may have expired again.
+// holdMayBeOver reports whether MinHold is over or nearly so, so that a hold that Release has just stored may have expired.
 func (l *Lease) holdMayBeOver(now clock.Instant) bool {
 	return l.minHoldEnd().Left(now) <= l.table.cfg.Drift.Allowance(l.nodes.Timeout())
 }
 
-// beginHold begins the hold of a lease that has ended. The release round takes the hold to the nodes that may have
-// the token or have restarted, so beginHold enters the hold in the ledgers of the other nodes. The caller holds l.mu.
+// beginHold begins the hold of a lease that has ended. The release round stores the hold only on the nodes that may have
+// the token or have restarted, so beginHold records the hold as a debt for each other node. The caller holds l.mu.
 func (l *Lease) beginHold() {
 	l.stage = kept
 	l.table.kept.Add(1)
@@ -68,9 +68,9 @@ func (l *Lease) oweHold(i int, owed debt) {
 	}
 }
 
-// spreadHolds tries for up to limit to store the holds of a closing Locker on all nodes that are up, which is the
-// Locker's last chance to do so. When machines start a job together, a rival's failed attempt often blocks a node for
-// a moment longer than the job takes.
+// spreadHolds tries for up to limit to store the holds of a closing Locker on all nodes that are up. It retries because
+// a node may have refused a hold: when machines start a short job together, the token of a rival's failed attempt is often
+// still on a node when the job ends.
 func spreadHolds(leases []*Lease, limit time.Duration) {
 	end := time.Now().Add(limit)
 	for pause := time.Millisecond; time.Until(end) > 0; pause *= 2 {

@@ -48,7 +48,7 @@ func (r Readings) holders() (most []wire.Reading) {
 	return most
 }
 
-// As returns the readings as the reader with this token sees them; see wire.Reading.As.
+// As returns the readings as the reader with this token sees them: where it holds the key, its token replaces the marker.
 func (r Readings) As(reader string) Readings {
 	own := make([]wire.Reading, len(r.ByNode))
 	for i, reading := range r.ByNode {
@@ -167,9 +167,9 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 
 // query queues a question, and reports whether the node accepted it. It calls onReply once, with the reply or an error.
 //
-// If the connection breaks, query sends the question again, for up to a node timeout from the pulse reading in the argument
-// since. onReply is then called with repeated set, because the node may also run an earlier copy of the
-// question, before or after the copy that it has answered.
+// If the connection breaks, query sends the question again, unless a node timeout has passed since the given pulse reading.
+// onReply is then called with repeated set, because the node may also run an earlier copy of the question, before or after
+// the copy that it has answered.
 func (n *Node) query(
 	args []any, since time.Duration, onReply func(reply wire.Value, repeated bool, err error),
 ) (taken bool) {

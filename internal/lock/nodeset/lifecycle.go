@@ -112,7 +112,8 @@ func (s *Set) Stop(limit time.Duration) error {
 	return errors.Join(errs...)
 }
 
-// closeOwnClients waits only until ctx ends, because closing may wait for a dial or for a log handler.
+// closeOwnClients closes the clients that redlock has created. It waits only until ctx ends, because closing may wait for
+// a dial or for a log handler.
 func (s *Set) closeOwnClients(ctx context.Context) {
 	for _, n := range s.nodes {
 		if n.OwnClient == nil {

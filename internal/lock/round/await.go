@@ -23,9 +23,8 @@ func (r *Round) Run(ctx context.Context, by nodeset.Deadline) {
 	r.Close(by)
 }
 
-// Await blocks until ready returns true, the round is closed, or the deadline has passed. If ctx ends first, Await
-// cancels the round. The shutdown of the set also cancels the round, with nodeset.ErrClosed, unless Spec.MustArrive is
-// set.
+// Await blocks until ready returns true, the round is closed, or the deadline has passed. If ctx ends first, Await cancels the
+// round. Shutting down the nodeset.Set also cancels the round, with nodeset.ErrClosed, unless Spec.MustArrive is set.
 func (r *Round) Await(ctx context.Context, by nodeset.Deadline, ready Condition) {
 	r.await(ctx, by, goal{ready, NoNode})
 }
@@ -60,7 +59,6 @@ func always(*Round) bool             { return true }
 func isDecided(r *Round) bool        { return r.tally.Decided() }
 func isDecidedOrStuck(r *Round) bool { return r.tally.Decided() || r.tally.stuck() }
 
-// goal is what a caller waits for.
 type goal struct {
 	ready Condition
 	node  int // the index of a node whose vote must also have arrived, or NoNode
@@ -99,7 +97,8 @@ func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 	defer r.mu.Unlock()
 	for !r.reached(g) {
 		now := p.Now()
-		if now >= by.At { // Set.Left would return 0 after Shutdown, but a round with MustArrive must keep waiting
+		// Do not test the deadline with Set.Left: it returns 0 after Shutdown, when a round with MustArrive must still wait.
+		if now >= by.At {
 			return
 		}
 		r.waiter = w
@@ -118,8 +117,8 @@ func (r *Round) await(ctx context.Context, by nodeset.Deadline, g goal) {
 
 // wakeBy makes sure that the timer fires no later than the deadline. now is a reading of the pulse.
 func (w *waiter) wakeBy(by nodeset.Deadline, now time.Duration) {
-	// An overdue timer would fire inside the select in [Round.sleep]. Under synctest, Go's race detector crashes if
-	// several timers fire that way at once.
+	// Reset an overdue timer too, or it would fire as soon as [Round.sleep] enters its select. Under synctest, Go's race
+	// detector crashes if several timers fire that way at once.
 	overdue := w.due <= now
 	if overdue || w.due > by.At {
 		w.due = by.At

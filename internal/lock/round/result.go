@@ -2,16 +2,16 @@ package round
 
 import "github.com/redlock-go/redlock/internal/clock"
 
-// Start returns Spec.Start. It needs no mutex.
+// Start returns when the round began. It needs no mutex.
 func (r *Round) Start() clock.Instant { return r.start }
 
 // Tally returns the votes counted so far.
 func (r *Round) Tally() Tally { return r.tally }
 
-// Cause returns why the round was cancelled or overruled, or nil.
+// Cause returns the error with which the round was cancelled, or declared lost by [Round.Overrule]. Otherwise it returns nil.
 func (r *Round) Cause() error { return r.cause }
 
-// Won reports whether a quorum has granted, and the round was neither cancelled nor overruled.
+// Won reports whether a quorum has granted, and the round was neither cancelled nor declared lost by [Round.Overrule].
 func (r *Round) Won() bool { return r.cause == nil && r.tally.Won() }
 
 // IsClosed reports whether the counting has ended.
@@ -42,11 +42,11 @@ func (r *Round) Stands(trustOpaque bool) bool {
 	return count >= r.tally.Quorum
 }
 
-// IsStale reports whether node i has lost its connection or restarted since its call departed. The owner may call
-// IsStale without the mutex while it handles the Answer from node i.
+// IsStale reports whether node i has lost its connection or restarted since the round's command was sent to it. The round's
+// owner may call IsStale without the mutex while it handles the Answer from node i.
 func (r *Round) IsStale(i int) bool { return r.calls[i].epoch != r.runner.nodes.Node(i).Epoch() }
 
-// HasDeparted reports whether Depart has allowed the call to node i to be sent.
+// HasDeparted reports whether the command for node i was handed over for sending, so that the node may have run it.
 func (r *Round) HasDeparted(i int) bool { return r.calls[i].departed }
 
 // Vote returns how node i was counted.

@@ -49,7 +49,7 @@ func (p *Place) Follow(pollIn time.Duration) bool {
 	}
 	p.state = following
 	now := p.lines.cfg.Now()
-	if !p.listed { // the poller must add this place to the waiting list
+	if !p.listed { // the poller's next attempt adds this place to the gate's waiting list, so that attempt must come soon
 		p.reenter = now
 		pollIn = min(pollIn, p.lines.cfg.Backoff)
 	}

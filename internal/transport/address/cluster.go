@@ -55,7 +55,8 @@ func (s *slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		defer cancel()
 		begin := time.Now()
 		err := next(ctx, cmd)
-		s.wasSilent.Store(s.hasOthers && err != nil && time.Since(begin) > s.limit/2) // half, because the caller may give up first
+		// The caller's ctx may end before the limit, so any failure after half of the limit counts as a timeout.
+		s.wasSilent.Store(s.hasOthers && err != nil && time.Since(begin) > s.limit/2)
 		return err
 	}
 }

@@ -69,9 +69,9 @@ func readConnectionString(list string) connectionString {
 	return c
 }
 
-// urls returns a URL without a password for each host, or a pattern if no host is known.
+// urls returns a URL without a password for each host. Without hosts, it returns one URL with the placeholder host:port.
 func (c connectionString) urls() (urls []string) {
-	before, after := "redis://", "" // around the host
+	before, after := "redis://", "" // the parts of the URL before and after the host
 	defaultPort := "6379"
 	if strings.EqualFold(c.options["ssl"], "true") {
 		before = "rediss://"

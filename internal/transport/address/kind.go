@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// kind is what a URL leads to. Its value is the suffix of the URL's scheme.
+// kind says whether a URL names one server, a Sentinel set or a Cluster. Its value is the scheme's suffix, such as "+cluster".
 type kind string
 
 const (
@@ -34,7 +34,7 @@ func splitScheme(scheme string) (string, kind) {
 	return schemes[scheme], server
 }
 
-// read has go-redis parse a URL of this kind, whose scheme must lack the kind's suffix. The error may quote the password.
+// read parses a URL with go-redis. The caller must remove a suffix like "+cluster" first. The error may quote the password.
 func (k kind) read(raw string) (Node, error) {
 	switch k {
 	case sentinelSet:

@@ -34,18 +34,19 @@ import (
 
 const (
 	maxLanes     = 6  // each lane takes a connection from the client's pool
-	culpritLanes = 2  // how many lanes may serve keys with [group.isCulprit]; the rest serve keys that may be innocent
-	maxSingles   = 32 // the most keys that are tried one by one
+	culpritLanes = 2  // how many lanes may serve keys that a hook has stopped even when they were sent alone
+	maxSingles   = 32 // if a stopped pipeline has more keys than this, they are retried in groups instead of one by one
 )
 
-// diverted is a request that waits for a lane.
+// diverted is a request that waits to be sent in a separate pipeline (a lane), because a hook may stop its key.
 type diverted struct {
 	request
 	id    keyID
 	since time.Duration // when the request began to wait, by Node.Pulse
 }
 
-// divert moves requests to br.waiting if their key is a suspect or has earlier calls there or in a lane. The worker calls it.
+// divert queues a request for a lane (a separate pipeline) if a hook is suspected of stopping its key, or if earlier calls
+// for that key are queued or in a lane. It returns the other requests. The node's worker goroutine calls it.
 func (br *bridge) divert(requests []request) (others []request) {
 	c, suspects := br.conn, br.suspects
 	c.mu.Lock()
@@ -68,7 +69,7 @@ func (br *bridge) divert(requests []request) (others []request) {
 	})
 }
 
-// keysInLanes returns the keys of the batches that lanes have open. The caller holds conn.mu.
+// keysInLanes returns the keys of the lanes' unanswered pipelines. The caller holds conn.mu.
 func (br *bridge) keysInLanes() map[keyID]bool {
 	keys := make(map[keyID]bool)
 	for _, b := range br.laneBatches.all() {
@@ -77,7 +78,7 @@ func (br *bridge) keysInLanes() map[keyID]bool {
 	return keys
 }
 
-// addLane starts another lane if calls are waiting and there is room. The caller holds conn.mu.
+// addLane starts another goroutine to send the calls in br.waiting, if any, up to maxLanes. The caller holds conn.mu.
 func (br *bridge) addLane() {
 	if len(br.waiting) > 0 && br.lanes < maxLanes {
 		br.lanes++
@@ -99,9 +100,9 @@ func (br *bridge) runLane() {
 	}
 }
 
-// nextBatch opens a batch with the first waiting call whose key is in no other lane, and with the calls that may share
-// its pipeline. If there is none, it ends the lane and returns nil. It also takes out the calls that were dropped or
-// have waited for a node timeout, so that no backlog builds up.
+// nextBatch builds a lane's next pipeline from br.waiting: the first call whose key no other lane is sending, and the calls
+// that may be sent with it. If there is no such call, b is nil and the lane must exit. Calls that were dropped or have waited
+// for a node timeout are removed and returned as stale, so that the queue does not keep growing.
 func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 	c, n, suspects := br.conn, br.conn.node, br.suspects
 	c.mu.Lock()
@@ -149,9 +150,9 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 	return b, stale
 }
 
-// confirmRun handles the answer to the INFO in a lane's batch. It records in b whether the server's run is still the
-// known run, and ends the connection if the server names a different run. Unlike [conn.meetAgain], it does not update
-// what the node knows of the server, so the connection's own INFO questions do not depend on any lane.
+// confirmRun handles the answer to the INFO in b. It records in b whether the run_id is unchanged, and ends the connection if
+// the server reports another. It does not update the node's record of the server, which must not depend on pipelines
+// that a hook is likely to stop.
 func (c *conn) confirmRun(b *batch, a Answer) {
 	runID := wire.RunOf(a.Reply.Text)
 	b.identifies = a.Err == nil && runID == c.node.LatestRunID()
@@ -160,9 +161,8 @@ func (c *conn) confirmRun(b *batch, a Answer) {
 	}
 }
 
-// exchangeInLane is [bridge.exchange] with a time limit. If the pipeline gets no answer while other pipelines do,
-// exchangeInLane gives up early, so that there is time to ask again: the client may merely have sent the pipeline on a
-// dead connection.
+// exchangeInLane sends b and waits up to a node timeout for the replies. If other pipelines are answered meanwhile, it gives up
+// early, so that there is time to ask again: the client may merely have sent b on a dead connection.
 func (br *bridge) exchangeInLane(b *batch) outcome {
 	c, n, suspects := br.conn, br.conn.node, br.suspects
 	var only keyID
@@ -196,14 +196,13 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 	return outcome{err: pipeline.HookError{Err: fmt.Errorf("no answer within %v", n.Timeout), Silent: true}}
 }
 
-// patienceBesideLanes returns the longer limit that replaces [Node.patience] while there are lanes. Each lane may need
-// a new connection, and the client serves the waiting pipelines in any order.
+// patienceBesideLanes returns how long a pipeline may go unanswered before it counts as stuck, while lanes are sending extra
+// pipelines. It exceeds [Node.patience], because each may need a new connection, and the client serves them in any order.
 func (n *Node) patienceBesideLanes() time.Duration { return n.Timeout * 3 / 4 }
 
-// intercepted ends a batch that a hook has stopped, and makes suspects of the batch's keys. If all calls in the batch
-// have the same key and class, they fail with the hook's error. Otherwise each call gets another try: if nothing was
-// sent, the calls wait for a lane, and if they may have run, they fail with [ErrBroken] so that their
-// owners retry. The reader calls intercepted.
+// intercepted ends a batch that a hook has stopped, and marks its keys as possible causes. If all its calls have the same key
+// and [Class], they fail with the hook's error. Otherwise unsent calls are queued for smaller pipelines, and calls that may
+// have run fail with [ErrBroken], so that their owners retry. The goroutine that reads replies calls intercepted.
 func (br *bridge) intercepted(b *batch, why pipeline.HookError) {
 	c := br.conn
 	calls, own := b.split()
@@ -224,7 +223,7 @@ func (br *bridge) intercepted(b *batch, why pipeline.HookError) {
 	c.node.rouse()
 }
 
-// putBack lets unsent requests wait for a lane, ahead of the later calls for their keys.
+// putBack puts unsent requests at the front of br.waiting, so that they stay ahead of later calls for their keys.
 func (br *bridge) putBack(requests []request) {
 	first, now := make([]*diverted, len(requests)), br.conn.node.Pulse.Now()
 	for i, r := range requests {
@@ -236,8 +235,9 @@ func (br *bridge) putBack(requests []request) {
 	br.addLane()
 }
 
-// suspect calls [suspects.add]. If singly is set, each key gets its own pipeline, provided that all take at most a quarter
-// of the node timeout. That needs more pipelines than splitting the keys into groups, but no innocent key is stopped again.
+// suspect marks the keys of a stopped pipeline to be sent in smaller groups, and reports whether all calls have the same key and
+// Class. With singly, each key is sent alone if that takes at most a quarter of the node timeout in all. This needs more
+// pipelines, but a harmless key is not stopped a second time.
 func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
 	n, few := br.conn.node, 1
 	if singly {
@@ -246,8 +246,8 @@ func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
 	return br.suspects.add(calls, few, n.Clock())
 }
 
-// suspectOldest makes suspects of the keys in the oldest open batch, which has been silent for too long. Unless the
-// server has answered a greeting meanwhile, a stall is the likely cause, so the keys stay together at first.
+// suspectOldest marks the keys of the oldest unanswered batch, which is overdue, as possibly blocked by a hook. Unless the server
+// has answered a greeting meanwhile, a stalled server is the likelier cause, so the keys still share a pipeline at first.
 func (c *conn) suspectOldest(serverAnswers bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,7 +20,7 @@ type Config struct {
 	Renew   wire.Script   // the script that renews a lock; it is also in Greeter.Scripts
 	Timeout time.Duration // the node timeout
 	Clock   func() clock.Instant
-	Dates   *slotdate.Book  // which slots may lack keys; the Cluster updates it in cluster mode, unless the servers are Trusted
+	Dates   *slotdate.Book  // since when each slot has lost no key; updated only in cluster mode with the restart guard on
 	Life    context.Context // when this ctx ends, the Cluster stops reloading the client's map of slots
 
 	CheckPeriod   time.Duration // how often all primaries are asked who they are, or are discovered again while one is down
@@ -36,8 +36,8 @@ type Cluster struct {
 
 	wasGreeted  atomic.Bool
 	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
-	doubted     atomic.Pointer[topology] // the topology under which an unknown server has last voted, or nil
-	discoveries atomic.Uint32            // counts the discoveries, so that each probes with new keys; see [Cluster.route]
+	doubted     atomic.Pointer[topology] // the topology in use when a server outside it last voted, or nil
+	discoveries atomic.Uint32            // a counter for the names of the keys with which a discovery reaches each primary
 	allowedKey  atomic.Pointer[string]   // the start of a key that the ACL allows, or nil; see [Cluster.noteAllowed]
 	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
 	reloads     reloader
@@ -52,8 +52,9 @@ func (c *Cluster) WasGreeted() bool { return c.wasGreeted.Load() }
 // IsDiscovered reports whether the primaries have ever been found.
 func (c *Cluster) IsDiscovered() bool { return c.topology.Load() != nil }
 
-// Detect reports whether the client is known to lead to a cluster. If mayAsk is set, it asks the servers behind a wrapper
-// that spreads keys, because a greeting would need an answer from all of them. It fails only if none answers in time.
+// Detect reports whether the client is known to lead to a cluster. If the application has wrapped a ClusterClient or Ring in
+// its own type, and mayAsk is set, Detect takes the INFO of any one server. A greeting would also tell, but needs an answer
+// from all servers. Detect fails only if no server answers in time.
 func (c *Cluster) Detect(ctx context.Context, mayAsk bool) (bool, error) {
 	if c.showsPrimaries() || c.IsDiscovered() {
 		return true, nil
@@ -94,7 +95,8 @@ const errNoRoute = wire.Error("TRYAGAIN the cluster is asked who it is with the 
 func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	greeting := handshake.Greeting{Asked: c.cfg.Pulse.Moment()}
 	if c.wasGreeted.Swap(true) {
-		c.reload() // an earlier Link or greeting has failed, so the client's map of slots may lead to a server that is gone
+		// A second greeting follows a failure, so the client's map of slots may lead to a server that is gone.
+		c.reload()
 	}
 	found, discoveryErr := c.discoverTopology(ctx)
 	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
@@ -136,7 +138,8 @@ func refusing(why wire.Error) wire.Identity {
 	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
 }
 
-// tryScripts notes in g how scripts can be called. refusal is nil if the primary of the key takes commands for it now.
+// tryScripts calls a script on key, and records in g how scripts can be called. refusal is the server's error reply if it
+// does not serve key at present. err means that the greeting has failed.
 func (c *Cluster) tryScripts(ctx context.Context, g *handshake.Greeting, key string) (refusal, err error) {
 	send := handshake.Through(ctx, c.sender)
 	trial := c.cfg.Release.Trial(key)

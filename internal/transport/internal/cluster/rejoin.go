@@ -14,8 +14,8 @@ import (
 
 const (
 	rejoinSeconds = 2   // how long a primary refuses keys after its start, or after the end of its loading
-	uptimeError   = 2   // two clients may disagree by so many seconds about the difference of two uptimes
-	youngSeconds  = 360 // an older primary is taken to have rejoined; this exceeds longestLoad in package guard
+	uptimeError   = 2   // the error, in seconds, that must be allowed for when the uptimes of two primaries are compared
+	youngSeconds  = 360 // after this uptime, a primary is assumed to accept writes; package guard allows 300 s for loading
 )
 
 var errOnlyReads = errors.New("the primary refuses writes")
@@ -27,7 +27,7 @@ func (c *Cluster) tryWrite(ctx context.Context, p primary) error {
 		return nil
 	}
 	reply, _ := c.sender.Ask(ctx, c.sender.Client, []any{"pexpire", p.route, "never"})
-	if !strings.Contains(reply.Text, "not an integer") { // without that answer, assume the worst
+	if !strings.Contains(reply.Text, "not an integer") { // a primary that accepts writes complains about the argument
 		return errOnlyReads
 	}
 	return nil
@@ -44,19 +44,22 @@ func (p primary) state(refusal error) string {
 	switch {
 	case refusal == nil:
 		return "ok"
-	case refusal == errOnlyReads: // "fail" would give holders more time, but rivals with redlock before 0.1.0 do not wait here
+	case refusal == errOnlyReads:
+		// With "fail", holders would take longer to restore their keys, trusting rivals to wait until p has rejoined the cluster.
+		// But rivals with redlock before 0.1.0 do not wait for a primary that serves reads.
 		return "reads"
-	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // the ACL is checked first, so its error hides the state
+	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // an ACL error, for example, would hide CLUSTERDOWN
 		return "unknown"
 	}
 	return "fail"
 }
 
 // latestLoad describes a primary that was seen loading its data in the last rejoinSeconds, and so must still refuse keys. Of
-// several, it picks the one that may have finished first. refusal is the youngest primary's error for a key, or nil.
-// The result sets the holders' deadlines: see allowForRejoin in package guard. It is nil if there is no such primary, or if the
-// primary is clearly the youngest but refuses only writes, or refuses permanently. A rival with our settings and redlock before
-// 0.1.0 would then not wait for the primary to rejoin, so holders must get no extra time.
+// several, it picks the one that may have finished first. Package guard uses the result to decide how long holders have to
+// restore their keys. refusal is the error that the most recently started primary gave for a key, or nil.
+//
+// The result is nil if there is no such primary. It is also nil if that primary clearly started last, and refuses only writes
+// or refuses permanently: a rival with redlock before 0.1.0 would not wait for it, so holders must get no extra time.
 func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 	rejoining := slices.DeleteFunc(t.up(), func(p primary) bool {
 		return p.loading.run != wire.RunOf(p.info) || now.Since(p.loading.sent) > rejoinSeconds*time.Second

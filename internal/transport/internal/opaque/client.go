@@ -30,14 +30,14 @@ type History interface {
 	LatestRunID() string // the latest run_id that a server has reported, or ""
 }
 
-// Client is a client that hides its connections. Its methods are safe for concurrent use.
+// Client sends commands through a go-redis client, which may reconnect unseen. Its methods are safe for concurrent use.
 type Client struct {
 	cfg     Config
 	sender  *pipeline.Sender
 	cluster *cluster.Cluster // idle if the client leads to a single server
-	vetted  vetted           // the hooks' uses of ctx values that [Link.checkNames] has found harmless
+	vetted  vetted           // caches the checks that the hooks do not build key names from ctx values
 	ended   atomic.Uint32    // how many connections had ended at the latest Connect; only Connect writes it
-	refused atomic.Bool      // a hook, perhaps a rate limiter, has ended the latest Link, so the next Connect sends no pings
+	refused atomic.Bool      // a hook, perhaps a rate limiter, failed the latest Link; Connect then skips its extra pings
 }
 
 // New returns a Client that sends through client. It sends nothing yet.
@@ -63,7 +63,7 @@ func (c *Client) Wait() { c.sender.Wait() }
 // IsCluster reports whether [Client.Connect] has ever tried to greet the client's servers as a cluster.
 func (c *Client) IsCluster() bool { return c.cluster.WasGreeted() }
 
-// NoteFailure tells the next Connect which error of a pipeline has ended a Link.
+// NoteFailure records the error that has ended a Link. If a hook caused it, the next Connect sends no extra pings.
 func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }
 
 // RefusesAll sends a pipeline without keys, and reports whether a hook has stopped even that.
@@ -72,7 +72,7 @@ func (c *Client) RefusesAll(ctx context.Context) bool {
 	return pipeline.IsHookError(err)
 }
 
-// RunID returns the run of the server that client reaches outside a pipeline, or "" if that server reports no run_id.
+// RunID sends INFO through client as a single command, not in a pipeline, and returns the run_id, or "" if there is none.
 func (c *Client) RunID(ctx context.Context, client *redis.Client) (string, error) {
 	reply, err := c.sender.Process(ctx, client, wire.InfoServer)
 	return wire.RunOf(reply.Text), err
@@ -102,7 +102,7 @@ func (c *Client) Connect(ctx context.Context, past History) (*Link, error) {
 			return link, nil
 		}
 		metDeadIdle := idleMayBeDead && pipeline.WasClosed(err)
-		// A slow DNS lookup can outlast a pipeline's timeout, but the client keeps the connection for the next pipeline.
+		// The first greeting may time out on a slow DNS look-up. The client finishes that dial anyway, so a retry can succeed.
 		mayBeLookingUp := !past.Introduced() && handshake.IsLate(err)
 		if !metDeadIdle && !mayBeLookingUp || tries == MaxStuck {
 			return nil, err
@@ -110,15 +110,14 @@ func (c *Client) Connect(ctx context.Context, past History) (*Link, error) {
 	}
 }
 
-// shouldUseUpIdle reports whether Connect should call [Client.useUpIdle]. A cluster needs no pings, because a discovery
-// succeeds even if some of the cluster's servers are dead.
+// shouldUseUpIdle reports whether Connect should first send pings to rid the client of dead idle connections. A cluster
+// needs no pings, because a discovery succeeds even if some of the cluster's servers are dead.
 func (c *Client) shouldUseUpIdle() bool {
 	return c.Busy() < MaxStuck && !c.cluster.IsDiscovered()
 }
 
-// useUpIdle rids the client of dead idle connections. It sends several pings at once, because otherwise the client
-// would hand out the dead connections one after the other. It returns at the first reply, or when all pings have
-// failed.
+// useUpIdle rids the client of dead idle connections. It sends several pings at once, because otherwise the client would
+// hand out the dead connections one after the other. It returns at the first reply, or when all pings have failed.
 func (c *Client) useUpIdle(ctx context.Context) {
 	const pings = MaxStuck - 1
 	results := make(chan error, pings)
@@ -179,7 +178,7 @@ func (c *Client) greetServer(ctx context.Context) (*Link, error) {
 	return &Link{Greeting: greeting, client: c, pipeline: c.pipelineToServer, life: life, end: end}, nil
 }
 
-// pipelineToServer is the [pipelineFunc] for a single server.
+// pipelineToServer sends the commands to a single server, followed by INFO for each section. It returns the INFO replies first.
 func (c *Client) pipelineToServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	all := slices.Clip(commands)
 	for _, section := range sections {
