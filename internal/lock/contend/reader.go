@@ -8,18 +8,18 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// beginReading adapts the route to a reader. Readers do not compete with each other, so they normally ask all nodes
-// at the same time, and the gate has a veto. But even a grant that is rolled back keeps a writer from storing its token
-// on a node that lacks it. So a reader asks the gate first if it is waiting, or if readers of its Locker were refused
-// recently. If that refusal came from a writer whose token the gate lacks, a survey checks for the writer before the
-// gate is asked.
+// beginReading chooses the order in which a reader asks the nodes. Readers do not compete with each other, so they normally
+// ask all nodes at once, and the gate has a veto. But while a writer holds the key, a node that lacks its token would grant
+// the reader, and could not be healed until the rollback. So a reader asks the gate first if it is waiting, or if readers of
+// its Locker were refused recently. If that refusal came from a writer whose token the gate lacks, a survey checks for the
+// writer before the gate is asked.
 func (t *Attempt) beginReading(ctx context.Context) {
 	t.readKey = t.advisers.Prefix + t.request.Key
 	nodes, via, outer := t.advisers.Nodes, &t.via, t.request.Outer
 	via.Places = nil // a reader's lock does not keep its place in the line, which the next readers need
 	writer := t.advisers.Lines.Writer(t.readKey)
 	if via.Way == lease.Direct {
-		// ConnectedGate would skip a gate that is still connecting, so a new process would often miss the veto.
+		// Use the gate even if it is still connecting. Only it knows of waiting writers, which a new process would overtake.
 		via.Gate = nodes.Gate(t.readKey, nodes.Now())
 		via.Way = lease.GateFirst
 		if writer == waiting.NoWriter {
@@ -36,8 +36,8 @@ func (t *Attempt) beginReading(ctx context.Context) {
 }
 
 // nextForReader decides how a reader goes on after a failed round. If the gate's refusal may be due to a dead token, and a
-// survey finds no writer, it prepares a round that asks all nodes, and returns nil. Otherwise it notes in the Locker's
-// lines where a writer has caused the refusal, and returns the failure that ends the attempt.
+// survey finds no writer, it prepares a round that asks all nodes, and returns nil. Otherwise it returns the failure that ends
+// the attempt, and records for this Locker's next readers whether the gate or the other nodes have refused.
 func (t *Attempt) nextForReader(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
 	if mayBeDeadWriter(t.via, f) && t.via.doubtsGate(f) {
 		held := t.isHeldByWriter(ctx)

@@ -74,8 +74,8 @@ func (w *Waiter) sleepOrFollow(failure *lease.Failure) bool {
 	return woken || !over
 }
 
-// postpone makes the wait limit count from the moment when nodes that were started together may vote. It reports
-// whether the wait now ends later than before.
+// postpone starts the caller's wait limit only after a brief pause in voting, such as the one after all nodes have started
+// together. It reports whether the wait now ends later than before.
 func (w *Waiter) postpone() bool {
 	return w.pace.CountFrom(w.advisers.Nodes.Guard.Opens(w.request.Request, w.now()))
 }
@@ -88,7 +88,8 @@ func (w *Waiter) mayFollow(f *lease.Failure) bool {
 	if w.polls || w.gate == lease.NoGate || !f.Denied {
 		return false
 	}
-	lostTurnElsewhere := w.way == lease.OnItsTurn && !f.RefusedAtGate() // the turn removed the caller from the waiting list
+	// The gate takes a caller off the waiting list when its turn comes. If other nodes then refuse, it must ask again itself.
+	lostTurnElsewhere := w.way == lease.OnItsTurn && !f.RefusedAtGate()
 	return !lostTurnElsewhere
 }
 
@@ -162,8 +163,8 @@ func (w *Waiter) listenAt(gate int) {
 	}
 }
 
-// sleep blocks until d has passed, a notice is due, or ctx or Close ends the call. It reports whether a notice ended
-// the sleep. Once the time to wait is over, sleep ignores notices, because ctx is about to end the call.
+// sleep blocks until d has passed, a [waiting.Notice] tells the caller to try again (woken), or ctx or Close ends the
+// call. Once the time to wait is over, sleep ignores notices, because ctx is about to end the call.
 func (w *Waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -192,7 +193,6 @@ func (w *Waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 	}
 }
 
-// announce calls [Events.Waiting] with the planned delay d and the name of the gate.
 func (w *Waiter) announce(d time.Duration, gate int) {
 	name := ""
 	if gate != lease.NoGate {
@@ -202,7 +202,7 @@ func (w *Waiter) announce(d time.Duration, gate int) {
 }
 
 const (
-	// reportPeriod is how often a caller with OnWait looks for an outage while it sleeps.
+	// reportPeriod is how often a sleeping caller with OnWait checks for an outage, in which too few nodes can vote.
 	reportPeriod = time.Second
 
 	// outageReportPeriod is how often OnWait is called during an outage, because the causes may change meanwhile.
@@ -217,8 +217,8 @@ func (w *Waiter) nextReport() <-chan time.Time {
 	return time.After(reportPeriod)
 }
 
-// report calls OnWait with the reason for waiting, if the class of that reason has changed since the last call. During
-// an outage it also calls OnWait once every outageReportPeriod.
+// report calls OnWait with the reason for waiting: the first time, and whenever the reason changes between a held key and
+// an outage of the nodes. During an outage it also calls OnWait once every outageReportPeriod.
 func (w *Waiter) report(failure *lease.Failure) {
 	if !w.reports {
 		return

@@ -21,24 +21,25 @@ type Tie struct {
 	advisers *Advisers
 	request  Request
 	trip     time.Duration // the duration of the round that split the votes
-	end      clock.Instant // after this instant, no further attempt begins, except for the first
+	end      clock.Instant // the deadline for starting a retry; the first retry is made even after it
 	tries    int           // how often Next has been called
 }
 
-// NewTie returns the adviser for a call whose attempt has ended in this failure.
+// NewTie returns a Tie for the request q, whose attempt has failed with f.
 func (a *Advisers) NewTie(q Request, f *lease.Failure) Tie {
 	return Tie{advisers: a, request: q, trip: f.RoundTime, end: a.Nodes.Now().Add(a.lingerFor(q.TTL))}
 }
 
-// Next takes the failure of an attempt, and returns the route of the next attempt. It returns the failure that ends the call
-// instead if it finds a holder, if the attempt has failed for a reason other than a tie, or if time has run out.
+// Next takes the failure of an attempt, and returns how the next attempt asks the nodes. It returns the failure that ends the
+// call instead if it finds a holder, if the attempt has failed for a reason other than a tie, or if time has run out.
 func (t *Tie) Next(ctx context.Context, f *lease.Failure) (_ Route, final *lease.Failure) {
 	nodes, q, try := t.advisers.Nodes, &t.request, t.tries
 	t.tries++
 	if !mayBeUnsettled(f) {
 		return Route{}, f
 	}
-	patience := max(t.trip+t.trip/2, time.Millisecond) // a hung node must not use up the time for the tie
+	// Give the survey little more than a round trip, or a hung node would use up the time that is left for retries.
+	patience := max(t.trip+t.trip/2, time.Millisecond)
 	if t.findsHolder(ctx, f.Key, min(patience, t.end.Left(nodes.Now()))) {
 		return Route{}, f.AsDenied()
 	}
@@ -56,7 +57,7 @@ func (t *Tie) Next(ctx context.Context, f *lease.Failure) (_ Route, final *lease
 	return Route{Route: via, doubtsGate: always, checkBy: t.end}, nil
 }
 
-// mayBeUnsettled reports whether the refusals in an attempt may come from the attempts of rivals.
+// mayBeUnsettled reports whether the refusals in f may be due to rivals that are still trying, rather than to a holder.
 func mayBeUnsettled(f *lease.Failure) bool {
 	if f.Cause != nil || f.IsWritersTurn() {
 		return false
@@ -79,7 +80,7 @@ func (t *Tie) findsHolder(ctx context.Context, key string, timeout time.Duration
 func tieWay(q *Request, try int) lease.Way {
 	passes := try%4 == 3
 	switch {
-	case q.Permits > 1: // no need to bypass the gate: the search for a permit checks it (search.go)
+	case q.Permits > 1: // an attempt for a permit detects dead tokens at the gate by itself (search.go)
 		return lease.GateFirst
 	case q.Shared && passes:
 		return lease.WithVeto

@@ -13,7 +13,7 @@ import (
 // A Record keeps at least this many of the latest tokens, and at most twice as many. Age is no reason to forget a token,
 // because the command that stores it can arrive at any time.
 const (
-	keptOfJobs   = 1 << 16 // equals maxDebts in package node, because each release that is still owed may leave a dead token
+	keptOfJobs   = 1 << 16 // as many as a node's ledger holds (maxDebts), because each missed release may leave a dead token
 	keptOfOthers = 1 << 8
 )
 

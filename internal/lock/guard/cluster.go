@@ -26,13 +26,13 @@ func (s Info) rejoinTime() time.Duration {
 	return 0
 }
 
-// allowForRejoin adjusts the holders' deadlines, n.Exposed and n.RestoreBy, for a new run of a Cluster. sent is when INFO
-// was sent. load is nil unless a primary has just loaded its data.
+// allowForRejoin adjusts n.Exposed and n.RestoreBy, the deadlines for holders to restore their keys, after a Cluster's
+// primaries have restarted or changed. sent is when INFO was sent. load is nil unless a primary has just loaded its data.
 //
 // While the youngest primary refuses keys, holders get rejoinDelay plus [Grace] from the earliest instant at which it can have
 // finished loading, less the drift of our clock and of a rival's clock. No rival counts the Cluster's vote before then:
 //
-//   - A rival that has met the former run waits for a TTL. With GuardBrief, it acts like a new rival instead.
+//   - A rival that knew the Cluster before the restart waits for a TTL. With GuardBrief, it acts like a new rival instead.
 //   - A new rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys, as a wrapped
 //     client usually finds, rejoinDelay is over, and the rival waits for Grace. A primary that is still loading has no vote.
 //   - A rival that cannot tell, because it has a non-Cluster URL or may not access the key that the greeting tries, waits for
@@ -56,15 +56,15 @@ func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, lo
 	}
 }
 
-// endsFirstContact reports whether s only adds primaries of a Cluster that were too slow for the first INFO, and have not
-// restarted since. Such a change is not a failover, so the uptime still gives the node's age.
+// endsFirstContact reports whether s differs from a Cluster's first INFO only by primaries that were running then, but answered
+// too late. That changes the Cluster's combined run_id without a failover, so the uptime still gives the node's age.
 func (n *Identity) endsFirstContact(s Info, now clock.Instant) bool {
 	return n.Runs == 1 && wire.Completes(n.runID, s.RunID) && now.Add(-s.AtLeast).Since(n.met) <= 0
 }
 
 const (
-	// maxLead limits how far a new primary's clock may be ahead, however long the caller's TTL is, because the holder's
-	// TTL may be shorter.
+	// maxLead is the most by which a new primary's clock may be ahead, expiring keys early, in a failover that counts as
+	// lossless. The tolerance grows with the caller's TTL, and needs this cap because the holder's TTL may be shorter.
 	maxLead = 100 * time.Millisecond
 
 	// proofTime is how long the callers of a shard wait for proof that its failover has lost no keys, instead of being
@@ -90,7 +90,7 @@ func (g *Guard) pause(node int, n *Identity, r Request, now clock.Instant) time.
 
 // HasKept reports whether a node is a Cluster that is known to still have a lock stored storedAgo before now, whatever has
 // happened to its primaries since. The holder of such a lock may go on without a restore: other clients may count the
-// Cluster's vote at once, but that vote is a refusal. The answer holds for the run that the node had before the call.
+// Cluster's vote at once, but that vote is a refusal. The answer may not cover a restart that is noticed during the call.
 func (g *Guard) HasKept(node int, r Request, storedAgo time.Duration, now clock.Instant) bool {
 	date, ok := g.dateOf(node, r)
 	return ok && storedAgo < now.Ago(date)
@@ -101,7 +101,8 @@ func (g *Guard) dateOf(node int, r Request) (date clock.Instant, ok bool) {
 	if !g.hasDates(node, r) {
 		return date, false
 	}
-	tolerance := min(g.Allowance(r.TTL)/4, maxLead) // the rest of the allowance is for the clocks' rates
+	// A new primary whose clock is ahead expires keys early. That may use up a quarter of the drift allowance.
+	tolerance := min(g.Allowance(r.TTL)/4, maxLead)
 	return g.slots[node].Date(g.slotOf(r), tolerance)
 }
 

@@ -22,16 +22,16 @@ type operation struct {
 	kind  kind       // the acquisition, extension or deletion that embeds this operation
 	pool  *sync.Pool // the pool to which kind is returned; nil if kind is not reused
 	cmd   *command
-	args  []any         // nil for commands that are encoded when they are sent
+	args  []any         // the command's arguments; nil if they are built only when a call is sent
 	ttl   time.Duration // the TTL that the command sets; 0 for a release that leaves no hold
 
 	caller context.Context // the caller's ctx, whose values the client's hooks may read; set before the first send
 
 	// Guarded by lease.mu.
 	fences  fenceTally // the fences of the grants that were counted
-	loss    *timeLoss  // the nodes whose keys had too little TTL left; nil if there are none
-	heals   bool       // healMissing has been called
-	lacking []int      // nodes that answered between the verdict and healMissing, and may need healing
+	loss    *timeLoss  // the nodes on which the key had less TTL left than drift explains; nil if there are none
+	heals   bool       // [operation.healMissing] has run, so a node that answers from now on is healed at once
+	lacking []int      // nodes that reported a missing token after the round was won, and wait for healMissing
 	retired bool       // the caller no longer uses the operation
 }
 
@@ -101,7 +101,7 @@ func (x *operation) withheld(i int) (why error) {
 	case x.cmd == resumeCmd && g.StartedSince(i, l.start): // Resume continues a lease, so earlier restarts do not matter
 		why = errRestartedInCall
 	case x.cmd.op == OpAcquire && g.Withheld(i, request, x.round.Start()) != nil:
-		// The first check uses the start of the round, so that the clock is not read for nodes that are old enough.
+		// The node was too young to vote when the round began, but may be old enough by now.
 		if young := g.Withheld(i, request, l.nodes.Now()); young != nil {
 			why = nodeset.WithheldError{Reason: young}
 		}
@@ -129,9 +129,9 @@ func (x *operation) checkGrant(i int, a *answer, identified bool) {
 	switch {
 	case !identified:
 		a.err = errUnidentified
-	case x.round.IsStale(i): // a restart may have been noticed since the call left
+	case x.round.IsStale(i): // the node has disconnected or restarted since the call was sent, so check its age again
 		a.err = x.withheld(i)
-	case x.lease.nodes.Node(i).IsCluster(): // this very reply may have shown that the key's slot may lack keys
+	case x.lease.nodes.Node(i).IsCluster(): // this reply may have revealed a new primary for the key, so check again
 		a.err = x.withheld(i)
 	}
 	if a.err != nil {
@@ -160,11 +160,12 @@ func (x *operation) record(i int, a *answer, list listDuty) (counted bool) {
 	return counted
 }
 
-// A client that hides its connections does not show a restart, so its vote on an acquire counts only for a moment.
+// Behind a go-redis client that hides its connections, a node may restart unnoticed and forget its vote. So the node's
+// vote on an acquire counts only for this long after the start of the round.
 const (
-	// restartTime is less than the time that a server needs to restart and to be healed by another holder of the key.
-	// With a longer time, that holder could heal a node that has voted for this lease, and then lose the key on a
-	// node that votes later. This lease would count both votes.
+	// restartTime is too short for this sequence: a node votes for this lease, restarts, and is healed by another
+	// holder of the key; then a second node loses that holder's token, and votes for this lease too. The lease would
+	// count both votes, although the first node now has the other holder's token.
 	restartTime = 10 * time.Millisecond
 
 	// loneVoteTime replaces restartTime if there is only one node, because then no vote comes later. A restart after

@@ -39,8 +39,8 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 		defer l.planEndOfHold()
 	}
 	d.round.SendAll()
-	// The round has no gate if the lease has several keys, each with its own gate, or leaves a hold. The next waiter
-	// is woken for a hold too, because it must learn when the hold ends.
+	// Normally the release on the gate also wakes the next waiter. A lease that has several keys or leaves a hold sends
+	// the wake-ups separately. A hold does not free the key, but the waiter must learn when the hold ends.
 	if d.gate == NoGate {
 		l.table.wakeNext(l.keys, h, d.wakeAfter(lost))
 	}
@@ -109,14 +109,16 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 	d.runWithChecks(by)
 	for d.shouldRepeat(by) && !l.repeats {
 		l.mu.Lock()
-		if l.holdMayBeOver(l.nodes.Now()) { // the hold may have expired, so a missing key no longer shows a loss
+		// If the first round's hold may have expired, repeating it would mistake the missing key for a lost lock.
+		if l.holdMayBeOver(l.nodes.Now()) {
 			l.endHold()
 		}
 		cmd := recheckCmd
 		if l.stage == kept {
 			cmd = keepCmd
 		}
-		d = l.newDeletion(cmd, NoGate, l.nodes.Now()) // if the gate has missed the first round, its debt wakes the waiter
+		// A repeat need not wake the next waiter: if the gate has missed the release, its ledger resends it with the wake-up.
+		d = l.newDeletion(cmd, NoGate, l.nodes.Now())
 		l.mu.Unlock()
 		d.round.Run(context.Background(), by)
 	}
@@ -133,7 +135,7 @@ type deletion struct {
 	gate     int       // the node on which the release also wakes the next waiter, or NoGate
 	leaves   string    // the entry that the release takes off the waiting list; "" for none
 	wake     wire.Wake // WakeAlways if the lease was still valid at its release, and otherwise WakeIfFree
-	handover *handover // waits for the answer of the gate; may be nil
+	handover *handover // holds back this Locker's next caller for the key until the gate has answered; may be nil
 
 	checks []*runCheck // the checks for a restart that delay votes of this round; guarded by lease.mu
 }
@@ -164,7 +166,7 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 	return d
 }
 
-// wakeAfter returns how a release without a gate wakes the next waiter. lost is why the lease had ended before, or nil.
+// wakeAfter returns the kind of wake-up to send if d itself wakes no waiter. lost is why the lease had already ended, or nil.
 func (d *deletion) wakeAfter(lost error) wire.Wake {
 	switch {
 	case lost != nil:

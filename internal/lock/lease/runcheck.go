@@ -10,8 +10,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// maxRunChecks is how often a runCheck sends INFO at most. If the first reply shows a new run_id, the node is greeted
-// again, and the restart is on record only by the second reply.
+// maxRunChecks is how often a runCheck sends INFO at most. A reply with a new run_id only triggers a new greeting, and
+// the greeting records the restart. So the check sends a second INFO, whose reply arrives after that greeting.
 const maxRunChecks = 2
 
 // runCheck asks a node for its run_id after a release has found no token there, before the missing token counts as a
@@ -19,7 +19,7 @@ const maxRunChecks = 2
 // not always mean a loss (gap.go). If the node does not answer in time, the missing token counts.
 type runCheck struct {
 	lease    *Lease
-	deletion *deletion // may be recycled once the reply is counted
+	deletion *deletion // the release round; another lease may reuse it once reply has been counted
 	node     int
 	reply    answer // the node's reply to the release
 	asked    int    // how often the node has been asked so far
@@ -43,8 +43,8 @@ func (d *deletion) newRunCheck(i int, reply *answer, identified bool) *runCheck 
 	return r
 }
 
-// runWithChecks is like [round.Round.Run], but before it closes the round, it counts the replies whose checks have
-// not finished.
+// runWithChecks is like [round.Round.Run], but before it closes the round, it counts the replies that are still
+// waiting for a [runCheck].
 func (d *deletion) runWithChecks(by nodeset.Deadline) {
 	l := d.lease
 	d.round.SendAll()
@@ -70,7 +70,7 @@ func (r *runCheck) ask() {
 	}
 }
 
-// Take returns a command that changes nothing. A second release could free a later lock with the same value.
+// Take returns INFO. Repeating the release instead could free a later lock that uses the same token.
 func (r *runCheck) Take(*node.Call) (wire.Command, bool) {
 	return wire.Command{Args: []any{"info", "server"}}, true
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Config holds the settings of a Set.
 type Config struct {
 	Quorum  int
 	Timeout time.Duration // the node timeout
@@ -25,7 +24,7 @@ type Config struct {
 	Scripts wire.Scripts
 	Prefix  string               // the prefix of all keys
 	Channel string               // the channel on which releases wake the waiters of this process
-	Now     func() clock.Instant // elapsed time, including suspensions
+	Now     func() clock.Instant // reads a clock that keeps running while the machine is suspended
 	Chance  chance.Source
 	HooksOf func(n *Node) Hooks // is called once for each node, before n has anything but its name
 }
@@ -35,7 +34,7 @@ type Config struct {
 type Hooks struct {
 	transport.Hooks // the Set overwrites the hooks Met and Introduced with its own functions
 
-	Started   func(run int32) // the node has told its first run_id, or a new one; run counts the run_ids
+	Started   func(run int32) // the node has reported its first run_id, or a new one; run is how many it has had
 	Duplicate func(err error) // the node leads to the same server as another node
 	Unguarded func(why error) // the node hides its run_id, but still votes; called once
 }
@@ -84,7 +83,9 @@ func newGuard(cfg Config, endpoints []transport.Endpoint) *guard.Guard {
 	var opaque []int
 	for i, e := range endpoints {
 		names[i] = e.Name
-		if e.MayFailOver() { // a newly started primary must not count as a node that was started together with the others
+		// Nodes that restart together may vote early. A failover can look like such a restart, so the guard must know
+		// which nodes can fail over.
+		if e.MayFailOver() {
 			opaque = append(opaque, i)
 		}
 	}
@@ -94,7 +95,6 @@ func newGuard(cfg Config, endpoints []transport.Endpoint) *guard.Guard {
 // Len returns the number of nodes.
 func (s *Set) Len() int { return len(s.nodes) }
 
-// Node returns node i.
 func (s *Set) Node(i int) *Node { return s.nodes[i] }
 
 // All returns the nodes in the order of their endpoints. The caller must not change the slice.

@@ -22,11 +22,10 @@ var ErrStale = errors.New("nodes may have restarted since they voted")
 type Runner struct {
 	nodes *nodeset.Set
 
-	// waiters is a pool of *waiter. Each set has its own pool, because a timer must stay in its synctest bubble.
+	// waiters is a pool of *waiter. It is not global, because testing/synctest forbids using a waiter's timer in another test.
 	waiters sync.Pool
 }
 
-// NewRunner returns a Runner for these nodes.
 func NewRunner(nodes *nodeset.Set) *Runner { return &Runner{nodes: nodes} }
 
 // Spec describes a round.
@@ -55,7 +54,7 @@ type Round struct {
 
 	// Guarded by mu.
 	closed     bool   // no more votes are counted
-	withdrawn  bool   // calls that have not departed must not be sent
+	withdrawn  bool   // calls that have not been sent yet must be dropped
 	unanswered int32  // how many calls are still open, even after the round has closed
 	calls      []call // one call for each node, by node index
 	tally      Tally
@@ -69,7 +68,7 @@ type call struct {
 	asked    bool // the call was submitted or skipped; only the round's caller uses this field
 	departed bool // the call has left the node's queue, so it may reach the server
 	vote     Vote
-	epoch    uint32 // the node's Epoch when the call departed
+	epoch    uint32 // [nodeset.Node.Epoch] when the call was sent; if that changes, the node may have forgotten its vote
 }
 
 // Begin initializes r as a new round, and sends nothing yet. r must be a zero Round, or an earlier round for which
@@ -104,7 +103,6 @@ func (r *Round) Send(i int) {
 	}
 }
 
-// SendAll calls Send for each node.
 func (r *Round) SendAll() {
 	for i := range r.calls {
 		r.Send(i)

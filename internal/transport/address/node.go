@@ -17,7 +17,7 @@ type Node struct {
 	// as timeouts from here, but not its login. For a Sentinel set or a Cluster, Addr is only the node's name.
 	*redis.Options
 	Secrets Secrets
-	LookUps *lookup.Watcher // sees the dials of a Cluster's client; may be nil
+	LookUps *lookup.Watcher // tracks the look-ups of a Cluster's client, so that a timeout can name slow DNS; may be nil
 
 	hasServerName bool // WithTLS has set a ServerName, which every server's certificate must have
 
@@ -29,7 +29,6 @@ type Node struct {
 // IsServer reports whether the node is a single server.
 func (n Node) IsServer() bool { return n.sentinel == nil && n.cluster == nil }
 
-// IsCluster reports whether the node is a Cluster.
 func (n Node) IsCluster() bool { return n.cluster != nil }
 
 // places returns the node's addresses, which no other node may share. Each Sentinel's address is combined with master_name.
@@ -115,7 +114,7 @@ func (n Node) NewClient() redis.UniversalClient {
 	if n.cluster != nil {
 		return n.newClusterClient()
 	}
-	own := *n.Options // a copy, because the code below changes the options
+	own := *n.Options
 	own.Dialer = n.dial
 	if n.sentinel != nil {
 		own.Dialer = n.dialPresentPrimary

@@ -48,7 +48,8 @@ func (n Node) tlsFor(addr string) *tls.Config {
 	if err != nil || n.IsServer() || n.hasServerName {
 		return settings
 	}
-	inURL := cmp.Or(settings.ServerName, dialed) // ServerName is empty if the URL sets tls_verify_node_host
+	// With the URL parameter tls_verify_node_host, ServerName is empty, so only the dialed host is accepted.
+	inURL := cmp.Or(settings.ServerName, dialed)
 	settings.ServerName = dialed
 	if _, err := netip.ParseAddr(dialed); err == nil {
 		settings.ServerName = inURL // SNI cannot carry an IP address

@@ -19,14 +19,14 @@ const (
 	dialTrips  = 7                // round trips for a pipeline that must connect first (TCP, TLS and the login)
 )
 
-// keySet has the keys of the open batches.
+// keySet holds the keys of the open batches, which have been sent but not yet answered.
 type keySet map[string]bool
 
-// overlap sends another batch while a bridge has batches open, if the rules above allow it. It returns the time until
-// the worker should try again. Whatever that time is, the worker is also woken when the next batch ends.
+// overlap sends another batch while a bridge still awaits replies, if the rules at the top of this file allow it. It returns
+// the time until the worker should try again. Whatever that time is, the worker is also woken when the next batch ends.
 func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	c.bridge.awaited.Store(true)
-	if c.first() == nil { // the last open batch may have ended before awaited was set, without waking the worker
+	if c.first() == nil { // all batches have ended, perhaps before the line above asked for a wake-up, so do not sleep
 		return 0
 	}
 	trip := w.RoundTrip()

@@ -32,7 +32,7 @@ func (s Server) continues(was Server) bool {
 	return was.history != "" && s.formerHistory == was.history
 }
 
-// succeededBy returns the owner that takes the place of o in a failover.
+// succeededBy returns the record for s, the primary that has taken over the slots of o in a failover.
 func (o owner) succeededBy(s Server, now moment) owner {
 	next := owner{Server: s, exportedAt: o.exportedAt}
 	isBackUnchanged := func(f failover) bool { return f.from.Run == s.Run && !s.hasExportedSince(f.from) }
@@ -51,7 +51,7 @@ func (o owner) succeededBy(s Server, now moment) owner {
 // The successor was asked after the former primary had answered, so the difference of their clocks is an upper bound.
 func (f failover) leadBy(former, successor Server) time.Duration {
 	switch {
-	case former.Run != f.from.Run: // it has restarted, perhaps from a snapshot without its last writes
+	case former.Run != f.from.Run: // the former primary has restarted, perhaps from a snapshot without its last writes
 	case !former.continues(f.from): // it has needed a full synchronization, or follows no other server yet
 	case former.history != successor.history: // it is not a replica of the successor
 	case former.hasExportedSince(f.from): // it may have moved keys to another shard, which the successor would not know

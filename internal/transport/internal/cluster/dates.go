@@ -17,11 +17,11 @@ import (
 )
 
 // This file gathers the facts from which package slotdate computes each slot's date: the time since which it has lost no key.
-// A failure here only makes a date later, so at worst locks pause as they would on the whole cluster without dates.
+// A failure here only makes a date later. At worst, a failover then pauses new locks on all shards instead of one.
 
 const (
-	// refreshPeriod is how often a healthy cluster is discovered again. Slots move without a sign, and a move that was
-	// first seen at a failover would look as recent as the failover.
+	// refreshPeriod is how often a healthy cluster is discovered again. Slots move between shards unannounced, and a move
+	// counts from when it is seen. If only the next failover revealed an old move, locks on that slot would pause needlessly.
 	refreshPeriod = 30 * time.Second
 
 	// [Cluster.seekProof] repeats its questions after pauses that grow from minProofPause, until proofLimit has passed.
@@ -58,7 +58,7 @@ func (w *witnesses) keepOnly(runs []string) {
 	maps.DeleteFunc(w.byRun, func(run string, _ *redis.Client) bool { return !slices.Contains(runs, run) })
 }
 
-// noteDates records t in Config.Dates, and starts [Cluster.seekProof] for any recent failover. ctx limits that search.
+// noteDates updates the slots' dates from t. In the background, until ctx ends, it seeks proof that recent failovers lost no key.
 func (c *Cluster) noteDates(ctx context.Context, t *topology) {
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
@@ -78,13 +78,14 @@ func (c *Cluster) noteDates(ctx context.Context, t *topology) {
 			c.sender.Go(func() { c.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
 		}
 	}
-	if !seen.Degraded { // otherwise keep all clients: a primary that is down may have to prove a failover later
+	// Forget unneeded clients only if all primaries have answered: one that is down may later prove a failover lossless.
+	if !seen.Degraded {
 		c.witnesses.keepOnly(needed)
 	}
 }
 
-// noteVote tells Config.Dates which run has served a vote. The restart guard works out the slot from the name of the lock,
-// so the dates are abandoned if a hook renames a key into another slot.
+// noteVote tells Config.Dates the run_id of the primary that has answered v. Dates are looked up by the slot of the lock's
+// original name, so they are no longer used once a go-redis hook has renamed a key into another slot.
 func (c *Cluster) noteVote(v *keyedCommand) {
 	info, key := v.servedBy()
 	slot := wire.Slot(v.key)
@@ -94,8 +95,8 @@ func (c *Cluster) noteVote(v *keyedCommand) {
 	c.cfg.Dates.Voted(slot, wire.RunOf(info))
 }
 
-// seekProof asks a former primary, and then its successor at route, whether their failover has lost keys. It goes on
-// after the first proof, because a slow reply makes their clocks look further apart than they are.
+// seekProof asks a former primary, and then its successor, which serves the key route, whether their failover has lost keys.
+// The replies also bound the difference of their clocks, so it keeps asking after a proof: faster replies tighten the bound.
 func (c *Cluster) seekProof(ctx context.Context, former pipeline.Client, route string, by clock.Instant) {
 	for pause := minProofPause; !by.Over(c.cfg.Clock()); pause += pause / 2 {
 		if before, err := c.infoFrom(ctx, former, withCounts); err == nil {

@@ -18,7 +18,7 @@ import (
 // the key a different name the second time, the node refuses all acquires from then on. The key of that first lock may stay
 // until it expires.
 
-// maxVetted is the most entries that [vetted] stores. For anything that does not fit, [Link.checkNames] checks each time.
+// maxVetted limits the size of the cache [vetted]. Once it is full, the check for a renamed key is repeated for new entries.
 const maxVetted = 256
 
 // Caller describes a call in a pipeline, if the call has a ctx from the application.
@@ -43,12 +43,12 @@ type pipelineCtx struct {
 type pipelineKey struct{}
 
 // Value implements [context.Context]. It returns a value from a caller's ctx only if that caller is alone in the
-// pipeline. If a hook asks for a value that the ctx of an acquire has, Value marks the acquire as watched.
+// pipeline. If a hook asks for a value in the ctx of an acquire, Value notes the acquire, to check if its key gets renamed.
 func (p *pipelineCtx) Value(key any) any {
 	if key == (pipelineKey{}) {
 		return p
 	}
-	if value := p.Context.Value(key); value != nil { // package context looks up values of its own
+	if value := p.Context.Value(key); value != nil { // such as the internal key by which package context finds a parent
 		return value
 	}
 	for i := range p.callers {
@@ -78,8 +78,8 @@ func (p *pipelineCtx) watch(c *Caller, valueKey any) {
 	}
 }
 
-// noteNames records the name that the hooks have given to the watched key. commands has the arguments as they were
-// before the hooks ran, and sent has the same commands afterwards.
+// noteNames records the name that the hooks have given to the key of [pipelineCtx.watched]. commands has the arguments as
+// they were before the hooks ran, and sent has the same commands afterwards.
 func noteNames(ctx context.Context, commands [][]any, sent []pipeline.Command) {
 	p, ok := ctx.Value(pipelineKey{}).(*pipelineCtx)
 	if !ok {
@@ -94,8 +94,8 @@ func noteNames(ctx context.Context, commands [][]any, sent []pipeline.Command) {
 	}
 }
 
-// seen is called when the pipeline is over. It returns the watched acquire, or nil, and the name under which the
-// acquire's key was sent.
+// seen is called when the pipeline is over. It returns the acquire whose ctx values a hook has asked for, or nil, and the
+// name under which the acquire's key was sent.
 func (p *pipelineCtx) seen() (watched *Caller, sentAs string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -105,16 +105,16 @@ func (p *pipelineCtx) seen() (watched *Caller, sentAs string) {
 // affixes are what a hook has put around a key.
 type affixes struct{ before, after string }
 
-// checkNames is called after a pipeline, before the replies count. If a ctx value may have changed the name of the
-// watched key, checkNames sends the key again and compares the two names. If they differ, it calls
-// Config.Renames. It returns an error only if the second pipeline fails, so that the names cannot be compared.
+// checkNames is called after a pipeline, before the replies count. If a hook may have renamed an acquire's key by a ctx
+// value, checkNames sends the key again and compares the two names. If they differ, it calls Config.Renames.
+// It returns an error only if the second pipeline fails, so that the names cannot be compared.
 func (l *Link) checkNames(p *pipelineCtx) error {
 	watched, sentAs := p.seen()
 	if watched == nil {
 		return nil
 	}
 	twin := &pipelineCtx{Context: p.Context, client: l.client, watched: watched, sentAs: watched.Key}
-	harmless := p.valueKey // the entry to add to vetted if the names match
+	harmless := p.valueKey // remembered if the names match, so that this check need not be repeated
 	if watched.IsLender {
 		before, after, _ := strings.Cut(sentAs, watched.Key)
 		harmless = affixes{before, after}
