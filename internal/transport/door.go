@@ -13,14 +13,14 @@ import (
 // methods with a ctx wait for a server. They must not lead to a type of go-redis, not even through a private field, or
 // every package that mentions a Locker takes seconds longer to compile.
 
-// Carrier brings commands to one node, and keeps the promises of package node.
+// Carrier sends commands to one node. The comment of package node lists its guarantees.
 type Carrier interface {
 	// Submit queues a call, or returns why it will never be sent. The command runs at most once, but may still run after
 	// an answer with an error, unless Answer.Unsent is set. Ask does the same for a command outside any lock.
 	Submit(c *node.Call, now clock.Instant) error
 	Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error
 
-	// Owe repeats a release or a hold until the node confirms it or its key has expired. OweAgain begins after a delay.
+	// Owe resends a release or a hold until the node confirms it or its key has expired. OweAgain does so after a delay.
 	Owe(d node.Debt)
 	OweAgain(d node.Debt)
 
@@ -31,19 +31,19 @@ type Carrier interface {
 
 	Watch(on bool)   // while on, the server is asked twice a second whether it has restarted
 	Ended() uint32   // how many connections have ended; once the number grows, earlier votes must not count
-	Opaque() bool    // a client hides the connections, so Ended can miss a restart
-	IsCluster() bool // one key can fail, or be lost, while others work
+	Opaque() bool    // a go-redis client hides its connections, so the server may restart without a change in [Carrier.Ended]
+	IsCluster() bool // the node is a Cluster, so one key can fail or be lost while keys on other shards work
 
-	Introduced() bool               // the first contact is over, successful or not
-	Answers(now clock.Instant) bool // an acquire would be sent, and is not known to fail
-	RoundTrip() time.Duration       // smoothed; 0 before the first reply
+	Introduced() bool               // the first attempt to connect is over, successful or not
+	Answers(now clock.Instant) bool // the node is up, does not reject every acquire, and has no overdue call
+	RoundTrip() time.Duration       // a moving average of the round-trip time; 0 before the first reply
 	Stats() node.Stats
 
 	Run() error              // connects, and sends until Stop
-	Stop()                   // refuses new calls; what is queued or owed gets two more node timeouts
+	Stop()                   // refuses new calls, and allows two node timeouts to finish queued calls and debts
 	Stopping() bool          // Stop has been called
 	Exited() <-chan struct{} // is closed when Run ends
-	InClient() bool          // a call of the application's client has not returned
+	InClient() bool          // a call into the application's go-redis client has not returned yet
 }
 
 // Listener receives the wake-ups that one node publishes. No lock depends on it for safety.
@@ -56,11 +56,11 @@ type Listener interface {
 	Polling() error           // why the latest waiters could not be woken, or nil
 	Running() <-chan struct{} // the channel is open only while the subscription's goroutine runs
 
-	// Sample returns the replies of n new connections to INFO, and the error of a new subscription.
+	// Sample tries the node as new clients would. It returns the INFO of up to n new connections, and any error in subscribing.
 	Sample(ctx context.Context, n int) (infos []string, subscribe error)
 }
 
-// Sentinels name the primary of a Sentinel set from a URL.
+// Sentinels reports on the Sentinels of a node that was given as a Sentinel URL.
 type Sentinels interface {
 	Err() error                               // why no Sentinel names the primary, or nil if one does or may still do so
 	Tenure() (atLeast time.Duration, ok bool) // how long ago the latest failover was, if one is known

@@ -9,8 +9,8 @@ import (
 // maxRemembered bounds a [Memory], which forgets all runs when it is full.
 const maxRemembered = 1024
 
-// Memory lets guards share the instant since which each run of a server has accepted commands. A server does not report
-// that instant, so each new guard would otherwise wait for [Grace] again. A Memory is safe for concurrent use.
+// Memory lets restart guards share since when each run of a server has accepted commands, which servers do not report.
+// Without it, each new guard would again withhold a restarted server's votes for [Grace]. It is safe for concurrent use.
 type Memory struct {
 	mu    sync.Mutex
 	ready map[string]clock.Instant // for each run_id, since when that run has taken commands; guarded by mu

@@ -13,16 +13,16 @@ import (
 type Grants struct {
 	operation *operation
 
-	// Outlast means that a key still has a longer TTL after Swap than the lease has asked for.
+	// Outlast means that Swap has found a key with more time left than the lease's TTL, and has not shortened that time.
 	Outlast bool
 }
 
 // Begin marks the lease as held, with a validity that ends at until. It fails if that instant has passed, or the nodes
 // have been shut down.
 //
-// Normally Begin sends nothing. But if a connection that carried a grant has ended, or the nodes have stored
-// different fences, Begin first confirms the token in another round, because a rollback would give the key away. The
-// confirmation takes up to a node timeout, and stops when ctx ends.
+// Normally Begin sends nothing. But if a connection that carried a grant has ended, or the nodes have stored different
+// fences, the grants are not enough. Failing would let a rival take the key, so Begin confirms the token in another
+// round instead. The confirmation takes up to a node timeout, and stops when ctx ends.
 func (l *Lease) Begin(ctx context.Context, grants Grants, until clock.Instant) *Failure {
 	first := grants.operation
 	if l.chooseFence(ctx, first.fences) {
@@ -58,22 +58,23 @@ func (l *Lease) confirm(ctx context.Context, cmd *command, until clock.Instant) 
 		}
 		f := e.failure()
 		if cmd == confirmCmd && f.Cause == nil && f.Has(ErrMissing) {
-			f.Transient = true // the nodes that lacked the token may vote for a fresh token
+			f.Transient = true // some nodes have lost the token, so the key may be free there and a new acquire may succeed
 		}
 		return f
 	}
 }
 
-// accept begins the lease after a won round. If it cannot, it overrules the round and returns the cause.
+// accept begins the lease after a won round. If it cannot, it marks the round as lost and returns the cause.
 func (l *Lease) accept(x *operation, until clock.Instant) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.nodes.Now()
-	l.until = until // MaxHold cannot end before until
+	l.until = until // needs no cap for MaxHold, which is never shorter than the TTL
 	switch {
 	case until.Over(now):
 		err = &tooLateError{now.Since(l.start), l.ttl}
-	// [Table.add] comes first, so that either [operation.stands] sees a restart, or the restore finds the lease in the table.
+	// The lease enters the table before its votes are checked, so that no restart of a node is missed: an earlier restart
+	// voids the node's vote, and a later one starts a restore, which finds the lease in the table.
 	case !l.table.add(l):
 		err = nodeset.ErrClosed
 	case !x.stands(now):

@@ -25,7 +25,8 @@ func (l *Lease) checkTime(now clock.Instant) {
 		return
 	}
 	why := "its validity ran out"
-	slack := l.table.cfg.Drift.Allowance(min(l.longest, l.maxHold)) + time.Millisecond // TTLs are rounded
+	// A lease that reaches MaxHold ends a little early: by the drift, and by the rounding of its TTL to milliseconds.
+	slack := l.table.cfg.Drift.Allowance(min(l.longest, l.maxHold)) + time.Millisecond
 	if l.maxHold > 0 && l.maxHoldEnd().Since(l.until) <= slack {
 		why = fmt.Sprintf("its MaxHold of %v is over", l.maxHold)
 	}
@@ -34,13 +35,12 @@ func (l *Lease) checkTime(now clock.Instant) {
 
 func (l *Lease) maxHoldEnd() clock.Instant { return l.start.Add(l.maxHold) }
 
-// lose ends a held lease as lost.
 func (l *Lease) lose(why string) { l.end(dropped, &endError{lease: l, class: ErrLost, why: why}) }
 
 // Supervise ties the holder's work to the lease: when the lease ends, stop is called with the result of Err.
 //
-// The holder also stops its work and releases the lease once shutdown is closed. If shutdown is already closed when
-// Table.Close runs, the lease stays held for up to a second, instead of ending at once.
+// The holder promises to stop its work and release the lease once shutdown is closed. So if shutdown is already closed
+// when Table.Close runs, the lease stays held for up to a second while the work stops, instead of ending at once.
 func (l *Lease) Supervise(shutdown <-chan struct{}, stop context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,9 +51,8 @@ func (l *Lease) Supervise(shutdown <-chan struct{}, stop context.CancelCauseFunc
 	l.holder.shutdown, l.holder.stopWork = shutdown, stop
 }
 
-// beginClose ends the lease, unless its holder is already shutting down (see Supervise). In that case the lease stays
-// held, but is no longer renewed or restored, so beginClose shortens the validity to end before restarted nodes could
-// vote.
+// beginClose ends the lease, unless its holder is already shutting down (see Supervise). Such a lease stays held, but is no
+// longer renewed or restored, so its validity is cut to end before nodes that restart could grant the key to another client.
 func (l *Lease) beginClose() {
 	select {
 	case <-l.holder.shutdown:
@@ -84,7 +83,8 @@ func (l *Lease) Detach() bool {
 		return false
 	}
 	if l.latest != nil && l.latest.round.IsClosed() {
-		l.latest = nil // keeps [Lease.end] from withdrawing the calls to slow nodes, which a detached lease never heals
+		// Forget the round, or ending the lease would cancel its unsent calls. Slow nodes need them, because no heal follows.
+		l.latest = nil
 	}
 	l.end(detached, &endError{lease: l, class: ErrReleased, why: "its handle was detached"})
 	return true
@@ -121,13 +121,13 @@ func (l *Lease) end(next stage, cause error) {
 	}
 	l.leavePacer()
 	if l.latest != nil {
-		l.latest.round.Cancel(cause) // a caller of Renew learns why
+		l.latest.round.Cancel(cause) // a Renew that is waiting for this round fails with cause
 		l.withdraw()
 	}
 	if next != kept {
 		l.table.remove(l)
 	}
-	l.leaveLines() // does nothing in a release, where endByRelease has moved the places to a handover
+	l.leaveLines() // does nothing in a release, which has taken the places and passes them on once the gates have answered
 	if next == dropped {
 		l.table.cfg.Observer.LockLost(l.holder.values, l.Key(), cause)
 	}

@@ -12,16 +12,15 @@ import (
 // the marker wire.Readers. So a node has either readers or one writer, and since any two quorums share a node,
 // a writer never holds the key beside a reader.
 
-// The lease of a reader differs from other leases in two ways. First, its token is one of a set of readers' tokens,
-// so all its commands call the share script. Second, only the gate knows that a writer waits, so the gate has a veto
-// over the other nodes.
+// The lease of a reader differs from other leases in two ways. Its token is one of a set of readers' tokens, so all its
+// commands call the script share.lua. And the gate has a veto over the other nodes, because only it knows that a writer waits.
 
 func (l *Lease) share() wire.Share {
 	return wire.Share{Script: l.table.cfg.Scripts.Share, Key: l.storedKey(0), Token: l.Token()}
 }
 
 // awaitGate waits until the deadline for the gate's answer to a round that was won without the gate. A gate that
-// fails or stays silent has no veto. If ctx ends or the nodes are shut down meanwhile, the round is overruled.
+// fails or stays silent has no veto. If ctx ends or the nodes are shut down meanwhile, the round counts as lost.
 func (a *acquisition) awaitGate(ctx context.Context, by nodeset.Deadline) {
 	l := a.lease
 	result, err := nodeset.Receive(ctx, l.nodes, by, a.gate.late)

@@ -5,7 +5,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// NoGate stands for no node where a gate is expected.
+// NoGate is the value of a gate's node index when there is no gate.
 const NoGate = waiting.NoGate
 
 // Way says in which order an acquire asks the nodes, and whether the key's gate may refuse a free key for the sake of
@@ -20,8 +20,8 @@ const (
 	// OnItsTurn is for a waiter that the gate has woken.
 	OnItsTurn
 
-	// PastGate ignores turns, either because the gate is wrong, or because the gate has let the caller through in the
-	// previous round.
+	// PastGate ignores turns. It is used if the gate may be refusing only because of a dead token, or has already let the
+	// caller through in the previous round.
 	PastGate
 
 	// WithVeto is for a reader. If the gate finds that it is a writer's turn, the acquire fails whatever the votes are.
@@ -38,18 +38,18 @@ const (
 	// GateFirst respects turns: the gate refuses if an earlier waiter is in its list, or has the key reserved.
 	GateFirst Way = Nested + 1 + iota
 
-	// AfterYield is for a waiter that has waited for another waiter's reservation to expire. The waiter goes ahead of
-	// the whole list, because otherwise each frozen waiter in the list would cost one more reservation.
+	// AfterYield is for a waiter that has waited for another waiter's reservation to expire. The waiter goes ahead of the
+	// whole list, because otherwise the key would stay reserved and unused for each unresponsive waiter in turn.
 	AfterYield
 
-	// Tiebreak is for the round after a tie. It ignores turns, as the [Direct] round that has tied did.
+	// Tiebreak is for the round after a tie. The gate grants a free key to the first rival that asks, even if others wait.
 	Tiebreak
 )
 
 // AsksGateFirst reports whether the other nodes are asked only after the gate.
 func (w Way) AsksGateFirst() bool { return w >= GateFirst }
 
-// claim returns what right the caller has, at the gate, to the first of its permits.
+// claim tells the gate whether the caller may take a free key (or the first of Route.Permits) ahead of the waiters.
 func (w Way) claim() wire.Claim {
 	switch w {
 	case GateFirst, WithVeto:
@@ -72,8 +72,7 @@ type Route struct {
 	// has several elements only if the way asks the gate first.
 	Permits []int
 
-	// Places holds the caller's places in this process's lines. Once the lease has begun, it keeps the places until it
-	// ends.
+	// Places holds the caller's places in this process's lines. A lease that begins keeps these places until it ends.
 	Places []*waiting.Place
 
 	// List is the place with which the caller enters the waiting list at the gate, or nil if the caller does not wait.
@@ -89,13 +88,12 @@ type Route struct {
 	keepsDeadline bool
 }
 
-// Again returns the route for repeating a round that has failed for a transient reason. The gate had its say in the
-// first round, so the repeat waits for the gate only if the gate must choose a permit. Both rounds share the deadline
-// of the first round.
+// Again returns how to ask the nodes when a round is repeated after a transient failure. The gate had its say in the first
+// round, so the repeat waits for the gate only if the gate must choose a permit. Both rounds share the first round's deadline.
 func (via Route) Again(isReader bool) Route {
 	switch {
 	case !via.Way.AsksGateFirst():
-		// This way does not wait for the gate anyway.
+		// All nodes are already asked at the same time, so nothing changes.
 	case via.gateChooses():
 		via.keepsDeadline = true
 	case isReader && via.List == nil:

@@ -70,21 +70,20 @@ type Table struct {
 	acquisitions, deletions sync.Pool
 
 	kept      atomic.Int32 // how many leases in the table are released, but within MinHold
-	hasCopies atomic.Bool  // other handles may share a lease's token, so a release must look for them; never reset
+	hasCopies atomic.Bool  // set for good once handles may share a token; a release then ends the other handles too
 
 	mu      sync.Mutex
 	leases  map[string]*Lease  // the leases whose token no other handle has, by token
 	copies  map[entry][]*Lease // the leases whose token other handles may have too, by first key and token
-	watcher *time.Timer        // the latest timer of watchClock, or nil
-	doubted clockDoubt         // lets doubtClock skip lost time that it has already handled
+	watcher *time.Timer        // the latest timer of [Table.watchClock], which looks for pauses of this machine, or nil
+	doubted clockDoubt         // when our clock was last suspected of a pause, so that one pause is not handled twice
 
-	watchesClock bool // watchClock is scheduled; it clears this field when it finds the table empty
+	watchesClock bool // the next check for a pause of this machine is scheduled; a check that finds no lease clears this field
 }
 
 // entry is a key on the nodes and its token.
 type entry struct{ key, token string }
 
-// NewTable returns an empty Table for these nodes.
 func NewTable(nodes *nodeset.Set, cfg Config) *Table {
 	return &Table{
 		cfg: cfg, nodes: nodes, rounds: round.NewRunner(nodes),
@@ -130,7 +129,7 @@ func (t *Table) All() []*Lease {
 	entries := make([]dated, 0, len(leases))
 	for _, l := range leases {
 		l.mu.Lock()
-		if l.stage != acquiring { // skips a lease that [Lease.accept] has added and then removed again
+		if l.stage != acquiring { // a lease that fails to begin is in the table for a moment, but was never held
 			entries = append(entries, dated{l, l.until})
 		}
 		l.mu.Unlock()
@@ -155,7 +154,7 @@ func (t *Table) list() []*Lease {
 	return leases
 }
 
-// add enters a lease. It returns false after the shutdown of the nodes, because Close might miss the lease.
+// add puts l in the table. It refuses after the shutdown of the nodes, because Close may have emptied the table already.
 func (t *Table) add(l *Lease) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

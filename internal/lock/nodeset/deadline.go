@@ -33,12 +33,11 @@ func (s *Set) Left(d Deadline) time.Duration {
 	return d.At - s.Pulse.Now()
 }
 
-// Timeout returns the node timeout.
 func (s *Set) Timeout() time.Duration { return s.cfg.Timeout }
 
 // TimeoutFor returns how long a round for this TTL waits for the nodes: the node timeout, but at most a quarter of the
-// TTL, because otherwise a slow node could use up the validity that the fast nodes have granted. With Config.Patient,
-// the limit is the whole TTL.
+// TTL, because otherwise a slow node could use up the validity that the fast nodes have granted. For a single node that
+// is reached through the application's client (Config.Patient), the limit is the whole TTL.
 func (s *Set) TimeoutFor(ttl time.Duration) time.Duration {
 	if s.cfg.Patient {
 		return min(s.cfg.Timeout, ttl)
@@ -46,7 +45,7 @@ func (s *Set) TimeoutFor(ttl time.Duration) time.Duration {
 	return min(s.cfg.Timeout, ttl/4)
 }
 
-// Sleep blocks until d has passed, ctx ends or Shutdown is called. It returns the result of Set.Err.
+// Sleep blocks until d has passed, ctx ends or Shutdown is called. It returns ErrClosed after Shutdown, and otherwise ctx.Err().
 func (s *Set) Sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

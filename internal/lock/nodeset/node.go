@@ -20,10 +20,10 @@ type Node struct {
 	transport.Node
 	Name string
 
-	hash     uint64 // the hash of the node's address, which GateAmong uses to order the nodes
+	hash     uint64 // the hash of the node's address, for choosing the gate of a key
 	guard    *guard.Guard
 	hooks    Hooks
-	lostTime atomic.Pointer[lostTime] // what SetLostTime has last recorded, or nil
+	lostTime atomic.Pointer[lostTime] // when a key was last found to expire too early on this node, and by how much; or nil
 	hidden   atomic.Pointer[error]    // why the node has reported no run_id; ignored once the node reports a run_id
 }
 
@@ -60,7 +60,7 @@ func (n *Node) Epoch() uint32 { return n.Ended() + uint32(n.Identity().Runs) }
 // SetLostTime records that a key was found to expire too early on this node alone. missing is how much too early.
 func (n *Node) SetLostTime(missing time.Duration) { n.lostTime.Store(&lostTime{n.Clock(), missing}) }
 
-// LostTime returns the duration that was last passed to SetLostTime, or 0.
+// LostTime returns by how much a key was last found to expire too early on this node, or 0.
 func (n *Node) LostTime() time.Duration {
 	if lost := n.lostTime.Load(); lost != nil {
 		return lost.missing
@@ -96,7 +96,8 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	}
 	info := guard.ParseInfo(reply)
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
-		return false // this process was paused, so the node's age is too imprecise to compare: ask again
+		// The server's start is computed from its uptime, which is too imprecise in a reply this late, as after a process pause.
+		return false
 	}
 	if n.Sentinels != nil {
 		if tenure, ok := n.Sentinels.Tenure(); ok {

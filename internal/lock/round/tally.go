@@ -56,13 +56,13 @@ func (t Tally) Tied() bool { return t.Granted > 0 && t.Refused > 0 && t.Granted+
 // MayTie reports whether the pending votes of a lost round can still make it Tied.
 func (t Tally) MayTie() bool {
 	voted := t.Granted + t.Refused
-	mayGetGrant := t.Granted > 0 || t.Nodes == 2 // with two nodes, one refusal decides the round before the grant can arrive
+	// A tie needs a grant. With two nodes, the first refusal already loses the round, so the only grant may still be on its way.
+	mayGetGrant := t.Granted > 0 || t.Nodes == 2
 	mayBeSplit := t.Refused > 0 && mayGetGrant
 	return mayBeSplit && voted < t.Quorum && voted+t.pending() >= t.Quorum
 }
 
-// stuck reports whether some nodes have voted Retry, and these nodes make up a quorum together with the nodes that have
-// granted or refused.
+// stuck reports whether transient failures (Retry votes) exist, and make up a quorum together with the grants and refusals.
 func (t Tally) stuck() bool { return t.Retry > 0 && t.Granted+t.Refused+t.Retry >= t.Quorum }
 
 func (t Tally) pending() int { return t.Nodes - t.Granted - t.Refused - t.Failed }

@@ -50,9 +50,8 @@ func (id lineID) entry(channel string, number uint64) string {
 	return wire.Entry(channel, id.permits, number)
 }
 
-// Admit takes a reader off the waiting list, and tells the gate to wake the next readers. It is called when a reader
-// that has waited gets the lock, possibly without the gate's grant. A gate that has not granted wakes no further
-// readers unless it is told to.
+// Admit takes a reader that has got the lock off the waiting list, and tells the gate to wake the next readers. The gate
+// does that by itself only when it grants, and the reader may have won its quorum on the other nodes.
 func (p *Place) Admit() {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()

@@ -28,7 +28,7 @@ type tracker struct {
 	client *redis.Client                 // never changes
 	answer atomic.Pointer[clientsAnswer] // the answer to the open question, until the worker takes it
 
-	// The other fields belong to the worker.
+	// Only the worker, the goroutine that sends the node's commands, uses the other fields.
 
 	// reached is the run of the server that the client has last reached. It is reset to "" once the node's own
 	// connection has met the same run, or was found to lead to the same server as the client.
@@ -37,12 +37,12 @@ type tracker struct {
 	open           bool               // a question was asked, and its answer has not been taken
 	asked          pulse.Moment       // when the latest question was asked
 	cancel         context.CancelFunc // cancels the latest question; not nil while a question is open
-	delaysAcquires bool               // acquires wait for the open question, because the client's pool has changed
+	delaysAcquires bool               // the client's pool has changed, perhaps to another server, so acquires await the answer
 	shouldRetry    bool               // the latest question has failed, for a reason that may be temporary
 	nextAt         clock.Instant      // the earliest time for another question
 
-	seen     poolCounts    // the client's counts when the latest answer was taken
-	lookedAt clock.Instant // when the client's counts were last compared with seen
+	seen     poolCounts    // the statistics of the client's pool when the latest answer was taken
+	lookedAt clock.Instant // when the pool's statistics were last checked for a change
 }
 
 // clientsAnswer tells which server a client has reached.
@@ -57,8 +57,8 @@ type poolCounts struct {
 	uses    uint32 // how often the client has reused a connection
 }
 
-// countsOf returns the counts of the client's pools. It returns zero counts until the client has finished its first
-// command, so that no question is asked before then: a second greeting during the client's first greeting would make
+// countsOf returns the statistics of the client's pools. It returns zeros until the client has finished its first command,
+// so that the tracker sends no INFO before then: a second greeting during the client's first greeting would make
 // go-redis wait on a mutex, which stops the clock of a test under synctest.
 func countsOf(client *redis.Client) poolCounts {
 	s := client.PoolStats()
@@ -75,8 +75,8 @@ func countsOf(client *redis.Client) poolCounts {
 	return counts
 }
 
-// track takes the answer to the open question if it has arrived, and asks the client which server it reaches if a new
-// question is due.
+// track asks the application's client which server it reaches, if a check is due. It does not wait for the answer,
+// which a later call of track collects.
 func (w *worker) track(now pulse.Moment) {
 	t := w.tracker
 	if t == nil || w.Opaque() {
@@ -108,7 +108,7 @@ func (w *worker) track(now pulse.Moment) {
 	w.client.Go(func() { w.askClient(ctx, t) })
 }
 
-// takeAnswer closes the open question if its answer has arrived.
+// takeAnswer records which server the client reaches, if the client's answer has arrived.
 func (t *tracker) takeAnswer(now pulse.Moment) {
 	answer := t.answer.Swap(nil)
 	if answer == nil {
@@ -119,7 +119,8 @@ func (t *tracker) takeAnswer(now pulse.Moment) {
 	t.seen = countsOf(t.client)
 	t.reached = cmp.Or(answer.runID, t.reached)
 	t.shouldRetry = answer.err != nil && !wire.IsLasting(answer.err)
-	t.nextAt = now.Clock.Add(min(10*(now.Pulse-t.asked.Pulse), time.Second)) // pause, as some pools change constantly
+	// Each change in the client's pool prompts an INFO, and some pools change constantly, so pause before the next INFO.
+	t.nextAt = now.Clock.Add(min(10*(now.Pulse-t.asked.Pulse), time.Second))
 }
 
 // hasMoved reports whether the client has reached another server than the node's own connection.
@@ -134,9 +135,8 @@ func (w *worker) hasMoved() bool {
 	return t.reached != ""
 }
 
-// untilTracked returns how long the next batch should wait for the answer to the open question. Acquires wait if the
-// client has a new connection, because that connection may lead to a different server. The wait is short even if the
-// client is slow to answer.
+// untilTracked returns how long the next batch of commands should wait to learn which server the client reaches. Acquires
+// wait if the client has a new connection, which may lead to a different server. The wait is short even if the client is slow.
 func (w *worker) untilTracked(now pulse.Moment) time.Duration {
 	t := w.tracker
 	if t == nil || !t.open {
@@ -174,7 +174,7 @@ func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, erro
 		return own, nil
 	}
 	bridged, err := n.connectThroughClient(ctx)
-	if err == nil && own.runID() == bridged.runID() { // the server has restarted meanwhile
+	if err == nil && own.runID() == bridged.runID() { // both reach the same server, so runID was out of date, as after a restart
 		bridged.hangUp()
 		return own, nil
 	}
@@ -189,13 +189,15 @@ func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, erro
 const (
 	lookUpPeriod = 5 * time.Second
 
-	// minAbsences is how many look-ups in a row must lack the address before a trial. A name may alternate between servers, and
-	// each move pauses locks like a failover, so the number doubles with each move until a connection has lasted for settledAfter.
+	// minAbsences is how many look-ups in a row must lack the connection's IP address before a trial connection checks where
+	// the host name leads. A name may alternate between servers, and each move pauses locks like a failover, so the number
+	// doubles with each move, until a connection has lasted for settledAfter.
 	minAbsences  = 2
 	settledAfter = time.Hour
 
-	// A trial costs a login, so the required absences also double, up to maxAliases times, with each alias: a new address
-	// of the same server. The count of aliases is reset if the name still lists the latest alias after aliasSettledAfter.
+	// An alias is a new IP address that turns out to lead to the same server. Finding that out costs a login, so each alias
+	// doubles the number of look-ups before the next trial connection, up to maxAliases times. The doubling is undone if
+	// the host name still resolves to the latest alias after aliasSettledAfter.
 	maxAliases        = 5
 	aliasSettledAfter = 5 * time.Minute
 )
@@ -218,7 +220,8 @@ func (n *Node) followName(ctx context.Context, c *conn) {
 			aliases = 0
 		}
 		switch {
-		case isListed, use != formerUse: // while the application uses its client, [worker.track] follows that client instead
+		// If the application has used its client since the last look-up, the node follows the client's server, not the host name.
+		case isListed, use != formerUse:
 			absences = 0
 		case err == nil:
 			absences++

@@ -26,9 +26,9 @@ func isRefusedTopology(err error) bool {
 	return refused
 }
 
-// discoverTopology finds the current primaries, and asks each primary who it is: directly if the client shows its
-// servers, and otherwise with a script whose key routes it to the primary (route.go). The discovery succeeds even if
-// some primaries are down. When it returns, goroutines of the sender may still be waiting for these primaries.
+// discoverTopology finds the current primaries, and asks each for its run_id: directly if the client gives access to single
+// servers, and otherwise with a script whose key belongs to that primary (route.go). The discovery succeeds even if some
+// primaries are down. When it returns, goroutines of c.sender may still be waiting for these primaries.
 func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 	slots, err := c.listSlots(ctx)
 	if err != nil {
@@ -54,7 +54,8 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 // Valkey 8.0.0.
 func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err error) {
 	defer pipeline.Rescue("the client", &err)
-	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil { // as a failover cluster client has
+	// A client may have its own function for listing the slots, as the clients from redis.NewFailoverClusterClient do.
+	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots != nil {
 		slots, err = client.Options().ClusterSlots(ctx)
 		return slots, wire.Redact(err)
 	}
@@ -63,7 +64,7 @@ func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err
 		if err == nil && reply.Kind != wire.List {
 			err = wire.Error("ERR unsupported command: the reply is not a list")
 		}
-		if err == nil && len(reply.List) == 0 { // a server that has been removed; the others may know better
+		if err == nil && len(reply.List) == 0 { // a server that was removed from the Cluster lists no slots, but others may
 			return reply, errNoSlots
 		}
 		return reply, refusalOf(err, "CLUSTER SLOTS")
@@ -72,14 +73,14 @@ func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err
 }
 
 const (
-	firstQuestions = 3 // how many questions askAny sends at first
-	laterQuestions = 5 // how many it may add, one at a time, while none is answered
+	firstQuestions = 3 // how many copies of a command [Cluster.askAny] sends at first
+	laterQuestions = 5 // how many copies it may add, one at a time, while none is answered
 )
 
-// askAny returns the first reply to a question without a key. It asks several times at once, because the client sends
-// each question to a different server, and any of these may be dead. A new client also sends commands of its own to random
-// servers, which can block all our questions. So before the first discovery, askAny adds questions while none is answered.
-// [pipeline.Sender.Wait] does not cover the unanswered questions, or a hung server would make the node's Close fail.
+// askAny returns the first reply to ask, which sends a command without a key. It sends several copies at once, because the
+// client gives each to a different server, which may be dead. A new client first sends commands of its own to random servers,
+// and a dead server can then hold up every copy. So before the first discovery, askAny adds copies while none is answered.
+// Nothing waits for the goroutines of unanswered copies, because a hung server would then make the node's Close fail.
 func (c *Cluster) askAny(ctx context.Context, ask func() (wire.Value, error)) (wire.Value, error) {
 	asked, most := firstQuestions, firstQuestions+laterQuestions
 	if t := c.topology.Load(); t != nil {
@@ -154,7 +155,7 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 	patience := min(c.cfg.Timeout/2, c.cfg.MaxPatience)
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
-		patience *= 4 // the client must connect first
+		patience *= 4 // a primary has never answered, so allow time for the client to connect to it
 	}
 	asked, sent := slices.Clone(t.primaries), c.cfg.Clock()
 	for i := range t.primaries {
@@ -187,7 +188,7 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 }
 
 type result struct {
-	index int // the position of the question in its list
+	index int // the i that [askEach] has passed to ask
 	reply wire.Value
 	err   error
 }

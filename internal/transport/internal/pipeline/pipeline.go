@@ -12,7 +12,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Client is all that a pipeline needs of a client.
 type Client interface{ Pipeline() redis.Pipeliner }
 
 // Command is a command that the client library sends only once.
@@ -32,12 +31,12 @@ func (c Command) isTouched() bool {
 type unanswered struct{}
 
 func newCmd(ctx context.Context, args []any) *redis.Cmd {
-	cmd := redis.NewCmd(ctx, slices.Clone(args)...) // other nodes send the arguments too, and a hook may change them
+	cmd := redis.NewCmd(ctx, slices.Clone(args)...) // a copy, because all nodes share args and a go-redis hook may change it
 	cmd.SetVal(unanswered{})
 	return cmd
 }
 
-// Observer gets the arguments of a pipeline as they were before the hooks ran, and the same commands afterwards.
+// Observer is called after a pipeline has run. commands has the original arguments, and sent what go-redis hooks made of them.
 type Observer func(ctx context.Context, commands [][]any, sent []Command)
 
 // Run sends commands through a client. If a reply is missing, it returns the earlier replies and the reason. unsent means that
@@ -74,7 +73,8 @@ func replyOf(cmd *redis.Cmd, execErr error) (wire.Value, error) {
 	reply, err := cmd.Result()
 	_, isUnanswered := reply.(unanswered)
 	switch {
-	case errors.Is(err, redis.Nil) && !isUnanswered: // if unanswered, the redis.Nil is from OnConnect or a credentials provider
+	// redis.Nil is a nil reply only if the server has answered. The client's OnConnect or credentials provider can return it too.
+	case errors.Is(err, redis.Nil) && !isUnanswered:
 		return wire.Value{Kind: wire.Nil}, nil
 	case err != nil && !wire.IsReply(err):
 		return wire.Value{}, err

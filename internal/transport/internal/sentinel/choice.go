@@ -12,19 +12,19 @@ import (
 // The callers of the Set's methods in this file hold s.mu.
 
 // maxDissent is how long the Set keeps a working primary when only a minority of Sentinels answers, and names another server
-// from an outdated view. New clients believe that minority, so without a limit old and new clients would never agree.
+// from outdated knowledge. New clients believe that minority, so without a limit old and new clients would never agree.
 const maxDissent = time.Minute
 
 // term is the time during which one server is the primary.
 type term struct {
 	addr string
-	ctx  context.Context // ends with the term; its cause is the error for the connections
+	ctx  context.Context // ends when the primary is replaced; connections to addr then fail with its cause
 	end  context.CancelCauseFunc
 
 	began *clock.Instant // an instant by which the Sentinels had failed over to addr; nil if no failover is known
 
 	// These are guarded by the mutex of the Set.
-	known      view          // the best view of any Sentinel that has named addr
+	known      view          // the best that the Sentinels which have named addr knew, such as the highest config-epoch
 	rival      string        // another server that most Sentinels now name as the primary, or ""
 	rivalSince clock.Instant // when rival last changed
 }
@@ -32,7 +32,7 @@ type term struct {
 // view tells how well a Sentinel is informed. epoch and heard are [unknown] if the Sentinel's ACL forbids asking for them.
 type view struct {
 	epoch int64 // the Sentinel's config-epoch, which grows with each failover
-	heard int   // from how many other Sentinels it has heard lately; they would have corrected a stale answer
+	heard int   // how many other Sentinels it has heard from lately; a Sentinel that hears none may have missed a failover
 
 	namedSince *clock.Instant // an instant by which the Sentinel had switched to its primary; nil if it knows of no failover
 }
@@ -43,7 +43,8 @@ var noView = view{epoch: unknown, heard: unknown}
 
 func (v view) merge(other view) view {
 	since := cmp.Or(v.namedSince, other.namedSince)
-	if other.namedSince != nil && other.namedSince.Over(*since) { // keep the earlier time: a restarted Sentinel reports a late one
+	// Keep the earlier time of the failover, because a Sentinel that has restarted since then reports too late a time.
+	if other.namedSince != nil && other.namedSince.Over(*since) {
 		since = other.namedSince
 	}
 	return view{epoch: max(v.epoch, other.epoch), heard: max(v.heard, other.heard), namedSince: since}
@@ -56,7 +57,7 @@ func (v view) isBehind(other view) bool {
 	return other.isAheadOf(v) || isCutOff && !v.isAheadOf(other)
 }
 
-// majority returns the server that most of the answering Sentinels name, in its most common spelling, or "".
+// majority returns the primary that most answering Sentinels name, or "". Of its addresses, it picks the most often named.
 func (s *Set) majority() (addr string) {
 	most := 0
 	for _, candidate := range s.members {
@@ -80,7 +81,7 @@ func (s *Set) majority() (addr string) {
 	return addr
 }
 
-// support returns how many Sentinels name addr as the primary, and their merged views.
+// support returns how many Sentinels name addr as the primary, and how well informed they are together.
 func (s *Set) support(addr string) (votes int, best view) {
 	best = noView
 	for _, m := range s.members {
@@ -92,8 +93,8 @@ func (s *Set) support(addr string) (votes int, best view) {
 	return votes, best
 }
 
-// review switches to the server that most Sentinels name, if [Set.yieldsToRival] allows that. It does nothing while s.primary
-// is nil, because the quickest Sentinel would then decide alone; [Set.find] waits for the others and chooses the first primary.
+// review switches to the server that most Sentinels name, once they can be believed. It leaves the choice of the first
+// primary to [Set.find], which waits for several Sentinels, because here the quickest Sentinel would decide alone.
 func (s *Set) review() {
 	t := s.primary
 	if t == nil {
@@ -113,7 +114,8 @@ func (s *Set) review() {
 	}
 }
 
-// yieldsToRival reports whether to switch to t.rival now. Its Sentinels may know of a failover that the Set missed, or be outdated.
+// yieldsToRival reports whether to leave the current primary now for t.rival, the server that most answering Sentinels name.
+// These Sentinels may know of a failover that the Set has missed, but they may also be out of date.
 func (s *Set) yieldsToRival(t *term) bool {
 	votes, theirs := s.support(t.rival)
 	lasted := clock.Now().Since(t.rivalSince)
@@ -129,7 +131,9 @@ func (s *Set) yieldsToRival(t *term) bool {
 		return role == Primary || lasted >= maxLag
 	}
 	areMost := 2*max(votes, 1+theirs.heard) > max(len(s.given), 1+t.known.heard)
-	if areMost || !works { // the Sentinels have probably been configured anew, which resets their epoch
+	// The rival's Sentinels look out of date. But if they are a majority of all Sentinels, or the current primary does not
+	// work, they have probably just been configured anew, which resets their config-epoch.
+	if areMost || !works {
 		return lasted >= maxLag
 	}
 	return lasted >= maxDissent

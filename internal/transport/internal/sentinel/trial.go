@@ -11,7 +11,7 @@ import (
 type Trial struct {
 	Addr    string
 	Primary string // the address that the Sentinel names; "" if Err is set
-	RunID   string // the run_id of that server, which shows whether two addresses mean one server; "" if unknown
+	RunID   string // the run_id of Primary, which shows whether two addresses mean one server; "" if unknown
 	Err     error
 	Deaf    bool // the Sentinel answers, but refuses the subscription to its failovers
 }
@@ -23,7 +23,8 @@ func (s *Set) Try(ctx context.Context) []Trial {
 	for i, m := range s.given {
 		group.Go(func() {
 			t := m.try(ctx)
-			if t.Err == nil && len(s.given) > 1 { // not after group.Wait, because a Sentinel that hangs would use up ctx
+			// Ask the primary for its run_id now. If this waited for all Sentinels, one that hangs would use up the time of ctx.
+			if t.Err == nil && len(s.given) > 1 {
 				t.RunID = s.identify(ctx, t.Primary).RunID
 			}
 			trials[i] = t
