@@ -21,7 +21,7 @@
 //	renewal   Renew                            │ renew → [round] → applyRenewal → healMissing
 //	          (automatic)                      │ planRenewal → onTimer → pacer → autoRenew → renew
 //	release   Release                          │ endByRelease → [round]; a node that misses it gets it later
-//	restart   identify → Hooks.Started         │ Restore → healing → checkGaps; withheld keeps acquires away
+//	restart   identify → Hooks.Started         │ Restore → healing → checkGaps; meanwhile, acquires ignore the node's vote
 //
 // model/README.md names the test and the function for each rule and argument of docs/safety.md.
 package lock

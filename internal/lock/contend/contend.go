@@ -21,7 +21,7 @@ type Advisers struct {
 	MaxLinger time.Duration
 }
 
-// Request is what an adviser knows of a call.
+// Request describes the lock that a call wants.
 type Request struct {
 	guard.Request // has the TTL, and the first key as the caller has given it
 	Owner         string
@@ -30,28 +30,27 @@ type Request struct {
 	Outer         Holder // if this reader runs inside another reader of the key, that reader; otherwise nil
 }
 
-// Holder is either a lock, or a ctx that stands for a reader in another process. The key is held while Err returns nil.
+// Holder is the reader in which a call is nested: a lock, or a ctx if it is in another process. Err is nil while it holds the key.
 type Holder interface{ Err() error }
 
 // Route says how the first round of an attempt asks the nodes, and what the attempt may do if the gate refuses.
 type Route struct {
-	// Route is the route of the first round. When the attempt begins, Route.Permits is either nil or holds the one
-	// permit to ask for first.
+	// When the attempt begins, Route.Permits is either nil or holds the one permit to ask for first.
 	lease.Route
 
-	// offersAll makes the first round offer the gate all permits, instead of a sample.
+	// offersAll lets the gate pick a free permit among all permits in the first round, instead of among a random sample.
 	offersAll bool
 
 	// doubtsGate reports whether a refusal by the gate is worth checking with the other nodes. The field is nil only if
 	// Way is [lease.Direct] and the key has no permits.
 	doubtsGate func(refusal *lease.Failure) bool
 
-	// checkBy is the deadline for checking the gate's refusal with the other nodes. If checkBy is zero, only the usual
-	// limit of a check applies (gateCheckTimeouts).
+	// checkBy is the deadline for checking the gate's refusal with the other nodes. If checkBy is zero, the check is limited
+	// only to [gateCheckTimeouts] node timeouts.
 	checkBy clock.Instant
 }
 
-// FirstTry returns the route of a call that does not wait.
+// FirstTry returns the Route for a call that does not wait. If the gate refuses, such a call checks with the other nodes.
 func FirstTry() Route { return Route{doubtsGate: always} }
 
 func always(*lease.Failure) bool { return true }
@@ -66,19 +65,19 @@ func (a *Advisers) lingerFor(ttl time.Duration) time.Duration {
 type Attempt struct {
 	advisers *Advisers
 	request  Request
-	via      Route // the route of the next round
+	via      Route // how the next round asks the nodes
 
 	readKey string // a reader's key as the nodes store it; "" for other callers
 
 	// A caller that is not a reader uses these to check the gate's refusal with the other nodes (gate.go).
 	keys []string         // the keys as the nodes store them
-	by   nodeset.Deadline // when the check must end
+	by   nodeset.Deadline // when checking with the other nodes must end
 
-	// These fields belong to the search for a permit (search.go).
+	// These fields are for finding a free permit (search.go).
 	surveyed bool // this attempt has already asked all nodes which permits are free
 
 	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
-	// either the first sampleSize candidates or all candidates. The field is nil until the search needs the list, for
+	// either the first sampleSize candidates or all candidates. The field is nil until the list is needed, for
 	// example while the first round offers a random sample.
 	candidates []int
 
@@ -86,7 +85,7 @@ type Attempt struct {
 	refused []int
 }
 
-// NewAttempt returns the adviser for an attempt, and the route of the first round, which it derives from via. keys include
+// NewAttempt returns an Attempt, and how its first round should ask the nodes, which it derives from via. keys include
 // the prefix, and are ignored for a reader. For a reader, NewAttempt may first survey the nodes for up to a node timeout.
 func (a *Advisers) NewAttempt(ctx context.Context, q Request, keys []string, via Route) (Attempt, lease.Route) {
 	t := Attempt{advisers: a, request: q, via: via, keys: keys}
@@ -103,7 +102,7 @@ func (a *Advisers) NewAttempt(ctx context.Context, q Request, keys []string, via
 	return t, t.via.Route
 }
 
-// Next takes the failure of a round. It returns the route of the next round, or else the failure that ends the attempt.
+// Next takes the failure of a round. It returns how the next round should ask the nodes, or else the failure that ends the attempt.
 func (t *Attempt) Next(ctx context.Context, f *lease.Failure) (_ lease.Route, final *lease.Failure) {
 	switch {
 	case t.request.Shared:

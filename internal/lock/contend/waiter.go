@@ -30,8 +30,8 @@ import (
 // Wake-ups can get lost, and no wake-up is sent when a key expires, so a waiter also polls the gate. With permits or
 // readers, a line has several waiters in the list. One of these waiters polls, and the others follow the poller, except
 // that a waiter with several keys always polls for itself. A waiter that cannot subscribe, or has missed a wake-up,
-// polls every 150 ms and gets its reservation without listening. So do all waiters in a Cluster, where a server counts
-// only its own listeners.
+// polls every 150 ms, and the gate reserves the key for it even if PUBLISH finds no subscriber. All waiters in a Cluster
+// poll in this way, because PUBLISH counts only the subscribers of one server there.
 //
 //	┌────────┐  gets a place   ┌────────┐  granted
 //	│ queued │ ──────────────► │ asking │ ─────────► a Lock
@@ -69,17 +69,16 @@ type Waiter struct {
 	state    waiterState
 	gate     int // the node at which the waiter listens for wake-ups, or NoGate
 
-	// These fields describe the waiter's attempts.
 	attempts   int
 	last       *lease.Failure // what the call would fail with now; nil before the first attempt or wait
 	way        lease.Way      // how the latest attempt asked the nodes
-	polls      bool           // whether the latest attempt polled the gate, for the line or for several keys
-	trustsGate bool           // true until an attempt uses lease.Direct, or calls [Waiter.doubtsGate] while polling
+	polls      bool           // whether the waiter polled the gate in its latest attempt, instead of relying on a poller
+	trustsGate bool           // true until an attempt goes directly to all nodes, or the gate refuses a poll
 	tiedAt     clock.Instant  // when an attempt last ended in a tie; zero if no attempt has
 
 	// These fields are for Trace and OnWait (sleep.go).
 	reports    bool           // whether the caller wants to be told why it waits
-	woken      bool           // whether the latest attempt followed a wake-up from the gate, or a wait in the queue
+	woken      bool           // whether the latest attempt followed a wake-up from the gate, or a wait for a place
 	reported   *lease.Failure // the latest reason for Events.Report, or nil
 	reportedAt clock.Instant
 }
@@ -94,7 +93,7 @@ type Events interface {
 	Report(reason *lease.Failure)
 }
 
-// NewWaiter returns the adviser for a call that waits. pace sets its delays and its wait limit, and keys include the prefix.
+// NewWaiter returns the Waiter for a call that waits. pace sets its delays and its wait limit, and keys include the prefix.
 // The call must end with [Waiter.Won], or with a failure from [Waiter.Next].
 func (a *Advisers) NewWaiter(
 	ctx context.Context, q Request, keys []string, pace waiting.Pace, events Events, reports bool,
@@ -109,9 +108,9 @@ func (a *Advisers) NewWaiter(
 	}
 }
 
-// Next takes the failure of an attempt, or nil before the first. It waits until the caller should ask, and returns the
-// route. If the wait is over instead, the caller leaves its lines and the waiting list, and Next returns the failure of
-// the last attempt, or of the attempt before if ctx or Close cut the last attempt short. If the caller never got to
+// Next takes the failure of an attempt, or nil before the first. It waits until the caller should ask the nodes, and returns
+// how to ask them. If the wait is over instead, the caller leaves its lines and the waiting list, and Next returns the failure
+// of the last attempt, or of the attempt before if ctx or Close cut the last attempt short. If the caller never got to
 // make an attempt, the failure says that the key is held, because other callers were ahead in the line.
 func (w *Waiter) Next(failure *lease.Failure) (_ Route, final *lease.Failure) {
 	if (failure == nil || w.waitsAfter(failure)) && w.takeSeat() {
@@ -152,7 +151,8 @@ func (w *Waiter) takeSeat() bool {
 
 // Won ends the wait of a caller that has the lock. isStoredOn reports whether a node has its token.
 func (w *Waiter) Won(isStoredOn func(node int) bool) {
-	if w.request.Shared && w.gate != lease.NoGate && !isStoredOn(w.gate) { // the reader has won without the gate
+	// The gate wakes the next readers when it grants a reader. If only other nodes have granted, the gate must be told.
+	if w.request.Shared && w.gate != lease.NoGate && !isStoredOn(w.gate) {
 		w.caller.List.Admit()
 	}
 	w.listenAt(lease.NoGate)
@@ -161,10 +161,10 @@ func (w *Waiter) Won(isStoredOn func(node int) bool) {
 	}
 }
 
-// Progress returns the number of attempts so far, and whether the latest followed a wake-up or a wait in the queue.
+// Progress returns the number of attempts so far, and whether the latest followed a wake-up or a wait for a place.
 func (w *Waiter) Progress() (attempts int, woken bool) { return w.attempts, w.woken }
 
-// ShouldSettle reports whether a wait that has ended in this failure should be followed by a [Tie].
+// ShouldSettle reports whether a call whose wait has ended in this failure should make further attempts to settle a tie.
 func (w *Waiter) ShouldSettle(final *lease.Failure) bool {
 	// The call may exceed its wait limit by five node timeouts, and settling a tie may take three. So a tie is settled
 	// only if the limit is less than two node timeouts in the past.
@@ -185,7 +185,7 @@ func (w *Waiter) mayBeTied(last *lease.Failure) bool {
 // the waiter knows about the nodes may be out of date.
 func (w *Waiter) waitsForOwnLocker() bool { return w.state == queued || w.state == following }
 
-// ask begins an attempt, and returns its route.
+// ask begins an attempt, and returns how it should ask the nodes.
 func (w *Waiter) ask() Route {
 	now := w.now()
 	if w.waitsForOwnLocker() {
@@ -218,8 +218,8 @@ func (w *Waiter) findsWaiters(now clock.Instant) bool {
 	return i >= 0
 }
 
-// throughGate starts listening at the gate, and returns the route for an attempt that enters the waiting list there. If
-// the place has a pending notice, the route asks first for the permit that the notice names.
+// throughGate listens for the gate's wake-ups, and plans an attempt that joins the gate's waiting list if it is refused. If
+// the place has a pending [waiting.Notice], such as a wake-up, the attempt asks first for the permit that the Notice names.
 func (w *Waiter) throughGate(now clock.Instant) Route {
 	place := w.caller.List
 	via := lease.Route{Way: lease.GateFirst, Gate: w.advisers.Nodes.Gate(place.Key, now), Places: w.caller.Places, List: place}
@@ -250,11 +250,11 @@ func (w *Waiter) doubtsGate(refusal *lease.Failure) bool {
 		return w.pace.IsOver(now)
 	}
 	place.Sighted(refusal.Gate.Holder, now)
-	// The first attempt for a plain lock asks all nodes, but an attempt for a permit starts at the gate. So the first
-	// two attempts for a permit check the gate.
+	// The gate alone may refuse a key that is free on the other nodes. A plain lock finds that out by asking all nodes first.
+	// Every attempt for a permit starts at the gate, so a refusal in the first two attempts is checked with the other nodes.
 	firstForPermit := w.request.Permits > 1 && w.attempts <= 2
-	// A reader checks the first refusal that it gets as the poller, unless it has made a direct attempt, because the
-	// readers that follow it may give up sooner than it does.
+	// The readers that rely on this poller may give up before its next regular check. So a reader checks the first refusal
+	// that it gets as the poller, unless it has already asked all nodes directly.
 	firstForReaders := w.request.Shared && w.trustsGate
 	w.trustsGate = false
 	return place.ShouldLook(now) || w.pace.IsLast(now) || firstForPermit || firstForReaders

@@ -28,8 +28,8 @@ func (l *Lease) isDue(now clock.Instant) bool {
 	return l.stage == held && l.renewal.isPlanned() && l.renewal.next.Over(now)
 }
 
-// autoRenew runs an automatic renewal that the pacer has admitted. If a call of Renew has set a longer TTL than the
-// lease's own, autoRenew keeps what is left of the longer TTL.
+// autoRenew runs an automatic renewal once the pacer, which limits the renewals in flight, has admitted it. If a call of
+// Renew has set a longer TTL than the lease's own, autoRenew keeps what is left of the longer TTL.
 func (l *Lease) autoRenew() {
 	if l.nodes.Enter() { // so that Close waits for the renewal
 		defer l.nodes.Leave()
@@ -59,8 +59,8 @@ func (l *Lease) autoRenew() {
 	l.table.cfg.Observer.RenewalDone(values, result)
 }
 
-// mayFailByShard reports whether a quorum of the nodes works for some keys, and one of them is a Cluster. A renewal may
-// then have failed because of its shard alone.
+// mayFailByShard reports whether a failed renewal may be due to one shard of a Cluster, rather than to a general outage.
+// That is so if a quorum of the nodes works for at least some keys, and one of those nodes is a Cluster.
 func (t *Table) mayFailByShard() bool {
 	up, hasCluster := 0, false
 	for _, n := range t.nodes.All() {
@@ -72,7 +72,7 @@ func (t *Table) mayFailByShard() bool {
 	return hasCluster && up >= t.nodes.Quorum
 }
 
-// rank returns the lease's sort key in the pacer's queue, normally the end of its validity. In a Cluster, each failed
+// rank returns the lease's sort key in the queue of due renewals, normally the end of its validity. In a Cluster, each failed
 // renewal moves the lease further back. Otherwise the leases on a dead primary, which expire first and keep retrying,
 // would stop a busy or distant Locker from renewing the leases on other shards. The caller holds l.mu.
 func (l *Lease) rank() clock.Instant {
@@ -83,7 +83,7 @@ func (l *Lease) rank() clock.Instant {
 	return l.until.Add(l.ttl / steps * time.Duration(min(l.renewal.failures, 2*steps)))
 }
 
-// leavePacer takes the lease out of the pacer's queue. The caller holds l.mu.
+// leavePacer takes the lease out of the queue of due renewals. The caller holds l.mu.
 func (l *Lease) leavePacer() {
 	if l.renewal.queued {
 		l.renewal.queued = false

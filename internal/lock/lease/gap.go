@@ -26,14 +26,14 @@ import (
 // loss, unless the guard is off and restarts go unnoticed. [guard.Identity] shows the instants of a restart on a
 // timeline.
 
-// restoration says whether the token came back to a node in time after the node's latest start. The deadlines RestoreBy
-// and Exposed are fields of [guard.Identity].
+// restoration says whether the token came back to a node in time after the node's latest start. If all nodes have restarted,
+// other clients may begin to count the node's vote between the instants Exposed and RestoreBy of its [guard.Identity].
 type restoration uint8
 
 const (
-	inTime    restoration = iota // the token was back before RestoreBy, can still be back by then, or was never gone
-	late                         // the restore found the key free, but only after RestoreBy
-	overdue                      // a try has failed, the token is still missing, and Exposed has passed
+	inTime    restoration = iota // the token was back in time, can still be back in time, or was never gone
+	late                         // the restore found the key free, but another client may have held it meanwhile
+	overdue                      // a restore has failed, the token is still missing, and other clients may get the key now
 	overtaken                    // another token was there, and may belong to a new holder
 )
 
@@ -41,8 +41,8 @@ const (
 type restart uint8
 
 const (
-	votesEarly restart = iota // after the Grace or sooner, at least for clients with other settings or knowledge
-	votesLate                 // after a whole TTL, because the node has started alone
+	votesEarly restart = iota // some clients may count the vote after only 2 s ([guard.Grace]), or sooner
+	votesLate                 // clients ignore the vote for a whole TTL, because the node has restarted alone
 	unclear                   // other nodes have not told yet whether they have restarted too
 )
 
@@ -50,8 +50,8 @@ const (
 type urgency bool
 
 const (
-	mayWait    urgency = false // assume no gap for now, because the lease will be checked again
-	mustDecide urgency = true  // assume a gap, because a renewal or a release is about to report success to the holder
+	mayWait    urgency = false // assume for now that the delay did no harm, because the lease will be checked again
+	mustDecide urgency = true  // assume the worst, because a renewal or a release is about to report success to the holder
 )
 
 // hasGap reports whether a node may have given the key to another client before it was restored.
@@ -62,14 +62,15 @@ func hasGap(token restoration, node restart, caller urgency) bool {
 	case token == overtaken:
 		return true
 	case node == unclear:
-		// Other clients do not wait until the restart is clear, and can take a key that is still missing at any moment.
+		// Other clients may already know that all nodes have restarted, and count this node's vote. So if the token is still
+		// missing, they can take the key at any moment, and the decision cannot wait.
 		return caller == mustDecide || token == overdue
 	default:
 		return node == votesEarly
 	}
 }
 
-// hasGapOn is hasGap for node i. The caller holds l.mu, here and in the other methods of Lease in this file.
+// hasGapOn reports whether node i may have given the key to another client. The caller holds l.mu, as for all Lease methods below.
 func (l *Lease) hasGapOn(i int, caller urgency) bool {
 	return hasGap(l.restorationOn(i), l.restartOf(i), caller)
 }
@@ -78,7 +79,7 @@ func (l *Lease) restorationOn(i int) restoration {
 	if found := l.on[i].found; found != inTime {
 		return found
 	}
-	tryFailed := l.on[i].missed == l.nodes.Guard.Identity(i).Runs // on the node's present run
+	tryFailed := l.on[i].missed == l.nodes.Guard.Identity(i).Runs // a restore has failed since the node's latest start
 	if tryFailed && !l.noteIntact(i) && l.forgot(i) && l.table.exposedAt(i).Over(l.nodes.Now()) {
 		return overdue
 	}
@@ -89,8 +90,9 @@ func (l *Lease) restorationOn(i int) restoration {
 // the token.
 func (l *Lease) noteIntact(i int) bool {
 	g, p, now := l.nodes.Guard, &l.on[i], l.nodes.Now()
-	run := g.Identity(i).Runs // read before HasKept, whose answer may not hold for a run that begins later
-	// One of several nodes may have missed so many renewals that its key has expired.
+	run := g.Identity(i).Runs // read first, so that a restart after the call of HasKept is not recorded as harmless
+	// A node that once had the token, and may still have it, counts only if it is the only node. With several nodes, the
+	// others may have kept the lease alive while this node missed so many renewals that its key expired.
 	hadToken := p.token == present || p.token == maybe && p.run > 0 && l.nodes.Len() == 1
 	if !hadToken || !g.HasKept(i, guard.Request{TTL: l.ttl, Key: l.keyName(0)}, now.Since(l.start.Add(p.set)), now) {
 		return false
@@ -117,9 +119,9 @@ func (t *Table) exposedAt(i int) clock.Instant {
 	return t.nodes.Guard.Identity(i).Exposed.Add(-2 * t.cfg.Drift.Allowance(guard.Grace))
 }
 
-// noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the
-// token. If a restore finds another token, noteGap may record inTime, but [Lease.noteRestore] records a failed try, so
-// the restore still becomes overdue.
+// noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the token.
+// Another token that is found before the node's vote counts is recorded as inTime. That is safe, because [Lease.noteRestore]
+// records the restore as failed, so the node counts against the lease unless a retry succeeds in time.
 func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(l.nodes.Now())
@@ -138,10 +140,10 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome) {
 	}
 }
 
-// checkGaps ends the lease if a quorum has gaps, and so may have granted the key to another client. It is called
-// after each try to restore, when a failed restore becomes overdue, and after each renewal. A won renewal passes
-// mustDecide. If a quorum then has the token and no gap even in the worst case, the matter is settled, and checkGaps
-// forgets the gaps on the other nodes.
+// checkGaps ends the lease if a quorum of the nodes has a gap: a time between restart and restore in which the node may have
+// granted the key to another client. It is called after each try to restore, when a failed restore becomes overdue, and after
+// each renewal. A won renewal passes mustDecide. If a quorum then has the token and no gap even in the worst case, no other
+// client can have had the lock, so checkGaps forgets the gaps on the other nodes.
 func (l *Lease) checkGaps(caller urgency) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {

@@ -21,7 +21,8 @@ func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, 
 	l.token, l.former, l.keepsToken = value, won.token, true
 	l.places = won.places
 	won.mu.Lock()
-	won.withdraw() // a SET that is still queued for a distant node could otherwise follow the release
+	// Cancel won's unsent SETs. On a distant node, one could otherwise store the old token after l has been released.
+	won.withdraw()
 	won.mu.Unlock()
 	by := l.nodes.Deadline(l.nodes.Now(), l.nodes.TimeoutFor(l.ttl))
 	for {
@@ -39,8 +40,8 @@ func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, 
 	}
 }
 
-// isReplacement reports whether the lease comes from Replace. A lease from Replace heals the nodes that lack its
-// value, as after any acquire, because a node that lags behind never got the SET that Replace has withdrawn.
+// isReplacement reports whether the lease comes from Replace. Such a lease must begin by healing the nodes that lack its
+// token: Replace cancels the acquire's unsent SETs, so a slow node may have had no token to swap.
 func (l *Lease) isReplacement() bool { return l.former != nil && l.keepsToken }
 
 // Adopt makes the lease a handle for a token that any node may have, without asking the nodes. Only Release may be

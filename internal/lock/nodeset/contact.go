@@ -12,13 +12,13 @@ import (
 // A round lasts at most one node timeout. Two things may take longer, so callers wait for them outside the round: the
 // first contact with the nodes, and the first seconds after nodes have started together.
 
-// Contact records the state of the first contact with the nodes at the moment when AwaitContact returned.
+// Contact records which nodes were still making their first connection when [Set.AwaitContact] returned.
 type Contact struct {
 	deadline   Deadline
 	connecting []int // the indexes of the nodes that were still connecting
 }
 
-// WithheldError is the reason why the restart guard gives a node no vote.
+// WithheldError says why a node's vote does not count: the node may have lost keys, as in a restart.
 type WithheldError struct{ Reason error }
 
 func (e WithheldError) Error() string { return e.Reason.Error() }
@@ -98,8 +98,8 @@ func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reaso
 		return false, nil
 	}
 	s.awaitConnected(ctx, r, len(s.nodes), c.deadline)
-	const step = 10 * time.Millisecond    // each answer of a node may change the time to wait
-	limit := s.Now().Add(2 * guard.Grace) // nodes may restart again and again
+	const step = 10 * time.Millisecond    // sleep in short steps, because any reply from a node may change when votes count
+	limit := s.Now().Add(2 * guard.Grace) // without a limit, nodes that keep restarting would prolong the wait forever
 	for now := s.Now(); !limit.Over(now); now = s.Now() {
 		left := s.Guard.Opens(r, now).Left(now)
 		if left <= 0 || s.Sleep(ctx, min(left, step)) != nil {

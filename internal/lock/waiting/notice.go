@@ -15,11 +15,10 @@ type Notice struct {
 	Due    clock.Instant
 	Permit int           // the permit to ask for first, or NoPermit
 	Turn   bool          // whether the gate has reserved the permit for this place
-	Ending bool          // whether the permit's hold ends before an attempt can arrive; a Notice with Turn overrides this
+	Ending bool          // whether the rest of the last holder's MinHold is so short that the caller may ask at once
 	Yields clock.Instant // when another waiter's reservation of the permit ends; zero if there is no reservation
 }
 
-// IsZero reports whether there is no Notice.
 func (n Notice) IsZero() bool { return n == Notice{} }
 
 // HasYielded reports whether the caller has waited out another waiter's reservation.
@@ -43,21 +42,22 @@ func (s *Lines) Wake(gate int, message string) {
 	}
 	switch now := s.cfg.Now(); {
 	case p != nil && p.state == held && p.permit == permit:
-		// A lock of this process holds the permit, and the gate only lacks its token.
+		// The gate takes the permit for free, but this place's lock holds it on other nodes. So the turn is not passed on.
 	case p == nil || !p.canUse(w, permit):
 		if permit != NoPermit {
 			s.cfg.Leave(w.Key, w.Entry, gate)
 		}
 	case w.HeldFor > 0:
 		n := Notice{Due: now.Add(w.HeldFor + expiryGrain), Permit: permit}
-		p.pollWithin(w.HeldFor+expiryGrain, now) // the poller must ask too, because this caller may give up before the hold ends
+		// The key is free after HeldFor. This caller may have given up by then, so the line's poller must ask too.
+		p.pollWithin(w.HeldFor+expiryGrain, now)
 		if w.HeldFor <= s.cfg.RoundTrip(gate) {
 			n.Due, n.Ending = now, true
 		}
 		p.post(n)
 	case w.Second:
-		// The second waiter's Notice needs no Yields to get ahead. When the reservation ends, that waiter is first in the
-		// list, unless the first waiter has woken up and entered the list again.
+		// The key is reserved for the waiter ahead, so this caller asks when the reservation ends. Yields, which would let it
+		// jump the waiting list, is not set: it is first by then, unless the other waiter has entered the list again.
 		p.post(Notice{Due: now.Add(wire.ReservationTTL + expiryGrain), Permit: permit})
 	default:
 		p.permit = max(0, permit)
@@ -121,7 +121,7 @@ func (p *Place) post(n Notice) {
 func (p *Place) Signal() <-chan struct{} {
 	p.lines.mu.Lock()
 	defer p.lines.mu.Unlock()
-	if p.signal == nil { // most places never wait
+	if p.signal == nil { // made on demand, because most callers never wait
 		p.signal = make(chan struct{}, 1)
 		if !p.notice.IsZero() {
 			p.signal <- struct{}{}

@@ -16,11 +16,11 @@ const (
 	noOwner        = -1
 )
 
-// dates holds the owner and the date of each slot, in 160 KiB. Book.mu guards it.
+// dates holds the primary of each slot, and since when the slot has lost no key, in 160 KiB. Book.mu guards it.
 type dates struct {
 	owners   []owner
 	ownerOf  [wire.Slots]int16  // an index into owners, or noOwner
-	dateOf   [wire.Slots]moment // for each slot, the moment since which it has lost no key, except in its owner's failovers
+	dateOf   [wire.Slots]moment // since when each slot has lost no key; failovers are judged separately (owner.failovers)
 	missedAt moment             // when a discovery has last found an owner down or gone
 }
 
@@ -32,7 +32,7 @@ type owner struct {
 	failovers  []failover // the failovers that have led to this primary, the oldest first
 
 	// isSuspect means that this owner has been silent since another primary was found newly started. Servers often restart
-	// together, so its slots have no date until it answers.
+	// together, so until it answers, its slots count as if they may have lost keys.
 	isSuspect bool
 }
 
@@ -88,8 +88,8 @@ func (d *dates) assign(slot int, date moment) {
 	d.dateOf[slot] = date
 }
 
-// recognize returns the owner for the primary p of t. former is the index in d.owners of the owner whose dates p keeps: the
-// same primary, or its predecessor in a failover. If there is neither, former is noOwner.
+// recognize returns the updated record of the primary p, which belongs to t. former is the index in d.owners of the same
+// primary, or of its predecessor in a failover, whose slots keep their dates under p. If there is neither, former is noOwner.
 func (d *dates) recognize(p Primary, t Topology, now moment) (o owner, former int) {
 	s := p.Server
 	for i, was := range d.owners {
@@ -100,7 +100,8 @@ func (d *dates) recognize(p Primary, t Topology, now moment) (o owner, former in
 			}
 			was.Server = s
 			return was, i
-		case p.Name == was.name && s.Run != was.Run: // p has restarted; after loading a snapshot, it could pass for its own successor
+		case p.Name == was.name && s.Run != was.Run:
+			// p has restarted. If it has loaded a snapshot, the next case could mistake it for a promoted replica of itself.
 		case s.continues(was.Server) && t.lacks(was):
 			return was.succeededBy(s, now), i
 		}
@@ -112,8 +113,8 @@ func (d *dates) recognize(p Primary, t Topology, now moment) (o owner, former in
 	return o, noOwner
 }
 
-// keepSilent copies owner i of former, with those of its slots that no other primary has claimed. That primary may
-// only be slow, or its successor may not have been found yet.
+// keepSilent copies owner i of former, a primary that has not answered, into d with those of its slots that no other primary
+// has claimed. The silent primary may only be slow, or its successor may not have been found yet.
 func (d *dates) keepSilent(former *dates, i int, isSuspect bool) {
 	hasSlots := false
 	for slot := range wire.Slots {

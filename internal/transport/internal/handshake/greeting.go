@@ -35,7 +35,7 @@ type Greeting struct {
 // SendFunc sends commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
 type SendFunc func(commands ...[]any) ([]wire.Value, error)
 
-// Greet greets the server behind a client, which logs in by itself.
+// Greet greets a server through a go-redis client. It sends no login, because the client does that itself.
 func (g *Greeter) Greet(send SendFunc) (Greeting, error) {
 	var result Greeting
 	err := g.greet(send, &result)
@@ -61,7 +61,7 @@ func (g *Greeter) greet(send SendFunc, result *Greeting) error {
 	}
 	result.RoundTrip = g.Pulse.Moment().Latency(result.Asked)
 	result.Identity = wire.Identity{Server: replies[0], Persistence: replies[1], Replication: replies[2]}
-	// A Trusted server need not identify itself, so only an error that is known to be temporary fails its greeting.
+	// Without the restart guard, the run_id is not needed, so a failed INFO fails the greeting only if it is known to be temporary.
 	if doubt := result.Identity.Doubt(); doubt != nil && (!g.Trusted || wire.IsPassing(doubt)) {
 		return &wire.Unreached{Err: doubt}
 	}
@@ -107,8 +107,8 @@ func (g *Greeter) TryEval(send SendFunc, trial []any) func() error {
 // denies the key would reply the same way.
 var keyDenied = wire.Value{Kind: wire.Failure, Text: "NOPERM no permissions to access this key"}
 
-// Through returns the [SendFunc] for a client. Only the last command of each pipeline may have a key. If a hook stops a
-// pipeline with a key, the function repeats it without the last command, whose reply is then [keyDenied].
+// Through returns the [SendFunc] for a client. Only the last command of each pipeline may have a key. If a go-redis hook stops
+// a pipeline with a key, the function repeats it without the last command, and makes up a NOPERM reply for that command.
 func Through(ctx context.Context, client *pipeline.Sender) SendFunc {
 	return func(commands ...[]any) ([]wire.Value, error) {
 		replies, err := client.Send(ctx, commands...)

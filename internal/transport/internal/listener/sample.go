@@ -14,7 +14,7 @@ import (
 // sampleTimeouts is how long [Listener.Sample] waits, in node timeouts.
 const sampleTimeouts = 3
 
-// Sample finds out what new clients would meet. It opens n connections and one subscription, and returns the
+// Sample finds out which servers new connections reach. It opens n connections and one subscription, and returns the
 // connections' replies to INFO server and the error of the subscription. It leaves out results that have not arrived
 // within three node timeouts or before ctx ends. If the node's client hides its connections, Sample only subscribes.
 //
@@ -26,7 +26,7 @@ func (s *Listener) Sample(ctx context.Context, n int) (infos []string, subscribe
 		n = 0
 	}
 	told := make(chan string, n)
-	subscribed := make(chan error, 1) // nil once the result has been taken
+	subscribed := make(chan error, 1) // the loop sets this variable to nil once it has received the result
 	for range n {
 		go s.visit(ctx, told)
 	}

@@ -25,11 +25,11 @@ type Link struct {
 // commands, although it asks for INFO after the commands. It is safe for concurrent use.
 type pipelineFunc func(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error)
 
-// Send sends the commands as one pipeline, and returns a reply to each. Questions for sections of INFO at the front are
-// sent last, so that their replies tell who has served the other commands. The error may be a [pipeline.HookError].
+// Send sends the commands as one pipeline, and returns the replies in their order. Leading INFO commands are sent last,
+// so that their replies tell which server has run the other commands. The error may be a [pipeline.HookError].
 //
-// Send returns both replies and an error if the pipeline has come back, but the names of its keys could not be checked.
-// Such replies must not count.
+// Send returns both replies and an error if the pipeline has come back, but Send could not check whether the client's hooks
+// rename its keys consistently. Such replies must not count.
 func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]wire.Value, error) {
 	p := &pipelineCtx{Context: ctx, client: l.client, callers: callers}
 	sections, commands := splitInfo(commands)
@@ -43,7 +43,7 @@ func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]
 // IsCluster reports whether the keys of several locks may lie on different servers.
 func (l *Link) IsCluster() bool { return l.cluster != nil }
 
-// Watch is [cluster.Link.Watch], and does nothing for a single server.
+// Watch watches a Cluster in the background, and calls changed once the Link must be replaced. It does nothing for one server.
 func (l *Link) Watch(changed func(why error)) {
 	if l.cluster != nil {
 		l.cluster.Watch(changed)

@@ -21,13 +21,12 @@ type HookError struct {
 func (e HookError) Error() string { return e.Err.Error() }
 func (e HookError) Unwrap() error { return e.Err }
 
-// IsHookError reports whether err is or wraps a HookError.
 func IsHookError(err error) bool {
 	_, byHook := errors.AsType[HookError](err)
 	return byHook
 }
 
-// MayHaveRun clears Unsent and Silent if err is a [HookError]. It is for errors that occur once commands may have been sent.
+// MayHaveRun adapts err for commands that may have reached the server: a [HookError] no longer claims to be Unsent or Silent.
 func MayHaveRun(err error) error {
 	if refusal, ok := errors.AsType[HookError](err); ok {
 		return HookError{Err: refusal.Err}

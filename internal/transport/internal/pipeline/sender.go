@@ -17,7 +17,7 @@ import (
 type Sender struct {
 	Client   Client
 	Timeout  time.Duration  // the time limit in each pipeline's ctx, which the client may ignore
-	Observe  Observer       // sees each pipeline's commands as the hooks have left them; may be nil
+	Observe  Observer       // sees each pipeline's commands after the client's hooks, which may rewrite them; may be nil
 	Returned func(busy int) // is called after each pipeline, with the number of those that are still open
 
 	group sync.WaitGroup // counts the goroutines that [Sender.Go] has started
@@ -36,8 +36,8 @@ func (s *Sender) SendBy(ctx context.Context, client Client, commands ...[]any) (
 	return s.send(ctx, client, commands, s.Observe)
 }
 
-// SendAndShow is [Sender.Send], and also returns the commands as the hooks have left them. The caller must not read
-// those after an error, because a hook may still be using them.
+// SendAndShow is like [Sender.Send], but also returns the commands with any changes by the client's hooks. The caller must not
+// read those commands after an error, because a hook may still be using them.
 func (s *Sender) SendAndShow(ctx context.Context, commands [][]any) (replies []wire.Value, sent []Command, err error) {
 	replies, err = s.send(ctx, s.Client, commands, func(ctx context.Context, commands [][]any, hooked []Command) {
 		sent = hooked
@@ -57,7 +57,7 @@ func (s *Sender) send(ctx context.Context, client Client, commands [][]any, obse
 	return replies, blameHook(wire.Redact(err), unsent)
 }
 
-// Ask is [Sender.SendBy] for one command. It returns an error reply as an error, which is not redacted.
+// Ask sends one command through client, as a pipeline. It returns an error reply as an error, which is not redacted.
 func (s *Sender) Ask(ctx context.Context, client Client, command []any) (wire.Value, error) {
 	replies, err := s.SendBy(ctx, client, command)
 	if err != nil {

@@ -30,7 +30,7 @@ func (s *Set) Err() error {
 	return s.outage()
 }
 
-// outage lists the faults of the Sentinels in the URL. The caller holds s.mu.
+// outage returns an error that says why each configured Sentinel has failed. The caller holds s.mu.
 func (s *Set) outage() error {
 	var faults []wire.Fault
 	for _, m := range s.given {
@@ -132,7 +132,7 @@ func (m *member) explainReply(err error) error {
 	return errors.New(wire.Explain(m.redact(err)).Error())
 }
 
-// redact applies [wire.Redact] to err, unless m.settings has no password that err could quote.
+// redact removes text that may quote a password from err. If the Sentinel's settings have no password, err is unchanged.
 func (m *member) redact(err error) error {
 	if m.settings.Password == "" {
 		return err

@@ -17,8 +17,8 @@ import (
 
 const (
 	replyLimit    = time.Second
-	dialTimeouts  = 3           // a dial's limit in node timeouts; at least replyLimit, and longer after a slow look-up
-	viewPeriod    = time.Minute // how often a view is refreshed, because Sentinels join and leave a set
+	dialTimeouts  = 3           // how many node timeouts a dial may take; it gets at least replyLimit, and more if DNS is slow
+	viewPeriod    = time.Minute // how often a Sentinel is asked for its config-epoch and its peers, which may join and leave
 	switchChannel = "+switch-master"
 )
 
@@ -30,7 +30,7 @@ type member struct {
 	wake     chan struct{}   // a send makes the goroutine ask the Sentinel; the capacity of 1 merges such requests
 	ctx      context.Context // the goroutine exits when ctx ends
 	stop     context.CancelFunc
-	reached  atomic.Bool // the Sentinel has replied before, so a later error is not due to a wrong choice of TLS
+	reached  atomic.Bool // the Sentinel has replied before, so later errors need no advice to turn TLS on or off
 	lookUps  lookup.Watcher
 
 	// These are guarded by set.mu.
@@ -42,7 +42,7 @@ type member struct {
 type answer struct {
 	asked clock.Instant // when the question began
 	named string        // the address of the primary
-	view  view          // may be older than named, because most questions do not ask for the view
+	view  view          // how well the Sentinel is informed; refreshed less often than the address
 	err   error         // why no primary was named; the text contains no password
 }
 
@@ -51,7 +51,7 @@ func (m *member) owes(asked clock.Instant) bool { return !asked.Over(m.asked) }
 
 func (m *member) askSoon() { notify(m.wake) }
 
-// awaitWake waits for [member.askSoon]. It returns false if the member is stopped instead.
+// awaitWake waits for a request to ask the Sentinel. It returns false if the member is stopped instead.
 func (m *member) awaitWake() bool {
 	select {
 	case <-m.wake:
@@ -75,7 +75,8 @@ func (m *member) run() {
 func (m *member) serve(asked clock.Instant) error {
 	ctx, cancel := context.WithCancel(m.ctx)
 	defer cancel()
-	// A slow look-up counts as a failure, so that other Sentinels can stand in. m.asked is kept, so [Set.find] still waits.
+	// A slow DNS look-up is recorded as a failure, so that other Sentinels can stand in. But the dial goes on, so the record
+	// keeps the previous question's time: this question then counts as unanswered, and [Set.find] can still wait for it.
 	client, err := m.connect(ctx, func(why error) { m.set.record(m, "", answer{asked: m.asked, err: why}) })
 	if err != nil {
 		return err
@@ -116,8 +117,8 @@ type link struct {
 	untie func() bool // cancels the automatic close of conn at the end of connect's ctx
 }
 
-// connect returns a link whose connection is closed when ctx ends. The client library does not dial by itself, because
-// it would print each failure to standard error. overdue is passed to [lookup.Within].
+// connect returns a link whose connection is closed when ctx ends. It dials in place of go-redis, which would print each failure
+// to standard error. If a slow DNS look-up outlasts the time limit, connect calls overdue, unless it is nil, and keeps dialing.
 func (m *member) connect(ctx context.Context, overdue func(why error)) (l *link, err error) {
 	defer func() {
 		if value := recover(); value != nil { // a callback of the TLS settings may panic
@@ -149,10 +150,11 @@ func (l *link) close() {
 func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (string, error) {
 	question := redis.NewStringSliceCmd(ctx, "sentinel", "get-master-addr-by-name", m.set.cfg.Master)
 	pipe := client.Pipeline()
-	_ = pipe.BatchProcess(ctx, append(others, question)...) // question goes last, so the address is never older than the epoch
+	// The address is asked for last, so that a failover in between cannot pair the old primary with the new config-epoch.
+	_ = pipe.BatchProcess(ctx, append(others, question)...)
 	_, failure := pipe.Exec(ctx)
 	reply, err := question.Result()
-	if err == nil && reply == nil { // the login was refused
+	if err == nil && reply == nil { // after a refused login, only the pipeline has the error
 		err = failure
 	}
 	if err == nil || wire.IsReply(err) {
@@ -162,7 +164,7 @@ func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (
 	case err == redis.Nil:
 		m.noteRemoval()
 		info := redis.NewStringCmd(ctx, "info", "sentinel")
-		_ = client.Process(ctx, info) // only improves the error, so the ACL may forbid INFO
+		_ = client.Process(ctx, info) // a failure is harmless, because INFO only adds the known names to the error
 		return "", unknownMaster(m.set.cfg.Master, wire.MasterNames(info.Val()))
 	case err != nil:
 		return "", m.explain(err)
@@ -172,8 +174,8 @@ func (m *member) ask(ctx context.Context, client *link, others ...redis.Cmder) (
 	return net.JoinHostPort(reply[0], reply[1]), nil
 }
 
-// noteRemoval is called when the Sentinel does not know master_name. If it did before, an operator is configuring it
-// anew, so noteRemoval forgets the known epoch: a lower epoch is no longer a sign of an old configuration.
+// noteRemoval is called when the Sentinel does not know master_name. If it did before, an operator is configuring it anew, which
+// resets its config-epoch. So noteRemoval forgets the known epoch, or else the Sentinel's next answers would look outdated.
 func (m *member) noteRemoval() {
 	s := m.set
 	s.mu.Lock()
@@ -183,7 +185,7 @@ func (m *member) noteRemoval() {
 	}
 }
 
-// askWithView is like [member.ask], but also returns the Sentinel's view and updates m.peers, as far as the ACL allows.
+// askWithView returns the primary's address. If the ACL allows, it also returns how well the Sentinel is informed, and sets m.peers.
 func (m *member) askWithView(ctx context.Context, client *link) (string, view, error) {
 	state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", m.set.cfg.Master)
 	others := redis.NewMapStringStringSliceCmd(ctx, "sentinel", "sentinels", m.set.cfg.Master)
@@ -211,13 +213,14 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	return named, v, nil
 }
 
-// namedSince computes view.namedSince from the reply to SENTINEL MASTER that has just arrived.
+// namedSince returns an instant by which the Sentinel had switched to the primary at the address named, or nil if no failover
+// is known. state is the reply to SENTINEL MASTER, which must have just arrived.
 func namedSince(named string, state map[string]string) *clock.Instant {
 	millis, err := strconv.ParseUint(state["role-reported-time"], 10, 43) // more than 43 bits would overflow a Duration
 	switch {
 	case err != nil:
 		return nil
-	case net.JoinHostPort(state["ip"], state["port"]) != named: // the leader of a failover still describes the former primary
+	case net.JoinHostPort(state["ip"], state["port"]) != named: // this Sentinel is still leading the failover, so use the present
 		millis = 0
 	case state["config-epoch"] == "0":
 		return nil
@@ -225,7 +228,7 @@ func namedSince(named string, state map[string]string) *clock.Instant {
 	return new(clock.Now().Add(-time.Duration(millis) * time.Millisecond))
 }
 
-// listen makes the member ask whenever the Sentinel announces a failover, until ctx ends or the Sentinel refuses.
+// listen has the member ask for the primary whenever the Sentinel announces a failover, until ctx ends or SUBSCRIBE is refused.
 func (m *member) listen(ctx context.Context) {
 	for {
 		err := m.subscribe(ctx, func() (goOn bool) { m.askSoon(); return true })
@@ -240,7 +243,7 @@ func (m *member) listen(ctx context.Context) {
 	}
 }
 
-// subscribe listens on [switchChannel]. It calls heard once subscribed and after each message, until heard returns false.
+// subscribe listens for failovers. It calls heard once subscribed and after each message, until heard returns false.
 func (m *member) subscribe(ctx context.Context, heard func() (goOn bool)) error {
 	client, err := m.connect(ctx, nil)
 	if err != nil {

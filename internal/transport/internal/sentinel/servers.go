@@ -24,13 +24,13 @@ type Server struct {
 	RunID string // "" if the server has not reported its run_id
 }
 
-// servers has the latest probe of each address. It is empty unless the Sentinels disagree about the primary.
+// servers has what the server at each address last said about itself. It is empty unless the Sentinels disagree about the primary.
 type servers map[string]*probe
 
 type probe struct {
 	Server               // the latest answer; like the other fields, it is guarded by Set.mu
 	began  clock.Instant // when the server was last asked
-	open   bool          // that question is still under way
+	open   bool          // the server is being asked now
 }
 
 func (s servers) role(addr string) Role {
@@ -59,7 +59,7 @@ func (s servers) anyOpen() bool {
 
 // probeServers asks the candidates for primary for role and run_id, if there are several and a probe is due. The caller holds s.mu.
 func (s *Set) probeServers() {
-	now, period := clock.Now(), askPeriod/2 // short enough to probe whenever the Sentinels are asked
+	now, period := clock.Now(), askPeriod/2 // half the interval between questions to the Sentinels, so each finds a probe due
 	named := make(map[string]bool)
 	for _, m := range s.members {
 		if m.named != "" {
@@ -103,6 +103,6 @@ func (s *Set) runProbe(addr string, p *probe) {
 }
 
 func (s *Set) identify(ctx context.Context, addr string) Server {
-	defer func() { _ = recover() }() // a callback of the TLS settings may panic, which a dial for locks will report
+	defer func() { _ = recover() }() // a TLS callback may panic; the node's own dial runs it too, and reports the panic
 	return s.cfg.Identify(ctx, addr)
 }
