@@ -36,7 +36,11 @@ func TestAKeyAtTheTerminalStopsTheCallingScriptAfterTheRelease(t *testing.T) {
 		"cleans-up":   {"bash", `redlock run $KEY -- sh -c "trap 'exit 1' INT; $JOB"`, ctrlC, false},
 		"handles":     {"bash", `redlock run $KEY -- sh -c "trap 'exit 0' INT; $JOB"`, ctrlC, true},
 		"without-key": {"bash", `redlock run $KEY -- sh -c 'echo >$READY; kill -INT $$'`, "", true},
-		"run-waits":   {"bash", `redlock acquire a --ttl 1m; redlock run -v --wait 1m a -- true 2>$READY`, ctrlC, false},
+		"timeout":     {"bash", `echo >$READY; redlock run $KEY -- timeout -s INT 0.3 sleep 60`, "", true},
+		"background": {"bash", `echo >$READY; set -m
+			(redlock run $KEY -- sh -c 'sleep 0.3; kill -INT 0'; true) & wait $! || exit`, "", true},
+		"max-hold":  {"bash", `redlock run --ttl 2s --max-hold 3s $KEY -- sh -c "trap '' INT; $JOB"; [ $? = 74 ] || exit`, ctrlC, true},
+		"run-waits": {"bash", `redlock acquire a --ttl 1m; redlock run -v --wait 1m a -- true 2>$READY`, ctrlC, false},
 		"ask-waits": {"bash", `redlock acquire b --ttl 1m
 			until redlock status b | grep wait >$READY; do sleep 0.05; done & lock=$(redlock acquire b --ttl 1m --wait 1m)`, ctrlC, false},
 	} {

@@ -190,7 +190,9 @@ func (c *Child) watch() {
 				c.stopped(stopSignal(status))
 			case status.Exited() || status.Signaled():
 				disown(c.pgid)
-				c.key = c.witness.dismiss()
+				if key := c.witness.dismiss(); c.terminal.lent && !isTimeout(status) {
+					c.key = key
+				}
 				if !c.hasEndedByItself() {
 					c.awaitRest()
 				}

@@ -56,7 +56,13 @@ func (w *witness) dismiss() os.Signal {
 	return nil
 }
 
-// Key returns SIGINT or SIGQUIT if the command's group has got one of them at a terminal, or else nil. Call it after Done.
+// isTimeout reports whether the command has ended as timeout(1) does at its limit. With -s INT, that program signals its
+// own group, which a witness cannot tell from a key.
+func isTimeout(status syscall.WaitStatus) bool {
+	return status.ExitStatus() == 124 || status.Signal() == syscall.SIGKILL
+}
+
+// Key returns SIGINT or SIGQUIT if the command's group has got one of them in the foreground, or else nil. Call it after Done.
 func (c *Child) Key() os.Signal { return c.key }
 
 // PassKey sends a result of [Child.Key] to our own process group, as the terminal would have. We survive it.

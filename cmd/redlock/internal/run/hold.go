@@ -43,7 +43,8 @@ func (r *run) hold(lock *redlock.Lock, signals <-chan os.Signal) error {
 		g.ready = time.Now().Add(startupTime)
 	}
 	failed := g.watch(c, signals)
-	if c.Status() == 0 { // any Ctrl-C was meant for the command, as in a pager or a database's shell
+	// If the command has succeeded or had to be stopped, it has taken any Ctrl-C for itself, as a database's shell does.
+	if c.Status() == 0 || failed != nil {
 		r.app.WatchInterrupts()
 	} else if !g.asked { // or the signal came through us
 		r.app.MissedKey = c.Key()
