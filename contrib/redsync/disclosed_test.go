@@ -1,12 +1,14 @@
 package redsync_test
 
 import (
+	"context"
 	"crypto/rand"
 	"runtime"
 	"sync"
 	"testing"
 	"time"
 
+	goredislib "github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -40,6 +42,40 @@ func TestCallersDoNotWaitBehindALockThatAnotherProcessHasUnlocked(t *testing.T) 
 			}
 			requests.Wait()
 			require.Less(t, time.Since(begin), 200*time.Millisecond, "own value: %v", hasOwnValue)
+		})
+	}
+}
+
+// deafClient is a client whose subscriptions go to a server that refuses them.
+type deafClient struct {
+	goredislib.UniversalClient
+	refusing *goredislib.Client
+}
+
+func (c deafClient) Subscribe(ctx context.Context, channels ...string) *goredislib.PubSub {
+	return c.refusing.Subscribe(ctx, channels...)
+}
+
+func TestALocalUnlockWakesTheNextCallerWithoutASubscription(t *testing.T) {
+	for _, byValue := range []bool{false, true} {
+		inBubble(t, func(t *testing.T, nodes redlocktest.Set, _ *redsync.Redsync) {
+			nodes[1].Fail("NOPERM no permissions to access a channel")
+			rs, begin := over(t, deafClient{nodes[0].Client(), nodes[1].Client()}), time.Now()
+			var requests sync.WaitGroup
+			for range 10 {
+				requests.Go(func() {
+					m := rs.NewMutex("cart")
+					assert.NoError(t, m.Lock())
+					if value := m.Value(); byValue {
+						m = rs.NewMutex("cart", redsync.WithValue(value))
+					}
+					time.Sleep(10 * time.Millisecond)
+					_, err := m.Unlock()
+					assert.NoError(t, err)
+				})
+			}
+			requests.Wait()
+			require.Less(t, time.Since(begin), 120*time.Millisecond, "by value: %v", byValue)
 		})
 	}
 }

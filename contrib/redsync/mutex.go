@@ -61,7 +61,8 @@ func (m *Mutex) shared() *state {
 func (m *Mutex) Name() string { return m.name }
 
 // Value returns the value on the nodes: empty before Lock, unless WithValue gave it. Another process can
-// extend or unlock the lock with it.
+// extend or unlock the lock with it. So from this call on, or always with WithGenValueFunc, local callers wait for
+// the lock at the nodes, where a contended key then costs about 25 more commands for each lock.
 func (m *Mutex) Value() string {
 	h := m.current()
 	h.disclose()

@@ -95,6 +95,7 @@ func (l *Lease) Detach() bool {
 func (l *Lease) LeaveLines() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.table.hasLeftLines.Store(true)
 	l.leaveLines()
 }
 

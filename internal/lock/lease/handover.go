@@ -90,3 +90,10 @@ func (t *Table) wakeNext(keys []any, h *handover, wake wire.Wake) {
 		}
 	}
 }
+
+// wakeLocally tells this Locker's next caller of a released key to try again, if the gate cannot wake it.
+func (t *Table) wakeLocally(key string) {
+	if listener := t.nodes.Node(t.nodes.Gate(key, t.nodes.Now())).Listener; listener.Polling() != nil || !listener.IsHearing() {
+		t.cfg.Lines.WakeFirst(key)
+	}
+}

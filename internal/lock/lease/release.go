@@ -47,6 +47,8 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	err := l.awaitRelease(d, by)
 	if h != nil {
 		h.passBy(by)
+	} else if l.table.hasLeftLines.Load() {
+		l.table.wakeLocally(l.storedKey(0))
 	}
 	switch {
 	case lost != nil && overrun > 0:

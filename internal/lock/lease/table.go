@@ -69,8 +69,9 @@ type Table struct {
 	// allocates.
 	acquisitions, deletions sync.Pool
 
-	kept      atomic.Int32 // how many leases in the table are released, but within MinHold
-	hasCopies atomic.Bool  // set for good once handles may share a token; a release then ends the other handles too
+	kept         atomic.Int32 // how many leases in the table are released, but within MinHold
+	hasCopies    atomic.Bool  // set for good once handles may share a token; a release then ends the other handles too
+	hasLeftLines atomic.Bool  // LeaveLines has been called, so local callers may wait at a gate for a local lease; never reset
 
 	mu      sync.Mutex
 	leases  map[string]*Lease  // the leases whose token no other handle has, by token

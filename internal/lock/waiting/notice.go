@@ -76,6 +76,15 @@ func (p *Place) canUse(w wire.WakeUp, permit int) bool {
 	return w.Second || w.HeldFor > 0 || !hasOtherTurn
 }
 
+// WakeFirst tells the first caller of a plain lock on key, if there is one, to try again.
+func (s *Lines) WakeFirst(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ln := s.byKey[lineID{Key: key, permits: 1}]; ln != nil && ln.places[0].state == active {
+		ln.places[0].post(Notice{Due: s.cfg.Now(), Permit: NoPermit})
+	}
+}
+
 // WakeAll tells the callers that poll the given gate to try again, because wake-ups and entries of the waiting lists
 // may have been lost there.
 func (s *Lines) WakeAll(gate int) {
