@@ -772,7 +772,7 @@ func ExampleLock_Detach() {
 		fmt.Println(err)
 		return
 	}
-	defer locker.Close()
+	defer func() { _ = locker.Close() }()
 
 	queue := make(chan string, 1)
 	submit := func(ctx context.Context) error {
@@ -780,7 +780,7 @@ func ExampleLock_Detach() {
 		if err != nil {
 			return err
 		}
-		defer lock.Release(ctx) // frees the key if the job could not be queued
+		defer func() { _ = lock.Release(ctx) }() // frees the key if the job could not be queued
 		select {
 		case queue <- lock.Token():
 			lock.Detach()
@@ -820,7 +820,7 @@ func ExampleMinHold() {
 		fmt.Println(err)
 		return
 	}
-	defer locker.Close()
+	defer func() { _ = locker.Close() }()
 
 	remind := func(context.Context, *redlock.Lock) error {
 		fmt.Println("reminded")
@@ -848,7 +848,7 @@ func ExampleLocker_Resume_stuckLock() {
 		fmt.Println(err)
 		return
 	}
-	defer locker.Close()
+	defer func() { _ = locker.Close() }()
 
 	free := func(ctx context.Context, key string) error {
 		state, err := locker.Inspect(ctx, key)
