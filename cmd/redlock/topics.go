@@ -115,9 +115,9 @@ Give each job a key of its own. If the job needs a key that others use too, lock
         redlock run --wait 1h db -- ./cleanup
 
 --holders 3 runs up to three commands at a time; use the same number everywhere. --shared runs any
-number of commands at a time, but none beside a command without --shared. --min-hold applies to each
-holder separately, and not to readers. Readers can starve a writer of several keys, so nest one run
-for each key, always in the same order.
+number of commands at a time, but none beside a command without --shared. --min-hold applies to
+each holder separately, and not to readers. Readers can starve a writer of several keys, so nest
+one run for each key, always in the same order.
 
 docs/jobs.md has the details, and examples for cron, systemd and Kubernetes.`
 

@@ -42,7 +42,7 @@ func (s *Lines) Wake(gate int, message string) {
 	}
 	switch now := s.cfg.Now(); {
 	case p != nil && p.state == held && p.permit == permit:
-		// The gate takes the permit for free, but this place's lock holds it on other nodes. So the turn is not passed on.
+		// The gate thinks the permit is free, but this place's lock holds it on other nodes. So the turn is not passed on.
 	case p == nil || !p.canUse(w, permit):
 		if permit != NoPermit {
 			s.cfg.Leave(w.Key, w.Entry, gate)

@@ -39,7 +39,8 @@ type sighting struct {
 	sent clock.Instant
 }
 
-// state returns the cluster_state that tells the restart guard whether p serves keys. refusal is p's error for a key, or nil.
+// state returns the cluster_state that we add to INFO, to tell package guard whether p serves keys.
+// refusal is why p has rejected a test command with a key, or nil.
 func (p primary) state(refusal error) string {
 	switch {
 	case refusal == nil:

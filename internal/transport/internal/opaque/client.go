@@ -19,7 +19,7 @@ const MaxStuck = 8
 // Config has the settings of a Client. Its functions must not wait for the Client.
 type Config struct {
 	cluster.Config
-	HasRoom func() // is called when a pipeline returns while at least MaxStuck were open
+	HasRoom func() // hints that Connect may be tried again: one of MaxStuck or more open pipelines has returned
 	Renames func() // is called when a hook is found to build key names from ctx values, before [Link.Send] returns
 }
 
@@ -110,8 +110,8 @@ func (c *Client) Connect(ctx context.Context, past History) (*Link, error) {
 	}
 }
 
-// shouldUseUpIdle reports whether Connect should first send pings to rid the client of dead idle connections. A cluster
-// needs no pings, because a discovery succeeds even if some of the cluster's servers are dead.
+// shouldUseUpIdle reports whether Connect should first send pings to use up dead idle connections, which would fail the
+// greeting. It sends none if too many pipelines are stuck, or to a known cluster, whose discovery tolerates some failures.
 func (c *Client) shouldUseUpIdle() bool {
 	return c.Busy() < MaxStuck && !c.cluster.IsDiscovered()
 }
