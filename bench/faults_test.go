@@ -33,6 +33,7 @@ func TestStoppedMajorityHoldsUpAcquiresForTheReportedTime(t *testing.T) {
 }
 
 func TestFaultsOfEveryKindAreDoneAndOver(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	redistest.ForTest(t, 1) // skips where there is none
 	status, r, stderr := runJSON(t, t.Context(), "-rtt", "0s,1ms,2ms", "-d", "3s", paced,

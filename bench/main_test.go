@@ -182,6 +182,7 @@ func TestUnreachableMinorityIsNamedAndTheRunGoesOn(t *testing.T) {
 }
 
 func TestHungNodeIsNamedThoughItNeverRefuses(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	urls, _ := givenNodes(t, 2)
 	hung, err := net.Listen("tcp", "127.0.0.1:0") // the kernel connects, nobody answers

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -62,6 +63,7 @@ func TestWrongHoldersAreRefused(t *testing.T) {
 }
 
 func TestTheLastOfTheMostHoldersIsFound(t *testing.T) {
+	longtests.Test(t)
 	servers, i := embedded(t, 1)
 	run := func(line string) outcome { // a thousand scripts take a node in memory seconds under the race detector
 		return i.run(t, append(strings.Fields(line), "--node-timeout", "1m")...)

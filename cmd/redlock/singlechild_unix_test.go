@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -44,6 +45,7 @@ func TestRealSingleChildLetsAWorkerFinishItsTaskAndThenEndsTheRest(t *testing.T)
 }
 
 func TestRealSingleChildStillEndsAllProcessesBeforeTheLockDoes(t *testing.T) {
+	longtests.Test(t)
 	t.Parallel()
 	for name, limit := range map[string]string{"lost": "1h", "max-hold": "6s"} {
 		t.Run(name, func(t *testing.T) {

@@ -14,10 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func TestStandbyOutlivesReloadSignalsAndTakesOver(t *testing.T) {
+	longtests.Test(t)
 	t.Parallel()
 	servers, i := embedded(t, 1)
 	node := servers[0]

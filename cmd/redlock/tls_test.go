@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
 func TestRealServersWithClientCertificatesAreReachedAsByRedisCLI(t *testing.T) {
+	longtests.Test(t)
 	t.Parallel()
 	pair := redistest.CertificateForTest(t, "nodes.example")
 	cert, key := pair.Cert, pair.Key

@@ -135,6 +135,7 @@ func besideOthers(w *world.World, l *redlock.Locker, call func() error) {
 }
 
 func TestWhatAHookDoesToOneKeyCostsOtherKeysNothing(t *testing.T) {
+	long.Test(t)
 	layouts := []struct {
 		nodes int
 		trip  time.Duration

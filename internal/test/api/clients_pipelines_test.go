@@ -18,6 +18,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/hook"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -96,6 +97,7 @@ func medianCycle(t *testing.T, w *world.World, l *redlock.Locker, callers int) (
 }
 
 func TestThroughAClientALockTakesOneRoundTripOnOneNodeAndTwoOnSeveral(t *testing.T) {
+	long.Test(t)
 	for nodes, trips := range map[int]float64{1: 1, 3: 2} {
 		for _, callers := range []int{1, 8} {
 			world.Run(t, nodes, func(t *testing.T, w *world.World) {

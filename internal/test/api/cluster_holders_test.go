@@ -95,7 +95,7 @@ func TestLocksOnAnotherShardNeedNoRestore(t *testing.T) {
 }
 
 func TestLocksOutliveTheRestartOfTheirPrimary(t *testing.T) {
-	for phase := time.Duration(0); phase < time.Second; phase += 130 * time.Millisecond {
+	for phase := time.Duration(0); phase < time.Second; phase += long.Size(520*time.Millisecond, 130*time.Millisecond) {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
 			low, _ := primariesOf(w)
 			locks := low.holdEveryKind(w, openSharded(w), 30)

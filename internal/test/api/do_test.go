@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -48,6 +49,7 @@ func errorsOfWork(w *world.World, l *redlock.Locker, k *redlock.Lock) map[string
 }
 
 func TestALossIsTheOnlyClassWhateverTheWorkReturns(t *testing.T) {
+	long.Test(t)
 	for _, name := range []string{"nil", "own", "held", "no quorum", "renew", "release", "released", "ctx", "cause", "both"} {
 		for _, try := range []bool{false, true} {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -32,6 +33,7 @@ func waitFarAndNear(w *world.World, permits int, toGate, toOthers time.Duration)
 
 // Releases come faster than the first waiter could ask for their permits, and only one of them frees its permit.
 func TestDistantWaiterKeepsItsTurnAmongReleasesWithinMinHold(t *testing.T) {
+	long.Test(t)
 	const permits, trip = 12, 50 * time.Millisecond
 	for _, toGate := range []time.Duration{trip, 30 * time.Millisecond, 4 * time.Millisecond} {
 		for freed := range permits {

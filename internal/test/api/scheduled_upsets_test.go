@@ -119,6 +119,7 @@ func TestAJobThatRunsOutOfTimeDuringTheGuardSaysSo(t *testing.T) {
 }
 
 func TestManyJobsSpreadTheirRetriesAndAllRun(t *testing.T) {
+	long.Test(t)
 	const jobs = 1000
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := w.OpenDefault()
@@ -233,6 +234,7 @@ func TestARetryThatWaitsForAStartDoesNotMoveTheEndOfTheHold(t *testing.T) {
 }
 
 func TestTheSpreadLeavesJobsMostOfTheirDeadlineForTheirWork(t *testing.T) {
+	long.Test(t)
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l, f := w.OpenDefault(), w.Nodes[0]
 		f.Fail(func(string) string { return "BUSY" })

@@ -78,6 +78,7 @@ func openStuck(t *testing.T, cluster *redistest.Cluster) []*redlock.Locker {
 }
 
 func TestClusterIsFollowedToTheSuccessorOfItsOnlyPrimary(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, fail := range map[string]func(*redistest.Cluster, int){
 		"crash": (*redistest.Cluster).Crash,

@@ -169,6 +169,7 @@ func awaitOutageOfSlot(t *testing.T, l *redlock.Locker, tag string) {
 
 // A dead primary redirects no one, and the client here never reloads its map of slots by the clock.
 func TestClusterIsFollowedToTheSuccessorOfAPrimaryThatHasBeenDownForAWhile(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, fail := range map[string]func(*redistest.Cluster, int){
 		"crash": (*redistest.Cluster).Crash,

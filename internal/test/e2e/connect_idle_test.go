@@ -123,6 +123,7 @@ var idleCalls = map[string]func(ctx context.Context, i *idler, key string) error
 // but what is idle for two seconds counts as idle. The pool of a wrapper, a clone, a Ring or a ClusterClient may hand out one dead
 // connection after the other: calls may fail there, but not for long.
 func TestRealServersConnectionsThatDiedWhileIdleFailNoCall(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, kind := range idleKinds {
 		for _, name := range slices.Sorted(maps.Keys(waysToDie)) {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -50,6 +51,7 @@ func lockerAgain(t *testing.T, timeout redlock.Option) *redlock.Locker {
 // Cloud platforms freeze a function between requests. Its Locker must date what happened meanwhile by the nodes'
 // uptime, and not by when it finds out.
 func TestRealServersServeAProcessThatWasFrozen(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const ttl = 2500 * time.Millisecond
 	const outage = "a majority is down before, and comes back"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -150,6 +151,7 @@ func TestSentinelURLTakesTwoAddressesOfThePrimaryForOneServer(t *testing.T) {
 }
 
 func TestUsualMistakesWithSentinelAndClusterURLsAreNamedWithTheirRemedy(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set, secured := redistest.SentinelSetForTest(t), redistest.ForTest(t, 1, "--requirepass", "hid+den")[0]
 	needs(t, set.Primary(), 7, 0, "the wording of these errors")

@@ -76,6 +76,7 @@ func TestRealServersACrashedHoldersKeyIsTakenWhenItExpires(t *testing.T) {
 }
 
 func TestRealServersAKeyHeldForCenturiesEndsTheWaitingByItsLimit(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	servers := redistest.ForTest(t, 3)
 	l := settled(t, servers, 1)[0]
@@ -93,6 +94,7 @@ func TestRealServersAKeyHeldForCenturiesEndsTheWaitingByItsLimit(t *testing.T) {
 }
 
 func TestRealServersOneLockersCallersCostFewCommands(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	servers := redistest.ForTest(t, 5)
 	l := settled(t, servers, 1)[0]

@@ -31,7 +31,7 @@ func TestNoHolderGoesOnWithALostKey(t *testing.T) {
 
 func checkScenarios(t *testing.T, setUp func(*scenario), violation string) {
 	var total tally
-	seeds := long.Size(1_000, 10_000)
+	seeds := long.Size(300, 10_000)
 	for seed := range seeds {
 		s := newScenario(uint64(seed), &total)
 		setUp(s)
