@@ -63,7 +63,7 @@ func TestTheProgramOfTheReadmeWorksOnlyWhenItHasTheLock(t *testing.T) {
 	locker, err := redlock.Open([]string{addr})
 	require.NoError(t, err)
 	defer func() { _ = locker.Close() }()
-	_, err = locker.Acquire(t.Context(), "orders", 20*time.Second, redlock.AutoRenew(), redlock.Wait(time.Minute))
+	_, err = locker.Acquire(t.Context(), "lock:orders", 20*time.Second, redlock.AutoRenew(), redlock.Wait(time.Minute))
 	require.NoError(t, err)
 	output := run(t, program)
 	require.Contains(t, output, "still holds the lock")
