@@ -107,6 +107,7 @@ func (b *browser) show(t *testing.T, path string, flags ...string) (stdout strin
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	args := append([]string{"--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-background-networking",
+		"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 		"--enable-logging=stderr", "--user-data-dir=" + b.profile, "--window-size=1670,5600", "--virtual-time-budget=2000"}, flags...)
 	cmd := exec.CommandContext(ctx, b.program, append(args, b.server.URL+path)...)
 	cmd.WaitDelay = 5 * time.Second // its children keep the pipes open when it is killed
