@@ -16,7 +16,7 @@ func TestRealServersCheckFindsWhatIsWrong(t *testing.T) {
 	assert.Equal(t, 1, got.status, "they are on the same host")
 	assert.Empty(t, got.err)
 	assert.Contains(t, got.out, "0 critical")
-	assert.Regexp(t, `(?m)^`+servers[0].Addr()+` +redis \d.* +master +\d+s `, got.out)
+	assert.Regexp(t, `(?m)^`+servers[0].Addr()+` +(redis|valkey|memurai) \d.* +master +\d+s `, got.out)
 
 	require.NoError(t, client(t, servers[1].Addr()).ConfigSet(t.Context(), "maxmemory", "100mb").Err())
 	require.NoError(t, client(t, servers[1].Addr()).ConfigSet(t.Context(), "maxmemory-policy", "allkeys-lru").Err())

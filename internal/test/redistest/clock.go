@@ -64,5 +64,6 @@ func (s *Server) setClock(offset time.Duration, rate float64) error {
 		return fmt.Errorf("rate %v is not above 0 and at most %v", rate, maxRate)
 	}
 	s.clock.set(offset, rate)
+	time.Sleep(2 * time.Millisecond) // Valkey 9.1 goes on from its last reading of the wall clock for up to a millisecond
 	return nil
 }
