@@ -25,7 +25,7 @@ func TestTrialsStopNodesAndResetConnections(t *testing.T) {
 	if !redistest.CanPause() {
 		t.Skip("Windows cannot stop a process")
 	}
-	out := ran(t, "-trials -sections tie3,reset,stopped2 -only redlock")
+	out := ran(t, "-nodes 5 -trials -sections tie3,reset,stopped2 -only redlock")
 	for _, row := range []string{
 		"3 machines ask at once for a free key: nobody gets it", "all connections reset every 300 ms", "two nodes stopped",
 	} {
