@@ -111,7 +111,8 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 		return nil, err
 	}
 
-	l := &Link{cluster: c, life: life, topology: found, checked: greeting.Asked.Clock}
+	l := &Link{cluster: c, life: life, topology: found}
+	l.checks.covered = greeting.Asked.Clock.Add(c.cfg.CheckPeriod)
 	switch {
 	case found != nil:
 		if refusal == nil && !c.cfg.Trusted {

@@ -1,11 +1,19 @@
 // Package cluster makes the primaries behind a cluster client pose as one server. It does not depend on package node.
 // [Cluster.Greet] discovers the primaries, and returns a [Link] that lasts for as long as they stay the same.
 //
-// # Promises
+// # The rule for votes
+//
+// If a pipeline includes INFO, and the servers permit the commands of the discovery, [Link.Send] returns a vote only if both
+// of these hold:
+//
+//  1. The server that gave it is a primary of the Link, with the same run. A successful renewal counts from any server.
+//  2. A check of all primaries that are up has passed, which began less than CheckPeriod (250 ms) before the vote was sent.
+//     Otherwise a primary could restart empty unseen, and pass its slots on to one that satisfies the first condition.
+//     A check that has only begun proves nothing, and after one has failed, no earlier check covers further votes.
+//
+// # Other promises
 //
 //   - The run of that server changes when a primary restarts, fails over, joins or leaves.
-//   - If a pipeline includes INFO, [Link.Send] returns only votes that come from a primary of the Link, provided that the
-//     servers permit the commands of the discovery. A successful renewal counts from any server.
 //   - If the greeting has found a primary down, commands for its keys fail at once, and the other keys are served.
 //   - Whatever fails, a slot's date (the time since which it has lost no key) is never earlier than package slotdate allows.
 //
@@ -19,7 +27,7 @@
 //
 // # Reading order
 //
-// topology.go has the primaries as values, and discovery.go finds them. cluster.go greets them, and link.go checks
-// their votes. route.go reaches a single primary, reload.go renews the client's map of slots, and dates.go gathers the
-// facts about which slots may lack keys. rejoin.go finds out whether a primary that has restarted takes commands yet.
+// topology.go has the primaries as values, and discovery.go finds them. cluster.go greets them, and link.go and
+// check.go apply the rule for votes. route.go reaches a single primary, reload.go renews the client's map of slots, and dates.go
+// gathers the facts about which slots may lack keys. rejoin.go finds out whether a primary that has restarted takes commands yet.
 package cluster

@@ -46,8 +46,9 @@ type Link struct {
 	// refused runIDScript, provided that the cluster client gives access to its client for each primary.
 	asksDirectly atomic.Bool
 
-	mu           sync.Mutex    // guards the fields below
-	checked      clock.Instant // when all primaries were last asked who they are
+	checks checks
+
+	mu           sync.Mutex    // guards the field below
 	rediscovered clock.Instant // when a vote from an unknown server has last led to a discovery
 }
 
@@ -62,17 +63,16 @@ type keyedCommand struct {
 }
 
 // Send sends one pipeline, and returns the replies for these sections of INFO, followed by those to the commands. It
-// answers INFO from the stored topology, after verifying that the topology is still correct. It verifies the primaries
-// that have served the commands every time, and all primaries that are up if they have not been asked for CheckPeriod.
+// answers INFO from the stored topology, after verifying it by the rule for votes in the package comment.
 func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	replies := make([]wire.Value, len(sections)+len(commands))
 	for i, section := range sections {
 		replies[i] = l.Greeting.Identity.Section(section)
 	}
 	identifies := sections != nil && l.topology != nil
-	awaitOthers := func() error { return nil }
-	if identifies && l.takeTurn(&l.checked) {
-		awaitOthers = l.checkAll(ctx)
+	var ofAll *check
+	if identifies {
+		ofAll = l.checkForVotes()
 	}
 	byScript := identifies && !l.asksDirectly.Load()
 	votes, err := l.send(ctx, commands, replies[len(sections):], byScript)
@@ -89,18 +89,18 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	for i := len(sections); i < len(replies); i++ {
 		replies[i] = wire.RedactUnknown(replies[i])
 	}
-	return replies, pipeline.MayHaveRun(awaitOthers())
+	return replies, pipeline.MayHaveRun(ofAll.await(ctx))
 }
 
-// takeTurn reports whether a periodic check is due, a CheckPeriod after *last. If so, it sets *last, and the caller must check.
-func (l *Link) takeTurn(last *clock.Instant) bool {
+// takeTurn reports whether the caller should repeat the discovery, which one caller may do in each CheckPeriod.
+func (l *Link) takeTurn() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.cluster.cfg.Clock()
-	if now.Since(*last) < l.cluster.cfg.CheckPeriod {
+	if now.Since(l.rediscovered) < l.cluster.cfg.CheckPeriod {
 		return false
 	}
-	*last = now
+	l.rediscovered = now
 	return true
 }
 
@@ -205,7 +205,7 @@ func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
 	if doubted := l.cluster.doubted.Swap(l.topology); doubted == nil || !doubted.isLike(l.topology) {
 		return false
 	}
-	if !l.takeTurn(&l.rediscovered) {
+	if !l.takeTurn() {
 		return true
 	}
 	found, err := l.cluster.discoverTopology(ctx)
@@ -268,22 +268,12 @@ func (l *Link) checkDirectly(ctx context.Context, votes []*keyedCommand) error {
 			}
 		}
 		return l.topology.has(replies[len(replies)-1].Text), nil
-	})()
-}
-
-// checkAll asks each primary that is up in the topology who it is. The returned function waits for the answers, and
-// returns an error unless each is from a working primary with an unchanged run.
-func (l *Link) checkAll(ctx context.Context) (await func() error) {
-	up := l.topology.up()
-	return allAgree(l.cluster.sender, len(up), func(i int) (bool, error) {
-		info, err := l.cluster.infoOf(ctx, up[i].route, withoutCounts)
-		return err == nil && up[i].isStill(info.Text), err
 	})
 }
 
-// allAgree calls confirms concurrently for n primaries, to learn whether the topology is still correct. The returned
-// function waits for the results, and returns an error as soon as a primary fails to confirm the topology.
-func allAgree(sender *pipeline.Sender, n int, confirms func(i int) (bool, error)) (await func() error) {
+// allAgree calls confirms concurrently for n primaries, to learn whether the topology is still correct. It returns an
+// error as soon as a primary fails to confirm the topology.
+func allAgree(sender *pipeline.Sender, n int, confirms func(i int) (bool, error)) error {
 	results := askEach(sender, n, func(i int) (wire.Value, error) {
 		ok, err := confirms(i)
 		if err == nil && !ok {
@@ -291,14 +281,12 @@ func allAgree(sender *pipeline.Sender, n int, confirms func(i int) (bool, error)
 		}
 		return wire.Value{}, err
 	})
-	return func() error {
-		for range n {
-			if r := <-results; r.err != nil {
-				return r.err
-			}
+	for range n {
+		if r := <-results; r.err != nil {
+			return r.err
 		}
-		return nil
 	}
+	return nil
 }
 
 // findKey looks for a command that has succeeded, which shows that the ACL allows its key. If there is one, findKey passes

@@ -139,3 +139,19 @@ func TestALinkServesTheOtherShardsAndReportsWhenAPrimaryIsBack(t *testing.T) {
 		require.True(t, changed.Load())
 	})
 }
+
+func TestAVoteAwaitsTheCheckThatAnotherPipelineHasBegun(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		shards[1].SetRunID("successor")
+		time.Sleep(c.cfg.CheckPeriod)
+		shards[1].Hang()
+		time.AfterFunc(100*time.Millisecond, shards[1].Resume)
+		c.sender.Go(func() { _ = vote(ctx, link, 0) })
+		time.Sleep(10 * time.Millisecond)
+		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged, "a check that has failed covers nothing")
+	})
+}

@@ -51,6 +51,7 @@ type Set struct {
 	servers   servers
 	lagsUntil clock.Instant // maxLag after the latest failover; answers from before then may be stale, and form no majority
 	asked     clock.Instant // when [Set.refresh] last began to query all Sentinels
+	trustEnds clock.Instant // when the answers to the query before that one become too old
 	waitUntil clock.Instant // until then, the primary's replies are held back if a Sentinel has yet to answer
 	recorded  chan struct{} // closed and replaced after each answer or failure, to wake the callers of [Set.await]
 }
@@ -127,14 +128,15 @@ func (s *Set) refresh() (asked clock.Instant, wait time.Duration) {
 	now := clock.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if age := now.Since(s.asked); age >= askPeriod {
-		if age >= trustPeriod {
-			s.waitUntil = now.Add(s.patience())
-		}
+	if now.Since(s.asked) >= askPeriod {
+		s.trustEnds = s.asked.Add(trustPeriod)
 		s.asked = now
 		for _, m := range s.members {
 			m.askSoon()
 		}
+	}
+	if s.trustEnds.Over(now) {
+		s.waitUntil = s.asked.Add(s.patience())
 	}
 	return s.asked, s.waitUntil.Left(now)
 }

@@ -221,3 +221,17 @@ func TestSentinelsAreAskedOnlyWhileTheConnectionIsUsed(t *testing.T) {
 		}
 	})
 }
+
+func TestAQuestionThatHasOnlyBegunDoesNotProlongTheTrustInOldAnswers(t *testing.T) {
+	inWorld(t, 1, []string{"a"}, func(w *world) {
+		begin := time.Now()
+		conn := w.connect("a")
+		w.change(func(f *fake) { f.names, f.delay = "b", 40*time.Millisecond }, 0)
+		time.Sleep(time.Until(begin.Add(trustPeriod - 10*time.Millisecond)))
+		_, err := roundTrip(conn)
+		require.NoError(t, err)
+		time.Sleep(20 * time.Millisecond)
+		_, err = roundTrip(conn)
+		require.ErrorContains(t, err, "replaced the primary")
+	})
+}

@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+
+	"github.com/redlock-go/redlock/internal/clock"
+)
+
+// check asks each primary that is up in a Link's topology whether it is still the same run, and still a primary.
+// The package comment says which votes depend on it.
+type check struct {
+	began clock.Instant
+	done  chan struct{} // closed when err is set
+	err   error         // nil if the check has passed
+}
+
+// checks is what a Link knows of its checks. Its greeting counts as the first.
+type checks struct {
+	mu      sync.Mutex
+	covered clock.Instant // a check that has passed covers the votes that are sent before this instant
+	pending *check        // the latest check, until it ends
+}
+
+// checkForVotes returns the check that votes must await if they are sent now, or nil if one that has passed covers them.
+func (l *Link) checkForVotes() *check {
+	s, period := &l.checks, l.cluster.cfg.CheckPeriod
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := l.cluster.cfg.Clock()
+	isCovered := !s.covered.Over(now)
+	isUnderWay := s.pending != nil && now.Since(s.pending.began) < period
+	if !isUnderWay && !isCovered {
+		c := &check{began: now, done: make(chan struct{})}
+		s.pending = c
+		l.cluster.sender.Go(func() { l.runCheck(c) })
+	}
+	if isCovered {
+		return nil
+	}
+	return s.pending
+}
+
+// runCheck uses the Link's ctx, because any number of pipelines may await c.
+func (l *Link) runCheck(c *check) {
+	defer close(c.done)
+	up := l.topology.up()
+	c.err = allAgree(l.cluster.sender, len(up), func(i int) (bool, error) {
+		info, err := l.cluster.infoOf(l.life, up[i].route, withoutCounts)
+		return err == nil && up[i].isStill(info.Text), err
+	})
+	s := &l.checks
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.pending != c { // a later check has begun, so c is too old to cover further votes
+		return
+	}
+	s.pending = nil
+	s.covered = c.began // after a failure, the next vote needs a new check, since the Link outlives a hook's error
+	if c.err == nil {
+		s.covered = c.began.Add(l.cluster.cfg.CheckPeriod)
+	}
+}
+
+// await returns nil once c has passed, or if c is nil.
+func (c *check) await(ctx context.Context) error {
+	if c == nil {
+		return nil
+	}
+	select {
+	case <-c.done:
+		return c.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
