@@ -2,6 +2,7 @@ package address
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,9 +16,11 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 	if n.LookUps != nil {
 		o.Dialer = n.LookUps.Watch(n.dial)
 	}
+	members := new(atomic.Pointer[[]string])
 	o.NewClient = func(ofServer *redis.Options) *redis.Client {
 		followPassword(ofServer, n.Secrets.Password)
 		client := redis.NewClient(allowSlowLookUps(ofServer))
+		client.AddHook(memberCheck{addr: ofServer.Addr, isInURL: slices.Contains(o.Addrs, ofServer.Addr), members: members})
 		client.AddHook(&slotsLimit{limit: 2 * n.WriteTimeout, hasOthers: len(o.Addrs) > 1})
 		return client
 	}

@@ -3,12 +3,15 @@ package address
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 )
 
 // deadlineSpy is a hook that fails each command with the time that was left for it.
@@ -55,5 +58,41 @@ func TestSilentServerOfAClusterMissesOneTurnUnlessItIsTheOnlyOneInTheURL(t *test
 				require.Equal(t, want, time.Since(begin))
 			}
 		})
+	}
+}
+
+func TestMapOfSlotsMustComeFromTheURLOrListAKnownServer(t *testing.T) {
+	ctx := t.Context()
+	forms := map[string]func(hook memberCheck, primary, replica string) error{
+		"SLOTS": func(hook memberCheck, primary, replica string) error {
+			cmd := redis.NewClusterSlotsCmd(ctx, "cluster", "slots")
+			cmd.SetVal([]redis.ClusterSlot{{Nodes: []redis.ClusterNode{{ID: primary}, {ID: replica}}}})
+			return hook.vet(cmd)
+		},
+		"SHARDS": func(hook memberCheck, primary, replica string) error {
+			cmd := redis.NewClusterShardsCmd(ctx, "cluster", "shards")
+			cmd.SetVal([]redis.ClusterShard{
+				{Slots: []redis.SlotRange{{}}, Nodes: []redis.Node{{ID: primary}, {ID: replica}}},
+				{Nodes: []redis.Node{{ID: "without slots"}}},
+			})
+			return hook.vet(cmd)
+		},
+		"a pipeline": func(hook memberCheck, primary, replica string) error {
+			cmd := &pipeline.Command{Cmd: redis.NewCmd(ctx, "cluster", "slots")}
+			cmd.SetVal([]any{[]any{int64(0), int64(0), []any{"h", int64(1), primary}, []any{"h", int64(2), replica}}})
+			return hook.ProcessPipelineHook(func(context.Context, []redis.Cmder) error { return nil })(ctx, []redis.Cmder{cmd})
+		},
+	}
+	for name, offer := range forms {
+		other := memberCheck{members: new(atomic.Pointer[[]string])}
+		seed := memberCheck{members: other.members, isInURL: true}
+		require.NoError(t, offer(seed, "", ""), name)
+		require.NoError(t, offer(other, "", ""), "%s: a proxy without IDs", name)
+		require.NoError(t, offer(seed, "a", "b"), name)
+		require.Error(t, offer(other, "x", "y"), name)
+		require.NoError(t, offer(other, "b", "c"), "%s: servers are replaced one by one", name)
+		require.Error(t, offer(other, "a", "x"), "%s: a has left", name)
+		require.NoError(t, offer(seed, "x", "y"), "%s: the Cluster is rebuilt", name)
+		require.Error(t, offer(other, "b", "c"), name)
 	}
 }

@@ -39,7 +39,11 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 		return nil, errNoSlots
 	}
 	c.route(t)
+	before := slices.Clone(t.primaries)
 	c.describeAll(ctx, t)
+	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots == nil && c.IsDiscovered() {
+		c.dropStrangers(ctx, t, before)
+	}
 	if err := t.check(); err != nil {
 		return nil, err
 	}
@@ -49,6 +53,8 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 	c.topology.Store(t)
 	return t, nil
 }
+
+var clusterSlots = []any{"cluster", "slots"}
 
 // listSlots returns which primary serves which slots. It uses no script, because CLUSTER SLOTS in a script crashes
 // Valkey 8.0.0.
@@ -60,7 +66,7 @@ func (c *Cluster) listSlots(ctx context.Context) (slots []redis.ClusterSlot, err
 		return slots, wire.Redact(err)
 	}
 	reply, err := c.askAny(ctx, func() (wire.Value, error) {
-		reply, err := c.sender.Ask(ctx, c.sender.Client, []any{"cluster", "slots"})
+		reply, err := c.sender.Ask(ctx, c.sender.Client, clusterSlots)
 		if err == nil && reply.Kind != wire.List {
 			err = wire.Error("ERR unsupported command: the reply is not a list")
 		}
@@ -183,6 +189,33 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 			if limit.Over() {
 				return
 			}
+		}
+	}
+}
+
+// dropStrangers asks each primary of t that has a new run for its own map of slots, and counts it as down unless that map
+// lists it. A Cluster goes on announcing a dead primary's address, so a stranger there would otherwise pass for a restart.
+// before has the primaries of t as they were before they answered.
+func (c *Cluster) dropStrangers(ctx context.Context, t *topology, before []primary) {
+	results := askEach(c.sender, len(before), func(i int) (wire.Value, error) {
+		p := t.primaries[i]
+		if p.run == before[i].run {
+			return wire.Value{}, nil
+		}
+		server, err := c.primaryOf(ctx, p.route)
+		if err != nil {
+			return wire.Value{}, err
+		}
+		reply, err := c.sender.Ask(ctx, server, clusterSlots)
+		if err == nil && newTopology(readSlots(reply), nil).find(p.name) == nil {
+			err = errStranger
+		}
+		return reply, wire.Redact(err)
+	})
+	for range before {
+		if r := <-results; r.err != nil {
+			t.primaries[r.index] = before[r.index]
+			t.primaries[r.index].err = r.err
 		}
 	}
 }

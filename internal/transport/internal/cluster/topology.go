@@ -20,6 +20,7 @@ import (
 var (
 	errClusterChanged = errors.New("the primaries of the cluster have changed")
 	errStaleSlots     = errors.New("the client's map of slots is out of date")
+	errStranger       = errors.New("its address leads to a server that does not belong to the cluster")
 	errNoSlots        = errors.New("the cluster serves no slots")
 	errLoading        = wire.Error("LOADING")
 	errNoRunID        = refusedTopology{errors.New(wire.ClusterRefuses + "to tell the run_id of its primaries")}

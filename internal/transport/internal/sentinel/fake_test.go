@@ -46,6 +46,7 @@ type fake struct {
 	alone       bool          // it knows no other Sentinel
 	discreet    bool          // it refuses SENTINEL SENTINELS
 	lookUp      time.Duration // of its name
+	set         string        // begins the IDs of its peers
 	questions   int
 	conns       []net.Conn
 	subscribers []net.Conn
@@ -159,7 +160,7 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 		reply = fmt.Sprintf("*%d\r\n", len(w.sentinels)-1)
 		for addr, other := range w.sentinels {
 			if other != f {
-				reply += list("ip", strings.TrimSuffix(addr, ":1"), "port", "1")
+				reply += list("ip", strings.TrimSuffix(addr, ":1"), "port", "1", "runid", f.set+addr)
 			}
 		}
 	case command == "[subscribe +switch-master]" && !f.deaf:

@@ -2,8 +2,10 @@ package sentinel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -34,8 +36,9 @@ type member struct {
 	lookUps  lookup.Watcher
 
 	// These are guarded by set.mu.
-	answer          // the outcome of the latest question; Set.record replaces it
-	peers  []string // the addresses of the other Sentinels that this one knows
+	answer           // the outcome of the latest question; Set.record replaces it
+	peers   []string // the addresses of the other Sentinels that this one knows
+	peerIDs []string // their IDs
 }
 
 // answer is the outcome of asking a Sentinel for the primary. Until the first outcome, the fields named and err are both empty.
@@ -194,13 +197,17 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	if epoch, err := strconv.ParseInt(state.Val()["config-epoch"], 10, 64); err == nil {
 		v.epoch, v.namedSince = epoch, namedSince(named, state.Val())
 	}
+	if err == nil && m.isStranger(named, others.Val()) {
+		return "", noView, errors.New("it belongs to another set")
+	}
 	if err != nil || others.Err() != nil {
 		return named, v, err
 	}
 	v.heard = 0
-	var peers []string
+	var peers, ids []string
 	for _, other := range others.Val() {
 		peers = append(peers, net.JoinHostPort(other["ip"], other["port"]))
+		ids = append(ids, other["runid"])
 		if silentMillis, _ := strconv.ParseInt(other["last-hello-message"], 10, 64); silentMillis < maxLag.Milliseconds() {
 			v.heard++
 		}
@@ -208,9 +215,23 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	m.set.mu.Lock()
 	defer m.set.mu.Unlock()
 	if len(peers) > 0 { // a Sentinel that has just restarted may know no peers yet
-		m.peers = peers
+		m.peers, m.peerIDs = peers, ids
 	}
 	return named, v, nil
+}
+
+// isStranger reports whether m is not in the URL, names another primary, and has no peer that we know. Sentinels never forget
+// the address of a peer, although a Sentinel of another set with the same master_name may have that address by now.
+func (m *member) isStranger(named string, peers []map[string]string) bool {
+	s := m.set
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Contains(s.cfg.Addrs, m.addr) || s.primary != nil && s.primary.addr == named {
+		return false
+	}
+	return !slices.ContainsFunc(peers, func(peer map[string]string) bool {
+		return slices.ContainsFunc(s.members, func(known *member) bool { return slices.Contains(known.peerIDs, peer["runid"]) })
+	})
 }
 
 // namedSince returns an instant by which the Sentinel had switched to the primary at the address named, or nil if no failover

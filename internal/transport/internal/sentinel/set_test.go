@@ -235,3 +235,15 @@ func TestAQuestionThatHasOnlyBegunDoesNotProlongTheTrustInOldAnswers(t *testing.
 		require.ErrorContains(t, err, "replaced the primary")
 	})
 }
+
+func TestSentinelsOfAnotherSetDoNotStandIn(t *testing.T) {
+	for set, isFollowed := range map[string]bool{"": true, "other": false} {
+		inWorld(t, 1, allNameA, func(w *world) {
+			conn := w.connect("a")
+			w.change(func(f *fake) { f.names, f.set = "b", set }, 1, 2)
+			w.change(crash, 0)
+			require.Equal(t, isFollowed, use(conn, 2*maxDissent) < 2*maxDissent)
+			require.Equal(t, isFollowed, w.Err() == nil)
+		})
+	}
+}
