@@ -33,9 +33,13 @@ type infoQuestion struct {
 }
 
 var (
-	withoutCounts = infoQuestion{[][]any{infoDefault}, `return redis.call('INFO')`}
+	// runAndRole asks for a fifth of the default sections' bytes. The run comes last, so that no reply has it without the role.
+	runAndRole = infoQuestion{
+		[][]any{wire.InfoReplication, wire.InfoServer},
+		`return redis.call('INFO', 'replication') .. redis.call('INFO', 'server')`,
+	}
 
-	// withCounts also asks for commandstats, from which package slotdate learns that keys have moved.
+	// withCounts asks for the default sections, and for commandstats, from which package slotdate learns that keys have moved.
 	withCounts = infoQuestion{
 		[][]any{infoDefault, {"info", "commandstats"}},
 		`local info, counts = redis.call('INFO'), redis.pcall('INFO', 'commandstats')
