@@ -44,6 +44,7 @@ type batch struct {
 	laneKeys   map[keyID]bool  // nil unless a lane sends it
 	ofCulprits bool            // each of those keys has been stopped alone
 	overlaps   bool            // it was sent beside others, so the client may have had to connect for it
+	shard      string          // of all its keys, if it was sent beside a late pipeline
 }
 
 func (b *batch) inLane() bool { return b.laneKeys != nil }

@@ -149,7 +149,7 @@ func (br *bridge) deliver(b *batch, result outcome) {
 	case b.inLane():
 		br.suspects.acquit(b.requests[b.own:])
 	}
-	c.noteArrival(!b.inLane())
+	c.noteArrival(b == c.first())
 	for _, v := range result.replies {
 		c.login.Redact(&v)
 		c.hear(b, v)

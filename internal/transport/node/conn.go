@@ -190,7 +190,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// noteArrival notes that replies have arrived. Those in a lane say nothing of the open batches.
+// noteArrival notes that replies have arrived. With a bridge, only those of the oldest open batch end the silence.
 func (c *conn) noteArrival(endsSilence bool) {
 	now := c.node.Pulse.Moment()
 	c.mu.Lock()

@@ -12,15 +12,26 @@ import (
 // pipelines open at a time. These pipelines may overtake each other, so a call stays in the queue while an open
 // pipeline has a call for the same key. A call for [AnyKey] is sent only when no pipeline is open, and no other
 // pipeline is sent until that call is answered.
+//
+// A Cluster answers a pipeline only when its slowest shard has. So while the oldest pipeline is late, further ones are sent
+// at any distance, each for a single shard. A shard gets only one of those at a time, so a stalled one leaves room for the others.
 
 const (
 	maxOverlap = 6                // the most pipelines open at a time; each takes a connection from the client's pool
 	nearTrip   = time.Millisecond // below this round trip, sending larger batches gains more than sending sooner
 	dialTrips  = 7                // round trips for a pipeline that must connect first (TCP, TLS and the login)
+
+	lateTrips      = 2                    // a pipeline is late after this many round trips,
+	minLate        = 5 * time.Millisecond // but no sooner than this
+	maxLateOverlap = 12                   // takes the place of maxOverlap while a pipeline is late
 )
 
-// keySet holds the keys of the open batches, which have been sent but not yet answered.
-type keySet map[string]bool
+// openBatches describes the batches that have been sent but not yet answered.
+type openBatches struct {
+	keys   map[string]bool
+	shards []string      // see batch.shard
+	latest time.Duration // when the latest was sent, by the pulse
+}
 
 // overlap sends another batch while a bridge still awaits replies, if the rules at the top of this file allow it. It returns
 // the time until the worker should try again. Whatever that time is, the worker is also woken when the next batch ends.
@@ -30,54 +41,102 @@ func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 		return 0
 	}
 	trip := w.RoundTrip()
-	dialWouldTimeOut := (dialTrips+1)*trip > w.Timeout
-	if trip < nearTrip || dialWouldTimeOut {
+	if dialWouldTimeOut := (dialTrips+1)*trip > w.Timeout; dialWouldTimeOut {
 		return never
 	}
-	busy, latest := c.openKeys()
-	if busy == nil {
-		return never
+	untilLate := w.untilLate(now)
+	if untilLate <= 0 {
+		if shardOf := w.client.Shards(); shardOf != nil {
+			return w.overlapByShard(c, shardOf, now)
+		}
+		untilLate = never
 	}
-	if wait := latest.Pulse + trip/maxOverlap - now.Pulse; wait > 0 { // space batches evenly, so that no call waits long
+	if trip < nearTrip {
+		return untilLate
+	}
+	open, hasRoom := c.roomBeside(maxOverlap)
+	if !hasRoom {
+		return untilLate
+	}
+	if wait := open.latest + trip/maxOverlap - now.Pulse; wait > 0 { // space batches evenly, so that no call waits long
 		return wait
 	}
-	w.collectBeside(busy, now)
+	w.collectBeside(open.keys, func(string) bool { return true }, now)
 	if len(w.calls) == 0 {
 		return never
 	}
-	c.prepare(w.calls, false, now)
-	c.out.addCalls(w.calls)
-	clear(w.calls)
-	c.out.batch.overlaps = len(c.out.batch.requests) > 0
-	c.flush(now)
+	w.sendBeside(c, "", now)
 	return trip / maxOverlap
 }
 
-// openKeys returns the keys of the open batches, and when the latest batch was sent. busy is nil if no further batch
-// may be sent while these batches are open.
-func (c *conn) openKeys() (busy keySet, latest pulse.Moment) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.batches.len() >= maxOverlap || len(c.handedBack) > 0 {
-		return nil, latest
+// untilLate returns the time until a Cluster's oldest pipeline is late. It returns never if no call is waiting for that.
+func (w *worker) untilLate(now pulse.Moment) time.Duration {
+	if !w.IsCluster() {
+		return never
 	}
-	busy = make(keySet)
-	for _, b := range c.batches.all() {
-		for _, key := range b.keys {
-			busy[key] = true
-		}
-		latest = b.sent
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	sent := time.Duration(w.oldest.Load())
+	if w.queue.len() == 0 || sent == never {
+		return never
 	}
-	if busy[AnyKey] {
-		return nil, latest
-	}
-	return busy, latest
+	return sent + max(minLate, lateTrips*w.RoundTrip()) - now.Pulse
 }
 
-// collectBeside moves the queued calls whose keys are not in busy to w.calls. It takes no calls while a debt is due or
-// a call for [AnyKey] is queued: both are sent only when the bridge is idle, and further batches could keep the bridge
+// overlapByShard sends the calls for one shard: the first in the queue that has no pipeline of its own open.
+func (w *worker) overlapByShard(c *conn, shardOf func(key string) string, now pulse.Moment) (wait time.Duration) {
+	open, hasRoom := c.roomBeside(maxLateOverlap)
+	if !hasRoom {
+		return never
+	}
+	var chosen string
+	w.collectBeside(open.keys, func(key string) bool {
+		shard := shardOf(key)
+		if chosen == "" && !slices.Contains(open.shards, shard) {
+			chosen = shard
+		}
+		return shard == chosen
+	}, now)
+	if len(w.calls) == 0 {
+		return never
+	}
+	w.sendBeside(c, chosen, now)
+	return 0
+}
+
+// sendBeside sends w.calls as a further batch, unless none of them is wanted any more.
+func (w *worker) sendBeside(c *conn, shard string, now pulse.Moment) {
+	c.prepare(w.calls, false, now)
+	c.out.addCalls(w.calls)
+	clear(w.calls)
+	if b := c.out.batch; len(b.requests) > 0 {
+		b.overlaps, b.shard = true, shard
+		c.flush(now)
+	}
+}
+
+// roomBeside describes the open batches, if they are fewer than limit and a further one may be sent beside them.
+func (c *conn) roomBeside(limit int) (open openBatches, hasRoom bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.batches.len() >= limit || len(c.handedBack) > 0 {
+		return open, false
+	}
+	open.keys = make(map[string]bool)
+	for _, b := range c.batches.all() {
+		for _, key := range b.keys {
+			open.keys[key] = true
+		}
+		open.shards = append(open.shards, b.shard)
+		open.latest = b.sent.Pulse
+	}
+	return open, !open.keys[AnyKey]
+}
+
+// collectBeside moves the queued calls whose keys are not busy, and fit the batch, to w.calls. It takes no calls while a debt is
+// due or a call for [AnyKey] is queued: both are sent only when the bridge is idle, and further batches could keep the bridge
 // busy forever.
-func (w *worker) collectBeside(busy keySet, now pulse.Moment) {
+func (w *worker) collectBeside(busy map[string]bool, fits func(key string) bool, now pulse.Moment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.calls = w.calls[:0]
@@ -96,7 +155,7 @@ func (w *worker) collectBeside(busy keySet, now pulse.Moment) {
 			if isDropped(c) {
 				return true
 			}
-			if busy[c.Key] || len(w.calls) == maxChunk {
+			if busy[c.Key] || len(w.calls) == maxChunk || !fits(c.Key) {
 				return false
 			}
 			w.calls = append(w.calls, c)

@@ -15,11 +15,16 @@ type check struct {
 	err   error         // nil if the check has passed
 }
 
+// A Link that has sent busyPipelines since its latest check began starts the next one after half of CheckPeriod. A primary
+// that is slow to answer then delays no vote of the others, and a quiet Link sends no more checks than it needs.
+const busyPipelines = 5
+
 // checks is what a Link knows of its checks. Its greeting counts as the first.
 type checks struct {
-	mu      sync.Mutex
-	covered clock.Instant // a check that has passed covers the votes that are sent before this instant
-	pending *check        // the latest check, until it ends
+	mu        sync.Mutex
+	covered   clock.Instant // a check that has passed covers the votes that are sent before this instant
+	pending   *check        // the latest check, until it ends
+	pipelines int           // how many have needed a check since the latest one began
 }
 
 // checkForVotes returns the check that votes must await if they are sent now, or nil if one that has passed covers them.
@@ -30,9 +35,12 @@ func (l *Link) checkForVotes() *check {
 	now := l.cluster.cfg.Clock()
 	isCovered := !s.covered.Over(now)
 	isUnderWay := s.pending != nil && now.Since(s.pending.began) < period
-	if !isUnderWay && !isCovered {
+	s.pipelines++
+	isDue := !isCovered || s.pipelines >= busyPipelines && s.covered.Left(now) <= period/2
+	if isDue && !isUnderWay {
 		c := &check{began: now, done: make(chan struct{})}
 		s.pending = c
+		s.pipelines = 0
 		l.cluster.sender.Go(func() { l.runCheck(c) })
 	}
 	if isCovered {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -51,6 +52,16 @@ func (c *Cluster) WasGreeted() bool { return c.wasGreeted.Load() }
 
 // IsDiscovered reports whether the primaries have ever been found.
 func (c *Cluster) IsDiscovered() bool { return c.topology.Load() != nil }
+
+// Shards returns a function that names the primary of a key by the latest discovery, or nil if there are not several primaries.
+// A slot may have moved since, but the function always gives a key the same name, which is never "".
+func (c *Cluster) Shards() (shardOf func(key string) string) {
+	t := c.topology.Load()
+	if t == nil || len(t.primaries) == 1 {
+		return nil
+	}
+	return func(key string) string { return cmp.Or(t.ownerOf(wire.Slot(key)), &t.primaries[0]).name }
+}
 
 // Detect reports whether the client is known to lead to a cluster. If the application has wrapped a ClusterClient or Ring in
 // its own type, and mayAsk is set, Detect takes the INFO of any one server. A greeting would also tell, but needs an answer

@@ -20,7 +20,7 @@
 // # Traffic
 //
 // Each acquire and renewal is followed by a script that names its server. A busy Link asks every primary who it is up
-// to four times a second, and sends about ten requests a second to each while another primary is down. Every 30 s it
+// to eight times a second, and sends about ten requests a second to each while another primary is down. Every 30 s it
 // asks for the slots and for each primary's statistics. INFO goes straight to the servers of a ClusterClient, so its
 // hooks do not see that. To find the successor of a dead primary, the client's map of slots is reloaded, which opens up to
 // five connections a second, and at most 128 at a time.

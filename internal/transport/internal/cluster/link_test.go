@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -154,4 +155,22 @@ func TestAVoteAwaitsTheCheckThatAnotherPipelineHasBegun(t *testing.T) {
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged, "a check that has failed covers nothing")
 	})
+}
+
+func TestOnlyABusyLinkChecksEarly(t *testing.T) {
+	for votesPerPeriod, checksPerPeriod := range map[int]int{2: 1, 4: 1, 50: 2} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			ctx := t.Context()
+			link, err := c.Greet(ctx, ctx)
+			require.NoError(t, err)
+			shards[1].Record()
+			for range 10 * votesPerPeriod {
+				time.Sleep(c.cfg.CheckPeriod / time.Duration(votesPerPeriod))
+				require.NoError(t, vote(ctx, link, 0))
+			}
+			c.sender.Wait()
+			want := slices.Repeat([]string{"INFO replication", "INFO server"}, 10*checksPerPeriod)
+			require.Equal(t, want, slices.DeleteFunc(shards[1].Commands(""), func(s string) bool { return !strings.HasPrefix(s, "INFO") }))
+		})
+	}
 }

@@ -63,6 +63,9 @@ func (c *Client) Wait() { c.sender.Wait() }
 // IsCluster reports whether [Client.Connect] has ever tried to greet the client's servers as a cluster.
 func (c *Client) IsCluster() bool { return c.cluster.WasGreeted() }
 
+// Shards is [cluster.Cluster.Shards]. It returns nil for a single server.
+func (c *Client) Shards() (shardOf func(key string) string) { return c.cluster.Shards() }
+
 // NoteFailure records the error that has ended a Link. If a hook caused it, the next Connect sends no extra pings.
 func (c *Client) NoteFailure(err error) { c.refused.Store(pipeline.IsHookError(err)) }
 

@@ -1,0 +1,172 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/test/hook"
+	"github.com/redlock-go/redlock/internal/test/seeded"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// spans is the number of equal ranges of slots. Shard i always owns range i, and the others may move.
+const spans = 32
+
+// lockScript takes one key and the number of its call. It returns the run of its server.
+var lockScript = wire.ScriptOf("lock")
+
+// fakeCluster is a node before a wrapped cluster client, in virtual time. A hook answers in place of the servers.
+type fakeCluster struct {
+	node *Node
+
+	// The functions are called with mu held. None of them affects a discovery, so no primary ever counts as down.
+	mu          sync.Mutex
+	delay       func(shard int) time.Duration // of each way to a shard
+	refuses     func() bool                   // a pipeline, as a hook would
+	lacksScript func() bool                   // for one shard's part of a pipeline
+	ran         func(number int)
+	restarts    [][]time.Time // by shard
+	owners      [spans]int
+}
+
+func withCluster(t *testing.T, shards int, test func(t *testing.T, c *fakeCluster, dice *seeded.Dice)) {
+	seeded.Test(t, func(t *testing.T, dice *seeded.Dice) {
+		no := func() bool { return false }
+		c := &fakeCluster{
+			delay: func(int) time.Duration { return 0 }, refuses: no, lacksScript: no, ran: func(int) {},
+			restarts: make([][]time.Time, shards),
+		}
+		for i := range c.owners {
+			c.owners[i] = i % shards
+		}
+		client := redis.NewClient(&redis.Options{
+			Addr: "127.0.0.1:1", Dialer: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed },
+		})
+		client.AddHook(hook.Pipeline(c.serve))
+		release := wire.ScriptOf("release")
+		c.node = Over(Options{
+			Chance: dice.Split(), Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now),
+			Scripts: []wire.Script{release, lockScript}, Release: release, Closed: net.ErrClosed,
+			Hooks: Hooks{
+				Met:        func(string, error, clock.Instant) bool { return true },
+				Introduced: func() {}, Down: func(error) {}, Up: func(time.Duration) {}, Refusing: func(error) {},
+			},
+		}, struct{ pipeline.Client }{client})
+		go func() { _ = c.node.Run() }()
+		defer func() {
+			c.node.Stop()
+			<-c.node.Exited()
+			_ = client.Close()
+			time.Sleep(time.Minute) // the discovery's spare questions must end before the bubble does
+		}()
+		time.Sleep(100 * time.Millisecond)
+		test(t, c, dice)
+	})
+}
+
+func (c *fakeCluster) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}
+
+// keyIn returns the nth key in a range of slots.
+func keyIn(span, n int) string { return fmt.Sprintf("{%s}%d", wire.KeyIn(span*wire.Slots/spans), n) }
+
+func lockArgs(key string, number int) []any { return []any{"evalsha", lockScript.SHA, 1, key, number} }
+
+func (c *fakeCluster) shardOf(cmd redis.Cmder) int {
+	if keys := wire.KeysOf(cmd.Args()); keys != nil {
+		return c.owners[wire.Slot(keys[0])*spans/wire.Slots]
+	}
+	return 0
+}
+
+// serve sends each shard its part of a pipeline, and returns when all have answered.
+func (c *fakeCluster) serve(_ context.Context, cmds []redis.Cmder, _ redis.ProcessPipelineHook) error {
+	first := fmt.Sprint(cmds[0].Args())
+	discovers := cmds[0].Name() == "cluster" || strings.Contains(first, "commandstats")
+	var group sync.WaitGroup
+	defer group.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !discovers && c.refuses() {
+		return errors.New("refused by a hook")
+	}
+	parts := make([][]redis.Cmder, len(c.restarts))
+	for _, cmd := range cmds {
+		parts[c.shardOf(cmd)] = append(parts[c.shardOf(cmd)], cmd)
+	}
+	for shard, part := range parts {
+		travel := func() {
+			delay := 100 * time.Microsecond
+			if !discovers {
+				c.locked(func() { delay += c.delay(shard) })
+			}
+			time.Sleep(delay)
+		}
+		if part != nil {
+			group.Go(func() {
+				travel()
+				c.execute(part)
+				travel()
+			})
+		}
+	}
+	return nil
+}
+
+// execute runs each command on the present owner of its key, as a redirection would.
+func (c *fakeCluster) execute(cmds []redis.Cmder) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	lacksScript := c.lacksScript()
+	for _, sent := range cmds {
+		cmd, args, shard := sent.(*pipeline.Command), sent.Args(), c.shardOf(sent)
+		run := runName(shard, len(c.restarts[shard]))
+		switch {
+		case args[0] == "cluster":
+			cmd.SetVal(c.slots())
+		case len(args) != 5: // it is not lockScript
+			const info = "run_id:%s\nredis_mode:cluster\nuptime_in_seconds:999\nrole:master\nkey:%v"
+			cmd.SetVal(fmt.Sprintf(info, run, args[len(args)-1]))
+		case args[0] == "evalsha" && lacksScript:
+			cmd.SetVal(nil)
+			cmd.SetErr(wire.Error("NOSCRIPT"))
+		default:
+			c.ran(args[4].(int))
+			cmd.SetVal(run)
+		}
+	}
+}
+
+func runName(shard, restarts int) string { return fmt.Sprintf("(%d.%d)", shard, restarts) }
+
+func (c *fakeCluster) slots() (reply []any) {
+	const width = wire.Slots / spans
+	for i, shard := range c.owners {
+		server := []any{"127.0.0.1", int64(shard), fmt.Sprint("shard", shard)}
+		reply = append(reply, []any{int64(i * width), int64((i+1)*width - 1), server})
+	}
+	return reply
+}
+
+// acquire submits a call of lockScript, whose Key is order.
+func (c *fakeCluster) acquire(key, order string, number int, heed func(Answer)) {
+	call := newQuestion(lockArgs(key, number), heed)
+	call.Class, call.Key = Acquire, order
+	if err := c.node.Submit(call, clock.Now()); err != nil {
+		call.reject(err)
+	}
+}

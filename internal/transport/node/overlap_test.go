@@ -1,0 +1,160 @@
+package node
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/seeded"
+)
+
+func TestAStalledShardDelaysNoOtherShard(t *testing.T) {
+	for _, shards := range []int{3, 12} {
+		withCluster(t, shards, func(t *testing.T, c *fakeCluster, _ *seeded.Dice) {
+			var stallEnds time.Time
+			c.locked(func() {
+				c.delay = func(shard int) time.Duration {
+					if shard > 0 {
+						return 0
+					}
+					return max(0, time.Until(stallEnds))
+				}
+			})
+			for n := 1; n < 2000 && !t.Failed(); n++ {
+				if n%171 == 0 { // out of step with the checks
+					c.locked(func() { stallEnds = time.Now().Add(45 * time.Millisecond) })
+				}
+				key, begin := keyIn(n%shards, n), time.Now()
+				c.acquire(key, key, n, func(a Answer) {
+					assert.NoError(t, a.Err)
+					if n%shards > 0 {
+						assert.Less(t, time.Since(begin), minLate+time.Millisecond/2, n)
+					}
+				})
+				time.Sleep(4 * time.Millisecond)
+			}
+		})
+	}
+}
+
+// submission is what became of a call or a debt.
+type submission struct {
+	key    string
+	ended  uint32 // connections, when it was submitted
+	isDebt bool
+	rank   int  // its place in the order of execution, from 1
+	counts bool // it has run before its connection ended, so it has a claim to its place
+}
+
+// Pipelines are delayed, refused and reordered at random, while primaries restart and slots move.
+func TestOverlappingPipelinesCountNoUncheckedVoteAndKeepTheOrderOfEachKey(t *testing.T) {
+	for range long.Size(8, 200) {
+		withCluster(t, 4, func(t *testing.T, c *fakeCluster, dice *seeded.Dice) {
+			all := submitAmidFaults(t, c, dice)
+			time.Sleep(time.Second)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			ranks, counted := make(map[string]int), 0
+			for n, s := range all {
+				if s.rank > 0 && !s.isDebt { // a debt may go first
+					require.Greater(t, s.rank, ranks[s.key], "call %d has overtaken another for its key", n)
+				}
+				if s.counts {
+					ranks[s.key] = max(ranks[s.key], s.rank)
+					counted++
+				}
+			}
+			require.Greater(t, counted, len(all)/10, "the faults have left too little to judge")
+		})
+	}
+}
+
+func submitAmidFaults(t *testing.T, c *fakeCluster, dice *seeded.Dice) []submission {
+	random, all, executed := rand.New(dice.Split()), make([]submission, 600), 0
+	hasHook := random.IntN(2) == 0
+	c.locked(func() {
+		c.disturb(rand.New(dice.Split()), hasHook)
+		c.ran = func(n int) {
+			executed++
+			if s := &all[n]; s.rank == 0 {
+				s.rank = executed
+				s.counts = s.isDebt && s.ended == c.node.Ended()
+			}
+		}
+	})
+	for n := range all {
+		time.Sleep(time.Duration(random.Int64N(int64(6 * time.Millisecond))))
+		if random.IntN(60) == 0 {
+			c.locked(func() { c.restartAndMove(random) })
+			time.Sleep(time.Duration(random.Int64N(int64(2 * watchedProbe))))
+		}
+		key, begin := keyIn(random.IntN(8), 0), time.Now()
+		isDebt := !hasHook && c.node.Stats().Debts == 0 && random.IntN(10) == 0
+		c.locked(func() { all[n] = submission{key: key, ended: c.node.Ended(), isDebt: isDebt} })
+		if isDebt {
+			c.node.Owe(Debt{Key: key, Args: lockArgs(key, n), Expires: clock.Now().Add(time.Minute)})
+			continue
+		}
+		order := key
+		if random.IntN(30) == 0 {
+			order = AnyKey
+		}
+		c.acquire(key, order, n, func(a Answer) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			all[n].counts = a.Err == nil
+			if a.Known && a.Reply.Err() == nil {
+				assert.NoError(t, c.judgeVote(a.Reply.Text, begin), "call %d", n)
+			}
+		})
+	}
+	return all
+}
+
+// disturb chooses the faults of one run. It does not combine refusals with missing scripts, because a command that is
+// handed back from a lane may be overtaken.
+func (c *fakeCluster) disturb(random *rand.Rand, hasHook bool) {
+	distance := []time.Duration{100 * time.Microsecond, 2 * time.Millisecond}[random.IntN(2)]
+	c.delay = func(int) time.Duration {
+		limit := distance
+		switch n := random.IntN(1000); {
+		case n == 0:
+			limit = 2 * nodeTimeout
+		case n < 50:
+			limit = nodeTimeout / 5
+		}
+		return time.Duration(random.Int64N(int64(limit)))
+	}
+	c.refuses = func() bool { return hasHook && random.IntN(25) == 0 }
+	c.lacksScript = func() bool { return !hasHook && random.IntN(25) == 0 }
+}
+
+func (c *fakeCluster) restartAndMove(random *rand.Rand) {
+	shards := len(c.restarts)
+	shard := random.IntN(shards)
+	c.restarts[shard] = append(c.restarts[shard], time.Now())
+	c.owners[shards+random.IntN(shards)] = random.IntN(shards)
+}
+
+// judgeVote returns an error unless the node knows the run that has voted, and each restart that a check had to find.
+func (c *fakeCluster) judgeVote(voter string, submitted time.Time) error {
+	known := c.node.LatestRunID()
+	if !strings.Contains(known, voter) {
+		return fmt.Errorf("the vote of %s counts for %s", voter, known)
+	}
+	for shard, restarts := range c.restarts {
+		for before, at := range restarts {
+			if run := runName(shard, before); submitted.Sub(at) >= watchedProbe && strings.Contains(known, run) {
+				return fmt.Errorf("a vote counts unchecked, %v after the end of %s", submitted.Sub(at), run)
+			}
+		}
+	}
+	return nil
+}
