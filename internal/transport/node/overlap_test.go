@@ -38,7 +38,13 @@ func TestAStalledShardDelaysNoOtherShard(t *testing.T) {
 						assert.Less(t, time.Since(begin), minLate+time.Millisecond/2, n)
 					}
 				})
-				time.Sleep(4 * time.Millisecond)
+				for i := range 4 { // late in a stall, enough calls for that shard to use up all pipelines
+					time.Sleep(time.Millisecond)
+					if left := time.Until(stallEnds); left > 0 && left < 30*time.Millisecond {
+						key := keyIn(0, -4*n-i)
+						c.acquire(key, key, n, func(a Answer) { assert.NoError(t, a.Err) })
+					}
+				}
 			}
 		})
 	}
