@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -176,8 +177,13 @@ func TestClusterEndsAHolderThatFindsAnotherTokenAfterALoad(t *testing.T) {
 	require.NoError(t, admin.Set(t.Context(), key, "a rival's token", ampleTTL).Err())
 	primary.Snapshot(t, key, loadTime)
 	cluster.Restart(0)
+	// Each try to restore begins with a SET, so a second SET shows that the first try is over. A GET would prove nothing,
+	// because it need not be the restore's.
 	eventually(t, func() bool {
-		return held.Err() != nil || strings.Contains(admin.Info(t.Context(), "commandstats").Val(), "cmdstat_get:")
+		var sets int
+		stats := admin.InfoMap(t.Context(), "commandstats").Item("Commandstats", "cmdstat_set")
+		_, _ = fmt.Sscanf(stats, "calls=%d", &sets) // the line is missing before the first SET
+		return held.Err() != nil || sets >= 2
 	}, "the restore has read the token")
 	require.NoError(t, admin.Del(t.Context(), key).Err())
 	eventually(t, func() bool { return errors.Is(held.Err(), redlock.ErrLost) })
