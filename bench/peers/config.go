@@ -25,6 +25,7 @@ type config struct {
 	pool        string          // poolRaised or poolDefault
 	rtts        []time.Duration // with nodes at these distances; none: on loopback
 	paces       []time.Duration // with one caller that takes a lock at these intervals
+	shards      []int           // on Clusters of these sizes
 	waiting     bool            // the workload is waiting, not cycles
 	trials      bool            // faults, and who fails how often
 	maintenance bool            // routine events, and what they cost
@@ -83,8 +84,13 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 		parts = eventNames()
 		c.nodes = 1 // it tells the version; each event has servers of its own
 	}
+	known := libraryNames()
+	if len(c.shards) > 0 {
+		known = mapped(clusterLibraries(), func(l library) string { return l.name })
+		c.nodes = 1 // it tells the version; each Cluster has servers of its own
+	}
 	var err error
-	if c.only, err = parseNames(only, libraryNames()); err != nil {
+	if c.only, err = parseNames(only, known); err != nil {
 		return config{}, fmt.Errorf("-only: %w", err)
 	}
 	if c.sections, err = parseNames(sections, parts); err != nil {
@@ -121,6 +127,11 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 		c.paces, err = parseDurations(text, "interval", time.Millisecond, time.Minute)
 		return err
 	})
+	const sizes = "compare with redsync on Clusters: a `list` of how many shards they have, such as 3,12,30"
+	fs.Func("shards", sizes, func(text string) (err error) {
+		c.shards, err = parseCounts(text)
+		return err
+	})
 	const counts = "a `list` of how many callers there are at a time (default 1,64,256; with -rtt 1,16,64)"
 	fs.Func("callers", counts, func(text string) (err error) {
 		c.callers, err = parseCounts(text)
@@ -147,6 +158,11 @@ func (c config) checkWorkload(given map[string]bool) error {
 			}
 		}
 		return nil
+	}
+	for _, name := range []string{"nodes", "every", "rtt", "waiting", "trials"} {
+		if given["shards"] && given[name] {
+			return fmt.Errorf("-%s: not with -shards", name)
+		}
 	}
 	for _, name := range []string{"callers", "rtt", "waiting", "trials"} {
 		if given["every"] && given[name] {
@@ -195,6 +211,8 @@ func (c config) check() error {
 		return fmt.Errorf("-pool: %q is neither %s nor %s", c.pool, poolRaised, poolDefault)
 	case c.lockers < 2:
 		return errors.New("-lockers: must be at least 2")
+	case slices.Contains(c.shards, 1):
+		return errors.New("-shards: must be at least 2, because one of them stalls")
 	case c.nodes < 1:
 		return errors.New("-nodes: must be at least 1")
 	}

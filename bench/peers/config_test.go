@@ -73,6 +73,10 @@ func TestBadFlagsAreNamed(t *testing.T) {
 		"-lockers 8":         "only with -waiting",
 		"-sections handover": "only with -waiting",
 
+		"-shards 3,1":           "at least 2",
+		"-shards 3 -nodes 3":    "not with -shards",
+		"-shards 3 -only floor": "-only",
+
 		"-every 0s":            "-every",
 		"-every 1s -callers 8": "not with -every",
 		"-every 1s -trials":    "not with -every",

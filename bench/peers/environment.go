@@ -33,7 +33,11 @@ func (b *bench) printEnvironment(ctx context.Context) error {
 		b.out.list(explainMaintenance()...)
 		return nil
 	}
-	b.out.list(fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", count(b.cfg.nodes, "redis-server"), server))
+	setup := count(b.cfg.nodes, "redis-server")
+	if len(b.cfg.shards) > 0 {
+		setup = "one Cluster without replicas"
+	}
+	b.out.list(fmt.Sprintf("nodes: %s (%s) on loopback, no persistence", setup, server))
 	b.out.list(b.explain()...)
 	given := mapped(b.contestants(), func(lib library) string { return lib.name + ": " + lib.given })
 	if !b.cfg.trials {
@@ -60,6 +64,9 @@ func (b *bench) explain() []string {
 			fmt.Sprintf("a row counts calls that fail or take longer than %v, unless it names something else",
 				patience),
 		}
+	}
+	if len(b.cfg.shards) > 0 {
+		return explainShards(b.cfg)
 	}
 	if len(b.cfg.paces) > 0 {
 		return explainPaced()

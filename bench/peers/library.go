@@ -97,8 +97,12 @@ func otherLibraries() []library {
 
 // libraries are the wanted ones, in turn.
 func (b *bench) libraries() []library {
+	all := libraries()
+	if len(b.cfg.shards) > 0 {
+		all = clusterLibraries()
+	}
 	var wanted []library
-	for _, lib := range libraries() {
+	for _, lib := range all {
 		if b.cfg.wants(lib.name) && (!b.cfg.waiting || lib.waits != "") {
 			wanted = append(wanted, lib)
 		}

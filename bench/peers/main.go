@@ -5,7 +5,7 @@
 // distance, and with -every one caller takes a lock only now and then. With -waiting several lockers want
 // the same key and wait for it. With -trials the nodes, the network and the process fail, and a table
 // shows who fails how often. With -maintenance a table shows what stalls, restarts and failovers cost a
-// busy service.
+// busy service. With -shards redlock and redsync work on Clusters of several sizes.
 //
 // The speed of a machine drifts by more than the differences of interest. So the libraries take
 // turns within every round. Three numbers are shown for each quantity: the median of the rounds,
@@ -80,6 +80,8 @@ func (b *bench) runWorkload(ctx context.Context) error {
 	switch {
 	case b.cfg.maintenance:
 		return b.runMaintenance(ctx)
+	case len(b.cfg.shards) > 0:
+		return b.runShards(ctx)
 	case b.cfg.trials:
 		return b.runTrials(ctx)
 	case b.cfg.waiting:

@@ -45,8 +45,14 @@ func TestEachPaceHasATable(t *testing.T) {
 // ran runs the command on three real servers and returns its output.
 func ran(t *testing.T, args string) string {
 	t.Helper()
+	return outputOf(t, "-nodes 3 "+args)
+}
+
+// outputOf runs the command with exactly these arguments.
+func outputOf(t *testing.T, args string) string {
+	t.Helper()
 	redistest.ForTest(t, 1) // skips where there is no server
-	cfg, err := parseFlags(strings.Fields("-nodes 3 "+args), os.Stderr)
+	cfg, err := parseFlags(strings.Fields(args), os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/go-redsync/redsync/v4"
-	redsyncredis "github.com/go-redsync/redsync/v4/redis"
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/redis/go-redis/v9"
 )
@@ -15,7 +15,7 @@ import (
 type redsyncSession struct {
 	rs      *redsync.Redsync
 	options []redsync.Option
-	clients []*redis.Client
+	clients []redis.UniversalClient
 }
 
 func openRedsync(_ context.Context, urls []string, poolSize int) (session, error) {
@@ -31,11 +31,21 @@ func newRedsyncSession(urls []string, poolSize int, options ...redsync.Option) (
 	if err != nil {
 		return nil, err
 	}
-	pools := make([]redsyncredis.Pool, len(clients))
-	for i, c := range clients {
-		pools[i] = goredis.NewPool(c)
+	return redsyncSessionOver(mapped(clients, func(c *redis.Client) redis.UniversalClient { return c }), options...), nil
+}
+
+// openRedsyncCluster takes one URL of a Cluster, in the form that redlock reads.
+func openRedsyncCluster(_ context.Context, urls []string, poolSize int) (session, error) {
+	opts, err := redis.ParseClusterURL(strings.Replace(urls[0], "+cluster", "", 1))
+	if err != nil {
+		return nil, err
 	}
-	return &redsyncSession{rs: redsync.New(pools...), options: options, clients: clients}, nil
+	opts.PoolSize = poolSize
+	return redsyncSessionOver([]redis.UniversalClient{redis.NewClusterClient(opts)}, redsync.WithExpiry(ttl)), nil
+}
+
+func redsyncSessionOver(clients []redis.UniversalClient, options ...redsync.Option) session {
+	return &redsyncSession{rs: redsync.New(mapped(clients, goredis.NewPool)...), options: options, clients: clients}
 }
 
 func (s *redsyncSession) acquire(ctx context.Context, key string) (held, error) {
@@ -55,7 +65,7 @@ func (s *redsyncSession) wait(ctx context.Context, key string) (held, error) {
 	return redsyncHeld{mutex}, nil
 }
 
-func (s *redsyncSession) close() error { return closeClients(s.clients) }
+func (s *redsyncSession) close() error { return forAll(s.clients, redis.UniversalClient.Close) }
 
 type redsyncHeld struct{ mutex *redsync.Mutex }
 

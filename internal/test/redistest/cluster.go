@@ -52,6 +52,12 @@ func ClusterForTest(tb testing.TB) *Cluster {
 	return startCluster(tb, nil, Primaries, 0)
 }
 
+// ShardedClusterForTest is ClusterForTest with the given number of primaries.
+func ShardedClusterForTest(tb testing.TB, primaries int) *Cluster {
+	tb.Helper()
+	return startCluster(tb, nil, primaries, 0)
+}
+
 // ReplicatedClusterForTest is ClusterForTest with a replica for each primary.
 func ReplicatedClusterForTest(tb testing.TB) *Cluster {
 	tb.Helper()

@@ -1,0 +1,25 @@
+package main
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/redlock-go/redlock/internal/test/redistest"
+)
+
+func TestBothLibrariesAreMeasuredOnACluster(t *testing.T) {
+	if !redistest.CanPause() {
+		t.Skip("servers cannot be paused on this system")
+	}
+	out := outputOf(t, "-shards 2 -callers 4 -d 100ms -rounds 1")
+	mustContain(t, out, "\n2 shards; 1 round", "cycles/s, 4 callers", "healthy p99", "a ClusterClient")
+	mustStandApart(t, out)
+	for _, name := range []string{nameRedlock, nameRedsync} {
+		if got := cellsOf(out, name); len(got) != 4 || slices.Contains(got, "none") {
+			t.Fatalf("%s lacks a figure: %q", name, got)
+		}
+	}
+	if got := cellsOf(out, nameRedsync); got[2] != "0.0 kB/s" || got[3] != "0" {
+		t.Errorf("redsync receives nothing while it holds a lock, and has no failure: %q", got)
+	}
+}
