@@ -31,6 +31,8 @@ func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 		c.WriteBulk("# Persistence\r\nloading:0\r\n")
 	case command == "INFO replication" && runID != "":
 		c.WriteBulk("# Replication\r\nrole:master\r\n")
+	case command == "INFO server replication" && runID != "":
+		c.WriteBulk(about(runID, uptime) + "# Replication\r\nrole:master\r\n")
 	case command == "INFO" && runID != "":
 		c.WriteBulk(about(runID, uptime) + "redis_version:7.0.15\r\nrole:master\r\n" +
 			"maxmemory_policy:noeviction\r\naof_enabled:1\r\n")

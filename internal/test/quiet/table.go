@@ -63,8 +63,8 @@ var table = map[string]Costs{
 	// are read every 30 s. go-redis reads them once a minute too, and adds a connection to its pool if that meets another
 	// command. It also leaves the deadlines of its connections set, which wakes the process twice after a pipeline.
 	"a Cluster's URL": {
-		Idle:       Cost{1, 55, 980, 1, 38},
-		Holding:    Cost{1, 393, 8_500, 1, 500},
-		OneASecond: Cost{1, 379, 35_600, 1, 200},
+		Idle:       Cost{1, 55, 2_060, 1, 38},
+		Holding:    Cost{1, 393, 19_800, 1, 500},
+		OneASecond: Cost{1, 379, 44_200, 1, 200},
 	},
 }

@@ -54,7 +54,7 @@ func (l *Link) runCheck(c *check) {
 	defer close(c.done)
 	up := l.topology.up()
 	c.err = allAgree(l.cluster.sender, len(up), func(i int) (bool, error) {
-		info, err := l.cluster.infoOf(l.life, up[i].route, runAndRole)
+		info, err := l.cluster.runAndRoleOf(l.life, up[i].route)
 		return err == nil && up[i].isStill(info.Text), err
 	})
 	s := &l.checks

@@ -42,6 +42,8 @@ type Cluster struct {
 	allowedKey  atomic.Pointer[string]   // the start of a key that the ACL allows, or nil; see [Cluster.noteAllowed]
 	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
 	reloads     reloader
+
+	takesOneSection atomic.Bool // a primary has not answered an INFO with two sections, as before Redis 7
 }
 
 // New returns a Cluster for the sender's client, which may turn out to lead to a single server. It sends nothing.

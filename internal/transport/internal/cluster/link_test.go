@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
@@ -169,8 +170,35 @@ func TestOnlyABusyLinkChecksEarly(t *testing.T) {
 				require.NoError(t, vote(ctx, link, 0))
 			}
 			c.sender.Wait()
-			want := slices.Repeat([]string{"INFO replication", "INFO server"}, 10*checksPerPeriod)
+			want := slices.Repeat([]string{"INFO server replication"}, 10*checksPerPeriod)
 			require.Equal(t, want, slices.DeleteFunc(shards[1].Commands(""), func(s string) bool { return !strings.HasPrefix(s, "INFO") }))
+		})
+	}
+}
+
+func TestAPrimaryThatTakesOneSectionAtATimeIsAskedTwice(t *testing.T) {
+	for _, refuses := range []bool{true, false} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			shards[1].Answer(func(peer *server.Peer, command string) bool {
+				switch {
+				case command != "INFO server replication":
+					return false
+				case refuses:
+					peer.WriteError("ERR syntax error")
+				default:
+					peer.WriteBulk("run_id:" + shards[1].RunID())
+				}
+				return true
+			})
+			link, err := c.Greet(t.Context(), t.Context())
+			require.NoError(t, err)
+			shards[1].Record()
+			for range 3 {
+				time.Sleep(c.cfg.CheckPeriod)
+				require.NoError(t, vote(t.Context(), link, 0))
+			}
+			require.Len(t, shards[1].Commands("INFO server replication"), 1)
+			require.Len(t, shards[1].Commands("INFO replication"), 3)
 		})
 	}
 }

@@ -33,11 +33,14 @@ type infoQuestion struct {
 }
 
 var (
-	// runAndRole asks for a fifth of the default sections' bytes. The run comes last, so that no reply has it without the role.
+	// runAndRole asks for a fifth of the default sections' bytes.
 	runAndRole = infoQuestion{
-		[][]any{wire.InfoReplication, wire.InfoServer},
+		[][]any{{"info", "server", "replication"}},
 		`return redis.call('INFO', 'replication') .. redis.call('INFO', 'server')`,
 	}
+
+	// runAndRoleApart takes two commands for that. The run comes last, so that no reply has it without the role.
+	runAndRoleApart = infoQuestion{[][]any{wire.InfoReplication, wire.InfoServer}, runAndRole.script}
 
 	// withCounts asks for the default sections, and for commandstats, from which package slotdate learns that keys have moved.
 	withCounts = infoQuestion{
@@ -46,6 +49,20 @@ var (
 return info .. (type(counts) == 'string' and counts or '')`,
 	}
 )
+
+// runAndRoleOf asks the primary of a key, with one command if it can, because some services bill by the request.
+func (c *Cluster) runAndRoleOf(ctx context.Context, key string) (wire.Value, error) {
+	if c.showsPrimaries() && !c.takesOneSection.Load() {
+		info, err := c.infoOf(ctx, key, runAndRole)
+		isRefused := info.Kind == wire.Failure && !wire.IsPassing(info.Err())
+		isPartial := err == nil && wire.InfoField(info.Text, "role") == ""
+		if !isRefused && !isPartial {
+			return info, err
+		}
+		c.takesOneSection.Store(true)
+	}
+	return c.infoOf(ctx, key, runAndRoleApart)
+}
 
 func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.Value, error) {
 	script := []any{"eval", q.script, 1, key}
