@@ -39,11 +39,12 @@ func TestAStalledShardDelaysNoOtherShard(t *testing.T) {
 					}
 				})
 				for i := range 4 { // late in a stall, enough calls for that shard to use up all pipelines
-					time.Sleep(time.Millisecond)
+					time.Sleep(time.Millisecond / 2) // calls at the same instant would share a pipeline
 					if left := time.Until(stallEnds); left > 0 && left < 30*time.Millisecond {
 						key := keyIn(0, -4*n-i)
 						c.acquire(key, key, n, func(a Answer) { assert.NoError(t, a.Err) })
 					}
+					time.Sleep(time.Millisecond / 2)
 				}
 			}
 		})
