@@ -49,13 +49,14 @@ type Lease struct {
 	fence      int64 // 0 without fencing
 	keepsToken bool  // the token was not generated for this lease, so other leases may have it at the same time
 	repeats    bool  // the caller has chosen the token, so later leases may have it too (value.go)
+	resumed    bool  // a former holder may have given the keys any TTL
 	reader     bool  // the lease shares its key with other readers (reader.go)
 	fenced     bool  // fencing is enabled, and the lease does not belong to a reader
 
 	stage   stage // guarded by mu, like all fields below
 	mu      sync.Mutex
 	until   clock.Instant
-	longest time.Duration // the longest TTL that the keys may have been given
+	longest time.Duration // the longest TTL that the keys were sent, or were found to have
 	on      []presence    // what is known about the token on each node, by node index
 	latest  *operation    // the latest round other than a release, while that round has open calls
 	renewal renewalState

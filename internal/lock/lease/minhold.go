@@ -121,9 +121,10 @@ func (l *Lease) endHold() {
 		if expiresByItself || !p.mayHold() {
 			continue
 		}
+		late := p.late || p.open > 0 || l.lossAtRelease != nil // after such a loss, the hold may outlast l.expiry
 		for _, key := range l.keys {
-			l.nodes.Node(i).Owe(node.Debt{Key: key, Token: l.token, Expires: l.expiry(), Late: true})
-			l.nodes.Node(i).Owe(node.Debt{Key: key, Token: l.holdToken(), Expires: l.expiry(), Late: true})
+			l.nodes.Node(i).Owe(node.Debt{Key: key, Token: l.token, Expires: l.expiry(), Late: late})
+			l.nodes.Node(i).Owe(node.Debt{Key: key, Token: l.holdToken(), Expires: l.expiry(), Late: late})
 		}
 	}
 }

@@ -131,7 +131,7 @@ func (l *Lease) newRenewal(ttl time.Duration) *extension {
 		ttl = min(ttl, max(l.table.cfg.MinTTL, wholeMillis(l.maxHoldEnd().Left(now))))
 	}
 	cmd, mode := renewCmd, wire.Extends
-	if ttl < l.longest {
+	if ttl < l.longest || l.resumed && ttl < l.table.cfg.MaxTTL {
 		cmd, mode = shortenCmd, wire.Resets
 	}
 	l.checkTime(now)
@@ -235,6 +235,9 @@ func (e *extension) Answer(c *node.Call, from node.Answer) {
 	if e.cmd.op == OpRenew && reply.Outcome == wire.Missing && l.forgot(i) {
 		// After a restart a missing key is not a refusal: the node is healed and asked again.
 		reply.vote, reply.err = round.Retry, errForgot
+	}
+	if l.resumed && reply.vote == round.Granted {
+		l.longest = max(l.longest, min(reply.Left, l.table.cfg.MaxTTL))
 	}
 	loss := e.noteLostTime(i, &reply)
 	if !e.record(i, &reply, listDuty{}) {

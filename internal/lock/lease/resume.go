@@ -22,7 +22,7 @@ type Takeover struct {
 //
 // The caller must call Begin after a success, and SwapBack after any failure.
 func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
-	l.longest = l.table.cfg.MaxTTL // the TTL of the former holder is unknown
+	l.resumed = true
 	if from.KeepToken {
 		l.keepToken(from.Token)
 	} else {

@@ -12,13 +12,12 @@ import (
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
-// The lock may have been given any ttl before, and nobody tells.
-func TestAReleaseOfAResumedLockIsOwedForTheLongestTTLThereIs(t *testing.T) {
+func TestAReleaseOfAResumedLockIsOwedForAsLongAsItsKeyHadLeft(t *testing.T) {
 	for name, c := range map[string]struct {
 		options []redlock.Option
 		until   time.Duration // for so long a node that was down gets the release
 	}{
-		"":           {nil, 366 * 24 * time.Hour},
+		"":           {nil, time.Hour},
 		"WithMaxTTL": {[]redlock.Option{redlock.WithMaxTTL(time.Hour)}, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {

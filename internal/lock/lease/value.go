@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -51,7 +52,7 @@ func (l *Lease) Adopt(token string) {
 	defer l.mu.Unlock()
 	l.keepToken(token)
 	l.table.hasCopies.Store(true)
-	l.longest = l.table.cfg.MaxTTL // the TTL of the holder is unknown
+	l.longest = max(l.ttl, time.Hour) // the holder's TTL is unknown, but the debts to a dead node must end
 	l.stage, l.until = held, l.start.Add(l.longest)
 	l.startTimer(l.start)
 }

@@ -25,9 +25,10 @@ type Debt struct {
 	courtesy bool          // it is sent once, and may get lost
 }
 
-// mayMatter reports whether the key may still have the token.
+// mayMatter reports whether the key may still have the token, or the hold has time left.
 func (d *Debt) mayMatter(now clock.Instant) bool {
-	return d.Late && !d.Intercepted || !d.Expires.Over(now)
+	mayBeSetLater := d.Hold == nil && (d.Late || d.again) && !d.Intercepted
+	return mayBeSetLater || !d.Expires.Over(now)
 }
 
 // Hold makes the command that stores a hold.
@@ -98,6 +99,18 @@ func (n *Node) Tell(args []any) { n.hint(Debt{Args: args}) }
 func (n *Node) hint(d Debt) {
 	d.Listed, d.courtesy = true, true
 	_ = n.Submit(newPayment(n, d), n.Clock())
+}
+
+// sweepDebts drops the expired debts, at most once a second. Payment drops them too, but not while the node is down.
+func (w *worker) sweepDebts(now clock.Instant) {
+	if now.Since(w.sweptAt) < time.Second {
+		return
+	}
+	w.sweptAt = now
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ledger.sweep(now)
+	w.holds.sweep(now)
 }
 
 // untilDebt returns the time until the next debt is due, or never. The caller holds n.mu.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -68,6 +69,12 @@ func appendBounded(debts []Debt, d Debt) []Debt {
 	return append(debts, d)
 }
 
+func (l *ledger) sweep(now clock.Instant) {
+	for _, list := range [...]*[]Debt{&l.owed, &l.repeats, &l.refused} {
+		*list = slices.DeleteFunc(*list, func(d Debt) bool { return !d.mayMatter(now) })
+	}
+}
+
 // nextDue returns the time until the next debt can be paid, if there is one.
 func (l *ledger) nextDue(now clock.Instant) (time.Duration, bool) {
 	next := never
@@ -126,7 +133,7 @@ func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {
 		for len(debts) > 0 && len(taken) < limit && (all || debts[0].due.Over(now)) {
 			d := debts[0]
 			debts[0], debts = Debt{}, debts[1:]
-			if d.again && !d.Intercepted || d.mayMatter(now) {
+			if d.mayMatter(now) {
 				taken = append(taken, d)
 			}
 		}

@@ -24,6 +24,7 @@ type worker struct {
 	dialAt    clock.Instant // without a connection: when to dial next …
 	connectBy time.Duration // … and when the node is down
 	besideAt  clock.Instant // with a connection: the earliest time to dial beside it
+	sweptAt   clock.Instant // see sweepDebts
 	exitBy    time.Duration // never until the worker has noticed Stop
 	lastDial  bool          // one more dial is allowed after Stop
 
@@ -222,12 +223,13 @@ func (w *worker) end() {
 	}
 }
 
-// look begins a turn of the worker: it reads the time, and notices Stop.
+// look begins a turn of the worker: it reads the time, notices Stop, and drops expired debts.
 func (w *worker) look() pulse.Moment {
 	now := w.Pulse.Moment()
 	if !w.stopped() && w.stopping.Load() {
 		w.exitBy, w.dialAt, w.lastDial = now.Pulse+2*w.Timeout, now.Clock, true
 	}
+	w.sweepDebts(now.Clock)
 	return now
 }
 
