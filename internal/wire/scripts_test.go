@@ -14,7 +14,7 @@ func TestEveryLuaFileIsPartOfAScript(t *testing.T) {
 	plain, err := os.ReadFile("../../scripts.lua")
 	require.NoError(t, err)
 	var loaded strings.Builder
-	for _, s := range MakeScripts(string(plain)).All() {
+	for _, s := range append(MakeScripts(string(plain)).All(), WriteProbe) {
 		loaded.WriteString(s.Body)
 	}
 	files, err := fs.Glob(luaFiles, "lua/*")

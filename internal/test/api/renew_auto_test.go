@@ -98,11 +98,11 @@ func TestAutoRenewRetriesWithJitterUntilUntil(t *testing.T) {
 		<-k.Done()
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 		time.Sleep(5 * time.Millisecond) // one may be on its way
-		tries := len(w.Nodes[0].Commands("EVALSHA"))
+		tries := len(w.Nodes[0].Commands(world.RenewScript.SHA))
 		require.Greater(t, tries, 8)
 		require.Less(t, tries, 100)
 		time.Sleep(time.Minute)
-		require.Len(t, w.Nodes[0].Commands("EVALSHA"), tries, "no renewal after the loss")
+		require.Len(t, w.Nodes[0].Commands(world.RenewScript.SHA), tries, "no renewal after the loss")
 	})
 }
 

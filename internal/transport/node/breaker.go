@@ -168,44 +168,6 @@ func probeDelay(failures int, random float64) time.Duration {
 	return delay/2 + time.Duration(random*float64(delay)/2)
 }
 
-// maxErrors is the number of errors in a row after which a node counts as refusing everything.
-const maxErrors = 3
-
-// countAnswer is countRefusal for the reply to a call. An error about its key says nothing of the server if that has
-// lately accepted another key.
-func (c *conn) countAnswer(call *Call, err error) {
-	now := c.arrival.Clock
-	isAnotherKey := call.Key != c.accepted || call.Key == AnyKey
-	switch {
-	case err == nil:
-		c.accepted, c.acceptedAt = call.Key, now
-	case wire.IsAboutKey(err) && isAnotherKey && now.Since(c.acceptedAt) < idlePeriod:
-		return
-	}
-	c.node.countRefusal(err)
-}
-
-// countRefusal notes whether the server answers every acquire and renewal with an error. err is that
-// of the latest reply to one of them, or nil.
-func (n *Node) countRefusal(err error) {
-	refused := n.refusals >= maxErrors
-	if n.refusals = min(n.refusals+1, maxErrors); err == nil {
-		n.refusals, n.leftReplica = 0, false
-	}
-	switch {
-	case refused && err == nil:
-		n.refusing.Store(nil)
-	case !refused && n.refusals == maxErrors:
-		why := wire.Explain(err)
-		n.refusing.Store(&why)
-		err = why
-		n.rouse()
-	default:
-		return
-	}
-	n.Hooks.Refusing(err)
-}
-
 // A node that is down may come back while this process is frozen; cloud platforms freeze a function between requests.
 // The first call after the freeze would arrive before any dial could finish, so the call waits for a dial instead of
 // failing with the old fault.

@@ -32,6 +32,7 @@ type conn struct {
 	left       error  // why the replies that still arrive do not count
 	accepted   string // the Key of the latest acquire or renewal that had no error
 	acceptedAt clock.Instant
+	probedAt   clock.Instant // see probeWrites
 
 	// These belong to the worker.
 	out         encoder
@@ -258,7 +259,7 @@ func (c *conn) hear(b *batch, v wire.Value) (last bool) {
 		switch {
 		case a.Err != nil:
 		case call.Class == Acquire || call.Class == Renew:
-			c.countAnswer(call, a.Reply.Err())
+			c.countAnswer(&requests[i], a.Reply.Err())
 		case !requests[i].cmd.Own():
 			if part, ok := wire.ReplyToRelease(v, i, len(requests)); ok {
 				a.Reply = part

@@ -138,6 +138,7 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	}
 	c.noteRole(&id, greeting)
 	c.known.Store(told) // so a replica is asked again before each call
+	c.probeWrites()
 }
 
 // LatestRunID returns the last run_id that a server has told, or "".

@@ -96,8 +96,10 @@ type Node struct {
 	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire is safe
 
 	// These belong to the reader of the connection.
-	refusals    int  // errors in a row in answer to acquires and renewals
-	leftReplica bool // since the last write, a new connection has been tried to get away from a replica
+	refusals    int   // errors in a row in answer to acquires and renewals
+	leftReplica bool  // since the last write, a new connection has been tried to get away from a replica
+	writeProbe  []any // for the latest command that was refused, or nil
+	refusedAt   clock.Instant
 
 	mu     sync.Mutex
 	queue  queue
@@ -112,7 +114,7 @@ type Node struct {
 // Open makes a node that dials and greets as a client with these settings would, and then writes and
 // reads the connection directly. It does nothing before Run.
 func Open(o Options, settings *redis.Options) *Node {
-	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe)
+	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe, wire.WriteProbe)
 	o.Dates = cmp.Or(o.Dates, new(slotdate.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
 	n.oldest.Store(int64(never))
