@@ -3,6 +3,7 @@ package redlock
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -32,7 +33,7 @@ import (
 func (l *Locker) TryAcquireAll(
 	ctx context.Context, keys []string, ttl time.Duration, opts ...AcquireOption,
 ) (*Lock, error) {
-	q, err := l.newRequest(keys, ttl, opts)
+	q, err := l.newRequest(slices.Clone(keys), ttl, opts)
 	if err != nil {
 		return nil, err
 	}

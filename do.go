@@ -17,7 +17,7 @@ import (
 //   - If the acquire fails, fn does not run, and the error is that of Acquire.
 //   - If the lock was lost before fn returned, the error is ErrLost and of no other class. It wraps
 //     fn's error too. That includes a loss that only the release finds, so fn's context may not have
-//     ended.
+//     ended. If fn returns ctx.Err(), the error also matches context.Canceled, so test for ErrLost first.
 //   - Otherwise it is fn's result, even if too few nodes confirm the release: Trace, Stats and the log
 //     report that, and the nodes get the release later. If fn returns the ErrNoQuorum of a Renew,
 //     Release or Inspect, that class is hidden, because it would say that fn did not run.
@@ -115,7 +115,8 @@ func outcome(lost, err error) error {
 //
 // It waits for the key in order of arrival, without a limit, and through outages; pass OnWait to
 // learn why it waits. Then it runs fn and renews the lock in the background. When fn returns, Lead
-// releases the lock, and the next process leads one round trip later.
+// releases the lock and returns too, and the next process leads one round trip later. So fn must
+// wait for the goroutines that it starts.
 //
 // The context of fn ends with the lock and with ctx. Then fn should return, because another process
 // may lead after a loss. Lead waits for fn, so one call never runs fn twice at the same time. After

@@ -1,6 +1,9 @@
 package redlock
 
-import "sync"
+import (
+	"strings"
+	"sync"
+)
 
 // Fence returns the fence of this lock. It is larger than the fence of every grant given before
 // this acquire began. With several keys, that includes earlier grants of any of them. The fence
@@ -40,6 +43,8 @@ func (g *FenceGuard) Admit(key string, fence int64) bool {
 	if g.largest == nil {
 		g.largest = make(map[string]int64)
 	}
-	g.largest[key] = fence
+	if fence > g.largest[key] {
+		g.largest[strings.Clone(key)] = fence // each assignment stores the key anew, and the caller may reuse its bytes
+	}
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/check"
@@ -102,6 +103,7 @@ func (l *Locker) InspectPermits(ctx context.Context, key string, n int) ([]*Stat
 	}
 	defer l.nodes.Leave()
 
+	key = strings.Clone(key) // the States keep it, and so does the queue of a slow node
 	start := l.nodes.Now()
 	permits, err := l.nodes.Inspect(ctx, wire.PermitNames(l.cfg.prefix+key, n), l.cfg.nodeTimeout, nil)
 	if err != nil {

@@ -19,6 +19,9 @@ import (
 // Locker acquires locks on a quorum of its nodes. It is safe for concurrent use. One Locker per
 // process and set of nodes is enough for any number of keys. The zero Locker has no nodes and
 // behaves like a closed one.
+//
+// A call copies the strings and slices that it keeps, so you may reuse their memory once it has returned. But Trace and
+// the hooks of a client may read the values of its ctx later, so do not pass a pooled one, such as a *gin.Context.
 type Locker struct {
 	cfg      config
 	nodes    *nodeset.Set
@@ -48,7 +51,7 @@ type Locker struct {
 // and uses it as described for New.
 //
 // WithTLS sets client certificates and roots. Open does not wait for connections. A node that is down
-// is retried in the background and is not an error.
+// is retried in the background and is not an error, so call Inspect if you want to test the connection.
 //
 // Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
 // same address. Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
@@ -151,9 +154,9 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 // that does is released, and the key of one that does not stays for its TTL. If the ctx of such a call
 // ended before Close, as in a normal shutdown, its lock stays held meanwhile, for a second at most.
 //
-// Close waits for all that. You may call it from a function of Trace; the limit is the same. With
-// clients given to New, a client may still be busy after that time. Then the error names its node.
-// Further calls do nothing.
+// Close waits for all that, and for the reports of lost locks. You may call it from a function of Trace;
+// the limit is the same. With clients given to New, a client may still be busy after that time. Then the
+// error names its node. Further calls do nothing.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (l *Locker) Close() error {
@@ -161,6 +164,7 @@ func (l *Locker) Close() error {
 		return nil
 	}
 	begin, timeout := time.Now(), l.cfg.nodeTimeout
+	defer l.observer.awaitReports(begin.Add(4 * timeout))
 	l.leases.Close(3 * timeout)
 	left := max(timeout, 4*timeout-time.Since(begin)) // a late timer must not take the workers' share
 	return l.nodes.Stop(min(left, 3*timeout))

@@ -22,6 +22,8 @@ type observer struct {
 	trace Trace
 	log   *slog.Logger // noLog if the Locker has none
 
+	reporting atomic.Int64 // goroutines of LockLost
+
 	waiting, waitTime                               atomic.Int64
 	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
 	released, unconfirmed, waited                   atomic.Uint64
@@ -130,12 +132,21 @@ func (o *observer) LockLost(ctx context.Context, key string, err error) {
 	if o.trace.Lost == nil && o.log == noLog {
 		return
 	}
+	o.reporting.Add(1)
 	go func() {
+		defer o.reporting.Add(-1)
 		o.log.Error("redlock: lock lost", "key", keyname.Shorten(key), "error", err)
 		if o.trace.Lost != nil {
 			o.trace.Lost(ctx, key, err)
 		}
 	}()
+}
+
+// awaitReports waits until all losses so far have been reported. It needs a limit, because a reporter may call Close.
+func (o *observer) awaitReports(limit time.Time) {
+	for o.reporting.Load() > 0 && time.Now().Before(limit) {
+		time.Sleep(min(time.Millisecond, time.Until(limit)))
+	}
 }
 
 // hooksOf returns what the Locker does about the events of a node.

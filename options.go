@@ -114,12 +114,18 @@ func WithWait(d time.Duration) Option { return func(c *config) { c.wait = d } }
 
 // WithKeyPrefix adds the prefix s to every key on the nodes. The default is none. Errors and
 // Lock.Key show keys without it.
-func WithKeyPrefix(s string) Option { return func(c *config) { c.prefix = s } }
+func WithKeyPrefix(s string) Option {
+	s = strings.Clone(s)
+	return func(c *config) { c.prefix = s }
+}
 
 // WithOwner names this process in the tokens, for people who look at the nodes. The default is
 // host:pid. The name proves nothing and need not be unique. It has 1 to 1,000 bytes, without spaces
 // and control characters.
-func WithOwner(s string) Option { return func(c *config) { c.owner = s } }
+func WithOwner(s string) Option {
+	s = strings.Clone(s)
+	return func(c *config) { c.owner = s }
+}
 
 // WithFencing gives every lock a fence (Lock.Fence): a number that grows with every grant of a key.
 // The guarded resource can then refuse writes with a smaller number, because they come from a

@@ -3,6 +3,7 @@ package redlock
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/lock/contend"
@@ -37,6 +38,8 @@ func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOpti
 	return q, err
 }
 
+// checkArguments makes a request, which takes over the slice keys. It replaces each key by a copy, because keys outlive
+// the call, and frameworks such as Fiber reuse the bytes of their strings.
 func (l *Locker) checkArguments(keys []string, ttl time.Duration, opts []AcquireOption) (request, error) {
 	if l.isZero() {
 		return request{}, errNoLocker
@@ -57,6 +60,9 @@ func (l *Locker) checkArguments(keys []string, ttl time.Duration, opts []Acquire
 	}
 	if err == nil {
 		err = keyname.CheckPermits(keys, l.cfg.prefix, a.permits)
+	}
+	for i, key := range keys {
+		keys[i] = strings.Clone(key)
 	}
 	return request{acquireConfig: a, keys: keys, ttl: ttl}, err
 }
@@ -183,6 +189,7 @@ func MaxHold(d time.Duration) AcquireOption {
 
 // MinHold keeps the key until d has passed since its acquire began, even if you call Release
 // earlier. So callers that arrive shortly after the work skip it too. For a scheduled job, use [Scheduled].
+// Work that has failed keeps its key too, so a queue's retry gets ErrHeld.
 //
 // Release ends the handle at once, as always. On the nodes the key stays for the rest of d, even if
 // that is longer than the TTL, and then goes to the next waiter. d is 1 ms to 366 days, and at most WithMaxTTL

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -26,8 +27,9 @@ import (
 // counted nor traced as released or lost.
 //
 // Until Resume, the keys are not renewed, nor restored after a restart, so the next holder may act only once its Resume
-// has succeeded. Without a Resume they expire with their TTL, even within MinHold. AutoRenew, MinHold and MaxHold end with
-// the handle, so give them to Resume again. Resume also says how to take over several keys, permits, readers and fences.
+// has succeeded. Without a Resume they expire with their TTL, even within MinHold, so the time until Resume must
+// be less than [Lock.Validity]. AutoRenew, MinHold and MaxHold end with the handle, so give them to Resume again. Resume
+// also says how to take over several keys, permits, readers and fences.
 func (k *Lock) Detach() string {
 	if k.isZero() || !k.lease.Detach() {
 		return ""
@@ -59,6 +61,8 @@ func (k *Lock) Detach() string {
 // key may live for ttl from now on. Without an error the lock was taken over, but it may have ended
 // already, for example by Close: its Err tells. If ctx or the nodes failed before the key had its
 // new TTL, it keeps a longer one until the next renewal or release.
+//
+// If a renewal of the new handle times out, it may still arrive, so its TTL can limit all later renewals.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (l *Locker) Resume(
@@ -95,6 +99,7 @@ func (l *Locker) Resume(
 	if err := ctx.Err(); err != nil {
 		return nil, l.requestError(&q, q.notResumed(err))
 	}
+	token = strings.Clone(token)
 	q.owner = cmp.Or(wire.OwnerOf(token), q.owner)
 	begin := l.nodes.Now()
 	contact := l.nodes.AwaitContact(ctx, guard.Request{}, begin, q.ttl)

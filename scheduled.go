@@ -11,6 +11,7 @@ import (
 )
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
+// That needs starts by the clock. Tickers and "@every" start at different times on each instance, so use Lead for those.
 //
 // minHold is as for [MinHold], and keeps an instance that starts late from repeating the job. Make it a third
 // longer than the difference between the instances' start times, and shorter than the interval between runs.

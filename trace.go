@@ -171,7 +171,7 @@ type Stats struct {
 	Lost        uint64        // locks that were lost
 	Released    uint64        // first calls of Release
 	Waited      uint64        // grants that had to wait
-	WaitTime    time.Duration // their total waiting time
+	WaitTime    time.Duration // their total waiting time; it wraps at 292 years, so use differences
 	Nodes       []NodeStats   // in the order of the nodes
 
 	ReleaseFailed uint64 // releases that too few nodes confirmed; they get them later

@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,7 +44,7 @@ func (l *Locker) Acquire(ctx context.Context, key string, ttl time.Duration, opt
 func (l *Locker) AcquireAll(
 	ctx context.Context, keys []string, ttl time.Duration, opts ...AcquireOption,
 ) (*Lock, error) {
-	q, err := l.newRequest(keys, ttl, opts)
+	q, err := l.newRequest(slices.Clone(keys), ttl, opts)
 	if err != nil {
 		return nil, err
 	}

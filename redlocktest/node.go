@@ -58,7 +58,10 @@ func (n *Node) Delay(d time.Duration) { n.node.Delay(d) }
 
 // Fail makes the node answer each command with an error, for instance "OOM command not allowed when
 // used memory > 'maxmemory'.". "" ends that.
-func (n *Node) Fail(text string) { n.node.Fail(func(string) string { return text }) }
+func (n *Node) Fail(text string) {
+	text = strings.Clone(text)
+	n.node.Fail(func(string) string { return text })
+}
 
 // Forget deletes all keys, as FLUSHALL or an eviction does. No locker can notice it as a restart.
 func (n *Node) Forget() { n.node.Server().FlushAll() }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +37,7 @@ type Elector struct {
 // a second. Use the key for nothing else: any holder of it, even a reader, is taken for the leader.
 // Close the Elector before the Locker.
 func NewElector(locker *redlock.Locker, key string, ttl time.Duration) *Elector {
+	key = strings.Clone(key)
 	e := &Elector{ttl: ttl, tried: make(chan struct{}), done: make(chan struct{})}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.markTried = sync.OnceFunc(func() { close(e.tried) })

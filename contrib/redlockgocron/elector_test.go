@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/borrow"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -125,5 +126,22 @@ func TestASlowTaskDoesNotDelayTheElectionAfterALoss(t *testing.T) {
 		time.Sleep(ttl)
 		require.Len(t, atEnd, 1)
 		require.NoError(t, <-atEnd)
+	})
+}
+
+func TestKeysMayBeOverwrittenOnceTheCallHasReturned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lender borrow.Lender
+		nodes := redlocktest.Nodes(t, 1)
+		jobs := NewLocker(nodes.Locker(), ttl, 0)
+		_, err := jobs.Lock(t.Context(), lender.String("report"))
+		require.NoError(t, err)
+		e := NewElector(nodes.Locker(), lender.String("scheduler"), ttl)
+		lender.Reuse()
+		require.NoError(t, e.IsLeader(t.Context()))
+		require.NotEmpty(t, nodes[0].Value("scheduler"))
+		require.NoError(t, e.Close())
+		_, err = jobs.Lock(context.Background(), "report")
+		require.ErrorContains(t, err, "several jobs have this name")
 	})
 }

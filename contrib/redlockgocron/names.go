@@ -3,6 +3,7 @@ package redlockgocron
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 )
 
@@ -33,6 +34,7 @@ func (n *names) add(job context.Context, name string) {
 	if id == nil || n.jobs[name][id] != nil {
 		return
 	}
+	name = strings.Clone(name)
 	if n.jobs[name] == nil {
 		n.jobs[name] = make(map[jobID]context.Context)
 	}

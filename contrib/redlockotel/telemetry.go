@@ -3,6 +3,7 @@ package redlockotel
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"go.opentelemetry.io/otel"
@@ -44,7 +45,27 @@ func WithMeterProvider(p metric.MeterProvider) Option { return func(t *Telemetry
 // WithAttributes adds attributes to all spans and metrics. If a process has several Lockers, give
 // each one of its own, "locker" for instance. Otherwise their gauges replace each other.
 func WithAttributes(attributes ...attribute.KeyValue) Option {
-	return func(t *Telemetry) { t.attributes = append(t.attributes, attributes...) }
+	own := make([]attribute.KeyValue, len(attributes))
+	for i, a := range attributes {
+		own[i] = cloneAttribute(a)
+	}
+	return func(t *Telemetry) { t.attributes = append(t.attributes, own...) }
+}
+
+// cloneAttribute copies the strings of an attribute, whose bytes the caller may reuse.
+func cloneAttribute(a attribute.KeyValue) attribute.KeyValue {
+	key := attribute.Key(strings.Clone(string(a.Key)))
+	switch a.Value.Type() {
+	case attribute.STRING:
+		return key.String(strings.Clone(a.Value.AsString()))
+	case attribute.STRINGSLICE:
+		values := a.Value.AsStringSlice()
+		for i, value := range values {
+			values[i] = strings.Clone(value)
+		}
+		return key.StringSlice(values)
+	}
+	return attribute.KeyValue{Key: key, Value: a.Value}
 }
 
 // WithRootSpans also makes spans for calls without a span in their ctx. Each begins a new trace.

@@ -23,6 +23,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/borrow"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -310,4 +311,19 @@ func TestEachStartOfAScheduledJobIsCountedOnceByItsOutcome(t *testing.T) {
 		require.Equal(t, map[string]int64{"result=acquired": 1, "result=held": 1, "result=missed": 1},
 			b.values(t, "redlock.scheduled"))
 	})
+}
+
+func TestAttributesMayBeOverwrittenOnceTheCallHasReturned(t *testing.T) {
+	attributes := func(text func(string) string) []attribute.KeyValue {
+		return []attribute.KeyValue{
+			attribute.String(text("locker"), text("orders")), attribute.Int(text("shard"), 1),
+			attribute.StringSlice("zones", []string{text("west")}),
+		}
+	}
+	var lender borrow.Lender
+	given := attributes(lender.String)
+	option := WithAttributes(given...)
+	lender.Reuse()
+	clear(given)
+	require.ElementsMatch(t, attributes(strings.Clone), newLab(t, option).attributes)
 }

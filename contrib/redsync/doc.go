@@ -45,6 +45,10 @@
 //     ctx, every Lock fails: put that value into the name. If a hook refuses a key, other keys are not affected,
 //     except that with your own value, an Unlock in the same pipeline may fail if the hook panics or blocks.
 //     docs/sentinel-cluster.md has the limits of hooks.
+//   - Pooled contexts: hooks may read the values of a ctx after the call has returned. So pass the request's own
+//     context, and not a *gin.Context or a *fasthttp.RequestCtx, which the framework reuses.
+//   - net.Pipe: no lock is granted over a connection without a buffer, such as that of miniredis's Dial. In
+//     testing/synctest, use the clients of package redlocktest.
 //   - Limits: the expiry is 10 ms to 366 days. A name must not be empty or end like a key of redlock's own,
 //     such as ":redlock-fence". A Ring of several servers and an address given twice are refused.
 //   - Goroutines: all Redsyncs over the same clients share a few, which end ten seconds after the last lock,

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -100,7 +101,7 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 		if err != nil {
 			return err
 		}
-		options = append(options, dropin.Value(value).(redlock.AcquireOption))
+		options = append(options, dropin.Value(strings.Clone(value)).(redlock.AcquireOption))
 	}
 	if tries < 1 {
 		return ErrFailed

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -75,7 +76,7 @@ func (r *Redsync) use(expiry time.Duration, f func(*redlock.Locker) error) error
 // NewMutex returns a mutex with that name.
 func (r *Redsync) NewMutex(name string, options ...Option) *Mutex {
 	m := &Mutex{
-		state: newState(r), name: name, expiry: 8 * time.Second, tries: 32, timeoutFactor: 0.05,
+		state: newState(r), name: strings.Clone(name), expiry: 8 * time.Second, tries: 32, timeoutFactor: 0.05,
 		delayFunc: func(int) time.Duration { return 50*time.Millisecond + rand.N(200*time.Millisecond) },
 	}
 	for _, o := range options {
@@ -124,6 +125,7 @@ func WithGenValueFunc(genValueFunc func() (string, error)) Option {
 
 // WithValue sets the value of a lock that another Mutex made, to extend or unlock it here.
 func WithValue(v string) Option {
+	v = strings.Clone(v)
 	return OptionFunc(func(m *Mutex) { m.holding = holding{value: v, mayRepeat: !dropin.IsToken(v)} })
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock/contrib/redsync"
 	"github.com/redlock-go/redlock/contrib/redsync/redis"
 	"github.com/redlock-go/redlock/contrib/redsync/redis/goredis/v9"
+	"github.com/redlock-go/redlock/internal/test/borrow"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -192,5 +193,19 @@ func TestManyTriesAreALongWait(t *testing.T) {
 		require.NoError(t, second.Lock())
 		require.InDelta(t, held, time.Since(begin), float64(time.Second))
 		require.Equal(t, redsync.ErrFailed, rs.NewMutex("others", redsync.WithTries(0)).Lock())
+	})
+}
+
+func TestNamesAndValuesMayBeOverwrittenOnceTheCallHasReturned(t *testing.T) {
+	inBubble(t, func(t *testing.T, _ redlocktest.Set, rs *redsync.Redsync) {
+		var lender borrow.Lender
+		locker := rs.NewMutex(lender.String("orders"), withOwnValue(lender.String("mine")))
+		require.NoError(t, locker.Lock())
+		unlocker := rs.NewMutex(lender.String("orders"), redsync.WithValue(lender.String("mine")))
+		lender.Reuse()
+		_, err := locker.Extend()
+		require.NoError(t, err)
+		_, err = unlocker.Unlock()
+		require.NoError(t, err)
 	})
 }

@@ -441,3 +441,18 @@ func TestCloseEndsRunningRenewalsAsLostAndWaitsForThem(t *testing.T) {
 		require.EqualValues(t, 50, lost.Load())
 	})
 }
+
+func TestCloseAwaitsTheReportsOfLossesWithinItsLimit(t *testing.T) {
+	for slowness, want := range map[time.Duration]time.Duration{
+		50 * time.Millisecond: 50 * time.Millisecond, time.Minute: 4 * world.DefaultNodeTimeout,
+	} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			l := w.Open(redlock.WithTrace(&redlock.Trace{Lost: func(context.Context, string, error) { time.Sleep(slowness) }}))
+			w.Hold(l, "orders", time.Minute)
+			begin := time.Now()
+			require.NoError(t, l.Close())
+			require.WithinRange(t, time.Now(), begin.Add(want), begin.Add(want+time.Millisecond))
+			time.Sleep(slowness)
+		})
+	}
+}

@@ -35,10 +35,13 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 	nodes := make([]Node, len(urls))
 	places := make([][]string, len(urls))
 	for i, raw := range urls {
+		if strings.TrimSpace(raw) == "" {
+			return nil, fmt.Errorf("redlock: urls[%d]: the address is empty; if it comes from a variable, set that", i)
+		}
 		if isHostAndPort(raw) {
 			raw = "redis://" + raw
 		}
-		n, err := parse(raw)
+		n, err := parse(strings.Clone(raw)) // the node keeps parts of it
 		if err != nil {
 			return nil, refusal(urls, i, err)
 		}

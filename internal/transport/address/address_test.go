@@ -16,6 +16,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/redlock-go/redlock/internal/test/borrow"
 )
 
 const closedPort = "127.0.0.1:1"
@@ -31,7 +33,7 @@ func requireNames(t *testing.T, err error, parts ...string) {
 func TestAURLThatCannotBeUsedIsNamedByItsPosition(t *testing.T) {
 	const form = "redis://[user:password@]host[:port][/database]"
 	for _, bad := range []string{
-		"", " ", "localhost", "http://h:6379", "unix:run", "unix://", "unix://u:p@/ss@/redis.sock",
+		"localhost", "http://h:6379", "unix:run", "unix://", "unix://u:p@/ss@/redis.sock",
 		"http://h", "redis:h:6379", "//h:6379", "redis://h:port", "redis://h:6379/zero",
 		"redis://h:6379/0/1", "redis://u:1#p@h", "redis://u:1?p=a@h", "redis://h:6379 ", " redis://h:6379",
 		"redis://h:6379\n", "redis://[::1", "redis://u:%zz@h",
@@ -401,4 +403,17 @@ func TestTheSettingsOfAClientAreThoseThatReachItsServer(t *testing.T) {
 			require.True(t, settings.Field(i).IsZero(), name)
 		}
 	}
+}
+
+func TestAnEmptyAddressIsCalledEmpty(t *testing.T) {
+	_, err := Parse([]string{"localhost:6379", " "}, time.Second)
+	require.ErrorContains(t, err, "urls[1]: the address is empty")
+}
+
+func TestAURLMayBeOverwrittenOnceItIsParsed(t *testing.T) {
+	var lender borrow.Lender
+	nodes, err := Parse([]string{lender.String("redis://localhost?client_name=orders")}, time.Second)
+	require.NoError(t, err)
+	lender.Reuse()
+	require.Equal(t, "orders", nodes[0].ClientName)
 }
