@@ -45,12 +45,17 @@ type State struct {
 	Readers []Reader
 
 	Nodes []NodeState // one per configured node, in their order
+
+	// Age is how long the holder has had the lock, to about a second. It counts from the attempt that won, or from the
+	// Resume that made the token. It compares the holder's clock with this one, so it is wrong by their difference, but
+	// never negative. It is 0 for tokens of older versions, for the hold of MinHold, for other values, and if Shared is set.
+	Age time.Duration
 }
 
 // Reader is one holder of a shared lock. Its fields are like those of State.
 type Reader struct {
 	Token, Owner string
-	TTL          time.Duration
+	TTL, Age     time.Duration
 }
 
 // NodeState is the answer of one node about a key. If the key is free there, Token, TTL and Err are
@@ -126,6 +131,7 @@ func (l *Locker) stateOf(key string, readings nodeset.Readings) *State {
 	s := &State{
 		Key: key, Held: holder.Holds, Token: holder.Token, Owner: wire.OwnerOf(holder.Token),
 		TTL: holder.Left, Fence: holder.Fence, Nodes: make([]NodeState, l.nodes.Len()),
+		Age: wire.AgeOf(holder.Token, l.cfg.wallClock()),
 	}
 	for i, r := range readings.ByNode {
 		s.Nodes[i] = NodeState{Node: l.nodes.Node(i).Name, Token: r.Token, TTL: r.Left, Err: r.Err}
@@ -145,7 +151,8 @@ func (l *Locker) readersOf(readings nodeset.Readings) (readers []Reader) {
 	slices.Sort(tokens)
 	for _, token := range slices.Compact(tokens) {
 		if r := readings.As(token).OnQuorum(l.nodes.Quorum); r.Token == token {
-			readers = append(readers, Reader{Token: token, Owner: wire.OwnerOf(token), TTL: r.Left})
+			age := wire.AgeOf(token, l.cfg.wallClock())
+			readers = append(readers, Reader{Token: token, Owner: wire.OwnerOf(token), TTL: r.Left, Age: age})
 		}
 	}
 	return readers

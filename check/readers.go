@@ -24,7 +24,7 @@ func (c *checkup) tryReader(key string) *readerTrial {
 	if c.settings.ShareScript.SHA == "" {
 		return r
 	}
-	r.share = wire.Share{Script: c.settings.ShareScript, Key: key, Token: wire.NewReaderToken("redlock-check")}
+	r.share = wire.Share{Script: c.settings.ShareScript, Key: key, Token: wire.ReaderToken(wire.NewToken("redlock-check"))}
 	r.gone = false
 	r.asked = []func() Answer{
 		c.put(r.share.AcquireArgs(probeTTL, wire.Listing{})...),

@@ -50,7 +50,7 @@ func TestRealServersAReaderInsideAReaderDoesNotWaitForAWriter(t *testing.T) {
 		assert.Zero(t, status, output)
 	}
 
-	status, output := under(t, nodes, "REDLOCK_TOKEN="+wire.NewReaderToken("ended"))("run -s db --", roletest.Program())
+	status, output := under(t, nodes, "REDLOCK_TOKEN="+wire.ReaderToken(wire.NewToken("ended")))("run -s db --", roletest.Program())
 	assert.Equal(t, cli.ExitHeld, status, "a reader that has ended lets nobody in: %s", output)
 }
 

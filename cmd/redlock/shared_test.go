@@ -35,7 +35,7 @@ func putReaders(t *testing.T, n int, server *miniredis.Miniredis) {
 	put(t, "db", wire.Readers, time.Hour, server)
 	for i := range n {
 		expiry := float64(time.Now().Add(time.Hour).UnixMilli())
-		_, err := server.ZAdd(wire.ReadersName("db"), expiry, wire.NewReaderToken(fmt.Sprintf("web%02d", i)))
+		_, err := server.ZAdd(wire.ReadersName("db"), expiry, wire.ReaderToken(wire.NewToken(fmt.Sprintf("web%02d", i))))
 		require.NoError(t, err)
 	}
 }

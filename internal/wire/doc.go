@@ -8,7 +8,7 @@
 //   - Replies: [ReadSet], [ReadAcquire], [ReadRenewal] and [ReadRelease] return the effect of a
 //     command.
 //   - Clusters: [Slot] places a key, and [Colocated] keeps its side keys beside it.
-//   - Values: [NewToken] makes a token, and [MakeScripts] the scripts.
+//   - Values: [NewDatedToken] makes a token, and [MakeScripts] the scripts.
 //
 // Side keys use the lock's key as a hash tag, so x and {x} share a fence and a waiting list. Scripts receive the list's
 // name outside KEYS, since a user without rights to it would otherwise be refused the whole release.

@@ -159,7 +159,7 @@ func checkReadersReply(t *rapid.T) {
 	for token, left := range want {
 		require.Equal(t, held(token, time.Duration(left)*time.Millisecond, 0), got.As(token))
 	}
-	require.Equal(t, Reading{Answered: true}, got.As(NewReaderToken("other")))
+	require.Equal(t, Reading{Answered: true}, got.As(ReaderToken(NewToken("other"))))
 }
 
 func TestListOfReadersIsReadWholeOrNotAtAll(t *testing.T) { rapid.Check(t, checkReadersReply) }

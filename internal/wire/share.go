@@ -18,10 +18,10 @@ const (
 // readerMark ends the token of a reader.
 const readerMark = ".shared"
 
-// NewReaderToken is NewToken for a reader.
-func NewReaderToken(owner string) string { return NewToken(owner) + readerMark }
+// ReaderToken turns a new token into that of a reader.
+func ReaderToken(token string) string { return token + readerMark }
 
-// IsReader reports whether a token was made by NewReaderToken.
+// IsReader reports whether a token was made by ReaderToken.
 func IsReader(token string) bool { return strings.HasSuffix(token, readerMark) && OwnerOf(token) != "" }
 
 // ReadersName returns the name of the set of a key's readers.

@@ -4,7 +4,9 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"strings"
+	"time"
 	"unicode"
 )
 
@@ -18,6 +20,35 @@ func NewToken(owner string) string {
 	token := append(make([]byte, 0, 128), owner...)
 	token = append(token, '/')
 	return string(base64.RawURLEncoding.AppendEncode(token, random[:]))
+}
+
+// A dated token has 11 random bytes and 4 of Unix seconds in base64url, and then datedMark. That is as long as the random
+// part of [NewToken], which never ends like this, because its last character holds only two bits.
+const (
+	datedRandom = 11
+	datedMark   = "_t"
+)
+
+// NewDatedToken returns a token for a lock. Two can be equal only within one owner and second, with a chance of 2⁻⁸⁸.
+func NewDatedToken(owner string, now time.Time) string {
+	var part [datedRandom + 4]byte
+	_, _ = rand.Read(part[:datedRandom])
+	binary.BigEndian.PutUint32(part[datedRandom:], uint32(now.Unix()))
+	token := append(make([]byte, 0, 128), owner...)
+	token = base64.RawURLEncoding.AppendEncode(append(token, '/'), part[:])
+	return string(append(token, datedMark...))
+}
+
+// AgeOf returns how long ago a dated token was made, and 0 for any other value. It returns at least 1 ms for a dated
+// token, even if its maker's clock is ahead.
+func AgeOf(token string, now time.Time) time.Duration {
+	text, isDated := strings.CutSuffix(strings.TrimSuffix(token, readerMark), datedMark)
+	if !isDated || OwnerOf(token) == "" || IsReleased(token) {
+		return 0
+	}
+	part, _ := base64.RawURLEncoding.DecodeString(text[strings.LastIndexByte(text, '/')+1:]) // OwnerOf has checked it
+	made := time.Unix(int64(binary.BigEndian.Uint32(part[datedRandom:])), 0)
+	return max(now.Sub(made), time.Millisecond)
 }
 
 // OwnerOf returns the owner in a token of this library, or "" for other values.

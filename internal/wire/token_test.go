@@ -2,6 +2,7 @@ package wire
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -42,4 +43,26 @@ func TestTheOwnerOfATokenOfThisLibrary(t *testing.T) {
 		require.Equal(t, owner, OwnerOf(token), token)
 	}
 	require.Equal(t, "me", OwnerOf(NewToken("me")))
+}
+
+func TestOnlyADatedTokenHasAnAge(t *testing.T) {
+	made := time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
+	token := NewDatedToken("a/b", made)
+	require.Len(t, token, len(NewToken("a/b")))
+	require.Equal(t, "a/b", OwnerOf(token))
+	require.NotEqual(t, token, NewDatedToken("a/b", made))
+	require.Equal(t, time.Hour, AgeOf(token, made.Add(time.Hour)))
+	require.Equal(t, time.Hour, AgeOf(ReaderToken(token), made.Add(time.Hour)))
+	require.Equal(t, time.Millisecond, AgeOf(token, made.Add(-time.Hour)), "the holder's clock is ahead")
+	require.Equal(t, time.Second, AgeOf("me/AAAAAAAAAAAAAAAAAAAB_t", time.Unix(2, 0)))
+	for _, other := range []string{"", "_t", "size_t", NewToken("me"), Readers, "me/releasedAAAAAAAAAAAA_t"} {
+		require.Zero(t, AgeOf(other, made), other)
+	}
+}
+
+func FuzzAgeOf(f *testing.F) {
+	f.Add("me/AAAAAAAAAAAAAAAAAAAB_t.shared")
+	f.Fuzz(func(t *testing.T, value string) {
+		require.GreaterOrEqual(t, AgeOf(value, time.Unix(0, 0)), time.Duration(0))
+	})
 }

@@ -105,11 +105,11 @@ type lifetime struct {
 func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, start clock.Instant) {
 	l.table, l.nodes = t, t.nodes
 	l.reader, l.fenced = terms.Shared, t.cfg.Fencing && !terms.Shared
+	token := wire.NewDatedToken(terms.Owner, t.cfg.WallClock())
 	if l.reader {
-		l.token = wire.NewReaderToken(terms.Owner)
-	} else {
-		l.token = wire.NewToken(terms.Owner)
+		token = wire.ReaderToken(token)
 	}
+	l.token = token
 	l.start = start
 	l.ttl, l.longest = terms.TTL, terms.TTL
 	l.minHold, l.maxHold = terms.MinHold, terms.MaxHold

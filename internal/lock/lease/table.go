@@ -25,7 +25,7 @@ type Config struct {
 
 	Fencing   bool
 	FenceLife time.Duration
-	WallClock func() time.Time // the time of day, which is used for fences and to notice a pause
+	WallClock func() time.Time // the time of day, which is used for fences and tokens, and to notice a pause
 
 	BackoffBase, BackoffMax time.Duration // the base and the maximum of the backoff after a failed renewal
 

@@ -286,7 +286,7 @@ func TestResumeWithKeepTokenRenewsAndReleasesOneReader(t *testing.T) {
 func TestWhatAReaderCannotHaveIsRefusedByName(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l, ctx := w.Open(), t.Context()
-		reader, keep := wire.NewReaderToken("me"), redlock.KeepToken()
+		reader, keep := wire.ReaderToken(wire.NewToken("me")), redlock.KeepToken()
 		requireNamed := func(name string) func(*redlock.Lock, error) {
 			return func(_ *redlock.Lock, err error) {
 				t.Helper()

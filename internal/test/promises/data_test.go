@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -44,6 +45,24 @@ func TestOldLocksAreRespectedAndResumed(t *testing.T) {
 		before.requireHeld("key")
 		now.do("release", "key")
 		before.do("acquire", "key")
+	})
+}
+
+func TestDatedTokensAreUnderstoodAndOlderOnesHaveNoAge(t *testing.T) {
+	forEach(t, released(t), func(t *testing.T, old version) {
+		n := startNodes(t)
+		before, now, config := n.peer(t, old, polling), n.peer(t, current, polling), n.config(t)
+		status := func(v version, key string) string {
+			n.awaitAll(t, key)
+			return v.output(t, "redlock", "status", "--config", config, "--json", key)
+		}
+		_, token := now.do("try", "dated")
+		require.Contains(t, status(current, "dated"), "age_ms")
+		require.Contains(t, status(old, "dated"), fmt.Sprintf(`"owner": %q`, path.Dir(token)))
+		before.requireHeld("dated")
+		before.do("resume", "dated", token)
+		_, token = before.do("try", "older")
+		require.Equal(t, strings.HasSuffix(token, "_t"), strings.Contains(status(current, "older"), "age_ms"))
 	})
 }
 

@@ -46,6 +46,9 @@ A key is held if a majority of the nodes has the same token. TTL is how long the
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that
 disagree are listed below the key; --all-nodes lists every node.
 
+AGE is how long the holder has had the lock, provided that its clock agrees with this one. With
+--json it is "age_ms". Locks of older versions and other programs have none.
+
 A job that has ended within its --min-hold shows as "ended, kept until" a local time, whether it
 has succeeded or failed. With --json it has "finished" and "kept_until", and "held" is still true,
 because the key is not free.

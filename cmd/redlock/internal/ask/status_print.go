@@ -28,7 +28,7 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 		}
 		_, _ = fmt.Fprintln(t, key+"\t"+rest)
 	}
-	line("KEY", "PERMIT", "HELD\tTTL\tNODES\tFENCE\tTOKEN")
+	line("KEY", "PERMIT", "HELD\tTTL\tNODES\tFENCE\tAGE\tTOKEN")
 	for _, v := range views {
 		line(cli.Printable(v.state.Key), strconv.Itoa(v.permit), v.row())
 	}
@@ -58,7 +58,11 @@ const maxReaders = 20
 func readersText(readers []redlock.Reader) string {
 	var b strings.Builder
 	for _, r := range readers[:min(len(readers), maxReaders)] {
-		fmt.Fprintf(&b, "  reader %s for %s, token %s\n", cli.Printable(r.Owner), ttlText(r.TTL), cli.Printable(r.Token))
+		times := ttlText(r.TTL)
+		if r.Age != 0 {
+			times += ", age " + ageText(r.Age)
+		}
+		fmt.Fprintf(&b, "  reader %s for %s, token %s\n", cli.Printable(r.Owner), times, cli.Printable(r.Token))
 	}
 	if len(readers) > maxReaders {
 		fmt.Fprintf(&b, "  and %d more; --json lists them all\n", len(readers)-maxReaders)
@@ -77,6 +81,7 @@ func (v view) row() string {
 		v.held(), v.ttl(),
 		orDash(v.state.Held, fmt.Sprintf("%d of %d", holders, len(v.state.Nodes))),
 		orDash(v.state.Fence != 0, strconv.FormatInt(v.state.Fence, 10)),
+		orDash(v.state.Age != 0, ageText(v.state.Age)),
 		orDash(v.state.Held, v.token()),
 	}, "\t")
 }
@@ -117,6 +122,8 @@ func ttlText(ttl time.Duration) string {
 	return fmt.Sprintf("%.1fs", ttl.Seconds())
 }
 
+func ageText(age time.Duration) string { return age.Truncate(time.Second).String() }
+
 // differs reports whether a node has something else to say than the key as a whole.
 func (v view) differs(n redlock.NodeState) bool {
 	return n.Err != nil || n.Token != v.state.Token
@@ -152,6 +159,7 @@ type keyJSON struct {
 	Token  string     `json:"token,omitempty"`
 	Owner  string     `json:"owner,omitempty"`
 	TTL    *int64     `json:"ttl_ms,omitempty"`
+	Age    int64      `json:"age_ms,omitempty"`
 	Fence  int64      `json:"fence,omitempty"`
 	Quorum int        `json:"quorum"` // so many nodes have to agree
 	Nodes  []nodeJSON `json:"nodes"`
@@ -170,6 +178,7 @@ type readerJSON struct {
 	Token string `json:"token"`
 	Owner string `json:"owner"`
 	TTL   int64  `json:"ttl_ms"`
+	Age   int64  `json:"age_ms,omitempty"`
 }
 
 // finishedJSON marks a key that only a minimum hold keeps.
@@ -190,6 +199,7 @@ type holderJSON struct {
 	Token  string `json:"token"`
 	Owner  string `json:"owner,omitempty"`
 	TTL    int64  `json:"ttl_ms"`
+	Age    int64  `json:"age_ms,omitempty"`
 	Fence  int64  `json:"fence,omitempty"`
 	finishedJSON
 }
@@ -224,7 +234,7 @@ func viewsJSON(views []permits) []keyJSON {
 			k.Held = &s.Held
 		}
 		if s.Held {
-			k.TTL = millis(s.TTL)
+			k.TTL, k.Age = millis(s.TTL), s.Age.Milliseconds()
 			k.finishedJSON = v.finishedJSON()
 		}
 		for _, n := range s.Nodes {
@@ -239,7 +249,9 @@ func holdersJSON(p permits) []holderJSON {
 	holders := []holderJSON{}
 	for _, v := range p {
 		if s := v.state; s.Held {
-			holders = append(holders, holderJSON{v.permit, s.Token, s.Owner, *millis(s.TTL), s.Fence, v.finishedJSON()})
+			holders = append(holders, holderJSON{
+				v.permit, s.Token, s.Owner, *millis(s.TTL), s.Age.Milliseconds(), s.Fence, v.finishedJSON(),
+			})
 		}
 	}
 	return holders
@@ -248,7 +260,7 @@ func holdersJSON(p permits) []holderJSON {
 func readersJSON(readers []redlock.Reader) []readerJSON {
 	list := make([]readerJSON, len(readers))
 	for i, r := range readers {
-		list[i] = readerJSON{r.Token, r.Owner, *millis(r.TTL)}
+		list[i] = readerJSON{r.Token, r.Owner, *millis(r.TTL), r.Age.Milliseconds()}
 	}
 	return list
 }

@@ -14,7 +14,7 @@ func FuzzQuotesComeOffOnlyWithATokenOfOurs(f *testing.F) {
 	}
 	pair := func(key, token string) [2]string { return [2]string{key, token} }
 	f.Fuzz(func(t *testing.T, key string) {
-		for _, token := range []string{wire.NewToken("o'brien"), wire.NewReaderToken("vm")} {
+		for _, token := range []string{wire.NewToken("o'brien"), wire.ReaderToken(wire.NewToken("vm"))} {
 			require.Equal(t, pair(key, token), pair(Unquoted(Quoted(key), Quoted(token))))
 			require.Equal(t, pair("typed", token), pair(Unquoted("typed", Quoted(token))))
 			require.Equal(t, pair(key, token), pair(Unquoted(key, token)))
