@@ -29,7 +29,7 @@ func (m memberCheck) vet(cmd redis.Cmder) error {
 	ids, known := serverIDs(cmd), m.members.Load()
 	isMember := func(id string) bool { return slices.Contains(*known, id) }
 	if !m.isInURL && known != nil && !slices.ContainsFunc(ids, isMember) {
-		cmd.SetErr(fmt.Errorf("%s does not belong to the cluster any more", m.addr))
+		cmd.SetErr(fmt.Errorf("%s does not belong to the cluster any more; if that was rebuilt, a host in its URL must answer", m.addr))
 	} else if len(ids) > 0 {
 		m.members.Store(&ids)
 	}

@@ -28,7 +28,7 @@
 //   - They name a replica. The Set keeps a primary that works, unless there was a failover. Otherwise it connects to
 //     the replica, where the node grants nothing and keeps dialing.
 //   - No Sentinel in the URL answers. Until one is back, the Set asks the other Sentinels that they had listed.
-//     It believes one only if that names the present primary, or has a peer whose ID the Set knows.
+//     It believes one only if that names the present primary, or has a peer that is in the URL or has a known ID.
 //   - None answers at all. Open connections go on, new ones are refused, and [Set.Err] tells why.
 //
 // # Rights and traffic

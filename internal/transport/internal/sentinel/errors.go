@@ -18,7 +18,10 @@ type setError struct{ text string }
 
 func (e *setError) Error() string { return e.text }
 
-var errNoAnswer = errors.New("no answer in time")
+var (
+	errNoAnswer = errors.New("no answer in time")
+	errStranger = errors.New("seems to belong to another set; if it does not, add it to the URL")
+)
 
 // Err returns why no Sentinel names the primary, or nil if one does or may still do so.
 func (s *Set) Err() error {
@@ -33,7 +36,10 @@ func (s *Set) Err() error {
 // outage returns an error that says why each configured Sentinel has failed. The caller holds s.mu.
 func (s *Set) outage() error {
 	var faults []wire.Fault
-	for _, m := range s.given {
+	for i, m := range s.members {
+		if i >= len(s.given) && m.err != errStranger {
+			continue
+		}
 		faults = append(faults, wire.Fault{Node: m.addr, Cause: cmp.Or(m.err, m.explain(context.DeadlineExceeded)).Error()})
 	}
 	return &setError{"no Sentinel names the primary: " + wire.TellFaults(faults)}

@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,7 @@ type fake struct {
 	discreet    bool          // it refuses SENTINEL SENTINELS
 	lookUp      time.Duration // of its name
 	set         string        // begins the IDs of its peers
+	site        string        // begins the hosts of its peers
 	questions   int
 	conns       []net.Conn
 	subscribers []net.Conn
@@ -109,7 +111,7 @@ func (w *world) setServer(host string, server Server) {
 
 func (w *world) dialSentinel(ctx context.Context, _, addr string) (net.Conn, error) {
 	w.mu.Lock()
-	f := w.sentinels[addr]
+	f := cmp.Or(w.sentinels[addr], &fake{down: true})
 	lookUp := f.lookUp
 	w.mu.Unlock()
 	httptrace.ContextClientTrace(ctx).DNSStart(httptrace.DNSStartInfo{Host: addr})
@@ -160,7 +162,7 @@ func (w *world) reply(f *fake, conn net.Conn, command string) (reply string, del
 		reply = fmt.Sprintf("*%d\r\n", len(w.sentinels)-1)
 		for addr, other := range w.sentinels {
 			if other != f {
-				reply += list("ip", strings.TrimSuffix(addr, ":1"), "port", "1", "runid", f.set+addr)
+				reply += list("ip", f.site+strings.TrimSuffix(addr, ":1"), "port", "1", "runid", f.set+addr)
 			}
 		}
 	case command == "[subscribe +switch-master]" && !f.deaf:

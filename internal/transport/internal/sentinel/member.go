@@ -2,7 +2,6 @@ package sentinel
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -39,6 +38,7 @@ type member struct {
 	answer           // the outcome of the latest question; Set.record replaces it
 	peers   []string // the addresses of the other Sentinels that this one knows
 	peerIDs []string // their IDs
+	remote  string   // where addr has last led
 }
 
 // answer is the outcome of asking a Sentinel for the primary. Until the first outcome, the fields named and err are both empty.
@@ -198,7 +198,7 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 		v.epoch, v.namedSince = epoch, namedSince(named, state.Val())
 	}
 	if err == nil && m.isStranger(named, others.Val()) {
-		return "", noView, errors.New("it belongs to another set")
+		return "", noView, errStranger
 	}
 	if err != nil || others.Err() != nil {
 		return named, v, err
@@ -214,6 +214,7 @@ func (m *member) askWithView(ctx context.Context, client *link) (string, view, e
 	}
 	m.set.mu.Lock()
 	defer m.set.mu.Unlock()
+	m.remote = client.conn.RemoteAddr().String()
 	if len(peers) > 0 { // a Sentinel that has just restarted may know no peers yet
 		m.peers, m.peerIDs = peers, ids
 	}
@@ -230,7 +231,10 @@ func (m *member) isStranger(named string, peers []map[string]string) bool {
 		return false
 	}
 	return !slices.ContainsFunc(peers, func(peer map[string]string) bool {
-		return slices.ContainsFunc(s.members, func(known *member) bool { return slices.Contains(known.peerIDs, peer["runid"]) })
+		addr := net.JoinHostPort(peer["ip"], peer["port"])
+		isPeer := func(given *member) bool { return given.addr == addr || given.remote == addr }
+		knowsPeer := func(known *member) bool { return slices.Contains(known.peerIDs, peer["runid"]) }
+		return slices.ContainsFunc(s.given, isPeer) || slices.ContainsFunc(s.members, knowsPeer)
 	})
 }
 

@@ -135,8 +135,10 @@ func (s *Set) refresh() (asked clock.Instant, wait time.Duration) {
 			m.askSoon()
 		}
 	}
-	if s.trustEnds.Over(now) {
+	if s.trustEnds.Over(s.asked) {
 		s.waitUntil = s.asked.Add(s.patience())
+	} else if s.trustEnds.Over(now) { // the limit keeps one slow Sentinel from delaying a busy connection
+		s.waitUntil = s.asked.Add(min(s.patience(), trustPeriod-askPeriod))
 	}
 	return s.asked, s.waitUntil.Left(now)
 }

@@ -1,6 +1,8 @@
 package sentinel
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -237,13 +239,32 @@ func TestAQuestionThatHasOnlyBegunDoesNotProlongTheTrustInOldAnswers(t *testing.
 }
 
 func TestSentinelsOfAnotherSetDoNotStandIn(t *testing.T) {
-	for set, isFollowed := range map[string]bool{"": true, "other": false} {
+	type peers struct{ set, site string }
+	for known, isFollowed := range map[peers]bool{{"", "moved"}: true, {"restarted", ""}: true, {"other", "other"}: false} {
 		inWorld(t, 1, allNameA, func(w *world) {
 			conn := w.connect("a")
-			w.change(func(f *fake) { f.names, f.set = "b", set }, 1, 2)
+			w.change(func(f *fake) { f.names, f.set, f.site = "b", known.set, known.site }, 1, 2)
 			w.change(crash, 0)
 			require.Equal(t, isFollowed, use(conn, 2*maxDissent) < 2*maxDissent)
-			require.Equal(t, isFollowed, w.Err() == nil)
+			require.Equal(t, !isFollowed, strings.Contains(fmt.Sprint(w.Err()), "another set"))
 		})
 	}
+}
+
+func TestOneSlowSentinelDoesNotDelayABusyConnection(t *testing.T) {
+	inWorld(t, 3, allNameA, func(w *world) {
+		w.cfg.Timeout = 2 * time.Second
+		conn := w.connect("a")
+		for range 100 { // until the wait for the first answers is over
+			time.Sleep(10 * time.Millisecond)
+			w.refresh()
+		}
+		w.change(func(f *fake) { f.delay = 450 * time.Millisecond }, 2)
+		for range 200 {
+			time.Sleep(10 * time.Millisecond)
+			took, err := roundTrip(conn)
+			require.NoError(t, err)
+			require.Less(t, took, 10*time.Millisecond)
+		}
+	})
 }
