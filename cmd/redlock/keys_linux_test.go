@@ -34,6 +34,9 @@ func TestAKeyAtTheTerminalStopsTheCallingScriptAfterTheRelease(t *testing.T) {
 		"suspended": {"bash", `set -m
 			redlock run --pass-nodes $KEY -- redlock run paused -- sh -c "trap 'exit 0' CONT; $JOB" </dev/null; fg`, ctrlZ, true},
 		"cleans-up":   {"bash", `redlock run $KEY -- sh -c "trap 'exit 1' INT; $JOB"`, ctrlC, false},
+		"ends-group":  {"bash", `redlock run $KEY -- sh -c "trap '' TERM; sleep 0.3; kill 0; $JOB"`, ctrlC, false},
+		"prompt":      {"bash", `redlock run $KEY -- sh -c "trap '' TSTP TTOU; trap 'exit 1' INT; $JOB"`, ctrlC, true},
+		"inherited":   {"bash", `trap '' TSTP TTOU; redlock run $KEY -- sh -c "trap 'exit 1' INT; $JOB"`, ctrlC, false},
 		"handles":     {"bash", `redlock run $KEY -- sh -c "trap 'exit 0' INT; $JOB"`, ctrlC, true},
 		"without-key": {"bash", `redlock run $KEY -- sh -c 'echo >$READY; kill -INT $$'`, "", true},
 		"timeout":     {"bash", `echo >$READY; redlock run $KEY -- timeout -s INT 0.3 sleep 60`, "", true},

@@ -29,6 +29,8 @@ type Child struct {
 	terminal *terminal
 	witness  *witness       // nil without a terminal
 	key      os.Signal      // see Key
+	prompts  bool           // the command is an interactive shell; only watch uses it
+	inherits bool           // the command was started with the signals ignored that would show that
 	pausing  bool           // we have passed on a Ctrl-Z, and the command has not stopped yet; only watch uses it
 	changes  chan os.Signal // SIGCHLD: the command has ended or was stopped
 	control  chan os.Signal // the signals of job control, sent to us
@@ -94,6 +96,7 @@ func (c *Child) run(cmd *exec.Cmd, started chan<- error) {
 	signal.Notify(c.changes, syscall.SIGCHLD)
 	defer signal.Stop(c.changes)
 
+	c.inherits = c.terminal.fd >= 0 && ignoresJobControl(os.Getpid())
 	err := c.start(cmd)
 
 	// Only now: a child inherits ignored signals, and Go does not undo it for these. From here on
@@ -184,13 +187,15 @@ func (c *Child) watch() {
 				_ = c.signalGroup(s.(syscall.Signal)) // if it stops, so do we, and then no process may run on
 			}
 		case <-c.changes:
+			// A key ends the witness, so this looks just after the key. A shell may reset its signals when it exits.
+			c.prompts = c.prompts || c.witness != nil && !c.inherits && ignoresJobControl(c.pgid)
 			switch status := c.look(); {
 			case status == unchanged:
 			case stopSignal(status) != 0:
 				c.stopped(stopSignal(status))
 			case status.Exited() || status.Signaled():
 				disown(c.pgid)
-				if key := c.witness.dismiss(); c.terminal.lent && !isTimeout(status) {
+				if key := c.witness.dismiss(); c.terminal.lent && !c.prompts && !isTimeout(status) {
 					c.key = key
 				}
 				if !c.hasEndedByItself() {

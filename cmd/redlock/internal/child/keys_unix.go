@@ -3,10 +3,12 @@
 package child
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -15,7 +17,7 @@ import (
 // that has called us misses them. The command's exit status does not show them either, because it may have a handler.
 
 // witnessScript waits for the end of its input, unless one of the two keys ends it with the number of the signal.
-const witnessScript = `trap 'exit 2' INT; trap 'exit 3' QUIT; trap '' HUP USR1 USR2; read -r line; exit 0`
+const witnessScript = `trap 'exit 2' INT; trap 'exit 3' QUIT; trap '' HUP TERM USR1 USR2; read -r line; exit 0`
 
 // witness is a process in the command's group that notices those keys. A nil witness notices nothing.
 type witness struct {
@@ -54,6 +56,17 @@ func (w *witness) dismiss() os.Signal {
 		}
 	}
 	return nil
+}
+
+// ignoresJobControl reports whether a process ignores TSTP and TTOU, as an interactive shell does. A key at its prompt only
+// drops a line. The result is false on systems without the /proc of Linux.
+func ignoresJobControl(pid int) bool {
+	const both = 1<<(syscall.SIGTSTP-1) | 1<<(syscall.SIGTTOU-1)
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "\nSigIgn:")
+	var ignored uint64
+	_, _ = fmt.Sscanf(rest, "%x", &ignored)
+	return ignored&both == both
 }
 
 // isTimeout reports whether the command has ended as timeout(1) does at its limit. With -s INT, that program signals its
