@@ -32,7 +32,7 @@ var (
 	ErrHeld error = &kind{"the key is held", ErrNotAcquired}
 
 	// ErrNoQuorum means that too many nodes failed or answered too late. The error names the nodes
-	// and their causes. It is an ErrNotAcquired, unless it comes from Renew, Release or Inspect.
+	// and their causes. It is an ErrNotAcquired, unless it comes from Renew, Inspect or a release.
 	ErrNoQuorum error = &kind{"no quorum", ErrNotAcquired}
 
 	// ErrLost means that the lock is no longer held, or may no longer be held. Its validity ran

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -151,11 +152,15 @@ func TestTheSearchForHoldersCopesWithRefusals(t *testing.T) {
 	} {
 		servers, i := embedded(t, 1)
 		put(t, wire.PermitName("job", 2), token, time.Hour, servers...)
-		servers[0].Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
-			if command == "MGET" {
+		servers[0].Server().SetPreHook(func(peer *server.Peer, command string, args ...string) bool {
+			refuses := slices.Contains(args, wire.PermitName("job", 1000))
+			if strings.Contains(refusal, "mget") {
+				refuses = command == "MGET"
+			}
+			if refuses {
 				peer.WriteError(refusal)
 			}
-			return command == "MGET"
+			return refuses
 		})
 		assert.Equal(t, status, i.patiently(t, "ttl job").status, refusal)
 	}

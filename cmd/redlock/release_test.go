@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func holders(key string, servers []*miniredis.Miniredis) (n int) {
@@ -180,4 +182,34 @@ func TestAReleaseByTheCommandWakesWhoWaits(t *testing.T) {
 	assert.Zero(t, i.run(t, "release", "job", "--token", lock.Token()).status)
 	require.NoError(t, <-got)
 	assert.ErrorIs(t, lock.Release(t.Context()), redlock.ErrLost)
+}
+
+func TestForceSparesAReaderThatHasComeSinceTheQuestion(t *testing.T) {
+	servers, i := embedded(t, 1)
+	i.read(t, "stuck", "1h")
+	var later string
+	a := &cli.App{Asks: true, Out: io.Discard, Err: t.Output(), Getenv: func(name string) string { return i.env[name] }}
+	a.In = answerFunc(func() string {
+		later = i.read(t, "later", "1h")
+		return "y\n"
+	})
+	assert.Zero(t, execute(a, []string{"release", "db", "--force", "--config", os.DevNull, "--node-timeout", "5s"}))
+	readers, err := servers[0].ZMembers(wire.ReadersName("db"))
+	require.NoError(t, err)
+	assert.Equal(t, []string{later}, readers)
+}
+
+func TestForceFreesReadersWithoutTheirRights(t *testing.T) {
+	for _, forbidden := range []string{"ZRANGE", "ZREMRANGEBYSCORE"} {
+		servers, i := embedded(t, 1)
+		i.read(t, "stuck", "1h")
+		servers[0].Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
+			if command == forbidden {
+				peer.WriteError("NOPERM no right to " + command)
+			}
+			return command == forbidden
+		})
+		assert.Contains(t, i.patiently(t, "release db --force --yes").out, "released db, held by ")
+		unlocked(t, "db", servers)
+	}
 }

@@ -116,8 +116,8 @@ func TestStatusListsTheReaders(t *testing.T) {
 	for _, line := range []string{"status", "status db"} {
 		got := i.patiently(t, line)
 		assert.Zero(t, got.status, got.err)
-		assert.Regexp(t, fmt.Sprintf(`^KEY .*\ndb +yes .* 3 of 3 +- +\(2 readers\)\n`+
-			`  reader web1 for \S+, token %s\n  reader web2 for \S+, token %s\n$`,
+		assert.Regexp(t, fmt.Sprintf(`^KEY .*\ndb +yes .* 3 of 3 +- +- +\(2 readers\)\n`+
+			`  reader web1 for \S+, age \d+s, token %s\n  reader web2 for \S+, age \d+s, token %s\n$`,
 			regexp.QuoteMeta(first), regexp.QuoteMeta(second)), got.out)
 	}
 	assert.Equal(t, "db\n:4\n", i.run(t, "__complete", "release", "").out)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const token = "web1:4711/AAAAAAAAAAAAAAAAAAAAAA"
@@ -24,13 +25,13 @@ func TestStatusTellsHeldFreeAndForeignKeys(t *testing.T) {
 	got := i.run(t, "status", "job", "free", "split", "list")
 	assert.Zero(t, got.status, got.err)
 	want := []string{
-		`KEY +HELD +TTL +NODES +FENCE +TOKEN`,
-		`job +yes +[3-6]\d\.\ds +3 of 3 +- +` + token,
-		`free +no +- +- +- +-`,
-		`split +no +- +- +- +-`,
+		`KEY +HELD +TTL +NODES +FENCE +AGE +TOKEN`,
+		`job +yes +[3-6]\d\.\ds +3 of 3 +- +- +` + token,
+		`free +no +- +- +- +- +-`,
+		`split +no +- +- +- +- +-`,
 		`  ` + servers[0].Addr() + `: holds one for \d+\.\ds`,
 		`  ` + servers[1].Addr() + `: holds two for none`,
-		`list +no +- +- +- +-`,
+		`list +no +- +- +- +- +-`,
 		`  ` + servers[2].Addr() + `: holds a list, not a lock`,
 	}
 	lines := strings.Split(strings.TrimSuffix(got.out, "\n"), "\n")
@@ -133,7 +134,7 @@ func TestTextsOfOthersCannotMoveTheCursor(t *testing.T) {
 	assert.NotContains(t, got.out, "\r")
 	assert.NotContains(t, got.out, "\x07")
 	assert.Contains(t, got.out, `"\x1b[2Jowned\r\n"`)
-	assert.Regexp(t, `other bytes +yes +\S+ +1 of 1 +- +"\\x9b2J\\xff"\n`, got.out)
+	assert.Regexp(t, `other bytes +yes +\S+ +1 of 1 +- +- +"\\x9b2J\\xff"\n`, got.out)
 	assert.NotContains(t, got.out, strings.Repeat("x", 81))
 }
 
@@ -169,4 +170,17 @@ func TestTTLPrintsWhatRedisCLIPrints(t *testing.T) {
 	got := i.run(t, "ttl", "job")
 	assert.Equal(t, cli.ExitNoQuorum, got.status)
 	assert.Empty(t, got.out)
+}
+
+func TestStatusShowsAnAgeWhereItIsKnown(t *testing.T) {
+	servers, i := embedded(t, 1)
+	put(t, "job", token, time.Minute, servers...)
+	assert.NotContains(t, i.patiently(t, "status --json job").out, "age_ms")
+	put(t, wire.PermitName("job", 1), wire.NewDatedToken("web2", time.Now().Add(-25*time.Hour)), time.Hour, servers...)
+	for _, line := range []string{"status", "status job"} {
+		assert.Regexp(t, ` 25h0m\d+s +web2/`, i.patiently(t, line).out)
+		assert.Regexp(t, `(?s)"age_ms": 900\d{5},.*"holders".*"age_ms": 900\d{5},`, i.patiently(t, line+" --json").out)
+	}
+	i.read(t, "web1", "1h")
+	assert.Regexp(t, `(?s)"readers": \[.*"age_ms"`, i.patiently(t, "status --json db").out)
 }

@@ -6,6 +6,9 @@ import (
 	"time"
 )
 
+// MaxListedReaders is how many readers lua/inspect.lua lists at most.
+const MaxListedReaders = 10_000
+
 // Reading is one node's answer about a key.
 type Reading struct {
 	Answered bool

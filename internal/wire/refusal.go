@@ -44,6 +44,9 @@ func DeniesKey(err error) bool {
 	return answers(err, "noperm") && strings.Contains(err.Error(), "permissions to access")
 }
 
+// CrossesSlots reports whether err says that the keys of a command lie in different slots.
+func CrossesSlots(err error) bool { return answers(err, "crossslot") }
+
 // WasDeniedUnrun reports whether the server has refused a command for its key before any part of it ran.
 func WasDeniedUnrun(err error) bool {
 	return DeniesKey(err) && !strings.Contains(err.Error(), "script")

@@ -148,6 +148,18 @@ func ReadRelease(v Value) Result {
 	return Result{}
 }
 
+// ReadDeletion reports whether a command with a single release has deleted its token. err is not nil if there is no reply.
+func ReadDeletion(v Value, err error) (bool, error) {
+	if part, ok := ReplyToRelease(v, 0, 1); ok {
+		v = part
+	}
+	outcome := ReadRelease(v).Outcome
+	if err == nil && outcome == Unknown {
+		err = Unexpected(v, "release")
+	}
+	return outcome == Done, err
+}
+
 // ReadReleases reads the reply to the release of one lock. It is a list if the lock has several
 // keys. The outcome is Done only if every key held the token.
 func ReadReleases(v Value, keys int) Result {

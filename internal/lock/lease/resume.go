@@ -88,13 +88,17 @@ func (l *Lease) releaseFormer() {
 	}
 }
 
-// endOthers ends the other handles of a token that l has replaced or is releasing. If the token belongs to a hold,
-// endOthers ends the hold too.
-func (l *Lease) endOthers(token, why string) {
-	for _, other := range l.table.handlesOf(token, l.keys) {
+// endOthers ends the other handles of a token that l has replaced or is releasing.
+func (l *Lease) endOthers(token, why string) { l.table.endHandles(l.keys, token, why, l) }
+
+// EndHandles ends the handles of a token under a stored key as lost. If the token belongs to a hold, it ends the hold.
+func (t *Table) EndHandles(key, token, why string) { t.endHandles([]any{key}, token, why, nil) }
+
+func (t *Table) endHandles(keys []any, token, why string, except *Lease) {
+	for _, other := range t.handlesOf(token, keys) {
 		// Resume takes over one key at a time, so two handles with the same token may have no key in common.
-		sharesKey := slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(l.keys, key) })
-		if other == l || !sharesKey {
+		sharesKey := slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(keys, key) })
+		if other == except || !sharesKey {
 			continue
 		}
 		other.mu.Lock()

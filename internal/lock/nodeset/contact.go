@@ -31,6 +31,17 @@ func (s *Set) AwaitContact(ctx context.Context, r guard.Request, begin clock.Ins
 	return Contact{deadline: by, connecting: s.awaitConnected(ctx, r, s.Quorum, by)}
 }
 
+// AwaitAllContacts waits for the first contact with a quorum, and gives the other nodes one more node timeout. Its result
+// has an error for each node that is still connecting then.
+func (s *Set) AwaitAllContacts(ctx context.Context) (silent []error) {
+	s.awaitConnected(ctx, guard.Request{}, s.Quorum, s.Deadline(s.Now(), askTimeouts*s.Timeout()))
+	silent = make([]error, s.Len())
+	for _, i := range s.awaitConnected(ctx, guard.Request{}, s.Len(), s.Deadline(s.Now(), s.Timeout())) {
+		silent[i] = TimeoutError(s.Timeout())
+	}
+	return silent
+}
+
 // awaitConnected waits until the given number of nodes (enough) can vote, a quorum is out of reach, or the
 // deadline has passed. It returns the nodes that are still connecting. A node that is too young to vote counts neither
 // as a voter nor as down, because its vote depends on the age of the other nodes.

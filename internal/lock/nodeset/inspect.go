@@ -103,7 +103,8 @@ func (s *Set) inspect(
 		all[k].ByNode = slices.Repeat([]wire.Reading{{Err: TimeoutError(timeout)}}, len(s.nodes))
 	}
 	q := questions[wire.Reading]{
-		commands: commands, timeout: timeout, endsWithShutdown: enough != nil, read: wire.ReadInspection,
+		count: len(commands), command: func(k, _ int) []any { return commands[k] },
+		timeout: timeout, endsWithShutdown: enough != nil, read: wire.ReadInspection,
 		record: func(k, node int, reading wire.Reading) bool {
 			all[k].ByNode[node] = reading
 			return enough != nil && enough(all, k)
@@ -115,9 +116,11 @@ func (s *Set) inspect(
 	return all, nil
 }
 
-// questions holds read-only commands, each of which is sent to all nodes.
+// questions holds commands that may safely run twice, each of which is sent to all nodes.
 type questions[T any] struct {
-	commands         [][]any
+	count            int
+	command          func(i, node int) []any
+	silent           []error // see [Ask]; may be nil
 	timeout          time.Duration
 	endsWithShutdown bool
 	read             func(reply wire.Value, err error) T             // parses a reply, on the node's goroutine
@@ -131,10 +134,14 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 		command, node int
 		answer        T
 	}
-	arrivals := make(chan arrival, len(q.commands)*len(s.nodes))
-	for c, args := range q.commands {
+	arrivals := make(chan arrival, q.count*len(s.nodes))
+	for c := range q.count {
 		for i, n := range s.nodes {
-			n.query(args, s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
+			if q.silent != nil && q.silent[i] != nil {
+				arrivals <- arrival{c, i, q.read(wire.Value{}, q.silent[i])}
+				continue
+			}
+			n.query(q.command(c, i), s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
 				arrivals <- arrival{c, i, q.read(reply, err)}
 			})
 		}

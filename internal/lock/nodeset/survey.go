@@ -38,8 +38,9 @@ func (s *Set) Survey(
 	}
 	v := &Survey{Holders: make([][]wire.Holder, len(s.nodes)), Errs: make([]error, len(s.nodes))}
 	stopped := false
+	args := wire.SurveyArgs(s.cfg.Scripts.Survey, keys)
 	q := questions[answer]{
-		commands: [][]any{wire.SurveyArgs(s.cfg.Scripts.Survey, keys)}, timeout: timeout, endsWithShutdown: true,
+		count: 1, command: func(int, int) []any { return args }, timeout: timeout, endsWithShutdown: true,
 		read: func(reply wire.Value, err error) (a answer) {
 			if err != nil {
 				return answer{err: err}

@@ -82,6 +82,11 @@ var borrowers = map[string]borrower{
 		require.NoError(w.T, err)
 		return func() string { return state.Key }
 	},
+	"ForceRelease": func(w *world.World, lend func(string) string) func() string {
+		w.Nodes[0].Stop()
+		_, err := w.Open().ForceRelease(w.T.Context(), lend("orders"), nil)
+		return err.Error
+	},
 	"QuorumError": func(w *world.World, lend func(string) string) func() string {
 		w.Hold(w.Open(), "orders", time.Minute)
 		_, err := w.Open().TryAcquire(w.T.Context(), lend("orders"), time.Minute)

@@ -45,7 +45,9 @@ func TestInspectShowsTheHolderAndWhatEachNodeHolds(t *testing.T) {
 				want.Nodes = append(want.Nodes,
 					redlock.NodeState{Node: f.Addr, Token: k.Token(), TTL: 8500 * time.Millisecond})
 			}
-			require.Equal(t, want, inspected(w, l, "orders"))
+			got := inspected(w, l, "orders")
+			want.Age = time.Since(begin.Truncate(time.Second))
+			require.Equal(t, want, got)
 
 			time.Sleep(time.Until(begin.Add(9999 * time.Millisecond)))
 			require.Equal(t, time.Millisecond, inspected(w, l, "orders").TTL)

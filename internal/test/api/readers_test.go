@@ -252,9 +252,11 @@ func TestInspectListsTheReadersOnAQuorum(t *testing.T) {
 		require.Equal(t, 59*time.Second, state.TTL.Round(time.Second))
 		for i := range state.Readers {
 			state.Readers[i].TTL = state.Readers[i].TTL.Round(time.Second)
+			state.Readers[i].Age = state.Readers[i].Age.Round(time.Second)
 		}
 		require.Equal(t, []redlock.Reader{
-			{Token: ann.Token(), Owner: "ann", TTL: 59 * time.Second}, {Token: bob.Token(), Owner: "bob", TTL: 9 * time.Second},
+			{Token: ann.Token(), Owner: "ann", TTL: 59 * time.Second, Age: time.Second},
+			{Token: bob.Token(), Owner: "bob", TTL: 9 * time.Second, Age: time.Second},
 		}, state.Readers)
 		require.Equal(t, "ann", ann.Owner())
 

@@ -56,13 +56,18 @@ func reserved(keys []string, i int, suffix string) error {
 		argument(keys, i), Quote(keys[i]), suffix)
 }
 
-// CheckPermits refuses more permits than fit into one command, because the gate may be sent all of them.
-func CheckPermits(keys []string, prefix string, permits int) error {
+// MostPermits returns how many permits fit into one command, because the gate may be sent all of them.
+func MostPermits(keys []string, prefix string) int {
 	all := 0
 	for _, key := range keys {
 		all += len(prefix) + len(key)
 	}
-	if most := min(maxPermits/len(keys), maxAllBytes/all); permits < 1 || permits > most {
+	return min(maxPermits/len(keys), maxAllBytes/all)
+}
+
+// CheckPermits refuses a number of permits that is out of range.
+func CheckPermits(keys []string, prefix string, permits int) error {
+	if most := MostPermits(keys, prefix); permits < 1 || permits > most {
 		return fmt.Errorf("redlock: Permits: %d is outside 1 … %s", permits, Grouped(most))
 	}
 	return nil

@@ -126,6 +126,17 @@ func doubt(state *redlock.State) error {
 
 func isSilent(n redlock.NodeState) bool { return n.Err != nil && n.TTL == 0 }
 
+// silentIn returns for each node why it has not answered, or nil.
+func silentIn(state *redlock.State) []error {
+	silent := make([]error, len(state.Nodes))
+	for i, n := range state.Nodes {
+		if isSilent(n) {
+			silent[i] = n.Err
+		}
+	}
+	return silent
+}
+
 // ours matches the tokens of this library: owner/random.
 var ours = regexp.MustCompile(`/[A-Za-z0-9_-]{22}$`)
 

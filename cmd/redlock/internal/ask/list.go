@@ -1,6 +1,7 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -23,25 +24,65 @@ const (
 	scanStep    = 2_000
 )
 
-// listKeys returns the keys that begin with start and have one of our tokens on any node, each with a
-// number of permits that includes all in use. With cut, some may be missing. More than half of the
-// nodes must answer.
+// listing is what a node has.
+type listing struct {
+	node string
+	keys map[string]int
+	cut  bool
+	err  error
+}
+
+// listKeys returns the keys that begin with start and have one of our tokens, each with a number of permits that includes
+// all in use. With cut, some may be missing. It waits only for a quorum of the nodes, because every held lock is on one of those.
 func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[string]int, cut bool, err error) {
 	nodes, err := s.ClientOptions()
 	if err != nil {
 		return nil, false, err
 	}
-	return search(ctx, nodes, func(_ int, c redis.UniversalClient) (map[string]int, bool, error) {
-		keys, cut, err := scanPrimaries(ctx, c, s.Prefix, start)
-		err = wire.Redact(err)
-		if redis.HasErrorPrefix(err, "NOPERM") || redis.HasErrorPrefix(err, "ERR unknown command") {
-			// Locks do without SCAN, so the usual advice would be wrong.
-			err = fmt.Errorf("%w; give the keys to redlock status", err)
-		} else if err != nil {
-			err = wire.Explain(err)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the other scans
+	listings := make(chan listing, len(nodes))
+	for _, n := range nodes {
+		go func() { listings <- listNode(ctx, n, s.Prefix, start) }()
+	}
+	keys = make(map[string]int)
+	var failed []wire.Fault
+	for heard := 1; heard <= len(nodes); heard++ {
+		found := <-listings
+		if found.err != nil {
+			failed = append(failed, wire.Fault{Node: found.node, Cause: found.err.Error()})
+			continue
 		}
-		return keys, cut, err
-	})
+		cut = cut || found.cut
+		for key, n := range found.keys {
+			keys[key] = max(keys[key], n)
+		}
+		if heard-len(failed) > len(nodes)/2 {
+			return keys, cut, nil
+		}
+	}
+	return nil, false, cmp.Or(ctx.Err(), tooFewListed(failed))
+}
+
+func tooFewListed(failed []wire.Fault) error {
+	slices.SortFunc(failed, func(a, b wire.Fault) int { return strings.Compare(a.Node, b.Node) })
+	return cli.Exit(cli.ExitNoQuorum, fmt.Errorf("too few nodes listed their keys: %s", wire.TellFaults(failed)))
+}
+
+// listNode scans a node with a client of its own, because a scan may take far longer than the node timeout.
+func listNode(ctx context.Context, n address.Node, prefix, start string) listing {
+	c := n.NewClient()
+	defer func() { _ = c.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // ctx alone does not end a read
+	keys, cut, err := scanPrimaries(ctx, c, prefix, start)
+	err = wire.Redact(err)
+	if redis.HasErrorPrefix(err, "NOPERM") || redis.HasErrorPrefix(err, "ERR unknown command") {
+		// Locks do without SCAN, so the usual advice would be wrong.
+		err = fmt.Errorf("%w; give the keys to redlock status", err)
+	} else if err != nil {
+		err = wire.Explain(err)
+	}
+	return listing{n.Addr, keys, cut, err}
 }
 
 // scanPrimaries is listKeys for one node, which may be a Cluster.
@@ -65,54 +106,4 @@ func scanPrimaries(
 		err = scan(ctx, c.(*redis.Client))
 	}
 	return keys, cut, err
-}
-
-// storedName returns the name under which a node has a permit or the waiting list of a key.
-func storedName(n address.Node, key, name string) string {
-	if n.IsCluster() {
-		return wire.ColocatedName(key, name)
-	}
-	return name
-}
-
-// search calls find for all nodes at the same time, each with a client of its own, and merges the results. More
-// than half of the calls must succeed.
-func search[K comparable](
-	ctx context.Context, nodes []address.Node,
-	find func(node int, c redis.UniversalClient) (keys map[K]int, cut bool, err error),
-) (keys map[K]int, cut bool, err error) {
-	var (
-		group  sync.WaitGroup
-		mu     sync.Mutex
-		failed []wire.Fault
-	)
-	keys = make(map[K]int)
-	for node, n := range nodes {
-		group.Go(func() {
-			c := n.NewClient()
-			defer func() { _ = c.Close() }()
-			defer context.AfterFunc(ctx, func() { _ = c.Close() })() // ctx alone does not end a read
-			found, partial, err := find(node, c)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed = append(failed, wire.Fault{Node: n.Addr, Cause: err.Error()})
-				return
-			}
-			cut = cut || partial
-			for key, n := range found {
-				keys[key] = max(keys[key], n)
-			}
-		})
-	}
-	group.Wait()
-	if err := ctx.Err(); err != nil {
-		return nil, false, err
-	}
-	if reached, quorum := len(nodes)-len(failed), len(nodes)/2+1; reached < quorum {
-		slices.SortFunc(failed, func(a, b wire.Fault) int { return strings.Compare(a.Node, b.Node) })
-		return nil, false, cli.Exit(cli.ExitNoQuorum, fmt.Errorf(
-			"too few nodes listed their keys: %s", wire.TellFaults(failed)))
-	}
-	return keys, cut, nil
 }

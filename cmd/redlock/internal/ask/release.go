@@ -37,7 +37,8 @@ func ReleaseCommand(a *cli.App) *cobra.Command {
 		Long: `With --token, the lock is released if this token holds it. With --force, the key is released
 whoever holds it, also on nodes that disagree. The holder may still be at work: it notices the
 loss only at its next renewal, and until then somebody else may work too. --force asks for
-confirmation; where nobody can answer, add --yes.
+confirmation; where nobody can answer, add --yes. It also frees the locks of other libraries, and
+cannot tell those from data, so it deletes any string that is stored under KEY.
 
 If the key has several holders (--holders) or readers (--shared), --token releases one of them and
 --force all of them.
@@ -77,7 +78,10 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 	}
 	if !r.force {
 		lock, err := resume(ctx, s, l, r.key, r.token, r.ttl)
-		return r.releaseAdopted(ctx, holding{token: r.token}, lock, err)
+		if err == nil {
+			err = lock.Release(ctx)
+		}
+		return r.report(holding{token: r.token}, err)
 	}
 	found, err := findPermits(ctx, s, l, r.key)
 	switch {
@@ -91,11 +95,40 @@ func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker
 	if err := r.confirm(ctx, found); err != nil {
 		return err
 	}
-	var failed []error
+	return r.releaseConfirmed(ctx, l, found)
+}
+
+// releaseConfirmed releases the holders that were found. If one has gone meanwhile, it releases the others.
+func (r *release) releaseConfirmed(ctx context.Context, l *redlock.Locker, found permits) error {
+	var confirmed []holding
 	for _, v := range found {
-		for _, h := range holdings(v.state) { // if one has gone meanwhile, the others are released
-			failed = append(failed, r.releaseHolding(ctx, s, l, h, v.permit))
+		confirmed = append(confirmed, holdings(v.state)...)
+	}
+	released := make(map[string]bool)
+	only := func(token string) bool {
+		i := slices.IndexFunc(confirmed, func(h holding) bool { return h.includes(token) })
+		if i >= 0 {
+			released[confirmed[i].token] = true
 		}
+		return i >= 0
+	}
+	_, err := l.ForceRelease(ctx, r.key, only)
+	if err != nil && found[0].state.Shared { // a user without the rights of readers can still delete their marker
+		if marker, _ := l.Resume(ctx, r.key, wire.Readers, r.ttl, redlock.KeepToken()); marker.Release(ctx) == nil {
+			released[wire.Readers] = true
+			_, err = l.ForceRelease(ctx, r.key, only)
+		}
+	}
+	if err != nil {
+		return cli.Refused(err)
+	}
+	var failed []error
+	for _, h := range confirmed {
+		var gone error
+		if !released[h.token] {
+			gone = redlock.ErrLost
+		}
+		failed = append(failed, r.report(h, gone))
 	}
 	return errors.Join(failed...)
 }
@@ -115,6 +148,14 @@ func (h holding) String() string {
 	return "with " + cli.Printable(h.token)
 }
 
+// includes reports whether a token is that of h, or of one of its readers. If none were listed, any reader counts.
+func (h holding) includes(token string) bool {
+	if h.token == wire.Readers && wire.IsReader(token) {
+		return h.readers == nil || slices.ContainsFunc(h.readers, func(r redlock.Reader) bool { return r.Token == token })
+	}
+	return token == h.token
+}
+
 // holdings returns the tokens on the nodes, in the order of the nodes.
 func holdings(state *redlock.State) (found []holding) {
 	for i, n := range state.Nodes {
@@ -131,30 +172,8 @@ func holdings(state *redlock.State) (found []holding) {
 	return found
 }
 
-// releaseHolding releases a token from its nodes. If they are no quorum of all nodes, it uses a
-// Locker on them alone: the library adopts a lock only from a quorum of its nodes.
-func (r *release) releaseHolding(ctx context.Context, s cli.Settings, l *redlock.Locker, h holding, permit int) error {
-	if all := s.Nodes; len(h.nodes) <= len(all)/2 {
-		s.Nodes = nil
-		for _, i := range h.nodes {
-			s.Nodes = append(s.Nodes, all[i])
-		}
-		few, err := s.Open()
-		if err != nil {
-			return err
-		}
-		defer func() { _ = few.Close() }()
-		l = few
-	}
-	lock, err := l.Resume(ctx, r.key, h.token, r.ttl, redlock.KeepToken(), redlock.Permits(permit+1))
-	return r.releaseAdopted(ctx, h, lock, err)
-}
-
-// releaseAdopted takes the results of a Resume, and releases the lock. This wakes the next waiter.
-func (r *release) releaseAdopted(ctx context.Context, h holding, lock *redlock.Lock, err error) error {
-	if err == nil {
-		err = lock.Release(ctx)
-	}
+// report prints that h was released, or returns the command's error for err.
+func (r *release) report(h holding, err error) error {
 	if errors.Is(err, redlock.ErrLost) {
 		return cli.Exit(cli.ExitNo, fmt.Errorf("this token does not hold %q; redlock status shows who does", r.key))
 	}

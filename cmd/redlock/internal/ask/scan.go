@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -22,6 +23,9 @@ const (
 	byGetRange                // reads only the end of each value
 	byGet                     // needs no more rights than a lock
 )
+
+// minSearchTimeout is generous, because a node that has begun to answer may have many values to read.
+const minSearchTimeout = 5 * time.Second
 
 // smallKey is the average memory per key, in bytes, up to which values are read whole.
 const smallKey = 256

@@ -139,7 +139,7 @@ func (s *status) look(ctx context.Context, l *redlock.Locker, keys []string) ([]
 	if err != nil {
 		return nil, err
 	}
-	addWaiters(ctx, s.settings, views)
+	addWaiters(ctx, s.settings, l, views)
 	return views, ctx.Err()
 }
 

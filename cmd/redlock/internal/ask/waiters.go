@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -22,59 +22,43 @@ type waiters struct {
 	Readers int `json:"readers"`
 }
 
-// waiterKind is the readers or the writers that wait for a key.
-type waiterKind struct {
-	key    string
-	reader bool
-}
-
 // addWaiters fills in who waits for each key, if a majority of the nodes tells. It asks all that have
 // just answered, because the list moves to another node when its gate fails.
-func addWaiters(ctx context.Context, s cli.Settings, views []permits) {
+func addWaiters(ctx context.Context, s cli.Settings, l *redlock.Locker, views []permits) {
 	if len(views) == 0 {
 		return
 	}
-	s.NodeTimeout = max(s.NodeTimeout, minSearchTimeout)
-	nodes, err := s.ClientOptions()
-	if err != nil {
-		return
-	}
-	counts, _, err := search(ctx, nodes, func(node int, c redis.UniversalClient) (map[waiterKind]int, bool, error) {
-		if n := views[0][0].state.Nodes[node]; isSilent(n) {
-			return nil, false, n.Err
+	nodes := seam.LayersOf(l).Nodes
+	command := func(i, node int) []any {
+		key := s.Prefix + views[i][0].state.Key
+		name := wire.ListName(key)
+		if nodes.Node(node).IsCluster() {
+			name = wire.ColocatedName(key, name)
 		}
-		counts, err := countWaiters(ctx, nodes[node], c, s.Prefix, views)
-		return counts, false, err
-	})
-	if err != nil { // locks work without the right to the lists, and so does status
-		return
+		return []any{"zrange", name, 0, maxWaiters - 1}
 	}
-	for _, p := range views {
-		key := p[0].state.Key
-		p[0].waiting = &waiters{Writers: counts[waiterKind{key, false}], Readers: counts[waiterKind{key, true}]}
+	lists, _ := nodeset.Ask(ctx, nodes, silentIn(views[0][0].state), len(views), command, countWaiters) // the caller checks ctx
+	for i, list := range lists {
+		if list.Count() < nodes.Quorum { // locks work without the right to the lists, and so does status
+			continue
+		}
+		most := new(waiters)
+		for _, w := range list.Values {
+			most.Writers, most.Readers = max(most.Writers, w.Writers), max(most.Readers, w.Readers)
+		}
+		views[i][0].waiting = most
 	}
 }
 
-// countWaiters reads the lists on one node.
-func countWaiters(
-	ctx context.Context, n address.Node, c redis.UniversalClient, prefix string, views []permits,
-) (map[waiterKind]int, error) {
-	pipeline := c.Pipeline()
-	lists := make(map[string]*redis.StringSliceCmd)
-	for _, p := range views {
-		key := p[0].state.Key
-		lists[key] = pipeline.ZRange(ctx, storedName(n, prefix+key, wire.ListName(prefix+key)), 0, maxWaiters-1)
-	}
-	if _, err := pipeline.Exec(ctx); err != nil {
-		return nil, err
-	}
-	counts := make(map[waiterKind]int)
-	for key, list := range lists {
-		for _, entry := range list.Val() {
-			counts[waiterKind{key, isReaderEntry(entry)}]++
+func countWaiters(list wire.Value, err error) (w waiters, _ error) {
+	for _, entry := range list.List {
+		if isReaderEntry(entry.Text) {
+			w.Readers++
+		} else {
+			w.Writers++
 		}
 	}
-	return counts, nil
+	return w, err
 }
 
 // isReaderEntry recognizes the result of [wire.ReaderEntry].

@@ -1,0 +1,78 @@
+package nodeset
+
+import (
+	"context"
+	"slices"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// askTimeouts limits [Ask], in node timeouts. A node that falls silent fails after one, but many answers may take longer.
+const askTimeouts = 10
+
+// Answers is what the nodes have said to one command. Both slices have an element for each node.
+type Answers[T any] struct {
+	Values []T
+	Errs   []error // nil for a node that has answered
+}
+
+// Count returns how many nodes have answered.
+func (a Answers[T]) Count() (n int) {
+	for _, err := range a.Errs {
+		if err == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// Ask sends so many commands to each node, outside any lock. A node whose element of silent is not nil is not asked, and
+// has that error. read runs on the node's goroutine. A command may run twice, or after Ask has returned. Ask fails only if
+// ctx ends.
+func Ask[T any](
+	ctx context.Context, s *Set, silent []error,
+	count int, command func(i, node int) []any, read func(reply wire.Value, err error) (T, error),
+) ([]Answers[T], error) {
+	type answer struct {
+		value T
+		err   error
+	}
+	all, timeout := make([]Answers[T], count), askTimeouts*s.Timeout()
+	for i := range all {
+		all[i] = Answers[T]{make([]T, s.Len()), slices.Repeat([]error{TimeoutError(timeout)}, s.Len())}
+	}
+	q := questions[answer]{
+		count: count, command: command, silent: silent, timeout: timeout,
+		read: func(reply wire.Value, err error) (a answer) {
+			a.value, a.err = read(reply, err)
+			return a
+		},
+		record: func(i, node int, a answer) bool {
+			all[i].Values[node], all[i].Errs[node] = a.value, a.err
+			return false
+		},
+	}
+	return all, q.ask(ctx, s)
+}
+
+// CountPermits asks for the smallest n that includes every permit of a key that is in use, which is at least 1. The nodes
+// do not store n, so it looks for all permits below most. It treats silent like [Ask].
+func (s *Set) CountPermits(ctx context.Context, key string, most int, silent []error) (Answers[int], error) {
+	args := wire.SurveyArgs(s.cfg.Scripts.Survey, wire.PermitNames(key, most))
+	read := func(reply wire.Value, err error) (int, error) {
+		if wire.DeniesKey(err) || wire.CrossesSlots(err) { // this user could not have locked those names either
+			return 1, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		holders, err := wire.ReadSurvey(reply, most)
+		n := len(holders)
+		for n > 1 && holders[n-1] == wire.Free {
+			n--
+		}
+		return n, err
+	}
+	all, err := Ask(ctx, s, silent, 1, func(int, int) []any { return args }, read)
+	return all[0], err
+}
