@@ -1,6 +1,7 @@
 # Three nodes for locks, on one machine: for development and tests. See docs/nodes.md.
 #
-#   REDLOCK_PASSWORD=secret docker compose up --wait
+#   export REDLOCK_PASSWORD=secret   # later commands, such as docker compose down, need it too
+#   docker compose up --wait
 #
 # They fail together with this machine. In production run one of them on each of three hosts.
 x-node: &node
@@ -15,7 +16,7 @@ x-node: &node
     - -c
     - exec redis-server --requirepass "$$REDISCLI_AUTH" --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly no
   healthcheck:
-    test: [CMD-SHELL, "redis-cli SET health ok PX 5000 | grep -q OK"]
+    test: [CMD-SHELL, "redis-cli SET redlock-health ok PX 5000 | grep -q OK"]
     interval: 5s
     timeout: 1s
     retries: 3

@@ -91,3 +91,15 @@ func TestRealProbeOfTheNodesPassesWithAnyPasswordButNotWithoutAServer(t *testing
 	require.NoError(t, server.Kill())
 	require.Error(t, probe())
 }
+
+func TestTheNodesOfTheManifestTrimTheirSecretAndRefuseAnEmptyOne(t *testing.T) {
+	start := regexp.MustCompile(`(?s)- \|\n(.*--appendonly no)`).FindStringSubmatch(readPage(t, "docs/kubernetes/nodes.yaml"))[1]
+	const password = ` two  * $HOME \t" `
+	for _, secret := range []string{password, password + "\n", "\ufeff\r\n" + password + "\r\n \r\n", "\n"} {
+		c := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(start, "redis-server", "printf '<%s>'", 1))
+		c.Env = append(os.Environ(), "REDISCLI_AUTH="+secret)
+		args, err := c.Output()
+		require.Equal(t, secret == "\n", err != nil)
+		require.Equal(t, secret != "\n", strings.Contains(string(args), "<--requirepass><"+password+">"), "%s", args)
+	}
+}

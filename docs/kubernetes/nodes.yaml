@@ -36,19 +36,24 @@ spec:
       containers:
         - name: redis
           image: redis:8-alpine
+          # Like the clients, the server drops the line endings and the byte order mark of a secret from a
+          # file. redis-cli does not, so in the pod, run: REDISCLI_AUTH=$(printenv REDISCLI_AUTH) redis-cli
           command:
             - sh
             - -c
-            - >-
-              exec redis-server --port 6379 --requirepass "$REDISCLI_AUTH"
-              --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly no
+            - |
+              mark=$(printf '\357\273\277')
+              password=$(printf '%s\n' "${REDISCLI_AUTH#"$mark"}" | tr -d '\r' | grep '[^[:space:]]')
+              exec redis-server --port 6379 --requirepass "${password:?the secret is empty}" \
+                --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly no
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           env:
             - name: REDISCLI_AUTH
               valueFrom: {secretKeyRef: {name: redlock, key: password}}
           ports: [{name: redis, containerPort: 6379}]
-          # A restarted node has no vote for the longest --ttl or --max-ttl in use, here up to a
-          # minute. Updates and drains wait for readiness, so the delay must be longer than that.
+          # A restarted node has no vote for the longest --ttl or --max-ttl in use (with
+          # --restart-guard=strict, also --min-hold), here up to a minute. Updates and drains wait for
+          # readiness, so they preserve the quorum if the delay is about 10% longer than that.
           # minReadySeconds would not do: drains ignore it, and with Parallel so may updates.
           readinessProbe:
             # It does not log in, because the password may have changed since the pod's start.
