@@ -1,12 +1,13 @@
 # Alert rules for the metrics of redlockprom. Tested by: promtool test rules alerts_test.yaml
 # A `for` is longer than the range in its expression, unless a single event should raise the alert.
+# If the scraper adds a label node of its own, Prometheus renames ours to exported_node.
 groups:
   - name: redlock
     rules:
       - record: redlock:attempts:count # of classic or native histograms
         expr: redlock_attempt_duration_seconds_count or histogram_count(redlock_attempt_duration_seconds)
       - alert: RedlockNoQuorum
-        expr: sum without (node) (redlock_node_up) <= count without (node) (redlock_node_up) / 2
+        expr: sum without (node, exported_node) (redlock_node_up) <= count without (node, exported_node) (redlock_node_up) / 2
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -55,8 +56,8 @@ groups:
           summary: "Renewals of {{ $labels.instance }} fail. It loses its locks if that goes on."
       - alert: RedlockBareQuorum
         expr: >-
-          sum without (node) (redlock_node_up) == floor(count without (node) (redlock_node_up) / 2) + 1
-          and count without (node) (redlock_node_up) > 2
+          sum without (node, exported_node) (redlock_node_up) == floor(count without (node, exported_node) (redlock_node_up) / 2) + 1
+          and count without (node, exported_node) (redlock_node_up) > 2
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -66,34 +67,34 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot use the node {{ $labels.node }}."
+          summary: "{{ $labels.instance }} cannot use the node {{ or $labels.exported_node $labels.node }}."
       - alert: RedlockNodeMisconfigured
         expr: redlock_node_error{cause=~"auth|permission|replica|duplicate|tls"}
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot use {{ $labels.node }} (cause: {{ $labels.cause }}). Run redlock check."
+          summary: "{{ $labels.instance }} cannot use {{ or $labels.exported_node $labels.node }} (cause: {{ $labels.cause }}). Run redlock check."
       - alert: RedlockNodeUnguarded
         expr: redlock_node_unguarded == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} would miss a restart of {{ $labels.node }}, which allows two holders. Run redlock check."
+          summary: "{{ $labels.instance }} would miss a restart of {{ or $labels.exported_node $labels.node }}, which allows two holders. Run redlock check."
       - alert: RedlockNoSentinel
         expr: redlock_node_no_sentinel == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} would miss a failover of {{ $labels.node }}, because no Sentinel answers. Run redlock check."
+          summary: "{{ $labels.instance }} would miss a failover of {{ or $labels.exported_node $labels.node }}, because no Sentinel answers. Run redlock check."
       - alert: RedlockNodeSlow
         expr: redlock_node_round_trip_seconds > 0.02
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A round trip to {{ $labels.node }} takes more than a tenth of the default node timeout."
+          summary: "A round trip to {{ or $labels.exported_node $labels.node }} takes more than a tenth of the default node timeout."
       - alert: RedlockVotesWithheld
         expr: increase(redlock_votes_withheld_total[5m]) > 0
         for: 10m
         labels: {severity: info}
         annotations:
-          summary: "The restart guard does not count the votes of {{ $labels.node }}. Run redlock check."
+          summary: "The restart guard does not count the votes of {{ or $labels.exported_node $labels.node }}. Run redlock check."

@@ -200,3 +200,22 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: app, instance: a, node: n2}
             exp_annotations: {summary: "a would miss a failover of n2, because no Sentinel answers. Run redlock check."}
+  - name: the scraper has a label node of its own
+    interval: 30s
+    input_series:
+      - {series: 'redlock_node_up{instance="a",node="machine",exported_node="n1"}', values: "1x60"}
+      - {series: 'redlock_node_up{instance="a",node="machine",exported_node="n2"}', values: "0x60"}
+      - {series: 'redlock_node_up{instance="a",node="machine",exported_node="n3"}', values: "1x29 0x30"}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: RedlockNodeDown
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, node: machine, exported_node: n2}
+            exp_annotations: {summary: "a cannot use the node n2."}
+    promql_expr_test:
+      - eval_time: 11m
+        expr: count by (alertname) (ALERTS{alertname=~".*Quorum"})
+        exp_samples: [{labels: '{alertname="RedlockBareQuorum"}', value: 1}]
+      - eval_time: 20m
+        expr: count by (alertname) (ALERTS{alertname=~".*Quorum"})
+        exp_samples: [{labels: '{alertname="RedlockNoQuorum"}', value: 1}]

@@ -33,3 +33,9 @@ func TestRulesAndDashboardNameMetricsThatThereAre(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDashboardAllowsForAScrapersLabelNode(t *testing.T) {
+	for _, query := range dashboardQueries(t) {
+		require.Equal(t, strings.Contains(query, "by (node"), strings.Contains(query, "exported_node"), query)
+	}
+}
