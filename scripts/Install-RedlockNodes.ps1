@@ -43,7 +43,8 @@ Who may read the config besides administrators and SYSTEM: a name, or * and a SI
 How long to wait between starting one node and restarting another. It should exceed your longest TTL.
 
 .PARAMETER Memurai
-The path of memurai.exe, or of a native redis-server.exe that knows --service-install.
+The path of memurai.exe, or of a native redis-server.exe that knows --service-install. Later runs take it from the
+services that are installed.
 
 .PARAMETER Remove
 Removes what this script has made, including the nodes' data.
@@ -259,6 +260,15 @@ function Get-InstalledNode {
     }
 }
 
+# Returns the program of our services, or nothing. Its path may have spaces, with or without quotes.
+function Get-InstalledProgram {
+    foreach ($node in Get-InstalledNode | Where-Object { $_.OwnService }) {
+        if ($node.Service.PathName -match '^("(?<path>[^"]+)"|(?<path>.+?)\s+"?--)') {
+            if ([IO.Path]::IsPathRooted($Matches.path)) { return $Matches.path }
+        }
+    }
+}
+
 function Get-Obstacle($Wanted, $Saved) {
     if ((Test-Path -LiteralPath $configFile) -and -not $Saved) { "the config $configFile" }
     if ((Test-Path -LiteralPath $configFolder) -and -not (Test-OwnFolder $configFolder)) { "the folder $configFolder" }
@@ -367,7 +377,11 @@ function Remove-All {
         if (-not $PSCmdlet.ShouldProcess($node.Name, 'Remove the node and its data')) { continue }
         if ($node.OwnService) {
             Stop-Service -Name $node.Name
-            Invoke-Program $Memurai '--service-uninstall', '--service-name', $node.Name
+            if (Test-Path -LiteralPath $Memurai) {
+                Invoke-Program $Memurai '--service-uninstall', '--service-name', $node.Name
+            } else {
+                Invoke-Program sc.exe 'delete', $node.Name
+            }
         }
         if ($node.OwnRule) { Remove-NetFirewallRule -Name $node.Name }
         # The mark goes last, so that another run can finish the job if a file is still open.
@@ -384,6 +398,10 @@ function Remove-All {
     }
 }
 
+if (-not $PSBoundParameters.ContainsKey('Memurai')) {
+    $installed = Get-InstalledProgram
+    if ($installed) { $Memurai = $installed }
+}
 if ($Remove) {
     Remove-All
     return

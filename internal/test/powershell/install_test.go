@@ -3,6 +3,7 @@
 package powershell
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -45,6 +46,8 @@ func TestPowerShellScript(t *testing.T) {
 		"warns of the license for development":     warnsOfTheLicenseForDevelopment,
 		"gives older versions no license":          givesOlderVersionsNoLicense,
 		"gives a port of Redis no license":         givesAPortOfRedisNoLicense,
+		"remembers its program":                    remembersItsProgram,
+		"removes nodes whose program is gone":      removesNodesWhoseProgramIsGone,
 		"turns snapshots off":                      turnsSnapshotsOff,
 		"changes nothing with WhatIf":              changesNothingWithWhatIf,
 		"removes what it made":                     removesWhatItMade,
@@ -167,6 +170,25 @@ func givesAPortOfRedisNoLicense(t *testing.T, m *machine) {
 	assert.NotContains(t, m.install("-Memurai ./redis-server.exe").output, "ten days")
 	assert.Contains(t, m.install("-Memurai ./redis-server.exe -LicenseFile license.txt").output, "left out")
 	assert.NotContains(t, m.read("Program Data/redlock-node-6379/memurai.conf"), "license-file")
+}
+
+func remembersItsProgram(t *testing.T, m *machine) {
+	const usual, program, service = "Program Files/Memurai/memurai.exe", "My Tools/redis-server.exe", "service-redlock-node-6379"
+	m.write(program, m.read(usual))
+	m.remove(usual)
+	for _, quote := range []string{`"`, ""} {
+		m.install("-Ports 6379 -Memurai './" + program + "'")
+		m.write(service, strings.Replace(m.read(service), "memurai.exe", quote+m.path(program)+quote, 1))
+		assert.NotContains(t, m.install("-Ports 6379").output, "ten days")
+		assert.Contains(t, fmt.Sprint(m.install("-Remove").calls), "--service-uninstall")
+	}
+}
+
+func removesNodesWhoseProgramIsGone(t *testing.T, m *machine) {
+	m.install("")
+	m.remove("Program Files/Memurai/memurai.exe")
+	m.install("-Remove")
+	assert.NoFileExists(t, m.path("service-redlock-node-6381"))
 }
 
 func turnsSnapshotsOff(t *testing.T, m *machine) {
