@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -17,6 +19,12 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
+func failoverScript(t *testing.T) string {
+	found := regexp.MustCompile("(?s)### A planned failover.*?```sh(.*?)```").FindStringSubmatch(readPage(t, "docs/sentinel-cluster.md"))
+	require.NotNil(t, found)
+	return found[1]
+}
+
 // plannedFailover returns a set, and the manual's script for it.
 func plannedFailover(t *testing.T) (*redistest.SentinelSet, *exec.Cmd) {
 	longtests.Test(t)
@@ -24,9 +32,7 @@ func plannedFailover(t *testing.T) (*redistest.SentinelSet, *exec.Cmd) {
 	if _, err := exec.LookPath("redis-cli"); err != nil && os.Getenv("REDLOCK_REQUIRE_SERVERS") != "1" {
 		t.Skip(err)
 	}
-	found := regexp.MustCompile("(?s)### A planned failover.*?```sh(.*?)```").FindStringSubmatch(readPage(t, "docs/sentinel-cluster.md"))
-	require.NotNil(t, found)
-	set, script := redistest.SentinelSetForTest(t), exec.CommandContext(t.Context(), "sh", "-c", found[1])
+	set, script := redistest.SentinelSetForTest(t), exec.CommandContext(t.Context(), "sh", "-c", failoverScript(t))
 	script.Env = append(os.Environ(), "NAME="+set.Options().MasterName, "PRIMARY="+set.Primary().URL(),
 		"REPLICAS="+set.Servers()[1].URL(), "SENTINELS="+strings.Join(redistest.URLs(set.Sentinels()), " "))
 	script.Stdout, script.Stderr = t.Output(), t.Output()
@@ -83,4 +89,85 @@ func TestThePlannedFailoverOfTheManualEndsItsPauseIfTheSentinelRefuses(t *testin
 		"+sentinel|get-master-addr-by-name"))
 	require.Error(t, script.Run())
 	require.NoError(t, do(set.Primary(), "set", "key", "value"))
+}
+
+// fakeCLI stands in for redis-cli. It logs each call, and then runs $UPSET if the line's number or text matches $STEP.
+const fakeCLI = `#!/bin/sh
+while [ "$1" != -u ]; do shift; done; shift
+echo "$*" >>calls
+if grep -n '' calls | tail -1 | grep -q "$STEP"; then eval "$UPSET"; fi
+case $* in
+"primary role") printf 'master\n7\n' ;;
+"replica role") printf 'slave\nhost\n1\nconnected\n7\n' ;;
+*get-master*) grep -c failover calls || true ;;
+esac
+`
+
+// upsetFailover runs the manual's script with fakeCLI, and returns its calls. upset finds the script's process in $SCRIPT.
+func upsetFailover(t *testing.T, shell, step, upset string) (calls string, err error) {
+	dir := t.TempDir()
+	// The shell writes the program, because a file that this process has open may be busy in a child of another test.
+	const prelude = `printf %s "$FAKE" >redis-cli; chmod +x redis-cli; export SCRIPT=$$`
+	script := exec.CommandContext(t.Context(), "env", "--default-signal", shell, "-c", prelude+failoverScript(t))
+	script.Dir, script.SysProcAttr = dir, &syscall.SysProcAttr{Setpgid: true}
+	script.Env = []string{
+		"PATH=" + dir + ":" + os.Getenv("PATH"), "FAKE=" + fakeCLI, "STEP=" + step, "UPSET=" + upset,
+		"NAME=locks", "PRIMARY=primary", "REPLICAS=replica", "SENTINELS=first second",
+	}
+	_, err = script.CombinedOutput()
+	log, missing := os.ReadFile(filepath.Join(dir, "calls"))
+	require.NoError(t, missing)
+	return string(log), err
+}
+
+func TestThePlannedFailoverOfTheManualEndsItsPauseOnlyIfASignalComesBeforeTheFailover(t *testing.T) {
+	longtests.Test(t)
+	t.Parallel()
+	usual, err := upsetFailover(t, "sh", "", "")
+	require.NoError(t, err)
+	for _, shell := range []string{"sh", "bash"} {
+		for _, signal := range []string{"INT", "TERM", "HUP"} {
+			for _, target := range []string{"$SCRIPT", "-$SCRIPT"} {
+				for step := range strings.Count(usual, "\n") {
+					upset := "kill -s " + signal + " -- " + target
+					calls, err := upsetFailover(t, shell, fmt.Sprintf(`^%d:\|unpause`, step+1), upset)
+					about := fmt.Sprintf("%s, %s at step %d:\n%s", shell, upset, step+1, calls)
+					if asked := strings.Count(usual[:strings.Index(usual, "failover")], "\n"); step >= asked {
+						require.NoError(t, err, about)
+						require.Equal(t, usual, calls, about)
+					} else {
+						require.Error(t, err, about)
+						require.NotContains(t, calls, "failover", about)
+						require.Equal(t, strings.Contains(calls, " pause"), strings.HasSuffix(calls, "unpause\n"), about)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestThePlannedFailoverOfTheManualCopesWithCommandsThatFail(t *testing.T) {
+	longtests.Test(t)
+	t.Parallel()
+	for _, c := range []struct{ step, upset, wanted, unwanted string }{
+		{"replica", "exit 1", "replica role", "pause"},
+		{"second", "exit 1", "second", "pause"},
+		{"failover", "echo NOGOODSLAVE >&2; exit 1", "unpause", "shutdown"},
+		{"failover", "echo INPROG >&2; exit 1", "shutdown", "unpause"},
+		{"failover", "exec sleep 60", "shutdown", "unpause"},
+	} {
+		calls, err := upsetFailover(t, "sh", c.step, c.upset)
+		require.Equal(t, c.wanted == "shutdown", err == nil, "%+v: %v", c, err)
+		require.Contains(t, calls, c.wanted, "%+v", c)
+		require.NotContains(t, calls, c.unwanted, "%+v", c)
+	}
+}
+
+func TestThePlannedFailoverOfTheManualReportsARefusedShutdown(t *testing.T) {
+	set, script := plannedFailover(t)
+	require.NoError(t, client(t, set.Primary().Addr()).Do(t.Context(), "acl", "setuser", "default", "-shutdown").Err())
+	script.Stdout, script.Stderr = nil, nil
+	output, err := script.CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(output), "NOPERM")
 }
