@@ -1,5 +1,5 @@
-// Package redlock holds locks on a quorum of independent Redis nodes (Redis, Valkey, or Memurai on
-// Windows).
+// Package redlock holds locks on a quorum of independent Redis nodes (Redis or Valkey). It is also
+// meant for Memurai on Windows, but has not been tested there.
 //
 // # Model
 //

@@ -36,9 +36,8 @@ var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
 var job, lead, migrate func(context.Context, *redlock.Lock) error
 
-func writeReports(context.Context) error { return nil }
-func step()                              {}
-func alert(error)                        {}
+func step()       {}
+func alert(error) {}
 `
 
 var docsImports = map[string]string{

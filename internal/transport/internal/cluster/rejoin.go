@@ -46,7 +46,7 @@ func (p primary) state(refusal error) string {
 	case refusal == nil:
 		return "ok"
 	case refusal == errOnlyReads:
-		// With "fail", holders would take longer to restore their keys, trusting rivals to wait until p has rejoined the cluster.
+		// With "fail", holders would be allowed longer to restore their keys, trusting rivals to wait until p has rejoined.
 		// But rivals with redlock before 0.1.0 do not wait for a primary that serves reads.
 		return "reads"
 	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // an ACL error, for example, would hide CLUSTERDOWN
