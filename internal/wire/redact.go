@@ -34,7 +34,8 @@ var (
 		`LOADING( (Redis|Valkey) is loading the dataset in memory)?`,
 		`BUSY( (Redis|Valkey) is busy running a script)?`,
 		`DENIED( (Redis is |Valkey is )?running in protected mode)?`,
-		`CLUSTERDOWN|MASTERDOWN|MISCONF|MOVED|NOPERM|NOPROTO|NOSCRIPT|OOM|READONLY|TRYAGAIN`,
+		`value is not an integer or out of range`,
+		`ASK|CLUSTERDOWN|MASTERDOWN|MISCONF|MOVED|NOPERM|NOPROTO|NOSCRIPT|OOM|READONLY|TRYAGAIN`,
 	}, "|") + `)?\.?`)
 
 	// aboutLogin matches an error that speaks of a login.

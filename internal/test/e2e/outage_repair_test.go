@@ -64,14 +64,18 @@ func TestClusterWithAShardThatWasFullIsUpAgainWithoutALock(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
-	l, tag := openURLs(t, []string{cluster.URL()}, redlock.WithFencing()), tagOn(cluster, 1)
-	settle(t, l)
+	urls, tag := []string{cluster.URL()}, tagOn(cluster, 1)
+	lockers := []*redlock.Locker{openURLs(t, urls), openURLs(t, urls, redlock.WithFencing())}
 	admin := plainClient(t, cluster.Primary(1))
 	require.NoError(t, admin.ConfigSet(t.Context(), "maxmemory", "1").Err())
-	eventually(t, func() bool {
-		_, err := l.TryAcquire(t.Context(), tag+"nightly", ampleTTL)
-		return err != nil && l.Stats().Nodes[0].Cause() == "full"
-	})
+	for _, l := range lockers {
+		eventually(t, func() bool {
+			_, err := l.TryAcquire(t.Context(), tag+"nightly", ampleTTL)
+			return err != nil && l.Stats().Nodes[0].Cause() == "full"
+		})
+	}
 	require.NoError(t, admin.ConfigSet(t.Context(), "maxmemory", "0").Err())
-	eventually(t, func() bool { return l.Stats().Nodes[0].Up })
+	for _, l := range lockers {
+		eventually(t, func() bool { return l.Stats().Nodes[0].Up })
+	}
 }
