@@ -36,6 +36,7 @@ func TestAKeyAtTheTerminalStopsTheCallingScriptAfterTheRelease(t *testing.T) {
 		"cleans-up":   {"bash", `redlock run $KEY -- sh -c "trap 'exit 1' INT; $JOB"`, ctrlC, false},
 		"ends-group":  {"bash", `redlock run $KEY -- sh -c "trap '' TERM; sleep 0.3; kill 0; $JOB"`, ctrlC, false},
 		"prompt":      {"bash", `redlock run $KEY -- sh -c "trap '' TSTP TTOU; trap 'exit 1' INT; $JOB"`, ctrlC, true},
+		"dies":        {"bash", `redlock run $KEY -- sh -c "trap '' TSTP TTOU; $JOB"`, ctrlC, false},
 		"inherited":   {"bash", `trap '' TSTP TTOU; redlock run $KEY -- sh -c "trap 'exit 1' INT; $JOB"`, ctrlC, false},
 		"handles":     {"bash", `redlock run $KEY -- sh -c "trap 'exit 0' INT; $JOB"`, ctrlC, true},
 		"without-key": {"bash", `redlock run $KEY -- sh -c 'echo >$READY; kill -INT $$'`, "", true},

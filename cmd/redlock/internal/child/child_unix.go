@@ -195,7 +195,8 @@ func (c *Child) watch() {
 				c.stopped(stopSignal(status))
 			case status.Exited() || status.Signaled():
 				disown(c.pgid)
-				if key := c.witness.dismiss(); c.terminal.lent && !c.prompts && !isTimeout(status) {
+				tookKey := c.prompts && status.Exited()
+				if key := c.witness.dismiss(); c.terminal.lent && !tookKey && !isTimeout(status) {
 					c.key = key
 				}
 				if !c.hasEndedByItself() {
