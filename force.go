@@ -12,6 +12,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
@@ -37,7 +38,7 @@ func (l *Locker) ForceRelease(ctx context.Context, key string, only func(token s
 	if err := keyname.Check([]string{key}, l.cfg.prefix); err != nil {
 		return 0, err
 	}
-	f := &forcedRelease{locker: l, key: strings.Clone(key), only: only}
+	f := &forcedRelease{locker: l, key: strings.Clone(key), only: only, allReaders: ctx.Value(seam.AllReaders{}) != nil}
 	if !l.enter() {
 		return 0, f.wrap(ErrClosed)
 	}
@@ -52,10 +53,11 @@ func (l *Locker) ForceRelease(ctx context.Context, key string, only func(token s
 
 // forcedRelease is one call of ForceRelease.
 type forcedRelease struct {
-	locker *Locker
-	key    string
-	only   func(token string) bool
-	begin  clock.Instant
+	locker     *Locker
+	key        string
+	only       func(token string) bool
+	allReaders bool // see seam.AllReaders
+	begin      clock.Instant
 
 	silent     []error // why each node has not answered the latest question, or nil
 	chosen     []storedToken
@@ -101,6 +103,9 @@ func (f *forcedRelease) choose(name string, readings []wire.Reading) {
 	left := make(map[string]time.Duration)
 	for i, r := range readings {
 		on := f.locker.nodes.Node(i).Name
+		if f.allReaders {
+			r.Readers, r.Err = nil, nil
+		}
 		switch {
 		case r.Token == wire.Readers && r.Err != nil:
 			f.leftBehind = f.wrap(fmt.Errorf("on %s, %w", on, r.Err))
@@ -129,27 +134,34 @@ func (f *forcedRelease) free(ctx context.Context) (freed int, _ error) {
 		l.leases.EndHandles(t.name, t.token, "ForceRelease has freed it")
 	}
 	results, err := nodeset.Ask(ctx, l.nodes, f.silent, len(f.chosen),
-		func(i, _ int) []any { return f.chosen[i].releaseArgs() }, wire.ReadDeletion)
+		func(i, _ int) []any { return f.releaseArgs(f.chosen[i]) }, wire.ReadDeletion)
 	err = f.wrap(err)
 	for i, r := range results {
-		short, t := f.shortfall(r.Count(), r.Errs), f.chosen[i]
-		if short == nil && slices.Contains(r.Values, true) {
+		t, wasThere := f.chosen[i], slices.Contains(r.Values, true)
+		isUnique := wire.OwnerOf(t.token) != "" && t.token != wire.Readers // or a late release could free the next holder
+		confirmed := r.Count()
+		for n, missed := range r.Errs {
+			if missed != nil && isUnique {
+				expires := l.nodes.Now().Add(max(t.left, lease.UnknownTTL))
+				l.nodes.Node(n).Owe(node.Debt{Key: t.name, Args: f.releaseArgs(t), Expires: expires})
+			}
+			if missed != nil && !wasThere && f.silent[n] == nil { // this node may be the only one with the token
+				confirmed = 0
+			}
+		}
+		short := f.shortfall(confirmed, r.Errs)
+		if short == nil && wasThere {
 			freed++
 		}
 		err = cmp.Or(err, short)
-		for n, missed := range r.Errs {
-			if missed != nil && wire.OwnerOf(t.token) != "" { // another library's value may be that of its next holder too
-				l.nodes.Node(n).Owe(node.Debt{Key: t.name, Args: t.releaseArgs(), Expires: l.nodes.Now().Add(t.left)})
-			}
-		}
 	}
 	return freed, err
 }
 
 // releaseArgs treats every node as the gate, because the waiters may have chosen another than this Locker would. A marker
 // without readers is released like a reader, which spares any reader that has come since.
-func (t storedToken) releaseArgs() []any {
-	if wire.IsReader(t.token) || t.token == wire.Readers {
+func (f *forcedRelease) releaseArgs(t storedToken) []any {
+	if wire.IsReader(t.token) || t.token == wire.Readers && !f.allReaders {
 		return wire.Share{Script: scripts.Share, Key: t.name, Token: t.token}.ReleaseArgs(true)
 	}
 	return wire.ReleaseArgs(scripts.Release, []wire.Release{{Key: t.name, Token: t.token, Listed: true}})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/seam"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -148,14 +149,18 @@ func TestTheSearchForHoldersCopesWithRefusals(t *testing.T) {
 	for refusal, status := range map[string]int{
 		"NOPERM this user has no permissions to run the 'mget' command": 0,
 		"NOPERM No permissions to access a key":                         cli.ExitNo,
+		"ERR script tried accessing undeclared key":                     0,
 		"BUSY Redis is busy running a script":                           cli.ExitNoQuorum,
 	} {
 		servers, i := embedded(t, 1)
 		put(t, wire.PermitName("job", 2), token, time.Hour, servers...)
 		servers[0].Server().SetPreHook(func(peer *server.Peer, command string, args ...string) bool {
-			refuses := slices.Contains(args, wire.PermitName("job", 1000))
+			refuses := slices.Contains(args, wire.PermitName("job", 1023))
 			if strings.Contains(refusal, "mget") {
 				refuses = command == "MGET"
+			}
+			if strings.Contains(refusal, "undeclared") {
+				refuses = slices.Contains(args, seam.Scripts.Permits.SHA)
 			}
 			if refuses {
 				peer.WriteError(refusal)

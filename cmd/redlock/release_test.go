@@ -15,7 +15,6 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func holders(key string, servers []*miniredis.Miniredis) (n int) {
@@ -184,19 +183,25 @@ func TestAReleaseByTheCommandWakesWhoWaits(t *testing.T) {
 	assert.ErrorIs(t, lock.Release(t.Context()), redlock.ErrLost)
 }
 
-func TestForceSparesAReaderThatHasComeSinceTheQuestion(t *testing.T) {
-	servers, i := embedded(t, 1)
-	i.read(t, "stuck", "1h")
-	var later string
-	a := &cli.App{Asks: true, Out: io.Discard, Err: t.Output(), Getenv: func(name string) string { return i.env[name] }}
-	a.In = answerFunc(func() string {
-		later = i.read(t, "later", "1h")
-		return "y\n"
-	})
-	assert.Zero(t, execute(a, []string{"release", "db", "--force", "--config", os.DevNull, "--node-timeout", "5s"}))
-	readers, err := servers[0].ZMembers(wire.ReadersName("db"))
-	require.NoError(t, err)
-	assert.Equal(t, []string{later}, readers)
+func TestForceFailsIfTheOnlyNodeWithTheTokenDoes(t *testing.T) {
+	refuseDeletion := func(s *miniredis.Miniredis) {
+		s.Server().SetPreHook(func(peer *server.Peer, command string, _ ...string) bool {
+			if command == "DEL" {
+				peer.WriteError("NOREPLICAS Not enough good replicas to write.")
+			}
+			return command == "DEL"
+		})
+	}
+	for _, fail := range []func(*miniredis.Miniredis){refuseDeletion, (*miniredis.Miniredis).Close} {
+		servers, i := embedded(t, 3)
+		put(t, "job", token, time.Hour, servers[0])
+		a := &cli.App{Asks: true, Out: io.Discard, Err: t.Output(), Getenv: func(name string) string { return i.env[name] }}
+		a.In = answerFunc(func() string {
+			fail(servers[0])
+			return "y\n"
+		})
+		assert.Equal(t, cli.ExitNoQuorum, execute(a, []string{"release", "job", "--force", "--config", os.DevNull, "--node-timeout", "5s"}))
+	}
 }
 
 func TestForceFreesReadersWithoutTheirRights(t *testing.T) {

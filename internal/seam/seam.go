@@ -24,6 +24,10 @@ type Layers struct {
 	Dead   *deadtoken.Record
 }
 
+// AllReaders is the key of a ctx value with which the command makes ForceRelease take a key's readers for one holder, whose
+// token is their marker. That needs none of the rights of readers, but also frees those that have come meanwhile.
+type AllReaders struct{}
+
 var (
 	// WithSecrets returns a redlock.Option for Open, with the secrets of each URL.
 	WithSecrets func(secrets []address.Secrets) any

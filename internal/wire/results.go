@@ -2,6 +2,7 @@ package wire
 
 import (
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -156,6 +157,9 @@ func ReadDeletion(v Value, err error) (bool, error) {
 	outcome := ReadRelease(v).Outcome
 	if err == nil && outcome == Unknown {
 		err = Unexpected(v, "release")
+	}
+	if err != nil && strings.Contains(err.Error(), "WRONGTYPE") { // so the key has no token
+		return false, nil
 	}
 	return outcome == Done, err
 }

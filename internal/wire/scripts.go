@@ -18,7 +18,7 @@ import (
 var luaFiles embed.FS
 
 // Scripts are the scripts of a lock.
-type Scripts struct{ Acquire, Renew, Release, Share, Inspect, Survey Script }
+type Scripts struct{ Acquire, Renew, Release, Share, Inspect, Survey, Permits Script }
 
 // MakeScripts makes the scripts from the text of scripts.lua, and from the files in lua. It panics if a part is missing.
 func MakeScripts(plain string) Scripts {
@@ -29,12 +29,13 @@ func MakeScripts(plain string) Scripts {
 		Share:   ScriptOf(expand(luaFile("share"))),
 		Inspect: ScriptOf(expand(luaFile("inspect"))),
 		Survey:  ScriptOf(expand(luaFile("survey"))),
+		Permits: ScriptOf(expand(luaFile("permits"))),
 	}
 }
 
 // All returns the scripts as a list.
 func (s Scripts) All() []Script {
-	return []Script{s.Renew, s.Release, s.Acquire, s.Share, s.Inspect, s.Survey}
+	return []Script{s.Renew, s.Release, s.Acquire, s.Share, s.Inspect, s.Survey, s.Permits}
 }
 
 // section returns the text from the line "-- script: name" to the next such line.

@@ -56,7 +56,7 @@ type Lease struct {
 	stage   stage // guarded by mu, like all fields below
 	mu      sync.Mutex
 	until   clock.Instant
-	longest time.Duration // the longest TTL that the keys were sent, or were found to have
+	longest time.Duration // the longest TTL that the keys may have been given; see also UnknownTTL
 	on      []presence    // what is known about the token on each node, by node index
 	latest  *operation    // the latest round other than a release, while that round has open calls
 	renewal renewalState

@@ -9,6 +9,10 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
+// UnknownTTL is the least time for which a node is owed the release of a token that another holder has stored. The node may
+// have a longer TTL than the others, but the debts to a dead node must end.
+const UnknownTTL = time.Hour
+
 // Takeover says which held token a lease should continue.
 type Takeover struct {
 	Token     string
@@ -22,7 +26,7 @@ type Takeover struct {
 //
 // The caller must call Begin after a success, and SwapBack after any failure.
 func (l *Lease) Swap(ctx context.Context, from Takeover) (Grants, *Failure) {
-	l.resumed = true
+	l.resumed, l.longest = true, max(l.ttl, min(UnknownTTL, l.table.cfg.MaxTTL))
 	if from.KeepToken {
 		l.keepToken(from.Token)
 	} else {

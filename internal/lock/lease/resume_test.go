@@ -17,13 +17,13 @@ func TestAReleaseOfAResumedLockIsOwedForAsLongAsItsKeyHadLeft(t *testing.T) {
 		options []redlock.Option
 		until   time.Duration // for so long a node that was down gets the release
 	}{
-		"":           {nil, time.Hour},
+		"":           {nil, 3 * time.Hour},
 		"WithMaxTTL": {[]redlock.Option{redlock.WithMaxTTL(time.Hour)}, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				former, l := w.Open(), w.Open(c.options...)
-				k := w.Hold(former, "orders", time.Hour)
+				k := w.Hold(former, "orders", 3*time.Hour)
 				time.Sleep(100 * time.Millisecond)
 				w.Nodes[2].Refuse(fakenode.ErrRefused)
 				_ = w.Hold(l, "other", time.Minute).Release(t.Context()) // learns that the node is down

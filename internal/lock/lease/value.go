@@ -2,7 +2,6 @@ package lease
 
 import (
 	"context"
-	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
@@ -52,7 +51,7 @@ func (l *Lease) Adopt(token string) {
 	defer l.mu.Unlock()
 	l.keepToken(token)
 	l.table.hasCopies.Store(true)
-	l.longest = max(l.ttl, time.Hour) // the holder's TTL is unknown, but the debts to a dead node must end
+	l.longest = max(l.ttl, UnknownTTL)
 	l.stage, l.until = held, l.start.Add(l.longest)
 	l.startTimer(l.start)
 }

@@ -58,13 +58,12 @@ func Ask[T any](
 // CountPermits asks for the smallest n that includes every permit of a key that is in use, which is at least 1. The nodes
 // do not store n, so it looks for all permits below most. It treats silent like [Ask].
 func (s *Set) CountPermits(ctx context.Context, key string, most int, silent []error) (Answers[int], error) {
-	args := wire.SurveyArgs(s.cfg.Scripts.Survey, wire.PermitNames(key, most))
 	read := func(reply wire.Value, err error) (int, error) {
 		if wire.DeniesKey(err) || wire.CrossesSlots(err) { // this user could not have locked those names either
 			return 1, nil
 		}
-		if err != nil {
-			return 0, err
+		if err != nil || reply.Kind == wire.Int {
+			return int(min(max(reply.Int, 1), int64(most))), err
 		}
 		holders, err := wire.ReadSurvey(reply, most)
 		n := len(holders)
@@ -73,6 +72,12 @@ func (s *Set) CountPermits(ctx context.Context, key string, most int, silent []e
 		}
 		return n, err
 	}
-	all, err := Ask(ctx, s, silent, 1, func(int, int) []any { return args }, read)
+	args := []any{"evalsha", s.cfg.Scripts.Permits.SHA, 2, wire.PermitName(key, 1), wire.PermitName(key, most-1), most - 1}
+	command := func(int, int) []any { return args }
+	all, err := Ask(ctx, s, silent, 1, command, read)
+	if err == nil && slices.ContainsFunc(all[0].Errs, wire.IsReply) { // the server may want each name declared
+		args = wire.SurveyArgs(s.cfg.Scripts.Survey, wire.PermitNames(key, most))
+		all, err = Ask(ctx, s, silent, 1, command, read)
+	}
 	return all[0], err
 }

@@ -90,6 +90,17 @@ func TestForceReleaseFreesMinoritiesButOtherValuesOnlyIfAsked(t *testing.T) {
 	})
 }
 
+func TestForceReleaseTakesAnotherTypeForAnAnswer(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("orders", wire.NewToken("dead"), time.Hour)
+		for _, f := range w.Nodes[1:] {
+			f.Server().HSet("orders", "field", "value")
+			forbid(f, "MGET")
+		}
+		require.Equal(t, 1, forceRelease(w, w.Open(), func(string) bool { return true }))
+	})
+}
+
 func TestForceReleaseEndsTheLockersOwnHandlesAndHolds(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l := w.Open()

@@ -33,7 +33,7 @@ func TestANodeThatWasDownForLongIsOwedOnlyTheLiveHoldsAndGetsThemAll(t *testing.
 	})
 }
 
-func TestTheDebtsOfAResumedLockEndWithTheTTLOfItsFormerHolder(t *testing.T) {
+func TestTheDebtsOfAResumedLockWithAShortTTLEndAfterAnHour(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l, token := w.Open(), w.Hold(w.Open(), "orders", time.Minute).Detach()
 		w.Nodes[2].Stop()
@@ -41,9 +41,9 @@ func TestTheDebtsOfAResumedLockEndWithTheTTLOfItsFormerHolder(t *testing.T) {
 		k, err := l.Resume(t.Context(), "orders", token, time.Second)
 		require.NoError(t, err)
 		require.NoError(t, k.Release(t.Context()))
-		time.Sleep(55 * time.Second)
+		time.Sleep(59 * time.Minute)
 		require.Positive(t, l.Stats().Nodes[2].Debts)
-		time.Sleep(10 * time.Second)
+		time.Sleep(2 * time.Minute)
 		require.Zero(t, l.Stats().Nodes[2].Debts)
 	})
 }

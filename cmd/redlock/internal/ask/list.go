@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -24,6 +25,9 @@ const (
 	scanStep    = 2_000
 )
 
+// laggardTimeouts is how many node timeouts a listing waits after a quorum, so that a distant node is not shown as silent.
+const laggardTimeouts = 3
+
 // listing is what a node has.
 type listing struct {
 	node string
@@ -33,7 +37,7 @@ type listing struct {
 }
 
 // listKeys returns the keys that begin with start and have one of our tokens, each with a number of permits that includes
-// all in use. With cut, some may be missing. It waits only for a quorum of the nodes, because every held lock is on one of those.
+// all in use. With cut, some may be missing. A quorum of the nodes is enough, because every held lock is on one of those.
 func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[string]int, cut bool, err error) {
 	nodes, err := s.ClientOptions()
 	if err != nil {
@@ -47,8 +51,14 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 	}
 	keys = make(map[string]int)
 	var failed []wire.Fault
+	var enough <-chan time.Time // nil until a quorum has answered
 	for heard := 1; heard <= len(nodes); heard++ {
-		found := <-listings
+		var found listing
+		select {
+		case found = <-listings:
+		case <-enough:
+			return keys, cut, nil
+		}
 		if found.err != nil {
 			failed = append(failed, wire.Fault{Node: found.node, Cause: found.err.Error()})
 			continue
@@ -57,11 +67,14 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 		for key, n := range found.keys {
 			keys[key] = max(keys[key], n)
 		}
-		if heard-len(failed) > len(nodes)/2 {
-			return keys, cut, nil
+		if heard-len(failed) == len(nodes)/2+1 {
+			enough = time.After(laggardTimeouts * cmp.Or(s.NodeTimeout, cli.DefaultNodeTimeout))
 		}
 	}
-	return nil, false, cmp.Or(ctx.Err(), tooFewListed(failed))
+	if enough == nil {
+		return nil, false, cmp.Or(ctx.Err(), tooFewListed(failed))
+	}
+	return keys, cut, ctx.Err()
 }
 
 func tooFewListed(failed []wire.Fault) error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -106,20 +107,10 @@ func (r *release) releaseConfirmed(ctx context.Context, l *redlock.Locker, found
 	}
 	released := make(map[string]bool)
 	only := func(token string) bool {
-		i := slices.IndexFunc(confirmed, func(h holding) bool { return h.includes(token) })
-		if i >= 0 {
-			released[confirmed[i].token] = true
-		}
-		return i >= 0
+		released[token] = slices.ContainsFunc(confirmed, func(h holding) bool { return h.token == token })
+		return released[token]
 	}
-	_, err := l.ForceRelease(ctx, r.key, only)
-	if err != nil && found[0].state.Shared { // a user without the rights of readers can still delete their marker
-		if marker, _ := l.Resume(ctx, r.key, wire.Readers, r.ttl, redlock.KeepToken()); marker.Release(ctx) == nil {
-			released[wire.Readers] = true
-			_, err = l.ForceRelease(ctx, r.key, only)
-		}
-	}
-	if err != nil {
+	if _, err := l.ForceRelease(context.WithValue(ctx, seam.AllReaders{}, true), r.key, only); err != nil {
 		return cli.Refused(err)
 	}
 	var failed []error
@@ -127,6 +118,9 @@ func (r *release) releaseConfirmed(ctx context.Context, l *redlock.Locker, found
 		var gone error
 		if !released[h.token] {
 			gone = redlock.ErrLost
+			if n := l.Stats().Nodes[h.nodes[0]]; n.Err != nil {
+				gone = fmt.Errorf("%w: %s may still have %q: %v", redlock.ErrNoQuorum, n.Node, r.key, n.Err)
+			}
 		}
 		failed = append(failed, r.report(h, gone))
 	}
@@ -146,14 +140,6 @@ func (h holding) String() string {
 		return "by " + cli.NameReaders(h.readers)
 	}
 	return "with " + cli.Printable(h.token)
-}
-
-// includes reports whether a token is that of h, or of one of its readers. If none were listed, any reader counts.
-func (h holding) includes(token string) bool {
-	if h.token == wire.Readers && wire.IsReader(token) {
-		return h.readers == nil || slices.ContainsFunc(h.readers, func(r redlock.Reader) bool { return r.Token == token })
-	}
-	return token == h.token
 }
 
 // holdings returns the tokens on the nodes, in the order of the nodes.
