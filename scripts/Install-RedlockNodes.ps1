@@ -263,7 +263,7 @@ function Get-InstalledNode {
 # Returns the program of our services, or nothing. Its path may have spaces, with or without quotes.
 function Get-InstalledProgram {
     foreach ($node in Get-InstalledNode | Where-Object { $_.OwnService }) {
-        if ($node.Service.PathName -match '^("(?<path>[^"]+)"|(?<path>.+?)\s+"?--)') {
+        if ($node.Service.PathName -match '^("(?<path>[^"]+)"|(?<path>.+?\.exe)\s)') {
             if ([IO.Path]::IsPathRooted($Matches.path)) { return $Matches.path }
         }
     }

@@ -151,8 +151,9 @@ func TestThePlannedFailoverOfTheManualCopesWithCommandsThatFail(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ step, upset, wanted, unwanted string }{
 		{"replica", "exit 1", "replica role", "pause"},
+		{"replica", `printf "master\n7\nhost\n1\n7\n"; exit`, "replica role", "pause"},
 		{"second", "exit 1", "second", "pause"},
-		{"failover", "echo NOGOODSLAVE >&2; exit 1", "unpause", "shutdown"},
+		{"failover", "echo AUTH failed >&2; echo NOGOODSLAVE >&2; exit 1", "unpause", "shutdown"},
 		{"failover", "echo INPROG >&2; exit 1", "shutdown", "unpause"},
 		{"failover", "exec sleep 60", "shutdown", "unpause"},
 	} {

@@ -146,7 +146,7 @@ a standby that has just taken over gives its command 250ms to start before it pa
 
 At a terminal, Ctrl-C also stops the script that has called redlock: the lock is released, the
 script gets INT, and redlock dies of it. Ctrl-\ reaches the script in the same way. Neither happens
-if the command handles the key and exits with 0, or on Linux if it is an interactive shell. A shell
+if the command handles the key and exits with 0, or is an interactive shell on Linux. A shell
 in the command's process group notices the keys, and takes any INT or QUIT to that group for one,
 unless the command ends with 124 or by KILL, as timeout does. So add --foreground to
 "timeout --preserve-status -s INT".

@@ -37,13 +37,14 @@ spec:
         - name: redis
           image: redis:8-alpine
           # Like the clients, the server drops the line endings and the byte order mark of a secret from a
-          # file. redis-cli does not, so in the pod, run: REDISCLI_AUTH=$(printenv REDISCLI_AUTH) redis-cli
+          # file. redis-cli in the pod does not, so give it the password with --askpass. For a final newline,
+          # this will do: REDISCLI_AUTH=$(printenv REDISCLI_AUTH) redis-cli
           command:
             - sh
             - -c
             - |
-              mark=$(printf '\357\273\277')
-              password=$(printf '%s\n' "${REDISCLI_AUTH#"$mark"}" | tr -d '\r' | grep '[^[:space:]]')
+              mark=$(printf '\357\273\277') cr=$(printf '\r')
+              password=$(printf '%s\n' "${REDISCLI_AUTH#"$mark"}" | sed "s/$cr*\$//" | grep '[^[:space:]]')
               exec redis-server --port 6379 --requirepass "${password:?the secret is empty}" \
                 --maxmemory 64mb --maxmemory-policy noeviction --save "" --appendonly no
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
