@@ -47,7 +47,7 @@
 //     docs/sentinel-cluster.md has the limits of hooks.
 //   - Pooled contexts: hooks may read the values of a ctx after the call has returned. So pass the request's own
 //     context, and not a *gin.Context or a *fasthttp.RequestCtx, which the framework reuses.
-//   - net.Pipe: no lock is granted over a connection without a buffer, such as that of miniredis's Dial. In
+//   - Pipes: no lock is granted over a net.Pipe, which has no buffer, as with the Dial of miniredis. In
 //     testing/synctest, use the clients of package redlocktest.
 //   - Limits: the expiry is 10 ms to 366 days. A name must not be empty or end like a key of redlock's own,
 //     such as ":redlock-fence". A Ring of several servers and an address given twice are refused.
