@@ -54,7 +54,7 @@ func TestDatedTokensAreUnderstoodAndOlderOnesHaveNoAge(t *testing.T) {
 		before, now, config := n.peer(t, old, polling), n.peer(t, current, polling), n.config(t)
 		status := func(v version, key string) string {
 			n.awaitAll(t, key)
-			return v.output(t, "redlock", "status", "--config", config, "--json", key)
+			return v.output(t, "redlock", "status", "--config", config, "--prefix=", "--json", key)
 		}
 		_, token := now.do("try", "dated")
 		require.Contains(t, status(current, "dated"), "age_ms")
