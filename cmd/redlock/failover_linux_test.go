@@ -98,7 +98,7 @@ echo "$*" >>calls
 if grep -n '' calls | tail -1 | grep -q "$STEP"; then eval "$UPSET"; fi
 case $* in
 "primary role") printf 'master\n7\n' ;;
-"replica role") printf 'slave\nhost\n1\nconnected\n7\n' ;;
+"replica role") if grep -q failover calls; then echo master; else printf 'slave\nhost\n1\nconnected\n7\n'; fi ;;
 *get-master*) grep -c failover calls || true ;;
 esac
 `
@@ -156,11 +156,14 @@ func TestThePlannedFailoverOfTheManualCopesWithCommandsThatFail(t *testing.T) {
 		{"failover", "echo AUTH failed >&2; echo NOGOODSLAVE >&2; exit 1", "unpause", "shutdown"},
 		{"failover", "echo INPROG >&2; exit 1", "shutdown", "unpause"},
 		{"failover", "exec sleep 60", "shutdown", "unpause"},
+		{"failover", "trap '' TERM; sleep 30; echo survived >>calls", "shutdown", "survived"}, // as under BusyBox's timeout
+		{"second", "if grep -q failover calls; then exit 1; fi", "shutdown", "unpause"},
+		{`second\|replica`, "if grep -q failover calls; then exit 1; fi", "failover", "shutdown|unpause"},
 	} {
 		calls, err := upsetFailover(t, "sh", c.step, c.upset)
 		require.Equal(t, c.wanted == "shutdown", err == nil, "%+v: %v", c, err)
 		require.Contains(t, calls, c.wanted, "%+v", c)
-		require.NotContains(t, calls, c.unwanted, "%+v", c)
+		require.NotRegexp(t, c.unwanted, calls, "%+v", c)
 	}
 }
 
