@@ -145,6 +145,12 @@ func (c *Cluster) FailOver(i int) {
 	c.tb.Helper()
 	s := &c.shards[i]
 	awaitReplication(c.tb, s.primary, s.replica)
+	// A server drops its vote if it has no link to the candidate, as just after a restart. Redis then holds no other
+	// election for four node timeouts, however often it is asked.
+	for _, m := range c.members() {
+		c.awaitLink(m, s.replica)
+		c.awaitLink(s.replica, m)
+	}
 	var asked time.Time
 	await(c.tb, "a planned failover", func() error {
 		if s.replica.replication()["role"] == "master" {
@@ -159,6 +165,24 @@ func (c *Cluster) FailOver(i int) {
 	})
 	s.primary, s.replica = s.replica, s.primary
 	c.announceReplica(*s)
+}
+
+// awaitLink waits until one server can send to another on the Cluster's bus. Each direction has a link of its own.
+func (c *Cluster) awaitLink(from, to *member) {
+	c.tb.Helper()
+	await(c.tb, "a link on the bus", func() error {
+		ctx := context.Background()
+		id, nodes := to.client.ClusterMyID(ctx), from.client.ClusterNodes(ctx)
+		if err := errors.Join(id.Err(), nodes.Err()); err != nil {
+			return err
+		}
+		for line := range strings.Lines(nodes.Val()) {
+			if strings.HasPrefix(line, id.Val()) && strings.Contains(line, " connected") {
+				return nil
+			}
+		}
+		return fmt.Errorf("%s has none to %s: %q", from.server.Addr(), to.server.Addr(), nodes.Val())
+	})
 }
 
 // announceReplica returns when all servers list the replica of s. A replica does not announce its role. Its greetings
