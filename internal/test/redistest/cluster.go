@@ -147,10 +147,7 @@ func (c *Cluster) FailOver(i int) {
 	awaitReplication(c.tb, s.primary, s.replica)
 	// A server drops its vote if it has no link to the candidate, as just after a restart. Redis then holds no other
 	// election for four node timeouts, however often it is asked.
-	for _, m := range c.members() {
-		c.awaitLink(m, s.replica)
-		c.awaitLink(s.replica, m)
-	}
+	c.awaitLinks(s.replica)
 	var asked time.Time
 	await(c.tb, "a planned failover", func() error {
 		if s.replica.replication()["role"] == "master" {
@@ -165,37 +162,6 @@ func (c *Cluster) FailOver(i int) {
 	})
 	s.primary, s.replica = s.replica, s.primary
 	c.announceReplica(*s)
-}
-
-// awaitLink waits until one server can send to another on the Cluster's bus. Each direction has a link of its own.
-func (c *Cluster) awaitLink(from, to *member) {
-	c.tb.Helper()
-	await(c.tb, "a link on the bus", func() error {
-		ctx := context.Background()
-		id, nodes := to.client.ClusterMyID(ctx), from.client.ClusterNodes(ctx)
-		if err := errors.Join(id.Err(), nodes.Err()); err != nil {
-			return err
-		}
-		for line := range strings.Lines(nodes.Val()) {
-			if strings.HasPrefix(line, id.Val()) && strings.Contains(line, " connected") {
-				return nil
-			}
-		}
-		return fmt.Errorf("%s has none to %s: %q", from.server.Addr(), to.server.Addr(), nodes.Val())
-	})
-}
-
-// announceReplica returns when all servers list the replica of s. A replica does not announce its role. Its greetings
-// do, and unlike a short node timeout they cannot bring the Cluster down.
-func (c *Cluster) announceReplica(s shard) {
-	c.tb.Helper()
-	awaitReplication(c.tb, s.primary, s.replica)
-	for _, m := range c.members() {
-		if m != s.replica {
-			must(c.tb, s.replica.do("cluster", "meet", m.ip, m.port))
-		}
-	}
-	await(c.tb, "a replica to be known", c.agreement)
 }
 
 // Crash kills primary i, when its replica has all that was written before the call. Its slots have no server until
