@@ -56,8 +56,8 @@ func startSentinelSet(tb testing.TB, site *Site) *SentinelSet {
 		fmt.Sprintf("sentinel failover-timeout %s 10000\n", setName)
 	s.sentinels = site.start(tb, sentinelCount, kind{fresh: true, sentinel: config}, []string{"--sentinel"})
 	s.firstConfig = config
-	s.awaitSentinels("num-slaves", "1")
-	s.awaitSentinels("num-other-sentinels", fmt.Sprint(sentinelCount-1))
+	s.awaitState(s.sentinels, "num-slaves", "1")
+	s.awaitState(s.sentinels, "num-other-sentinels", fmt.Sprint(sentinelCount-1))
 	return s
 }
 
@@ -88,7 +88,7 @@ func (s *SentinelSet) Servers() []*Server { return []*Server{s.primary.server, s
 
 // FailOver is a planned failover. The replica has all that was written before the call. FailOver returns when every
 // sentinel names the new primary. The former one goes on taking writes for eight seconds or more, until the
-// sentinels make it a replica, or Crash does.
+// sentinels make it a replica, or Crash does. They may undo a second FailOver that begins before they have seen it as one.
 func (s *SentinelSet) FailOver() {
 	s.tb.Helper()
 	s.attachReplica()
@@ -134,10 +134,15 @@ func (s *SentinelSet) Hang() {
 // Promote lets the sentinels notice the Crash or Hang, and returns when all name the new primary. It has no replica.
 func (s *SentinelSet) Promote() {
 	s.tb.Helper()
+	// A sentinel that still trusts the dead primary may turn the promoted server back into a replica. So the followers
+	// notice first, with a quorum that is too large for them to begin a failover.
+	leader, followers := s.sentinels[0], s.sentinels[1:]
+	s.configure(impatientDownAfter, sentinelCount+1, followers...)
+	s.awaitState(followers, "flags", "s_down")
 	// Sentinels pass over a replica that lost its primary more than ten of these periods before they noticed.
-	s.setDownAfter(max(impatientDownAfter, time.Since(s.crashed)))
+	s.configure(max(impatientDownAfter, time.Since(s.crashed)), 1, leader)
 	s.awaitSwitch()
-	s.setDownAfter(patientDownAfter)
+	s.configure(patientDownAfter, 1, s.sentinels...)
 }
 
 // Rejoin starts the server that has crashed, as the replica.
@@ -172,9 +177,11 @@ func (s *SentinelSet) Dissolve() {
 	}
 }
 
-func (s *SentinelSet) setDownAfter(d time.Duration) {
+func (s *SentinelSet) configure(downAfter time.Duration, quorum int, sentinels ...*member) {
 	s.tb.Helper()
-	must(s.tb, s.sentinels[0].do("sentinel", "set", setName, "down-after-milliseconds", d.Milliseconds()))
+	for _, sentinel := range sentinels {
+		must(s.tb, sentinel.do("sentinel", "set", setName, "down-after-milliseconds", downAfter.Milliseconds(), "quorum", quorum))
+	}
 }
 
 func (s *SentinelSet) attachReplica() {
@@ -185,21 +192,24 @@ func (s *SentinelSet) attachReplica() {
 
 func (s *SentinelSet) awaitSwitch() {
 	s.tb.Helper()
-	s.awaitSentinels("port", s.replica.port)
+	s.awaitState(s.sentinels, "port", s.replica.port)
 	s.primary, s.replica = s.replica, s.primary
+	if fields := s.primary.replication(); fields["role"] == "slave" {
+		s.tb.Fatalf("redistest: a sentinel has undone the promotion of %s: %v", s.primary.server.Addr(), fields)
+	}
 }
 
-// awaitSentinels waits until a field of SENTINEL MASTER has this value on every sentinel.
-func (s *SentinelSet) awaitSentinels(field, want string) {
+// awaitState waits until a field of SENTINEL MASTER has or lists this value on each of the sentinels.
+func (s *SentinelSet) awaitState(sentinels []*member, field, want string) {
 	s.tb.Helper()
 	ctx := context.Background()
-	for _, sentinel := range s.sentinels {
+	for _, sentinel := range sentinels {
 		await(s.tb, "sentinel "+sentinel.server.Addr(), func() error {
 			state := redis.NewMapStringStringCmd(ctx, "sentinel", "master", setName)
 			if err := sentinel.client.Process(ctx, state); err != nil {
 				return err
 			}
-			if state.Val()[field] != want {
+			if !slices.Contains(strings.Split(state.Val()[field], ","), want) {
 				return fmt.Errorf("%s is not %s: %v", field, want, state.Val())
 			}
 			return nil
