@@ -138,7 +138,7 @@ func (s *SentinelSet) Promote() {
 	// notice first, with a quorum that is too large for them to begin a failover.
 	leader, followers := s.sentinels[0], s.sentinels[1:]
 	s.configure(impatientDownAfter, sentinelCount+1, followers...)
-	s.awaitState(followers, "flags", "s_down")
+	s.awaitState(slices.DeleteFunc(slices.Clone(followers), isTilted), "flags", "s_down")
 	// Sentinels pass over a replica that lost its primary more than ten of these periods before they noticed.
 	s.configure(max(impatientDownAfter, time.Since(s.crashed)), 1, leader)
 	s.awaitSwitch()
@@ -175,6 +175,12 @@ func (s *SentinelSet) Dissolve() {
 	for _, sentinel := range s.sentinels {
 		must(s.tb, sentinel.do("sentinel", "remove", setName))
 	}
+}
+
+// isTilted reports whether a sentinel is in TILT mode after a stall. For thirty seconds, it neither notices a crash nor
+// changes the role of a server.
+func isTilted(sentinel *member) bool {
+	return strings.Contains(sentinel.client.Info(context.Background(), "sentinel").Val(), "sentinel_tilt:1")
 }
 
 func (s *SentinelSet) configure(downAfter time.Duration, quorum int, sentinels ...*member) {
