@@ -36,7 +36,8 @@ type fakeCluster struct {
 	refuses     func() bool                   // a pipeline, as a hook would
 	lacksScript func() bool                   // for one shard's part of a pipeline
 	ran         func(number int)
-	restarts    [][]time.Time // by shard
+	turnedAway  func(number int) // with NOSCRIPT
+	restarts    [][]time.Time    // by shard
 	owners      [spans]int
 }
 
@@ -45,7 +46,7 @@ func withCluster(t *testing.T, shards int, test func(t *testing.T, c *fakeCluste
 		no := func() bool { return false }
 		c := &fakeCluster{
 			delay: func(int) time.Duration { return 0 }, refuses: no, lacksScript: no, ran: func(int) {},
-			restarts: make([][]time.Time, shards),
+			turnedAway: func(int) {}, restarts: make([][]time.Time, shards),
 		}
 		for i := range c.owners {
 			c.owners[i] = i % shards
@@ -142,6 +143,7 @@ func (c *fakeCluster) execute(cmds []redis.Cmder) {
 			const info = "run_id:%s\nredis_mode:cluster\nuptime_in_seconds:999\nrole:master\nkey:%v"
 			cmd.SetVal(fmt.Sprintf(info, run, args[len(args)-1]))
 		case args[0] == "evalsha" && lacksScript:
+			c.turnedAway(args[4].(int))
 			cmd.SetVal(nil)
 			cmd.SetErr(wire.Error("NOSCRIPT"))
 		default:

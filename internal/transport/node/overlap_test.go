@@ -58,6 +58,7 @@ type submission struct {
 	isDebt bool
 	rank   int  // its place in the order of execution, from 1
 	counts bool // it has run before its connection ended, so it has a claim to its place
+	yields bool // it got NOSCRIPT while a lane was open, and a command that is handed back from a lane may be overtaken
 }
 
 // Pipelines are delayed, refused and reordered at random, while primaries restart and slots move.
@@ -73,7 +74,7 @@ func TestOverlappingPipelinesCountNoUncheckedVoteAndKeepTheOrderOfEachKey(t *tes
 				if s.rank > 0 && !s.isDebt { // a debt may go first
 					require.Greater(t, s.rank, ranks[s.key], "call %d has overtaken another for its key", n)
 				}
-				if s.counts {
+				if s.counts && !s.yields {
 					ranks[s.key] = max(ranks[s.key], s.rank)
 					counted++
 				}
@@ -88,6 +89,11 @@ func submitAmidFaults(t *testing.T, c *fakeCluster, dice *seeded.Dice) []submiss
 	hasHook := random.IntN(2) == 0
 	c.locked(func() {
 		c.disturb(rand.New(dice.Split()), hasHook)
+		c.turnedAway = func(n int) {
+			if _, lanes := c.node.suspects.count(c.node.Clock); lanes > 0 { // a stall starts lanes even without a hook
+				all[n].yields = true
+			}
+		}
 		c.ran = func(n int) {
 			executed++
 			if s := &all[n]; s.rank == 0 {
@@ -125,8 +131,8 @@ func submitAmidFaults(t *testing.T, c *fakeCluster, dice *seeded.Dice) []submiss
 	return all
 }
 
-// disturb chooses the faults of one run. It does not combine refusals with missing scripts, because a command that is
-// handed back from a lane may be overtaken.
+// disturb chooses the faults of one run. It does not combine refusals with missing scripts, because refusals keep lanes
+// open, and the order after NOSCRIPT is judged only without them.
 func (c *fakeCluster) disturb(random *rand.Rand, hasHook bool) {
 	distance := []time.Duration{100 * time.Microsecond, 2 * time.Millisecond}[random.IntN(2)]
 	c.delay = func(int) time.Duration {
