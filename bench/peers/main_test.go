@@ -8,9 +8,9 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// The machines of a trial are this program again.
+// The machines of a trial and the overloaded client are this program again.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == machineCommand {
+	if isChild() {
 		main()
 		return
 	}

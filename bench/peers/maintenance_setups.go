@@ -60,11 +60,14 @@ func sentinelEntrants(options *redis.FailoverOptions) []entrant {
 }
 
 func clusterEntrants(c *redistest.Cluster) []entrant {
-	addrs := c.Options().Addrs
+	return clusterEntrantsAt(c.URL(), c.Options().Addrs)
+}
+
+func clusterEntrantsAt(url string, addrs []string) []entrant {
 	clients := func(s *stage) []redis.UniversalClient {
 		return s.adopt(redis.NewClusterClient(&redis.ClusterOptions{Addrs: slices.Clone(addrs), PoolSize: s.pool}))
 	}
-	return slices.Concat(overURLs("Cluster URL", c.URL()), overClients("ClusterClient", clients),
+	return slices.Concat(overURLs("Cluster URL", url), overClients("ClusterClient", clients),
 		[]entrant{redsyncEntrant(clients)})
 }
 

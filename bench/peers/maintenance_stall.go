@@ -48,9 +48,12 @@ func clusterStalls(s *stage) {
 	s.stallEach(clusterEntrants(c), byShard(c), c.Servers()[:1])
 }
 
-func (s *stage) distant(server *redistest.Server) string {
+func (s *stage) distant(server *redistest.Server) string { return s.delayed(server, stallDistance) }
+
+// delayed returns the address of a new proxy that delays the server's replies.
+func (s *stage) delayed(server *redistest.Server, delay time.Duration) string {
 	proxy := redistest.ProxyForTest(s.tb, server.Addr())
-	proxy.Delay(0, stallDistance)
+	proxy.Delay(0, delay)
 	return proxy.Addr()
 }
 
