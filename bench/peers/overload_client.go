@@ -139,9 +139,16 @@ func (s *stage) overloadResult(handlers []*handler, waits []time.Duration) overl
 		t.add(s.name, h.name,
 			fmt.Sprintf("%.0f %% of %d", 100*float64(refused)/float64(len(waits)), len(waits)),
 			fmt.Sprintf("%d of %d", h.load.lost, overloadLocks),
-			formatSeconds(quantile(h.granted, 0.5)), formatSeconds(quantile(waits, 0.5)))
+			formatMedian(h.granted), formatMedian(waits))
 		t.addCause(s.name+", "+h.name+": a try", h.refused.failure())
 		t.addCause(s.name+", "+h.name+": a held lock", h.load.loss)
 	}
 	return overloadResult{t.rows, t.causes}
+}
+
+func formatMedian(times []time.Duration) string {
+	if len(times) == 0 {
+		return "none"
+	}
+	return formatSeconds(quantile(times, 0.5))
 }

@@ -41,6 +41,12 @@ func TestOverloadCountsRefusedKeysAndLostLocks(t *testing.T) {
 	}
 }
 
+func TestOverloadHasNoMedianWithoutAGrant(t *testing.T) {
+	if got := formatMedian(nil); got != "none" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestOverloadedClientWaitsForAProcessor(t *testing.T) {
 	out := outputOf(t, "-overload -sections three -d 1s")
 	mustContain(t, out, "GOMAXPROCS=1", " three servers |", " redsync |")
