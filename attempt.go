@@ -45,6 +45,9 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if err := q.checkTry(); err != nil {
 		return nil, err
 	}
+	if q.minHold > 0 {
+		q.began = new(l.nodes.Pulse.Moment())
+	}
 	if q.scheduled || q.job != nil {
 		return l.tryScheduled(ctx, q)
 	}

@@ -64,6 +64,9 @@ func (l *Locker) runRound(
 
 	// 2. SET key token NX PX ttl on all nodes, until a majority has stored it or cannot any more.
 	grants, failure := k.lease.Acquire(ctx, via, by)
+	if failure == nil && q.began != nil {
+		failure = l.refuseLateStart(q, grants) // for scheduled jobs
+	}
 
 	// 3. The lock ends at start + ttl − drift. Begin fails if that has passed.
 	if failure == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
@@ -27,6 +28,7 @@ type request struct {
 	outer        contend.Holder // of a reader: another reader of the key, inside which it runs; or nil
 	metOutage    bool           // of a scheduled job: one of its attempts has found no quorum
 	retriedAfter time.Duration  // of a scheduled job: from its first attempt to this one
+	began        *pulse.Moment  // of a call with a hold that does not wait; otherwise nil
 }
 
 // newRequest returns the request of any call but Do and TryDo.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
+	"github.com/redlock-go/redlock/internal/lock/lease"
 )
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
@@ -116,6 +117,20 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 		}
 	}
 	return k, err
+}
+
+// refuseLateStart fails a won round if the job may have run on another instance whose hold is over by now. Like a retry,
+// a first attempt gets a quarter of the hold. It may take longer only while it waits for the nodes, as it then does on
+// every instance, but not because this process is busy or was stopped.
+func (l *Locker) refuseLateStart(q *request, grants lease.Grants) *lease.Failure {
+	now := l.nodes.Pulse.Moment()
+	took := now.Clock.Since(q.began.Clock)
+	stoodStill := took - (now.Pulse - q.began.Pulse)
+	if took <= q.minHold/4 || stoodStill <= l.nodes.Pulse.Allow(l.nodes.Timeout()) {
+		return nil
+	}
+	return grants.Overrule(fmt.Errorf("granted after %v in a busy or stopped process, so a hold of %v may have ended meanwhile",
+		clock.Rounded(took), q.minHold))
 }
 
 // pauseBeforeRetry returns how long a job should pause if it has so much time left.

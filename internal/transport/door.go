@@ -39,6 +39,9 @@ type Carrier interface {
 	RoundTrip() time.Duration       // a moving average of the round-trip time; 0 before the first reply
 	Stats() node.Stats
 
+	// TimeToRestore returns how long a working server may be silent while so many restores are under way.
+	TimeToRestore(restores int) time.Duration
+
 	Run() error              // connects, and sends until Stop
 	Stop()                   // refuses new calls, and allows two node timeouts to finish queued calls and debts
 	Stopping() bool          // Stop has been called

@@ -20,9 +20,12 @@ type Source interface {
 	// Perm returns the numbers from 0 to n−1 in some order.
 	Perm(owner string, n int) []int
 
-	// Yield lets other goroutines run before the worker of this node goes on.
+	// Yield lets other goroutines run before the worker of this node goes on, or another goroutine with [NoNode].
 	Yield(node int)
 }
+
+// NoNode is passed to [Source.Yield] by a goroutine that is not the worker of a node.
+const NoNode = -1
 
 // Runtime is the [Source] of every Locker outside of tests: Go's own generator and scheduler.
 type Runtime struct{}

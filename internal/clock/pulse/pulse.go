@@ -1,8 +1,20 @@
-// Package pulse has the clock for time limits on servers, which stands still while this process does.
+// Package pulse has the clock for time limits on servers. It stands still while this process is stopped, and while
+// goroutines wait for a processor.
+//
+// # The pulse decides who is to blame, and the clock decides what is safe
+//
+// Go runs a timer's goroutine next, but puts a goroutine that the network wakes behind all others. So in a busy process,
+// a timeout would fire while the reply waits to be read. A beat therefore queues up like that reader, and the pulse gains
+// only one [Period] for each such wait. A node timeout of 200 ms then lasts for 20 waits.
+//
+// Rivals, holds, the restart guard and the servers do not slow down. So a limit that any of them relies on must run by the
+// clock, and may allow only for the waits that a prompt reply needs ([Pulse.Allow], [Pulse.Yield], [Timer.OverByClock]).
+// Where keeping a lock conflicts with hearing of its loss in time, the lock ends. model/README.md lists these limits.
 //
 // # Promises
 //
-//   - A [Pulse] leaves out the time that the process loses while it beats, apart from one [Period].
+//   - A [Pulse] leaves out the time that the process loses while it beats, apart from one [Period]. It sees waits for a
+//     processor only while it is held.
 //   - A Pulse beats while it is held, and for a moment after a touch. Otherwise it costs nothing, and runs like its
 //     clock. So whoever waits for a time limit must hold it.
 //   - The methods of a Pulse never wait for a beat, and are safe for concurrent use.
@@ -16,6 +28,7 @@ package pulse
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,12 +48,19 @@ const (
 //
 // The outside world goes on while the process stands still, so ages and pauses are measured by the clock instead.
 type Pulse struct {
+	// Yield puts the caller behind the goroutines that wait for a processor, such as the readers of replies that have
+	// arrived. It may be replaced before the Pulse is used.
+	Yield func()
+
 	clock func() clock.Instant
 	base  clock.Instant
 
 	state atomic.Pointer[beat]
 	until atomic.Int64 // when to stop beating, by the pulse
 	holds atomic.Int32 // it also beats while there are any
+
+	wait   atomic.Int64                  // see Wait; only the beat writes it
+	queued atomic.Pointer[clock.Instant] // since when the beat has been waiting for a processor, or nil
 
 	mu        sync.Mutex // guards the following, and changes of state
 	timer     *time.Timer
@@ -58,7 +78,7 @@ type beat struct {
 
 // New returns a Pulse that does not beat yet.
 func New(now func() clock.Instant) *Pulse {
-	p := &Pulse{clock: now, base: now()}
+	p := &Pulse{Yield: runtime.Gosched, clock: now, base: now()}
 	p.state.Store(&beat{})
 	return p
 }
@@ -90,6 +110,22 @@ func (p *Pulse) Moment() Moment {
 func (m Moment) Latency(earlier Moment) time.Duration {
 	return max(0, m.Pulse-earlier.Pulse+m.Clock.Latency(earlier.Clock)-m.Clock.Since(earlier.Clock))
 }
+
+// Wait returns how long a goroutine has lately had to wait for a processor, or 0 if the process is not busy.
+func (p *Pulse) Wait() time.Duration {
+	wait := time.Duration(p.wait.Load())
+	if since := p.queued.Load(); since != nil { // a peak may have just begun
+		wait = max(wait, p.clock().Ago(*since))
+	}
+	if wait < beatSlack {
+		return 0
+	}
+	return wait
+}
+
+// Allow returns how long a command may take by the clock if its server answers within d. That includes two waits for a
+// processor, one to send the command and one to read the reply.
+func (p *Pulse) Allow(d time.Duration) time.Duration { return d + 2*p.Wait() }
 
 // late returns the time lost since the beat.
 func (b *beat) late(elapsed time.Duration) time.Duration {
@@ -182,7 +218,19 @@ func (p *Pulse) arm(elapsed, lost time.Duration, isFirst bool) {
 	p.timer = time.AfterFunc(Period, p.beat)
 }
 
+// queueUp waits for a processor, and records how long that took. Waits vary widely, so a long one fades over a few beats.
+func (p *Pulse) queueUp() {
+	begin := p.clock()
+	p.queued.Store(&begin)
+	p.Yield()
+	p.wait.Store(max(int64(p.clock().Ago(begin)), p.wait.Load()/2))
+	p.queued.Store(nil)
+}
+
 func (p *Pulse) beat() {
+	if p.holds.Load() > 0 && !p.HasJustBegun() { // the first beat stands in for timers, which must not be late
+		p.queueUp()
+	}
 	p.mu.Lock()
 	b, elapsed := p.state.Load(), p.clock().Since(p.base)
 	lost := b.lost + b.late(elapsed)
@@ -226,6 +274,9 @@ func (t *Timer) Over() bool {
 	}
 	return left <= 0
 }
+
+// OverByClock is like Over, but waits for a processor count. It must be called only after C has fired.
+func (t *Timer) OverByClock() bool { return t.Over() || t.pulse.Wait() > 0 }
 
 // Stop frees the Timer. It must be called exactly once.
 func (t *Timer) Stop() {

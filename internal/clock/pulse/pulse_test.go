@@ -128,3 +128,36 @@ func TestATouchOutlastsTheStopThatFollowsIt(t *testing.T) {
 		}
 	})
 }
+
+func TestThePulseGainsOnePeriodForEachWaitForAProcessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const long = 19 * Period
+		var wait atomic.Int64
+		p := rested()
+		p.Yield = func() { time.Sleep(time.Duration(wait.Load())) }
+		wait.Store(int64(long))
+		begin, timer := p.Now(), p.Timer(time.Second)
+		defer timer.Stop()
+		time.Sleep(time.Second + Period/2)
+		require.InDelta(t, 6*Period, p.Now()-begin, float64(Period))
+		require.Equal(t, long, p.Wait())
+		require.False(t, timer.Over())
+		require.True(t, timer.OverByClock())
+
+		wait.Store(0)
+		time.Sleep(long + 10*Period)
+		require.Zero(t, p.Wait(), "the peak is over")
+	})
+}
+
+func TestTheFirstBeatDoesNotWaitForAProcessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := rested()
+		p.Yield = func() { time.Sleep(time.Second) }
+		p.Hold()
+		defer p.LetGo()
+		called, begin := make(chan time.Time), time.Now()
+		require.True(t, p.Postpone(time.Minute, func() { called <- time.Now() }))
+		require.Equal(t, Period, (<-called).Sub(begin))
+	})
+}

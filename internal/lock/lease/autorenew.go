@@ -49,9 +49,11 @@ func (l *Lease) autoRenew() {
 	values := l.holder.values
 	l.mu.Unlock()
 
+	begin := l.nodes.Pulse.Now()
 	result := l.renew(values, ttl)
+	elapsed := l.nodes.Pulse.Now() - begin // fewer renewals at a time would not shorten the waits of a busy process
 	l.table.renewals.Done(pacer.Ending{
-		Start: now, Elapsed: result.Elapsed, Timeout: l.nodes.TimeoutFor(ttl),
+		Start: now, Elapsed: elapsed, Timeout: l.nodes.TimeoutFor(ttl),
 		Won: result.Err == nil, Failed: result.Err != nil && l.Err() == nil,
 		IsLocal: result.Err != nil && l.table.mayFailByShard(),
 	})

@@ -18,12 +18,15 @@ const (
 // backlog holds the leases that still have to be restored on one run of a node. The leases are tried in turn, in
 // batches whose size depends on the progress of the previous batch. So a node that refuses every restore gets little
 // traffic, however many leases there are: 80 requests a second, or 160 if other clients have the keys. Holds have a
-// separate backlog, which can double that traffic. Only the goroutine of [Table.restore] uses a backlog.
+// separate backlog, which can double that traffic. Only the goroutine of [Table.restore] tries a backlog.
 type backlog struct {
 	node  *nodeset.Node
 	run   int32 // the number of the node's run, which grows with each restart
 	queue []unrestored
 	size  int // the size of the next batch
+
+	open     sync.WaitGroup // the restores that are under way
+	answered chan struct{}  // has capacity 1, and is signalled whenever the node answers a restore
 }
 
 type unrestored struct {
@@ -33,6 +36,7 @@ type unrestored struct {
 
 func newBacklog(n *nodeset.Node, run int32, leases []*Lease) *backlog {
 	b := &backlog{node: n, run: run, queue: make([]unrestored, len(leases)), size: restoreBatch}
+	b.answered = make(chan struct{}, 1)
 	for i, l := range leases {
 		b.queue[i].lease = l
 	}
@@ -40,6 +44,13 @@ func newBacklog(n *nodeset.Node, run int32, leases []*Lease) *backlog {
 }
 
 func (b *backlog) isEmpty() bool { return len(b.queue) == 0 }
+
+func (b *backlog) noteAnswer() {
+	select {
+	case b.answered <- struct{}{}:
+	default:
+	}
+}
 
 // tryAll tries each lease once, and returns the leases that were not restored.
 func (b *backlog) tryAll() (missed []*Lease) {
@@ -61,16 +72,15 @@ func (b *backlog) trySome() bool { return b.try(min(len(b.queue), b.size)) > 0 }
 func (b *backlog) try(n int) (progress int) {
 	batch := b.queue[:n]
 	b.queue = b.queue[n:]
-	var group sync.WaitGroup
-	group.Add(n)
+	b.open.Add(n)
 	tries := make([]healing, n)
 	for i, u := range batch {
 		l := u.lease
 		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // whether SET NX is enough; it would make a reader a writer
-		tries[i] = healing{lease: l, node: b.node.Index, plain: plain, group: &group}
+		tries[i] = healing{lease: l, node: b.node.Index, plain: plain, of: b}
 		tries[i].submit()
 	}
-	group.Wait()
+	b.open.Wait()
 	for i, u := range batch {
 		h := &tries[i]
 		u.lease.noteRestore(b.node.Index, b.run, h.stored)

@@ -17,6 +17,15 @@ type Grants struct {
 	Outlast bool
 }
 
+// Overrule declares the round lost for this cause. It takes the place of [Lease.Begin].
+func (g Grants) Overrule(cause error) *Failure {
+	x := g.operation
+	x.lease.mu.Lock()
+	x.round.Overrule(cause)
+	x.lease.mu.Unlock()
+	return x.kind.failure()
+}
+
 // Begin marks the lease as held, with a validity that ends at until. It fails if that instant has passed, or the nodes
 // have been shut down.
 //

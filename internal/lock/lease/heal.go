@@ -2,7 +2,6 @@ package lease
 
 import (
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/transport/node"
@@ -72,11 +71,11 @@ func (x *operation) lostConnection() bool {
 type healing struct {
 	lease  *Lease
 	node   int
-	plain  bool            // send SET NX, which costs the server far less than the script
-	owed   bool            // the healing is a debt in the node's ledger, and is entered there again if it fails
-	group  *sync.WaitGroup // is told when the healing ends; nil if no goroutine waits for the healing
-	stored bool            // the result: the node has the token or the hold, or no longer needs either
-	taken  bool            // the result: the node has another token
+	plain  bool     // send SET NX, which costs the server far less than the script
+	owed   bool     // the healing is a debt in the node's ledger, and is entered there again if it fails
+	of     *backlog // is told of the healing's progress, if the healing is a restore
+	stored bool     // the result: the node has the token or the hold, or no longer needs either
+	taken  bool     // the result: the node has another token
 
 	retryIn time.Duration // the delay before a retry if the node has another token; 0 for no retry
 	stage   stage         // Lease.stage when the command was sent, to notice if the lease has ended since
@@ -96,7 +95,8 @@ func (l *Lease) heal(i int) { (&healing{lease: l, node: i, retryIn: firstHealRet
 
 func (h *healing) submit() {
 	nodes := h.lease.nodes
-	if nodes.Node(h.node).Submit(&node.Call{Owner: h, Class: node.Renew, Key: h.Key()}, nodes.Now()) != nil {
+	call := &node.Call{Owner: h, Class: node.Renew, Key: h.Key(), Restores: h.of != nil}
+	if nodes.Node(h.node).Submit(call, nodes.Now()) != nil {
 		h.end()
 	}
 }
@@ -108,8 +108,8 @@ func (h *healing) Key() string { return h.lease.onlyKey() }
 func (h *healing) IsStored() bool { return h.stored }
 
 func (h *healing) end() {
-	if h.group != nil {
-		h.group.Done()
+	if h.of != nil {
+		h.of.open.Done()
 	}
 }
 
@@ -182,6 +182,9 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		time.AfterFunc(h.retryIn, (&healing{lease: l, node: h.node, retryIn: 2 * h.retryIn}).submit)
 	}
 	l.mu.Unlock()
+	if h.of != nil && from.Err == nil {
+		h.of.noteAnswer()
+	}
 	if h.plain && from.Err == nil && from.Reply.Kind == wire.Nil {
 		h.plain, h.event = false, event{}
 		h.submit()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 )
 
@@ -54,7 +55,13 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 	// Try every held lease once, even if the node keeps failing, because the result of that try is needed to decide whether
 	// the restart has cost the lease its quorum.
 	locks, holds := newBacklog(n, run, held), newBacklog(n, run, kept)
-	if missed := locks.tryAll(); len(missed) > 0 {
+	tried := make(chan struct{})
+	if len(held) > 0 {
+		t.spawn(func() { t.limitFirstTry(locks, held, tried) })
+	}
+	missed := locks.tryAll()
+	close(tried)
+	if len(missed) > 0 {
 		t.spawn(func() { t.endUnrestored(n, run, missed) })
 	}
 	for pause := restorePauseMin; !isOver(); {
@@ -69,6 +76,31 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 		t.sleep(pause)
 		pause = min(2*pause, restorePauseMax)
 	}
+}
+
+// limitFirstTry counts the first try to restore these leases as failed if the node stays silent before tried is closed. The
+// node's own timeout would do that too, but rivals do not wait while a busy process stretches it. The try itself goes on.
+func (t *Table) limitFirstTry(b *backlog, leases []*Lease, tried <-chan struct{}) {
+	patience := t.nodes.Timeout()
+	if b.node.Identity().Replaced { // otherwise a failed try costs nothing until rivals may vote, and nothing may delay that
+		patience = b.node.TimeToRestore(len(leases))
+	}
+	for isSilent := false; !isSilent; {
+		t.nodes.Pulse.Yield() // as the node's worker does before it sends
+		select {
+		case <-tried:
+			return
+		case <-b.answered:
+		case <-time.After(patience):
+			t.sleep(pulse.Period) // after a stop of this process, replies may have arrived unnoticed
+			t.nodes.Pulse.Yield()
+			isSilent = len(b.answered) == 0
+		}
+	}
+	for _, l := range leases {
+		l.noteRestore(b.node.Index, b.run, false) // this does no harm to a lease that has been restored
+	}
+	t.endUnrestored(b.node, b.run, leases)
 }
 
 // mayBeForgotten returns the leases whose token the present run of a node may lack, ordered by Until.

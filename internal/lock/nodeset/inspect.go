@@ -79,13 +79,14 @@ func (s *Set) Inspect(
 	for k, key := range keys {
 		commands[k] = wire.InspectArgs(s.cfg.Scripts.Inspect, key, "")
 	}
-	return s.inspect(ctx, commands, timeout, enough)
+	return s.inspect(ctx, commands, timeout, enough, false)
 }
 
 // InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own
-// token where other clients find the marker of all readers.
+// token where other clients find the marker of all readers. A holder learns of a loss this way, so once a quorum has
+// answered, the timeout runs by the clock.
 func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
-	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.Timeout(), nil)
+	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.Timeout(), nil, true)
 	if err != nil {
 		return Readings{}, err
 	}
@@ -96,7 +97,7 @@ func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error
 }
 
 func (s *Set) inspect(
-	ctx context.Context, commands [][]any, timeout time.Duration, enough func(all []Readings, latest int) bool,
+	ctx context.Context, commands [][]any, timeout time.Duration, enough func(all []Readings, latest int) bool, isUrgent bool,
 ) ([]Readings, error) {
 	all := make([]Readings, len(commands))
 	for k := range all {
@@ -109,6 +110,9 @@ func (s *Set) inspect(
 			all[k].ByNode[node] = reading
 			return enough != nil && enough(all, k)
 		},
+	}
+	if isUrgent {
+		q.mayHurry = func() bool { return all[0].Answered() >= s.Quorum }
 	}
 	if err := q.ask(ctx, s); err != nil {
 		return nil, err
@@ -125,6 +129,7 @@ type questions[T any] struct {
 	endsWithShutdown bool
 	read             func(reply wire.Value, err error) T             // parses a reply, on the node's goroutine
 	record           func(command, node int, answer T) (enough bool) // stores an answer, on the caller's goroutine
+	mayHurry         func() bool                                     // whether the timeout runs by the clock now; may be nil
 }
 
 // ask sends the commands, and returns nil when all answers are recorded, when q.record returns true, or at the timeout.
@@ -160,7 +165,7 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 				return nil
 			}
 		case <-limit.C:
-			if limit.Over() {
+			if limit.Over() || q.mayHurry != nil && q.mayHurry() && limit.OverByClock() {
 				return nil
 			}
 		case <-ctx.Done():

@@ -43,7 +43,7 @@ type Hooks struct {
 type Set struct {
 	Quorum int
 	Guard  *guard.Guard  // knows which votes must not count
-	Pulse  *pulse.Pulse  // the clock for timeouts; it stands still while this process is stopped
+	Pulse  *pulse.Pulse  // the clock for timeouts; it stands still while this process is stopped or busy
 	Chance chance.Source // for jitter
 
 	// Workers is the group that Stop waits for. The owner of the Set starts each node's Run in it.
@@ -69,6 +69,7 @@ func New(cfg Config, endpoints []transport.Endpoint) *Set {
 		Quorum: cfg.Quorum, Guard: newGuard(cfg, endpoints), Pulse: pulse.New(cfg.Now),
 		Chance: cfg.Chance, cfg: cfg, idle: make(chan struct{}),
 	}
+	s.Pulse.Yield = func() { cfg.Chance.Yield(chance.NoNode) }
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.connecting.Store(int32(len(endpoints)))
 	s.contacted.Store(new(make(chan struct{})))

@@ -40,6 +40,7 @@ type batch struct {
 	commands   [][]any
 	args       int             // in all commands
 	keys       []string        // of the calls
+	restores   int             // how many of the calls are restores
 	callers    []opaque.Caller // of the calls that have a ctx
 	laneKeys   map[keyID]bool  // nil unless a lane sends it
 	ofCulprits bool            // each of those keys has been stopped alone
@@ -68,6 +69,9 @@ func (b *batch) noteCalls(requests []request) {
 	for i := range requests {
 		r := &requests[i]
 		b.keys = append(b.keys, r.call.Key)
+		if r.call.Restores {
+			b.restores++
+		}
 		owner, ok := r.call.Owner.(Caller)
 		if !ok || owner.Context() == nil {
 			continue

@@ -40,6 +40,7 @@ func (w *worker) goDown(why error, now pulse.Moment) {
 	w.faultAt = now.Clock
 	w.mu.Unlock()
 	w.rechecking = false
+	w.wasExcused = false
 	w.introduce()
 	w.rejectQueued(why)
 	if wasUp {
@@ -55,6 +56,7 @@ func (w *worker) wasSteady(now pulse.Moment) bool {
 
 // goUp closes the breaker.
 func (w *worker) goUp() {
+	w.wasExcused = false
 	if w.upSince = w.Pulse.Moment(); w.down() {
 		w.mu.Lock()
 		w.fault = nil
@@ -96,11 +98,14 @@ func (w *worker) connectionLost(why error, now pulse.Moment) {
 }
 
 // dialFailed takes the node down, unless a later dial may still succeed, or this process stood still
-// meanwhile: the time limits of the client library do not allow for that.
+// meanwhile: the time limits of the client library do not allow for that. A busy process stands still during every dial,
+// so any error but a timeout is excused only once.
 func (w *worker) dialFailed(why error, now pulse.Moment) {
 	took := now.Clock.Since(w.dialer.began.Clock)
 	stoodStill := took-(now.Pulse-w.dialer.began.Pulse) >= w.Timeout
-	if w.blamed() || !w.dialer.busy && !stoodStill {
+	isExcused := stoodStill && (handshake.IsTimeout(why) || !w.wasExcused)
+	w.wasExcused = true
+	if w.blamed() || !w.dialer.busy && !isExcused {
 		w.goDown(w.advised(why), now)
 		w.dialAt = w.dialAt.Add(-took)
 	}
@@ -142,7 +147,7 @@ func (w *worker) untilDial(now pulse.Moment) time.Duration {
 		wait = probeMax - sinceDial
 	}
 	if w.isWatched() {
-		wait = min(wait, watchedProbe-sinceDial)
+		wait = min(wait, watchedProbe-sinceDial+w.dialer.slack())
 	}
 	return wait
 }
@@ -197,7 +202,7 @@ func (w *worker) reviewFault(now pulse.Moment) {
 		w.dialAt = now.Clock
 		w.connectBy = now.Pulse + w.Timeout
 		if !w.dialer.full() {
-			w.dialer.start(now) // an earlier dial may still be open, but its failure no longer counts
+			w.dialer.start(now, false) // an earlier dial may still be open, but its failure no longer counts
 		}
 	}
 }

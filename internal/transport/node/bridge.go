@@ -65,8 +65,8 @@ const splitsPerProbe = 8
 const promptRefusal = 20 * time.Millisecond
 
 // connectThroughClient greets the server, and returns a connection over a new bridge.
-func (n *Node) connectThroughClient(ctx context.Context) (*conn, error) {
-	link, err := n.client.Connect(ctx, n)
+func (n *Node) connectThroughClient(ctx context.Context, isOverdue bool) (*conn, error) {
+	link, err := n.client.Connect(ctx, n, isOverdue)
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,8 @@ type Call struct {
 	Index   uint16 // for the owner
 	Class   Class
 	Deletes bool // it only deletes a token, so it does not matter whether the server has restarted
+
+	Restores bool // it is one of many that store the tokens again after a restart; see [Node.TimeToRestore]
 }
 
 // dependsOnRun reports whether the reply counts only if it is known which run of the server has given it.

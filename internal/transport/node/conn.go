@@ -51,6 +51,7 @@ type conn struct {
 type connState struct {
 	err         error        // why the connection has ended
 	open        int          // requests in the batches that are not fully answered
+	restores    int          // how many of those are restores, with a bridge
 	silentSince pulse.Moment // the last arrival, or the first write after all had been answered; see also pop
 	overlapped  bool         // the oldest open batch was sent beside others
 	answered    bool         // something has arrived since the greeting
@@ -127,6 +128,7 @@ func (c *conn) push(b *batch, now pulse.Moment) {
 	}
 	b.sent = now
 	c.open += len(b.requests)
+	c.restores += b.restores
 	c.batches.push(b)
 }
 
@@ -170,6 +172,7 @@ func (c *conn) remove(b *batch) {
 	} else {
 		c.batches.remove(func(open *batch) bool { return open == b })
 	}
+	c.restores -= b.restores
 	if c.open -= len(b.requests); c.open > 0 {
 		oldest := c.batches.first()
 		n.oldest.Store(int64(oldest.sent.Pulse))

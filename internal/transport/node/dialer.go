@@ -59,8 +59,18 @@ func (d *dialer) clientIsFull() bool {
 	return busy >= opaque.MaxStuck && !n.isWatched() && !n.client.IsCluster() // the other servers of a cluster may answer
 }
 
-// start begins a dial. It wakes the worker when there is a result.
-func (d *dialer) start(now pulse.Moment) {
+// slack returns how much later a watched node dials again because this process is busy. While a dial is open, the worker does
+// not yield, so replies may be waiting unread.
+func (d *dialer) slack() time.Duration {
+	if d.open == 0 {
+		return 0
+	}
+	return d.node.Pulse.Wait()
+}
+
+// start begins a dial. It wakes the worker when there is a result. isOverdue says that the present connection has been
+// silent for a node timeout by the clock, and for the time that its reply would wait for a processor.
+func (d *dialer) start(now pulse.Moment, isOverdue bool) {
 	n, r, limit := d.node, dialed{ctx: d.ctx, began: now, losses: d.losses}, address.ConnectLimit
 	if d.open == 0 {
 		limit = max(limit, 2*contactTimeouts*n.Timeout)
@@ -74,7 +84,7 @@ func (d *dialer) start(now pulse.Moment) {
 	go func() {
 		switch {
 		case n.settings == nil:
-			r.conn, r.err = n.connectThroughClient(r.ctx)
+			r.conn, r.err = n.connectThroughClient(r.ctx, isOverdue)
 		case reached != "":
 			r.conn, r.err = n.connectLikeClient(r.ctx, reached)
 		default:

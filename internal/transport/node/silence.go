@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 )
 
 // A connection may die without a word, and the node timeout is too late to find that out. So the
@@ -23,7 +24,7 @@ var errSilent = errors.New("the connection died without a word")
 func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration) {
 	if wait = w.untilBeside(s, now); wait <= 0 {
 		w.besideAt = now.Clock.Add(besidePeriod)
-		w.dialer.start(now)
+		w.dialer.start(now, s.open > 0 && now.Clock.Since(s.silentSince.Clock) >= w.Timeout+w.Pulse.Wait())
 		wait = w.untilBeside(s, now)
 	}
 	return min(wait, w.untilTimeout(s, now))
@@ -34,7 +35,16 @@ func (w *worker) untilTimeout(s connState, now pulse.Moment) time.Duration {
 	if s.open == 0 {
 		return never
 	}
-	return s.silentSince.Pulse + w.Timeout - now.Pulse
+	return s.silentSince.Pulse + w.TimeToRestore(s.restores) - now.Pulse
+}
+
+// TimeToRestore returns how long the server may be silent while so many restores are under way. A socket shows each reply
+// as it arrives, but a client only the last. Other calls get no more time, because their rounds would not wait.
+func (n *Node) TimeToRestore(restores int) time.Duration {
+	if !n.Opaque() {
+		return n.Timeout
+	}
+	return max(n.Timeout, pipeline.TimeFor(restores))
 }
 
 // untilBeside returns the time until a second connection should be made.
@@ -69,7 +79,7 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	}
 	if w.isWatched() { // neither a long node timeout nor a starved process may hide a restart
 		silent := max(watchedProbe, slowRounds*w.RoundTrip(), extra) - now.Clock.Since(s.silentSince.Clock)
-		wait = min(wait, max(silent, watchedProbe-now.Clock.Since(w.dialer.began.Clock)))
+		wait = min(wait, max(silent, watchedProbe-now.Clock.Since(w.dialer.began.Clock))+w.dialer.slack())
 	}
 	return min(wait, due-now.Pulse)
 }
@@ -85,18 +95,27 @@ func (n *Node) patience() time.Duration {
 func (w *worker) seeksAnotherServer() bool { return w.refusing.Load() != nil && !w.Opaque() }
 
 // replacement returns a connection that was made beside the present one and should take over, or nil.
-func (w *worker) replacement(s connState) *conn {
+func (w *worker) replacement(s connState, now pulse.Moment) *conn {
 	for {
 		switch d, ok := w.dialer.result(); {
 		case !ok:
 			return nil
 		case d.err != nil:
+		case w.isOnlyBusy(s, d.conn, now):
+			d.conn.hangUp()
 		case w.seeksAnotherServer(), s.open > 0 && d.began.Clock.Ago(s.silentSince.Clock) >= 0:
 			return d.conn
 		default:
 			d.conn.hangUp() // the present one was only slow
 		}
 	}
+}
+
+// isOnlyBusy reports whether this process alone explains why a dial has overtaken a pipeline, and the dial has found no
+// other run. A pipeline may have to wait for a processor more often than a greeting, but a socket's reply waits only once.
+func (w *worker) isOnlyBusy(s connState, next *conn, now pulse.Moment) bool {
+	isPrompt := now.Pulse-s.silentSince.Pulse < min(w.patience(), watchedProbe)
+	return w.Opaque() && isPrompt && next.runID() == w.LatestRunID()
 }
 
 // measured adds a sample to the smoothed round trip.

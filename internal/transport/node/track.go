@@ -167,13 +167,13 @@ func (n *Node) askClient(ctx context.Context, t *tracker) {
 func (n *Node) connectLikeClient(ctx context.Context, runID string) (*conn, error) {
 	own, err := n.connect(ctx, contactTimeouts*n.Timeout)
 	if err != nil {
-		return n.connectThroughClient(ctx)
+		return n.connectThroughClient(ctx, false)
 	}
 	own.likeClient = true
 	if own.runID() == runID {
 		return own, nil
 	}
-	bridged, err := n.connectThroughClient(ctx)
+	bridged, err := n.connectThroughClient(ctx, false)
 	if err == nil && own.runID() == bridged.runID() { // both reach the same server, so runID was out of date, as after a restart
 		bridged.hangUp()
 		return own, nil

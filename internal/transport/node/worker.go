@@ -29,6 +29,7 @@ type worker struct {
 	lastDial  bool          // one more dial is allowed after Stop
 
 	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
+	wasExcused bool // a dial has failed since the node last went up or down; see dialFailed
 	holdsPulse bool
 
 	timer    *time.Timer
@@ -74,10 +75,11 @@ func (w *worker) open() *conn {
 		patience := w.checkConnectBy(now)
 		if w.untilDial(now) <= 0 {
 			w.lastDial = false
-			w.dialer.start(now)
+			w.dialer.start(now, false)
 		}
 		w.holdPulse(!w.blamed() || w.stopped()) // connectBy or exitBy is running
 		w.sleep(now, min(patience, w.untilDial(now)))
+		w.yield(nil)
 	}
 }
 
@@ -128,7 +130,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 			c.fail(errClientMoved)
 		}
 		s := c.state()
-		switch next = w.replacement(s); {
+		switch next = w.replacement(s, now); {
 		case next != nil:
 			c.drain() // its replies may have arrived, although the reader has not run yet
 			c.suspectOldest(true)
@@ -157,6 +159,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 			wait = w.send(c, s, now)
 		}
 		w.sleep(now, min(wait, w.watchSilence(c.state(), now)))
+		w.yield(c)
 	}
 }
 
@@ -244,7 +247,6 @@ func (w *worker) sleep(now pulse.Moment, wait time.Duration) {
 		}
 		<-w.wake
 	}
-	w.yield()
 }
 
 func (w *worker) setTimer(now clock.Instant, wait time.Duration) {
@@ -263,11 +265,15 @@ func (w *worker) onTimer() {
 	w.rouse()
 }
 
-// yield lets other callers queue up. The larger batches give a third more throughput.
-func (n *Node) yield() {
-	n.Chance.Yield(n.Index)
+// yield lets other callers queue up for the connection c, which may be nil. The larger batches give a third more
+// throughput. A busy process does not yield while it connects, because holders must hear of a restart soon.
+func (w *worker) yield(c *conn) {
+	if w.Pulse.Wait() > 0 && (c == nil || w.dialer.open > 0 || c.state().err != nil) {
+		return
+	}
+	w.Chance.Yield(w.Index)
 	select {
-	case <-n.wake: // the turn that follows serves them, too
+	case <-w.wake: // the turn that follows serves them, too
 	default:
 	}
 }

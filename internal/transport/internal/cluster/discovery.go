@@ -158,6 +158,9 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 
 // describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
+//
+// That wait runs by the clock if it may keep a restart or a failover from holders: once a primary has shown a new run, and
+// while a primary is known to be down.
 func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 	patience := min(c.cfg.Timeout/2, c.cfg.MaxPatience)
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
@@ -169,6 +172,8 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 	}
 	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) { return c.identify(ctx, asked[i]) })
 	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
+	former := c.topology.Load()
+	isUrgent := former != nil && former.isDegraded()
 	for pending := len(asked); pending > 0; {
 		select {
 		case r := <-results:
@@ -178,6 +183,9 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 			if p.err == nil {
 				p.err = p.describe(r.reply.Text)
 			}
+			if former != nil && p.run != asked[r.index].run {
+				isUrgent = true
+			}
 			if p.err == errLoading {
 				p.loading = sighting{run: wire.RunOf(r.reply.Text), sent: sent}
 			}
@@ -186,7 +194,7 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 				defer limit.Stop()
 			}
 		case <-limit.C:
-			if limit.Over() {
+			if limit.Over() || isUrgent && limit.OverByClock() {
 				return
 			}
 		}

@@ -74,8 +74,12 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	if identifies {
 		ofAll = l.checkForVotes()
 	}
-	byScript := identifies && !l.asksDirectly.Load()
+	cfg := &l.cluster.cfg
+	begin, byScript := cfg.Clock(), identifies && !l.asksDirectly.Load()
 	votes, err := l.send(ctx, commands, replies[len(sections):], byScript)
+	if err == nil && identifies && cfg.Clock().Since(begin) > cfg.Pulse.Allow(cfg.Timeout) {
+		ofAll = l.checkForVotes() // the client may have sent the votes long after the first check
+	}
 	if err == nil && identifies {
 		err = pipeline.MayHaveRun(l.checkVotes(ctx, votes))
 	}

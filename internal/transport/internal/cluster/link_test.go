@@ -38,7 +38,7 @@ func withShards(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fake
 			Dialer:       func(ctx context.Context, _, addr string) (net.Conn, error) { return byAddr[addr].Dial(ctx, "", "") },
 			ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return slots, nil },
 		})
-		sender := &pipeline.Sender{Client: client, Timeout: time.Second, Returned: func(int) {}}
+		sender := &pipeline.Sender{Client: client, Timeout: time.Second, Pulse: pulse.New(clock.Now), Returned: func(int) {}}
 		t.Cleanup(func() {
 			sender.Wait()
 			_ = client.Close()
@@ -201,4 +201,19 @@ func TestAPrimaryThatTakesOneSectionAtATimeIsAskedTwice(t *testing.T) {
 			require.Len(t, shards[1].Commands("INFO replication"), 3)
 		})
 	}
+}
+
+func TestAVoteThatTheClientHasSentLateNeedsANewCheck(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		c.sender.Timeout = time.Minute // as in a busy process
+		shards[0].Hang()
+		time.AfterFunc(2*c.cfg.Timeout, func() {
+			shards[1].SetRunID("successor")
+			shards[0].Resume()
+		})
+		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+	})
 }

@@ -93,19 +93,24 @@ const tlsAlert = 0x15 // begins the answer of a TLS server to plain text
 // AdviseOnTLS adds advice if the first connection fails without an explanation: perhaps only one side
 // speaks TLS. kind ends the scheme of the node's URL.
 func AdviseOnTLS(err error, speaksTLS bool, kind string) error {
-	limit, timed := errors.AsType[interface {
-		error
-		Timeout() bool
-	}](err)
 	_, alien := errors.AsType[tls.RecordHeaderError](err)
 	switch {
-	case speaksTLS && (timed && limit.Timeout() || alien):
+	case speaksTLS && (IsTimeout(err) || alien):
 		return fmt.Errorf("%w (if the node does not speak TLS, use redis%s://)", err, kind)
 	case !speaksTLS && pipeline.WasClosed(err):
 		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://; "+
 			"if it is a proxy such as twemproxy, use the servers behind it)", err, kind)
 	}
 	return err
+}
+
+// IsTimeout reports whether err calls itself a timeout, as a [LateError] and the errors of package net do.
+func IsTimeout(err error) bool {
+	limit, timed := errors.AsType[interface {
+		error
+		Timeout() bool
+	}](err)
+	return timed && limit.Timeout()
 }
 
 // LateError is the fault of a node not connected in time.

@@ -42,7 +42,7 @@ type Client struct {
 
 // New returns a Client that sends through client. It sends nothing yet.
 func New(cfg Config, client pipeline.Client) *Client {
-	sender := &pipeline.Sender{Client: client, Timeout: 2 * cfg.Timeout, Observe: noteNames}
+	sender := &pipeline.Sender{Client: client, Timeout: 2 * cfg.Timeout, Pulse: cfg.Pulse, Observe: noteNames}
 	sender.Returned = func(busy int) {
 		if busy >= MaxStuck-1 {
 			cfg.HasRoom()
@@ -91,10 +91,10 @@ func (c *Client) Advise(err error) error {
 
 // Connect greets the server, and returns a Link that the caller must close. After one of the client's connections has
 // died, all its idle connections may be dead too. The server is not to blame for them, so Connect tries again if a
-// greeting meets a closed connection then.
-func (c *Client) Connect(ctx context.Context, past History) (*Link, error) {
+// greeting meets a closed connection then. isOverdue says that a connection which is still in use may have died.
+func (c *Client) Connect(ctx context.Context, past History, isOverdue bool) (*Link, error) {
 	ended := past.Ended()
-	idleMayBeDead := c.ended.Swap(ended) != ended
+	idleMayBeDead := c.ended.Swap(ended) != ended || isOverdue
 	refused := c.refused.Swap(false)
 	for tries := 1; ; tries++ {
 		if idleMayBeDead && !refused && c.shouldUseUpIdle() {

@@ -48,7 +48,7 @@ func newRig(t *testing.T, visit func(ctx context.Context, args []any)) *rig {
 	cfg.Greeter = handshake.Greeter{Pulse: pulse.New(clock.Now), Scripts: []wire.Script{script}, Release: script}
 	cfg.Timeout = time.Second
 	var err error
-	r.link, err = New(cfg, client).Connect(t.Context(), noHistory{})
+	r.link, err = New(cfg, client).Connect(t.Context(), noHistory{}, false)
 	require.NoError(t, err)
 	t.Cleanup(r.link.Close)
 	return r

@@ -11,6 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -48,7 +50,7 @@ func TestOnlyTheApplicationsOwnErrorsAreBlamedOnAHook(t *testing.T) {
 		"client library":    {exec: failWith(redis.ErrClosed)},
 		"refused login":     {exec: failWith(wire.Error("WRONGPASS"))},
 	} {
-		s := Sender{Client: clientWith(t, test.exec), Timeout: time.Hour, Returned: func(int) {}}
+		s := Sender{Client: clientWith(t, test.exec), Timeout: time.Hour, Pulse: pulse.New(clock.Now), Returned: func(int) {}}
 		replies, err := s.Send(t.Context(), []any{"get", "k"})
 		require.Error(t, err, name)
 		require.Empty(t, replies, name)

@@ -8,15 +8,27 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
+
+// maxWaits is how often a pipeline may have to wait for a processor: for a look-up, a dial, TLS, the login and its
+// replies, and for all of these again after a redirection.
+const maxWaits = 16
+
+// TimeFor returns how long a pipeline of so many commands may take on a slow machine. A client shows no reply before
+// the last. The result is at most half of the time that holders have to restore their keys.
+func TimeFor(commands int) time.Duration {
+	return min(time.Duration(commands)*time.Millisecond, time.Second)
+}
 
 // Sender sends pipelines through a client of the application. The client may block on a pipeline for as long as its own
 // settings allow, so the Sender counts the open pipelines, and owns the goroutines that use the client. Its exported fields
 // are set once, and its methods are safe for concurrent use.
 type Sender struct {
 	Client   Client
-	Timeout  time.Duration  // the time limit in each pipeline's ctx, which the client may ignore
+	Timeout  time.Duration  // the usual time limit in a pipeline's ctx, which the client may ignore
+	Pulse    *pulse.Pulse   // tells by how much a busy process must extend that limit
 	Observe  Observer       // sees each pipeline's commands after the client's hooks, which may rewrite them; may be nil
 	Returned func(busy int) // is called after each pipeline, with the number of those that are still open
 
@@ -49,7 +61,7 @@ func (s *Sender) SendAndShow(ctx context.Context, commands [][]any) (replies []w
 }
 
 func (s *Sender) send(ctx context.Context, client Client, commands [][]any, observe Observer) ([]wire.Value, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, max(s.Timeout, TimeFor(len(commands)))+maxWaits*s.Pulse.Wait())
 	defer cancel()
 	s.busy.Add(1)
 	replies, unsent, err := Run(ctx, client, commands, observe)
