@@ -256,14 +256,15 @@ type Timer struct {
 
 	pulse *Pulse
 	timer *time.Timer
+	begin Moment
 	end   time.Duration
 }
 
 // Timer returns a Timer for d. It is over when this process has run for so long. It holds the pulse until Stop.
 func (p *Pulse) Timer(d time.Duration) *Timer {
 	p.Hold()
-	timer := time.NewTimer(d)
-	return &Timer{C: timer.C, pulse: p, timer: timer, end: p.Now() + d}
+	timer, now := time.NewTimer(d), p.Moment()
+	return &Timer{C: timer.C, pulse: p, timer: timer, begin: now, end: now.Pulse + d}
 }
 
 // Over reports whether the time is over. If not, it sets the timer again, so C will fire later.
@@ -275,8 +276,11 @@ func (t *Timer) Over() bool {
 	return left <= 0
 }
 
-// OverByClock is like Over, but waits for a processor count. It must be called only after C has fired.
-func (t *Timer) OverByClock() bool { return t.Over() || t.pulse.Wait() > 0 }
+// OverByClock is like Over, but a busy process gets only the time that [Pulse.Allow] gives it.
+func (t *Timer) OverByClock() bool {
+	p := t.pulse
+	return t.Over() || p.Wait() > 0 && p.clock().Since(t.begin.Clock) >= p.Allow(t.end-t.begin.Pulse)
+}
 
 // Stop frees the Timer. It must be called exactly once.
 func (t *Timer) Stop() {

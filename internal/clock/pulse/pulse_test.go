@@ -142,6 +142,8 @@ func TestThePulseGainsOnePeriodForEachWaitForAProcessor(t *testing.T) {
 		require.InDelta(t, 6*Period, p.Now()-begin, float64(Period))
 		require.Equal(t, long, p.Wait())
 		require.False(t, timer.Over())
+		require.False(t, timer.OverByClock())
+		time.Sleep(2 * long)
 		require.True(t, timer.OverByClock())
 
 		wait.Store(0)

@@ -242,6 +242,23 @@ func TestABusyHolderKeepsAPipelineThatADialHasOvertaken(t *testing.T) {
 	})
 }
 
+// A primary may always need a round trip more than the others, for example if the client knows it by another address.
+func TestABusyProcessFindsThatAPrimaryIsBackAlthoughItAnswersAfterTheOthers(t *testing.T) {
+	const wait = 200 * time.Millisecond
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		p := newProcess(w)
+		l := p.openCluster()
+		w.Hold(l, "held", time.Minute)
+		w.Nodes[0].Hang()
+		time.Sleep(2 * time.Second)
+		p.setWait(wait)
+		w.Nodes[0].Up.Delay(wait)
+		w.Nodes[0].Resume()
+		time.Sleep(10 * time.Second)
+		w.Hold(l, keyOnFirstServer, time.Minute)
+	})
+}
+
 // The following limits must run by the clock, because others count that time too.
 
 func TestABusyHolderWhoseRestoreGetsNoAnswerEndsBeforeARivalVotes(t *testing.T) {

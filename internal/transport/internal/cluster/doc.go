@@ -10,6 +10,7 @@
 //  2. A check of all primaries that are up has passed, which began less than CheckPeriod (250 ms) before the vote was sent.
 //     Otherwise a primary could restart empty unseen, and pass its slots on to one that satisfies the first condition.
 //     A check that has only begun proves nothing, and after one has failed, no earlier check covers further votes.
+//     If a pipeline outlasts the node timeout by the clock, its votes count as sent at its end.
 //
 // # Other promises
 //
