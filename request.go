@@ -196,7 +196,8 @@ func MaxHold(d time.Duration) AcquireOption {
 // Release ends the handle at once, as always. On the nodes the key stays for the rest of d, even if
 // that is longer than the TTL, and then goes to the next waiter. d is 1 ms to 366 days, and at most WithMaxTTL
 // if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
-// lock, the key stays for the TTL at most.
+// lock, the key stays for the TTL at most. A call that does not wait fails with ErrNoQuorum if a busy or stopped
+// process has delayed it beyond a quarter of d, because the work may have been done meanwhile.
 //
 // After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
 // by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed
