@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
@@ -28,7 +27,7 @@ type request struct {
 	outer        contend.Holder // of a reader: another reader of the key, inside which it runs; or nil
 	metOutage    bool           // of a scheduled job: one of its attempts has found no quorum
 	retriedAfter time.Duration  // of a scheduled job: from its first attempt to this one
-	began        *pulse.Moment  // of a call with a hold that does not wait; otherwise nil
+	began        *jobStart      // of a call with a hold that does not wait; otherwise nil
 }
 
 // newRequest returns the request of any call but Do and TryDo.
@@ -196,7 +195,7 @@ func MaxHold(d time.Duration) AcquireOption {
 // Release ends the handle at once, as always. On the nodes the key stays for the rest of d, even if
 // that is longer than the TTL, and then goes to the next waiter. d is 1 ms to 366 days, and at most WithMaxTTL
 // if that is set. With Resume it counts from the call of Resume. If the holder crashes or loses its
-// lock, the key stays for the TTL at most. A call that does not wait fails with ErrNoQuorum if a busy or stopped
+// lock, the key stays for the TTL at most. A call that does not wait fails with ErrNoQuorum if a busy
 // process has delayed it beyond a quarter of d, because the work may have been done meanwhile.
 //
 // After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d

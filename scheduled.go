@@ -119,17 +119,21 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 	return k, err
 }
 
+// jobStart has the readings of the clock and of the pulse's Waited at the start of a call.
+type jobStart struct {
+	at     clock.Instant
+	waited time.Duration
+}
+
 // refuseLateStart fails a won round if the job may have run on another instance whose hold is over by now. Like a retry,
 // a first attempt gets a quarter of the hold. It may take longer only while it waits for the nodes, as it then does on
-// every instance, but not because this process is busy or was stopped.
+// every instance, but not because this process is busy.
 func (l *Locker) refuseLateStart(q *request, grants lease.Grants) *lease.Failure {
-	now := l.nodes.Pulse.Moment()
-	took := now.Clock.Since(q.began.Clock)
-	stoodStill := took - (now.Pulse - q.began.Pulse)
-	if took <= q.minHold/4 || stoodStill <= l.nodes.Pulse.Allow(l.nodes.Timeout()) {
+	took, waited := l.nodes.Now().Since(q.began.at), l.nodes.Pulse.Waited()-q.began.waited
+	if took <= q.minHold/4 || waited <= l.nodes.Pulse.Allow(l.nodes.Timeout()) {
 		return nil
 	}
-	return grants.Overrule(fmt.Errorf("granted after %v in a busy or stopped process, so a hold of %v may have ended meanwhile",
+	return grants.Overrule(fmt.Errorf("granted after %v in a busy process, so a hold of %v may have ended meanwhile",
 		clock.Rounded(took), q.minHold))
 }
 

@@ -59,8 +59,7 @@ type Pulse struct {
 	until atomic.Int64 // when to stop beating, by the pulse
 	holds atomic.Int32 // it also beats while there are any
 
-	wait   atomic.Int64                  // see Wait; only the beat writes it
-	queued atomic.Pointer[clock.Instant] // since when the beat has been waiting for a processor, or nil
+	waits atomic.Pointer[waits] // only the beat writes it
 
 	mu        sync.Mutex // guards the following, and changes of state
 	timer     *time.Timer
@@ -80,6 +79,7 @@ type beat struct {
 func New(now func() clock.Instant) *Pulse {
 	p := &Pulse{Yield: runtime.Gosched, clock: now, base: now()}
 	p.state.Store(&beat{})
+	p.waits.Store(&waits{})
 	return p
 }
 
@@ -110,22 +110,6 @@ func (p *Pulse) Moment() Moment {
 func (m Moment) Latency(earlier Moment) time.Duration {
 	return max(0, m.Pulse-earlier.Pulse+m.Clock.Latency(earlier.Clock)-m.Clock.Since(earlier.Clock))
 }
-
-// Wait returns how long a goroutine has lately had to wait for a processor, or 0 if the process is not busy.
-func (p *Pulse) Wait() time.Duration {
-	wait := time.Duration(p.wait.Load())
-	if since := p.queued.Load(); since != nil { // a peak may have just begun
-		wait = max(wait, p.clock().Ago(*since))
-	}
-	if wait < beatSlack {
-		return 0
-	}
-	return wait
-}
-
-// Allow returns how long a command may take by the clock if its server answers within d. That includes two waits for a
-// processor, one to send the command and one to read the reply.
-func (p *Pulse) Allow(d time.Duration) time.Duration { return d + 2*p.Wait() }
 
 // late returns the time lost since the beat.
 func (b *beat) late(elapsed time.Duration) time.Duration {
@@ -216,15 +200,6 @@ func (p *Pulse) start() {
 func (p *Pulse) arm(elapsed, lost time.Duration, isFirst bool) {
 	p.state.Store(&beat{at: max(0, elapsed-lost), due: elapsed + Period, lost: lost, isFirst: isFirst})
 	p.timer = time.AfterFunc(Period, p.beat)
-}
-
-// queueUp waits for a processor, and records how long that took. Waits vary widely, so a long one fades over a few beats.
-func (p *Pulse) queueUp() {
-	begin := p.clock()
-	p.queued.Store(&begin)
-	p.Yield()
-	p.wait.Store(max(int64(p.clock().Ago(begin)), p.wait.Load()/2))
-	p.queued.Store(nil)
 }
 
 func (p *Pulse) beat() {

@@ -152,6 +152,20 @@ func TestThePulseGainsOnePeriodForEachWaitForAProcessor(t *testing.T) {
 	})
 }
 
+func TestAWaitForAProcessorIsBoundedAndForgottenAtRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := rested()
+		p.Yield = func() { time.Sleep(time.Minute) }
+		p.Hold()
+		time.Sleep(time.Minute)
+		p.LetGo()
+		time.Sleep(time.Second)
+		require.Equal(t, maxWait, p.Wait())
+		time.Sleep(maxWait)
+		require.Zero(t, p.Wait())
+	})
+}
+
 func TestTheFirstBeatDoesNotWaitForAProcessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := rested()

@@ -179,8 +179,8 @@ func (x *operation) stands(now clock.Instant) bool {
 	nodes, voteTime, age := x.lease.nodes, restartTime, now.Since(x.round.Start())
 	if nodes.Len() == 1 {
 		voteTime = loneVoteTime
-	} else if nodes.Pulse.Wait() > 0 && age > nodes.Pulse.Allow(max(guard.Grace, nodes.Timeout())) {
-		return false // a busy process has stretched the round, so a machine that has voted may have rebooted without a word
+	} else if age > nodes.Pulse.Allow(max(guard.Grace, nodes.Timeout())) {
+		return false // the pulse has stretched the round, so a machine that has voted may have rebooted without a word
 	}
 	trustOpaque := x.cmd.effect != takes || age <= voteTime || nodes.Guard.Off
 	return x.round.Stands(trustOpaque)

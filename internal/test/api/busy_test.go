@@ -402,13 +402,25 @@ func TestABusyInstanceDoesNotRepeatAJobWhoseHoldIsOver(t *testing.T) {
 			time.AfterFunc(hold+100*time.Millisecond, w.Nodes[0].Resume)
 			err := busy.TryDo(t.Context(), "job", time.Minute, job, option)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum, name)
-			require.ErrorContains(t, err, "in a busy or stopped process", name)
+			require.ErrorContains(t, err, "in a busy process", name)
 			require.Equal(t, 1, runs, name)
 
 			time.Sleep(time.Second)
 			require.NoError(t, busy.TryDo(t.Context(), "job", time.Minute, job, option), "a prompt answer counts")
 		})
 	}
+}
+
+// Another instance may have skipped the job because of this key.
+func TestAJobRunsAlthoughItsProcessIsStoppedBeforeItReadsTheGrant(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var machine world.Machine
+		l := w.OpenWithClock(machine.Now)
+		time.Sleep(10 * time.Millisecond)
+		w.Nodes[0].Delay(50 * time.Millisecond)
+		time.AfterFunc(35*time.Millisecond, func() { machine.SetSlept(3 * time.Second) })
+		w.Hold(l, "job", time.Minute, redlock.Scheduled(10*time.Second, 0))
+	})
 }
 
 // The process is calm here, but a client shows no reply of a pipeline before the last.
