@@ -192,6 +192,8 @@ func (c *conn) vet(class Class, a Answer) Answer {
 	released := class == Release && !failed
 	mayGrant := class != Release && !failed
 	switch {
+	case c.bridge != nil && c.bridge.link.IsLeftOver(a.Reply):
+		return Answer{Err: broken(a.Reply.Err())}
 	case class == Question:
 	case c.left != nil && !released:
 		return Answer{Err: broken(c.left)}

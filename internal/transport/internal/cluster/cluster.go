@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,8 @@ type Cluster struct {
 	allowedKey  atomic.Pointer[string]   // the start of a key that the ACL allows, or nil; see [Cluster.noteAllowed]
 	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
 	reloads     reloader
+
+	publishing sync.Mutex // is held to change topology, and to update the dates from it, so that they never go back in time
 
 	takesOneSection atomic.Bool // a primary has not answered an INFO with two sections, as before Redis 7
 }
@@ -124,7 +127,7 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 		return nil, err
 	}
 
-	l := &Link{cluster: c, life: life, topology: found}
+	l := &Link{cluster: c, life: life, topology: found, isRedirected: c.showsPrimaries() || c.spreadsKeys(ctx)}
 	l.checks.covered = greeting.Asked.Clock.Add(c.cfg.CheckPeriod)
 	switch {
 	case found != nil:
@@ -132,6 +135,7 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 			refusal = c.tryWrite(ctx, found.youngest())
 		}
 		greeting.Identity = found.identity(refusal)
+		l.isStamped = make([]atomic.Bool, len(found.primaries))
 	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
 		greeting.Identity = refusing(errNoRoute)
 		l.seeksKey = true
@@ -141,7 +145,9 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	l.Greeting = greeting
 	if greeting.Identity.InClusterMode() && !c.cfg.Trusted && ctx.Err() == nil {
 		c.cfg.Dates.LatestLoad.Store(found.latestLoad(refusal, c.cfg.Clock()))
-		c.noteDates(life, found)
+		if !c.noteDates(life, found) {
+			return c.Greet(ctx, life) // a primary that pauses its writes has held up this greeting, and was replaced
+		}
 	} else if !c.cfg.Dates.HasDates() {
 		c.witnesses.keepOnly(nil)
 	}

@@ -59,7 +59,13 @@ func (w *witnesses) keepOnly(runs []string) {
 }
 
 // noteDates updates the slots' dates from t. In the background, until ctx ends, it seeks proof that recent failovers lost no key.
-func (c *Cluster) noteDates(ctx context.Context, t *topology) {
+// It does nothing, and returns false, if another discovery has found other primaries since t.
+func (c *Cluster) noteDates(ctx context.Context, t *topology) bool {
+	c.publishing.Lock()
+	defer c.publishing.Unlock()
+	if !t.hasRunsOf(c.topology.Load()) {
+		return false
+	}
 	up, seen := t.up(), slotdate.Topology{Degraded: t.isDegraded()}
 	for _, p := range up {
 		dated := slotdate.Primary{Server: slotdate.ReadServer(p.info), Name: p.name}
@@ -70,29 +76,25 @@ func (c *Cluster) noteDates(ctx context.Context, t *topology) {
 	}
 	c.cfg.Dates.Saw(seen, c.cfg.Clock())
 
-	var needed []string
 	for i, p := range seen.Primaries {
 		run, at := c.cfg.Dates.Predecessor(p.Server)
-		needed = append(needed, p.Run, run)
 		if former := c.witnesses.of(run); former != nil {
 			c.sender.Go(func() { c.seekProof(ctx, former, up[i].route, at.Add(proofLimit)) })
 		}
 	}
-	// Forget unneeded clients only if all primaries have answered: one that is down may later prove a failover lossless.
-	if !seen.Degraded {
-		c.witnesses.keepOnly(needed)
-	}
+	c.witnesses.keepOnly(c.cfg.Dates.Witnesses())
+	return true
 }
 
 // noteVote tells Config.Dates the run_id of the primary that has answered v. Dates are looked up by the slot of the lock's
 // original name, so they are no longer used once a go-redis hook has renamed a key into another slot.
 func (c *Cluster) noteVote(v *keyedCommand) {
-	info, key := v.servedBy()
+	_, key := v.servedBy()
 	slot := wire.Slot(v.key)
-	if key != v.key && wire.Slot(key) != slot {
+	if v.script.Kind == wire.Text && key != v.key && wire.Slot(key) != slot {
 		c.cfg.Dates.Abandon()
 	}
-	c.cfg.Dates.Voted(slot, wire.RunOf(info))
+	c.cfg.Dates.Voted(slot, v.voter)
 }
 
 // seekProof asks a former primary, and then its successor, which serves the key route, whether their failover has lost keys.

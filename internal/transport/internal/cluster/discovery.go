@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -26,32 +27,68 @@ func isRefusedTopology(err error) bool {
 	return refused
 }
 
+const (
+	maxLooks  = 6                    // how often a discovery begins while the primaries change under it
+	lookPause = 5 * time.Millisecond // for the client to read its map of slots again
+)
+
 // discoverTopology finds the current primaries, and asks each for its run_id: directly if the client gives access to single
 // servers, and otherwise with a script whose key belongs to that primary (route.go). The discovery succeeds even if some
 // primaries are down. When it returns, goroutines of c.sender may still be waiting for these primaries.
+//
+// Servers hear of a failover one after the other. So it begins again if a map of slots has just become outdated,
+// or if another discovery has meanwhile found other primaries, since those may be the later ones.
 func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
+	for looks := 1; ; looks++ {
+		former := c.topology.Load()
+		t, err := c.look(ctx, former)
+		mayRepeat := looks < maxLooks && former != nil
+		if mayRepeat && (errors.Is(err, errStaleSlots) || err == nil && t.hasJustMissed(former)) {
+			c.startReload()
+			clock.Sleep(ctx, lookPause)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !c.publish(t, former) && looks < maxLooks {
+			continue
+		}
+		if t.isDegraded() {
+			c.reloadDegraded(t)
+		}
+		return t, nil
+	}
+}
+
+// publish makes t the latest topology, unless one with other primaries has been found since former.
+func (c *Cluster) publish(t, former *topology) bool {
+	c.publishing.Lock()
+	defer c.publishing.Unlock()
+	if latest := c.topology.Load(); latest != former && !latest.hasRunsOf(t) {
+		return false
+	}
+	c.topology.Store(t)
+	return true
+}
+
+// look is one try of a discovery. former may be nil.
+func (c *Cluster) look(ctx context.Context, former *topology) (*topology, error) {
 	slots, err := c.listSlots(ctx)
 	if err != nil {
 		return nil, err
 	}
-	t := newTopology(slots, c.topology.Load())
+	t := newTopology(c.completed(ctx, slots, former), former)
 	if len(t.primaries) == 0 {
 		return nil, errNoSlots
 	}
 	c.route(t)
 	before := slices.Clone(t.primaries)
-	c.describeAll(ctx, t)
-	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots == nil && c.IsDiscovered() {
-		c.dropStrangers(ctx, t, before)
+	c.describeAll(ctx, t, former)
+	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots == nil {
+		c.confirmNames(ctx, t, before, former)
 	}
-	if err := t.check(); err != nil {
-		return nil, err
-	}
-	if t.isDegraded() {
-		c.reloadDegraded(t)
-	}
-	c.topology.Store(t)
-	return t, nil
+	return t, t.check()
 }
 
 var clusterSlots = []any{"cluster", "slots"}
@@ -137,7 +174,7 @@ func worstOf(failures []error) error {
 	return failures[max(0, mayPass)]
 }
 
-// readSlots reads the reply to CLUSTER SLOTS, without the replicas. It leaves out what it does not understand.
+// readSlots reads the reply to CLUSTER SLOTS, with only the IDs of replicas. It leaves out what it does not understand.
 func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 	for _, entry := range v.List {
 		if len(entry.List) < 3 || len(entry.List[2].List) < 2 {
@@ -151,7 +188,13 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 		if len(server) > 2 {
 			node.ID = server[2].Text
 		}
-		slots = append(slots, redis.ClusterSlot{Start: int(first), End: int(last), Nodes: []redis.ClusterNode{node}})
+		nodes := []redis.ClusterNode{node}
+		for _, replica := range entry.List[3:] {
+			if len(replica.List) > 2 {
+				nodes = append(nodes, redis.ClusterNode{ID: replica.List[2].Text})
+			}
+		}
+		slots = append(slots, redis.ClusterSlot{Start: int(first), End: int(last), Nodes: nodes})
 	}
 	return slots
 }
@@ -161,7 +204,7 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 //
 // That wait runs by the clock if it may keep a restart or a failover from holders: once a primary has shown a new run, and
 // while a primary is known to be down.
-func (c *Cluster) describeAll(ctx context.Context, t *topology) {
+func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	patience := min(c.cfg.Timeout/2, c.cfg.MaxPatience)
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
 		patience *= 4 // a primary has never answered, so allow time for the client to connect to it
@@ -172,7 +215,6 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 	}
 	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) { return c.identify(ctx, asked[i]) })
 	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
-	former := c.topology.Load()
 	isUrgent := former != nil && former.isDegraded()
 	for pending := len(asked); pending > 0; {
 		select {
@@ -197,33 +239,6 @@ func (c *Cluster) describeAll(ctx context.Context, t *topology) {
 			if limit.Over() || isUrgent && limit.OverByClock() {
 				return
 			}
-		}
-	}
-}
-
-// dropStrangers asks each primary of t that has a new run for its own map of slots, and counts it as down unless that map
-// lists it. A Cluster goes on announcing a dead primary's address, so a stranger there would otherwise pass for a restart.
-// before has the primaries of t as they were before they answered.
-func (c *Cluster) dropStrangers(ctx context.Context, t *topology, before []primary) {
-	results := askEach(c.sender, len(before), func(i int) (wire.Value, error) {
-		p := t.primaries[i]
-		if p.run == before[i].run {
-			return wire.Value{}, nil
-		}
-		server, err := c.primaryOf(ctx, p.route)
-		if err != nil {
-			return wire.Value{}, err
-		}
-		reply, err := c.sender.Ask(ctx, server, clusterSlots)
-		if err == nil && newTopology(readSlots(reply), nil).find(p.name) == nil {
-			err = errStranger
-		}
-		return reply, wire.Redact(err)
-	})
-	for range before {
-		if r := <-results; r.err != nil {
-			t.primaries[r.index] = before[r.index]
-			t.primaries[r.index].err = r.err
 		}
 	}
 }

@@ -12,6 +12,14 @@
 //     A check that has only begun proves nothing, and after one has failed, no earlier check covers further votes.
 //     If a pipeline outlasts the node timeout by the clock, its votes count as sent at its end.
 //
+// Each kind of client meets the first condition in its own way:
+//
+//   - With the application's client, each acquire and renewal is followed by a script that names its server.
+//   - The client of a URL knows the run behind its connections, and stamps each reply with it (package address). The stamp
+//     takes the place of the script once the two have agreed for that primary, since a proxy may keep a connection while its
+//     server changes. A URL that lets replicas answer has no stamps.
+//   - If a primary refuses the script, the primaries are asked directly after the votes, which takes another round trip.
+//
 // # Other promises
 //
 //   - The run of that server changes when a primary restarts, fails over, joins or leaves.
@@ -20,7 +28,7 @@
 //
 // # Traffic
 //
-// Each acquire and renewal is followed by a script that names its server. A busy Link asks every primary who it is up
+// A URL's client asks each new connection who it is, which takes a round trip. A busy Link asks every primary up
 // to eight times a second, and sends about ten requests a second to each while another primary is down. Every 30 s it
 // asks for the slots and for each primary's statistics. INFO goes straight to the servers of a ClusterClient, so its
 // hooks do not see that. To find the successor of a dead primary, the client's map of slots is reloaded, which opens up to
@@ -28,7 +36,7 @@
 //
 // # Reading order
 //
-// topology.go has the primaries as values, and discovery.go finds them. cluster.go greets them, and link.go and
+// topology.go has the primaries as values, and discovery.go and names.go find them. cluster.go greets them, and link.go and
 // check.go apply the rule for votes. route.go reaches a single primary, reload.go renews the client's map of slots, and dates.go
 // gathers the facts about which slots may lack keys. rejoin.go finds out whether a primary that has restarted takes commands yet.
 package cluster

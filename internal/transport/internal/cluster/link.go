@@ -42,9 +42,14 @@ type Link struct {
 	topology *topology       // nil if the primaries refuse to be discovered
 	seeksKey bool            // the discovery failed only because the ACL denies the keys that it made up to reach primaries
 
+	isRedirected bool // the client follows MOVED and ASK
+
 	// asksDirectly means that votes are checked with a separate INFO to each primary. It is set permanently once a primary has
 	// refused runIDScript, provided that the cluster client gives access to its client for each primary.
 	asksDirectly atomic.Bool
+
+	// isStamped has an entry for each primary of the topology, which is set once the script has confirmed a stamp of the client.
+	isStamped []atomic.Bool
 
 	checks checks
 
@@ -59,7 +64,8 @@ type keyedCommand struct {
 	index  int         // the command's position in the pipeline
 	hooked []any       // args as the client's hooks have left them
 	reply  *wire.Value // where the command's reply is stored
-	runID  wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent
+	script wire.Value  // the reply to the runIDScript that followed the command; zero if no script was sent
+	voter  string      // the run of the primary that has answered, by the script or else by the client's stamp; "" if unknown
 }
 
 // Send sends one pipeline, and returns the replies for these sections of INFO, followed by those to the commands. It
@@ -96,6 +102,13 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	return replies, pipeline.MayHaveRun(ofAll.await(ctx))
 }
 
+// IsLeftOver reports whether a reply is a redirection that the client should have followed. go-redis leaves it on a command
+// if the next try gets no reply, so the command may have run.
+func (l *Link) IsLeftOver(reply wire.Value) bool {
+	isRedirection := strings.HasPrefix(reply.Text, "MOVED ") || strings.HasPrefix(reply.Text, "ASK ")
+	return l.isRedirected && reply.Kind == wire.Failure && isRedirection
+}
+
 // takeTurn reports whether the caller should repeat the discovery, which one caller may do in each CheckPeriod.
 func (l *Link) takeTurn() bool {
 	l.mu.Lock()
@@ -109,7 +122,7 @@ func (l *Link) takeTurn() bool {
 }
 
 // send sends the commands as one pipeline, and stores their replies in replies. It returns the commands whose replies
-// may be votes. If byScript is true, [runIDScript] is sent after each of the returned commands.
+// may be votes. If byScript is true, [runIDScript] is sent after each of those whose stamp cannot be trusted.
 func (l *Link) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
@@ -131,9 +144,9 @@ func (l *Link) send(
 		}
 		vote := &keyedCommand{args: args, key: keys[0], index: len(sent) - 1, reply: &replies[i]}
 		votes = append(votes, vote)
-		if byScript {
+		if byScript && !l.trustsStamp(vote.key) {
 			sent = append(sent, []any{"eval", runIDScript, 1, vote.key})
-			into = append(into, &vote.runID)
+			into = append(into, &vote.script)
 		}
 	}
 	if sent == nil {
@@ -152,9 +165,29 @@ func (l *Link) send(
 		*into[i] = answer
 	}
 	for _, v := range votes {
-		v.hooked = hooked[v.index].Args()
+		v.hooked, v.voter = hooked[v.index].Args(), hooked[v.index].Run
+		if v.script.Kind != wire.Nil {
+			l.readScript(v, hooked[v.index+1].Run)
+		}
 	}
 	return votes, nil
+}
+
+// trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run.
+func (l *Link) trustsStamp(key string) bool {
+	i := l.topology.indexOfOwner(wire.Slot(key))
+	return i >= 0 && l.isStamped[i].Load()
+}
+
+// readScript sets the voter of v from the reply to [runIDScript]. stamp is that of the script itself.
+func (l *Link) readScript(v *keyedCommand, stamp string) {
+	v.voter = ""
+	if info, _ := v.servedBy(); v.script.Kind == wire.Text && !wire.IsReplicasInfo(info) {
+		v.voter = wire.RunOf(info)
+	}
+	if i := l.topology.indexOfRun(v.voter); i >= 0 && v.voter == stamp {
+		l.isStamped[i].Store(true)
+	}
 }
 
 func (l *Link) outageOf(keys []string) error {
@@ -174,7 +207,7 @@ func callsScript(args []any, s wire.Script) bool {
 // checkVotes makes sure that only votes from primaries of the topology count. It returns an error if the Link must end.
 func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 	votes = slices.DeleteFunc(slices.Clone(votes), l.needsNoCheck)
-	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.runID.Err()) }
+	refused := func(v *keyedCommand) bool { return wire.IsLasting(v.script.Err()) }
 	if l.cluster.showsPrimaries() && slices.ContainsFunc(votes, refused) {
 		l.cluster.cfg.Dates.Abandon()
 		l.asksDirectly.Store(true)
@@ -183,7 +216,7 @@ func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 		return l.checkDirectly(ctx, votes)
 	}
 	for _, v := range votes {
-		if info, _ := v.servedBy(); v.runID.Kind != wire.Text || !l.topology.has(info) {
+		if l.topology.indexOfRun(v.voter) < 0 {
 			if !l.outlivesUnknownVoter(ctx) {
 				return errClusterChanged
 			}
@@ -218,7 +251,7 @@ func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
 
 // servedBy reads the reply to [runIDScript]: what the server has said about itself, and the key that it has seen.
 func (v *keyedCommand) servedBy() (info, key string) {
-	info, key, _ = strings.Cut(v.runID.Text, "\nkey:")
+	info, key, _ = strings.Cut(v.script.Text, "\nkey:")
 	return info, key
 }
 

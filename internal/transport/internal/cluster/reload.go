@@ -48,13 +48,20 @@ func (c *Cluster) reload() {
 	c.sender.Go(func() {
 		defer r.running.Store(false)
 		for r.wanted.Add(-1) >= 0 && r.open.Load() < maxReloads {
-			r.open.Add(1)
-			go c.reloadOnce()
+			c.startReload()
 			if !clock.Sleep(c.cfg.Life, reloadPause) {
 				return
 			}
 		}
 	})
+}
+
+// startReload starts one reload at once, unless too many are under way. It does not wait.
+func (c *Cluster) startReload() {
+	if c.reloads.open.Load() < maxReloads {
+		c.reloads.open.Add(1)
+		go c.reloadOnce()
+	}
 }
 
 // reloadOnce calls a method of the client that begins by reloading the map of slots. The node's Close waits neither for

@@ -79,6 +79,12 @@ func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.
 		return reply, refusalOf(err, "INFO")
 	}
 	c.witnesses.add(wire.RunOf(reply.Text), client)
+	if successor := c.successorOf(reply.Text, key); successor != nil {
+		c.reload()
+		if later, err := c.infoFrom(ctx, successor, q); err == nil {
+			reply = later
+		}
+	}
 	// The client's outdated map of slots has led to a replica. Unlike INFO, a script with a key is redirected to the primary.
 	if wire.IsReplicasInfo(reply.Text) {
 		c.reload()
@@ -94,8 +100,8 @@ func (c *Cluster) infoOf(ctx context.Context, key string, q infoQuestion) (wire.
 // of p's keys, and returns errStaleSlots if the server says that it does not serve the slot.
 func (c *Cluster) identify(ctx context.Context, p primary) (wire.Value, error) {
 	info, err := c.infoOf(ctx, p.route, withCounts)
-	server := c.witnesses.of(wire.RunOf(info.Text))
-	if err != nil || server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
+	server := c.otherServerFor(p, info.Text)
+	if err != nil || server == nil {
 		return info, err
 	}
 	reply, _ := c.sender.Ask(ctx, server, []any{"exists", p.route}) // only the two errors below show a wrong server

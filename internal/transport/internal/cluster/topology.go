@@ -32,6 +32,7 @@ type primary struct {
 	slots []redis.ClusterSlot // never empty
 	route string              // a key in one of the primary's slots, with which a command is routed to this primary
 	run   string              // name and run_id; while the primary is down, the value from the previous topology
+	runID string              // the server's own name for its run, if the primary is up
 	info  string              // the primary's reply to INFO, if the primary is up
 	err   error               // why the primary is down; nil if it is up
 
@@ -53,8 +54,8 @@ func (p *primary) describe(info string) error {
 	case wire.RunOf(info) == "":
 		return errNoRunID
 	}
-	p.info = info
-	p.run = wire.PrimaryRun(p.name, wire.RunOf(info))
+	p.info, p.runID = info, wire.RunOf(info)
+	p.run = wire.PrimaryRun(p.name, p.runID)
 	return nil
 }
 
@@ -131,12 +132,30 @@ func (t *topology) find(name string) *primary {
 }
 
 func (t *topology) ownerOf(slot int) *primary {
-	for i := range t.primaries {
-		if t.primaries[i].serves(slot) {
-			return &t.primaries[i]
-		}
+	if i := t.indexOfOwner(slot); i >= 0 {
+		return &t.primaries[i]
 	}
 	return nil
+}
+
+// indexOfOwner returns the index of the primary that serves a slot, or -1.
+func (t *topology) indexOfOwner(slot int) int {
+	for i := range t.primaries {
+		if t.primaries[i].serves(slot) {
+			return i
+		}
+	}
+	return -1
+}
+
+// indexOfRun returns the index of the primary that is up and has this run, or -1.
+func (t *topology) indexOfRun(runID string) int {
+	for i := range t.primaries {
+		if p := &t.primaries[i]; p.err == nil && p.runID == runID {
+			return i
+		}
+	}
+	return -1
 }
 
 func (t *topology) up() []primary {
@@ -152,7 +171,7 @@ func (t *topology) check() error {
 	var failures []error
 	reached := make(map[string]bool)
 	for _, p := range t.primaries {
-		switch runID := wire.RunOf(p.info); {
+		switch runID := p.runID; {
 		case p.err != nil:
 			failures = append(failures, p.err)
 		case reached[runID]:
@@ -178,7 +197,19 @@ func runOf(primaries []primary) string {
 
 // isLike reports whether two topologies have the same primaries with the same run_ids, and agree on which are up.
 func (t *topology) isLike(other *topology) bool {
-	return runOf(t.up()) == runOf(other.up()) && runOf(t.primaries) == runOf(other.primaries)
+	return runOf(t.up()) == runOf(other.up()) && t.hasRunsOf(other)
+}
+
+func (t *topology) hasRunsOf(other *topology) bool {
+	return runOf(t.primaries) == runOf(other.primaries)
+}
+
+// hasJustMissed reports whether a primary that was up in former has not been found where the maps of slots lead.
+func (t *topology) hasJustMissed(former *topology) bool {
+	return slices.ContainsFunc(t.primaries, func(p primary) bool {
+		was := former.ownerOf(wire.Slot(p.route))
+		return p.err == errStaleSlots && was != nil && was.err == nil
+	})
 }
 
 func (t *topology) youngest() primary {
@@ -201,10 +232,7 @@ func (t *topology) identity(refusal error) wire.Identity {
 
 // has reports whether a reply to INFO comes from one of the primaries that are up in t.
 func (t *topology) has(info string) bool {
-	runID := wire.RunOf(info)
-	return !wire.IsReplicasInfo(info) && slices.ContainsFunc(t.primaries, func(p primary) bool {
-		return p.err == nil && p.run == wire.PrimaryRun(p.name, runID)
-	})
+	return !wire.IsReplicasInfo(info) && t.indexOfRun(wire.RunOf(info)) >= 0
 }
 
 // outageOf returns the error for a command about a key whose primary is down, and otherwise nil.

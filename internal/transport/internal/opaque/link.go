@@ -43,6 +43,11 @@ func (l *Link) Send(ctx context.Context, commands [][]any, callers []Caller) ([]
 // IsCluster reports whether the keys of several locks may lie on different servers.
 func (l *Link) IsCluster() bool { return l.cluster != nil }
 
+// IsLeftOver is [cluster.Link.IsLeftOver]. It returns false for one server.
+func (l *Link) IsLeftOver(reply wire.Value) bool {
+	return l.cluster != nil && l.cluster.IsLeftOver(reply)
+}
+
 // Watch watches a Cluster in the background, and calls changed once the Link must be replaced. It does nothing for one server.
 func (l *Link) Watch(changed func(why error)) {
 	if l.cluster != nil {

@@ -82,7 +82,7 @@ func (s *Sender) Ask(ctx context.Context, client Client, command []any) (wire.Va
 func (s *Sender) Process(ctx context.Context, client *redis.Client, args []any) (wire.Value, error) {
 	s.busy.Add(1)
 	defer s.busy.Add(-1)
-	cmd := &Command{redis.NewCmd(ctx, args...)}
+	cmd := &Command{Cmd: redis.NewCmd(ctx, args...)}
 	err := Safely("the client", func() error { return client.Process(ctx, cmd) })
 	reply, _ := wire.Of(cmd.Val())
 	return reply, err

@@ -1,0 +1,114 @@
+package address
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// stamper knows which run is behind the client for one server of a Cluster, and stamps that on each command of a pipeline
+// ([pipeline.Command.Run]). It asks every new connection for its run. go-redis shows neither which connection that is, nor
+// which one a pipeline takes, so the stamper closes the older connections if the answer changes. Then all that are in use
+// lead to one run.
+type stamper struct {
+	era atomic.Pointer[era] // nil before the first greeting; changes only under mu
+
+	mu    sync.Mutex
+	older []net.Conn // dialed before the latest greeting, so they may be in use
+	newer []net.Conn // dialed since then, so none has been greeted
+}
+
+// era is a time in which all connections that are in use lead to the same run.
+type era struct {
+	run     string // "" if the server does not tell it
+	isFirst bool
+}
+
+// newStampedClient returns a client with a stamper.
+func newStampedClient(o *redis.Options) *redis.Client {
+	s, dial := new(stamper), o.Dialer
+	o.OnConnect = s.greet
+	o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err == nil {
+			s.add(conn)
+		}
+		return conn, err
+	}
+	client := redis.NewClient(o)
+	client.AddHook(s)
+	return client
+}
+
+// add records a new connection, and forgets those that have been closed. A wrapper could report that, but would keep
+// go-redis from checking idle connections.
+func (s *stamper) add(conn net.Conn) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn() // closing it never waits for the server
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.older = slices.DeleteFunc(s.older, isClosed)
+	s.newer = append(slices.DeleteFunc(s.newer, isClosed), conn)
+}
+
+func isClosed(conn net.Conn) bool {
+	socket, ok := conn.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	raw, err := socket.SyscallConn()
+	return err != nil || raw.Control(func(uintptr) {}) != nil
+}
+
+// greet asks a new connection for its run. go-redis uses the connection only after greet has returned nil.
+func (s *stamper) greet(ctx context.Context, conn *redis.Conn) error {
+	info, err := conn.Info(ctx, "server").Result()
+	if err != nil && !wire.IsLasting(err) {
+		return err
+	}
+	run := wire.RunOf(info)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch former := s.era.Load(); {
+	case former == nil:
+		s.era.Store(&era{run: run, isFirst: true})
+	case former.run != run:
+		for _, conn := range s.older { // first, so that no pipeline of the new era can take one of them
+			_ = conn.Close()
+		}
+		s.era.Store(&era{run: run})
+	}
+	s.older, s.newer = append(s.older, s.newer...), nil
+	return nil
+}
+
+// ProcessPipelineHook sees each try of a command, so a command that is redirected gets the stamp of its last server.
+func (s *stamper) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		before := s.era.Load()
+		err := next(ctx, cmds)
+		var run string
+		if after := s.era.Load(); after != nil && (after == before || after.isFirst) {
+			run = after.run
+		}
+		for _, cmd := range cmds {
+			if own, ok := cmd.(*pipeline.Command); ok {
+				own.Run = run
+			}
+		}
+		return err
+	}
+}
+
+func (*stamper) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (*stamper) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }

@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// A discovery has a primary's name from the map of any one server, and its INFO from wherever the client's own map leads.
+// Servers hear of a failover one after the other, so these may be two different servers, and the mixture would look like a
+// restart. So a primary with a new run gets the name that it gives itself.
+
+// completed returns slots, or the map of a primary of former that they lack. A server has such a gap if it has heard that the
+// primary has stepped down, but not who has taken over.
+func (c *Cluster) completed(ctx context.Context, slots []redis.ClusterSlot, former *topology) []redis.ClusterSlot {
+	if former == nil {
+		return slots
+	}
+	for _, p := range former.up() {
+		if server := c.witnesses.of(p.runID); server != nil && !p.isCoveredBy(slots) {
+			if reply, err := c.sender.Ask(ctx, server, clusterSlots); err == nil && p.isCoveredBy(readSlots(reply)) {
+				return readSlots(reply)
+			}
+		}
+	}
+	return slots
+}
+
+// isCoveredBy reports whether a map gives any slot of p to a server.
+func (p primary) isCoveredBy(slots []redis.ClusterSlot) bool {
+	return slices.ContainsFunc(slots, func(s redis.ClusterSlot) bool {
+		return slices.ContainsFunc(p.slots, func(own redis.ClusterSlot) bool { return s.Start <= own.End && own.Start <= s.End })
+	})
+}
+
+// confirmNames replaces each primary of t that has a new run by the result of [Cluster.confirm], or counts it as down. before
+// has the primaries of t as they were before they answered. A first discovery trusts the announced addresses, and has no
+// reason to take a server for a stranger.
+func (c *Cluster) confirmNames(ctx context.Context, t *topology, before []primary, former *topology) {
+	confirmed := slices.Clone(t.primaries)
+	results := askEach(c.sender, len(before), func(i int) (_ wire.Value, err error) {
+		p := confirmed[i]
+		if p.run != before[i].run && (former != nil || c.otherServerFor(p, p.info) != nil) {
+			confirmed[i], err = c.confirm(ctx, p, former)
+		}
+		return wire.Value{}, err
+	})
+	for range before {
+		r := <-results
+		switch {
+		case r.err == nil:
+			t.primaries[r.index] = confirmed[r.index]
+		case former != nil:
+			t.primaries[r.index] = before[r.index]
+			t.primaries[r.index].err = r.err
+		}
+	}
+}
+
+// confirm asks the server that has answered for p for its own map of slots, and returns p with the name that it finds there.
+// That must be a known member of the shard: a Cluster goes on announcing a dead primary's address, and a stranger there
+// would otherwise pass for a restart.
+func (c *Cluster) confirm(ctx context.Context, p primary, former *topology) (_ primary, err error) {
+	server := c.witnesses.of(p.runID)
+	isDirect := server != nil
+	if !isDirect { // a replica has redirected the question, so its map names the server that has answered
+		if server, err = c.primaryOf(ctx, p.route); err != nil {
+			return p, err
+		}
+	}
+	reply, err := c.sender.Ask(ctx, server, clusterSlots)
+	if err != nil {
+		return p, wire.Redact(err)
+	}
+	own := newTopology(readSlots(reply), nil)
+	isKnown := func(other primary) bool { return former != nil && former.find(other.name) != nil }
+	switch owner := own.ownerOf(wire.Slot(p.route)); {
+	case owner != nil && p.mayBeCalled(owner.name, former):
+		p.name, p.run = owner.name, wire.PrimaryRun(owner.name, p.runID)
+	case own.find(p.name) != nil: // the slot has moved
+	case slices.ContainsFunc(own.primaries, isKnown):
+		return p, errStaleSlots
+	default:
+		return p, errStranger
+	}
+	if !isDirect {
+		return p, nil
+	}
+	info, err := c.infoFrom(ctx, server, runAndRoleApart) // a server that has stepped down meanwhile has named its successor
+	if err == nil && !p.isStill(info.Text) {
+		err = errStaleSlots
+	}
+	return p, wire.Redact(err)
+}
+
+// mayBeCalled reports whether name is that of p, of one of its replicas, or of the former primary of its slots.
+func (p primary) mayBeCalled(name string, former *topology) bool {
+	if former != nil {
+		if was := former.ownerOf(wire.Slot(p.route)); was != nil && was.name == name {
+			return true
+		}
+	}
+	return slices.ContainsFunc(p.slots[0].Nodes, func(n redis.ClusterNode) bool { return n.ID == name })
+}
+
+// otherServerFor returns the server that has given this reply to INFO, if it is known and not at the address of p.
+func (c *Cluster) otherServerFor(p primary, info string) *redis.Client {
+	server := c.witnesses.of(wire.RunOf(info))
+	if server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
+		return nil
+	}
+	return server
+}
+
+// successorOf returns the present primary of a key, if this reply to INFO comes from the server that it has replaced, and that
+// server has not heard of it yet. Going back to that server would look like a failover that has lost keys.
+func (c *Cluster) successorOf(info, key string) *redis.Client {
+	t := c.topology.Load()
+	if t == nil {
+		return nil
+	}
+	p, history := t.ownerOf(wire.Slot(key)), wire.InfoField(info, "master_replid")
+	if p == nil || history == "" || wire.InfoField(p.info, "master_replid2") != history {
+		return nil
+	}
+	return c.witnesses.of(p.runID)
+}

@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// withURL is withShards through the client of a URL.
+func withURL(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fakenode.Node)) {
+	connect := address.Connect
+	defer func() { address.Connect = connect }()
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		own := c.sender.Client.(*redis.ClusterClient).Options()
+		address.Connect = own.Dialer
+		nodes, err := address.Parse([]string{"redis+cluster://" + shards[0].Addr}, c.cfg.Timeout)
+		require.NoError(t, err)
+		client := nodes[0].NewClient().(*redis.ClusterClient)
+		client.Options().ClusterSlots = own.ClusterSlots
+		c.sender.Client = client
+		t.Cleanup(func() {
+			c.sender.Wait()
+			_ = client.Close()
+		})
+		test(t, c, shards)
+	})
+}
+
+// scriptsForThreeVotes returns how often three votes in a slot are followed by runIDScript. All of them must count.
+func scriptsForThreeVotes(t *testing.T, link *Link, slot int, owner *fakenode.Node) int {
+	t.Helper()
+	owner.Record()
+	for range 3 {
+		require.NoError(t, vote(t.Context(), link, slot))
+	}
+	return len(owner.Commands(runIDScript))
+}
+
+func TestALinkDropsTheScriptForEachPrimaryWhoseStampItHasConfirmed(t *testing.T) {
+	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		link, err := c.Greet(t.Context(), t.Context())
+		require.NoError(t, err)
+		for slot, owner := range shards {
+			require.Equal(t, 1, scriptsForThreeVotes(t, link, slot, owner))
+		}
+	})
+}
+
+func TestALinkTakesNoVoteWithTheStampOfAnotherRunOrWithNone(t *testing.T) {
+	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.NoError(t, vote(ctx, link, 1))
+		shards[1].Restart()
+		for range 5 { // a broken connection, a pipeline that meets the new run, and pipelines with its stamp
+			require.Error(t, vote(ctx, link, 1))
+		}
+	})
+}
+
+// A proxy keeps the connection while its server changes.
+func TestAStaleStampLeavesALinkWithTheScript(t *testing.T) {
+	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.NoError(t, vote(ctx, link, 1))
+		shards[1].SetRunID("successor")
+		time.Sleep(c.cfg.CheckPeriod)
+		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+
+		next, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.Equal(t, 3, scriptsForThreeVotes(t, next, 1, shards[1]))
+		shards[1].SetRunID("another successor")
+		require.ErrorIs(t, vote(ctx, next, 1), errClusterChanged)
+	})
+}
+
+func TestAPrimaryThatRefusesINFOInScriptsIsAskedDirectlyDespiteItsStamps(t *testing.T) {
+	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		shards[1].Fail(forbidRunIDScript)
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		c.noteDates(ctx, link.topology) // the greeting does that only in cluster mode
+		require.True(t, c.cfg.Dates.HasDates())
+
+		require.Equal(t, 1, scriptsForThreeVotes(t, link, 1, shards[1]))
+		require.Len(t, shards[1].Commands("EXISTS"), 3)
+		require.False(t, c.cfg.Dates.HasDates())
+		shards[1].SetRunID("successor")
+		require.ErrorIs(t, vote(ctx, link, 1), errClusterChanged)
+	})
+}
+
+func TestAProgramsOwnClientKeepsTheScriptAndHasNoStamps(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		link, err := c.Greet(t.Context(), t.Context())
+		require.NoError(t, err)
+		require.Equal(t, 3, scriptsForThreeVotes(t, link, 1, shards[1]))
+		_, sent, err := c.sender.SendAndShow(t.Context(), [][]any{{"get", wire.KeyIn(1)}})
+		require.NoError(t, err)
+		require.Empty(t, sent[0].Run)
+	})
+}
