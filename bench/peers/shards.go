@@ -33,6 +33,7 @@ func (c config) quietHold() time.Duration { return min(3*c.each, ttl/2) }
 func explainShards(c config) []string {
 	return []string{
 		fmt.Sprintf("cycles/s: for %v, every caller acquires and releases a new key per cycle, ttl %v", c.each, ttl),
+		"servers' CPU: of all shards together, per cycle",
 		fmt.Sprintf("healthy p99: of a whole cycle on the other shards, while one shard stops for %v every %v (%s in a turn); "+
 			"a cycle begins every %v on the next shard, whether or not earlier ones have ended",
 			shardStall, shardStallEvery, count(c.shardStalls(), "stall"), openLoopEvery),
@@ -81,7 +82,10 @@ func (b *bench) compareOn(ctx context.Context, cluster *redistest.Cluster) (err 
 	}
 	defer func() { err = errors.Join(err, closeClients(c.probes)) }()
 
-	columns := mapped(b.cfg.callers, func(n int) column { return shown("cycles/s, "+count(n, "caller"), units.Rate) })
+	var columns []column
+	for _, n := range b.cfg.callers {
+		columns = append(columns, shown("cycles/s, "+count(n, "caller"), units.Rate), shown("servers' CPU, "+count(n, "caller"), formatSeconds))
+	}
 	traffic := shown("quiet holder", func(bytes float64) string { return fmt.Sprintf("%.1f kB/s", bytes/1e3) })
 	r := newReport("library", append(columns, shown("healthy p99", formatSeconds), traffic, summed(columnFailed))...)
 	if err := b.turns(ctx, b.libraries(), func(lib library) error { return c.addTurn(ctx, lib, r) }); err != nil {
@@ -101,7 +105,7 @@ func (c *clusterBench) addTurn(ctx context.Context, lib library, r *report) erro
 		if err != nil {
 			return err
 		}
-		values = append(values, float64(m.cycles)/m.length.Seconds())
+		values = append(values, float64(m.cycles)/m.length.Seconds(), m.cpu.per(m.cycles).servers)
 		failed += m.acquireFailed + m.releaseFailed
 		failure = errors.Join(failure, m.failure)
 	}

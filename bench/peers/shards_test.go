@@ -15,11 +15,11 @@ func TestBothLibrariesAreMeasuredOnACluster(t *testing.T) {
 	mustContain(t, out, "\n2 shards; 1 round", "cycles/s, 4 callers", "healthy p99", "a ClusterClient")
 	mustStandApart(t, out)
 	for _, name := range []string{nameRedlock, nameRedsync} {
-		if got := cellsOf(out, name); len(got) != 4 || slices.Contains(got, "none") {
+		if got := cellsOf(out, name); len(got) != 5 || slices.Contains(got, "none") {
 			t.Fatalf("%s lacks a figure: %q", name, got)
 		}
 	}
-	if got := cellsOf(out, nameRedsync); got[2] != "0.0 kB/s" || got[3] != "0" {
+	if got := cellsOf(out, nameRedsync); got[3] != "0.0 kB/s" || got[4] != "0" {
 		t.Errorf("redsync receives nothing while it holds a lock, and has no failure: %q", got)
 	}
 }
