@@ -219,15 +219,31 @@ func (t *topology) youngest() primary {
 // identity returns the identity of the single server that the cluster poses as. refusal is the error with which the
 // youngest primary has answered a command with a key, or nil.
 func (t *topology) identity(refusal error) wire.Identity {
-	text, _, _ := strings.Cut(t.youngest().info, "# Commandstats") // keeps the text short, because it is parsed with each vote
-	info := wire.Value{Kind: wire.Text, Text: text}
-	id := wire.Identity{Server: info, Replication: info}
+	id := wire.Identity{
+		Server:      sectionsOf(t.youngest().info, "Server", "Persistence"), // no more, because it is parsed with each vote
+		Replication: wire.Value{Kind: wire.Text, Text: "role:" + wire.InfoField(t.youngest().info, "role")},
+	}
 	// If a field appears twice in INFO, the last value counts, so appending a field overrides it.
 	id.Server.Text += "\r\nrun_id:" + runOf(t.primaries) + "\r\nprocess_id:\r\n"
 	if id.InClusterMode() {
 		id.Server.Text += "cluster_state:" + t.youngest().state(refusal) + "\r\n"
 	}
 	return id
+}
+
+// sectionsOf returns a reply to INFO with only these sections, and any lines before the first.
+func sectionsOf(info string, names ...string) wire.Value {
+	var text strings.Builder
+	isWanted := true
+	for line := range strings.Lines(info) {
+		if name, isHeading := strings.CutPrefix(line, "# "); isHeading {
+			isWanted = slices.Contains(names, strings.TrimSpace(name))
+		}
+		if isWanted {
+			text.WriteString(line)
+		}
+	}
+	return wire.Value{Kind: wire.Text, Text: text.String()}
 }
 
 // has reports whether a reply to INFO comes from one of the primaries that are up in t.
