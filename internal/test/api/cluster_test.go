@@ -178,3 +178,22 @@ func TestClusterIsGuardedOnceItsPrimariesAllowInfo(t *testing.T) {
 		require.Empty(t, l.Stats().Nodes[0].Unguarded)
 	})
 }
+
+// go-redis leaves the redirection as the command's error if the next server does not reply.
+func TestAReleaseIsRepeatedIfItsConnectionBreaksAfterARedirection(t *testing.T) {
+	for _, redirection := range []string{"ASK", "MOVED"} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			k := w.Hold(openSharded(w), wire.KeyIn(0), time.Minute)
+			var tries atomic.Int32
+			w.Nodes[0].Fail(func(command string) string {
+				if strings.Contains(command, k.Token()) && tries.Add(1) == 1 {
+					w.Nodes[1].Cut()
+					return redirection + " 0 " + w.Nodes[1].Addr
+				}
+				return ""
+			})
+			require.NoError(t, k.Release(t.Context()))
+			w.RequireNoKey(k.Key())
+		})
+	}
+}
