@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -23,38 +24,53 @@ import (
 // spans is the number of equal ranges of slots. Shard i always owns range i, and the others may move.
 const spans = 32
 
+// firstPort is that of shard 0. Nothing listens there.
+const firstPort = 7000
+
 // lockScript takes one key and the number of its call. It returns the run of its server.
 var lockScript = wire.ScriptOf("lock")
 
-// fakeCluster is a node before a wrapped cluster client, in virtual time. A hook answers in place of the servers.
+// fakeCluster is a node before a cluster client, in virtual time.
 type fakeCluster struct {
 	node *Node
 
-	// The functions are called with mu held. None of them affects a discovery, so no primary ever counts as down.
+	// The functions are called with mu held. None of them affects a discovery.
 	mu          sync.Mutex
 	delay       func(shard int) time.Duration // of each way to a shard
 	refuses     func() bool                   // a pipeline, as a hook would
 	lacksScript func() bool                   // for one shard's part of a pipeline
 	ran         func(number int)
 	turnedAway  func(number int) // with NOSCRIPT
-	restarts    [][]time.Time    // by shard
+	redirected  func(to int)     // a call; only the client of a URL sees that
+	restarts    [][]time.Time    // by shard, when each former run ends; until then, it keeps its connections
+	missed      []time.Time      // by shard, when a question about it last failed, so that it may count as down
 	owners      [spans]int
 }
 
-func withCluster(t *testing.T, shards int, test func(t *testing.T, c *fakeCluster, dice *seeded.Dice)) {
+// newClient returns a client of c, and what closes it.
+type newClient func(t *testing.T, c *fakeCluster, dice *seeded.Dice) (client pipeline.Client, closer io.Closer)
+
+// wrappedClient has a hook that answers in place of the servers.
+func wrappedClient(_ *testing.T, c *fakeCluster, _ *seeded.Dice) (pipeline.Client, io.Closer) {
+	client := redis.NewClient(&redis.Options{
+		Addr: "127.0.0.1:1", Dialer: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed },
+	})
+	client.AddHook(hook.Pipeline(c.serve))
+	return struct{ pipeline.Client }{client}, client
+}
+
+func withCluster(t *testing.T, shards int, through newClient, test func(t *testing.T, c *fakeCluster, dice *seeded.Dice)) {
 	seeded.Test(t, func(t *testing.T, dice *seeded.Dice) {
 		no := func() bool { return false }
 		c := &fakeCluster{
 			delay: func(int) time.Duration { return 0 }, refuses: no, lacksScript: no, ran: func(int) {},
-			turnedAway: func(int) {}, restarts: make([][]time.Time, shards),
+			turnedAway: func(int) {}, redirected: func(int) {},
+			restarts: make([][]time.Time, shards), missed: make([]time.Time, shards),
 		}
 		for i := range c.owners {
 			c.owners[i] = i % shards
 		}
-		client := redis.NewClient(&redis.Options{
-			Addr: "127.0.0.1:1", Dialer: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed },
-		})
-		client.AddHook(hook.Pipeline(c.serve))
+		client, closer := through(t, c, dice)
 		release := wire.ScriptOf("release")
 		c.node = Over(Options{
 			Chance: dice.Split(), Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now),
@@ -63,12 +79,12 @@ func withCluster(t *testing.T, shards int, test func(t *testing.T, c *fakeCluste
 				Met:        func(string, error, clock.Instant) bool { return true },
 				Introduced: func() {}, Down: func(error) {}, Up: func(time.Duration) {}, Refusing: func(error) {},
 			},
-		}, struct{ pipeline.Client }{client})
+		}, client)
 		go func() { _ = c.node.Run() }()
 		defer func() {
 			c.node.Stop()
 			<-c.node.Exited()
-			_ = client.Close()
+			_ = closer.Close()
 			time.Sleep(time.Minute) // the discovery's spare questions must end before the bubble does
 		}()
 		time.Sleep(100 * time.Millisecond)
@@ -87,8 +103,8 @@ func keyIn(span, n int) string { return fmt.Sprintf("{%s}%d", wire.KeyIn(span*wi
 
 func lockArgs(key string, number int) []any { return []any{"evalsha", lockScript.SHA, 1, key, number} }
 
-func (c *fakeCluster) shardOf(cmd redis.Cmder) int {
-	if keys := wire.KeysOf(cmd.Args()); keys != nil {
+func (c *fakeCluster) shardOf(args []any) int {
+	if keys := wire.KeysOf(args); keys != nil {
 		return c.owners[wire.Slot(keys[0])*spans/wire.Slots]
 	}
 	return 0
@@ -107,21 +123,15 @@ func (c *fakeCluster) serve(_ context.Context, cmds []redis.Cmder, _ redis.Proce
 	}
 	parts := make([][]redis.Cmder, len(c.restarts))
 	for _, cmd := range cmds {
-		parts[c.shardOf(cmd)] = append(parts[c.shardOf(cmd)], cmd)
+		shard := c.shardOf(cmd.Args())
+		parts[shard] = append(parts[shard], cmd)
 	}
 	for shard, part := range parts {
-		travel := func() {
-			delay := 100 * time.Microsecond
-			if !discovers {
-				c.locked(func() { delay += c.delay(shard) })
-			}
-			time.Sleep(delay)
-		}
 		if part != nil {
 			group.Go(func() {
-				travel()
+				c.travel(shard, discovers)
 				c.execute(part)
-				travel()
+				c.travel(shard, discovers)
 			})
 		}
 	}
@@ -134,23 +144,36 @@ func (c *fakeCluster) execute(cmds []redis.Cmder) {
 	defer c.mu.Unlock()
 	lacksScript := c.lacksScript()
 	for _, sent := range cmds {
-		cmd, args, shard := sent.(*pipeline.Command), sent.Args(), c.shardOf(sent)
-		run := runName(shard, len(c.restarts[shard]))
-		switch {
-		case args[0] == "cluster":
-			cmd.SetVal(c.slots())
-		case len(args) != 5: // it is not lockScript
-			const info = "run_id:%s\nredis_mode:cluster\nuptime_in_seconds:999\nrole:master\nkey:%v"
-			cmd.SetVal(fmt.Sprintf(info, run, args[len(args)-1]))
-		case args[0] == "evalsha" && lacksScript:
-			c.turnedAway(args[4].(int))
-			cmd.SetVal(nil)
-			cmd.SetErr(wire.Error("NOSCRIPT"))
-		default:
-			c.ran(args[4].(int))
-			cmd.SetVal(run)
-		}
+		cmd, shard := sent.(*pipeline.Command), c.shardOf(sent.Args())
+		reply, err := c.answer(cmd.Args(), runName(shard, len(c.restarts[shard])), lacksScript)
+		cmd.SetVal(reply)
+		cmd.SetErr(err)
 	}
+}
+
+// answer runs a command on a server that owns its key. The caller holds mu.
+func (c *fakeCluster) answer(args []any, run string, lacksScript bool) (any, error) {
+	switch {
+	case args[0] == "cluster":
+		return c.slots(), nil
+	case len(args) != 5: // it is not lockScript
+		const info = "run_id:%s\nredis_mode:cluster\nuptime_in_seconds:999\nrole:master\nkey:%v"
+		return fmt.Sprintf(info, run, args[len(args)-1]), nil
+	case args[0] == "evalsha" && lacksScript:
+		c.turnedAway(args[4].(int))
+		return nil, wire.Error("NOSCRIPT")
+	}
+	c.ran(args[4].(int))
+	return run, nil
+}
+
+// travel takes as long as one way to a shard.
+func (c *fakeCluster) travel(shard int, discovers bool) {
+	delay := 100 * time.Microsecond
+	if !discovers {
+		c.locked(func() { delay += c.delay(shard) })
+	}
+	time.Sleep(delay)
 }
 
 func runName(shard, restarts int) string { return fmt.Sprintf("(%d.%d)", shard, restarts) }
@@ -158,7 +181,7 @@ func runName(shard, restarts int) string { return fmt.Sprintf("(%d.%d)", shard, 
 func (c *fakeCluster) slots() (reply []any) {
 	const width = wire.Slots / spans
 	for i, shard := range c.owners {
-		server := []any{"127.0.0.1", int64(shard), fmt.Sprint("shard", shard)}
+		server := []any{"127.0.0.1", int64(firstPort + shard), fmt.Sprint("shard", shard)}
 		reply = append(reply, []any{int64(i * width), int64((i+1)*width - 1), server})
 	}
 	return reply

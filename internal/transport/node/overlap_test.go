@@ -17,7 +17,7 @@ import (
 
 func TestAStalledShardDelaysNoOtherShard(t *testing.T) {
 	for _, shards := range []int{3, 12} {
-		withCluster(t, shards, func(t *testing.T, c *fakeCluster, _ *seeded.Dice) {
+		withCluster(t, shards, wrappedClient, func(t *testing.T, c *fakeCluster, _ *seeded.Dice) {
 			var stallEnds time.Time
 			c.locked(func() {
 				c.delay = func(shard int) time.Duration {
@@ -61,32 +61,39 @@ type submission struct {
 	yields bool // it got NOSCRIPT while a lane was open, and a command that is handed back from a lane may be overtaken
 }
 
-// Pipelines are delayed, refused and reordered at random, while primaries restart and slots move.
+// Pipelines are delayed, refused and reordered at random, while primaries restart and slots move. The client of a URL also
+// replaces connections unseen, keeps connections to a former run, and is redirected to primaries that restart just then.
 func TestOverlappingPipelinesCountNoUncheckedVoteAndKeepTheOrderOfEachKey(t *testing.T) {
-	for range long.Size(8, 200) {
-		withCluster(t, 4, func(t *testing.T, c *fakeCluster, dice *seeded.Dice) {
-			all := submitAmidFaults(t, c, dice)
-			time.Sleep(time.Second)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			ranks, counted := make(map[string]int), 0
-			for n, s := range all {
-				if s.rank > 0 && !s.isDebt { // a debt may go first
-					require.Greater(t, s.rank, ranks[s.key], "call %d has overtaken another for its key", n)
-				}
-				if s.counts && !s.yields {
-					ranks[s.key] = max(ranks[s.key], s.rank)
-					counted++
-				}
+	for name, through := range map[string]newClient{"wrapper": wrappedClient, "URL": clientOfURL} {
+		t.Run(name, func(t *testing.T) {
+			for range long.Size(8, 200) {
+				withCluster(t, 4, through, func(t *testing.T, c *fakeCluster, dice *seeded.Dice) {
+					all := submitAmidFaults(t, c, dice, name == "URL")
+					time.Sleep(time.Second)
+					c.locked(func() { judgeOrder(t, all) })
+				})
 			}
-			require.Greater(t, counted, len(all)/10, "the faults have left too little to judge")
 		})
 	}
 }
 
-func submitAmidFaults(t *testing.T, c *fakeCluster, dice *seeded.Dice) []submission {
+func judgeOrder(t *testing.T, all []submission) {
+	ranks, counted := make(map[string]int), 0
+	for n, s := range all {
+		if s.rank > 0 && !s.isDebt { // a debt may go first
+			require.Greater(t, s.rank, ranks[s.key], "call %d has overtaken another for its key", n)
+		}
+		if s.counts && !s.yields {
+			ranks[s.key] = max(ranks[s.key], s.rank)
+			counted++
+		}
+	}
+	require.Greater(t, counted, len(all)/10, "the faults have left too little to judge")
+}
+
+func submitAmidFaults(t *testing.T, c *fakeCluster, dice *seeded.Dice, isURL bool) []submission {
 	random, all, executed := rand.New(dice.Split()), make([]submission, 600), 0
-	hasHook := random.IntN(2) == 0
+	hasHook := !isURL && random.IntN(2) == 0
 	c.locked(func() {
 		c.disturb(rand.New(dice.Split()), hasHook)
 		c.turnedAway = func(n int) {
@@ -105,7 +112,7 @@ func submitAmidFaults(t *testing.T, c *fakeCluster, dice *seeded.Dice) []submiss
 	for n := range all {
 		time.Sleep(time.Duration(random.Int64N(int64(6 * time.Millisecond))))
 		if random.IntN(60) == 0 {
-			c.locked(func() { c.restartAndMove(random) })
+			c.locked(func() { c.restartAndMove(random, isURL) })
 			time.Sleep(time.Duration(random.Int64N(int64(2 * watchedProbe))))
 		}
 		key, begin := keyIn(random.IntN(8), 0), time.Now()
@@ -147,13 +154,26 @@ func (c *fakeCluster) disturb(random *rand.Rand, hasHook bool) {
 	}
 	c.refuses = func() bool { return hasHook && random.IntN(25) == 0 }
 	c.lacksScript = func() bool { return !hasHook && random.IntN(25) == 0 }
+	c.redirected = func(to int) {
+		if random.IntN(3) == 0 {
+			c.restart(to, random, true)
+		}
+	}
 }
 
-func (c *fakeCluster) restartAndMove(random *rand.Rand) {
+func (c *fakeCluster) restartAndMove(random *rand.Rand, mayLinger bool) {
 	shards := len(c.restarts)
-	shard := random.IntN(shards)
-	c.restarts[shard] = append(c.restarts[shard], time.Now())
+	c.restart(random.IntN(shards), random, mayLinger)
 	c.owners[shards+random.IntN(shards)] = random.IntN(shards)
+}
+
+// restart leads new connections to a new run. If the former run lingers, the address leads to two servers at once.
+func (c *fakeCluster) restart(shard int, random *rand.Rand, mayLinger bool) {
+	end := time.Now()
+	if mayLinger && random.IntN(2) == 0 {
+		end = end.Add(time.Duration(random.Int64N(int64(8 * watchedProbe))))
+	}
+	c.restarts[shard] = append(c.restarts[shard], end)
 }
 
 // judgeVote returns an error unless the node knows the run that has voted, and each restart that a check had to find.
@@ -163,6 +183,9 @@ func (c *fakeCluster) judgeVote(voter string, submitted time.Time) error {
 		return fmt.Errorf("the vote of %s counts for %s", voter, known)
 	}
 	for shard, restarts := range c.restarts {
+		if submitted.Sub(c.missed[shard]) < 2*watchedProbe { // a primary that is down keeps its run until the next discovery
+			continue
+		}
 		for before, at := range restarts {
 			if run := runName(shard, before); submitted.Sub(at) >= watchedProbe && strings.Contains(known, run) {
 				return fmt.Errorf("a vote counts unchecked, %v after the end of %s", submitted.Sub(at), run)
