@@ -17,13 +17,9 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 		o.Dialer = n.LookUps.Watch(n.dial)
 	}
 	members := new(atomic.Pointer[[]string])
-	newClient := newStampedClient
-	if o.ReadOnly || o.RouteByLatency || o.RouteRandomly { // a replica may answer then, and a stamp does not tell the role
-		newClient = redis.NewClient
-	}
 	o.NewClient = func(ofServer *redis.Options) *redis.Client {
 		followPassword(ofServer, n.Secrets.Password)
-		client := newClient(allowSlowLookUps(ofServer))
+		client := newStampedClient(allowSlowLookUps(ofServer))
 		client.AddHook(memberCheck{addr: ofServer.Addr, isInURL: slices.Contains(o.Addrs, ofServer.Addr), members: members})
 		client.AddHook(&slotsLimit{limit: 2 * n.WriteTimeout, hasOthers: len(o.Addrs) > 1})
 		return client
