@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -19,7 +20,13 @@ import (
 // ([pipeline.Command.Run]). It asks every new connection for its run. go-redis shows neither which connection that is, nor
 // which one a pipeline takes, so the stamper closes the older connections if the answer changes. Then all that are in use
 // lead to one run.
+//
+// The question costs each new connection a round trip, which calls to a distant server cannot spare. So if the first dial
+// takes a quarter of the node timeout, the stamper asks nothing and stamps nothing.
 type stamper struct {
+	judgesDistance sync.Once
+	isDistant      bool // is set before the first connection is used
+
 	era atomic.Pointer[era] // nil before the first greeting; changes only under mu
 
 	mu    sync.Mutex
@@ -35,11 +42,15 @@ type era struct {
 
 // newStampedClient returns a client with a stamper.
 func newStampedClient(o *redis.Options) *redis.Client {
-	s, dial := new(stamper), o.Dialer
+	s, dial, nodeTimeout := new(stamper), o.Dialer, o.WriteTimeout // see Tuned
 	o.OnConnect = s.greet
 	o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		begin := time.Now()
 		conn, err := dial(ctx, network, addr)
 		if err == nil {
+			s.judgesDistance.Do(func() { s.isDistant = time.Since(begin) >= nodeTimeout/4 })
+		}
+		if err == nil && !s.isDistant {
 			s.add(conn)
 		}
 		return conn, err
@@ -72,6 +83,9 @@ func isClosed(conn net.Conn) bool {
 
 // greet asks a new connection for its run. go-redis uses the connection only after greet has returned nil.
 func (s *stamper) greet(ctx context.Context, conn *redis.Conn) error {
+	if s.isDistant {
+		return nil
+	}
 	info, err := conn.Info(ctx, "server").Result()
 	if err != nil && !wire.IsLasting(err) {
 		return err

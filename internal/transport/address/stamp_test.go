@@ -223,3 +223,16 @@ func TestConnectionsWithTLSThatWereNeverGreetedLeaveNothingBehind(t *testing.T) 
 	}
 	require.Len(t, s.newer, 1)
 }
+
+func TestADistantServerIsNotAskedForItsRun(t *testing.T) {
+	withStamps(t, "", func(t *testing.T, r *stampRig) {
+		connect := Connect
+		Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			time.Sleep(250 * time.Millisecond)
+			return connect(ctx, network, addr)
+		}
+		r.first.Record()
+		require.Equal(t, stamped{run: r.first.RunID()}, r.ask())
+		require.Empty(t, r.first.Commands("INFO"))
+	})
+}

@@ -39,10 +39,11 @@ const (
 // Servers hear of a failover one after the other. So it begins again if a map of slots has just become outdated,
 // or if another discovery has meanwhile found other primaries, since those may be the later ones.
 func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
+	begin := c.cfg.Pulse.Now()
 	for looks := 1; ; looks++ {
 		former := c.topology.Load()
 		t, err := c.look(ctx, former)
-		mayRepeat := looks < maxLooks && former != nil
+		mayRepeat := looks < maxLooks && former != nil && c.cfg.Pulse.Now()-begin < c.patience() // all shards are waiting
 		if mayRepeat && (errors.Is(err, errStaleSlots) || err == nil && t.hasJustMissed(former)) {
 			c.startReload()
 			clock.Sleep(ctx, lookPause)
@@ -199,13 +200,16 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 	return slots
 }
 
+// patience returns how long a discovery waits for a known primary, once another server has answered.
+func (c *Cluster) patience() time.Duration { return min(c.cfg.Timeout/2, c.cfg.MaxPatience) }
+
 // describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
 //
 // That wait runs by the clock if it may keep a restart or a failover from holders: once a primary has shown a new run, and
 // while a primary is known to be down.
 func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
-	patience := min(c.cfg.Timeout/2, c.cfg.MaxPatience)
+	patience := c.patience()
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
 		patience *= 4 // a primary has never answered, so allow time for the client to connect to it
 	}

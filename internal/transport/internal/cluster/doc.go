@@ -15,7 +15,7 @@
 // Each kind of client meets the first condition in its own way:
 //
 //   - With the application's client, each acquire and renewal is followed by a script that names its server.
-//   - The client of a URL knows the run behind its connections, and stamps each reply with it (package address). The stamp
+//   - The client of a URL knows the run behind its connections to a nearby server, and stamps each reply with it. The stamp
 //     takes the place of the script once the two have agreed for that primary. It tells no role, but a URL lets no replica
 //     answer. If a proxy keeps a connection while its server changes, only the next check notices, and the script returns.
 //   - If a primary refuses the script, the primaries are asked directly after the votes, which takes another round trip.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -19,12 +20,18 @@ func (c *Cluster) completed(ctx context.Context, slots []redis.ClusterSlot, form
 	if former == nil {
 		return slots
 	}
-	for _, p := range former.up() {
-		if server := c.witnesses.of(p.runID); server != nil && !p.isCoveredBy(slots) {
-			if reply, err := c.sender.Ask(ctx, server, clusterSlots); err == nil && p.isCoveredBy(readSlots(reply)) {
-				return readSlots(reply)
-			}
-		}
+	missing := slices.DeleteFunc(former.up(), func(p primary) bool { return p.isCoveredBy(slots) })
+	if len(missing) == 0 {
+		return slots
+	}
+	server := c.witnesses.of(missing[0].runID)
+	if server == nil {
+		return slots
+	}
+	answer := askEach(c.sender, 1, func(int) (wire.Value, error) { return c.sender.Ask(ctx, server, clusterSlots) })
+	r, _ := pulse.Receive(ctx, c.cfg.Pulse, c.patience()/2, answer) // briefly, because it may hang and have been removed
+	if own := readSlots(r.reply); missing[0].isCoveredBy(own) {
+		return own
 	}
 	return slots
 }

@@ -261,3 +261,16 @@ func TestAGreetingThatAnotherHasOvertakenDoesNotBringBackTheFormerPrimary(t *tes
 		})
 	}
 }
+
+func TestADiscoveryDoesNotWaitForAHungPrimaryThatHasBeenRemoved(t *testing.T) {
+	withHandOver(t, func(t *testing.T, h *handOver) {
+		h.setMaps(t, nobody, nobody)
+		h.servers[predecessor].Hang()
+		defer h.servers[predecessor].Resume()
+		begin := time.Now()
+		link, err := h.Greet(t.Context(), t.Context())
+		require.NoError(t, err)
+		require.Len(t, link.topology.primaries, 1)
+		require.Less(t, time.Since(begin), h.patience())
+	})
+}
