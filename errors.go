@@ -235,6 +235,8 @@ func (e *QuorumError) outcome() string {
 		return text
 	case errors.Is(e.class, ErrHeld): // the faults are not the reason
 		return text + "; " + faults
+	case strings.Contains(faults, wire.SlowLogin): // the server is not the reason
+		return text + ": " + faults
 	case e.isTunable && wire.Cause(e.Nodes[0].Err) == "timeout": // no other node can stand in for a busy one
 		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:

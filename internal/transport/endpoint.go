@@ -10,6 +10,7 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
+	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
 	"github.com/redlock-go/redlock/internal/transport/internal/sentinel"
 )
 
@@ -72,15 +73,12 @@ func FromClients(clients []redis.UniversalClient, timeout time.Duration, through
 	return endpoints, nil
 }
 
-// failoverAddr is the address in the options of a client that asks Sentinels.
-const failoverAddr = "FailoverClient"
-
 // endpointOf returns the endpoint for a client of the application. For a *redis.Client, the node makes its own
 // connections with the client's options. A failover client is the exception, because it moves to a new primary without
 // notice, while the former primary may still take writes.
 func endpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
 	single, ok := client.(*redis.Client)
-	if !ok || single.Options().Addr == failoverAddr {
+	if !ok || single.Options().Addr == opaque.FailoverAddr {
 		return Endpoint{Name: name, Client: client}
 	}
 	settings := address.Tuned(address.SettingsOf(single), timeout)
@@ -95,7 +93,7 @@ func endpointOf(name string, client redis.UniversalClient, timeout time.Duration
 // other kind of client.
 func (e Endpoint) sentinelWait() time.Duration {
 	client, ok := e.Client.(*redis.Client)
-	if !ok || client.Options().Addr != failoverAddr {
+	if !ok || client.Options().Addr != opaque.FailoverAddr {
 		return 0
 	}
 	return cmp.Or(client.Options().ReadTimeout, -1) // go-redis stores an unlimited ReadTimeout as 0

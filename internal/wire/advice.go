@@ -53,13 +53,19 @@ const lacking = "the node lacks a command that locks need, or has renamed it"
 
 // These are advice for users of the library. The tools put their own settings in its place.
 const (
-	GivePassword  = "put it into the node's URL"
+	GivePassword  = "put it into the node's URL after a colon, as in :password@host"
 	CheckPassword = "check user and password in the node's URL"
 
 	GiveSentinelPassword  = "put the Sentinels' password before the host, as in redis+sentinel://:password@host"
 	CheckSentinelPassword = "check the Sentinels' user and password, which stand before the host"
 	DropSentinelPassword  = "remove the one before the host, and give the primary's as &password="
+
+	TrustCertificate = "trust its authority with RootCAs in WithTLS or in your client's TLSConfig; " +
+		"skip_verify=true in a URL accepts any certificate"
 )
+
+// SlowLogin explains a timeout for which the server is not to blame. Its wording leaves the [Cause] a timeout.
+const SlowLogin = "the login is waiting for the client's provider of credentials"
 
 // advice says what to do about an error. The start of the error's text decides.
 var advice = []struct{ prefix, text string }{
@@ -102,6 +108,9 @@ func Explain(err error) error {
 	}
 	if reply, ok := errors.AsType[serverError](err); ok {
 		return Advised(err, reply.Error())
+	}
+	if text := fmt.Sprint(err); strings.Contains(text, "unknown authority") && !strings.Contains(text, TrustCertificate) {
+		return fmt.Errorf("%w (%s)", err, TrustCertificate)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"errors"
+	"net"
 	"regexp"
 	"strings"
 )
@@ -48,7 +49,23 @@ var (
 		`redis: (can't parse|invalid reply|unsupported pubsub message)|strconv\.\w+: parsing|` + ErrProtocol.Error())
 
 	namedUser = regexp.MustCompile(`User \S+ has no permissions`)
+
+	// loginInAddress matches an error that quotes an address with a login. The path of a socket may have an @ of its own.
+	loginInAddress = regexp.MustCompile(`(?i)((^|: )(address|lookup) ` + inAddress + `|(redis|valkey)s?://\S*)` + endOfLogin +
+		`|\bdial ` + inAddress + `(:[^ ]` + inAddress + `@|(pass|password|passwd|pwd)=)`)
 )
+
+const (
+	inAddress  = `([^:]|:\S)*:?` // package net ends an address with a colon and a space
+	endOfLogin = `(@|(pass|password|passwd|pwd)=)`
+)
+
+// errLoginInAddress is a net.Error like those that it replaces, so that no hook is blamed for it.
+var errLoginInAddress error = &net.AddrError{Err: "cannot dial the address, which is not shown because it seems to " +
+	"include a login (go-redis takes host:port there; read a URL with redis.ParseURL)"}
+
+// MayHoldLogin reports whether an address from the options of a client must not be shown.
+func MayHoldLogin(addr string) bool { return strings.ContainsAny(addr, "@=") }
 
 // RedactReply returns the text of a server's error to any command, without what it tells of the login.
 func RedactReply(text string) string {
@@ -82,6 +99,9 @@ func Redact(err error) error {
 		if err.Error() == reply.Error() {
 			return err
 		}
+	}
+	if loginInAddress.MatchString(err.Error()) {
+		return errLoginInAddress
 	}
 	if text := cutAfter(beforeQuote, err.Error()); text != err.Error() {
 		return errors.New(text)

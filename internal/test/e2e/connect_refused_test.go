@@ -120,7 +120,7 @@ func TestRealServersThatWantAPasswordSaySoToWhoWaits(t *testing.T) {
 			l := open(t, r.servers[0].Addr())
 			_, err := l.Acquire(t.Context(), "orders", 10*time.Second, redlock.Wait(time.Second))
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-			require.ErrorContains(t, err, "NOAUTH Authentication required. (the node wants a password: put it into the node's URL)")
+			require.ErrorContains(t, err, "NOAUTH Authentication required. (the node wants a password: put it into the node's URL after a colon")
 			require.ErrorContains(t, l.Stats().Nodes[0].Err, "wants a password")
 		})
 	}

@@ -22,6 +22,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Parse returns nodes with client options for locks. It reads host:port as redis://host:port. It takes the parameters
@@ -54,6 +56,9 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 // refusal explains why urls[i] is invalid. A connection string comes whole, or split at its commas.
 func refusal(urls []string, i int, cause error) error {
 	const advice = "add the password, percent-encoded, as in redis://user:password@host"
+	if trimmed := strings.TrimSpace(urls[i]); trimmed != urls[i] && (isHostAndPort(trimmed) || isComplete(trimmed)) {
+		return fmt.Errorf("redlock: urls[%d]: the address begins or ends with a newline or a space; remove it", i)
+	}
 	if strings.Contains(urls[i], ",") {
 		cause = cmp.Or(RefuseConnectionString(urls[i], advice), cause)
 	} else if err := RefuseConnectionString(strings.Join(urls, ","), advice); err != nil {
@@ -101,7 +106,7 @@ func copyEmptyLogin[T redis.Options | redis.FailoverOptions](to *redis.Options, 
 }
 
 // NamesOf names the nodes of clients. The name is the address, or the position if a client has no
-// single address.
+// single address, or one that may include a password.
 func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 	if len(clients) == 0 {
 		return nil, errors.New("redlock: clients: no nodes given; 1 or more are needed, best an odd number")
@@ -127,7 +132,7 @@ func NamesOf(clients []redis.UniversalClient) ([]string, error) {
 		single, ok := c.(*redis.Client)
 		switch {
 		case !ok:
-		case single.Options().Network == "unix":
+		case single.Options().Network == "unix", wire.MayHoldLogin(single.Options().Addr):
 			addrs[i] = []string{single.Options().Addr}
 		case strings.Contains(single.Options().Addr, ":"): // not with sentinels: they tell the address later
 			names[i], addrs[i] = single.Options().Addr, []string{single.Options().Addr}
@@ -144,6 +149,9 @@ func checkDistinct(argument string, addrs [][]string) error {
 		for _, addr := range addrs[i] {
 			addr = Canonical(addr)
 			if j, ok := seen[addr]; ok && j != i {
+				if argument == "clients" && wire.MayHoldLogin(addr) {
+					addr = "at the same address"
+				}
 				return fmt.Errorf("redlock: %s[%d] and %s[%d]: both are %s; each must be an independent node", argument,
 					j, argument, i, addr)
 			}

@@ -35,8 +35,8 @@ func TestAURLThatCannotBeUsedIsNamedByItsPosition(t *testing.T) {
 	for _, bad := range []string{
 		"localhost", "http://h:6379", "unix:run", "unix://", "unix://u:p@/ss@/redis.sock",
 		"http://h", "redis:h:6379", "//h:6379", "redis://h:port", "redis://h:6379/zero",
-		"redis://h:6379/0/1", "redis://u:1#p@h", "redis://u:1?p=a@h", "redis://h:6379 ", " redis://h:6379",
-		"redis://h:6379\n", "redis://[::1", "redis://u:%zz@h",
+		"redis://h:6379/0/1", "redis://u:1#p@h", "redis://u:1?p=a@h", "redis://h :6379", "redis:// h:6379",
+		"redis://h\n:6379", "redis://[::1", "redis://u:%zz@h",
 	} {
 		t.Run(bad, func(t *testing.T) {
 			_, err := Parse([]string{"redis://" + closedPort, bad}, time.Second)

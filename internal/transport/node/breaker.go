@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -126,9 +127,11 @@ func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	return never
 }
 
-// advised adds advice to an error of a node that was never reached.
+// advised adds advice to an error of a node that was never reached, or whose login is slow.
 func (w *worker) advised(err error) error {
 	switch {
+	case w.providing.Load() > 0 && handshake.IsTimeout(err):
+		return fmt.Errorf("%w; %s", err, wire.SlowLogin)
 	case w.Ended() > 0:
 		return err
 	case !w.Opaque():

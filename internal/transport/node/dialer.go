@@ -142,7 +142,7 @@ func (d *dialer) stop() {
 
 // Dial makes a connection like the node's own, which the caller must hang up. The node must not come from Over.
 func (n *Node) Dial(ctx context.Context, limit time.Duration) (*handshake.Socket, error) {
-	d := handshake.Dialer{Greeter: n.greeter(), Borrowed: n.tracker != nil, Rotated: n.rouse}
+	d := handshake.Dialer{Greeter: n.greeter(), Borrowed: n.tracker != nil, Rotated: n.rouse, Providing: &n.providing}
 	return d.Dial(ctx, limit)
 }
 

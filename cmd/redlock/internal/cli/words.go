@@ -19,6 +19,7 @@ var inOurWords = strings.NewReplacer(append([]string{
 	"8784h", "366 days", "redlock.Wait", "--wait",
 	wire.GivePassword, "set REDLOCK_PASSWORD, or REDLOCK_PASSWORD_FILE",
 	wire.CheckPassword, config.CheckPassword,
+	" (" + wire.TrustCertificate + ")", "", // config.Settings.Explain names the flag
 }, config.SentinelAdvice...)...)
 
 // roundTime finds durations as Go prints them, with parts that are zero: 2m0s, 8784h0m0s.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
@@ -16,6 +17,8 @@ type Dialer struct {
 	Greeter         // its Settings must not be nil
 	Borrowed bool   // Settings were copied from a client of the application, and do not come from a URL
 	Rotated  func() // is called when the Login of a Socket has received new credentials
+
+	Providing *atomic.Int32 // counts the logins that are waiting for their credentials; may be nil
 }
 
 // Socket is a connection that has logged in and greeted. Its methods do not panic.
@@ -66,7 +69,13 @@ func (d *Dialer) logIn(ctx context.Context, s *Socket) error {
 	settings.ReadTimeout, settings.WriteTimeout = -1, -1 // ctx is the only limit
 	client := safeClient(settings,
 		func(context.Context, string, string) (net.Conn, error) { return g, nil },
-		func(ctx context.Context) (string, string, error) { return s.Login.begin(ctx, d.Settings) },
+		func(ctx context.Context) (string, string, error) {
+			if d.Providing != nil {
+				d.Providing.Add(1)
+				defer d.Providing.Add(-1)
+			}
+			return s.Login.begin(ctx, d.Settings)
+		},
 		func() { s.Greeting.Asked = d.Pulse.Moment() }) // time the greeting's round trip from the end of the login
 	defer func() { _ = client.Close() }()
 	held := client.EphemeralConn()

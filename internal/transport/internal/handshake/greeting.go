@@ -78,7 +78,10 @@ func (g *Greeter) greet(send SendFunc, result *Greeting) error {
 
 // sentinelError says that the server is a Sentinel, and which URL to use. It fills in master_name if the Sentinel knows only one.
 func (g *Greeter) sentinelError(send SendFunc) error {
-	scheme, name := "redis", "NAME"
+	scheme, addr, name := "redis", g.Settings.Addr, "NAME"
+	if wire.MayHoldLogin(addr) {
+		addr = "host:port"
+	}
 	if g.Settings.TLSConfig != nil {
 		scheme = "rediss"
 	}
@@ -88,7 +91,7 @@ func (g *Greeter) sentinelError(send SendFunc) error {
 		}
 	}
 	text := fmt.Sprintf("is a Sentinel: write %s+sentinel://%s?master_name=%s, with &addr=host:port for "+
-		"each further Sentinel, or give a failover client to New", scheme, g.Settings.Addr, name)
+		"each further Sentinel, or give a failover client to New", scheme, addr, name)
 	return &wire.Unfit{Text: text, IsSentinel: true}
 }
 

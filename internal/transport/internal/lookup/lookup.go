@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Limit is how long a dial with a slow look-up may take.
@@ -69,7 +70,7 @@ func (w *Watcher) Err() error {
 		if q.open {
 			took = time.Since(q.began)
 		}
-		if took >= slow {
+		if took >= slow && !wire.MayHoldLogin(q.host) {
 			return fmt.Errorf("the look-up of %s has taken %v (check the name server)", q.host, clock.Rounded(took))
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"sync/atomic"
+
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Origin is the host name by which a connection was made, and the address that the name had then. It is zero if the
@@ -25,7 +27,7 @@ func Trace(ctx context.Context, presumed string) (_ context.Context, originOf fu
 	trace := &httptrace.ClientTrace{DNSStart: func(info httptrace.DNSStartInfo) { latest.Store(&info.Host) }}
 	return httptrace.WithClientTrace(ctx, trace), func(conn net.Conn) Origin {
 		host := *latest.Load()
-		if _, err := netip.ParseAddr(host); err == nil || host == "" {
+		if _, err := netip.ParseAddr(host); err == nil || host == "" || wire.MayHoldLogin(host) {
 			return Origin{}
 		}
 		if peer, ok := conn.RemoteAddr().(*net.TCPAddr); ok && peer.AddrPort().IsValid() {

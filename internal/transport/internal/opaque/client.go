@@ -2,6 +2,7 @@ package opaque
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -15,6 +16,9 @@ import (
 
 // MaxStuck is how many pipelines may be stuck in a client before the node should stop calling [Client.Connect].
 const MaxStuck = 8
+
+// FailoverAddr is the address in the options of a client that asks Sentinels.
+const FailoverAddr = "FailoverClient"
 
 // Config has the settings of a Client. Its functions must not wait for the Client.
 type Config struct {
@@ -81,10 +85,14 @@ func (c *Client) RunID(ctx context.Context, client *redis.Client) (string, error
 	return wire.RunOf(reply.Text), err
 }
 
-// Advise takes the error of a server that was never reached. For a ClusterClient, it may add a hint about TLS.
+// Advise takes the error of a server that was never reached. It may add a hint for a ClusterClient or a failover client.
 func (c *Client) Advise(err error) error {
 	if client, ok := c.sender.Client.(*redis.ClusterClient); ok && client.Options().ClusterSlots == nil {
 		return handshake.AdviseOnTLS(handshake.Late(err, c.sender.Timeout), client.Options().TLSConfig != nil, "+cluster")
+	}
+	if client, ok := c.sender.Client.(*redis.Client); ok && client.Options().Addr == FailoverAddr && handshake.IsTimeout(err) {
+		return fmt.Errorf("%w; the failover client has never answered, so try its Ping, "+
+			"and check MasterName and the Sentinels' addresses and login", handshake.Late(err, c.sender.Timeout))
 	}
 	return err
 }

@@ -1,0 +1,36 @@
+package wire
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestRedactOmitsAnAddressOnlyIfItMayIncludeALogin(t *testing.T) {
+	for text, omits := range map[string]bool{
+		"dial tcp: lookup tcp/secret@host: unknown port":                        true,
+		"dial tcp: lookup tcp/6379,password=secret: unknown port":               true,
+		"dial tcp: lookup secret@host: no such host":                            true,
+		"dial unix /run/redis.sock?password=secret: connect: no such file":      true,
+		"cannot reach rediss://:secret@host":                                    true,
+		"dial unix /run/redis@1.sock: connect: no such file":                    false,
+		"dial tcp: lookup a: no such host; b: " + GiveSentinelPassword:          false,
+		"dial tcp 127.0.0.1:1: connect: connection refused; b: " + GivePassword: false,
+		"a hook refuses lock:ann@example.com":                                   false,
+	} {
+		err := errors.New(text)
+		require.Equal(t, omits, Redact(err) != err, text)
+		require.NotContains(t, Redact(err).Error(), "secret")
+	}
+	require.Equal(t, "unreachable", Cause(errLoginInAddress))
+}
+
+func TestExplainSaysOnceHowToTrustACertificate(t *testing.T) {
+	cause := fmt.Errorf("tls: failed to verify certificate: %w", x509.UnknownAuthorityError{})
+	err := Explain(Explain(cause))
+	require.EqualError(t, err, cause.Error()+" ("+TrustCertificate+")")
+	require.Equal(t, "tls", Cause(err))
+}
