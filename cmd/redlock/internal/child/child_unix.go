@@ -20,8 +20,9 @@ import (
 // Child is a running command in its own process group, together with the processes it starts. A
 // signal reaches all of them. Safe for concurrent use.
 type Child struct {
-	pgid     int    // of the group, and the command's process id
-	mark     string // finds processes outside the group
+	pgid     int         // of the group, and the command's process id
+	mark     string      // finds processes outside the group
+	tree     descendants // finds those without the mark
 	grace    time.Duration
 	single   bool // see Config.SingleChild
 	keeper   *keeper
@@ -71,6 +72,7 @@ func Start(config Config) (*Child, error) {
 			return nil, err
 		}
 		c.keeper.tell("mark %s", config.Mark)
+		c.keeper.tell("adopter %d", adopter)
 		if config.GoOn != 0 {
 			c.keeper.goOn(config.GoOn)
 		}
@@ -138,6 +140,7 @@ func (c *Child) start(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
+	c.tree.follow(cmd.Process.Pid, adopter)
 	c.mu.Lock()
 	c.pgid = cmd.Process.Pid
 	unkept := c.unkept
@@ -268,9 +271,13 @@ func (c *Child) awaitRest() {
 	}
 	tick := time.NewTicker(lookForGroup)
 	defer tick.Stop()
-	rest := straysOf{mark: c.mark, group: c.pgid}
+	rest, isAsked := straysOf{mark: c.mark, group: c.pgid, tree: &c.tree}, false
 	for looks := lastLooks; looks > 0; {
 		gone, killed := c.lookForGroup()
+		if gone && !isAsked { // only now, because sudo or an inner redlock passes the first signal on, and a second may abort a task
+			c.tree.signal(syscall.SIGTERM, c.mark)
+			isAsked = true
+		}
 		if gone && rest.areGone(leftTo(killed)) {
 			return
 		}
@@ -319,7 +326,15 @@ func (c *Child) Kill() error {
 	return c.end(syscall.SIGKILL)
 }
 
+// noteDescendants must precede a signal that may end parents, unless we adopt their children.
+func (c *Child) noteDescendants() {
+	if adopter == 0 {
+		c.tree.note()
+	}
+}
+
 func (c *Child) end(s syscall.Signal) error {
+	c.noteDescendants()
 	c.mu.Lock()
 	if c.free {
 		c.mu.Unlock()
@@ -335,6 +350,9 @@ func (c *Child) end(s syscall.Signal) error {
 	c.mu.Unlock()
 	if pgid != 0 {
 		strays(c.mark, pgid, s)
+	}
+	if s == syscall.SIGKILL {
+		c.tree.signal(s, "")
 	}
 	return err
 }
@@ -377,7 +395,7 @@ func (c *Child) Done() <-chan struct{} { return c.over }
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
 // Call it after Done.
 func (c *Child) LeftOthers() bool {
-	return c.hasEndedByItself() && (!isGone(c.pgid) || strays(c.mark, c.pgid, 0) > 0)
+	return c.hasEndedByItself() && (!isGone(c.pgid) || strays(c.mark, c.pgid, 0)+c.tree.signal(0, "") > 0)
 }
 
 // Status is the command's exit status, or 128+n if signal n ended it. Call it after Done.

@@ -32,6 +32,7 @@ func (c *Child) signalGroup(s syscall.Signal) error {
 }
 
 func (c *Child) signalCommand(s syscall.Signal) error {
+	c.noteDescendants()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.exited {

@@ -47,6 +47,7 @@ func keep(in io.Reader) {
 				k.target.kill()
 				k.end = clock.Instant{} // once: the group's number may soon be another's
 			}
+			k.target.watch()
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 // too long. It reads lines from a pipe; only we write to it:
 //
 //	mark NAME=value   how to find processes outside the group
+//	adopter 4710      the process that adopts the command's orphans, or 0
 //	on 15000 86400    the command may go on for so many milliseconds from that time of systemMillis
 //	group 4711        the process group of the command
 //	done              the command has ended, and so does the keeper
@@ -105,8 +106,10 @@ func Keep(in io.Reader) {
 
 // target is how the keeper finds the processes of the command.
 type target struct {
-	group int
-	mark  string
+	group, adopter int
+	mark           string
+	tree           descendants
+	noteAt         time.Time // when to look for new descendants
 }
 
 func (t *target) learn(what, value string) {
@@ -115,6 +118,18 @@ func (t *target) learn(what, value string) {
 		t.mark = value
 	case "group":
 		t.group, _ = strconv.Atoi(value)
+		t.tree.follow(t.group, t.adopter)
+	case "adopter":
+		t.adopter, _ = strconv.Atoi(value)
+	}
+}
+
+// watch notes the command's descendants if that is due, because their parents may die together with redlock. It spends at
+// most 1/300 of a processor on that, but looks at least every two seconds.
+func (t *target) watch() {
+	if begin := time.Now(); t.isKnown() && begin.After(t.noteAt) {
+		t.tree.note()
+		t.noteAt = begin.Add(min(300*time.Since(begin), 2*time.Second))
 	}
 }
 
@@ -122,10 +137,11 @@ func (t *target) isKnown() bool { return t.group != 0 }
 
 // kill ends the group, then the strays.
 func (t *target) kill() {
+	t.tree.note()
 	if t.group > 1 {
 		_ = syscall.Kill(-t.group, syscall.SIGKILL) // it may be gone
 	}
-	rest := straysOf{mark: t.mark, group: t.group}
+	rest := straysOf{mark: t.mark, group: t.group, tree: &t.tree}
 	for range lastLooks {
 		if rest.areGone(syscall.SIGKILL) {
 			return

@@ -102,6 +102,9 @@ func (t *target) learn(what, value string) {
 	}
 }
 
+// watch does nothing, because the job object has all processes.
+func (t *target) watch() {}
+
 func (t *target) isKnown() bool { return t.job != 0 }
 
 // kill ends all of the job.

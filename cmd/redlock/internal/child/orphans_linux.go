@@ -43,3 +43,9 @@ func endedChild() int {
 	offset := (unsafe.Offsetof(info.Code) + unsafe.Sizeof(info.Code) + align - 1) &^ (align - 1)
 	return int(*(*int32)(unsafe.Add(unsafe.Pointer(&info), offset)))
 }
+
+func isOwn(pid int) bool {
+	family.Lock()
+	defer family.Unlock()
+	return family.pids[pid]
+}

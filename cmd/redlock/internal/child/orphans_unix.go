@@ -11,12 +11,18 @@ import (
 	"time"
 )
 
-// ReapOrphans waits for orphans from now on, if this is the first process of a container. That
-// process inherits all processes whose parents have ended. They stay as zombies until it has waited
-// for them.
+// adopter is our process id once we adopt the orphans of the command and no others, and otherwise 0.
+var adopter int
+
+// ReapOrphans makes this process adopt the orphans of the command where that is possible, so that they can be found. From
+// then on it waits for orphans, which would otherwise stay as zombies. The first process of a container inherits all
+// orphans anyway. It must be called before Start, and only by a process that starts nothing but one command.
 func ReapOrphans() {
 	if os.Getpid() != 1 {
-		return
+		if !adoptOrphans() {
+			return
+		}
+		adopter = os.Getpid()
 	}
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, syscall.SIGCHLD)

@@ -60,6 +60,9 @@ func (c *Child) suspend(wantsTerminal bool) {
 
 // goOn ends a suspension: one way or the other.
 func (c *Child) goOn(may bool) {
+	if !may {
+		c.noteDescendants()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.suspended = false

@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 
 // strays sends a signal to the processes of a command outside its group, as daemons are, and
 // returns how many there are. The mark in their environment gives them away. It misses a process
-// that has cleared its environment, or runs as another user.
+// that has cleared its environment, or runs as another user; see [descendants].
 func strays(mark string, pgid int, s syscall.Signal) (found int) {
 	if mark == "" {
 		return 0
@@ -63,8 +62,7 @@ func environmentOf(pid int) ([]byte, error) {
 // hasNoEnvironment tells a process that really has none from one that is in an exec, or has just finished it.
 func hasNoEnvironment(pid int) bool {
 	const memory, codeStart, environmentStart, environmentEnd = 23 - 3, 26 - 3, 50 - 3, 51 - 3 // numbers in proc(5)
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // from the third on
+	fields := statOf(pid)
 	if len(fields) <= environmentEnd || fields[memory] == "0" {
 		return true
 	}
@@ -82,9 +80,8 @@ func isDead(pgid int) bool {
 }
 
 func isZombie(pid int) bool {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	_, state, _ := bytes.Cut(stat, []byte(") "))
-	return len(state) == 0 || state[0] == 'Z' // or it has gone
+	p, ok := readProcess(pid)
+	return !ok || p.isZombie
 }
 
 // processes lists all processes but this one; none if /proc is missing or shows another pid

@@ -21,7 +21,9 @@ func (r *run) execute() error {
 	defer r.messages.close()
 	r.detached = !hasTerminal()
 	surviveBrokenPipes()
-	child.ReapOrphans()
+	if r.app.Keeper != nil { // otherwise this process is not ours alone
+		child.ReapOrphans()
+	}
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, child.Forwarded()...)
 	defer signal.Stop(signals)

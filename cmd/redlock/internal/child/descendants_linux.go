@@ -1,0 +1,142 @@
+package child
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// descendants finds the processes of a command that have neither its group nor its mark, as under "su -". A process belongs
+// to the command if it is in its group, if its parent belongs, or if it shares a group or session that the command's
+// processes have made. So does an orphan that redlock has adopted. Its methods are safe for concurrent use.
+type descendants struct {
+	mu      sync.Mutex
+	group   int // of the command; 0 before it has started, and once it is empty, because the number may be reused
+	adopter int // the process that adopts the command's orphans and no others, or 0
+
+	members   map[int]process
+	outsiders map[int]bool // so that a look reads only what is new
+	lookedAt  time.Time
+}
+
+// process is what /proc tells of one.
+type process struct {
+	parent, group, session int
+	start                  string // tells it from a later process with its number
+	isZombie               bool
+}
+
+// outsidersLast is for how long the number of an outsider is assumed not to pass to another process unseen.
+const outsidersLast = 5 * time.Second
+
+func readProcess(pid int) (p process, ok bool) {
+	const state, parent, group, session, start = 3 - 3, 4 - 3, 5 - 3, 6 - 3, 22 - 3 // numbers in proc(5)
+	fields := statOf(pid)
+	if len(fields) <= start {
+		return p, false
+	}
+	p.parent, _ = strconv.Atoi(fields[parent])
+	p.group, _ = strconv.Atoi(fields[group])
+	p.session, _ = strconv.Atoi(fields[session])
+	p.start, p.isZombie = fields[start], fields[state] == "Z"
+	return p, true
+}
+
+// statOf returns the fields of /proc/PID/stat from the third on.
+func statOf(pid int) []string {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+}
+
+func (d *descendants) follow(group, adopter int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.group, d.adopter = group, adopter
+}
+
+// note remembers the processes that belong to the command now. After their parents have ended, that may not show any more.
+func (d *descendants) note() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if time.Since(d.lookedAt) > outsidersLast {
+		d.outsiders = nil
+	}
+	d.lookedAt = time.Now()
+	outsiders, others := make(map[int]bool), make(map[int]process)
+	for _, pid := range processes() {
+		if d.outsiders[pid] {
+			outsiders[pid] = true
+		} else if p, ok := readProcess(pid); ok {
+			others[pid] = p
+		}
+	}
+	d.members = d.takeMembers(others)
+	for pid, p := range others {
+		if _, isListed := others[p.parent]; isListed || d.outsiders[p.parent] { // or else it may have just been adopted
+			outsiders[pid] = true
+		}
+	}
+	d.outsiders = outsiders
+}
+
+// takeMembers moves the processes that belong to the command from others to its result.
+func (d *descendants) takeMembers(others map[int]process) map[int]process {
+	members, made := make(map[int]process), make(map[int]bool) // made has the numbers of groups and sessions
+	ownSession, _ := unix.Getsid(0)
+	adopts := d.adopter == os.Getpid() || d.adopter == os.Getppid() // or else it has ended
+	hasGroup := false
+	for count := -1; count < len(members); {
+		count = len(members)
+		for pid, p := range others {
+			_, hasParent := members[p.parent]
+			isInGroup := d.group != 0 && p.group == d.group
+			isAdopted := adopts && d.adopter != 0 && p.parent == d.adopter && !isOwn(pid)
+			if !isInGroup && !hasParent && !isAdopted && !made[p.group] && !made[p.session] && d.members[pid].start != p.start {
+				continue
+			}
+			members[pid], made[pid], hasGroup = p, true, hasGroup || isInGroup
+			if p.session != ownSession { // a process cannot join a session, so one of the command's has made this
+				made[p.session] = true
+			}
+			delete(others, pid)
+		}
+	}
+	if !hasGroup {
+		d.group = 0
+	}
+	return members
+}
+
+// signal sends s to the processes of the command that lack mark, which may be "", and returns how many have got it.
+func (d *descendants) signal(s syscall.Signal, mark string) (found int) {
+	d.note()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for pid, member := range d.members {
+		handle, err := os.FindProcess(pid) // before the look: the number may be another's a moment later
+		if err != nil {
+			continue
+		}
+		p, ok := readProcess(pid)
+		if ok && p.start == member.start && (mark == "" || !isMarked(pid, mark)) && handle.Signal(s) == nil && !p.isZombie {
+			found++
+		}
+		_ = handle.Release()
+	}
+	return found
+}
+
+// adoptOrphans makes the orphans among our descendants our children, unless there are descendants already, as after an
+// exec. Their orphans could not be told from the command's.
+func adoptOrphans() bool {
+	var info unix.Siginfo
+	hasChildren := unix.Waitid(unix.P_ALL, 0, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) != unix.ECHILD
+	return !hasChildren && unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil
+}
