@@ -170,3 +170,22 @@ func TestTheSearchForHoldersCopesWithRefusals(t *testing.T) {
 		assert.Equal(t, status, i.patiently(t, "ttl job").status, refusal)
 	}
 }
+
+// Sixteen counts at a time would take this server longer than the node timeout.
+func TestStatusOfManyKeysWorksOnASlowServer(t *testing.T) {
+	longtests.Test(t)
+	t.Parallel()
+	servers, i := embedded(t, 1)
+	servers[0].Server().SetPreHook(func(_ *server.Peer, _ string, args ...string) bool {
+		if slices.Contains(args, seam.Scripts.Permits.SHA) {
+			time.Sleep(200 * time.Millisecond)
+		}
+		return false
+	})
+	args := []string{"status", "--node-timeout", "2500ms"}
+	for n := range 20 {
+		args = append(args, fmt.Sprint("job", n))
+	}
+	got := i.run(t, args...)
+	assert.Zero(t, got.status, got.err)
+}

@@ -55,9 +55,15 @@ func resume(
 	return l.Resume(ctx, key, token, ttl, redlock.KeepToken(), redlock.Permits(n))
 }
 
+// counting limits how many counts are under way. Each takes a server up to 3 ms, and a batch must be answered within the node
+// timeout, even by a server that has only a tenth of a core.
+var counting = make(chan struct{}, 3)
+
 // countPermits returns the smallest n that includes every permit of a key that is in use. It skips
 // the nodes that were silent in state, and needs answers from a quorum.
 func countPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, state *redlock.State) (int, error) {
+	counting <- struct{}{}
+	defer func() { <-counting }()
 	nodes, most := seam.LayersOf(l).Nodes, keyname.MostPermits([]string{state.Key}, s.Prefix)
 	counts, err := nodes.CountPermits(ctx, s.Prefix+state.Key, most, silentIn(state))
 	if err != nil || counts.Count() >= nodes.Quorum {
