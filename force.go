@@ -26,8 +26,8 @@ import (
 // works beside the next holder.
 //
 // only is called with the token of each holder, and says whether to free it. It also gets values that this library has not
-// written, which may be data. If only is nil, all of this library's tokens are freed, and any other value stays and is
-// reported as an error.
+// written, which may be data. If only is nil, each value is freed that expires and has the shape of this library's tokens:
+// text without spaces, a slash and 22 characters of base64url. Any other value stays and is reported as an error.
 //
 // Errors: [ErrNoQuorum] if too few nodes answered within the [time limits], ctx's error, or [ErrClosed]. It is also an error
 // if a node cannot list all readers. Some holders may have been freed all the same, and you may call again. A node that
@@ -111,7 +111,7 @@ func (f *forcedRelease) choose(name string, readings []wire.Reading) {
 			f.leftBehind = f.wrap(fmt.Errorf("on %s, %w", on, r.Err))
 		case len(r.Readers) == wire.MaxListedReaders:
 			f.leftBehind = f.wrap(fmt.Errorf("%s has more readers than it lists at a time; call again", on))
-		case f.only == nil && wire.OwnerOf(r.Token) == "" && (r.Holds || r.Err != nil):
+		case f.only == nil && !looksLikeOurs(r) && (r.Holds || r.Err != nil):
 			f.leftBehind = f.wrap(fmt.Errorf("on %s, the key has a value that %s", on, wire.MayBeData))
 		case r.Token != "" && len(r.Readers) == 0:
 			left[r.Token] = max(left[r.Token], r.Left)
@@ -125,6 +125,12 @@ func (f *forcedRelease) choose(name string, readings []wire.Reading) {
 			f.chosen = append(f.chosen, storedToken{name, token, left[token]})
 		}
 	}
+}
+
+// looksLikeOurs reports whether this library may have stored a value. Data can have the shape of a token too, as a link does.
+func looksLikeOurs(r wire.Reading) bool {
+	owner := wire.OwnerOf(r.Token)
+	return owner != "" && r.Left >= 0 && !strings.ContainsFunc(owner, wire.NotInOwner)
 }
 
 // free releases the chosen tokens, and returns how many of them were still there.

@@ -90,6 +90,18 @@ func TestForceReleaseFreesMinoritiesButOtherValuesOnlyIfAsked(t *testing.T) {
 	})
 }
 
+func TestForceReleaseSparesDataThatEndsLikeAToken(t *testing.T) {
+	const id = "/4cOdK2wGLETKBW3PvgPWqA"
+	for value, ttl := range map[string]time.Duration{"https://example.com/track" + id: 0, "listen to track" + id: time.Hour} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			w.Nodes[0].Store("orders", value, ttl)
+			_, err := w.Open().ForceRelease(t.Context(), "orders", nil)
+			require.ErrorContains(t, err, "may be data")
+			require.Equal(t, value, w.Nodes[0].Value("orders"))
+		})
+	}
+}
+
 func TestForceReleaseTakesAnotherTypeForAnAnswer(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		w.Nodes[0].Store("orders", wire.NewToken("dead"), time.Hour)
