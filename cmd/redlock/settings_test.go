@@ -71,6 +71,30 @@ func TestKeysWithInvisiblePartsCanBeReleasedButNotLocked(t *testing.T) {
 	}
 }
 
+func TestAKeyThatBeginsWithATypographicDashCanBeReleasedButNotLocked(t *testing.T) {
+	servers, i := embedded(t, 1)
+	for key, flag := range map[string]string{"\u2013min-hold": "--min-hold", "\u2014max\u2011hold": "--max-hold", "\u2212n": "-n"} {
+		for _, got := range []outcome{i.run(t, "acquire", key, "--ttl", "1m"), i.run(t, "run", key, "5m", "job", "--", "true")} {
+			assert.Equal(t, cli.ExitUsage, got.status)
+			assert.Contains(t, got.err, "type "+flag+" with")
+		}
+		put(t, key, "me", time.Hour, servers...)
+		assert.Zero(t, i.run(t, "status", key).status)
+		assert.Zero(t, i.run(t, "release", key, "--token", "me").status)
+		assert.False(t, servers[0].Exists(key))
+	}
+	assert.Zero(t, i.run(t, "acquire", "2025\u20132026", "--ttl", "1m").status)
+}
+
+func TestAVariableThatIsNamedLikeAFlagGetsAWarningUnlessItIsRead(t *testing.T) {
+	_, i := embedded(t, 1)
+	i.env["REDLOCK_KEY"], i.env["REDLOCK_FENCE"] = "outer", "7"
+	assert.NotContains(t, i.run(t, "acquire", "a", "--ttl", "1m").err, "warning")
+	i.env["REDLOCK_PREFIX"] = "app:"
+	assert.Contains(t, i.run(t, "status", "a").err, "REDLOCK_PREFIX is set, but redlock does not read it; give --prefix")
+	assert.NotContains(t, i.run(t, "status", "a", "--prefix", "app:").err, "warning")
+}
+
 func TestTheURLOfAServiceWorksAsItIs(t *testing.T) {
 	servers, i := embedded(t, 1)
 	servers[0].RequireAuth("a,b")

@@ -132,6 +132,9 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 	case len(skipped) > 0:
 		return text + "make it readable for this user, or set REDLOCK_NODES"
 	}
+	if len(from.Places) > 0 {
+		text += "there is no " + strings.Join(from.Places, " or ") + "; "
+	}
 	return text + "set REDLOCK_NODES=host:port,host:port,host:port, or see redlock help config"
 }
 

@@ -27,7 +27,7 @@ func NeedKeys(least, most int) cobra.PositionalArgs {
 }
 
 // CheckKeys refuses empty keys and duplicates. The commands that take a lock also refuse keys with
-// invisible parts. The others accept them, so that any lock can be inspected, renewed and released.
+// invisible parts, or that look like a flag. The others accept them, so that any lock can be inspected, renewed and released.
 func CheckKeys(c *cobra.Command, keys []string) error {
 	for i, key := range keys {
 		switch {
@@ -35,6 +35,9 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 			return UsageError(c, "a key is empty")
 		case textfile.HasInvisible(key) && takesLock(c):
 			return UsageError(c, invisibleIn(key))
+		case takesLock(c) && hasTypographicDash(key):
+			return UsageError(c, fmt.Sprintf("%q begins with a typographic dash, as a flag does that was copied from a web page; "+
+				"type %s with plain hyphens", key, asFlag(key)))
 		case slices.Contains(keys[:i], key):
 			return UsageError(c, fmt.Sprintf("the key %q is given twice", key))
 		}
@@ -43,6 +46,19 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 }
 
 func takesLock(c *cobra.Command) bool { return c.Name() == "run" || c.Name() == "acquire" }
+
+func isDash(r rune) bool { return unicode.Is(unicode.Dash, r) }
+
+func hasTypographicDash(key string) bool { return key[0] != '-' && strings.IndexFunc(key, isDash) == 0 }
+
+// asFlag returns the flag that a key with a typographic dash was probably meant to be.
+func asFlag(key string) string {
+	name := strings.Join(strings.FieldsFunc(key, isDash), "-")
+	if len(name) == 1 {
+		return "-" + name
+	}
+	return "--" + name
+}
 
 // checkFullKeys refuses to lock keys to which the prefix adds invisible parts.
 func (a *App) checkFullKeys(s Settings) error {

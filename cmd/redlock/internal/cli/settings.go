@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -69,12 +70,28 @@ func (a *App) Settings() (Settings, error) {
 		}
 		from.NodesFlag, from.Flags.Nodes = "--nodes", nodes
 	}
+	a.warnOfUnreadVariables(warn)
 	s, err := config.Load(from)
 	if err != nil {
 		return s, err
 	}
 	a.used = s
 	return s, a.checkFullKeys(s)
+}
+
+// warnOfUnreadVariables warns of each variable that is named like a flag which was not given, but has no effect. A guessed
+// REDLOCK_PREFIX would otherwise lock another key in silence.
+func (a *App) warnOfUnreadVariables(warn func(text string)) {
+	if a.Command == nil {
+		return
+	}
+	known := append([]string{"REDLOCK_CONFIG", "REDLOCK_KEY", "REDLOCK_FENCE", TokenVariable}, config.Variables...)
+	a.Command.Flags().VisitAll(func(f *pflag.Flag) {
+		variable := "REDLOCK_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
+		if !f.Changed && a.Getenv(variable) != "" && !slices.Contains(known, variable) {
+			warn(fmt.Sprintf("%s is set, but redlock does not read it; give --%s, or unset it", variable, f.Name))
+		}
+	})
 }
 
 func nodesOfFlag(list string) ([]string, error) {
