@@ -76,14 +76,16 @@ func TestAProcessWithItsOwnSessionAndEnvironmentEndsWithTheJob(t *testing.T) {
 func TestAHiddenProcessGetsOneTERMIfItsWrapperPassesThatOn(t *testing.T) {
 	t.Parallel()
 	const worker = `trap "echo TERM; n=5" TERM; echo ready; n=1000; while [ $n -gt 0 ]; do n=$((n-1)); /bin/sleep 0.1; done`
-	_, i := embedded(t, 1)
-	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--grace", "6s", "job", "--", "sh", "-c",
-		`trap 'kill $!; wait $!; exit' TERM; `+hidden+`/bin/sh -c "$0" & wait`, worker)
-	output := startWithOutput(t, c)
-	require.Contains(t, roletest.ReadLine(t, output), "ready")
-	require.NoError(t, c.Process.Signal(syscall.SIGTERM))
-	require.Equal(t, "TERM\n", roletest.ReadAll(t, output))
-	_ = c.Wait()
+	const wrapper = `trap 'kill $!; wait $!; exit' TERM; ` + hidden + `/bin/sh -c "$0" & wait`
+	for _, job := range [][]string{{"sh", "-c", wrapper, worker}, {"setsid", "-w", "sh", "-c", wrapper, worker}} {
+		_, i := embedded(t, 1)
+		c := redlockCommand(i.env["REDLOCK_NODES"], "", append([]string{"run", "--grace", "6s", "job", "--"}, job...)...)
+		output := startWithOutput(t, c)
+		require.Contains(t, roletest.ReadLine(t, output), "ready")
+		require.NoError(t, c.Process.Signal(syscall.SIGTERM))
+		require.Equal(t, "TERM\n", roletest.ReadAll(t, output), job[0])
+		_ = c.Wait()
+	}
 }
 
 func TestAHiddenProcessIsAskedToEndBeforeItIsKilled(t *testing.T) {

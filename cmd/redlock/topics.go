@@ -143,8 +143,9 @@ TERM, INT, QUIT and ABRT ask the command to end. Once it has exited, the process
 have --grace before they are killed, and then the lock is released. These four also end a wait for
 the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait, and
 a standby that has just taken over gives its command 250ms to start before it passes them on.
-On Linux, a process with a group and an environment of its own, as under "su -", gets TERM once
-the command's group has ended, because wrappers usually pass the first signal on.
+On Linux, a process with a group and an environment of its own, as under "su -", gets TERM only
+when the command's group and its own parent have ended. If that parent has passed TERM on without
+waiting for the process, this is its second.
 
 At a terminal, Ctrl-C also stops the script that has called redlock: the lock is released, the
 script gets INT, and redlock dies of it. Ctrl-\ reaches the script in the same way. Neither happens

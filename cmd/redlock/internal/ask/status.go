@@ -40,7 +40,8 @@ func StatusCommand(a *cli.App) *cobra.Command {
 		Use:   "status [KEY…]",
 		Short: "Show who holds keys, and for how long",
 		Long: `Without a KEY it lists the locks under --prefix; locks of other programs are not listed. The list
-ends after 1,000 locks or five million keys, and says so. The command changes nothing.
+ends after 1,000 locks or five million keys, and says so. The command changes nothing. It spares
+small servers by looking at three named keys at a time, so many keys take long at a distance.
 
 A key is held if a majority of the nodes has the same token. TTL is how long they will keep it
 without a renewal. A token begins with the name of its holder, if redlock wrote it. Nodes that

@@ -271,12 +271,11 @@ func (c *Child) awaitRest() {
 	}
 	tick := time.NewTicker(lookForGroup)
 	defer tick.Stop()
-	rest, isAsked := straysOf{mark: c.mark, group: c.pgid, tree: &c.tree}, false
+	rest := straysOf{mark: c.mark, group: c.pgid, tree: &c.tree}
 	for looks := lastLooks; looks > 0; {
 		gone, killed := c.lookForGroup()
-		if gone && !isAsked { // only now, because sudo or an inner redlock passes the first signal on, and a second may abort a task
-			c.tree.signal(syscall.SIGTERM, c.mark)
-			isAsked = true
+		if gone { // only now, because the group has had its signal
+			c.tree.askOrphans(c.mark)
 		}
 		if gone && rest.areGone(leftTo(killed)) {
 			return
@@ -352,7 +351,7 @@ func (c *Child) end(s syscall.Signal) error {
 		strays(c.mark, pgid, s)
 	}
 	if s == syscall.SIGKILL {
-		c.tree.signal(s, "")
+		c.tree.signal(s)
 	}
 	return err
 }
@@ -395,7 +394,7 @@ func (c *Child) Done() <-chan struct{} { return c.over }
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
 // Call it after Done.
 func (c *Child) LeftOthers() bool {
-	return c.hasEndedByItself() && (!isGone(c.pgid) || strays(c.mark, c.pgid, 0)+c.tree.signal(0, "") > 0)
+	return c.hasEndedByItself() && (!isGone(c.pgid) || strays(c.mark, c.pgid, 0)+c.tree.signal(0) > 0)
 }
 
 // Status is the command's exit status, or 128+n if signal n ended it. Call it after Done.

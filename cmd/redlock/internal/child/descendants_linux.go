@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,6 +25,7 @@ type descendants struct {
 	members   map[int]process
 	outsiders map[int]bool // so that a look reads only what is new
 	lookedAt  time.Time
+	asked     []int // see askOrphans
 }
 
 // process is what /proc tells of one.
@@ -37,7 +39,7 @@ type process struct {
 const outsidersLast = 5 * time.Second
 
 func readProcess(pid int) (p process, ok bool) {
-	const state, parent, group, session, start = 3 - 3, 4 - 3, 5 - 3, 6 - 3, 22 - 3 // numbers in proc(5)
+	const state, parent, group, session, start = 0, 4 - 3, 5 - 3, 6 - 3, 22 - 3 // numbers in proc(5)
 	fields := statOf(pid)
 	if len(fields) <= start {
 		return p, false
@@ -114,23 +116,42 @@ func (d *descendants) takeMembers(others map[int]process) map[int]process {
 	return members
 }
 
-// signal sends s to the processes of the command that lack mark, which may be "", and returns how many have got it.
-func (d *descendants) signal(s syscall.Signal, mark string) (found int) {
+// signal sends s to the processes of the command, and returns how many living ones have got it.
+func (d *descendants) signal(s syscall.Signal) (found int) {
 	d.note()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for pid, member := range d.members {
-		handle, err := os.FindProcess(pid) // before the look: the number may be another's a moment later
-		if err != nil {
-			continue
-		}
-		p, ok := readProcess(pid)
-		if ok && p.start == member.start && (mark == "" || !isMarked(pid, mark)) && handle.Signal(s) == nil && !p.isZombie {
+	for pid, p := range d.members {
+		if p.signal(pid, s) && !p.isZombie {
 			found++
 		}
-		_ = handle.Release()
 	}
 	return found
+}
+
+// askOrphans sends one SIGTERM to each process of the command that lacks mark, and has no parent left that could pass the
+// signal on. Many workers drop their task at a second one.
+func (d *descendants) askOrphans(mark string) {
+	d.note()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for pid, p := range d.members {
+		if _, hasParent := d.members[p.parent]; !hasParent && !slices.Contains(d.asked, pid) && !isMarked(pid, mark) {
+			d.asked = append(d.asked, pid)
+			p.signal(pid, syscall.SIGTERM)
+		}
+	}
+}
+
+// signal sends s to pid if that is still this process, and reports whether it did.
+func (p process) signal(pid int, s syscall.Signal) bool {
+	handle, err := os.FindProcess(pid) // before the look: the number may be another's a moment later
+	if err != nil {
+		return false
+	}
+	defer func() { _ = handle.Release() }()
+	now, ok := readProcess(pid)
+	return ok && now.start == p.start && handle.Signal(s) == nil
 }
 
 // adoptOrphans makes the orphans among our descendants our children, unless there are descendants already, as after an

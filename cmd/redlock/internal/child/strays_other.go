@@ -10,8 +10,9 @@ func strays(string, int, syscall.Signal) int { return 0 }
 // descendants finds none either.
 type descendants struct{}
 
-func (*descendants) follow(int, int)                   {}
-func (*descendants) note()                             {}
-func (*descendants) signal(syscall.Signal, string) int { return 0 }
+func (*descendants) follow(int, int)           {}
+func (*descendants) note()                     {}
+func (*descendants) signal(syscall.Signal) int { return 0 }
+func (*descendants) askOrphans(string)         {}
 
 func adoptOrphans() bool { return false }

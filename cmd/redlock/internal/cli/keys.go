@@ -47,7 +47,10 @@ func CheckKeys(c *cobra.Command, keys []string) error {
 
 func takesLock(c *cobra.Command) bool { return c.Name() == "run" || c.Name() == "acquire" }
 
-func isDash(r rune) bool { return unicode.Is(unicode.Dash, r) }
+// isDash matches the hyphens, dashes and minus signs that editors put in the place of a hyphen.
+func isDash(r rune) bool {
+	return '\u2010' <= r && r <= '\u2015' || strings.ContainsRune("-\u2212\uFE63\uFF0D", r)
+}
 
 func hasTypographicDash(key string) bool { return key[0] != '-' && strings.IndexFunc(key, isDash) == 0 }
 
