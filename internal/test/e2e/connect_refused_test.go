@@ -103,7 +103,7 @@ func TestRealServersSayWhyTheyTakeNoConnection(t *testing.T) {
 		r := startReal(t, 1, "--maxclients", "1")
 		addr := r.servers[0].Addr()
 		conn := fillUp(t, addr)
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		requireTold(t, addr, "max number of clients reached", "raise maxclients")
 	})
 	t.Run("protected mode", func(t *testing.T) {
