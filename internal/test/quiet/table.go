@@ -59,12 +59,12 @@ var table = map[string]Costs{
 		OneASecond: Cost{0, 372, 27_800, 12, 78},
 	},
 
-	// Each question for the run goes to all three primaries, and a script follows each vote to name its server. The slots
-	// are read every 30 s. go-redis reads them once a minute too, and adds a connection to its pool if that meets another
-	// command. It also leaves the deadlines of its connections set, which wakes the process twice after a pipeline.
+	// Each question for the run goes to all three primaries. The slots are read every 30 s. go-redis reads them once a
+	// minute too, and adds a connection to its pool if that meets another command. It also leaves the deadlines of its
+	// connections set, which wakes the process twice after a pipeline.
 	"a Cluster's URL": {
 		Idle:       Cost{1, 55, 2_060, 1, 38},
-		Holding:    Cost{1, 393, 19_800, 1, 500},
-		OneASecond: Cost{1, 379, 44_200, 1, 200},
+		Holding:    Cost{1, 386, 17_400, 1, 500},
+		OneASecond: Cost{1, 319, 23_300, 1, 200},
 	},
 }
