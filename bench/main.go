@@ -193,14 +193,14 @@ func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes
 	if err != nil {
 		return nil, err
 	}
-	probes := nodes.StartProbes(set, l.From, s.Duration)
+	stopProbes := nodes.StartProbes(set, l.From, s.Duration)
 	line := load.StartProgress(c.stderr, l, c.sweep.text)
 	faults := faults.Start(set.Spawned, s.Faults, l.From)
 	l.Run(ctx)
 	partial := ctx.Err() != nil
 	spans := faults.Stop() // before anything that needs the nodes to answer
 	line.Stop()
-	pinged := probes.Stop()
+	pinged := stopProbes()
 	if !partial { // a second Ctrl-C stops them while this goes on
 		c.complain(set.Died())
 	}

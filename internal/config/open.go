@@ -90,8 +90,8 @@ var flagOf = map[string]string{
 }
 
 // ClientOptions returns how to make a client for each node, for other commands than those of locks. An error is an
-// [*Error].
-func (s Settings) ClientOptions() ([]address.Node, error) {
+// [*Error]. As a method, it would lead from Settings to go-redis's client, which takes seconds to compile in each package.
+func ClientOptions(s Settings) ([]address.Node, error) {
 	options, err := address.Parse(s.Nodes, cmp.Or(s.NodeTimeout, DefaultNodeTimeout))
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}

@@ -52,7 +52,7 @@ func TestNewConnectionsUseTheLatestPasswordThatTheServerAccepts(t *testing.T) {
 			}
 			s, warnings := load(t, configFile, env)
 			s.NodeTimeout = time.Minute
-			nodes, err := s.ClientOptions()
+			nodes, err := ClientOptions(s)
 			require.NoError(t, err)
 			settings, _ := nodes[0].Settings()
 			requireLogin := func(when string) {
@@ -89,7 +89,7 @@ func TestPasswordFromAFileReachesOnlyTheNodesThatLackTheirOwn(t *testing.T) {
 	require.Equal(t, "redis+sentinel://watcher:from-file@c?master_name=m&password=own", s.Nodes[2])
 	want := [][2]bool{{false, false}, {true, false}, {false, true}, {true, false}}
 	for ; len(want) > 0; s.Nodes, want = s.Nodes[1:], want[1:] { // release --force opens some of the nodes
-		nodes, err := s.ClientOptions()
+		nodes, err := ClientOptions(s)
 		require.NoError(t, err)
 		require.Equal(t, want[0], [2]bool{nodes[0].Secrets.Password != nil, nodes[0].Secrets.SentinelPassword != nil})
 	}

@@ -30,14 +30,6 @@ const (
 // unknown stands for a version that could not be learnt.
 const unknown = "unknown"
 
-// Probes ping every node over a connection of its own while the load runs.
-type Probes struct {
-	nodes  []*probe
-	from   time.Time
-	cancel context.CancelFunc
-	group  sync.WaitGroup
-}
-
 // probe is one node as the pings see it. Its goroutine alone touches it until stop returns.
 type probe struct {
 	addr    string
@@ -46,15 +38,16 @@ type probe struct {
 	pings
 }
 
-// StartProbes connects at once, so the connections are open in time, and records from the given
-// instant on.
-func StartProbes(nodes *Set, from time.Time, duration time.Duration) *Probes {
+// StartProbes pings every node over a connection of its own. It connects at once, so the connections are open in time, and
+// records from the given instant on. stop ends the pings, waits for them and returns the figures of each node.
+func StartProbes(nodes *Set, from time.Time, duration time.Duration) (stop func() []result.Node) {
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &Probes{from: from, cancel: cancel}
+	var probes []*probe
+	var group sync.WaitGroup
 	all, err := probeOptions(nodes.Config())
 	for i := range nodes.URLs {
 		pinged := &probe{pings: newPings(duration, max(pingHangs, nodes.access.NodeTimeout))}
-		p.nodes = append(p.nodes, pinged)
+		probes = append(probes, pinged)
 		if nodes.Spawned != nil {
 			pinged.rtt = nodes.Spawned[i].rtt
 		}
@@ -67,18 +60,18 @@ func StartProbes(nodes *Set, from time.Time, duration time.Duration) *Probes {
 		if nodes.Kind == "embedded" {
 			pinged.version = embeddedVersion()
 		}
-		p.group.Go(func() { pinged.run(ctx, options, from) })
+		group.Go(func() { pinged.run(ctx, options, from) })
 	}
-	return p
+	return func() []result.Node {
+		cancel()
+		group.Wait()
+		return figuresOf(probes, clock.Precise().Sub(from))
+	}
 }
 
-// Stop ends the pings, waits for them and returns the figures of each node.
-func (p *Probes) Stop() []result.Node {
-	p.cancel()
-	p.group.Wait()
-	length := clock.Precise().Sub(p.from)
+func figuresOf(probes []*probe, length time.Duration) []result.Node {
 	var figures []result.Node
-	for _, n := range p.nodes {
+	for _, n := range probes {
 		node := n.figures(length)
 		node.Node, node.Version, node.RTTMs = n.addr, cmp.Or(n.version, unknown), units.Millis(n.rtt)
 		figures = append(figures, node)
@@ -87,7 +80,7 @@ func (p *Probes) Stop() []result.Node {
 }
 
 func probeOptions(c config.Settings) ([]address.Node, error) {
-	all, err := c.ClientOptions()
+	all, err := config.ClientOptions(c)
 	limit := max(pingLimit, c.NodeTimeout)
 	for _, options := range all {
 		options.PoolSize = 1

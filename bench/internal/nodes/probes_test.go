@@ -24,11 +24,11 @@ func TestAStallOfOneShardIsMeasuredInFull(t *testing.T) {
 			return strings.Contains(primary.Info(t.Context(), "commandstats").Val(), "cmdstat_ping")
 		}, time.Minute, pingEvery)
 	}
-	probes := StartProbes(&Set{URLs: []string{cluster.URL()}}, time.Now(), time.Minute)
+	stop := StartProbes(&Set{URLs: []string{cluster.URL()}}, time.Now(), time.Minute)
 	awaitPing()
 	awaitPing() // the question for the version follows the first
 	cluster.Primary(0).PauseForTest(t)
 	time.Sleep(stall)
-	node := probes.Stop()[0]
+	node := stop()[0]
 	require.Greater(t, node.SilentUs, 0.7*float64(stall.Microseconds()))
 }

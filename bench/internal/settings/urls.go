@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
-	"time"
 
+	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
@@ -15,27 +15,26 @@ func parseNodes(text string) ([]string, error) {
 	if err := address.RefuseConnectionString(text, config.PasswordAdvice); err != nil {
 		return nil, fmt.Errorf("-nodes: %w", err)
 	}
-	nodes := address.Split(text, func(r rune) bool { return r == ',' })
+	list := address.Split(text, func(r rune) bool { return r == ',' })
 	first := map[string]int{}
-	for i := range nodes {
-		nodes[i] = strings.TrimSpace(nodes[i])
-		node, ok := asURL(nodes[i])
+	for i := range list {
+		list[i] = strings.TrimSpace(list[i])
+		node, ok := asURL(list[i])
 		if !ok {
 			return nil, fmt.Errorf("-nodes: number %d is not a node; "+
 				"accepted: host:port and URLs like redis://host:port, separated by commas", i+1)
 		}
-		options, err := address.Parse([]string{node}, time.Second)
+		addr, err := nodes.AddrOf(node)
 		if err != nil {
 			return nil, fmt.Errorf("-nodes: number %d: %s", i+1,
 				strings.TrimPrefix(err.Error(), "redlock: urls[0]: "))
 		}
-		addr := address.Canonical(options[0].Addr)
 		if n := first[addr]; n > 0 {
 			return nil, fmt.Errorf("-nodes: numbers %d and %d are both %s; accepted: distinct nodes", n, i+1, addr)
 		}
 		first[addr] = i + 1
 	}
-	return nodes, nil
+	return list, nil
 }
 
 func asURL(node string) (full string, ok bool) {

@@ -51,6 +51,16 @@ func TestOnlyNewLeadsToATypeOfGoRedis(t *testing.T) {
 	}
 }
 
+func TestSettingsLeadToNoTypeOfGoRedis(t *testing.T) {
+	if _, err := exec.LookPath("go"); err != nil {
+		t.Skip("needs the go command")
+	}
+	const path = "github.com/redlock-go/redlock/internal/config"
+	config, err := importer.ForCompiler(token.NewFileSet(), "gc", exportData(t, []string{path})).Import(path)
+	require.NoError(t, err)
+	assert.Empty(t, wayToGoRedis(config.Scope().Lookup("Settings").Type(), make(map[types.Type]bool)))
+}
+
 // wayToGoRedis returns the named types through which a type leads to one of go-redis, or "".
 func wayToGoRedis(from types.Type, seen map[types.Type]bool) (way string) {
 	from = types.Unalias(from)

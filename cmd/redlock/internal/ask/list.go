@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -39,7 +40,7 @@ type listing struct {
 // listKeys returns the keys that begin with start and have one of our tokens, each with a number of permits that includes
 // all in use. With cut, some may be missing. A quorum of the nodes is enough, because every held lock is on one of those.
 func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[string]int, cut bool, err error) {
-	nodes, err := s.ClientOptions()
+	nodes, err := config.ClientOptions(s)
 	if err != nil {
 		return nil, false, err
 	}
