@@ -4,7 +4,7 @@
 //
 // This package is the way into the layer. [FromURLs] and [FromClients] decide how each node is reached: as a server, a Sentinel
 // set, a Cluster or a client that hides its connections. [Endpoint.NewNode] then assembles the node with its listener,
-// and door.go has the contracts of both: [Carrier] and [Listener].
+// and door.go has the contracts of both: [Commander] and [Listener].
 //
 // The layer above also uses these packages:
 //

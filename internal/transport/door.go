@@ -9,12 +9,12 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// These interfaces are all that the lock layer uses of a node. They are safe for concurrent use, and only Run and the
+// The lock layer talks to servers only through these interfaces. They are safe for concurrent use, and only Run and the
 // methods with a ctx wait for a server. They must not lead to a type of go-redis, not even through a private field, or
 // every package that mentions a Locker takes seconds longer to compile.
 
-// Carrier sends commands to one node. The comment of package node lists its guarantees.
-type Carrier interface {
+// Commander sends commands to one node. The comment of package node lists its guarantees.
+type Commander interface {
 	// Submit queues a call, or returns why it will never be sent. The command runs at most once, but may still run after
 	// an answer with an error, unless Answer.Unsent is set. Ask does the same for a command outside any lock.
 	Submit(c *node.Call, now clock.Instant) error
@@ -31,7 +31,7 @@ type Carrier interface {
 
 	Watch(on bool)   // while on, the server is asked twice a second whether it has restarted
 	Ended() uint32   // how many connections have ended; once the number grows, earlier votes must not count
-	Opaque() bool    // a go-redis client hides its connections, so the server may restart without a change in [Carrier.Ended]
+	Opaque() bool    // a go-redis client hides its connections, so the server may restart without a change in [Commander.Ended]
 	IsCluster() bool // the node is a Cluster, so one key can fail or be lost while keys on other shards work
 
 	Introduced() bool               // the first attempt to connect is over, successful or not

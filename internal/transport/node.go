@@ -14,9 +14,9 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/node"
 )
 
-// Node bundles what redlock uses to talk to one node: a [Carrier] for commands, a [Listener] for wake-ups, and their clients.
+// Node bundles what redlock uses to talk to one node: a [Commander] for commands, a [Listener] for wake-ups, and their clients.
 type Node struct {
-	Carrier
+	Commander
 	node.Options
 	Listener     Listener
 	Sentinels    Sentinels       // nil unless the node is a Sentinel set from a URL
@@ -47,10 +47,10 @@ func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel str
 		options.Explain = func(err error) error { return lookUps.Explain(e.sentinels.Explain(err)) }
 		e.sentinels.OnOutage(hooks.NoSentinel)
 	}
-	var carrier *node.Node
+	var commander *node.Node
 	subscriber := e.Client
 	if e.Client != nil {
-		carrier = node.Over(options, e.Client)
+		commander = node.Over(options, e.Client)
 		if e.ownsClient {
 			n.OwnClient = e.Client
 		}
@@ -62,14 +62,14 @@ func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel str
 		n.Subscriber = subscriber
 		e.Settings.Dialer = lookUps.Watch(e.Settings.Dialer)
 		if e.follows != nil {
-			carrier = node.Beside(options, e.Settings, e.follows)
+			commander = node.Beside(options, e.Settings, e.follows)
 		} else {
-			carrier = node.Open(options, e.Settings)
+			commander = node.Open(options, e.Settings)
 		}
 	}
-	n.Carrier, n.Options = carrier, options
+	n.Commander, n.Options = commander, options
 	n.Listener = &listener.Listener{
-		Node: carrier, Client: subscriber, Ctx: handshake.Subscribing(ctx), Channel: channel,
+		Node: commander, Client: subscriber, Ctx: handshake.Subscribing(ctx), Channel: channel,
 		Wake: hooks.Wake, Missed: hooks.Missed, Polls: hooks.Polling,
 	}
 	return n

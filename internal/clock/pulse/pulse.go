@@ -56,10 +56,10 @@ type Pulse struct {
 	base  clock.Instant
 
 	state atomic.Pointer[beat]
-	until atomic.Int64 // when to stop beating, by the pulse
-	holds atomic.Int32 // it also beats while there are any
+	until atomic.Int64 // the pulse keeps beating until Now reaches this time, which Touch sets
+	holds atomic.Int32 // calls of Hold that LetGo has not ended yet; the pulse also beats while this is positive
 
-	waits atomic.Pointer[waits] // only the beat writes it
+	waits atomic.Pointer[waits] // how long the beats have waited for a processor; only a beat writes it
 
 	mu        sync.Mutex // guards the following, and changes of state
 	timer     *time.Timer

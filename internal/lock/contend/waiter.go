@@ -166,8 +166,8 @@ func (w *Waiter) Progress() (attempts int, woken bool) { return w.attempts, w.wo
 
 // ShouldSettle reports whether a call whose wait has ended in this failure should make further attempts to settle a tie.
 func (w *Waiter) ShouldSettle(final *lease.Failure) bool {
-	// The call may exceed its wait limit by five node timeouts, and settling a tie may take three. So a tie is settled
-	// only if the limit is less than two node timeouts in the past.
+	// Settling a tie may take four node timeouts, or six for a reader. So it begins only if the wait limit is less than
+	// two in the past, which gives the overrun in docs/use.md#time-limits.
 	inTime := !w.pace.IsOver(w.now().Add(-2 * w.advisers.Nodes.TimeoutFor(w.request.TTL)))
 	return w.mayBeTied(final) && w.ended() == nil && inTime
 }

@@ -64,12 +64,12 @@ type line struct {
 	places  []*Place      // made when they are needed
 	queue   []*Caller     // by arrival; empty unless all places are taken
 	crowded clock.Instant // when others were last seen waiting for the key
-	writer  Writer        // in a line of readers: where they were refused then
-	fading  bool          // a timer will check whether they still wait
+	writer  Writer        // in a line of readers, where the writer was found that last kept one of them out
+	fading  bool          // the line was unused but crowded, so a timer will try again to drop it
 
 	poller   *Place        // polls the gate for the whole line; nil for none
-	nextPoll clock.Instant // at the latest
-	reenter  clock.Instant // when the list expires, or has lost the places that follow the poller
+	nextPoll clock.Instant // the latest time for the poller's next poll
+	reenter  clock.Instant // when the followers must be put on the gate's waiting list again, because it expires or lacks them
 
 	holder string        // the token that the poller met at the gate last
 	seen   clock.Instant // when it first met that token; zero after a lock of this process

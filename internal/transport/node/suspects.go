@@ -128,7 +128,8 @@ func (s *suspects) acquit(calls []request) {
 	}
 }
 
-// merge stops splitting the suspects until [suspects.add] resumes. Keys known to be at fault stay apart from the others.
+// merge ends the search for a culprit, because the failure seems to lie with the server and not with a key. Suspects then
+// share large pipelines again until the next [suspects.add], but known culprits never share one with other suspects.
 func (s *suspects) merge() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -22,7 +22,10 @@ type Book struct {
 // Load tells when a restarted primary has finished loading its data, which its uptime does not show.
 type Load struct {
 	EndedAfter clock.Instant // the primary was still loading at this instant or later
-	IsEvident  bool          // the primary refuses keys and clearly has the lowest uptime, so all clients test it and wait
+
+	// IsEvident reports that rivals will notice this primary, and wait until it serves keys. A rival tests only the primary
+	// that has started last, so this one must refuse keys, and its uptime must be clearly the lowest.
+	IsEvident bool
 }
 
 // Saw updates the dates with the result of a discovery that has ended before now. It must be called before the restart guard
