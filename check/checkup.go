@@ -147,7 +147,7 @@ func (c *checkup) meet() error {
 	t := c.ask("time")
 	mayWork := func() bool { return (!t.Unsent || c.DownFor() < timeout) && t.took() < timeout/2 }
 	for tries := 0; t.lost() != nil && mayWork() && tries < 10; tries++ {
-		if !c.sleep(timeout / 20) {
+		if !clock.Sleep(c.ctx, timeout/20) {
 			return ErrSlow
 		}
 		t = c.ask("time")
@@ -160,17 +160,6 @@ func (c *checkup) meet() error {
 	}
 	c.readClock(t)
 	return t.lost()
-}
-
-func (c *checkup) sleep(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-c.ctx.Done():
-		return false
-	}
 }
 
 // describe asks about the node's setup, and tries all rights possible without a key.

@@ -131,10 +131,11 @@ func answered(err error, prefixes ...string) bool {
 }
 
 // minVersion has scripts and SET NX PX in one command. Waiting lists need waitVersion. It has
-// ZPOPMIN, and its scripts may still write after asking for the time.
+// ZPOPMIN, and its scripts may still write after asking for the time. Only supportedVersion and later ones are tested.
 const (
-	minVersion  = "2.6.12"
-	waitVersion = "5.0.0"
+	minVersion       = "2.6.12"
+	waitVersion      = "5.0.0"
+	supportedVersion = "6.2"
 )
 
 func (s *survey) oldVersion(f *facts) remark {
@@ -143,11 +144,10 @@ func (s *survey) oldVersion(f *facts) remark {
 	}
 	switch {
 	case isBelow(f.redisVersion, minVersion):
-		return critical("%s lacks commands that locks need; use %s or later, or better %s or later for quick waiting",
-			f.Version, minVersion, waitVersion)
+		return critical("%s lacks commands that locks need; use %s or later", f.Version, supportedVersion)
 	case isBelow(f.redisVersion, waitVersion):
 		return warning("%s has no waiting lists: locks work, but waiting callers are not woken and retry; "+
-			"use %s or later", f.Version, waitVersion)
+			"use %s or later", f.Version, supportedVersion)
 	}
 	return remark{}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -111,12 +112,7 @@ func (s *Listener) run(exited chan struct{}) {
 				s.note(&s.deaf, fmt.Errorf("cannot subscribe to the channels redlock/*: %w", err))
 			}
 		}
-		delay := time.NewTimer(s.Node.RetryDelay(failures + 1))
-		select {
-		case <-delay.C:
-		case <-s.Ctx.Done():
-			delay.Stop()
-		}
+		clock.Sleep(s.Ctx, s.Node.RetryDelay(failures+1))
 	}
 }
 
