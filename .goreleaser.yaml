@@ -34,7 +34,7 @@ builds:
 archives:
   - formats: [tar.gz]
     format_overrides: [{goos: windows, formats: [zip]}]
-    files: [LICENSE, README.md, CHANGELOG.md, {src: "dist-extra/*", dst: extra}, scripts/Install-RedlockNodes.ps1]
+    files: [LICENSE, README.md, CHANGELOG.md, {src: "dist-extra/*", dst: extra}, scripts/Install-RedlockNodes.ps1, scripts/sentinel-failover]
 nfpms:
   - formats: [deb, rpm]
     ids: [redlock, redlock-bench] # "bench" is too general a name for /usr/bin

@@ -17,7 +17,8 @@
 // # Results
 //
 // Do acquires a lock, renews it while a function runs, and releases it. Each outcome has one class
-// of error, so these cases, from a service that charges orders, may stand in any order:
+// of error, so these cases, from a service that charges orders, may stand in any order. If the function
+// takes further locks, it must do so before it begins its work:
 //
 //	func answer(err error) (status int, text string) {
 //		switch {
@@ -48,8 +49,8 @@
 //
 // # Limits
 //
-// Paused holders, wrong clocks and nodes that lose keys can break the promise. For the rules and
-// limits, start at https://github.com/redlock-go/redlock/blob/main/docs/safety.md.
+// Paused or very busy holders, wrong clocks, forced releases and nodes that lose keys, as in a failover, can
+// break the promise. Start at https://github.com/redlock-go/redlock/blob/main/docs/set-ups.md.
 //
 // A holder that acquires its key again waits for itself, unless both calls are Reentrant or Shared.
 //

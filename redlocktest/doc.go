@@ -50,4 +50,12 @@
 //
 // Locker uses redlock.New. To test code that calls redlock.Open, or another program, use URLs: then
 // each node has a port on 127.0.0.1.
+//
+// # Mocks, and a miniredis of your own
+//
+// Only a Locker can make a held *redlock.Lock, so a mock that must return one takes it from these nodes.
+//
+// Close a Locker before its miniredis, because redlock.New connects at once, and a miniredis that is closed meanwhile
+// can panic. The Dial of miniredis uses net.Pipe, over which New gets no lock unless the client's ReadTimeout and
+// WriteTimeout are -2.
 package redlocktest

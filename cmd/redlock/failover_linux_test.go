@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,11 +18,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-func failoverScript(t *testing.T) string {
-	found := regexp.MustCompile("(?s)### A planned failover.*?```sh(.*?)```").FindStringSubmatch(readPage(t, "docs/sentinel-cluster.md"))
-	require.NotNil(t, found)
-	return found[1]
-}
+func failoverScript(t *testing.T) string { return readPage(t, "scripts/sentinel-failover") }
 
 // plannedFailover returns a set, and the manual's script for it.
 func plannedFailover(t *testing.T) (*redistest.SentinelSet, *exec.Cmd) {
@@ -32,7 +27,7 @@ func plannedFailover(t *testing.T) (*redistest.SentinelSet, *exec.Cmd) {
 	if _, err := exec.LookPath("redis-cli"); err != nil && os.Getenv("REDLOCK_REQUIRE_SERVERS") != "1" {
 		t.Skip(err)
 	}
-	set, script := redistest.SentinelSetForTest(t), exec.CommandContext(t.Context(), "sh", "-c", failoverScript(t))
+	set, script := redistest.SentinelSetForTest(t), exec.CommandContext(t.Context(), "../../scripts/sentinel-failover")
 	script.Env = append(os.Environ(), "NAME="+set.Options().MasterName, "PRIMARY="+set.Primary().URL(),
 		"REPLICAS="+set.Servers()[1].URL(), "SENTINELS="+strings.Join(redistest.URLs(set.Sentinels()), " "))
 	script.Stdout, script.Stderr = t.Output(), t.Output()
@@ -107,7 +102,7 @@ esac
 func upsetFailover(t *testing.T, shell, step, upset string) (calls string, err error) {
 	dir := t.TempDir()
 	// The shell writes the program, because a file that this process has open may be busy in a child of another test.
-	const prelude = `printf %s "$FAKE" >redis-cli; chmod +x redis-cli; export SCRIPT=$$`
+	const prelude = `printf %s "$FAKE" >redis-cli; chmod +x redis-cli; export SCRIPT=$$` + "\n"
 	script := exec.CommandContext(t.Context(), "env", "--default-signal", shell, "-c", prelude+failoverScript(t))
 	script.Dir, script.SysProcAttr = dir, &syscall.SysProcAttr{Setpgid: true}
 	script.Env = []string{

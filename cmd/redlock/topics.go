@@ -105,9 +105,9 @@ const jobsTopic = `To run a scheduled job on one machine, give it these three fl
     redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh
 
 --min-hold keeps the key for 5m from the start, so that a machine that starts late skips the job.
---max-hold stops a job that hangs. Keep both below the interval between runs. --exit-held 0 makes
-a skip a success. If the nodes are down or have just restarted, redlock retries for up to a quarter
-of --min-hold; -n limits that to 2s.
+--max-hold stops a job that hangs. Keep both below the interval between runs. --exit-held 0 makes a
+skip a success. In an outage, redlock retries for 10s after any pause for a restart, but at most
+for a quarter of --min-hold; -n limits that to 2s.
 
 Give each job a key of its own. If the job needs a key that others use too, lock it inside the job:
 
@@ -140,9 +140,10 @@ At a terminal, CONT, TTIN and TTOU serve the shell's job control instead. These 
 are not passed on if they arrive while the command is being started.
 
 TERM, INT, QUIT and ABRT ask the command to end. Once it has exited, the processes that it started
-have --grace before they are killed, and then the lock is released. These four also end a wait for
-the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the wait, and
-a standby that has just taken over gives its command 250ms to start before it passes them on.
+have --grace, at least 1s, before they are killed and the lock is released. These four also end a
+wait for the lock, as do HUP, USR1 and USR2 at a terminal. Other signals are ignored during the
+wait, and a standby that has just taken over gives its command 250ms to start before it passes them
+on.
 On Linux, a process with a group and an environment of its own, as under "su -", gets TERM only
 when the command's group and its own parent have ended. If that parent has passed TERM on without
 waiting for the process, this is its second.
@@ -159,9 +160,10 @@ processes that remain when it exits always get TERM, and --grace as above. A los
 TSTP, CONT and the keys of a terminal still reach all processes. On Windows the flag has no effect,
 because Ctrl-Break always reaches the whole group.
 
-If redlock is killed or stopped, a second process (lock-keeper) kills the command and all that it
-started. If the keeper is killed, redlock does the same and exits with 137.
-If both are killed at once, processes can run on without the lock.
+If redlock is killed, or stays stopped until the lock ends, a second process (lock-keeper) kills
+the command and its processes. If the keeper is killed, redlock does the same and exits with 137.
+If both are killed at once, processes can run on without the lock; docs/limits.md has the other
+cases.
 
 When the command ends by itself, its background processes run on without the lock, unless you give
 --single-child. On Windows they always end with it, and the command survives a killed keeper.

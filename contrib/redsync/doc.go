@@ -8,6 +8,8 @@
 // go-redis v8 or older, rueidis, valkey-go or a Pool of its own does not compile. Both libraries use the same
 // keys and exclude each other, so you can move one process after the other.
 //
+// New code should use redlock itself: its handle tells you when the lock is lost.
+//
 // # Differences
 //
 // Results, error types and stored keys are those of redsync v4.18, apart from this list.
@@ -54,7 +56,12 @@
 //   - Goroutines: all Redsyncs over the same clients share a few, which end ten seconds after the last lock,
 //     or with Close.
 //
-// New code should use redlock itself: its handle tells you when the lock is lost.
+// # Tests
+//
+//   - Tests with redismock fail, because they expect redsync's commands. Use miniredis or package redlocktest.
+//   - The first lock on a new server waits for two seconds. Set REDSYNC_RESTART_GUARD=off, in tests only.
+//   - goleak finds our goroutines unless you call Close on the Redsync.
+//   - The first lock on miniredis is slow, because it compiles the scripts. Take a lock before the timed part.
 //
 // [bring the key back]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#passing-locks-on
 package redsync

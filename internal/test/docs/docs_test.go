@@ -85,6 +85,16 @@ func TestDocsHaveNoBrokenLinks(t *testing.T) {
 	}
 }
 
+func TestOnlyTheDesignLinksUsersToInternalCode(t *testing.T) {
+	for page, text := range readFiles(t, `^(README|docs/.*)\.md$`) {
+		for _, link := range linkTarget.FindAllStringSubmatch(text, -1) {
+			if page != "docs/design.md" && strings.Contains(link[1], "internal/") {
+				t.Errorf("%s links to %s", page, link[1])
+			}
+		}
+	}
+}
+
 func TestDocsNamedInTheCodeExist(t *testing.T) {
 	pages := readFiles(t, `\.md$`)
 	for file, text := range readFiles(t, `\.(go|lua|ya?ml)$|^(model|scripts)/|^(Make|Docker)file`) {
