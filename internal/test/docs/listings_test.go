@@ -34,7 +34,7 @@ var transfer func(context.Context) error
 var roots *x509.CertPool
 var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
-var job, lead, migrate func(context.Context, *redlock.Lock) error
+var job, migrate func(context.Context, *redlock.Lock) error
 
 func step()       {}
 func alert(error) {}
