@@ -58,10 +58,10 @@
 //
 // # Tests
 //
-//   - Tests with redismock fail, because they expect redsync's commands. Use miniredis or package redlocktest.
-//   - The first lock on a new server waits for two seconds. Set REDSYNC_RESTART_GUARD=off, in tests only.
-//   - goleak finds our goroutines unless you call Close on the Redsync.
-//   - The first lock on miniredis is slow, because it compiles the scripts. Take a lock before the timed part.
+// Tests with redismock fail, because they expect redsync's commands, so use miniredis or package redlocktest. The
+// first lock on miniredis is slow, because it compiles the scripts, so take a lock before any timed part. On a new
+// server, the first lock waits for two seconds unless the test sets REDSYNC_RESTART_GUARD=off. With goleak, call
+// Close on the Redsync.
 //
 // [bring the key back]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#passing-locks-on
 package redsync
