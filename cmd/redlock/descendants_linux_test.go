@@ -75,7 +75,7 @@ func TestAProcessWithItsOwnSessionAndEnvironmentEndsWithTheJob(t *testing.T) {
 // Many workers drop their task at a second TERM.
 func TestAHiddenProcessGetsOneTERMIfItsWrapperPassesThatOn(t *testing.T) {
 	t.Parallel()
-	const worker = `trap "echo TERM; n=5" TERM; echo ready; n=1000; while [ $n -gt 0 ]; do n=$((n-1)); /bin/sleep 0.1; done`
+	const worker = `n=1000; trap "echo TERM; n=5" TERM; echo ready; while [ $n -gt 0 ]; do n=$((n-1)); /bin/sleep 0.1; done`
 	const wrapper = `trap 'kill $!; wait $!; exit' TERM; ` + hidden + `/bin/sh -c "$0" & wait`
 	for _, job := range [][]string{{"sh", "-c", wrapper, worker}, {"setsid", "-w", "sh", "-c", wrapper, worker}} {
 		_, i := embedded(t, 1)
