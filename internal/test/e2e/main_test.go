@@ -53,6 +53,7 @@ func watchTheMachine() {
 		naps.due = time.Now().Add(nap)
 		naps.Unlock()
 		time.Sleep(nap)
+		runtime.Gosched() // Go runs a timer's goroutine next, so only a yield waits as the reader of a reply does
 	}
 }
 
