@@ -34,7 +34,8 @@ var lockScript = wire.ScriptOf("lock")
 type fakeCluster struct {
 	node *Node
 
-	// The functions are called with mu held. None of them affects a discovery.
+	// The functions are called with mu held. Of a discovery, they affect only the EXISTS that follows a
+	// question which an outdated map of slots has led to the wrong server.
 	mu          sync.Mutex
 	delay       func(shard int) time.Duration // of each way to a shard
 	refuses     func() bool                   // a pipeline, as a hook would
@@ -43,8 +44,11 @@ type fakeCluster struct {
 	turnedAway  func(number int) // with NOSCRIPT
 	redirected  func(to int)     // a call; only the client of a URL sees that
 	restarts    [][]time.Time    // by shard, when each former run ends; until then, it keeps its connections
-	missed      []time.Time      // by shard, when a question about it last failed, so that it may count as down
 	owners      [spans]int
+
+	connection uint32    // the node's, counted from 1
+	greeted    time.Time // when the greeting of that connection began
+	troubled   time.Time // when a discovery's question last failed or went astray, so that any primary may count as down
 }
 
 // newClient returns a client of c, and what closes it.
@@ -65,7 +69,7 @@ func withCluster(t *testing.T, shards int, through newClient, test func(t *testi
 		c := &fakeCluster{
 			delay: func(int) time.Duration { return 0 }, refuses: no, lacksScript: no, ran: func(int) {},
 			turnedAway: func(int) {}, redirected: func(int) {},
-			restarts: make([][]time.Time, shards), missed: make([]time.Time, shards),
+			restarts: make([][]time.Time, shards),
 		}
 		for i := range c.owners {
 			c.owners[i] = i % shards
@@ -76,8 +80,7 @@ func withCluster(t *testing.T, shards int, through newClient, test func(t *testi
 			Chance: dice.Split(), Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now),
 			Scripts: []wire.Script{release, lockScript}, Release: release, Closed: net.ErrClosed,
 			Hooks: Hooks{
-				Met:        func(string, error, clock.Instant) bool { return true },
-				Introduced: func() {}, Down: func(error) {}, Up: func(time.Duration) {}, Refusing: func(error) {},
+				Met: c.met, Introduced: func() {}, Down: func(error) {}, Up: func(time.Duration) {}, Refusing: func(error) {},
 			},
 		}, client)
 		go func() { _ = c.node.Run() }()
@@ -96,6 +99,16 @@ func (c *fakeCluster) locked(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()
+}
+
+// met is the node's hook, whose first call for each connection is about the greeting.
+func (c *fakeCluster) met(_ string, _ error, sent clock.Instant) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if connection := c.node.Ended() + 1; connection != c.connection {
+		c.connection, c.greeted = connection, sent.Time()
+	}
+	return true
 }
 
 // keyIn returns the nth key in a range of slots.

@@ -35,16 +35,22 @@ func clientOfURL(t *testing.T, c *fakeCluster, dice *seeded.Dice) (pipeline.Clie
 	client := nodes[0].NewClient().(*redis.ClusterClient)
 	lifetimes := []time.Duration{0, 20 * time.Millisecond, 300 * time.Millisecond}
 	client.Options().ConnMaxLifetime = lifetimes[rand.New(dice.Split()).IntN(len(lifetimes))] // a URL cannot set it
-	client.OnNewNode(func(server *redis.Client) {
-		server.AddHook(hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
-			err := next(ctx, cmds)
-			if name := cmds[0].Name(); err != nil && (name == "info" || name == "cluster") {
-				c.locked(func() { c.missed[shardAt(server.Options().Addr)] = time.Now() })
-			}
-			return err
-		}))
-	})
+	client.OnNewNode(func(server *redis.Client) { server.AddHook(hook.Pipeline(c.noteTrouble)) })
 	return client, client
+}
+
+// noteTrouble is a hook on the client of each server. It cannot tell which primary a question is about, because the map of
+// slots that has chosen the server may be outdated. A discovery sends EXISTS when it suspects that.
+func (c *fakeCluster) noteTrouble(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+	note := func() { c.troubled = time.Now() }
+	if cmds[0].Name() == "exists" {
+		c.locked(note)
+	}
+	err := next(ctx, cmds)
+	if err != nil && isOfGreetingOrDiscovery(cmds[len(cmds)-1].Args()) {
+		c.locked(note)
+	}
+	return err
 }
 
 func shardAt(addr string) int { return int(netip.MustParseAddrPort(addr).Port()) - firstPort }

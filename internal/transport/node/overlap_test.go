@@ -182,10 +182,10 @@ func (c *fakeCluster) judgeVote(voter string, submitted time.Time) error {
 	if !strings.Contains(known, voter) {
 		return fmt.Errorf("the vote of %s counts for %s", voter, known)
 	}
+	if !c.troubled.Before(c.greeted) { // a primary that the greeting has found down keeps its run, and is not checked
+		return nil
+	}
 	for shard, restarts := range c.restarts {
-		if submitted.Sub(c.missed[shard]) < 2*watchedProbe { // a primary that is down keeps its run until the next discovery
-			continue
-		}
 		for before, at := range restarts {
 			if run := runName(shard, before); submitted.Sub(at) >= watchedProbe && strings.Contains(known, run) {
 				return fmt.Errorf("a vote counts unchecked, %v after the end of %s", submitted.Sub(at), run)
