@@ -9,6 +9,7 @@
 //  1. The server that gave it is a primary of the Link, with the same run. A successful renewal counts from any server.
 //  2. A check of all primaries that are up has passed, which began less than CheckPeriod (250 ms) before the vote was sent.
 //     Otherwise a primary could restart empty unseen, and pass its slots on to one that satisfies the first condition.
+//     That danger remains for a primary that is down (docs/limits.md), because awaiting it would stop all other shards.
 //     A check that has only begun proves nothing, and after one has failed, no earlier check covers further votes.
 //     If a pipeline outlasts the node timeout by the clock, its votes count as sent at its end.
 //
