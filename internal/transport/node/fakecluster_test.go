@@ -46,9 +46,9 @@ type fakeCluster struct {
 	restarts    [][]time.Time    // by shard, when each former run ends; until then, it keeps its connections
 	owners      [spans]int
 
-	connection uint32    // the node's, counted from 1
-	greeted    time.Time // when the greeting of that connection began
-	troubled   time.Time // when a discovery's question last failed or went astray, so that any primary may count as down
+	troubled      time.Time // when a discovery's question last failed or went astray
+	connection    uint32    // the node's, counted from 1
+	mayBeDegraded bool      // the greeting of that connection was troubled, so any primary may count as down
 }
 
 // newClient returns a client of c, and what closes it.
@@ -106,7 +106,8 @@ func (c *fakeCluster) met(_ string, _ error, sent clock.Instant) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if connection := c.node.Ended() + 1; connection != c.connection {
-		c.connection, c.greeted = connection, sent.Time()
+		c.connection = connection
+		c.mayBeDegraded = !c.troubled.Before(sent.Time())
 	}
 	return true
 }

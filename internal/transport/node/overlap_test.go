@@ -182,7 +182,7 @@ func (c *fakeCluster) judgeVote(voter string, submitted time.Time) error {
 	if !strings.Contains(known, voter) {
 		return fmt.Errorf("the vote of %s counts for %s", voter, known)
 	}
-	if !c.troubled.Before(c.greeted) { // a primary that the greeting has found down keeps its run, and is not checked
+	if c.mayBeDegraded { // a primary that the greeting has found down keeps its run, and is not checked
 		return nil
 	}
 	for shard, restarts := range c.restarts {

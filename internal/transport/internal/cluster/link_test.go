@@ -142,6 +142,19 @@ func TestALinkServesTheOtherShardsAndReportsWhenAPrimaryIsBack(t *testing.T) {
 	})
 }
 
+func TestALinkChecksTheOtherPrimariesWhileOneIsDown(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		shards[1].Fail(func(string) string { return "BUSY" })
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		shards[0].SetRunID("successor")
+		time.Sleep(c.cfg.CheckPeriod)
+		_, err = link.Send(ctx, []string{"server"}, nil) // without a vote, only the check can show the new run
+		require.ErrorIs(t, err, errClusterChanged)
+	})
+}
+
 func TestAVoteAwaitsTheCheckThatAnotherPipelineHasBegun(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
