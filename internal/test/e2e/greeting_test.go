@@ -227,9 +227,10 @@ func TestGreetingOfAServerRecoversFromAnyPassingFault(t *testing.T) {
 	}
 }
 
+// This test and the next are not parallel. Their Lockers have thousands of connections, and on a busy machine, other tests
+// would wait for a processor for seconds.
 func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
 	set := redistest.SentinelSetForTest(t)
 	serverGreeter(t, set.Primary(), through(func(relay *redistest.Relay) redis.UniversalClient {
 		options := set.Options()
@@ -240,7 +241,6 @@ func TestGreetingOfASentinelSetRecoversFromAnyPassingFault(t *testing.T) {
 
 func TestGreetingOfAClusterRecoversFromAnyPassingFault(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
 	for _, kind := range clusterKinds {
 		t.Run(kind, func(t *testing.T) {
 			cluster := redistest.ClusterForTest(t)
