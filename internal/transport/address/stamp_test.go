@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,6 +118,56 @@ func TestConnectionsToAFormerRunAreClosedOnceANewRunIsMet(t *testing.T) {
 		}
 		require.Equal(t, rightlyBy(r.second), r.ask())
 	})
+}
+
+// Behind a load balancer, go-redis asks for the map of slots on several connections at once, and each meets another run.
+func TestConnectionsToSeveralRunsStayOpenWhileOnlyGoRedisUsesThem(t *testing.T) {
+	withStamps(t, "", func(t *testing.T, r *stampRig) {
+		balancer, err := r.client.MasterForKey(t.Context(), "run")
+		require.NoError(t, err)
+		require.NoError(t, balancer.Ping(t.Context()).Err())
+		r.first.Delay(100 * time.Millisecond)
+		var slow sync.WaitGroup
+		slow.Go(func() { assert.NoError(t, balancer.Ping(t.Context()).Err()) })
+		synctest.Wait()
+		r.moveAddress()
+		require.NoError(t, balancer.Ping(t.Context()).Err())
+		_, err = balancer.Pipelined(t.Context(), func(p redis.Pipeliner) error { return p.Ping(t.Context()).Err() })
+		require.NoError(t, err)
+		slow.Wait()
+	})
+}
+
+// closing is a connection that does something when it is closed.
+type closing struct {
+	net.Conn
+	do func()
+}
+
+func (c closing) Close() error {
+	c.do()
+	return nil
+}
+
+func TestNoPipelineBeginsWhileAConnectionToAFormerRunIsOpen(t *testing.T) {
+	s := new(stamper)
+	var isClosed atomic.Bool
+	var other sync.WaitGroup
+	send := func() {
+		_ = s.ProcessPipelineHook(func(context.Context, []redis.Cmder) error {
+			assert.True(t, isClosed.Load())
+			return nil
+		})(t.Context(), []redis.Cmder{new(pipeline.Command)})
+	}
+	s.stale = []net.Conn{closing{do: func() {
+		other.Go(send)
+		for range 100 {
+			runtime.Gosched()
+		}
+		isClosed.Store(true)
+	}}}
+	send()
+	other.Wait()
 }
 
 func TestANewConnectionToTheSameRunClosesNoOther(t *testing.T) {
