@@ -14,6 +14,9 @@ var (
 	passingCause = regexp.MustCompile(
 		`^(BUSY|CLUSTERDOWN|LOADING|MASTERDOWN|MISCONF|NOAUTH|OOM|TRYAGAIN|WRONGPASS|max number of clients)\b`)
 
+	// writeCause matches the errors of a server that still answers reads.
+	writeCause = regexp.MustCompile(`^(MISCONF|NOREPLICAS|OOM)\b`)
+
 	// keyCause matches the errors that depend on the key of a command.
 	keyCause = regexp.MustCompile(
 		`^(WRONGTYPE|CROSSSLOT|CLUSTERDOWN the primary of slot|TRYAGAIN|FENCEFULL)\b|permissions to access|can't access`)
@@ -33,6 +36,9 @@ func IsLasting(err error) bool { return replyMatches(err, lastingCause) && !IsPa
 
 // IsPassing reports whether err is a reply that is known to pass.
 func IsPassing(err error) bool { return replyMatches(err, passingCause) }
+
+// RefusesWrites reports whether err is a reply that a command which only reads would not get.
+func RefusesWrites(err error) bool { return replyMatches(err, writeCause) }
 
 func replyMatches(err error, cause *regexp.Regexp) bool {
 	reply, _ := errors.AsType[serverError](err)

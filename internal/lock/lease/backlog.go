@@ -17,7 +17,7 @@ const (
 
 // backlog holds the leases that still have to be restored on one run of a node. The leases are tried in turn, in
 // batches whose size depends on the progress of the previous batch. So a node that refuses every restore gets little
-// traffic, however many leases there are: 80 requests a second, or 160 if other clients have the keys. Holds have a
+// traffic, however many leases there are: 80 requests a second, or 160 if each is repeated with the script. Holds have a
 // separate backlog, which can double that traffic. Only the goroutine of [Table.restore] tries a backlog.
 type backlog struct {
 	node  *nodeset.Node
@@ -74,10 +74,13 @@ func (b *backlog) try(n int) (progress int) {
 	b.queue = b.queue[n:]
 	b.open.Add(n)
 	tries := make([]healing, n)
+	// After a failover the keys are most likely there, so SET NX would only cost a round trip. A Cluster also counts as
+	// replaced if a primary has restarted.
+	expectsKeys := b.node.Identity().Replaced && !b.node.IsCluster()
 	for i, u := range batch {
 		l := u.lease
 		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // whether SET NX is enough; it would make a reader a writer
-		tries[i] = healing{lease: l, node: b.node.Index, plain: plain, of: b}
+		tries[i] = healing{lease: l, node: b.node.Index, plain: plain && !expectsKeys, of: b}
 		tries[i].submit()
 	}
 	b.open.Wait()

@@ -25,6 +25,7 @@ local writesAfterTime = isFenced and redis.replicate_commands and redis.replicat
 
 -- Read everything first.
 local missing, shortest, ours, left = false, nil, {}, {}
+local intact = true -- all keys have the token for longer than ttl, and no number is below the fence
 for i = 1, count do
 	local value = redis.call('GET', KEYS[i])
 	ours[i] = value == token
@@ -34,6 +35,9 @@ for i = 1, count do
 	missing = missing or not value
 	left[i] = value and redis.call('PTTL', KEYS[i]) or noKey
 	shortest = math.min(shortest or left[i], left[i])
+	if not ours[i] or left[i] <= tonumber(ttl) then
+		intact = false
+	end
 end
 
 if missing and not heals then
@@ -51,6 +55,14 @@ for i = count + 1, #KEYS do
 		largest = math.max(largest, number)
 	end
 	numbers[i] = number
+	if number < fence then
+		intact = false
+	end
+end
+
+-- A healing that finds nothing to do writes nothing, so it also succeeds on a server that refuses writes.
+if mode == 'heal' and intact then
+	return {renewed, shortest, largest}
 end
 
 -- Write the keys. A full server refuses SET unless the script has written before, so PEXPIRE comes first.

@@ -34,6 +34,14 @@ local function whole(number)
 	return string.format('%.0f', number)
 end
 
+-- A healing that finds nothing to do writes nothing, so it also succeeds on a server that refuses writes.
+if action == 'heal' and holder == marker then
+	local left = tonumber(redis.call('ZSCORE', readers, token) or '0') - now
+	if math.min(left, redis.call('PTTL', key)) > tonumber(ttl) then
+		return {renewed, left, 0}
+	end
+end
+
 -- Remove the expired readers. If the marker is missing, remove all readers, because a writer may have had the key since
 -- they were stored.
 if open then

@@ -1,0 +1,106 @@
+package api
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2/server"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// These tests are about a server that comes back too late for a second restore, and refuses writes.
+
+const noReplicas = "NOREPLICAS Not enough good replicas to write."
+
+// comeBackRefusing makes the node a successor of itself, or a server that has restarted with its data unseen. Until the result is
+// called, it answers each write with reply, also within scripts.
+func comeBackRefusing(n *world.Node, isSuccessor bool, reply string) (acceptWrites func()) {
+	n.Stop()
+	time.Sleep(5 * time.Second)
+	n.Answer(func(c *server.Peer, command string) bool {
+		name, _, _ := strings.Cut(command, " ")
+		isWrite := name == "SET" || name == "PEXPIRE" || name == "ZADD" || name == "ZREMRANGEBYSCORE"
+		if isWrite {
+			c.WriteError(reply)
+		}
+		return isWrite
+	})
+	n.Start()
+	n.StartedAgo(map[bool]time.Duration{true: time.Hour, false: 4 * time.Second}[isSuccessor])
+	return func() { n.Answer(nil) }
+}
+
+// lockKinds take a lock whose last key is "orders".
+var lockKinds = map[string]func(w *world.World) *redlock.Lock{
+	"plain": func(w *world.World) *redlock.Lock { return w.Hold(w.Open(), "orders", time.Minute) },
+	"fenced": func(w *world.World) *redlock.Lock {
+		return w.Hold(w.Open(redlock.WithFencing()), "orders", time.Minute)
+	},
+	"shared": func(w *world.World) *redlock.Lock { return w.Hold(w.Open(), "orders", time.Minute, redlock.Shared()) },
+	"two keys": func(w *world.World) *redlock.Lock {
+		return w.HoldAll(w.Open(), []string{"invoices", "orders"}, time.Minute)
+	},
+}
+
+func TestAHolderKeepsItsLockOnAServerThatShowsItTheKey(t *testing.T) {
+	for kind, hold := range lockKinds {
+		t.Run(kind, func(t *testing.T) {
+			for _, reply := range []string{noReplicas, "MISCONF Errors writing to the AOF file", "OOM command not allowed"} {
+				for _, isSuccessor := range []bool{true, false} {
+					world.Run(t, 1, func(t *testing.T, w *world.World) {
+						k := hold(w)
+						until := k.Until()
+						acceptWrites := comeBackRefusing(w.Nodes[0], isSuccessor, reply)
+						time.Sleep(5 * time.Second)
+						require.NoError(t, k.Err(), reply)
+						require.Equal(t, until, k.Until())
+						acceptWrites()
+						require.NoError(t, k.Renew(t.Context(), time.Minute))
+					})
+				}
+			}
+		})
+	}
+}
+
+func TestAHolderEndsAtOnceIfAServerThatRefusesWritesLacksAnything(t *testing.T) {
+	type damage struct {
+		name, onlyFor string
+		do            func(n *world.Node, k *redlock.Lock)
+	}
+	readers := wire.ReadersName("orders")
+	for _, d := range []damage{
+		{"no key", "", func(n *world.Node, _ *redlock.Lock) { n.Server().Del("orders") }},
+		{"another token", "", func(n *world.Node, _ *redlock.Lock) { n.Store("orders", "rival/x", time.Hour) }},
+		{"an early expiry", "", func(n *world.Node, _ *redlock.Lock) { n.Server().SetTTL("orders", 59*time.Second) }},
+		{"a lower fence", "fenced", func(n *world.Node, _ *redlock.Lock) { n.Store(wire.FenceName("orders"), "1", time.Hour) }},
+		{"no reader", "shared", func(n *world.Node, _ *redlock.Lock) { n.Server().Del(readers) }},
+		{"a reader's early expiry", "shared", func(n *world.Node, k *redlock.Lock) {
+			_, _ = n.Server().ZAdd(readers, float64(time.Now().Add(59*time.Second).UnixMilli()), k.Token())
+		}},
+	} {
+		for kind, hold := range lockKinds {
+			if d.onlyFor != "" && d.onlyFor != kind {
+				continue
+			}
+			t.Run(d.name+"/"+kind, func(t *testing.T) {
+				world.Run(t, 1, func(t *testing.T, w *world.World) {
+					n, k := w.Nodes[0], hold(w)
+					d.do(n, k)
+					comeBackRefusing(n, true, noReplicas)
+					n.Record()
+					for len(n.Commands("orders")) == 0 {
+						time.Sleep(10 * time.Microsecond)
+					}
+					time.Sleep(n.Down.Takes() + 10*time.Microsecond)
+					require.ErrorIs(t, k.Err(), redlock.ErrLost, "with the first answer")
+				})
+			})
+		}
+	}
+}
