@@ -1,9 +1,11 @@
 package lease
 
 import (
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/pacer"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -75,11 +77,12 @@ func (t *Table) mayFailByShard() bool {
 }
 
 // rank returns the lease's sort key in the queue of due renewals, normally the end of its validity. In a Cluster, each failed
-// renewal moves the lease further back. Otherwise the leases on a dead primary, which expire first and keep retrying,
-// would stop a busy or distant Locker from renewing the leases on other shards. The caller holds l.mu.
+// renewal moves the lease further back. Otherwise the leases on a sick primary, which expire first and keep retrying,
+// would keep those on other shards from being renewed. The node's state is no guide here, because one shard's refusals
+// can make the whole Cluster look as if it refused everything. The caller holds l.mu.
 func (l *Lease) rank() clock.Instant {
 	const steps = 8 // each failure moves the lease back by ttl/steps
-	if l.renewal.failures == 0 || !l.table.mayFailByShard() {
+	if l.renewal.failures == 0 || !slices.ContainsFunc(l.nodes.All(), (*nodeset.Node).IsCluster) {
 		return l.until
 	}
 	return l.until.Add(l.ttl / steps * time.Duration(min(l.renewal.failures, 2*steps)))
