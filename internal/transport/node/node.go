@@ -156,6 +156,7 @@ func (n *Node) newClient(client pipeline.Client) *opaque.Client {
 	return opaque.New(opaque.Config{HasRoom: n.rouse, Renames: n.noteRenaming, Config: cluster.Config{
 		Greeter: n.greeter(), Renew: n.Renew, Timeout: n.Timeout, Clock: n.Clock, Dates: n.Dates, Life: n.life,
 		CheckPeriod: watchedProbe, RefusedPeriod: idlePeriod, MaxPatience: WatchedPeriod, MaxBusy: maxDials / 2,
+		KnownRun: n.LatestRunID,
 	}}, client)
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
@@ -25,6 +26,8 @@ type Config struct {
 	Dates   *slotdate.Book  // since when each slot has lost no key; updated only in cluster mode with the restart guard on
 	Life    context.Context // when this ctx ends, the Cluster stops reloading the client's map of slots
 
+	KnownRun func() string // the run of the latest Link that the node has put to use, or ""
+
 	CheckPeriod   time.Duration // how often all primaries are asked who they are, or are discovered again while one is down
 	RefusedPeriod time.Duration // how often a discovery is tried again while the servers refuse it
 	MaxBusy       int           // the repeated discoveries pause while this many pipelines are open
@@ -38,8 +41,9 @@ type Cluster struct {
 
 	wasGreeted  atomic.Bool
 	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
-	doubted     atomic.Pointer[topology] // the topology in use when a server outside it last voted, or nil
+	doubted     atomic.Pointer[topology] // the topology in use, if it has had a vote from an unknown voter; or nil
 	discoveries atomic.Uint32            // a counter for the names of the keys with which a discovery reaches each primary
+	unanswered  atomic.Int32             // how many greetings have tried the scripts without an answer, or still await one
 	allowedKey  atomic.Pointer[string]   // the start of a key that the ACL allows, or nil; see [Cluster.noteAllowed]
 	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
 	reloads     reloader
@@ -118,16 +122,14 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	if discoveryErr != nil && !isRefusedTopology(discoveryErr) {
 		return nil, discoveryErr
 	}
-	key := c.cfg.Prefix + wire.GreetingKey
+	l := &Link{cluster: c, life: life, topology: found, isRedirected: c.showsPrimaries() || c.spreadsKeys(ctx)}
 	if found != nil {
-		key = found.youngest().route
+		l.isStamped, l.isPaused = make([]atomic.Bool, len(found.primaries)), make([]atomic.Bool, len(found.primaries))
 	}
-	refusal, err := c.tryScripts(ctx, &greeting, key)
+	refusal, err := l.tryPrimaries(ctx, &greeting)
 	if err != nil {
 		return nil, err
 	}
-
-	l := &Link{cluster: c, life: life, topology: found, isRedirected: c.showsPrimaries() || c.spreadsKeys(ctx)}
 	l.checks.covered = greeting.Asked.Clock.Add(c.cfg.CheckPeriod)
 	switch {
 	case found != nil:
@@ -135,7 +137,7 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 			refusal = c.tryWrite(ctx, found.youngest())
 		}
 		greeting.Identity = found.identity(refusal)
-		l.isStamped = make([]atomic.Bool, len(found.primaries))
+		l.inheritDoubt()
 	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
 		greeting.Identity = refusing(errNoRoute)
 		l.seeksKey = true
@@ -156,6 +158,28 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 
 func refusing(why wire.Error) wire.Identity {
 	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
+}
+
+// tryPrimaries calls tryScripts for one primary. If the node already knows all their runs, its former Link may have ended
+// because one of them pauses its writes, so the others are tried too. A first lock and the news of a restart do not wait for that.
+func (l *Link) tryPrimaries(ctx context.Context, g *handshake.Greeting) (refusal, err error) {
+	c := l.cluster
+	if l.topology == nil {
+		return c.tryScripts(ctx, g, c.cfg.Prefix+wire.GreetingKey)
+	}
+	key := l.topology.primaryToTry(int(c.unanswered.Add(1))).route
+	var others <-chan struct{}
+	if runOf(l.topology.primaries) == c.cfg.KnownRun() {
+		others = l.findPauses(key)
+	}
+	if refusal, err = c.tryScripts(ctx, g, key); err != nil {
+		return nil, err
+	}
+	c.unanswered.Add(-1)
+	if others != nil {
+		pulse.Receive(ctx, c.cfg.Pulse, c.patience(), others)
+	}
+	return refusal, nil
 }
 
 // tryScripts calls a script on key, and records in g how scripts can be called. refusal is the server's error reply if it

@@ -48,8 +48,9 @@ type Link struct {
 	// refused runIDScript, provided that the cluster client gives access to its client for each primary.
 	asksDirectly atomic.Bool
 
-	// isStamped has an entry for each primary of the topology, which is set once the script has confirmed a stamp of the client.
-	isStamped []atomic.Bool
+	// These have an entry for each primary of the topology.
+	isStamped []atomic.Bool // the script has confirmed a stamp of the client
+	isPaused  []atomic.Bool // see [Link.findPauses]
 
 	checks checks
 
@@ -133,7 +134,7 @@ func (l *Link) send(
 			args = wire.Colocated(args)
 		}
 		keys := wire.KeysOf(args)
-		if outage := l.outageOf(keys); outage != nil { // go-redis would dial the dead primary, delaying the whole pipeline
+		if outage := l.outageOf(keys); outage != nil { // go-redis would wait for that primary, delaying the whole pipeline
 			replies[i] = wire.Value{Kind: wire.Failure, Text: outage.Error()}
 			continue
 		}
@@ -173,10 +174,12 @@ func (l *Link) send(
 	return votes, nil
 }
 
-// trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run.
+// trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run. The Link
+// knows only who had the key's slot at the greeting, and the slot may have moved to a primary without stamps. So after a
+// vote from an unknown voter, it trusts no stamp.
 func (l *Link) trustsStamp(key string) bool {
 	i := l.topology.indexOfOwner(wire.Slot(key))
-	return i >= 0 && l.isStamped[i].Load()
+	return i >= 0 && l.isStamped[i].Load() && l.cluster.doubted.Load() != l.topology
 }
 
 // readScript sets the voter of v from the reply to [runIDScript]. stamp is that of the script itself.
@@ -188,13 +191,6 @@ func (l *Link) readScript(v *keyedCommand, stamp string) {
 	if i := l.topology.indexOfRun(v.voter); i >= 0 && v.voter == stamp {
 		l.isStamped[i].Store(true)
 	}
-}
-
-func (l *Link) outageOf(keys []string) error {
-	if l.topology == nil || len(keys) == 0 {
-		return nil
-	}
-	return l.topology.outageOf(keys[0])
 }
 
 func callsScript(args []any, s wire.Script) bool {
@@ -249,6 +245,14 @@ func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
 	return err == nil && found.isLike(l.topology)
 }
 
+// inheritDoubt lets a new Link go on from its predecessor's unknown voter, unless the primaries have changed since.
+func (l *Link) inheritDoubt() {
+	doubted := &l.cluster.doubted
+	if was := doubted.Swap(nil); was != nil && was.isLike(l.topology) {
+		doubted.Store(l.topology)
+	}
+}
+
 // servedBy reads the reply to [runIDScript]: what the server has said about itself, and the key that it has seen.
 func (v *keyedCommand) servedBy() (info, key string) {
 	info, key, _ = strings.Cut(v.script.Text, "\nkey:")
@@ -266,12 +270,14 @@ func (v *keyedCommand) route() string {
 
 // needsNoCheck reports whether a reply means the same whichever server has given it. This is true of an error, which is
 // not a vote. It is also true of a successful renewal, because a server that still had the token has not lost it. That
-// server may be a new primary to which the key has just moved.
+// server may be a new primary to which the key has just moved. It is not true of a healing, which may succeed without a
+// write, and so also on a former primary.
 func (l *Link) needsNoCheck(v *keyedCommand) bool {
 	if v.reply.Kind == wire.Failure {
 		return true
 	}
-	return callsScript(v.args, l.cluster.cfg.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+	isRenewal := callsScript(v.args, l.cluster.cfg.Renew) && !wire.IsHealing(v.args)
+	return isRenewal && wire.ReadRenewal(*v.reply).Outcome == wire.Done
 }
 
 // checkDirectly does the work of [Link.checkVotes] without [runIDScript]: it asks the primaries for INFO,

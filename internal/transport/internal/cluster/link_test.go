@@ -49,7 +49,7 @@ func withShards(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fake
 		test(t, New(Config{
 			Greeter: handshake.Greeter{Pulse: pulse.New(clock.Now), Release: script},
 			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Life: t.Context(),
-			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 50 * time.Millisecond,
+			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 50 * time.Millisecond, KnownRun: func() string { return "" },
 		}, sender), shards)
 	})
 }
@@ -104,6 +104,20 @@ func TestAVoteIsCheckedUnderItsOwnNameUnlessAHookHasChangedItsSlot(t *testing.T)
 	for key, want := range map[string]string{"{a}b": "{a}b", "ab": "app:ab"} {
 		v := keyedCommand{key: key, args: []any{"set", key}, hooked: []any{"set", []byte("app:" + key)}}
 		require.Equal(t, want, v.route())
+	}
+}
+
+func TestAHealingCountsOnlyFromAKnownPrimaryButARenewalFromAny(t *testing.T) {
+	for mode, want := range map[wire.Mode]error{wire.Heals: errClusterChanged, wire.Extends: nil} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			c.cfg.Renew = wire.ScriptOf("return {1, 5000, 0}")
+			link, err := c.Greet(t.Context(), t.Context())
+			require.NoError(t, err)
+			shards[1].SetRunID("former primary")
+			args := wire.RenewArgs(c.cfg.Renew, []any{wire.KeyIn(1)}, "token", time.Second, mode, "", 0)
+			_, err = link.Send(t.Context(), []string{"server"}, [][]any{c.cfg.Renew.ByEval(args)})
+			require.ErrorIs(t, err, want, mode)
+		})
 	}
 }
 

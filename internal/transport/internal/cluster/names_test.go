@@ -63,7 +63,7 @@ func withHandOver(t *testing.T, test func(t *testing.T, h *handOver)) {
 		h.Cluster = New(Config{
 			Greeter: handshake.Greeter{Pulse: sender.Pulse, Release: wire.ScriptOf("return 0")},
 			Timeout: time.Second, Clock: clock.Now, Dates: new(slotdate.Book), Life: t.Context(),
-			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 500 * time.Millisecond,
+			CheckPeriod: time.Second, MaxBusy: 10, MaxPatience: 500 * time.Millisecond, KnownRun: func() string { return "" },
 		}, sender)
 		h.client.OnNewNode(func(server *redis.Client) { server.AddHook(routedMap{h}) })
 		t.Cleanup(func() {

@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"context"
+	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +65,52 @@ func TestALinkTakesNoVoteWithTheStampOfAnotherRunOrWithNone(t *testing.T) {
 		for range 5 { // a broken connection, a pipeline that meets the new run, and pipelines with its stamp
 			require.Error(t, vote(ctx, link, 1))
 		}
+	})
+}
+
+// moveSlotZeroToADistantPrimary makes the second primary's dials slow, and returns a function that moves slot 0 there or back.
+func moveSlotZeroToADistantPrimary(t *testing.T, c *Cluster, shards []*fakenode.Node) (moveTo func(shard int)) {
+	connect := address.Connect
+	address.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == shards[1].Addr {
+			time.Sleep(c.cfg.Timeout / 4)
+		}
+		return connect(ctx, network, addr)
+	}
+	c.cfg.MaxPatience = c.cfg.Timeout
+	return func(shard int) {
+		t.Helper()
+		shards[shard].Fail(nil)
+		shards[1-shard].Fail(func(command string) string {
+			if strings.Contains(command, " "+wire.KeyIn(0)) {
+				return "MOVED 0 " + shards[shard].Addr
+			}
+			return ""
+		})
+	}
+}
+
+func TestASlotThatMovesToAPrimaryWithoutStampsEndsOneLinkAndRefusesNoKeyOnTheNext(t *testing.T) {
+	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx, moveTo := t.Context(), moveSlotZeroToADistantPrimary(t, c, shards)
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.NoError(t, vote(ctx, link, 0))
+		moveTo(1)
+		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+
+		moveTo(0)
+		link, err = c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.NoError(t, vote(ctx, link, 0))
+		moveTo(1)
+		require.Equal(t, 3, scriptsForThreeVotes(t, link, 0, shards[1]))
+
+		moveTo(0)
+		shards[1].SetRunID("successor")
+		link, err = c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.Equal(t, 1, scriptsForThreeVotes(t, link, 0, shards[0]), "other primaries get a new chance")
 	})
 }
 
