@@ -52,7 +52,8 @@ func (b *Book) Voted(slot int, run string) {
 	}
 }
 
-// Abandon drops all dates for good. It is for a Cluster whose votes cannot be traced to a slot and a run.
+// Abandon drops all dates for good. It is for a Cluster whose votes cannot be traced to a slot and a run. That
+// refuses no key by itself, but a later restart or failover then pauses all slots.
 func (b *Book) Abandon() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -50,7 +50,7 @@ type Cluster struct {
 
 	publishing sync.Mutex // is held to change topology, and to update the dates from it, so that they never go back in time
 
-	takesOneSection atomic.Bool // a primary has not answered an INFO with two sections, as before Redis 7
+	takesOneSection atomic.Bool // a primary has once refused an INFO with two sections; that costs a command, but no key
 }
 
 // New returns a Cluster for the sender's client, which may turn out to lead to a single server. It sends nothing.

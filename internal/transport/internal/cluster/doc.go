@@ -6,7 +6,8 @@
 // If a pipeline includes INFO, and the servers permit the commands of the discovery, [Link.Send] returns a vote only if both
 // of these hold:
 //
-//  1. The server that gave it is a primary of the Link, with the same run. A successful renewal counts from any server.
+//  1. The server that gave it is a primary of the Link, with the same run. A successful renewal counts from any server,
+//     but a healing does not.
 //  2. A check of all primaries that are up has passed, which began less than CheckPeriod (250 ms) before the vote was sent.
 //     Otherwise a primary could restart empty unseen, and pass its slots on to one that satisfies the first condition.
 //     That danger remains for a primary that is down (docs/limits.md), because awaiting it would stop all other shards.
@@ -24,7 +25,7 @@
 // # Other promises
 //
 //   - The run of that server changes when a primary restarts, fails over, joins or leaves.
-//   - If the greeting has found a primary down, commands for its keys fail at once, and the other keys are served.
+//   - If the greeting has found a primary down or paused, commands for its keys fail at once, and the other keys are served.
 //   - Whatever fails, a slot's date (the time since which it has lost no key) is never earlier than package slotdate allows.
 //
 // # Traffic
@@ -39,5 +40,5 @@
 //
 // topology.go has the primaries as values, and discovery.go and names.go find them. cluster.go greets them, and link.go and
 // check.go apply the rule for votes. route.go reaches a single primary, reload.go renews the client's map of slots, and dates.go
-// gathers the facts about which slots may lack keys. rejoin.go finds out whether a primary that has restarted takes commands yet.
+// gathers the facts about which slots may lack keys. rejoin.go and pause.go find out whether a primary takes writes.
 package cluster

@@ -45,7 +45,7 @@ type Link struct {
 	isRedirected bool // the client follows MOVED and ASK
 
 	// asksDirectly means that votes are checked with a separate INFO to each primary. It is set permanently once a primary has
-	// refused runIDScript, provided that the cluster client gives access to its client for each primary.
+	// refused runIDScript, provided that the cluster client gives access to its client for each primary. It refuses no key.
 	asksDirectly atomic.Bool
 
 	// These have an entry for each primary of the topology.
