@@ -65,9 +65,9 @@ func (k *Lock) Permit() int {
 }
 
 // Until returns the last instant at which the holder may act. Each successful renewal moves it. A
-// failed renewal may move it to an earlier instant (see Renew). After the end of the lock it does
-// not change. To decide whether to act, ask Err or Validity. Do not compare Until with the time:
-// Go's clock may stand still while the machine is suspended.
+// failed renewal (see Renew), or a failover to a server that refuses writes, may move it to an earlier instant.
+// After the end of the lock it does not change. To decide whether to act, ask Err or Validity. Do not compare
+// Until with the time: Go's clock may stand still while the machine is suspended.
 func (k *Lock) Until() time.Time {
 	if k.isZero() {
 		return time.Time{}

@@ -10,7 +10,7 @@ local token, ttl = ARGV[1], ARGV[2] -- ttl is in ms
 local renewed, noFence = 1, 0
 if #KEYS == 1 and redis.call('GET', KEYS[1]) == token then
 	local left = redis.call('PTTL', KEYS[1])
-	if left <= tonumber(ttl) and redis.call('PEXPIRE', KEYS[1], ttl) == 1 then
+	if left <= tonumber(ttl) and redis.pcall('PEXPIRE', KEYS[1], ttl) == 1 then
 		return {renewed, left, noFence}
 	end
 end

@@ -74,18 +74,12 @@ func RenewArgs(s Script, keys []any, token any, ttl time.Duration, mode Mode, fe
 	return append(args, token, ttl.Milliseconds(), string(mode), fence, fenceLife.Milliseconds())
 }
 
-// IsHealing reports whether arguments from RenewArgs have the mode Heals.
-func IsHealing(args []any) bool {
-	const modeIndex = 2 // after the keys come the token, the TTL and the mode
-	return args[FirstKeyIndex(args)+len(KeysOf(args))+modeIndex] == string(Heals)
-}
-
 // Mode says what a renewal does on a node.
 type Mode string
 
 const (
 	Extends Mode = "extend" // it sets the TTL of keys that would expire sooner
-	Heals   Mode = "heal"   // … and stores missing keys again; it only reads if there is nothing to do
+	Heals   Mode = "heal"   // … and stores missing keys again; see also Shown
 	Resets  Mode = "reset"  // it sets the TTL, even to less
 	Holds   Mode = "hold"   // … and stores missing keys again
 )

@@ -15,6 +15,7 @@ const (
 	OtherToken                // the key holds another token
 	Missing                   // the key was missing
 	Healed                    // the key was missing and was set again
+	Shown                     // a healing has found the token, but the server has refused to extend it beyond Result.Left
 )
 
 // Result is the meaning of a reply to a lock command.
@@ -122,6 +123,8 @@ func ReadRenewal(v Value) Result {
 	switch {
 	case len(v.List) == 3 && numbers[0] == 1 && numbers[1] >= Gone && isFence(numbers[2]):
 		return Result{Outcome: Done, Left: Millis(numbers[1]), Timed: numbers[1] >= 0, Fence: numbers[2]}
+	case len(v.List) == 2 && numbers[0] == 4:
+		return Result{Outcome: Shown, Left: Millis(numbers[1])}
 	case len(v.List) != 1:
 	case numbers[0] == 2:
 		return Result{Outcome: Healed}

@@ -58,7 +58,7 @@ func (c *command) answerTo(from *node.Answer, keys int) answer {
 		return a
 	}
 	result := c.read(from.Reply, keys)
-	if result.Outcome == wire.Unknown || result.Outcome == wire.Healed { // Healed is unexpected, as no round asks for it
+	if o := result.Outcome; o == wire.Unknown || o == wire.Healed || o == wire.Shown { // no round asks for a healing
 		return failed(answered, wire.Unexpected(from.Reply, string(c.op)))
 	}
 	vote, err := c.vote(result.Outcome)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -79,6 +80,7 @@ type healing struct {
 
 	retryIn time.Duration // the delay before a retry if the node has another token; 0 for no retry
 	stage   stage         // Lease.stage when the command was sent, to notice if the lease has ended since
+	until   clock.Instant // Lease.until at that time
 	event   event
 }
 
@@ -134,7 +136,7 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 		return cmd, false
 	}
 	l.on[h.node].open++
-	h.stage = l.stage
+	h.stage, h.until = l.stage, l.until
 	h.event = event{effect: effect, open: true, set: now.Since(l.start), ttl: ttl}
 	if h.plain {
 		return wire.Command{Set: wire.Set{Key: l.keys[0], Token: token, TTL: ttl}}, true
@@ -158,6 +160,10 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		e.outcome = wire.Healed
 	}
 	l.mu.Lock()
+	if e.outcome == wire.Shown {
+		e.ttl = wire.ReadRenewal(from.Reply).Left
+		e.outcome = h.judgeShown(e.ttl)
+	}
 	if e.outcome != wire.Unknown && l.forgot(h.node) {
 		l.noteGap(h.node, e.outcome)
 	}
@@ -191,4 +197,20 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		return
 	}
 	h.end()
+}
+
+// judgeShown returns Done if a key that the node has refused to extend may last as long as was asked, and otherwise Unknown.
+// The node has read its TTL at some instant of the round trip, so the lease relies only on the earliest, and may end that much
+// sooner. The caller holds lease.mu.
+func (h *healing) judgeShown(left time.Duration) wire.Outcome {
+	l, now := h.lease, h.lease.nodes.Now()
+	sent := l.start.Add(h.event.set)
+	if left+now.Since(sent) < h.event.ttl {
+		return wire.Unknown
+	}
+	if wasRenewed := l.until.Since(h.until) > 0; l.stage == held && !wasRenewed {
+		l.until = clock.Earlier(l.until, l.table.cfg.Drift.Until(sent, left))
+		l.setTimer(now)
+	}
+	return wire.Done
 }

@@ -35,6 +35,14 @@ func comeBackRefusing(n *world.Node, isSuccessor bool, reply string) (acceptWrit
 	return func() { n.Answer(nil) }
 }
 
+// awaitRestore returns within 10 µs of the node's next command for the key "orders".
+func awaitRestore(n *world.Node) {
+	n.Record()
+	for len(n.Commands("orders")) == 0 {
+		time.Sleep(10 * time.Microsecond)
+	}
+}
+
 // lockKinds take a lock whose last key is "orders".
 var lockKinds = map[string]func(w *world.World) *redlock.Lock{
 	"plain": func(w *world.World) *redlock.Lock { return w.Hold(w.Open(), "orders", time.Minute) },
@@ -93,14 +101,56 @@ func TestAHolderEndsAtOnceIfAServerThatRefusesWritesLacksAnything(t *testing.T) 
 					n, k := w.Nodes[0], hold(w)
 					d.do(n, k)
 					comeBackRefusing(n, true, noReplicas)
-					n.Record()
-					for len(n.Commands("orders")) == 0 {
-						time.Sleep(10 * time.Microsecond)
-					}
+					awaitRestore(n)
 					time.Sleep(n.Down.Takes() + 10*time.Microsecond)
 					require.ErrorIs(t, k.Err(), redlock.ErrLost, "with the first answer")
 				})
 			})
 		}
+	}
+}
+
+// The key has 1 % of its age to spare, which is less than the restore takes to arrive.
+func TestALockThatIsShownLateLastsOnlyAsLongAsItsKeyIsSureTo(t *testing.T) {
+	for kind, hold := range lockKinds {
+		t.Run(kind, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				n, k := w.Nodes[0], hold(w)
+				until := k.Until()
+				n.Up.Delay(150 * time.Millisecond)
+				comeBackRefusing(n, true, noReplicas)
+				time.Sleep(5 * time.Second)
+				require.NoError(t, k.Err())
+				require.WithinRange(t, k.Until(), until.Add(-150*time.Millisecond), until.Add(-50*time.Millisecond))
+				<-k.Done()
+				require.Equal(t, k.Until(), time.Now())
+			})
+		})
+	}
+}
+
+func TestAKeyThatIsShownLateDoesNotUndoARenewalByOtherNodes(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		n, k := w.Nodes[0], lockKinds["plain"](w)
+		n.Down.Delay(100 * time.Millisecond)
+		comeBackRefusing(n, true, noReplicas)
+		awaitRestore(n)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		until := k.Until()
+		time.Sleep(time.Second)
+		require.Equal(t, until, k.Until())
+	})
+}
+
+func TestAReplicaCannotShowAKey(t *testing.T) {
+	for kind, hold := range lockKinds {
+		t.Run(kind, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				k := hold(w)
+				comeBackRefusing(w.Nodes[0], true, "READONLY You can't write against a read only replica.")
+				time.Sleep(time.Second)
+				require.ErrorIs(t, k.Err(), redlock.ErrLost)
+			})
+		})
 	}
 }

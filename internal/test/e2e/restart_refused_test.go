@@ -29,7 +29,7 @@ func TestSentinelSetKeepsItsLocksWhileTheNewPrimaryWantsAReplica(t *testing.T) {
 	successor := plainClient(t, set.Servers()[1])
 	set.Crash()
 	require.NoError(t, successor.ConfigSet(t.Context(), "min-replicas-to-write", "1").Err())
-	time.Sleep(5 * time.Second) // a failed restore is final after 2 s, and a key has 1 % of this time to spare
+	time.Sleep(3 * time.Second) // from then on, a failed restore is final
 	set.Promote()
 	eventually(t, func() bool { return gone[0].Err() != nil && gone[1].Err() != nil }, "the restores")
 	require.NoError(t, successor.ConfigSet(t.Context(), "min-replicas-to-write", "0").Err())

@@ -25,7 +25,7 @@ local writesAfterTime = isFenced and redis.replicate_commands and redis.replicat
 
 -- Read everything first.
 local missing, shortest, ours, left = false, nil, {}, {}
-local intact = true -- all keys have the token for longer than ttl, and no number is below the fence
+local isWhole = true -- all keys have the token, and no number is below the fence
 for i = 1, count do
 	local value = redis.call('GET', KEYS[i])
 	ours[i] = value == token
@@ -35,8 +35,8 @@ for i = 1, count do
 	missing = missing or not value
 	left[i] = value and redis.call('PTTL', KEYS[i]) or noKey
 	shortest = math.min(shortest or left[i], left[i])
-	if not ours[i] or left[i] <= tonumber(ttl) then
-		intact = false
+	if not ours[i] then
+		isWhole = false
 	end
 end
 
@@ -56,13 +56,15 @@ for i = count + 1, #KEYS do
 	end
 	numbers[i] = number
 	if number < fence then
-		intact = false
+		isWhole = false
 	end
 end
 
--- A healing that finds nothing to do writes nothing, so it also succeeds on a server that refuses writes.
-if mode == 'heal' and intact then
-	return {renewed, shortest, largest}
+if mode == 'heal' and isWhole then
+-- include: refused
+	if isRefused('PEXPIRE', KEYS[1], string.format('%.0f', math.max(left[1] + 1, tonumber(ttl)))) then
+		return {shown, shortest}
+	end
 end
 
 -- Write the keys. A full server refuses SET unless the script has written before, so PEXPIRE comes first.

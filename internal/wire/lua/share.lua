@@ -34,11 +34,11 @@ local function whole(number)
 	return string.format('%.0f', number)
 end
 
--- A healing that finds nothing to do writes nothing, so it also succeeds on a server that refuses writes.
 if action == 'heal' and holder == marker then
-	local left = tonumber(redis.call('ZSCORE', readers, token) or '0') - now
-	if math.min(left, redis.call('PTTL', key)) > tonumber(ttl) then
-		return {renewed, left, 0}
+-- include: refused
+	local expiry = tonumber(redis.call('ZSCORE', readers, token) or '')
+	if expiry and isRefused('ZREMRANGEBYSCORE', readers, '-inf', whole(now)) then
+		return {shown, math.min(expiry - now, redis.call('PTTL', key))}
 	end
 end
 

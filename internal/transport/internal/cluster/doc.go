@@ -6,8 +6,7 @@
 // If a pipeline includes INFO, and the servers permit the commands of the discovery, [Link.Send] returns a vote only if both
 // of these hold:
 //
-//  1. The server that gave it is a primary of the Link, with the same run. A successful renewal counts from any server,
-//     but a healing does not.
+//  1. The server that gave it is a primary of the Link, with the same run. A successful renewal counts from any server.
 //  2. A check of all primaries that are up has passed, which began less than CheckPeriod (250 ms) before the vote was sent.
 //     Otherwise a primary could restart empty unseen, and pass its slots on to one that satisfies the first condition.
 //     That danger remains for a primary that is down (docs/limits.md), because awaiting it would stop all other shards.

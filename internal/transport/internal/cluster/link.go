@@ -270,14 +270,12 @@ func (v *keyedCommand) route() string {
 
 // needsNoCheck reports whether a reply means the same whichever server has given it. This is true of an error, which is
 // not a vote. It is also true of a successful renewal, because a server that still had the token has not lost it. That
-// server may be a new primary to which the key has just moved. It is not true of a healing, which may succeed without a
-// write, and so also on a former primary.
+// server may be a new primary to which the key has just moved.
 func (l *Link) needsNoCheck(v *keyedCommand) bool {
 	if v.reply.Kind == wire.Failure {
 		return true
 	}
-	isRenewal := callsScript(v.args, l.cluster.cfg.Renew) && !wire.IsHealing(v.args)
-	return isRenewal && wire.ReadRenewal(*v.reply).Outcome == wire.Done
+	return callsScript(v.args, l.cluster.cfg.Renew) && wire.ReadRenewal(*v.reply).Outcome == wire.Done
 }
 
 // checkDirectly does the work of [Link.checkVotes] without [runIDScript]: it asks the primaries for INFO,

@@ -107,16 +107,17 @@ func TestAVoteIsCheckedUnderItsOwnNameUnlessAHookHasChangedItsSlot(t *testing.T)
 	}
 }
 
-func TestAHealingCountsOnlyFromAKnownPrimaryButARenewalFromAny(t *testing.T) {
-	for mode, want := range map[wire.Mode]error{wire.Heals: errClusterChanged, wire.Extends: nil} {
+// A former primary that was cut off from its replicas refuses writes, and still has the key.
+func TestOnlyAKnownPrimaryCanShowAKeyButAnyCanExtendIt(t *testing.T) {
+	for reply, want := range map[string]error{"{4, 5000}": errClusterChanged, "{1, 5000, 0}": nil} {
 		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
-			c.cfg.Renew = wire.ScriptOf("return {1, 5000, 0}")
+			c.cfg.Renew = wire.ScriptOf("return " + reply)
 			link, err := c.Greet(t.Context(), t.Context())
 			require.NoError(t, err)
 			shards[1].SetRunID("former primary")
-			args := wire.RenewArgs(c.cfg.Renew, []any{wire.KeyIn(1)}, "token", time.Second, mode, "", 0)
+			args := wire.RenewArgs(c.cfg.Renew, []any{wire.KeyIn(1)}, "token", time.Second, wire.Heals, "", 0)
 			_, err = link.Send(t.Context(), []string{"server"}, [][]any{c.cfg.Renew.ByEval(args)})
-			require.ErrorIs(t, err, want, mode)
+			require.ErrorIs(t, err, want, reply)
 		})
 	}
 }
