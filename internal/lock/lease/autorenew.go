@@ -78,11 +78,12 @@ func (t *Table) mayFailByShard() bool {
 
 // rank returns the lease's sort key in the queue of due renewals, normally the end of its validity. In a Cluster, each failed
 // renewal moves the lease further back. Otherwise the leases on a sick primary, which expire first and keep retrying,
-// would keep those on other shards from being renewed. The node's state is no guide here, because one shard's refusals
-// can make the whole Cluster look as if it refused everything. The caller holds l.mu.
+// would keep those on other shards from being renewed. That also holds if the Cluster seems to refuse everything, since one
+// shard's refusals can make it look so. The caller holds l.mu.
 func (l *Lease) rank() clock.Instant {
 	const steps = 8 // each failure moves the lease back by ttl/steps
-	if l.renewal.failures == 0 || !slices.ContainsFunc(l.nodes.All(), (*nodeset.Node).IsCluster) {
+	isLiveCluster := func(n *nodeset.Node) bool { return n.IsCluster() && !n.IsDown() }
+	if l.renewal.failures == 0 || !slices.ContainsFunc(l.nodes.All(), isLiveCluster) {
 		return l.until
 	}
 	return l.until.Add(l.ttl / steps * time.Duration(min(l.renewal.failures, 2*steps)))

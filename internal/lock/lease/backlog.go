@@ -74,13 +74,10 @@ func (b *backlog) try(n int) (progress int) {
 	b.queue = b.queue[n:]
 	b.open.Add(n)
 	tries := make([]healing, n)
-	// After a failover the keys are most likely there, so SET NX would only cost a round trip. A Cluster also counts as
-	// replaced if a primary has restarted.
-	expectsKeys := b.node.Identity().Replaced && !b.node.IsCluster()
 	for i, u := range batch {
 		l := u.lease
 		plain := len(l.keys) == 1 && l.fence == 0 && !l.reader // whether SET NX is enough; it would make a reader a writer
-		tries[i] = healing{lease: l, node: b.node.Index, plain: plain && !expectsKeys, of: b}
+		tries[i] = healing{lease: l, node: b.node.Index, plain: plain, of: b}
 		tries[i].submit()
 	}
 	b.open.Wait()

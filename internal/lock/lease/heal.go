@@ -201,11 +201,12 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 
 // judgeShown returns Done if a key that the node has refused to extend may last as long as was asked, and otherwise Unknown.
 // The node has read its TTL at some instant of the round trip, so the lease relies only on the earliest, and may end that much
-// sooner. The caller holds lease.mu.
+// sooner. A server that has restarted is not believed, because it may be a former primary, which refuses writes for that reason.
+// The caller holds lease.mu.
 func (h *healing) judgeShown(left time.Duration) wire.Outcome {
 	l, now := h.lease, h.lease.nodes.Now()
 	sent := l.start.Add(h.event.set)
-	if left+now.Since(sent) < h.event.ttl {
+	if left+now.Since(sent) < h.event.ttl || !l.nodes.Guard.Identity(h.node).Replaced {
 		return wire.Unknown
 	}
 	if wasRenewed := l.until.Since(h.until) > 0; l.stage == held && !wasRenewed {

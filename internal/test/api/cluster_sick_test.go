@@ -115,6 +115,19 @@ func TestAPausedShardSaysSoAndKeepsItsLocksWhileAnotherRestarts(t *testing.T) {
 	})
 }
 
+func TestCloseDoesNotWaitForAPausedShard(t *testing.T) {
+	withEachShardSick(t, func(t *testing.T, w *world.World, sick, _ *primary) {
+		l := openSharded(w)
+		time.Sleep(time.Second)
+		sick.pauseWrites(30 * time.Second)
+		_, err := l.TryAcquire(t.Context(), sick.key(0), time.Second)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(20 * time.Second)
+		require.NoError(t, l.Close())
+		time.Sleep(10 * time.Second)
+	})
+}
+
 // Only a young primary can show that it still refuses keys after a restart.
 func TestAGreetingInsistsOnAYoungPrimary(t *testing.T) {
 	withEachShardSick(t, func(t *testing.T, w *world.World, young, old *primary) {

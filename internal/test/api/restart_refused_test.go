@@ -17,9 +17,15 @@ import (
 
 const noReplicas = "NOREPLICAS Not enough good replicas to write."
 
-// comeBackRefusing makes the node a successor of itself, or a server that has restarted with its data unseen. Until the result is
+// These are uptimes. A successor has run beside the former server, whereas the other one has restarted with its data.
+const (
+	asSuccessor = time.Hour
+	asRestarted = 4 * time.Second
+)
+
+// comeBackRefusing stops the node, and brings it back with its keys and a new run. Until the result is
 // called, it answers each write with reply, also within scripts.
-func comeBackRefusing(n *world.Node, isSuccessor bool, reply string) (acceptWrites func()) {
+func comeBackRefusing(n *world.Node, uptime time.Duration, reply string) (acceptWrites func()) {
 	n.Stop()
 	time.Sleep(5 * time.Second)
 	n.Answer(func(c *server.Peer, command string) bool {
@@ -31,15 +37,15 @@ func comeBackRefusing(n *world.Node, isSuccessor bool, reply string) (acceptWrit
 		return isWrite
 	})
 	n.Start()
-	n.StartedAgo(map[bool]time.Duration{true: time.Hour, false: 4 * time.Second}[isSuccessor])
+	n.StartedAgo(uptime)
 	return func() { n.Answer(nil) }
 }
 
-// awaitRestore returns within 10 µs of the node's next command for the key "orders".
+// awaitRestore returns within 50 µs of the node's next command for the key "orders".
 func awaitRestore(n *world.Node) {
 	n.Record()
 	for len(n.Commands("orders")) == 0 {
-		time.Sleep(10 * time.Microsecond)
+		time.Sleep(50 * time.Microsecond)
 	}
 }
 
@@ -59,18 +65,16 @@ func TestAHolderKeepsItsLockOnAServerThatShowsItTheKey(t *testing.T) {
 	for kind, hold := range lockKinds {
 		t.Run(kind, func(t *testing.T) {
 			for _, reply := range []string{noReplicas, "MISCONF Errors writing to the AOF file", "OOM command not allowed"} {
-				for _, isSuccessor := range []bool{true, false} {
-					world.Run(t, 1, func(t *testing.T, w *world.World) {
-						k := hold(w)
-						until := k.Until()
-						acceptWrites := comeBackRefusing(w.Nodes[0], isSuccessor, reply)
-						time.Sleep(5 * time.Second)
-						require.NoError(t, k.Err(), reply)
-						require.Equal(t, until, k.Until())
-						acceptWrites()
-						require.NoError(t, k.Renew(t.Context(), time.Minute))
-					})
-				}
+				world.Run(t, 1, func(t *testing.T, w *world.World) {
+					k := hold(w)
+					until := k.Until()
+					acceptWrites := comeBackRefusing(w.Nodes[0], asSuccessor, reply)
+					time.Sleep(5 * time.Second)
+					require.NoError(t, k.Err(), reply)
+					require.Equal(t, until, k.Until())
+					acceptWrites()
+					require.NoError(t, k.Renew(t.Context(), time.Minute))
+				})
 			}
 		})
 	}
@@ -100,10 +104,10 @@ func TestAHolderEndsAtOnceIfAServerThatRefusesWritesLacksAnything(t *testing.T) 
 				world.Run(t, 1, func(t *testing.T, w *world.World) {
 					n, k := w.Nodes[0], hold(w)
 					d.do(n, k)
-					comeBackRefusing(n, true, noReplicas)
+					comeBackRefusing(n, asSuccessor, noReplicas)
 					awaitRestore(n)
-					time.Sleep(n.Down.Takes() + 10*time.Microsecond)
-					require.ErrorIs(t, k.Err(), redlock.ErrLost, "with the first answer")
+					time.Sleep(2*n.Down.Takes() + n.Up.Takes() + 10*time.Microsecond)
+					require.ErrorIs(t, k.Err(), redlock.ErrLost, "with the answer to the script")
 				})
 			})
 		}
@@ -118,7 +122,7 @@ func TestALockThatIsShownLateLastsOnlyAsLongAsItsKeyIsSureTo(t *testing.T) {
 				n, k := w.Nodes[0], hold(w)
 				until := k.Until()
 				n.Up.Delay(150 * time.Millisecond)
-				comeBackRefusing(n, true, noReplicas)
+				comeBackRefusing(n, asSuccessor, noReplicas)
 				time.Sleep(5 * time.Second)
 				require.NoError(t, k.Err())
 				require.WithinRange(t, k.Until(), until.Add(-150*time.Millisecond), until.Add(-50*time.Millisecond))
@@ -133,8 +137,9 @@ func TestAKeyThatIsShownLateDoesNotUndoARenewalByOtherNodes(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		n, k := w.Nodes[0], lockKinds["plain"](w)
 		n.Down.Delay(100 * time.Millisecond)
-		comeBackRefusing(n, true, noReplicas)
+		comeBackRefusing(n, asSuccessor, noReplicas)
 		awaitRestore(n)
+		awaitRestore(n) // by the script
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		until := k.Until()
 		time.Sleep(time.Second)
@@ -142,15 +147,19 @@ func TestAKeyThatIsShownLateDoesNotUndoARenewalByOtherNodes(t *testing.T) {
 	})
 }
 
-func TestAReplicaCannotShowAKey(t *testing.T) {
+// Either may be a former primary, whose successor grants the key again.
+func TestNeitherAReplicaNorARestartedServerCanShowAKey(t *testing.T) {
+	const readOnly = "READONLY You can't write against a read only replica."
 	for kind, hold := range lockKinds {
 		t.Run(kind, func(t *testing.T) {
-			world.Run(t, 1, func(t *testing.T, w *world.World) {
-				k := hold(w)
-				comeBackRefusing(w.Nodes[0], true, "READONLY You can't write against a read only replica.")
-				time.Sleep(time.Second)
-				require.ErrorIs(t, k.Err(), redlock.ErrLost)
-			})
+			for uptime, reply := range map[time.Duration]string{asSuccessor: readOnly, asRestarted: noReplicas} {
+				world.Run(t, 1, func(t *testing.T, w *world.World) {
+					k := hold(w)
+					comeBackRefusing(w.Nodes[0], uptime, reply)
+					time.Sleep(time.Second)
+					require.ErrorIs(t, k.Err(), redlock.ErrLost, reply)
+				})
+			}
 		})
 	}
 }

@@ -50,6 +50,7 @@ type Cluster struct {
 
 	publishing sync.Mutex // is held to change topology, and to update the dates from it, so that they never go back in time
 
+	movesKeys       atomic.Bool // a hook has once renamed a key into another slot, so no key is refused for a paused primary
 	takesOneSection atomic.Bool // a primary has once refused an INFO with two sections; that costs a command, but no key
 }
 
@@ -169,7 +170,7 @@ func (l *Link) tryPrimaries(ctx context.Context, g *handshake.Greeting) (refusal
 	}
 	key := l.topology.primaryToTry(int(c.unanswered.Add(1))).route
 	var others <-chan struct{}
-	if runOf(l.topology.primaries) == c.cfg.KnownRun() {
+	if runOf(l.topology.primaries) == c.cfg.KnownRun() && !c.movesKeys.Load() {
 		others = l.findPauses(key)
 	}
 	if refusal, err = c.tryScripts(ctx, g, key); err != nil {

@@ -167,6 +167,9 @@ func (l *Link) send(
 	}
 	for _, v := range votes {
 		v.hooked, v.voter = hooked[v.index].Args(), hooked[v.index].Run
+		if v.hooked[wire.FirstKeyIndex(v.args)] != v.key && v.route() != v.key {
+			l.cluster.movesKeys.Store(true)
+		}
 		if v.script.Kind != wire.Nil {
 			l.readScript(v, hooked[v.index+1].Run)
 		}
@@ -176,7 +179,7 @@ func (l *Link) send(
 
 // trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run. The Link
 // knows only who had the key's slot at the greeting, and the slot may have moved to a primary without stamps. So after a
-// vote from an unknown voter, it trusts no stamp.
+// vote from an unknown voter, it trusts no stamp until [Link.refreshDates] ends the doubt.
 func (l *Link) trustsStamp(key string) bool {
 	i := l.topology.indexOfOwner(wire.Slot(key))
 	return i >= 0 && l.isStamped[i].Load() && l.cluster.doubted.Load() != l.topology
@@ -379,6 +382,7 @@ func (l *Link) refreshDates(changed func(error)) {
 		switch found, err := c.discoverTopology(l.life); {
 		case err != nil || found.isDegraded(): // a primary may only be slow, so leave it to Send, whose check waits longer
 		case found.isLike(was):
+			c.doubted.Store(nil) // if the cause remains, the next unknown voter ends this Link, and with it the outdated slots
 			c.noteDates(l.life, found)
 		default:
 			changed(errClusterChanged)

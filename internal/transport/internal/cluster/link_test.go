@@ -107,6 +107,19 @@ func TestAVoteIsCheckedUnderItsOwnNameUnlessAHookHasChangedItsSlot(t *testing.T)
 	}
 }
 
+func TestALinkRefusesTheKeysOfAPausedPrimaryUnlessAHookSendsThemElsewhere(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		link.isPaused[0].Store(true)
+		require.ErrorContains(t, vote(ctx, link, 0), errPaused.Error())
+		c.sender.Client.(*redis.ClusterClient).AddHook(hook.Pipeline(renameIntoSlot1))
+		require.NoError(t, vote(ctx, link, 2))
+		require.NoError(t, vote(ctx, link, 0))
+	})
+}
+
 // A former primary that was cut off from its replicas refuses writes, and still has the key.
 func TestOnlyAKnownPrimaryCanShowAKeyButAnyCanExtendIt(t *testing.T) {
 	for reply, want := range map[string]error{"{4, 5000}": errClusterChanged, "{1, 5000, 0}": nil} {

@@ -25,7 +25,7 @@ func (t *topology) primaryToTry(unanswered int) primary {
 }
 
 // findPauses tries a script on each primary that is up, except on the one with the route tried. Each counts as paused until
-// it answers. The returned channel is closed when all have.
+// it answers. The returned channel is closed when all have. As in [Cluster.askAny], the node's Close does not wait for them.
 func (l *Link) findPauses(tried string) <-chan struct{} {
 	var trials sync.WaitGroup
 	for i, p := range l.topology.primaries {
@@ -41,10 +41,10 @@ func (l *Link) findPauses(tried string) <-chan struct{} {
 		}
 	}
 	answered := make(chan struct{})
-	l.cluster.sender.Go(func() {
+	go func() {
 		trials.Wait()
 		close(answered)
-	})
+	}()
 	return answered
 }
 
@@ -54,7 +54,7 @@ func (l *Link) outageOf(keys []string) error {
 		return nil
 	}
 	for i := range l.isPaused {
-		if l.isPaused[i].Load() && l.topology.primaries[i].serves(wire.Slot(keys[0])) {
+		if l.isPaused[i].Load() && l.topology.primaries[i].serves(wire.Slot(keys[0])) && !l.cluster.movesKeys.Load() {
 			return errPaused
 		}
 	}

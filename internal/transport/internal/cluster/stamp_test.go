@@ -114,6 +114,20 @@ func TestASlotThatMovesToAPrimaryWithoutStampsEndsOneLinkAndRefusesNoKeyOnTheNex
 	})
 }
 
+func TestALinkTrustsStampsAgainSomeTimeAfterAnUnknownVoter(t *testing.T) {
+	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx := t.Context()
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		c.noteDates(ctx, link.topology) // the greeting does that only in cluster mode
+		link.Watch(func(error) {})
+		link.outlivesUnknownVoter(ctx)
+		require.Equal(t, 3, scriptsForThreeVotes(t, link, 0, shards[0]))
+		time.Sleep(refreshPeriod + time.Second)
+		require.Zero(t, scriptsForThreeVotes(t, link, 0, shards[0]))
+	})
+}
+
 // A proxy keeps the connection while its server changes.
 func TestAStaleStampLeavesALinkWithTheScript(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
