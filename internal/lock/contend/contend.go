@@ -74,7 +74,8 @@ type Attempt struct {
 	by   nodeset.Deadline // when checking with the other nodes must end
 
 	// These fields are for finding a free permit (search.go).
-	surveyed bool // this attempt has already asked all nodes which permits are free
+	surveyed    bool  // this attempt has already asked all nodes which permits are free
+	failedGates []int // the nodes that were asked to choose a permit, and have failed
 
 	// candidates holds the permits that may be free, in the order in which they are offered to the gate. A round offers
 	// either the first sampleSize candidates or all candidates. The field is nil until the list is needed, for

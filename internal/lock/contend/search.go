@@ -167,7 +167,8 @@ func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lea
 		return f.WithCause(err)
 	}
 	if gateFailed {
-		t.changeGate(v.HasVoted)
+		t.failedGates = append(t.failedGates, t.via.Gate)
+		t.changeGate(func(n *nodeset.Node) bool { return v.HasVoted(n) && !slices.Contains(t.failedGates, n.Index) })
 	}
 	var open, stuck []int
 	// If the gate has refused, any permits that look free there are reserved for other waiters, so they are not offered again.
@@ -179,6 +180,8 @@ func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lea
 	t.surveyed = true
 
 	switch {
+	case len(open) > 0 && slices.Contains(t.failedGates, t.via.Gate): // it answers surveys, but may refuse every write
+		return f.WithCause(err)
 	case len(open) > 0:
 		t.via.Way = lease.GateFirst
 		t.offer(open)

@@ -433,3 +433,17 @@ func TestPermitTakesTwoRoundTripsWhileItsGateHasNoVote(t *testing.T) {
 		require.Empty(t, gate.Value(wire.PermitName("exports", k.Permit())), "the gate has no vote")
 	})
 }
+
+// Such a node answers the survey, by which all permits are free.
+func TestNodeThatRefusesWritesIsAskedForAPermitAtMostOnce(t *testing.T) {
+	for nodes := 1; nodes <= 3; nodes++ {
+		world.Run(t, nodes, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			w.Each(func(f *world.Node) { refuse(f, "SET", "OOM command not allowed when used memory > 'maxmemory'.") })
+			_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(2))
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.ErrorContains(t, err, "OOM")
+			w.Each(func(f *world.Node) { require.LessOrEqual(t, len(f.Commands("SET ")), 1) })
+		})
+	}
+}
