@@ -19,8 +19,11 @@ func (n *Node) hook(c *server.Peer, cmd string, args ...string) bool {
 	if n.records && !isTrial(command) {
 		n.seen = append(n.seen, command)
 	}
-	answer, runID, uptime := n.answer, n.runID, time.Since(n.started)
+	intercept, answer, runID, uptime := n.intercept, n.answer, n.runID, time.Since(n.started)
 	n.mu.Unlock()
+	if intercept != nil && intercept(c, append([]string{strings.ToUpper(cmd)}, args...)) {
+		return true
+	}
 	if answer != nil && answer(c, command) {
 		return true
 	}
@@ -59,6 +62,14 @@ func (n *Node) Answer(answer func(c *server.Peer, command string) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.answer = answer
+}
+
+// Intercept is like Answer, but keeps the arguments apart, and comes first. args[0] is the command in upper case.
+// intercept may block unless the command is [InScript].
+func (n *Node) Intercept(intercept func(c *server.Peer, args []string) bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.intercept = intercept
 }
 
 // Fail makes the node answer each command with the error reply(command), or normally for "". It

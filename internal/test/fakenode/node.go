@@ -45,9 +45,10 @@ type Node struct {
 	runID   string // "": INFO is an unknown command
 	started time.Time
 
-	answer  func(c *server.Peer, command string) bool
-	records bool
-	seen    []string
+	intercept func(c *server.Peer, args []string) bool
+	answer    func(c *server.Peer, command string) bool
+	records   bool
+	seen      []string
 }
 
 // New starts an empty node, the one with the number i. It runs the quick scripts in our own

@@ -33,6 +33,40 @@ var nested = sync.OnceValue(func() (state reflect.Value) {
 	return state
 })
 
+// InScript reports whether c is a script, whose commands run while the server is locked.
+func InScript(c *server.Peer) bool {
+	return c.Ctx != nil && reflect.ValueOf(c.Ctx).Elem().FieldByName("nested").Bool()
+}
+
+// Eval runs any script in our own interpreter. args are the number of keys, the keys and the other arguments. If a command
+// ends the script, the reply begins with that command's error, as in Redis 7.
+func (n *Node) Eval(script luascript.Script, args []string) wire.Value {
+	m := n.Server()
+	commands := m.Server()
+	if commands == nil {
+		return wire.Value{Kind: wire.Failure, Text: "ERR the server has stopped"}
+	}
+	state := newNestedState()
+	var latest wire.Value
+	m.Lock()
+	defer m.Unlock()
+	reply := script.Run(args, func(args []string) wire.Value {
+		latest = luascript.Dispatch(commands, state, args...)
+		return latest
+	})
+	if reply.Kind == wire.Failure && latest.Kind == wire.Failure && strings.Contains(reply.Text, latest.Text) {
+		reply.Text = latest.Text + " script: on @user_script:1."
+	}
+	return reply
+}
+
+// newNestedState returns a copy of [nested], because commands may change it.
+func newNestedState() any {
+	state := reflect.New(nested().Type())
+	state.Elem().Set(nested())
+	return state.Interface()
+}
+
 // Subcommands of SCRIPT as only quickScripts spells them. The hook does not see these.
 const (
 	ownExists = "Exists"
@@ -84,11 +118,10 @@ func (q *quickScripts) run(c *server.Peer, sha string, args []string) bool {
 	if known, open := q.lookUp(sha); !quick || !open || !known {
 		return false
 	}
-	state := reflect.New(nested().Type()) // a copy, because commands may change it
-	state.Elem().Set(nested())
+	state := newNestedState()
 	q.server.Lock()
 	reply := script.Run(args, func(args []string) wire.Value {
-		return luascript.Dispatch(q.commands, state.Interface(), args...)
+		return luascript.Dispatch(q.commands, state, args...)
 	})
 	q.server.Unlock()
 	c.WriteRaw(string(resp.AppendReply(nil, reply)))

@@ -68,3 +68,6 @@ var table = map[string]Costs{
 		OneASecond: Cost{1, 319, 23_300, 1, 200},
 	},
 }
+
+// Idle returns what a client without locks may cost in a set-up of the table.
+func Idle(setUp string) Cost { return table[setUp].Idle }
