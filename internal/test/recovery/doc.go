@@ -1,0 +1,13 @@
+// Package recovery has only a test, of this rule: once the faults are over, an old Locker is as good as a new one.
+//
+// A Locker lives through a random sequence of events while it acquires, holds and waits. After a calm minute it is examined,
+// and so is a new Locker. The old one must get the same free keys, hand locks over as promptly, report the same health,
+// and cost no more. The test does not judge what happens during the events, which is the job of package sim.
+//
+// The servers are in memory, and time is virtual. A goroutine that waits for a mutex stops that time, and a failover client
+// holds a mutex while it asks the Sentinels. So its Sentinels answer immediately, and have no faults.
+//
+// recovery_test.go has the set-ups and the comparison, events_test.go what happens, traffic_test.go what the Locker does
+// meanwhile, and exam_test.go the measurements. The other files are the servers: site_test.go has the network, server_test.go
+// one server, and sentinel_test.go and cluster_test.go what servers do together.
+package recovery
