@@ -1,6 +1,6 @@
 // Package recovery has only a test, of this rule: once the faults are over, an old Locker is as good as a new one.
 //
-// A Locker lives through a random sequence of events while it acquires, holds and waits. After a calm minute it is examined,
+// A Locker lives through random events while it acquires, holds and waits. After a calm minute it is examined,
 // and so is a new Locker. The old one must get the same free keys, hand locks over as promptly, report the same health,
 // and cost no more. The test does not judge what happens during the events, which is the job of package sim.
 //

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -51,6 +52,23 @@ func (s *story) between(least, most time.Duration) time.Duration {
 // faultKinds lists the events that need no Locker, and leave the servers as they were.
 func (s *story) faultKinds() []func() {
 	return []func(){s.slowDials, s.refusedWrites, s.pausedWrites, s.hang, s.refusedLogins}
+}
+
+// calm is the longest pause that the manual names.
+const calm = time.Minute
+
+// chapter makes a few events happen while l has traffic, and returns when all has been calm for long enough.
+func (s *story) chapter(l *redlock.Locker) {
+	s.traffic = startTraffic(s.site, l)
+	for range 1 + s.random.IntN(3) {
+		s.next()
+	}
+	s.faults.Wait()
+	busy := s.between(time.Millisecond, calm)
+	s.note("all is calm, and the traffic goes on for %v", busy)
+	time.Sleep(busy)
+	s.traffic.stop()
+	time.Sleep(calm - busy)
 }
 
 // next makes one event happen, and lets some time pass.

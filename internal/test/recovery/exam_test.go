@@ -16,7 +16,7 @@ import (
 
 // result is how good a Locker is while nothing fails.
 type result struct {
-	failures []error       // of calls for free keys, and of handovers
+	failure  error         // of calls for free keys, and of handovers
 	handover time.Duration // the longest time from a release to the grant for a waiter
 
 	// The cost of an idle minute.
@@ -27,15 +27,7 @@ type result struct {
 
 // examine measures a Locker, which must be the only one that is open. openRival opens another.
 func examine(s *site, l *redlock.Locker, openRival func() (*redlock.Locker, func())) (r result) {
-	keys := 3 // one of each kind
-	if s.kind == cluster {
-		keys = ranges
-	}
-	for i := range keys {
-		if err := useFreeKey(s, l, keyIn(i, "free"), kindOfLock(i)); err != nil {
-			r.failures = append(r.failures, err)
-		}
-	}
+	r.failure = useFreeKeys(s, l)
 
 	rival, closeRival := openRival()
 	r.handOver(rival, l, "to")
@@ -54,6 +46,18 @@ func examine(s *site, l *redlock.Locker, openRival func() (*redlock.Locker, func
 
 // settle is how long a Locker takes to become idle: it repeats releases, and keeps its subscription for a while.
 const settle = 15 * time.Second
+
+// useFreeKeys tries each kind of lock, and in a Cluster each range of slots.
+func useFreeKeys(s *site, l *redlock.Locker) (err error) {
+	keys := 3
+	if s.kind == cluster {
+		keys = ranges
+	}
+	for i := range keys {
+		err = errors.Join(err, useFreeKey(s, l, keyIn(i, "free"), kindOfLock(i)))
+	}
+	return err
+}
 
 // useFreeKey acquires, renews and releases a key. Every server must vote, since a quorum would hide one that is left out.
 func useFreeKey(s *site, l *redlock.Locker, key string, kind []redlock.AcquireOption) error {
@@ -82,9 +86,7 @@ func (r *result) handOver(holder, waiter *redlock.Locker, name string) {
 			mu.Lock()
 			defer mu.Unlock()
 			r.handover = max(r.handover, took)
-			if err != nil {
-				r.failures = append(r.failures, err)
-			}
+			r.failure = errors.Join(r.failure, err)
 		})
 	}
 	pairs.Wait()
@@ -110,7 +112,7 @@ func timeHandover(holder, waiter *redlock.Locker, key string, hold time.Duration
 func (r *result) checkHealth(l *redlock.Locker) {
 	for _, n := range l.Stats().Nodes {
 		if !n.Up || n.Queued+n.Debts > 0 || n.Polling+n.Unguarded+n.NoSentinel != "" {
-			r.failures = append(r.failures, fmt.Errorf("the node is reported as %+v", n))
+			r.failure = errors.Join(r.failure, fmt.Errorf("the node is reported as %+v", n))
 		}
 	}
 }

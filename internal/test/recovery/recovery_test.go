@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"errors"
 	"math/rand/v2"
 	"net/url"
 	"os"
@@ -25,8 +24,9 @@ import (
 
 func TestMain(m *testing.M) { world.Main(m) }
 
-// calm is the longest pause that the manual names.
-const calm = time.Minute
+// chapters is how often a run has events and then a calm time. Free keys are tried after each chapter, because a later fault
+// may clear a wrong verdict.
+const chapters = 3
 
 // setUp is a kind of site, and the way to it.
 type setUp struct {
@@ -50,7 +50,7 @@ var setUps = []setUp{
 }
 
 func TestOnceTheFaultsAreOverAnOldLockerIsAsGoodAsANewOne(t *testing.T) {
-	seeds := long.Size(10, 120)
+	seeds := long.Size(10, 100)
 	if text := os.Getenv("RECOVERY_SEEDS"); text != "" {
 		var err error
 		seeds, err = strconv.Atoi(text)
@@ -88,16 +88,11 @@ func (u setUp) run(t *testing.T, w *world.World) {
 	}
 	old, closeOld := open()
 	events.note("the Locker is opened")
-	events.traffic = startTraffic(s, old)
-	for range 1 + events.random.IntN(6) {
-		events.next()
+	events.chapter(old)
+	for range chapters - 1 {
+		require.NoError(t, useFreeKeys(s, old), "the old Locker")
+		events.chapter(old)
 	}
-	events.faults.Wait()
-	busy := events.between(10*time.Millisecond, calm)
-	events.note("all is calm, and the traffic goes on for %v", busy)
-	time.Sleep(busy)
-	events.traffic.stop()
-	time.Sleep(calm - busy)
 
 	got := examine(s, old, open)
 	closeOld()
@@ -109,8 +104,8 @@ func (u setUp) run(t *testing.T, w *world.World) {
 
 // compare fails the test unless the old Locker is as good as the new one.
 func (u setUp) compare(t *testing.T, s *site, old, fresh result) {
-	require.NoError(t, errors.Join(fresh.failures...), "the new Locker")
-	assert.NoError(t, errors.Join(old.failures...), "the old Locker")
+	require.NoError(t, fresh.failure, "the new Locker")
+	assert.NoError(t, old.failure, "the old Locker")
 	assert.LessOrEqual(t, old.handover, fresh.handover+5*time.Millisecond, "a handover, with a few more round trips")
 
 	spare := u.allowance(s)
