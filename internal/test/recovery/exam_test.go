@@ -108,10 +108,11 @@ func timeHandover(holder, waiter *redlock.Locker, key string, hold time.Duration
 	return took, errors.Join(err, <-released)
 }
 
-// checkHealth notes each node of which the Locker reports a problem.
+// checkHealth notes each node of which the Locker reports a problem. Polling is left out, because it describes the latest
+// waiters at a node, who may have waited during the faults.
 func (r *result) checkHealth(l *redlock.Locker) {
 	for _, n := range l.Stats().Nodes {
-		if !n.Up || n.Queued+n.Debts > 0 || n.Polling+n.Unguarded+n.NoSentinel != "" {
+		if !n.Up || n.Queued+n.Debts > 0 || n.Unguarded+n.NoSentinel != "" {
 			r.failure = errors.Join(r.failure, fmt.Errorf("the node is reported as %+v", n))
 		}
 	}
