@@ -94,7 +94,7 @@ type Node struct {
 	bridged   atomic.Bool            // the latest connection is a bridge
 	clustered atomic.Bool            // … to a cluster
 	replica   atomic.Bool            // the server has told that it is one
-	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire is ever safe, even in a new Locker
+	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire through this client is ever safe
 
 	// These belong to the reader of the connection.
 	refusals    int   // errors in a row in answer to acquires and renewals

@@ -41,7 +41,7 @@ type Cluster struct {
 
 	wasGreeted  atomic.Bool
 	topology    atomic.Pointer[topology] // the result of the latest successful discovery, or nil
-	doubted     atomic.Pointer[topology] // the topology in use, if it has had a vote from an unknown voter; or nil
+	doubted     atomic.Pointer[topology] // the topology that has lately had a vote from an unknown voter, or nil
 	discoveries atomic.Uint32            // a counter for the names of the keys with which a discovery reaches each primary
 	unanswered  atomic.Int32             // how many greetings have tried the scripts without an answer, or still await one
 	allowedKey  atomic.Pointer[string]   // the start of a key that the ACL allows, or nil; see [Cluster.noteAllowed]
@@ -138,7 +138,9 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 			refusal = c.tryWrite(ctx, found.youngest())
 		}
 		greeting.Identity = found.identity(refusal)
-		l.inheritDoubt()
+		if doubted := c.doubted.Load(); doubted != nil && !doubted.isLike(found) { // the change explains the unknown voter
+			c.doubted.Store(nil)
+		}
 	case wire.DeniesKey(discoveryErr) && c.allowedKey.Load() == nil:
 		greeting.Identity = refusing(errNoRoute)
 		l.seeksKey = true

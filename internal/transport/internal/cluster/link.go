@@ -179,10 +179,10 @@ func (l *Link) send(
 
 // trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run. The Link
 // knows only who had the key's slot at the greeting, and the slot may have moved to a primary without stamps. So after a
-// vote from an unknown voter, it trusts no stamp until [Link.refreshDates] ends the doubt.
+// vote from an unknown voter, it trusts no stamp until the primaries change or [Link.refreshDates] ends the doubt.
 func (l *Link) trustsStamp(key string) bool {
 	i := l.topology.indexOfOwner(wire.Slot(key))
-	return i >= 0 && l.isStamped[i].Load() && l.cluster.doubted.Load() != l.topology
+	return i >= 0 && l.isStamped[i].Load() && l.cluster.doubted.Load() == nil
 }
 
 // readScript sets the voter of v from the reply to [runIDScript]. stamp is that of the script itself.
@@ -246,14 +246,6 @@ func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
 	}
 	found, err := l.cluster.discoverTopology(ctx)
 	return err == nil && found.isLike(l.topology)
-}
-
-// inheritDoubt lets a new Link go on from its predecessor's unknown voter, unless the primaries have changed since.
-func (l *Link) inheritDoubt() {
-	doubted := &l.cluster.doubted
-	if was := doubted.Swap(nil); was != nil && was.isLike(l.topology) {
-		doubted.Store(l.topology)
-	}
 }
 
 // servedBy reads the reply to [runIDScript]: what the server has said about itself, and the key that it has seen.

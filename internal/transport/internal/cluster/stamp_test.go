@@ -128,6 +128,27 @@ func TestALinkTrustsStampsAgainSomeTimeAfterAnUnknownVoter(t *testing.T) {
 	})
 }
 
+// A node greets again while a Link is slow, and keeps that Link if it answers in time.
+func TestAnotherGreetingDoesNotMakeALinkTrustItsStampsAgain(t *testing.T) {
+	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		ctx, moveTo := t.Context(), moveSlotZeroToADistantPrimary(t, c, shards)
+		link, err := c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.NoError(t, vote(ctx, link, 0))
+		moveTo(1)
+		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+
+		moveTo(0)
+		link, err = c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		require.NoError(t, vote(ctx, link, 0))
+		_, err = c.Greet(ctx, ctx)
+		require.NoError(t, err)
+		moveTo(1)
+		require.Equal(t, 3, scriptsForThreeVotes(t, link, 0, shards[1]))
+	})
+}
+
 // A proxy keeps the connection while its server changes.
 func TestAStaleStampLeavesALinkWithTheScript(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
