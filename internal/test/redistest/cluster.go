@@ -70,6 +70,17 @@ func OneShardClusterForTest(tb testing.TB) *Cluster {
 	return startCluster(tb, nil, 1, 1)
 }
 
+// StaggeredClusterForTest is ClusterForTest with a primary 0 that is the youngest by its uptime. Like NeedOldServers, it
+// skips the test unless all look minutes old.
+func StaggeredClusterForTest(tb testing.TB) *Cluster {
+	tb.Helper()
+	NeedOldServers(tb)
+	older := ForTest(tb, Primaries-1, clusterMode...)
+	time.Sleep(2 * time.Second) // uptimes are whole seconds, and are not all read at the same instant
+	servers := append(ForTest(tb, 1, clusterMode...), older...)
+	return formCluster(tb, nil, membersOf(tb, servers), Primaries)
+}
+
 // Cluster is ReplicatedClusterForTest on the machines of the Site. Its servers announce bare addresses.
 func (s *Site) Cluster() *Cluster {
 	s.tb.Helper()
@@ -78,8 +89,13 @@ func (s *Site) Cluster() *Cluster {
 
 func startCluster(tb testing.TB, site *Site, primaries, replicas int) *Cluster {
 	tb.Helper()
+	return formCluster(tb, site, site.start(tb, primaries+replicas, kind{}, clusterMode), primaries)
+}
+
+// formCluster makes the first members primaries, and the rest their replicas.
+func formCluster(tb testing.TB, site *Site, members []*member, primaries int) *Cluster {
+	tb.Helper()
 	ctx := context.Background()
-	members := site.start(tb, primaries+replicas, kind{}, clusterMode)
 	c := &Cluster{tb: tb, site: site, shards: make([]shard, primaries)}
 	for i, primary := range members[:primaries] {
 		first, end := i*slotCount/primaries, (i+1)*slotCount/primaries
