@@ -16,11 +16,13 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// -maintenance takes about eight minutes, and does not run on Windows. Each event gets new servers. Each client holds 1,500
-// locks that renew themselves: with redlock, a fifth each are plain, shared, on two keys, fenced and permits. In a Cluster
-// they lie on all shards, and the affected shard and the other shards have separate rows. For each row, the client also
-// tries five free keys a second, while a rival with its own connections asks for three of the locks. A cell has three
-// figures:
+// -maintenance takes about nine minutes, and does not run on Windows. The event cluster-pauses-writes needs Linux and a C
+// compiler, which make its servers look ten minutes old.
+//
+// Each event gets new servers. Each client holds 1,500 locks that renew themselves: with redlock, a fifth each are plain,
+// shared, on two keys, fenced and permits. In a Cluster they lie on all shards, and the affected shard and the other shards
+// have separate rows. For each row, the client also tries five free keys a second, while a rival with its own connections
+// asks for three of the locks. A cell has three figures:
 //
 //   - seconds refused: 0.2 s for each try on a free key that fails or takes over a second;
 //   - locks lost: held locks that end early, or cannot be renewed after the event;

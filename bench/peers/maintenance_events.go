@@ -18,6 +18,7 @@ const (
 	loadTime  = 4 * time.Second         // of a server with data
 
 	slowFailover = 15 * time.Second // the default cluster-node-timeout
+	writeOutage  = 30 * time.Second // longer than the TTL, so that every lock needs a renewal meanwhile
 )
 
 // An event starts its servers and measures. -sections selects it by name or by class.
@@ -33,6 +34,8 @@ func events() []event {
 		{"cluster-rolling", classLight, clusterRolls},
 		{"cluster-slow-crash", classLight, clusterLoses((*redistest.Cluster).Crash, slowFailover)},
 		{"cluster-hang", classLight, clusterLoses((*redistest.Cluster).Hang, slowFailover)},
+		{"cluster-refuses-writes", classLight, shardRefusesWrites},
+		{"cluster-pauses-writes", classLight, shardPausesWrites},
 		{"cluster-failover", classLight, clusterFailsOver},
 		{"cluster-crash", classLight, clusterLoses((*redistest.Cluster).Crash, downTime)},
 		{"cluster-restart", classLight, clusterRestarts},
@@ -44,6 +47,7 @@ func events() []event {
 		{"sentinel-failover", classLight, sentinelSetFailsOver},
 		{"sentinel-recipe", classLight, sentinelSetFailsOverPaused},
 		{"sentinel-crash", classLight, sentinelSetCrashes},
+		{"sentinel-min-replicas", classLight, sentinelSetCrashesAndLacksReplica},
 		{"server-restart", classLight, serverRestarts},
 		{"server-restart-data", classLight, serverRestartsWithData},
 		{"three-rolling", classLight, threeServersRoll},
@@ -124,6 +128,19 @@ func sentinelSetCrashes(s *stage) {
 	})
 }
 
+// sentinelSetCrashesAndLacksReplica has a new primary that refuses writes until the former one is back as its replica.
+func sentinelSetCrashesAndLacksReplica(s *stage) {
+	set := redistest.SentinelSetForTest(s.tb)
+	set.RequireReplica()
+	s.measure(sentinelEntrants(set.Options()), allKeys, func() {
+		set.Crash()
+		s.sleep(downTime)
+		set.Promote()
+		s.sleep(stepPause)
+		set.Rejoin()
+	})
+}
+
 func sentinelSetRolls(s *stage) {
 	set := redistest.SentinelSetForTest(s.tb)
 	s.measure(sentinelEntrants(set.Options()), allKeys, func() {
@@ -192,6 +209,24 @@ func clusterRestartsWithData(s *stage) {
 	s.measure(clusterEntrants(c), byShard(c), func() {
 		c.Primary(0).Snapshot(s.tb, "{"+c.KeyOn(0, "data")+"}", loadTime)
 		c.Restart(0)
+	})
+}
+
+func shardRefusesWrites(s *stage) {
+	c := redistest.ClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), byShard(c), func() {
+		c.RefuseWrites(0)
+		s.sleep(writeOutage)
+		c.AcceptWrites(0)
+	})
+}
+
+// shardPausesWrites pauses the youngest primary, which is the one that a Locker tests first when it connects.
+func shardPausesWrites(s *stage) {
+	c := redistest.StaggeredClusterForTest(s.tb)
+	s.measure(clusterEntrants(c), byShard(c), func() {
+		c.PauseWrites(0, writeOutage)
+		s.sleep(writeOutage)
 	})
 }
 
