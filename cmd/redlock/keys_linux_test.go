@@ -39,14 +39,14 @@ func TestAKeyAtTheTerminalStopsTheCallingScriptAfterTheRelease(t *testing.T) {
 		"dies":        {"bash", `redlock run $KEY -- sh -c "trap '' TSTP TTOU; $JOB"`, ctrlC, false},
 		"inherited":   {"bash", `trap '' TSTP TTOU; redlock run $KEY -- sh -c "trap 'exit 1' INT; $JOB"`, ctrlC, false},
 		"handles":     {"bash", `redlock run $KEY -- sh -c "trap 'exit 0' INT; $JOB"`, ctrlC, true},
-		"without-key": {"bash", `redlock run $KEY -- sh -c 'echo >$READY; kill -INT $$'`, "", true},
-		"timeout":     {"bash", `echo >$READY; redlock run $KEY -- timeout -s INT 0.3 sleep 60`, "", true},
-		"background": {"bash", `echo >$READY; set -m
+		"without-key": {"bash", `redlock run $KEY -- sh -c 'echo >"$READY"; kill -INT $$'`, "", true},
+		"timeout":     {"bash", `echo >"$READY"; redlock run $KEY -- timeout -s INT 0.3 sleep 60`, "", true},
+		"background": {"bash", `echo >"$READY"; set -m
 			(redlock run $KEY -- sh -c 'sleep 0.3; kill -INT 0'; true) & wait $! || exit`, "", true},
 		"max-hold":  {"bash", `redlock run --ttl 2s --max-hold 3s $KEY -- sh -c "trap '' INT; $JOB"; [ $? = 74 ] || exit`, ctrlC, true},
-		"run-waits": {"bash", `redlock acquire a --ttl 1m; redlock run -v --wait 1m a -- true 2>$READY`, ctrlC, false},
+		"run-waits": {"bash", `redlock acquire a --ttl 1m; redlock run -v --wait 1m a -- true 2>"$READY"`, ctrlC, false},
 		"ask-waits": {"bash", `redlock acquire b --ttl 1m
-			until redlock status b | grep wait >$READY; do sleep 0.05; done & lock=$(redlock acquire b --ttl 1m --wait 1m)`, ctrlC, false},
+			until redlock status b | grep wait >"$READY"; do sleep 0.05; done & lock=$(redlock acquire b --ttl 1m --wait 1m)`, ctrlC, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "running" {
@@ -66,9 +66,9 @@ func goesOnAfterKey(t *testing.T, nodes, shell, line, key string) bool {
 	ready, wentOn := filepath.Join(dir, "ready"), filepath.Join(dir, "next")
 	require.NoError(t, os.Symlink(roletest.Program(), filepath.Join(dir, "redlock")))
 	keyboard, terminal := roletest.NewTerminal(t)
-	script := exec.CommandContext(t.Context(), shell, "-c", "ulimit -c 0; "+line+"; echo >"+wentOn)
-	script.Env = append(redlockCommand(nodes, "redlock").Env, "PATH="+dir+":"+os.Getenv("PATH"), "READY="+ready,
-		`JOB=trap 'echo >$READY' WINCH; kill -WINCH $PPID; while :; do sleep 0.05 & wait; done`)
+	script := exec.CommandContext(t.Context(), shell, "-c", "ulimit -c 0; "+line+`; echo >"$NEXT"`)
+	script.Env = append(redlockCommand(nodes, "redlock").Env, "PATH="+dir+":"+os.Getenv("PATH"), "READY="+ready, "NEXT="+wentOn,
+		`JOB=trap 'echo >"$READY"' WINCH; kill -WINCH $PPID; while :; do sleep 0.05 & wait; done`)
 	script.Stdin, script.Stdout, script.Stderr = terminal, terminal, terminal
 	script.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	require.NoError(t, script.Start())

@@ -39,7 +39,7 @@ func scheduled(t *testing.T, nodes []string, key, job string, gap time.Duration,
 	log := filepath.Join(t.TempDir(), "log")
 	var running sync.WaitGroup
 	for i, list := range nodes {
-		args := append(append([]string{"run", "--exit-held", "0"}, flags...), key, "--", "sh", "-c", "echo ran >>"+log+"; "+job)
+		args := append(append([]string{"run", "--exit-held", "0"}, flags...), key, "--", "sh", "-c", `echo ran >>"$0"; `+job, log)
 		var errText bytes.Buffer
 		c := redlockCommand(list, "", args...)
 		c.Stderr = &errText
@@ -82,7 +82,7 @@ func TestRealServersEachTickOfAScheduleRunsOnce(t *testing.T) {
 			nodes := machines(t, 5, servers)
 			mark := filepath.Join(t.TempDir(), "mark")
 			tick := func() int {
-				return scheduled(t, nodes, "report", "touch "+mark, stagger, "--ttl", "4s", "--min-hold", hold.String())
+				return scheduled(t, nodes, "report", "touch '"+mark+"'", stagger, "--ttl", "4s", "--min-hold", hold.String())
 			}
 			require.Equal(t, 1, tick(), "on new nodes")
 			for i, s := range servers {

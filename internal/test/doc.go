@@ -15,16 +15,17 @@
 //	dns, tempfile   a name server in memory; files that end with a test
 //	borrow          strings whose bytes are reused
 //	seeded, long    seeds for virtual time; the switch for long tests
+//	cleanenv        keeps the user's variables and locale from tests and servers
 //
 // # Environment
 //
 // Tests in virtual time get a new seed in each run, and a failure prints the command that repeats it. These variables
-// change what the tests do:
+// change what the tests do. A new one must also be listed in package cleanenv, which removes all others:
 //
 //	REDLOCK_LONG_TESTS=1       adds the long tests and gives the others their full size, as in CI
 //	REDLOCK_SEED=n             the seed for those tests
 //	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or on Linux TLS or a C compiler
-//	REDIS_SERVER=PATH:PATH     the server binaries to use; several mix versions
+//	REDIS_SERVER=PATH:PATH     the server binaries to use, even unsupported ones; several mix versions
 //	SOAK_FOR=10m               the length of the soak test, and of other tests that keep real servers busy
 //	LIMITS=1                   adds the tests that need a quiet machine and minutes (.ci/run limits)
 //	SIM_FROM=n, SIM_SEEDS=n    the simulator's first seed, and how many it runs

@@ -43,7 +43,7 @@ func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 	port := redistest.PortForTest(t)
 	addr := net.JoinHostPort("127.0.0.1", port)
 	config := filepath.Join(t.TempDir(), "sentinel.conf")
-	text := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %s\nsentinel monitor main 127.0.0.1 1 1\n", port, filepath.Dir(config))
+	text := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %q\nsentinel monitor main 127.0.0.1 1 1\n", port, filepath.Dir(config))
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 	binary, err := redistest.Binary()
 	if err != nil {

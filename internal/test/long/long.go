@@ -5,6 +5,8 @@ package long
 import (
 	"os"
 	"testing"
+
+	_ "github.com/redlock-go/redlock/internal/test/cleanenv" // for the tests that import this package
 )
 
 // Enabled reports whether the long tests are wanted.

@@ -62,15 +62,7 @@ func pwsh(t *testing.T) string {
 	return path
 }
 
-// environment leaves out the developer's settings, which could lead to their nodes.
-func environment(more ...string) (variables []string) {
-	for _, variable := range os.Environ() {
-		if !strings.HasPrefix(variable, "REDLOCK_") {
-			variables = append(variables, variable)
-		}
-	}
-	return append(variables, more...)
-}
+func environment(more ...string) []string { return append(os.Environ(), more...) }
 
 func absolute(t *testing.T, path string) string {
 	t.Helper()

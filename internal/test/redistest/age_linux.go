@@ -24,17 +24,27 @@ func backdated(environment []string, dir string) []string {
 	if err == nil {
 		err = os.WriteFile(path, library, 0o700)
 	}
-	if err == nil { // a path of wine has a colon, which separates the entries of LD_PRELOAD
+	if err == nil { // a path of wine has a colon, which separates the entries of LD_LIBRARY_PATH
 		path, err = filepath.EvalSymlinks(path)
 	}
 	if err != nil {
 		return environment
 	}
-	others := os.Getenv("LD_PRELOAD")
-	for _, variable := range environment {
-		if value, ok := strings.CutPrefix(variable, "LD_PRELOAD="); ok {
-			others = value
+	return preloading(environment, path)
+}
+
+// preloading returns an environment in which a process loads a further library before its own. The loader splits LD_PRELOAD
+// at spaces, so only LD_LIBRARY_PATH can have the library's folder.
+func preloading(environment []string, library string) []string {
+	prepend := func(name, entry string) string {
+		value := os.Getenv(name)
+		for _, variable := range environment {
+			if given, ok := strings.CutPrefix(variable, name+"="); ok {
+				value = given
+			}
 		}
+		return strings.TrimSuffix(name+"="+entry+":"+value, ":")
 	}
-	return append(slices.Clone(environment), "LD_PRELOAD="+path+":"+others)
+	return append(slices.Clone(environment),
+		prepend("LD_PRELOAD", filepath.Base(library)), prepend("LD_LIBRARY_PATH", filepath.Dir(library)))
 }

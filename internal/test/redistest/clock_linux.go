@@ -93,11 +93,7 @@ func (c *clock) file() string { return filepath.Join(c.dir, "clock") }
 
 // environment lets the loader and the library find each other.
 func (c *clock) environment() []string {
-	preload := c.library()
-	if others := os.Getenv("LD_PRELOAD"); others != "" {
-		preload += ":" + others
-	}
-	return []string{"LD_PRELOAD=" + preload, "REDISTEST_CLOCK=" + c.file()}
+	return preloading([]string{"REDISTEST_CLOCK=" + c.file()}, c.library())
 }
 
 // args turn off a thread of the allocator. It reads the skewed wall clock, and then waits for the

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+
+	"github.com/redlock-go/redlock/internal/test/cleanenv"
 )
 
 // errPortTaken means that a server ended because its port was taken.
@@ -31,7 +33,7 @@ const (
 	toResume  order = "resume"
 )
 
-// startProcess starts the program, with env added to our own environment. One goroutine starts it,
+// startProcess starts the program, in a clean environment with these further variables. One goroutine starts it,
 // waits for its end, and keeps its thread. On Linux the child gets a signal when the thread that
 // started it ends, and Go ends threads at any time.
 func startProcess(binary string, args, environment []string) (*process, error) {
@@ -39,7 +41,7 @@ func startProcess(binary string, args, environment []string) (*process, error) {
 	cmd := exec.Command(binary, args...)
 	cmd.Stdout = p.output
 	cmd.Stderr = p.output
-	cmd.Env = append(os.Environ(), environment...)
+	cmd.Env = append(cleanenv.Environ(), environment...)
 	cmd.SysProcAttr = processAttributes()
 	started := make(chan error)
 	go func() {

@@ -1,0 +1,3 @@
+package faults
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package load
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

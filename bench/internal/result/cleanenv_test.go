@@ -1,0 +1,3 @@
+package result_test
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

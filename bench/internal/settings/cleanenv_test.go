@@ -1,0 +1,3 @@
+package settings
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

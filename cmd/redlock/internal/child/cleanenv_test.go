@@ -1,0 +1,3 @@
+package child
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,5 @@
+//go:build windows
+
+package main
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package clock
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

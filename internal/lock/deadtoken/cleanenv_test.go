@@ -1,0 +1,3 @@
+package deadtoken
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

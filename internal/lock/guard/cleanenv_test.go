@@ -1,0 +1,3 @@
+package guard
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package nodeset_test
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package pacer
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package round
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package waiting
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package luascript
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package resp
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,0 +1,3 @@
+package cluster
+
+import _ "github.com/redlock-go/redlock/internal/test/cleanenv"
