@@ -165,6 +165,9 @@ the command and its processes. If the keeper is killed, redlock does the same an
 If both are killed at once, processes can run on without the lock; docs/limits.md has the other
 cases.
 
+If the command dies of a signal other than INT, QUIT and PIPE, or exits with 129, 137 or 143, it
+counts as killed. Its processes then get TERM and --grace, even its daemons, and redlock says so.
+
 When the command ends by itself, its background processes run on without the lock, unless you give
 --single-child. On Windows they always end with it, and the command survives a killed keeper.
 Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`

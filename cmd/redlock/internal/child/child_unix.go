@@ -3,18 +3,10 @@
 package child
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
 	"os"
-	"os/exec"
-	"os/signal"
-	"runtime"
 	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Child is a running command in its own process group, together with the processes it starts. A
@@ -37,6 +29,8 @@ type Child struct {
 	control  chan os.Signal // the signals of job control, sent to us
 	over     chan struct{}
 
+	wasKilled, hadOthers bool // see StoppedOthers; only watch writes them
+
 	mu        sync.Mutex // no signal is sent during a wait: after it, the group may be another one's
 	gone      bool       // pgid is nobody's, or no longer ours
 	free      bool       // the command has ended by itself: its background processes run on
@@ -49,130 +43,7 @@ type Child struct {
 	exit      int
 }
 
-// Start starts a command. If we are in the foreground of a terminal, the command takes our place
-// until it has ended. After an error nothing is left running; NotStartedStatus gives its exit
-// status. From the first call on, SIGTTIN and SIGTTOU do not stop this process, so it is meant for one
-// call.
-func Start(config Config) (*Child, error) {
-	c := &Child{
-		mark:    config.Mark,
-		grace:   config.Grace,
-		single:  config.SingleChild,
-		mayGoOn: config.MayGoOn,
-		changes: make(chan os.Signal, 1),
-		control: make(chan os.Signal, 8),
-		over:    make(chan struct{}),
-	}
-	if c.mayGoOn == nil {
-		c.mayGoOn = func() bool { return true }
-	}
-	if config.Keeper != nil {
-		var err error
-		if c.keeper, err = startKeeper(config.Keeper, c.lostKeeper); err != nil {
-			return nil, err
-		}
-		c.keeper.tell("mark %s", config.Mark)
-		c.keeper.tell("adopter %d", adopter)
-		if config.GoOn != 0 {
-			c.keeper.goOn(config.GoOn)
-		}
-	}
-	started := make(chan error)
-	go c.run(config.command(), started)
-	if err := <-started; err != nil {
-		<-c.over
-		return nil, err
-	}
-	return c, nil
-}
-
-// run starts the command and sees it through. It keeps its thread all the time: the death signal,
-// where there is one, comes when the starting thread ends, and Go ends threads as it likes.
-func (c *Child) run(cmd *exec.Cmd, started chan<- error) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	defer close(c.over)
-	defer c.keeper.dismiss()
-	c.terminal = openTerminal()
-	defer c.terminal.close()
-	signal.Notify(c.changes, syscall.SIGCHLD)
-	defer signal.Stop(c.changes)
-
-	c.inherits = c.terminal.fd >= 0 && ignoresJobControl(os.Getpid())
-	err := c.start(cmd)
-
-	// Only now: a child inherits ignored signals, and Go does not undo it for these. From here on
-	// we must not stop when we touch the terminal, or when a neighbour in our process group reads
-	// from it: nobody would renew.
-	signal.Ignore(syscall.SIGTTIN, syscall.SIGTTOU)
-	if err == nil && c.terminal.fd >= 0 {
-		signal.Ignore(syscall.SIGTSTP) // or a Ctrl-Z could stop the witness before its exec, for which we wait
-		c.witness = startWitness(c.pgid)
-	}
-	if err == nil {
-		signal.Notify(c.control, c.terminal.controlSignals()...)
-	}
-	defer c.terminal.takeBack(c.pgid)
-	if started <- err; err != nil {
-		return
-	}
-	defer signal.Stop(c.control)
-	c.watch()
-}
-
-func (c *Child) start(cmd *exec.Cmd) error {
-	if errors.Is(cmd.Err, exec.ErrDot) { // shells look in the current directory, if PATH names it
-		cmd.Err = nil
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	dieWithUs(cmd.SysProcAttr)
-	if c.terminal.isOurs() && isForeground(cmd) {
-		// The child takes the terminal by itself before it runs: so it never finds itself in the
-		// background.
-		c.terminal.lent = true
-		cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = true, c.terminal.fd
-	}
-	err := c.keeper.start(cmd)
-	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) { // a script without "#!" is run by sh, as shells do
-		cmd = through(cmd, "/bin/sh", append([]string{"/bin/sh", "--", cmd.Path}, cmd.Args[1:]...))
-		err = c.keeper.start(cmd)
-	}
-	if err != nil {
-		return err
-	}
-	c.tree.follow(cmd.Process.Pid, adopter)
-	c.mu.Lock()
-	c.pgid = cmd.Process.Pid
-	unkept := c.unkept
-	c.mu.Unlock()
-	if unkept {
-		_ = c.Kill()
-	}
-	_ = cmd.Process.Release() // we wait by ourselves, to see it stop as well
-	return nil
-}
-
-// isText reports whether a file can be a script: it has no byte 0 at its beginning.
-func isText(path string) bool {
-	file, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	begin := make([]byte, 256)
-	n, _ := file.Read(begin)
-	return bytes.IndexByte(begin[:n], 0) < 0
-}
-
-// through returns another program with the environment, files and attributes of cmd.
-func through(cmd *exec.Cmd, path string, argv []string) *exec.Cmd {
-	return &exec.Cmd{
-		Path: path, Args: argv, Env: cmd.Env,
-		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, SysProcAttr: cmd.SysProcAttr,
-	}
-}
-
-// watch returns when the command has ended. If somebody wanted that, it also waits for all
+// watch returns when the command has ended. Unless it has ended by itself, watch also waits for all
 // processes of the command.
 func (c *Child) watch() {
 	for {
@@ -203,6 +74,7 @@ func (c *Child) watch() {
 					c.key = key
 				}
 				if !c.hasEndedByItself() {
+					c.hadOthers = c.wasKilled && c.hasOthers()
 					c.awaitRest()
 				}
 				return
@@ -240,131 +112,27 @@ func (c *Child) look() syscall.WaitStatus {
 		return status
 	}
 	c.exited = true
-	c.free = !c.ending && !c.single // any signal may have ended the command, and the others did not get it
+	othersMayStay := !c.ending && !c.single
+	c.wasKilled = othersMayStay && showsKill(status)
+	c.free = othersMayStay && !c.wasKilled
 	c.gone = c.free
 	return status
 }
 
-const (
-	lookForGroup = 10 * time.Millisecond // how often
-	lastLooks    = 20                    // after a kill: dead processes without a waiting parent stay for ever
-)
+// showsKill reports whether a signal has ended the command, which may then have been waiting for a step that works on. A shell
+// around the command turns HUP, KILL and TERM into a status. The keys of a terminal and a closed pipe are normal ends.
+func showsKill(status syscall.WaitStatus) bool {
+	if s := status.Signal(); status.Signaled() {
+		return s != syscall.SIGINT && s != syscall.SIGQUIT && s != syscall.SIGPIPE
+	}
+	s := syscall.Signal(status.ExitStatus() - 128)
+	return s == syscall.SIGHUP || s == syscall.SIGKILL || s == syscall.SIGTERM
+}
 
 func (c *Child) hasEndedByItself() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.free
-}
-
-// awaitRest waits for the other processes of the command, and kills them after the grace. The
-// group's id cannot pass to another group meanwhile, unless somebody uses up all process numbers
-// between two looks.
-func (c *Child) awaitRest() {
-	c.mu.Lock()
-	allAsked := c.allAsked
-	c.mu.Unlock()
-	if !allAsked {
-		_ = c.Terminate() // the kill follows
-	}
-	if c.grace != 0 {
-		defer time.AfterFunc(c.grace, func() { _ = c.Kill() }).Stop()
-	}
-	tick := time.NewTicker(lookForGroup)
-	defer tick.Stop()
-	rest := straysOf{mark: c.mark, group: c.pgid, tree: &c.tree}
-	for looks := lastLooks; looks > 0; {
-		gone, killed := c.lookForGroup()
-		if gone { // only now, because the group has had its signal
-			c.tree.askOrphans(c.mark)
-		}
-		if gone && rest.areGone(leftTo(killed)) {
-			return
-		}
-		if killed {
-			looks--
-		}
-		<-tick.C
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.gone = true
-}
-
-// leftTo returns the signal for processes outside the group: 0 only looks whether they are there.
-func leftTo(killed bool) syscall.Signal {
-	if killed {
-		return syscall.SIGKILL
-	}
-	return 0
-}
-
-func (c *Child) lookForGroup() (gone, killed bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.gone {
-		// As the first process of a container we are the one to wait for orphans.
-		for pid := 1; pid > 0; pid, _ = syscall.Wait4(-c.pgid, nil, syscall.WNOHANG, nil) {
-		}
-		c.gone = isGone(c.pgid)
-	}
-	return c.gone, c.killed
-}
-
-// isGone reports whether a process group has only zombies, if any process. macOS answers a signal to those with EPERM.
-func isGone(pgid int) bool { return syscall.Kill(-pgid, 0) == syscall.ESRCH || isDead(pgid) }
-
-// Terminate asks all processes of the command to end (SIGTERM). It wakes stopped
-// processes for that, and does not wait. From now on Done waits for all of them.
-func (c *Child) Terminate() error {
-	return c.end(syscall.SIGTERM)
-}
-
-// Kill ends all processes of the command (SIGKILL). It does not wait: Done follows, a
-// moment later at the latest once the command itself has ended. May be called again.
-func (c *Child) Kill() error {
-	return c.end(syscall.SIGKILL)
-}
-
-// noteDescendants must precede a signal that may end parents, unless we adopt their children.
-func (c *Child) noteDescendants() {
-	if adopter == 0 {
-		c.tree.note()
-	}
-}
-
-func (c *Child) end(s syscall.Signal) error {
-	c.noteDescendants()
-	c.mu.Lock()
-	if c.free {
-		c.mu.Unlock()
-		return nil
-	}
-	c.allAsked = true
-	c.ending, c.killed = true, c.killed || s == syscall.SIGKILL
-	err := c.signal(s)
-	if err == nil && s == syscall.SIGTERM && !c.suspended {
-		err = c.signal(syscall.SIGCONT)
-	}
-	pgid := c.pgid
-	c.mu.Unlock()
-	if pgid != 0 {
-		strays(c.mark, pgid, s)
-	}
-	if s == syscall.SIGKILL {
-		c.tree.signal(s)
-	}
-	return err
-}
-
-// signal is to be called with mu held. That nobody is there to get it is no error: look will tell.
-func (c *Child) signal(s syscall.Signal) error {
-	if c.gone || c.pgid == 0 {
-		return nil
-	}
-	if err := syscall.Kill(-c.pgid, s); err != nil && !isGone(c.pgid) {
-		return fmt.Errorf("send %s to process group %d: %w", unix.SignalName(s), c.pgid, err)
-	}
-	return nil
 }
 
 // GoOn allows the command to run for d from now. If the next call does not come in time, because we
@@ -387,14 +155,19 @@ func (c *Child) Unkept() bool {
 }
 
 // Done is closed when the command has ended and was waited for, and the terminal is ours again.
-// Background processes of the command run on, unless somebody wanted the command to end, or
+// Background processes of the command run on, unless the command was killed or asked to end, or
 // [Config.SingleChild] is set: then Done waits for them too.
 func (c *Child) Done() <-chan struct{} { return c.over }
 
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
 // Call it after Done.
-func (c *Child) LeftOthers() bool {
-	return c.hasEndedByItself() && (!isGone(c.pgid) || strays(c.mark, c.pgid, 0)+c.tree.signal(0) > 0)
+func (c *Child) LeftOthers() bool { return c.hasEndedByItself() && c.hasOthers() }
+
+// StoppedOthers reports whether processes were stopped only because the command was killed. Call it after Done.
+func (c *Child) StoppedOthers() bool { return c.hadOthers }
+
+func (c *Child) hasOthers() bool {
+	return !isGone(c.pgid) || strays(c.mark, c.pgid, 0)+c.tree.signal(0) > 0
 }
 
 // Status is the command's exit status, or 128+n if signal n ended it. Call it after Done.

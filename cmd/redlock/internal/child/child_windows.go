@@ -196,6 +196,9 @@ func (c *Child) Unkept() bool { return false }
 // LeftOthers is false: the job object ends them.
 func (c *Child) LeftOthers() bool { return false }
 
+// StoppedOthers is always false, because the other processes end however the command does.
+func (c *Child) StoppedOthers() bool { return false }
+
 // Done is closed when the command has ended. Its background processes are being ended then.
 func (c *Child) Done() <-chan struct{} { return c.over }
 

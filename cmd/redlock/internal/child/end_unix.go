@@ -1,0 +1,127 @@
+//go:build unix
+
+package child
+
+import (
+	"fmt"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	lookForGroup = 10 * time.Millisecond // how often
+	lastLooks    = 20                    // after a kill: dead processes without a waiting parent stay for ever
+)
+
+// awaitRest waits for the other processes of the command, and kills them after the grace. The
+// group's id cannot pass to another group meanwhile, unless somebody uses up all process numbers
+// between two looks.
+func (c *Child) awaitRest() {
+	c.mu.Lock()
+	allAsked := c.allAsked
+	c.mu.Unlock()
+	if !allAsked {
+		_ = c.Terminate() // the kill follows
+	}
+	if c.grace != 0 {
+		defer time.AfterFunc(c.grace, func() { _ = c.Kill() }).Stop()
+	}
+	tick := time.NewTicker(lookForGroup)
+	defer tick.Stop()
+	rest := straysOf{mark: c.mark, group: c.pgid, tree: &c.tree}
+	for looks := lastLooks; looks > 0; {
+		gone, killed := c.lookForGroup()
+		if gone { // only now, because the group has had its signal
+			c.tree.askOrphans(c.mark)
+		}
+		if gone && rest.areGone(leftTo(killed)) {
+			return
+		}
+		if killed {
+			looks--
+		}
+		<-tick.C
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.gone = true
+}
+
+// leftTo returns the signal for processes outside the group: 0 only looks whether they are there.
+func leftTo(killed bool) syscall.Signal {
+	if killed {
+		return syscall.SIGKILL
+	}
+	return 0
+}
+
+func (c *Child) lookForGroup() (gone, killed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.gone {
+		// As the first process of a container we are the one to wait for orphans.
+		for pid := 1; pid > 0; pid, _ = syscall.Wait4(-c.pgid, nil, syscall.WNOHANG, nil) {
+		}
+		c.gone = isGone(c.pgid)
+	}
+	return c.gone, c.killed
+}
+
+// isGone reports whether a process group has only zombies, if any process. macOS answers a signal to those with EPERM.
+func isGone(pgid int) bool { return syscall.Kill(-pgid, 0) == syscall.ESRCH || isDead(pgid) }
+
+// Terminate asks all processes of the command to end (SIGTERM). It wakes stopped
+// processes for that, and does not wait. From now on Done waits for all of them.
+func (c *Child) Terminate() error {
+	return c.end(syscall.SIGTERM)
+}
+
+// Kill ends all processes of the command (SIGKILL). It does not wait: Done follows, a
+// moment later at the latest once the command itself has ended. May be called again.
+func (c *Child) Kill() error {
+	return c.end(syscall.SIGKILL)
+}
+
+// noteDescendants must precede a signal that may end parents, unless we adopt their children.
+func (c *Child) noteDescendants() {
+	if adopter == 0 {
+		c.tree.note()
+	}
+}
+
+func (c *Child) end(s syscall.Signal) error {
+	c.noteDescendants()
+	c.mu.Lock()
+	if c.free {
+		c.mu.Unlock()
+		return nil
+	}
+	c.allAsked = true
+	c.ending, c.killed = true, c.killed || s == syscall.SIGKILL
+	err := c.signal(s)
+	if err == nil && s == syscall.SIGTERM && !c.suspended {
+		err = c.signal(syscall.SIGCONT)
+	}
+	pgid := c.pgid
+	c.mu.Unlock()
+	if pgid != 0 {
+		strays(c.mark, pgid, s)
+	}
+	if s == syscall.SIGKILL {
+		c.tree.signal(s)
+	}
+	return err
+}
+
+// signal is to be called with mu held. That nobody is there to get it is no error: look will tell.
+func (c *Child) signal(s syscall.Signal) error {
+	if c.gone || c.pgid == 0 {
+		return nil
+	}
+	if err := syscall.Kill(-c.pgid, s); err != nil && !isGone(c.pgid) {
+		return fmt.Errorf("send %s to process group %d: %w", unix.SignalName(s), c.pgid, err)
+	}
+	return nil
+}
