@@ -46,7 +46,7 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 		return nil, err
 	}
 	if q.minHold > 0 {
-		q.began = &jobStart{at: l.nodes.Now(), waited: l.nodes.Pulse.Waited()}
+		q.began = &jobStart{at: l.nodes.Now(), delayed: l.nodes.Pulse.TotalDelay()}
 	}
 	if q.scheduled || q.job != nil {
 		return l.tryScheduled(ctx, q)

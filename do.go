@@ -49,7 +49,7 @@ func (l *Locker) Do(
 
 // TryDo runs fn like Do if key is free, and skips it otherwise. It acquires like TryAcquire, so it
 // does not wait for a holder, and refuses Wait and WaitForever. For a job that several instances
-// start by the clock, add [Scheduled].
+// start at a time of day, add [Scheduled].
 //
 // It returns ErrHeld if it skipped fn, and otherwise the results of Do, with one difference: an
 // error of fn never matches ErrNotAcquired, ErrHeld or ErrNoQuorum. So a caller that ignores

@@ -12,7 +12,7 @@ import (
 )
 
 // Scheduled makes TryDo or TryAcquire run a job on one of the instances that start it at about the same time.
-// That needs starts by the clock. Tickers and "@every" start at different times on each instance, so use Lead for those.
+// That needs starts at a time of day. Tickers and "@every" start at different times on each instance, so use Lead for those.
 //
 // minHold is as for [MinHold], and keeps an instance that starts late from repeating the job. Make it a third
 // longer than the difference between the instances' start times, and shorter than the interval between runs.
@@ -119,18 +119,18 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 	return k, err
 }
 
-// jobStart has the readings of the clock and of the pulse's Waited at the start of a call.
+// jobStart has the readings of the clock and of the pulse's TotalDelay at the start of a call.
 type jobStart struct {
-	at     clock.Instant
-	waited time.Duration
+	at      clock.Instant
+	delayed time.Duration
 }
 
 // refuseLateStart fails a won round if the job may have run on another instance whose hold is over by now. Like a retry,
 // a first attempt gets a quarter of the hold. It may take longer only while it waits for the nodes, as it then does on
 // every instance, but not because this process is busy.
 func (l *Locker) refuseLateStart(q *request, grants lease.Grants) *lease.Failure {
-	took, waited := l.nodes.Now().Since(q.began.at), l.nodes.Pulse.Waited()-q.began.waited
-	if took <= q.minHold/4 || waited <= l.nodes.Pulse.Allow(l.nodes.Timeout()) {
+	took, delayed := l.nodes.Now().Since(q.began.at), l.nodes.Pulse.TotalDelay()-q.began.delayed
+	if took <= q.minHold/4 || delayed <= l.nodes.Pulse.Allow(l.nodes.Timeout()) {
 		return nil
 	}
 	return grants.Overrule(fmt.Errorf("granted after %v in a busy process, so a hold of %v may have ended meanwhile",

@@ -277,16 +277,16 @@ func (c *checkup) tryKey() error {
 func (c *checkup) tryBeside(key string) (hear func() error) {
 	fence, waiters := c.put("get", wire.FenceName(key)), c.put("zcard", wire.ListName(key))
 	waking := c.put(wire.WakingProbeArgs(key)...)
-	promise := wire.ReservationName(key, 0)
-	getPromise := c.put("get", promise)
-	setPromise := c.put("set", promise, "", "xx", "px", wire.ReservationTTL.Milliseconds()) // XX: the key does not exist
+	reservation := wire.ReservationName(key, 0)
+	getReservation := c.put("get", reservation)
+	setReservation := c.put("set", reservation, "", "xx", "px", wire.ReservationTTL.Milliseconds()) // XX: the key does not exist
 	return func() error {
-		f, w, probe, get, set := fence(), waiters(), waking(), getPromise(), setPromise()
+		f, w, probe, get, set := fence(), waiters(), waking(), getReservation(), setReservation()
 		if lost := cmp.Or(f.lost(), w.lost(), probe.lost(), get.lost(), set.lost()); lost != nil {
 			return lost
 		}
 		c.fence, c.waiters = f.Err, w.Err
-		c.getPromise, c.setPromise = get.Err, set.Err
+		c.getReservation, c.setReservation = get.Err, set.Err
 		refusal, _ := probe.Reply.(string)
 		c.waking = wire.ReadWakingProbe(refusal)
 		return nil

@@ -34,14 +34,14 @@ type facts struct {
 	seen             Suspicions
 	sentinels        []transport.SentinelTrial // one for each Sentinel in its URL
 
-	publish, waking        error // the error that the node answered; nil if there was none
-	info, subscribe        error // the same for INFO and SUBSCRIBE
-	fence, waiters         error // the same for reading the fence and the waiting list of the probe key
-	getPromise, setPromise error // the same for the key under which it would be promised to a waiter
-	time                   error // the same for TIME
-	set, renewal, release  error // of the probe key
-	reader, turns          error // of a reader's commands, and of those that tell it of a waiting writer
-	expiry                 expiry
+	publish, waking                error // the error that the node answered; nil if there was none
+	info, subscribe                error // the same for INFO and SUBSCRIBE
+	fence, waiters                 error // the same for reading the fence and the waiting list of the probe key
+	getReservation, setReservation error // the same for the key that would reserve it for a waiter
+	time                           error // the same for TIME
+	set, renewal, release          error // of the probe key
+	reader, turns                  error // of a reader's commands, and of those that tell it of a waiting writer
+	expiry                         expiry
 }
 
 // run tells servers and their runs apart. It is "" if the node tells no run_id.

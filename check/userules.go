@@ -94,17 +94,17 @@ func (s *survey) noPermissionBeside(f *facts) remark {
 		return warning("the node's user may not use {key}%s, the waiting lists: "+
 			"waiting callers are not woken and retry; allow keys like %s", wire.ListSuffix, pattern)
 	case denialIn(f.set) == allowed:
-		lacks := slices.DeleteFunc([]string{s.noPromises(f), f.noArrivalTimes()}, func(text string) bool { return text == "" })
+		lacks := slices.DeleteFunc([]string{s.noReservations(f), f.noArrivalTimes()}, func(text string) bool { return text == "" })
 		return warning("%s", strings.Join(lacks, "; also, "))
 	}
 	return remark{}
 }
 
-// noPromises describes a missing right to the key under which a gate keeps a plain lock for the next waiter. It
+// noReservations describes a missing right to the key under which a gate keeps a plain lock for the next waiter. It
 // returns "" if none is missing.
-func (s *survey) noPromises(f *facts) string {
+func (s *survey) noReservations(f *facts) string {
 	var verb string
-	switch read, write := denialIn(f.getPromise) == keyDenied, denialIn(f.setPromise) == keyDenied; {
+	switch read, write := denialIn(f.getReservation) == keyDenied, denialIn(f.setReservation) == keyDenied; {
 	case read && write:
 		verb = "use"
 	case read:

@@ -3,8 +3,8 @@
 //
 // # Locker
 //
-// A [Locker] suits jobs that start by the clock, and thus at about the same moment on all instances:
-// CronJob, DailyJob, WeeklyJob and MonthlyJob, in one time zone. The first instance runs the job, and
+// A [Locker] suits jobs that start at a time of day, and thus at about the same moment on all instances:
+// CronJob, DailyJob, WeeklyJob and MonthlyJob, in one time zone, best UTC. The first instance runs the job, and
 // the others skip it until minHold has passed:
 //
 //	const ttl = 20 * time.Second

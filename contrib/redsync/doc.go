@@ -29,7 +29,8 @@
 //   - WithSetNXOnExtend: it has no effect. Extend fails if a majority lacks the key, because somebody else may
 //     have had the lock.
 //   - Majority: with several pools, a call returns once a majority has decided, so its error may name fewer
-//     nodes. It waits for a quarter of the expiry at most. WithFailFast and WithShufflePools have no effect.
+//     nodes. It waits for a quarter of the expiry at most, unless the process is busy. WithFailFast and
+//     WithShufflePools have no effect.
 //   - Outages: a command is not repeated after a timeout. Calls to a node that is down fail at once, for up to
 //     a second after it is back. It then gets the Unlock that it has missed, unless the value is your own.
 //   - Restarts: holders restore their keys on a node that has restarted or failed over, which processes with

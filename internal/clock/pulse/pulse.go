@@ -1,20 +1,20 @@
-// Package pulse has the clock for time limits on servers. It stands still while this process is stopped, and while
-// goroutines wait for a processor.
+// Package pulse measures the time for limits on servers. It leaves out the time for which this process is stopped, and
+// scheduling delays, in which goroutines wait for a processor.
 //
-// # The pulse decides who is to blame, and the clock decides what is safe
+// # The pulse decides who is to blame, and real time decides what is safe
 //
 // Go runs a timer's goroutine next, but puts a goroutine that the network wakes behind all others. So in a busy process,
 // a timeout would fire while the reply waits to be read. A beat therefore queues up like that reader, and the pulse gains
-// only one [Period] for each such wait. A node timeout of 200 ms then lasts for 20 waits.
+// only one [Period] for each scheduling delay. A node timeout of 200 ms then lasts for 20 of them.
 //
-// Rivals, holds, the restart guard and the servers do not slow down. So a limit that any of them relies on must run by the
-// clock, and may allow only for the waits that a prompt reply needs ([Pulse.Allow], [Pulse.Yield], [Timer.OverByClock]).
+// Rivals, holds, the restart guard and the servers do not slow down. So a limit that any of them relies on must run in real
+// time, and may allow only for the delays that a prompt reply needs ([Pulse.Allow], [Pulse.Yield], [Timer.OverInRealTime]).
 // Where keeping a lock conflicts with hearing of its loss in time, the lock ends. model/README.md lists these limits.
 //
 // # Promises
 //
-//   - A [Pulse] leaves out the time that the process loses while it beats, apart from one [Period]. It sees waits for a
-//     processor only while it is held.
+//   - A [Pulse] leaves out the time that the process loses while it beats, apart from one [Period]. It sees scheduling
+//     delays only while it is held.
 //   - A Pulse beats while it is held, and for a moment after a touch. Otherwise it costs nothing, and runs like its
 //     clock. So whoever waits for a time limit must hold it.
 //   - The methods of a Pulse never wait for a beat, and are safe for concurrent use.
@@ -46,7 +46,7 @@ const (
 // stopped, throttled or starved, a process must not blame a server for the silence. The pulse beats
 // while a time limit runs. A late beat shows how much time was lost.
 //
-// The outside world goes on while the process stands still, so ages and pauses are measured by the clock instead.
+// The outside world goes on while the process stands still, so ages and pauses are measured in real time instead.
 type Pulse struct {
 	// Yield puts the caller behind the goroutines that wait for a processor, such as the readers of replies that have
 	// arrived. It may be replaced before the Pulse is used.
@@ -59,7 +59,7 @@ type Pulse struct {
 	until atomic.Int64 // the pulse keeps beating until Now reaches this time, which Touch sets
 	holds atomic.Int32 // calls of Hold that LetGo has not ended yet; the pulse also beats while this is positive
 
-	waits atomic.Pointer[waits] // how long the beats have waited for a processor; only a beat writes it
+	delays atomic.Pointer[delays] // only a beat writes it
 
 	mu        sync.Mutex // guards the following, and changes of state
 	timer     *time.Timer
@@ -79,7 +79,7 @@ type beat struct {
 func New(now func() clock.Instant) *Pulse {
 	p := &Pulse{Yield: runtime.Gosched, clock: now, base: now()}
 	p.state.Store(&beat{})
-	p.waits.Store(&waits{})
+	p.delays.Store(&delays{})
 	return p
 }
 
@@ -251,10 +251,10 @@ func (t *Timer) Over() bool {
 	return left <= 0
 }
 
-// OverByClock is like Over, but a busy process gets only the time that [Pulse.Allow] gives it.
-func (t *Timer) OverByClock() bool {
+// OverInRealTime is like Over, but a busy process gets only the time that [Pulse.Allow] gives it.
+func (t *Timer) OverInRealTime() bool {
 	p := t.pulse
-	return t.Over() || p.Wait() > 0 && p.clock().Since(t.begin.Clock) >= p.Allow(t.end-t.begin.Pulse)
+	return t.Over() || p.Delay() > 0 && p.clock().Since(t.begin.Clock) >= p.Allow(t.end-t.begin.Pulse)
 }
 
 // Stop frees the Timer. It must be called exactly once.

@@ -140,15 +140,15 @@ func TestThePulseGainsOnePeriodForEachWaitForAProcessor(t *testing.T) {
 		defer timer.Stop()
 		time.Sleep(time.Second + Period/2)
 		require.InDelta(t, 6*Period, p.Now()-begin, float64(Period))
-		require.Equal(t, long, p.Wait())
+		require.Equal(t, long, p.Delay())
 		require.False(t, timer.Over())
-		require.False(t, timer.OverByClock())
+		require.False(t, timer.OverInRealTime())
 		time.Sleep(2 * long)
-		require.True(t, timer.OverByClock())
+		require.True(t, timer.OverInRealTime())
 
 		wait.Store(0)
 		time.Sleep(long + 10*Period)
-		require.Zero(t, p.Wait(), "the peak is over")
+		require.Zero(t, p.Delay(), "the peak is over")
 	})
 }
 
@@ -160,9 +160,9 @@ func TestAWaitForAProcessorIsBoundedAndForgottenAtRest(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.LetGo()
 		time.Sleep(time.Second)
-		require.Equal(t, maxWait, p.Wait())
-		time.Sleep(maxWait)
-		require.Zero(t, p.Wait())
+		require.Equal(t, maxDelay, p.Delay())
+		time.Sleep(maxDelay)
+		require.Zero(t, p.Delay())
 	})
 }
 

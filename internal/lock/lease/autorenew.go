@@ -53,7 +53,7 @@ func (l *Lease) autoRenew() {
 
 	begin := l.nodes.Pulse.Now()
 	result := l.renew(values, ttl)
-	elapsed := l.nodes.Pulse.Now() - begin // fewer renewals at a time would not shorten the waits of a busy process
+	elapsed := l.nodes.Pulse.Now() - begin // fewer renewals at a time would not shorten the scheduling delays of a busy process
 	l.table.renewals.Done(pacer.Ending{
 		Start: now, Elapsed: elapsed, Timeout: l.nodes.TimeoutFor(ttl),
 		Won: result.Err == nil, Failed: result.Err != nil && l.Err() == nil,

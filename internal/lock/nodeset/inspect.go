@@ -84,7 +84,7 @@ func (s *Set) Inspect(
 
 // InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own
 // token where other clients find the marker of all readers. A holder learns of a loss this way, so once a quorum has
-// answered, the timeout runs by the clock.
+// answered, the timeout runs in real time.
 func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
 	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.Timeout(), nil, true)
 	if err != nil {
@@ -129,7 +129,7 @@ type questions[T any] struct {
 	endsWithShutdown bool
 	read             func(reply wire.Value, err error) T             // parses a reply, on the node's goroutine
 	record           func(command, node int, answer T) (enough bool) // stores an answer, on the caller's goroutine
-	mayHurry         func() bool                                     // whether the timeout runs by the clock now; may be nil
+	mayHurry         func() bool                                     // whether the timeout runs in real time now; may be nil
 }
 
 // ask sends the commands, and returns nil when all answers are recorded, when q.record returns true, or at the timeout.
@@ -165,7 +165,7 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 				return nil
 			}
 		case <-limit.C:
-			if limit.Over() || q.mayHurry != nil && q.mayHurry() && limit.OverByClock() {
+			if limit.Over() || q.mayHurry != nil && q.mayHurry() && limit.OverInRealTime() {
 				return nil
 			}
 		case <-ctx.Done():

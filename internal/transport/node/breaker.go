@@ -49,7 +49,7 @@ func (w *worker) goDown(why error, now pulse.Moment) {
 	}
 }
 
-// wasSteady reports whether the latest connection has lasted for steadyPeriod. It counts by the clock, because a server
+// wasSteady reports whether the latest connection has lasted for steadyPeriod. It counts in real time, because a server
 // closes the idle connection of a frozen process too.
 func (w *worker) wasSteady(now pulse.Moment) bool {
 	return now.Clock.Since(w.upSince.Clock) >= steadyPeriod

@@ -65,11 +65,11 @@ func (d *dialer) slack() time.Duration {
 	if d.open == 0 {
 		return 0
 	}
-	return d.node.Pulse.Wait()
+	return d.node.Pulse.Delay()
 }
 
 // start begins a dial. It wakes the worker when there is a result. isOverdue says that the present connection has been
-// silent for a node timeout by the clock, and for the time that its reply would wait for a processor.
+// silent for a node timeout in real time, and for the time that its reply would wait for a processor.
 func (d *dialer) start(now pulse.Moment, isOverdue bool) {
 	n, r, limit := d.node, dialed{ctx: d.ctx, began: now, losses: d.losses}, address.ConnectLimit
 	if d.open == 0 {

@@ -27,7 +27,7 @@
 //   - A server that has said that it is a replica grants no acquire or renewal.
 //   - A node refuses acquires while an older call has had no answer for a node timeout.
 //   - A server is blamed only for its own silence: timeouts count by a [pulse.Pulse], which stands still
-//     while this process is stopped or busy. Ages and pauses blame no server, and count by the clock.
+//     while this process is stopped or busy. Ages and pauses blame no server, and count in real time.
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
 //     command can set it again. It is sent once more two node timeouts later. A server that refuses
 //     debts gets only a few at a time, however many there are.

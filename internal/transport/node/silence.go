@@ -24,7 +24,7 @@ var errSilent = errors.New("the connection died without a word")
 func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration) {
 	if wait = w.untilBeside(s, now); wait <= 0 {
 		w.besideAt = now.Clock.Add(besidePeriod)
-		w.dialer.start(now, s.open > 0 && now.Clock.Since(s.silentSince.Clock) >= w.Timeout+w.Pulse.Wait())
+		w.dialer.start(now, s.open > 0 && now.Clock.Since(s.silentSince.Clock) >= w.Timeout+w.Pulse.Delay())
 		wait = w.untilBeside(s, now)
 	}
 	return min(wait, w.untilTimeout(s, now))

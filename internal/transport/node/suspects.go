@@ -77,19 +77,19 @@ type group struct {
 
 var cleared = group{width: maxBatch}
 
-// add makes suspects of the keys of a stopped pipeline. If their number exceeds the argument few, they are split into about four
-// groups; otherwise each is sent alone. add reports whether all calls have the same key and Class, leaving nothing to split.
-func (s *suspects) add(calls []request, few int, now clock.Instant) (areAlike bool) {
+// add makes suspects of the keys of a stopped pipeline. From now on each is sent alone, or in one of about four groups if there
+// are more than maxAlone. add reports whether all calls have the same key and Class, so that they cannot be split further.
+func (s *suspects) add(calls []request, maxAlone int, now clock.Instant) (areAlike bool) {
 	classes, width := make(map[keyID]uint8), 1
 	for _, r := range calls {
 		classes[r.keyID()] |= 1 << r.call.Class
 	}
-	if len(classes) > few {
+	if len(classes) > maxAlone {
 		width <<= bits.Len(uint(len(classes)-1) / 4) // about a quarter of the keys; a power of two, so that more groups are equal
 	} else if len(classes) == 1 {
 		width = oneClass
 		areAlike = bits.OnesCount8(classes[calls[0].keyID()]) == 1
-		// The missed release of a lock with several keys is retried key by key, so each key becomes a suspect too.
+		// A lock with several keys has one ID for them all. But its debts are paid key by key, so each key needs its own entry too.
 		if calls[0].call.Key == AnyKey {
 			for _, key := range calls[0].keys() {
 				classes[keyID(maphash.String(keySeed, wire.KeyOf(key)))] |= 1 << Release

@@ -12,7 +12,7 @@ import (
 )
 
 // worker is the state of the goroutine that connects and sends. Its time limits are by the pulse, but ages and
-// pauses by the clock.
+// pauses in real time.
 type worker struct {
 	*Node
 	dialer  dialer
@@ -268,7 +268,7 @@ func (w *worker) onTimer() {
 // yield lets other callers queue up for the connection c, which may be nil. The larger batches give a third more
 // throughput. A busy process does not yield while it connects, because holders must hear of a restart soon.
 func (w *worker) yield(c *conn) {
-	if w.Pulse.Wait() > 0 && (c == nil || w.dialer.open > 0 || c.state().err != nil) {
+	if w.Pulse.Delay() > 0 && (c == nil || w.dialer.open > 0 || c.state().err != nil) {
 		return
 	}
 	w.Chance.Yield(w.Index)

@@ -206,8 +206,8 @@ func (c *Cluster) patience() time.Duration { return min(c.cfg.Timeout/2, c.cfg.M
 // describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
 //
-// That wait runs by the clock if it may keep a restart or a failover from holders: once a primary has shown a new run, and
-// while a primary is known to be down.
+// A busy process normally waits longer. But holders must hear of a restart or a failover soon, so the limit runs in real time
+// once a primary has shown a new run, and while a primary is known to be down.
 func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	patience := c.patience()
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
@@ -240,7 +240,7 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 				defer limit.Stop()
 			}
 		case <-limit.C:
-			if limit.Over() || isUrgent && limit.OverByClock() {
+			if limit.Over() || isUrgent && limit.OverInRealTime() {
 				return
 			}
 		}

@@ -11,7 +11,7 @@
 //     Otherwise a primary could restart empty unseen, and pass its slots on to one that satisfies the first condition.
 //     That danger remains for a primary that is down (docs/limits.md), because awaiting it would stop all other shards.
 //     A check that has only begun proves nothing, and after one has failed, no earlier check covers further votes.
-//     If a pipeline outlasts the node timeout by the clock, its votes count as sent at its end.
+//     If a pipeline outlasts the node timeout in real time, its votes count as sent at its end.
 //
 // Each kind of client meets the first condition in its own way:
 //

@@ -97,6 +97,8 @@ func AdviseOnTLS(err error, speaksTLS bool, kind string) error {
 	switch {
 	case speaksTLS && (IsTimeout(err) || alien):
 		return fmt.Errorf("%w (if the node does not speak TLS, use redis%s://)", err, kind)
+	case IsTimeout(err): // some endpoints stay silent if they get plain text
+		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://)", err, kind)
 	case !speaksTLS && pipeline.WasClosed(err):
 		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://; "+
 			"if it is a proxy such as twemproxy, use the servers behind it)", err, kind)

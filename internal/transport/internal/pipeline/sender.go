@@ -12,9 +12,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// maxWaits is how often a pipeline may have to wait for a processor: for a look-up, a dial, TLS, the login and its
+// maxDelays is how many scheduling delays a pipeline may meet: for a look-up, a dial, TLS, the login and its
 // replies, and for all of these again after a redirection.
-const maxWaits = 16
+const maxDelays = 16
 
 // TimeFor returns how long a pipeline of so many commands may take on a slow machine. A client shows no reply before
 // the last. The result is at most half of the time that holders have to restore their keys.
@@ -61,7 +61,7 @@ func (s *Sender) SendAndShow(ctx context.Context, commands [][]any) (replies []w
 }
 
 func (s *Sender) send(ctx context.Context, client Client, commands [][]any, observe Observer) ([]wire.Value, error) {
-	ctx, cancel := context.WithTimeout(ctx, max(s.Timeout, TimeFor(len(commands)))+maxWaits*s.Pulse.Wait())
+	ctx, cancel := context.WithTimeout(ctx, max(s.Timeout, TimeFor(len(commands)))+maxDelays*s.Pulse.Delay())
 	defer cancel()
 	s.busy.Add(1)
 	replies, unsent, err := Run(ctx, client, commands, observe)
