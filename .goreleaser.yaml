@@ -1,4 +1,4 @@
-# For GoReleaser 2.11.2. docs/releasing.md has the steps.
+# For GoReleaser 2.11.2. .github/RELEASING.md has the steps.
 version: 2
 project_name: redlock
 env:
