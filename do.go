@@ -170,11 +170,7 @@ func (l *Locker) Lead(
 		if again, err := lock.serveTerm(ctx, ttl, given.maxHold, fn); !again {
 			return err
 		}
-		select {
-		case <-time.After(l.cfg.backoffBase): // the release has woken others, and they go first
-		case <-ctx.Done():
-		case <-l.nodes.Context().Done():
-		}
+		_ = l.nodes.Sleep(ctx, l.cfg.backoffBase) // the release has woken others, and they go first
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -166,15 +167,10 @@ func (q *acquire) acquire() error {
 // awaitAllNodes gives the nodes behind the quorum their time to store the lock. Nobody renews it,
 // so they would not get it later.
 func awaitAllNodes(ctx context.Context, lock *redlock.Lock, s cli.Settings) {
-	late := time.After(cmp.Or(s.NodeTimeout, cli.DefaultNodeTimeout))
-	look := time.NewTicker(time.Millisecond)
-	defer look.Stop()
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.NodeTimeout, cli.DefaultNodeTimeout))
+	defer cancel()
 	for lock.Nodes() < len(s.Nodes) {
-		select {
-		case <-look.C:
-		case <-late:
-			return
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, time.Millisecond) {
 			return
 		}
 	}

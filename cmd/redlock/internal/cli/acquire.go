@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
 // Wait is the value of --wait: a time, or forever. Without it there is one attempt.
@@ -71,10 +72,8 @@ func TryAcquire(
 		if !isOutage || time.Since(begun) > patienceWithNodes {
 			return lock, err
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, 50*time.Millisecond+rand.N(100*time.Millisecond)) {
 			return nil, err
-		case <-time.After(50*time.Millisecond + rand.N(100*time.Millisecond)):
 		}
 	}
 }

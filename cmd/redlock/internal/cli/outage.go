@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
 const (
@@ -40,12 +41,7 @@ func TellOutages(tell func(error)) (option redlock.AcquireOption, stop func()) {
 func watchOutages(ctx context.Context, outage func() error, tell func(error)) {
 	var due time.Time // of the next message; zero while there is a quorum
 	told := false
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Second):
-		}
+	for clock.Sleep(ctx, time.Second) {
 		switch err := outage(); {
 		case err == nil:
 			if told {

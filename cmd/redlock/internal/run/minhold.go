@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/seam"
 )
@@ -33,10 +34,8 @@ func (r *run) try(ctx context.Context) (*redlock.Lock, error) {
 		case rest > 0 || time.Since(firstRefusal) > r.moment():
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, cmp.Or(rest, tiePause)+2*time.Millisecond) { // the nodes round down
 			return nil, err
-		case <-time.After(cmp.Or(rest, tiePause) + 2*time.Millisecond): // the nodes round down
 		}
 	}
 }

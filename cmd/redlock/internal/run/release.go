@@ -9,6 +9,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -67,10 +68,8 @@ func (r *run) awaitHold(lock *redlock.Lock) error {
 	ctx, cancel := context.WithTimeout(context.Background(), min(holdPatience, time.Until(r.keptUntil)))
 	defer cancel()
 	for r.nodesWithHold(ctx, lock) <= len(r.nodes.Nodes)/2 {
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, holdPoll) {
 			return errNotConfirmed
-		case <-time.After(holdPoll):
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/clock"
 )
 
 // quietWait is how long a wait lasts before it is shown. A free lock is usually granted sooner.
@@ -37,12 +38,7 @@ func (r *run) showWaiting(ctx context.Context, look func(context.Context) obstac
 	defer r.messages.clear()
 	begun := time.Now()
 	last := obstacle{key: r.keys[0]}
-	for pause := quietWait; ; pause = time.Second {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
+	for pause := quietWait; clock.Sleep(ctx, pause); pause = time.Second {
 		now := look(ctx)
 		if ctx.Err() != nil {
 			return

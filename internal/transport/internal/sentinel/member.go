@@ -257,12 +257,7 @@ func namedSince(named string, state map[string]string) *clock.Instant {
 func (m *member) listen(ctx context.Context) {
 	for {
 		err := m.subscribe(ctx, func() (goOn bool) { m.askSoon(); return true })
-		if wire.Barred(err) {
-			return
-		}
-		select {
-		case <-time.After(maxLag):
-		case <-ctx.Done():
+		if wire.Barred(err) || !clock.Sleep(ctx, maxLag) {
 			return
 		}
 	}
