@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,23 +26,17 @@ func listTopics() string {
 	return b.String()
 }
 
-func findTopic(args []string) (t topic, found bool) {
-	i := slices.IndexFunc(topics, func(t topic) bool { return len(args) > 0 && t.name == args[0] })
-	if i < 0 {
-		return topic{}, false
-	}
-	return topics[i], true
-}
-
 // addTopics makes cobra's command help show the topics too. It also makes it refuse a misspelled command, for which
 // cobra would print the general help.
 func addTopics(help *cobra.Command) {
 	helpOnCommand := help.Run
 	help.Run = nil
 	help.RunE = func(c *cobra.Command, args []string) error {
-		if t, found := findTopic(args); found {
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s.\n\n%s\n", t.short, t.text)
-			return err
+		for _, t := range topics {
+			if len(args) > 0 && args[0] == t.name {
+				_, err := fmt.Fprintf(c.OutOrStdout(), "%s.\n\n%s\n", t.short, t.text)
+				return err
+			}
 		}
 		about, rest, err := c.Root().Find(args)
 		if err == nil && about.HasSubCommands() && len(rest) > 0 {

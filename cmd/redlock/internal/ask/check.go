@@ -83,10 +83,6 @@ func findingCounts(findings []check.Finding) string {
 	for _, f := range findings {
 		counts[f.Severity]++
 	}
-	plural := "s"
-	if counts[check.Warning] == 1 {
-		plural = ""
-	}
-	return fmt.Sprintf("%d critical, %d warning%s, %d for information",
-		counts[check.Critical], counts[check.Warning], plural, counts[check.Info])
+	return fmt.Sprintf("%d critical, %s, %d for information",
+		counts[check.Critical], cli.Counted(counts[check.Warning], "warning"), counts[check.Info])
 }

@@ -139,22 +139,7 @@ const (
 	textWidth = 80
 )
 
-// wrapped breaks a text into lines of at most textWidth. The first begins with head, the others with
-// margin. A word is split only if it is longer than a line.
-func wrapped(head, margin, text string) string {
-	var b strings.Builder
-	line := head
-	for word := range strings.FieldsSeq(text) {
-		for part := range slices.Chunk([]rune(word), textWidth-len(margin)) {
-			if utf8.RuneCountInString(line)+len(part) > textWidth {
-				b.WriteString(strings.TrimRight(line, " ") + "\n")
-				line = margin
-			}
-			line += string(part) + " "
-		}
-	}
-	return b.String() + strings.TrimRight(line, " ") + "\n"
-}
+func wrapped(head, margin, text string) string { return cli.Wrapped(textWidth, head, margin, text) }
 
 // reportDocument is the output of --json. Times are in milliseconds; null means unknown.
 type reportDocument struct {
@@ -190,8 +175,7 @@ func reportJSON(r *check.Report) reportDocument {
 			MaxConnections: known(n.MaxConnections), Replicas: known(n.Replicas),
 		}
 		if j.ClockError != nil { // offsets are negative too
-			offset := float64(n.ClockOffset.Microseconds()) / 1000
-			j.ClockOffset = &offset
+			j.ClockOffset = new(float64(n.ClockOffset.Microseconds()) / 1000)
 		}
 		if n.Err != nil {
 			j.Error = cli.Words(n.Err.Error())
@@ -205,8 +189,7 @@ func milliseconds(d time.Duration) *float64 {
 	if d < 0 {
 		return nil
 	}
-	ms := float64(d.Microseconds()) / 1000
-	return &ms
+	return new(float64(d.Microseconds()) / 1000)
 }
 
 func known[N int | int64](n N) *N {

@@ -78,7 +78,8 @@ func (v view) row() string {
 		}
 	}
 	return strings.Join([]string{
-		v.held(), v.ttl(),
+		v.held(),
+		orDash(v.state.Held, ttlText(v.state.TTL)),
 		orDash(v.state.Held, fmt.Sprintf("%d of %d", holders, len(v.state.Nodes))),
 		orDash(v.state.Fence != 0, strconv.FormatInt(v.state.Fence, 10)),
 		orDash(v.state.Age != 0, ageText(v.state.Age)),
@@ -103,13 +104,6 @@ func (v view) held() string {
 		return "yes"
 	}
 	return "no"
-}
-
-func (v view) ttl() string {
-	if !v.state.Held {
-		return "-"
-	}
-	return ttlText(v.state.TTL)
 }
 
 func ttlText(ttl time.Duration) string {
@@ -212,32 +206,25 @@ type nodeJSON struct {
 }
 
 func (s *status) documents(views []permits) []keyJSON {
-	documents := viewsJSON(views)
 	now := time.Now().Truncate(time.Millisecond)
-	for i := range documents {
-		documents[i].Quorum, documents[i].Time = s.quorum, now
-	}
-	return documents
-}
-
-func viewsJSON(views []permits) []keyJSON {
 	keys := make([]keyJSON, len(views))
 	for i, p := range views {
 		v := p.summary()
-		s := v.state
-		k := keyJSON{Key: s.Key, Token: s.Token, Owner: s.Owner, Fence: s.Fence, Holders: holdersJSON(p)}
+		state := v.state
+		k := keyJSON{Key: state.Key, Token: state.Token, Owner: state.Owner, Fence: state.Fence, Holders: holdersJSON(p)}
 		k.Shared, k.Readers = p[0].state.Shared, readersJSON(p[0].state.Readers)
+		k.Quorum, k.Time = s.quorum, now
 		k.Waiting = p[0].waiting
 		if v.err != nil {
 			k.Error = cli.Words(v.err.Error())
 		} else {
-			k.Held = &s.Held
+			k.Held = &state.Held
 		}
-		if s.Held {
-			k.TTL, k.Age = millis(s.TTL), s.Age.Milliseconds()
+		if state.Held {
+			k.TTL, k.Age = millis(state.TTL), state.Age.Milliseconds()
 			k.finishedJSON = v.finishedJSON()
 		}
-		for _, n := range s.Nodes {
+		for _, n := range state.Nodes {
 			k.Nodes = append(k.Nodes, nodeStateJSON(n))
 		}
 		keys[i] = k
@@ -287,13 +274,8 @@ func millis(d time.Duration) *int64 {
 
 // writeJSON prints a document for programs.
 func writeJSON(w io.Writer, document any) error {
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
+	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", "  ")
-	if err := encoder.Encode(document); err != nil {
-		return err
-	}
-	_, err := w.Write(text.Bytes())
-	return err
+	return encoder.Encode(document)
 }

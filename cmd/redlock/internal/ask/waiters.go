@@ -2,7 +2,6 @@ package ask
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -74,23 +73,13 @@ func (v view) waitersText() string {
 	case w == nil || *w == waiters{}:
 		return ""
 	case w.Readers == 0 && !v.state.Shared:
-		return "  waiting: " + counted(w.Writers, "client") + "\n"
+		return "  waiting: " + cli.Counted(w.Writers, "client") + "\n"
 	}
-	kinds := []string{counted(w.Writers, "writer"), counted(w.Readers, "reader")}
-	text := strings.Join(slices.DeleteFunc(kinds, func(kind string) bool { return kind == "" }), " and ")
+	kinds := []string{cli.Counted(w.Writers, "writer"), cli.Counted(w.Readers, "reader")}
+	isNone := func(kind string) bool { return strings.HasPrefix(kind, "0 ") }
+	text := strings.Join(slices.DeleteFunc(kinds, isNone), " and ")
 	if w.Writers > 0 && v.state.Shared {
 		text += ", so new readers are kept out"
 	}
 	return "  waiting: " + text + "\n"
-}
-
-// counted returns a phrase like "2 writers", or "" for none.
-func counted(n int, noun string) string {
-	switch n {
-	case 0:
-		return ""
-	case 1:
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

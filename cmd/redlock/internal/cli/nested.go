@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -47,21 +46,13 @@ func (o Outer) holds(s *redlock.State) bool {
 func (o Outer) explain(found [][]*redlock.State, refusal error) error {
 	for _, permits := range found {
 		if permits != nil && !slices.ContainsFunc(permits, func(s *redlock.State) bool { return !o.holds(s) }) {
-			return &outerLockError{permits[0].Key, refusal}
+			const state = "held by the lock under which this command runs, so it would wait for itself; " +
+				"leave out the inner lock, or give --shared to both"
+			return &outerLockError{heldError{permits[0].Key, state, refusal}}
 		}
 	}
 	return nil
 }
 
 // outerLockError is a refusal for which waiting is no remedy.
-type outerLockError struct {
-	key string
-	err error
-}
-
-func (e *outerLockError) Unwrap() error { return e.err }
-
-func (e *outerLockError) Error() string {
-	return fmt.Sprintf("%q is held by the lock under which this command runs, so it would wait for itself; "+
-		"leave out the inner lock, or give --shared to both", e.key)
-}
+type outerLockError struct{ heldError }

@@ -61,13 +61,10 @@ func IsOpenToReaders(s *redlock.State) bool {
 
 // CountReaders returns a phrase like "2 readers", or just "readers" if they are unknown.
 func CountReaders(readers []redlock.Reader) string {
-	switch len(readers) {
-	case 0:
+	if len(readers) == 0 {
 		return "readers"
-	case 1:
-		return "1 reader"
 	}
-	return fmt.Sprintf("%d readers", len(readers))
+	return Counted(len(readers), "reader")
 }
 
 // NameReaders is [CountReaders] with the first of their owners: "2 readers (web1:4711, web2:4712)".

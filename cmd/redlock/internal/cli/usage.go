@@ -3,7 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -31,7 +33,7 @@ func WriteHelp(w io.Writer, c *cobra.Command) error {
 		b.WriteString("\nFlags:\n" + describe(c.LocalFlags()))
 	}
 	if c.HasAvailableInheritedFlags() {
-		fmt.Fprintf(&b, "\nFlags for the nodes (see %s --help):\n%s\n", c.Root().Name(), names(c.InheritedFlags()))
+		fmt.Fprintf(&b, "\nFlags for the nodes (see %s --help):\n%s", c.Root().Name(), names(c.InheritedFlags()))
 	}
 	if c.Long != "" {
 		b.WriteString("\n" + strings.TrimSpace(c.Long) + "\n")
@@ -65,7 +67,7 @@ func describe(flags *pflag.FlagSet) string {
 			b.WriteString(name + "\n")
 			name = ""
 		}
-		fmt.Fprintf(&b, "%-*s%s\n", indent, name, wrapped(text, indent))
+		b.WriteString(Wrapped(width, fmt.Sprintf("%-*s", indent, name), strings.Repeat(" ", indent), text))
 	})
 	return b.String()
 }
@@ -73,26 +75,22 @@ func describe(flags *pflag.FlagSet) string {
 func names(flags *pflag.FlagSet) string {
 	var all []string
 	flags.VisitAll(func(f *pflag.Flag) { all = append(all, "--"+f.Name) })
-	return "  " + wrapped(strings.Join(all, " "), 2)
+	return Wrapped(width, "  ", "  ", strings.Join(all, " "))
 }
 
-// wrapped breaks a text into indented lines; the first one is indented already.
-func wrapped(text string, indent int) string {
+// Wrapped breaks a text into lines of at most so many columns. The first begins with head, the others with
+// margin. A word is split only if it is longer than a line.
+func Wrapped(columns int, head, margin, text string) string {
 	var b strings.Builder
-	column := indent
-	for i, word := range strings.Fields(text) {
-		length := len([]rune(word))
-		switch {
-		case i == 0:
-		case column+1+length > width:
-			b.WriteString("\n" + strings.Repeat(" ", indent))
-			column = indent
-		default:
-			b.WriteByte(' ')
-			column++
+	line := head
+	for word := range strings.FieldsSeq(text) {
+		for part := range slices.Chunk([]rune(word), columns-len(margin)) {
+			if utf8.RuneCountInString(line)+len(part) > columns {
+				b.WriteString(strings.TrimRight(line, " ") + "\n")
+				line = margin
+			}
+			line += string(part) + " "
 		}
-		b.WriteString(word)
-		column += length
 	}
-	return b.String()
+	return b.String() + strings.TrimRight(line, " ") + "\n"
 }

@@ -99,20 +99,17 @@ func Command(a *cli.App) *cobra.Command {
 // arguments checks the command line, and fills in defaults.
 func (r *run) arguments(c *cobra.Command, args []string) error {
 	keys := c.ArgsLenAtDash()
-	problem := func() error {
-		switch {
-		case keys < 0:
-			return errors.New("the command must follow after --: " + c.UseLine())
-		case keys == 0:
-			return errors.New("a key is missing before --: " + c.UseLine())
-		case len(args) == keys:
-			return errors.New("the command is missing after --: " + c.UseLine())
-		}
-		r.keys, r.command = args[:keys], args[keys:]
-		return cmp.Or(r.shared.Check(r.keys, r.holders, r.fence), r.settings(c.Flags().Changed))
-	}()
-	if problem != nil {
-		return cli.UsageError(c, problem.Error())
+	switch {
+	case keys < 0:
+		return cli.UsageError(c, "the command must follow after --: "+c.UseLine())
+	case keys == 0:
+		return cli.UsageError(c, "a key is missing before --: "+c.UseLine())
+	case len(args) == keys:
+		return cli.UsageError(c, "the command is missing after --: "+c.UseLine())
+	}
+	r.keys, r.command = args[:keys], args[keys:]
+	if err := cmp.Or(r.shared.Check(r.keys, r.holders, r.fence), r.settings(c.Flags().Changed)); err != nil {
+		return cli.UsageError(c, err.Error())
 	}
 	return cmp.Or(cli.CheckKeys(c, r.keys), r.holders.Check(c, r.keys))
 }
