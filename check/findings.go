@@ -120,16 +120,6 @@ func (s *survey) isFirst(f *facts, names []string) bool {
 	return false
 }
 
-// every reports whether all nodes match.
-func (s *survey) every(match func(f *facts) bool) bool {
-	for i := range s.nodes {
-		if !match(&s.nodes[i]) {
-			return false
-		}
-	}
-	return true
-}
-
 func (s *survey) count(match func(f *facts) bool) (n int) {
 	for i := range s.nodes {
 		if match(&s.nodes[i]) {

@@ -287,7 +287,7 @@ func (s *survey) restartedRecently(f *facts) remark {
 	if !young {
 		return remark{}
 	}
-	all := s.every(func(f *facts) bool { _, young := s.age(f); return young })
+	all := s.count(func(f *facts) bool { _, young := s.age(f); return young }) == len(s.nodes)
 	what, weigh := "was started %v ago: ", warning
 	if f.seen.Restarted >= 0 {
 		what = "restarted %v ago, while this process ran: "
@@ -324,27 +324,20 @@ func (f *facts) isOff() bool {
 	return f.ClockError >= 0 && f.ClockOffset.Abs() > f.ClockError+clockTolerance
 }
 
+// withClocks returns the nodes whose clocks are known.
+func (s *survey) withClocks() []facts {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(f facts) bool { return f.ClockError < 0 })
+}
+
 // allOff reports whether all known clocks are off by about the same. It needs at least two clocks.
 func (s *survey) allOff() bool {
-	var least, most *facts
-	known := 0
-	for i := range s.nodes {
-		f := &s.nodes[i]
-		if f.ClockError < 0 {
-			continue
-		}
-		known++
-		if !f.isOff() {
-			return false
-		}
-		if least == nil || f.ClockOffset < least.ClockOffset {
-			least = f
-		}
-		if most == nil || f.ClockOffset > most.ClockOffset {
-			most = f
-		}
+	known := s.withClocks()
+	if len(known) < 2 || s.count((*facts).isOff) < len(known) {
+		return false
 	}
-	return known > 1 && most.ClockOffset-least.ClockOffset <= clockTolerance+most.ClockError+least.ClockError
+	byOffset := func(a, b facts) int { return cmp.Compare(a.ClockOffset, b.ClockOffset) }
+	least, most := slices.MinFunc(known, byOffset), slices.MaxFunc(known, byOffset)
+	return most.ClockOffset-least.ClockOffset <= clockTolerance+most.ClockError+least.ClockError
 }
 
 const clockAdvice = "if it is corrected too quickly, locks end early or late; " +
@@ -354,13 +347,8 @@ func (s *survey) clockOffsetOfAll() remark {
 	if !s.allOff() {
 		return remark{}
 	}
-	for i := range s.nodes {
-		if f := &s.nodes[i]; f.ClockError >= 0 {
-			return warning("all nodes are %s this machine's clock by about the same, "+
-				"so this clock is probably wrong: %s", aheadOrBehind(f), clockAdvice)
-		}
-	}
-	return remark{}
+	return warning("all nodes are %s this machine's clock by about the same, "+
+		"so this clock is probably wrong: %s", aheadOrBehind(&s.withClocks()[0]), clockAdvice)
 }
 
 func (s *survey) clockOffset(f *facts) remark {
