@@ -20,6 +20,15 @@ func ScriptOf(body string) Script {
 	return Script{Body: body, SHA: hex.EncodeToString(sum[:])}
 }
 
+// OnKeys calls the script with the keys and no other arguments.
+func (s Script) OnKeys(keys []string) []any {
+	args := append(make([]any, 0, 3+len(keys)), "evalsha", s.SHA, len(keys))
+	for _, key := range keys {
+		args = append(args, key)
+	}
+	return args
+}
+
 // Trial returns the arguments of a call that declares a key and has no arguments. It shows whether the script may be
 // called.
 func (s Script) Trial(key string) []any { return []any{"evalsha", s.SHA, 1, key} }

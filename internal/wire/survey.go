@@ -12,16 +12,7 @@ const holderLength = 32
 // HolderOf returns the Holder of a key with this token.
 func HolderOf(token string) Holder { return Holder("=" + token[max(0, len(token)-holderLength):]) }
 
-// SurveyArgs asks who holds each of the keys.
-func SurveyArgs(s Script, keys []string) []any {
-	args := append(make([]any, 0, 3+len(keys)), "evalsha", s.SHA, len(keys))
-	for _, key := range keys {
-		args = append(args, key)
-	}
-	return args
-}
-
-// ReadSurvey reads the reply to SurveyArgs for so many keys.
+// ReadSurvey reads the reply of the survey script, which tells who holds each of so many keys.
 func ReadSurvey(v Value, keys int) ([]Holder, error) {
 	if v.Kind != List || len(v.List) != keys {
 		return nil, Unexpected(v, "survey")

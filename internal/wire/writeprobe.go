@@ -15,12 +15,7 @@ func WriteProbeArgs(refused Command) []any {
 	if refused.Args == nil {
 		return []any{"set", refused.Set.Key, "", "nx", "px", "never"}
 	}
-	keys := KeysOf(refused.Args)
-	args := []any{"evalsha", WriteProbe.SHA, len(keys)}
-	for _, key := range keys {
-		args = append(args, key)
-	}
-	return args
+	return WriteProbe.OnKeys(KeysOf(refused.Args))
 }
 
 // wrongArgument matches the errors of a healthy server.

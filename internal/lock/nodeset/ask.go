@@ -76,7 +76,7 @@ func (s *Set) CountPermits(ctx context.Context, key string, most int, silent []e
 	command := func(int, int) []any { return args }
 	all, err := Ask(ctx, s, silent, 1, command, read)
 	if err == nil && slices.ContainsFunc(all[0].Errs, wire.IsReply) { // the server may want each name declared
-		args = wire.SurveyArgs(s.cfg.Scripts.Survey, wire.PermitNames(key, most))
+		args = s.cfg.Scripts.Survey.OnKeys(wire.PermitNames(key, most))
 		all, err = Ask(ctx, s, silent, 1, command, read)
 	}
 	return all[0], err

@@ -38,7 +38,7 @@ func (s *Set) Survey(
 	}
 	v := &Survey{Holders: make([][]wire.Holder, len(s.nodes)), Errs: make([]error, len(s.nodes))}
 	stopped := false
-	args := wire.SurveyArgs(s.cfg.Scripts.Survey, keys)
+	args := s.cfg.Scripts.Survey.OnKeys(keys)
 	q := questions[answer]{
 		count: 1, command: func(int, int) []any { return args }, timeout: timeout, endsWithShutdown: true,
 		read: func(reply wire.Value, err error) (a answer) {

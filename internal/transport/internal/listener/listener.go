@@ -98,7 +98,7 @@ func (s *Listener) run(exited chan struct{}) {
 	defer close(exited)
 	inVain := 0 // subscriptions in a row that failed while the node was up
 	for failures := 0; !s.isOver(); failures++ {
-		heard, err := s.listen()
+		heard, err := s.subscribe(s.Ctx, s.Channel, s.receive)
 		if s.hearing(false) {
 			s.Missed() // the node may be gone: look for another gate
 		}
@@ -127,12 +127,6 @@ func (s *Listener) isOver() bool {
 	return true
 }
 
-// listen passes on wake-ups until the subscription fails or nobody waits. It reports whether
-// anything arrived, and why it failed.
-func (s *Listener) listen() (heard bool, err error) {
-	return s.subscribe(s.Ctx, s.Channel, s.receive)
-}
-
 // subscribe calls receive with a new subscription, which ends when receive returns or ctx ends.
 func (s *Listener) subscribe(
 	ctx context.Context, channel string, receive func(*redis.PubSub) (bool, error),
@@ -155,7 +149,9 @@ func (s *Listener) subscribe(
 	return heard, wire.Redact(err)
 }
 
-// receive also ends when the node has gone to another server than that of the subscription.
+// receive passes on wake-ups until the subscription fails or nobody waits. It reports whether
+// anything arrived, and why it failed.
+// It also ends when the node has gone to another server than that of the subscription.
 func (s *Listener) receive(sub *redis.PubSub) (heard bool, _ error) {
 	runID := s.Node.LatestRunID()
 	for tested := false; ; {
