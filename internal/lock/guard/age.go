@@ -56,6 +56,7 @@ type Identity struct {
 	Silent bool  // the latest reply to INFO had no run_id
 
 	Started   clock.Instant // the latest instant at which it can have started
+	Booted    clock.Instant // the same by its uptime alone, even if it is Replaced
 	RestoreBy clock.Instant // after a common start, a later restore is too late; it is Exposed if we met the node late
 	Exposed   clock.Instant // no client finds that the Grace is over before then, however it dates the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
@@ -85,6 +86,7 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 	if s.RunID != "" && s.RunID != n.runID {
 		n = Identity{Runs: n.Runs + 1, twin: n.twin, opaque: n.opaque, runID: s.RunID, loading: s.Loading, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
+		n.Booted = n.Started
 		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
 			n.Started = now
 		}

@@ -201,12 +201,11 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 
 // judgeShown returns Done if a key that the node has refused to extend may last as long as was asked, and otherwise Unknown.
 // The node has read its TTL at some instant of the round trip, so the lease relies only on the earliest, and may end that much
-// sooner. A server that has restarted is not believed, because it may be a former primary, which refuses writes for that reason.
-// The caller holds lease.mu.
+// sooner. The caller holds lease.mu.
 func (h *healing) judgeShown(left time.Duration) wire.Outcome {
 	l, now := h.lease, h.lease.nodes.Now()
 	sent := l.start.Add(h.event.set)
-	if left+now.Since(sent) < h.event.ttl || !l.nodes.Guard.Identity(h.node).Replaced {
+	if left+now.Since(sent) < h.event.ttl || l.mayBeFormerPrimary(h.node) {
 		return wire.Unknown
 	}
 	if wasRenewed := l.until.Since(h.until) > 0; l.stage == held && !wasRenewed {
@@ -214,4 +213,11 @@ func (h *healing) judgeShown(left time.Duration) wire.Outcome {
 		l.setTimer(now)
 	}
 	return wire.Done
+}
+
+// mayBeFormerPrimary reports whether node i may have restarted, rather than failed over. It may then refuse writes because it
+// has lost its replicas to a successor. A Cluster can count as Replaced in either case, since its other primaries go on answering.
+func (l *Lease) mayBeFormerPrimary(i int) bool {
+	id, confirmed := l.nodes.Guard.Identity(i), l.start.Add(l.on[i].set)
+	return !id.Replaced || l.nodes.Node(i).IsCluster() && id.Booted.Since(confirmed) > 0
 }

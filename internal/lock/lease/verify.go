@@ -91,8 +91,8 @@ func (l *Lease) verify(key string, lost time.Duration) (done bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.nodes.Now()
-	renewed := l.until != believed // if so, the renewal's result is newer than these readings, and is kept
-	if l.stage == held && !renewed && !believed.Over(until) {
+	renewed := l.until.Since(believed) > 0 // if so, the renewal's result is newer than these readings, and is kept
+	if l.stage == held && !renewed && !l.until.Over(until) {
 		l.until = until
 		l.renewal.next, l.renewal.final = now, false
 		l.setTimer(now)

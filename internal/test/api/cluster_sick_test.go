@@ -128,6 +128,20 @@ func TestCloseDoesNotWaitForAPausedShard(t *testing.T) {
 	})
 }
 
+func TestOnlyAShardsSuccessorCanShowAKey(t *testing.T) {
+	for uptime, want := range map[time.Duration]error{asSuccessor: nil, asRestarted: redlock.ErrLost} {
+		world.Run(t, 2, func(t *testing.T, w *world.World) {
+			low, _ := primariesOf(w)
+			k := w.Hold(openSharded(w), low.key(0), time.Minute)
+			comeBackRefusing(low.Node, uptime, noReplicas)
+			tell := clusterPrimarysInfo(low.Node, false, new(atomic.Int32))
+			low.Answer(func(c *server.Peer, command string) bool { return refuseWrite(c, command, noReplicas) || tell(c, command) })
+			time.Sleep(10 * time.Second)
+			require.ErrorIs(t, k.Err(), want)
+		})
+	}
+}
+
 // Only a young primary can show that it still refuses keys after a restart.
 func TestAGreetingInsistsOnAYoungPrimary(t *testing.T) {
 	withEachShardSick(t, func(t *testing.T, w *world.World, young, old *primary) {

@@ -28,17 +28,20 @@ const (
 func comeBackRefusing(n *world.Node, uptime time.Duration, reply string) (acceptWrites func()) {
 	n.Stop()
 	time.Sleep(5 * time.Second)
-	n.Answer(func(c *server.Peer, command string) bool {
-		name, _, _ := strings.Cut(command, " ")
-		isWrite := name == "SET" || name == "PEXPIRE" || name == "ZADD" || name == "ZREMRANGEBYSCORE"
-		if isWrite {
-			c.WriteError(reply)
-		}
-		return isWrite
-	})
+	n.Answer(func(c *server.Peer, command string) bool { return refuseWrite(c, command, reply) })
 	n.Start()
 	n.StartedAgo(uptime)
 	return func() { n.Answer(nil) }
+}
+
+// refuseWrite answers a command with reply if it writes, and reports whether it has.
+func refuseWrite(c *server.Peer, command, reply string) bool {
+	name, _, _ := strings.Cut(command, " ")
+	writes := name == "SET" || name == "PEXPIRE" || name == "ZADD" || name == "ZREMRANGEBYSCORE"
+	if writes {
+		c.WriteError(reply)
+	}
+	return writes
 }
 
 // awaitRestore returns within 50 µs of the node's next command for the key "orders".
