@@ -8,8 +8,8 @@
 // Without redis-server, memurai or valkey-server the nodes run inside the process.
 //
 // Each caller acquires, renews and releases keys of its own, over and over. Meanwhile every node
-// gets pings over a connection of its own. The output compares an acquire with the floor: the round
-// trip to the slowest node needed for a quorum.
+// gets pings over a connection of its own, and so does every primary of a Cluster. The output compares
+// an acquire with the floor: the round trip to the slowest node needed for a quorum.
 //
 // A caller starts its next cycle when the last one is over. With -rate cycles start on schedule
 // and count from it, so a stall shows in every cycle that it delays. With -contend callers wait for
@@ -189,11 +189,12 @@ func (c *command) onNodes(s settings.Settings, use func(*nodes.Set) error) error
 
 // measureOn runs the load.
 func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes.Set) (*result.Result, error) {
-	l, err := load.Open(ctx, set.Config(), s, c.options...)
+	layout := nodes.ListClusters(ctx, set)
+	l, err := load.Open(ctx, set.Config(), layout, s, c.options...)
 	if err != nil {
 		return nil, err
 	}
-	stopProbes := nodes.StartProbes(set, l.From, s.Duration)
+	stopProbes := nodes.StartProbes(set, layout, l.From, s.Duration)
 	line := load.StartProgress(c.stderr, l, c.sweep.text)
 	faults := faults.Start(set.Spawned, s.Faults, l.From)
 	l.Run(ctx)
@@ -204,6 +205,7 @@ func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes
 	if !partial { // a second Ctrl-C stops them while this goes on
 		c.complain(set.Died())
 	}
+	l.TryVotes()
 	c.complain(l.Close()) // what was measured stands
 	r := l.Result(s, set.Kind, pinged, partial)
 	r.Faults = spans

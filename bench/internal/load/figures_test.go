@@ -24,7 +24,7 @@ func measured(t *testing.T, faults func(redlocktest.Set), args ...string) (r *re
 		lockers := []*redlock.Locker{nodes.Locker()}
 		awaitVotes(t.Context(), lockers, s.TTL)
 		nodes.Delay(5 * time.Millisecond)
-		l := newLoad(lockers, s)
+		l := newLoad(lockers, newVotes(nil, ""), s)
 		time.AfterFunc(time.Until(l.From), func() { faults(nodes) })
 		l.Run(t.Context())
 		r = l.Result(s, "embedded", make([]result.Node, len(nodes)), false)

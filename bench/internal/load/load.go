@@ -4,13 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	randv2 "math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/internal/clock"
@@ -41,6 +41,9 @@ type Load struct {
 	ended time.Time           // when the last caller was done; this and the next field are set by Run
 	nodes []redlock.NodeStats // as they were at the end
 
+	votes *votes
+
+	stem      string     // of all keys
 	keys      [][]string // by caller
 	recorders []*result.Recorder
 
@@ -51,13 +54,17 @@ type Load struct {
 }
 
 // Open prepares a load on the nodes. Its warm-up begins when Open returns. Close it after use.
-func Open(ctx context.Context, c config.Settings, s settings.Settings, options ...redlock.Option) (*Load, error) {
-	lockers, err := openLockers(c, s, options...)
+func Open(
+	ctx context.Context, c config.Settings, layout nodes.Layout, s settings.Settings, options ...redlock.Option,
+) (*Load, error) {
+	votes := newVotes(layout, c.Prefix)
+	trace := redlock.WithTrace(&redlock.Trace{VoteWithheld: votes.onWithheld})
+	lockers, err := openLockers(c, s, append([]redlock.Option{trace}, options...)...)
 	if err != nil {
 		return nil, err
 	}
 	awaitVotes(ctx, lockers, s.TTL)
-	l := newLoad(lockers, s)
+	l := newLoad(lockers, votes, s)
 	if l.stopTimers, err = preciseTimers(s, l); err != nil {
 		return nil, errors.Join(err, closeLockers(lockers))
 	}
@@ -73,8 +80,12 @@ func (l *Load) Close() error {
 // maxRecorders keeps thousands of callers from taking half a gigabyte for their figures.
 const maxRecorders = 256
 
-func newLoad(lockers []*redlock.Locker, s settings.Settings) *Load {
-	keys := assignKeys("redlock-bench:"+rand.Text()[:8], s.Keys, s.Callers)
+func newLoad(lockers []*redlock.Locker, votes *votes, s settings.Settings) *Load {
+	stem := "redlock-bench:" + rand.Text()[:8]
+	keys := assignKeys(stem, s.Keys, s.Callers)
+	if tags := votes.layout.Tags(); s.SpreadKeys && len(tags) > 0 {
+		keys = spreadKeys(stem, tags, s.Callers)
+	}
 	start := clock.Precise()
 	l := &Load{
 		lockers: lockers,
@@ -85,8 +96,11 @@ func newLoad(lockers []*redlock.Locker, s settings.Settings) *Load {
 		start:   start,
 		From:    start.Add(s.WarmUp()),
 		until:   start.Add(s.WarmUp() + s.Duration),
+		votes:   votes,
+		stem:    stem,
 		keys:    keys,
 	}
+	votes.begin(lockers[0], l.From)
 	l.schedule = newSchedule(l.start, l.until, s.Rate)
 	for range min(s.Callers, maxRecorders) {
 		l.recorders = append(l.recorders, result.NewRecorder(s.Duration))
@@ -95,17 +109,6 @@ func newLoad(lockers []*redlock.Locker, s settings.Settings) *Load {
 		l.contend()
 	}
 	return l
-}
-
-// assignKeys deals the keys out to the callers. Only where there are fewer keys than callers do any two
-// callers share one.
-func assignKeys(prefix string, keys, callers int) [][]string {
-	assigned := make([][]string, callers)
-	for n := range max(keys, callers) {
-		caller := n % callers
-		assigned[caller] = append(assigned[caller], fmt.Sprintf("%s:%d", prefix, n%keys))
-	}
-	return assigned
 }
 
 // Run returns when every caller has finished the cycle it was in when the time was over or ctx ended.

@@ -19,6 +19,10 @@ func TestKeysAreSharedOnlyWhereTheyAreFewerThanCallers(t *testing.T) {
 	require.Equal(t, [][]string{{"p:0"}, {"p:1"}, {"p:0"}}, assignKeys("p", 2, 3))
 }
 
+func TestEachCallerHasAKeyOnEachShardAndBeginsOnAnother(t *testing.T) {
+	require.Equal(t, [][]string{{"p:{a}:0", "p:{b}:0"}, {"p:{b}:1", "p:{a}:1"}}, spreadKeys("p", []string{"{a}", "{b}"}, 2))
+}
+
 func TestOnlyANodeThatAnswersPingsRefusesLocks(t *testing.T) {
 	readonly, refused := errors.New("READONLY"), errors.New("connection refused")
 	l := &Load{nodes: []redlock.NodeStats{{Up: true}, {Err: readonly}, {Err: refused}}}

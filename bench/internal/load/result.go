@@ -3,6 +3,7 @@ package load
 import (
 	"cmp"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -15,7 +16,9 @@ import (
 // kind of the nodes.
 func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, partial bool) *result.Result {
 	measured := max(l.ended.Sub(l.From), 0)
+	keys := distinctKeys(l.keys)
 	l.addRefusals(nodes)
+	l.votes.addTo(nodes, keys)
 	r := &result.Result{
 		Tool:    "redlock-bench",
 		Format:  result.Format,
@@ -23,10 +26,14 @@ func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, par
 		Partial: partial,
 		Inputs: result.Inputs{
 			Nodes: kind, Loop: s.Loop(), Rate: s.Rate, WaitMs: units.Millis(s.Wait),
-			Contend: s.Contend, Lockers: max(s.Lockers, 1), Callers: s.Callers, Keys: s.Keys,
+			Contend: s.Contend, Lockers: max(s.Lockers, 1), Callers: s.Callers, Keys: len(keys),
 			TTLMs: units.Millis(s.TTL), HoldMs: units.Millis(s.Hold), Fencing: s.Fencing,
 			DurationMs: units.Millis(s.Duration), WarmUpMs: units.Millis(s.WarmUp()),
 			NodeTimeoutMs: units.Millis(cmp.Or(s.Config.NodeTimeout, config.DefaultNodeTimeout)),
+		},
+		Config: &result.Config{
+			Prefix: s.Config.Prefix, RestartGuard: cmp.Or(strings.ToLower(s.Config.Guard), "auto"),
+			MaxTTLMs: units.Millis(s.Config.MaxTTL),
 		},
 		Environment: result.Environment{
 			Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH,

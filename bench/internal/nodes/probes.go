@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
 	"github.com/redlock-go/redlock/internal/clock"
@@ -30,37 +28,43 @@ const (
 // unknown stands for a version that could not be learnt.
 const unknown = "unknown"
 
-// probe is one node as the pings see it. Its goroutine alone touches it until stop returns.
+// probe is one node or primary as the pings see it. Its goroutine alone touches it until stop returns.
 type probe struct {
-	addr    string
-	version string        // unknown where INFO does not say; "" until asked
-	rtt     time.Duration // that a proxy adds
+	known     result.Node // what does not come from the pings; its Version is "" until asked
+	primaries []*probe    // of a Cluster
 	pings
 }
 
-// StartProbes pings every node over a connection of its own. It connects at once, so the connections are open in time, and
-// records from the given instant on. stop ends the pings, waits for them and returns the figures of each node.
-func StartProbes(nodes *Set, from time.Time, duration time.Duration) (stop func() []result.Node) {
+// StartProbes pings every node, and every primary of the layout, over a connection of its own. It connects at once, so the
+// connections are open in time, and records from the given instant on. stop ends the pings, waits for them and returns the
+// figures of each node.
+func StartProbes(nodes *Set, layout Layout, from time.Time, duration time.Duration) (stop func() []result.Node) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var probes []*probe
+	hangs := max(pingHangs, nodes.access.NodeTimeout)
 	var group sync.WaitGroup
+	start := func(known result.Node, connect func() connection) *probe {
+		p := &probe{known: known, pings: newPings(duration, hangs)}
+		group.Go(func() { p.run(ctx, connect, from) })
+		return p
+	}
+	var probes []*probe
 	all, err := probeOptions(nodes.Config())
 	for i := range nodes.URLs {
-		pinged := &probe{pings: newPings(duration, max(pingHangs, nodes.access.NodeTimeout))}
-		probes = append(probes, pinged)
-		if nodes.Spawned != nil {
-			pinged.rtt = nodes.Spawned[i].rtt
-		}
 		if err != nil {
-			pinged.lastError = err.Error()
+			failed := &probe{pings: newPings(duration, hangs)}
+			failed.lastError = err.Error()
+			probes = append(probes, failed)
 			continue
 		}
-		options := all[i]
-		pinged.addr = options.Addr
-		if nodes.Kind == "embedded" {
-			pinged.version = embeddedVersion()
+		known := describe(nodes, i, all[i])
+		if why := layout[i].err; why != nil {
+			known.Unlisted = why.Error()
 		}
-		group.Go(func() { pinged.run(ctx, options, from) })
+		node := start(known, func() connection { return clientConnection{all[i].NewClient()} })
+		for _, p := range layout[i].Primaries {
+			node.primaries = append(node.primaries, start(result.Node{Node: p.addr, Kind: result.Server, TLS: known.TLS}, p.connect))
+		}
+		probes = append(probes, node)
 	}
 	return func() []result.Node {
 		cancel()
@@ -69,12 +73,32 @@ func StartProbes(nodes *Set, from time.Time, duration time.Duration) (stop func(
 	}
 }
 
+// describe returns what is known of node i without asking it.
+func describe(nodes *Set, i int, options address.Node) result.Node {
+	n := result.Node{Node: options.Addr, Kind: result.SentinelSet, TLS: options.TLSConfig != nil}
+	switch {
+	case options.IsServer():
+		n.Kind = result.Server
+	case options.IsCluster():
+		n.Kind = result.Cluster
+	}
+	if nodes.Spawned != nil {
+		n.RTTMs, n.Proxied = units.Millis(nodes.Spawned[i].rtt), nodes.Spawned[i].Proxy != nil
+	}
+	if nodes.Kind == "embedded" {
+		n.Version = embeddedVersion()
+	}
+	return n
+}
+
 func figuresOf(probes []*probe, length time.Duration) []result.Node {
 	var figures []result.Node
-	for _, n := range probes {
-		node := n.figures(length)
-		node.Node, node.Version, node.RTTMs = n.addr, cmp.Or(n.version, unknown), units.Millis(n.rtt)
-		figures = append(figures, node)
+	for _, p := range probes {
+		n, known := p.figures(length), p.known
+		n.Node, n.Version, n.Kind, n.Unlisted = known.Node, cmp.Or(known.Version, unknown), known.Kind, known.Unlisted
+		n.RTTMs, n.Proxied, n.TLS = known.RTTMs, known.Proxied, known.TLS
+		n.Primaries = figuresOf(p.primaries, length)
+		figures = append(figures, n)
 	}
 	return figures
 }
@@ -95,21 +119,21 @@ func probeOptions(c config.Settings) ([]address.Node, error) {
 }
 
 // run takes a new client after each failure: one whose dials failed waits a second before the next.
-func (p *probe) run(ctx context.Context, options address.Node, from time.Time) {
+func (p *probe) run(ctx context.Context, connect func() connection, from time.Time) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		client := options.NewClient()
+		client := connect()
 		// A cancelled ctx does not end a read of go-redis; a closed client does.
-		detach := context.AfterFunc(ctx, func() { _ = client.Close() })
+		detach := context.AfterFunc(ctx, client.close)
 		for p.ping(ctx, client, from) {
-			if p.version == "" {
+			if p.known.Version == "" {
 				p.identify(ctx, client)
 			}
 			wait(ctx, tick)
 		}
 		detach()
-		_ = client.Close()
+		client.close()
 		wait(ctx, tick)
 	}
 }
@@ -122,9 +146,9 @@ func wait(ctx context.Context, tick *time.Ticker) {
 }
 
 // ping reports whether the node answered.
-func (p *probe) ping(ctx context.Context, client redis.UniversalClient, from time.Time) bool {
+func (p *probe) ping(ctx context.Context, client connection, from time.Time) bool {
 	start := clock.Precise()
-	err := client.Ping(ctx).Err()
+	err := client.ping(ctx)
 	begun, took := start.Sub(from), clock.Precise().Sub(start)
 	switch {
 	case err == nil:
@@ -137,10 +161,10 @@ func (p *probe) ping(ctx context.Context, client redis.UniversalClient, from tim
 	return err == nil
 }
 
-func (p *probe) identify(ctx context.Context, client redis.UniversalClient) {
-	p.version = unknown // asked once: where INFO is not allowed it will not be later
-	if info, err := client.Info(ctx, "server").Result(); err == nil {
-		p.version = VersionOf(info)
+func (p *probe) identify(ctx context.Context, client connection) {
+	p.known.Version = unknown // asked once: where INFO is not allowed it will not be later
+	if info, err := client.info(ctx); err == nil {
+		p.known.Version = VersionOf(info)
 	}
 }
 

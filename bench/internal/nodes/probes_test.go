@@ -2,14 +2,18 @@ package nodes
 
 import (
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestAStallOfOneShardIsMeasuredInFull(t *testing.T) {
@@ -24,11 +28,68 @@ func TestAStallOfOneShardIsMeasuredInFull(t *testing.T) {
 			return strings.Contains(primary.Info(t.Context(), "commandstats").Val(), "cmdstat_ping")
 		}, time.Minute, pingEvery)
 	}
-	stop := StartProbes(&Set{URLs: []string{cluster.URL()}}, time.Now(), time.Minute)
+	stop := StartProbes(&Set{URLs: []string{cluster.URL()}}, nil, time.Now(), time.Minute)
 	awaitPing()
 	awaitPing() // the question for the version follows the first
 	cluster.Primary(0).PauseForTest(t)
 	time.Sleep(stall)
 	node := stop()[0]
 	require.Greater(t, node.SilentUs, 0.7*float64(stall.Microseconds()))
+}
+
+func TestAStallIsSeenOnlyAtThePrimaryThatStalled(t *testing.T) {
+	long.Test(t)
+	cluster := redistest.ClusterForTest(t)
+	set := &Set{URLs: []string{cluster.URL()}}
+	layout := ListClusters(t.Context(), set)
+	cluster.Primary(0).PauseForTest(t) // the first host of the URL, which the others' pings must not need
+	stop := sync.OnceValue(StartProbes(set, layout, time.Now(), time.Minute))
+	defer stop()
+	for _, i := range []int{1, 2} {
+		primary := redis.NewClient(&redis.Options{Addr: cluster.Primary(i).Addr()})
+		defer func() { _ = primary.Close() }()
+		for range 3 { // a ping is recorded before the next is sent
+			require.NoError(t, primary.ConfigResetStat(t.Context()).Err())
+			require.Eventually(t, func() bool {
+				return strings.Contains(primary.Info(t.Context(), "commandstats").Val(), "cmdstat_ping")
+			}, time.Minute, pingEvery)
+		}
+	}
+	primaries := stop()[0].Primaries
+	require.Len(t, primaries, 3)
+	for i, p := range primaries {
+		require.Equal(t, cluster.Primary(i).Addr(), p.Node)
+		require.Equal(t, i > 0, p.Ping.Count > 0, p.Node)
+	}
+}
+
+func TestARefusedPingIsAnAnswer(t *testing.T) {
+	var pings, logins atomic.Int64
+	relay := redistest.RelayForTest(t, func(command []string) redistest.Verdict {
+		switch strings.ToLower(command[0]) {
+		case "hello":
+			logins.Add(1)
+		case "ping":
+			pings.Add(1)
+			return redistest.Verdict{Error: "NOPERM this user has no permissions to run the 'ping' command"}
+		}
+		return redistest.Verdict{}
+	})
+	set := &Set{URLs: []string{relay.Before(redistest.ForTest(t, 1)[0])}, access: config.Settings{NodeTimeout: time.Minute}}
+	stop := sync.OnceValue(StartProbes(set, nil, time.Now(), time.Minute))
+	defer stop()
+	require.Eventually(t, func() bool { return pings.Load() > 3 }, time.Minute, pingEvery)
+	node := stop()[0]
+	require.Positive(t, node.Ping.Count)
+	require.Zero(t, node.Failures, node.Error)
+	require.EqualValues(t, 1, logins.Load())
+}
+
+func TestKeysForAClusterThatCannotBeListedReachAllPartsOfItsSlots(t *testing.T) {
+	const shards = 20
+	reached := map[int]bool{}
+	for _, tag := range (Layout{0: {}}).Tags() {
+		reached[wire.Slot("key:"+tag)*shards/wire.Slots] = true
+	}
+	require.Len(t, reached, shards)
 }

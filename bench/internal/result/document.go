@@ -59,7 +59,8 @@ func Parse(text []byte) (*Result, error) {
 	if r.Format == 1 {
 		r.Inputs.Loop = ClosedLoop // there was no other
 	}
-	r.Inputs.NodeTimeoutMs = cmp.Or(r.Inputs.NodeTimeoutMs, 200) // versions without the field had no other
+	r.Inputs.NodeTimeoutMs = cmp.Or(r.Inputs.NodeTimeoutMs, 200) // versions without these fields had no other values
+	r.Inputs.Lockers = cmp.Or(r.Inputs.Lockers, 1)
 	if len(r.Results) != int(Operations) {
 		return nil, fmt.Errorf("it has figures of %d operations where bench -json writes %d; "+
 			"it was cut or edited", len(r.Results), Operations)

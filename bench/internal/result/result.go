@@ -1,10 +1,8 @@
 package result
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -25,6 +23,7 @@ type Result struct {
 	Started     time.Time         `json:"started"`
 	Partial     bool              `json:"partial"` // interrupted before the duration was over
 	Inputs      Inputs            `json:"inputs"`
+	Config      *Config           `json:"config"` // null in results of older versions
 	Environment Environment       `json:"environment"`
 	Quorum      int               `json:"quorum"`
 	MeasuredMs  float64           `json:"measured_ms"` // from the end of the warm-up until the last caller was done
@@ -61,6 +60,13 @@ type Inputs struct {
 	WarmUpMs   float64 `json:"warm_up_ms"` // not counted in any figure
 
 	NodeTimeoutMs float64 `json:"node_timeout_ms"`
+}
+
+// Config has the settings of the lockers that come from a config file or the environment.
+type Config struct {
+	Prefix       string  `json:"prefix"`
+	RestartGuard string  `json:"restart_guard"`
+	MaxTTLMs     float64 `json:"max_ttl_ms"` // 0 if it is not set
 }
 
 // Moment is a short piece of the measured time. It counts the acquires with a planned begin in it.
@@ -136,8 +142,8 @@ type Latencies struct {
 // LeastStall is the shortest delay that counts as a stall: half the default node timeout.
 const LeastStall = 100 * time.Millisecond
 
-// Node is one node and the round trip of a PING to it while the load ran. Pings count from their schedule, so a slow one
-// also stands for those that it has held up.
+// Node is one node, or one primary of a Cluster, and the round trip of a PING to it while the load ran. Pings count
+// from their schedule, so a slow one also stands for those that it has held up.
 type Node struct {
 	Node     string    `json:"node"`    // host:port
 	Version  string    `json:"version"` // "unknown" where the node does not tell
@@ -152,6 +158,17 @@ type Node struct {
 	Usual     Latencies `json:"usual"`      // the pings that were really sent, without those that met a stall
 	LongestUs float64   `json:"longest_us"` // the longest wait for an answer that came, even after a ping has timed out
 	SilentUs  float64   `json:"silent_us"`  // for how long it had left pings unanswered when the run ended
+
+	// These are zero in results without a Config.
+	Kind     string    `json:"kind"` // "server", "sentinel" or "cluster"
+	TLS      bool      `json:"tls"`
+	Proxied  bool      `json:"proxied"`  // it is behind a proxy of -rtt or -fault
+	Withheld *Withheld `json:"withheld"` // null if the restart guard has counted all its votes
+
+	// The other figures of a Cluster are those of pings to any of its servers.
+	Primaries []Node `json:"primaries,omitempty"` // of a Cluster when the run began, in the order of their slots
+	Unlisted  string `json:"unlisted,omitempty"`  // why a Cluster has no Primaries
+	Keys      int    `json:"keys,omitempty"`      // how many keys of the run a primary serves
 }
 
 // Pinged is a node in a short piece of the measured time. A ping without an answer counts for as long
@@ -164,7 +181,8 @@ type Pinged struct {
 	Max      float64 `json:"max_us"`
 }
 
-// Floor is the round trip of the quorum-th fastest node: no acquire can be expected to take less.
+// Floor is the round trip of the quorum-th fastest node that votes: no acquire can be expected to take less. A Cluster
+// counts with its [Node.Typical] primary.
 type Floor struct {
 	Node  string  `json:"node"` // that one, host:port
 	P50   float64 `json:"p50_us"`
@@ -185,6 +203,9 @@ func Notes(in Inputs) []string {
 	}
 	if in.Contend {
 		n = append(n, "Hand-over is the time from the start of a release until the next waiting caller has the lock.")
+	} else {
+		n = append(n, "Each cycle includes a renewal as one of its three calls. Short work needs no renewal, "+
+			"so it can take more locks a second.")
 	}
 	if in.HoldMs > 0 {
 		n = append(n, fmt.Sprintf("A caller holds each lock for %s. A full cycle includes that.",
@@ -267,20 +288,14 @@ func (r *Result) Answering() int {
 	return n
 }
 
-// FloorOf takes the quorum-th smallest p50 among the answering nodes, stalls aside. The fastest nodes grant an acquire,
-// and it waits for the last node of the quorum.
+// FloorOf takes the quorum-th smallest p50 among the [Voters], stalls aside. The fastest nodes grant an acquire, and it
+// waits for the last node of the quorum.
 func FloorOf(nodes []Node, quorum int, acquired Latencies) *Floor {
-	var answering []Node
-	for _, n := range nodes {
-		if n.Usual.Count > 0 {
-			answering = append(answering, n)
-		}
-	}
-	if len(answering) < quorum || acquired.Count == 0 {
+	voters := Voters(nodes, acquired.Count)
+	if len(voters) < quorum || acquired.Count == 0 {
 		return nil
 	}
-	slices.SortStableFunc(answering, func(a, b Node) int { return cmp.Compare(a.Usual.P50, b.Usual.P50) })
-	last := answering[quorum-1]
+	last := voters[quorum-1]
 	if acquired.P50 < last.Usual.P50 {
 		return nil // the pings waited for CPU, and not for the network
 	}

@@ -1,6 +1,7 @@
 package result
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -20,4 +21,9 @@ func TestPercentilesAreThoseOfTheValues(t *testing.T) {
 	require.InEpsilon(t, 9_990, got.P999, 0.01)
 	require.InEpsilon(t, 10_000, got.Max, 0.01)
 	require.Equal(t, Latencies{}, LatenciesOf(NewHistogram()))
+}
+
+func TestNotesSayWhetherACycleIncludesARenewal(t *testing.T) {
+	require.Contains(t, strings.Join(Notes(Inputs{}), " "), "Each cycle includes a renewal")
+	require.NotContains(t, strings.Join(Notes(Inputs{Contend: true}), " "), "includes a renewal")
 }

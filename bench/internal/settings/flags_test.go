@@ -12,7 +12,7 @@ import (
 func TestDefaultsNeedNoFlags(t *testing.T) {
 	s, err := Parse(nil)
 	require.NoError(t, err)
-	require.Equal(t, Settings{Callers: 1, Keys: 1, Duration: 3 * time.Second, TTL: 10 * time.Second}, s)
+	require.Equal(t, Settings{Callers: 1, Keys: 1, SpreadKeys: true, Duration: 3 * time.Second, TTL: 10 * time.Second}, s)
 }
 
 func TestFlagsAreTaken(t *testing.T) {

@@ -36,6 +36,8 @@ type Settings struct {
 	Runs    int      // of each step of a sweep
 	Notices []string // for the user, before the run
 
+	SpreadKeys bool // Keys is the default of one per caller, which in a Cluster means one on each shard
+
 	Embed int  // nodes to embed; 0: as many as usual
 	embed bool // even if there is a redis-server
 }
@@ -54,7 +56,7 @@ func (s Settings) withDefaults() Settings {
 	case s.Keys == 0 && s.Contend:
 		s.Keys = 1
 	case s.Keys == 0:
-		s.Keys = s.Callers
+		s.Keys, s.SpreadKeys = s.Callers, true
 	}
 	return s
 }

@@ -34,7 +34,7 @@ func advise(r *result.Result) []advice {
 	}
 	timeout, onTimeout := adviseNodeTimeout(r)
 	given := []advice{onTimeout, adviseTTL(r, max(timeout, libraryNodeTimeout)), adviseFailures(r)}
-	return slices.Concat(adviseSlow(r), adviseStalls(r), given, adviseHosts(r))
+	return slices.Concat(adviseShards(r), adviseSlow(r), adviseStalls(r), given, adviseHosts(r))
 }
 
 // adviseTTL leaves room for renewals, beginning at half the ttl: for several timeouts, and for twice the longest
@@ -57,7 +57,13 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 			"the ttl, "+
 			"and is then still in time", millisText(ttl), longestInTTL, units.Latency(float64(longest)/1e3))
 	}
-	if ttl <= usualTTL {
+	advised := ttl
+	switch {
+	case needsCluster(r) && ttl <= clusterTTL:
+		advised = clusterTTL
+		text = "at least " + millisText(clusterTTL) + " in a Cluster, so that locks survive a failover with the default " +
+			"cluster-node-timeout of 15 s. That leaves enough time for renewals"
+	case ttl <= usualTTL:
 		text = "the usual 10 to 30 s leave enough time for renewals"
 	}
 	if s := longestOf(stallsOf(r)); s.isOutage() {
@@ -65,7 +71,7 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 	}
 	text += ". Without renewal, take more than your work needs. A crashed holder blocks the key for a ttl"
 	if asked := time.Duration(r.Inputs.TTLMs * 1e6); asked < ttl {
-		text += ". This run's, " + units.Time(r.Inputs.TTLMs) + ", is too short: these nodes need " + millisText(ttl)
+		text += ". This run's, " + units.Time(r.Inputs.TTLMs) + ", is too short: these nodes need " + millisText(advised)
 		return advice{Subject: "ttl", Warning: true, Text: text}
 	}
 	return advice{Subject: "ttl", Text: text}
@@ -75,6 +81,11 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 func adviseFailures(r *result.Result) advice {
 	n := len(r.Nodes)
 	a := advice{Subject: "fault tolerance", Text: fmt.Sprintf("%s, quorum %d: ", units.Counted(n, "node"), r.Quorum)}
+	if _, _, unusable := sortNodes(r); len(unusable) > 0 {
+		a.Warning = true
+		a.Text = fmt.Sprintf("%s, quorum %d. %s", units.Counted(n, "node"), r.Quorum, unusableText(r))
+		return a
+	}
 	if spare := n - r.Quorum; spare > 0 {
 		a.Text += "locking works with up to " + units.Counted(spare, "failed node")
 	} else {
@@ -83,10 +94,7 @@ func adviseFailures(r *result.Result) advice {
 	if n > 2 && n%2 == 0 {
 		a.Text += fmt.Sprintf(", as with %d", n-1)
 	}
-	if _, _, unusable := sortNodes(r); len(unusable) > 0 {
-		a.Warning = true
-		a.Text += ". " + unusableText(r)
-	}
+	a.Text += failoverText(r)
 	return a
 }
 

@@ -23,6 +23,9 @@ func WriteComparison(w io.Writer, beforeName, afterName string, before, after *r
 		}
 	}
 	writeDifferences(&b, differences(before, after))
+	if text := uncompared(before, after); text != "" {
+		b.WriteString(wrapped(text, "  "))
+	}
 	writeFigures(&b, before, after)
 	b.WriteByte('\n')
 	b.WriteString(wrapped("ratio: after / before; for latencies and failures less is better. "+

@@ -81,3 +81,31 @@ func TestNewPortsOfSpawnedNodesAreNoDifference(t *testing.T) {
 	require.Contains(t, text, "same inputs and environment")
 	require.Contains(t, text, "no failures in either")
 }
+
+func TestEachInputOutsideTheFlagsOfTheLoadIsCompared(t *testing.T) {
+	for want, change := range map[string]func(*result.Result){
+		"round trips of -rtt: none → 0s,20ms,0s,0s,0s": func(r *result.Result) { r.Nodes[1].RTTMs = 20 },
+
+		"nodes behind a proxy: 0 → 1":   func(r *result.Result) { r.Nodes[0].Proxied = true },
+		"nodes with TLS: 0 → 1":         func(r *result.Result) { r.Nodes[0].TLS = true },
+		"Clusters: 0 → 1":               func(r *result.Result) { r.Nodes[0].Kind = result.Cluster },
+		"Sentinel sets: 0 → 1":          func(r *result.Result) { r.Nodes[0].Kind = result.SentinelSet },
+		"primaries with keys: none → p": func(r *result.Result) { r.Nodes[0].Primaries = []result.Node{{Node: "p", Keys: 1}} },
+		"servers without a vote: 0 → 1": func(r *result.Result) { r.Nodes[0].Refuses = "OOM" },
+		"prefix: none → app:":           func(r *result.Result) { r.Config.Prefix = "app:" },
+		"restart guard: auto → off":     func(r *result.Result) { r.Config.RestartGuard = "off" },
+		"max ttl: 0 ms → 20 s":          func(r *result.Result) { r.Config.MaxTTLMs = 20e3 },
+	} {
+		after := resulttest.Sample()
+		change(after)
+		require.Contains(t, compared(t, resulttest.Sample(), after), want)
+	}
+}
+
+func TestWhatAnOlderResultLacksIsNotCalledADifference(t *testing.T) {
+	before, after := resulttest.Sample(), resulttest.Sample()
+	before.Config, after.Nodes[0].TLS = nil, true
+	require.Empty(t, differences(before, after))
+	require.Contains(t, words(compared(t, before, after)), "not compared, because an older version did not record them: prefix,")
+	require.NotContains(t, compared(t, after, after), "not compared")
+}

@@ -1,8 +1,11 @@
 package show
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
@@ -33,11 +36,79 @@ func differences(before, after *result.Result) []difference {
 	if before.Inputs.Nodes == "given" && after.Inputs.Nodes == "given" { // others have new ports each time
 		add("addresses", addresses(before), addresses(after))
 	}
+	add("round trips of -rtt", roundTrips(before), roundTrips(after))
+	if before.Config != nil && after.Config != nil {
+		is := configFacts(after)
+		for i, was := range configFacts(before) {
+			add(was.Name, was.Value, is[i].Value)
+		}
+	}
+	add("servers without a vote", units.Count(withoutVote(before)), units.Count(withoutVote(after)))
 	add("servers", versions(before), versions(after))
 	add("faults", faultTexts(before), faultTexts(after))
 	add("interrupted", partialText(before), partialText(after))
 	add("format", units.Count(int64(before.Format)), units.Count(int64(after.Format)))
 	return found
+}
+
+// configFacts are the inputs that only results with a Config have.
+func configFacts(r *result.Result) []fact {
+	var secure, proxied int64
+	var loaded []string
+	for _, n := range r.Nodes {
+		if n.TLS {
+			secure++
+		}
+		if n.Proxied {
+			proxied++
+		}
+		for _, p := range n.Primaries {
+			if p.Keys > 0 {
+				loaded = append(loaded, p.Node)
+			}
+		}
+	}
+	slices.Sort(loaded)
+	return append(facts(*r.Config),
+		fact{"nodes with TLS", units.Count(secure)},
+		fact{"nodes behind a proxy", units.Count(proxied)},
+		fact{"Sentinel sets", units.Count(int64(countKind(r, result.SentinelSet)))},
+		fact{"Clusters", units.Count(int64(countKind(r, result.Cluster)))},
+		fact{"primaries with keys", cmp.Or(strings.Join(loaded, ", "), "none")})
+}
+
+// uncompared says which inputs an older result leaves open, or returns "".
+func uncompared(before, after *result.Result) string {
+	if before.Config != nil && after.Config != nil {
+		return ""
+	}
+	var names []string
+	for _, f := range configFacts(&result.Result{Config: new(result.Config)}) {
+		names = append(names, f.Name)
+	}
+	return "not compared, because an older version did not record them: " + strings.Join(names, ", ")
+}
+
+// roundTrips keeps the order of the nodes, because faults name them by their position.
+func roundTrips(r *result.Result) string {
+	if !slices.ContainsFunc(r.Nodes, func(n result.Node) bool { return n.RTTMs > 0 }) {
+		return "none"
+	}
+	var all []string
+	for _, n := range r.Nodes {
+		all = append(all, units.Short(time.Duration(math.Round(n.RTTMs*1e6))))
+	}
+	return strings.Join(all, ",")
+}
+
+// withoutVote counts the servers that answered pings, but had no vote at the end of the run.
+func withoutVote(r *result.Result) (count int64) {
+	for _, n := range r.Servers() {
+		if !hasVote(n) {
+			count++
+		}
+	}
+	return count
 }
 
 func addresses(r *result.Result) string {
@@ -51,7 +122,7 @@ func addresses(r *result.Result) string {
 
 func versions(r *result.Result) string {
 	var all []string
-	for _, n := range r.Nodes {
+	for _, n := range r.Servers() {
 		all = append(all, n.Version)
 	}
 	slices.Sort(all)

@@ -1,7 +1,6 @@
 package show
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,26 +14,36 @@ import (
 // would report the noise between nodes on one machine.
 const slowRatio, slowMicros = 2, 2000
 
-// sortNodes splits the nodes that serve locks at the last wide gap between their pings, each part fastest first.
+// sortNodes splits the nodes that serve locks with splitAtGap. A Cluster has the figures of its typical primary, and is
+// unusable only if all its primaries are.
 func sortNodes(r *result.Result) (fast, slow, unusable []result.Node) {
+	var usable []result.Node
 	for _, n := range r.Nodes {
-		if isUsable(n, nodeTimeout(r)) {
-			fast = append(fast, n)
+		server, ok := n.Typical(func(s result.Node) bool { return isUsable(s, nodeTimeout(r)) })
+		server.Node = n.Name()
+		if ok {
+			usable = append(usable, server)
 		} else {
-			unusable = append(unusable, n)
+			unusable = append(unusable, server)
 		}
 	}
-	slices.SortStableFunc(fast, func(a, b result.Node) int { return cmp.Compare(a.Usual.P50, b.Usual.P50) })
-	for i := len(fast) - 1; i > 0; i-- {
-		next := fast[i-1].Usual.P50
-		if fast[i].Usual.P50 >= max(slowRatio*next, next+slowMicros) {
-			return fast[:i], fast[i:], unusable
-		}
-	}
-	return fast, nil, unusable
+	fast, slow = splitAtGap(usable)
+	return fast, slow, unusable
 }
 
-// isUsable reports whether the node could vote within the timeout at the end of the run.
+// splitAtGap sorts servers, fastest first, and splits them at the last wide gap between their pings.
+func splitAtGap(servers []result.Node) (fast, slow []result.Node) {
+	slices.SortStableFunc(servers, result.ByRoundTrip)
+	for i := len(servers) - 1; i > 0; i-- {
+		next := servers[i-1].Usual.P50
+		if servers[i].Usual.P50 >= max(slowRatio*next, next+slowMicros) {
+			return servers[:i], servers[i:]
+		}
+	}
+	return servers, nil
+}
+
+// isUsable reports whether the server could vote within the timeout at the end of the run.
 func isUsable(n result.Node, timeout time.Duration) bool {
 	down := n.Ping.Count == 0
 	for _, p := range n.Timeline {
@@ -42,7 +51,7 @@ func isUsable(n result.Node, timeout time.Duration) bool {
 			down = p.Answered == 0
 		}
 	}
-	return !down && n.Refuses == "" && asDuration(n.Usual.P50) < timeout
+	return !down && hasVote(n) && asDuration(n.Usual.P50) < timeout
 }
 
 // longestPing is in microseconds. It includes the time of pings that timed out, or that the end of the run cut short.
@@ -59,42 +68,90 @@ func nodeNames(nodes []result.Node) string {
 	return strings.Join(names, ", ")
 }
 
-// adviseSlow names the slow nodes, if any, and says when a quorum depends on them.
+// hasVote reports whether the server's grants counted at the end of the run, provided that it answered.
+func hasVote(n result.Node) bool { return n.Refuses == "" && (n.Withheld == nil || !n.Withheld.AtEnd) }
+
+// troubles lists the servers that left pings unanswered or had no vote, each with the error.
+func troubles(r *result.Result) []example {
+	var found []example
+	for _, n := range r.Servers() {
+		if n.Failures > 0 || n.Error != "" {
+			found = append(found, example{n.Node + " left pings unanswered", n.Error})
+		}
+		if n.Refuses != "" {
+			found = append(found, example{n.Node + " could not serve locks", n.Refuses})
+		}
+		if w := n.Withheld; w != nil {
+			found = append(found, example{n.Node + " had no vote in " + units.Counted(int(w.Acquires), "acquire"), w.Reason})
+		}
+	}
+	return found
+}
+
+// slowness is advice on slow servers.
+type slowness struct {
+	advice
+	p50 float64 // of the fastest of them
+}
+
+// slownessOf says how slow the slow servers are. noun is what one of them is called.
+func slownessOf(noun string, fast, slow []result.Node) slowness {
+	subject, answer := "slow "+noun, "%s answers in %s"
+	if len(slow) > 1 {
+		subject, answer = subject+"s", "%s answer in %s or more"
+	}
+	p50 := slow[0].Usual.P50
+	text := fmt.Sprintf(answer+", %.0f × the next", nodeNames(slow), units.Latency(p50), p50/fast[len(fast)-1].Usual.P50)
+	return slowness{advice{Subject: subject, Text: text}, p50}
+}
+
+// adviseSlow names the slow nodes and shards, if any.
 func adviseSlow(r *result.Result) []advice {
+	var given []advice
+	for _, s := range append(slowNodes(r), slowShards(r)...) {
+		given = append(given, s.advice)
+	}
+	return given
+}
+
+// slowNodes names the slow nodes, if any, and says when a quorum depends on them.
+func slowNodes(r *result.Result) []slowness {
 	fast, slow, _ := sortNodes(r)
 	if len(slow) == 0 {
 		return nil
 	}
-	subject, answer, them := "slow node", "%s answers in %s", "it"
+	s, them := slownessOf("node", fast, slow), "it"
 	if len(slow) > 1 {
-		subject, answer, them = "slow nodes", "%s answer in %s or more", "them"
+		them = "them"
 	}
-	p50 := slow[0].Usual.P50
 	spare := len(fast) - r.Quorum // negative if a quorum needs slow nodes
-	text := fmt.Sprintf(answer+", %.0f × the next", nodeNames(slow), units.Latency(p50), p50/fast[len(fast)-1].Usual.P50)
+	s.Warning = spare < 0
 	switch {
 	case spare > 0:
-		text += fmt.Sprintf(": the quorum does not wait for %s unless %d faster nodes fail", them, spare+1)
+		s.Text += fmt.Sprintf(": the quorum does not wait for %s unless %d faster nodes fail", them, spare+1)
 	case spare == 0:
-		text += ": the quorum does not wait for " + them + " unless a faster node fails"
+		s.Text += ": the quorum does not wait for " + them + " unless a faster node fails"
 	case len(slow) == -spare:
-		text += ": every quorum waits for " + them
+		s.Text += ": every quorum waits for " + them
 	case len(slow) > -spare:
-		text += fmt.Sprintf(": every quorum waits for %d of them", -spare)
+		s.Text += fmt.Sprintf(": every quorum waits for %d of them", -spare)
 	}
-	return []advice{{Subject: subject, Text: text, Warning: spare < 0}}
+	return []slowness{s}
 }
 
 // nodeTiles put the nodes that need attention on the first screen.
 func nodeTiles(r *result.Result) []tile {
 	var tiles []tile
-	_, slow, unusable := sortNodes(r)
+	_, _, unusable := sortNodes(r)
 	if len(unusable) > 0 {
 		tiles = append(tiles, tile{Name: "unusable nodes", Value: fmt.Sprintf("%d of %d", len(unusable), len(r.Nodes)),
 			Text: unusableText(r)})
 	}
-	for _, a := range adviseSlow(r) {
-		tiles = append(tiles, tile{Name: a.Subject, Value: units.Latency(slow[0].Usual.P50), Text: a.Text})
+	for _, a := range adviseShards(r) {
+		tiles = append(tiles, tile{Name: a.Subject, Value: "no vote", Text: a.Text})
+	}
+	for _, s := range append(slowNodes(r), slowShards(r)...) {
+		tiles = append(tiles, tile{Name: s.Subject, Value: units.Latency(s.p50), Text: s.Text})
 	}
 	for _, a := range adviseStalls(r) {
 		tiles = append(tiles, tile{Name: "longest stall", Value: longestOf(stallsOf(r)).lengthText(), Text: a.Text})

@@ -38,9 +38,10 @@ type page struct {
 
 	NodesTitle string
 	Floor      string
+	Clusters   []string // sentences
 	NodeCharts []chart
 	NodesTable grid
-	Faulty     []example // nodes that did not answer, or refused locks
+	Faulty     []example // servers that did not answer, or had no vote
 
 	Advice []advice
 	Notes  []string
@@ -87,6 +88,8 @@ func pageOf(r *result.Result) page {
 		Failures:        failuresGrid(r),
 		NodesTitle:      nodesTitle(r),
 		Floor:           floorSentence(r),
+		Clusters:        clusterSentences(r),
+		Faulty:          troubles(r),
 		NodesTable:      nodesGrid(r),
 		Advice:          advise(r),
 		Notes:           r.Notes,
@@ -95,14 +98,6 @@ func pageOf(r *result.Result) page {
 	}
 	for _, f := range r.Failures {
 		p.Examples = append(p.Examples, example{f.Operation + ", " + f.Class, f.Example})
-	}
-	for _, n := range r.Nodes {
-		if n.Failures > 0 || n.Error != "" {
-			p.Faulty = append(p.Faulty, example{n.Node + " left pings unanswered, the last with", n.Error})
-		}
-		if n.Refuses != "" {
-			p.Faulty = append(p.Faulty, example{n.Node + " could not serve locks", n.Refuses})
-		}
 	}
 	if len(r.Nodes) > 0 {
 		p.NodeCharts = both(func(s size) chart { return nodesChart(r, s) })
@@ -118,6 +113,9 @@ func pageOf(r *result.Result) page {
 		p.Contention = grid{Head: []string{"", "count", "p50", "p90", "p99", "p99.9", "max"}}
 		p.Contention.row(append([]string{"hand-over", units.Count(c.HandOver.Count)}, latencyColumns(c.HandOver)...)...)
 		p.Shares = sharesText(c)
+	}
+	if r.Config != nil && r.Inputs.Nodes == "given" {
+		p.Inputs = append(p.Inputs, facts(*r.Config)...)
 	}
 	if r.Machine != nil {
 		p.Around = append(p.Around, fact{"this machine", machineText(r)})
@@ -146,7 +144,7 @@ func failuresGrid(r *result.Result) grid {
 
 func nodesGrid(r *result.Result) grid {
 	g := grid{Head: []string{"node", "server", "pings", "failed", "p50", "p90", "p99", "p99.9", "max"}}
-	for _, n := range r.Nodes {
+	for _, n := range r.Servers() {
 		n.Ping.Max = longestPing(n)
 		g.row(append([]string{n.Node, n.Version, units.Count(n.Ping.Count), units.Count(n.Failures)},
 			latencyColumns(n.Ping)...)...)

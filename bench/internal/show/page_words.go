@@ -2,7 +2,6 @@ package show
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
@@ -127,34 +126,4 @@ func nodesTitle(r *result.Result) string {
 		return "The nodes"
 	}
 	return "The nodes and the floor"
-}
-
-// floorSentence says how near an acquire is to what the network allows, or why nobody can tell.
-func floorSentence(r *result.Result) string {
-	last := "the " + units.Ordinal(r.Quorum) + " fastest node"
-	if len(r.Nodes) == 1 {
-		last = "the only node"
-	}
-	switch {
-	case r.Floor != nil:
-	case r.Inputs.Nodes == "embedded":
-		return "These nodes are in the process of the callers, so there is no network to wait for."
-	case r.Inputs.Contend:
-		return "Each node was pinged while the callers waited for each other."
-	case r.Answering() < r.Quorum || r.Locks() == 0:
-		return "The floor is unknown: no quorum of nodes answered pings, or no lock was taken."
-	default:
-		return "An acquire took less time than a ping to " + last + " (p50), so the pings give no floor."
-	}
-	f, aside := r.Floor, ""
-	if slices.ContainsFunc(r.Nodes, func(n result.Node) bool { return n.Node == f.Node && n.Ping.P50 > 1.1*f.P50 }) {
-		aside = ", stalls aside"
-	}
-	sentence := fmt.Sprintf("The floor is %s: the p50 of pings to %s, %s%s. No quorum can answer sooner. "+
-		"An acquire took %s (p50), %.2f times the floor.",
-		units.Latency(f.P50), last, f.Node, aside, units.Latency(r.Results[result.Acquire].P50), f.Ratio)
-	if r.Inputs.Loop == result.OpenLoop {
-		sentence += " That counts from the schedule, with the time before a late start."
-	}
-	return sentence
 }

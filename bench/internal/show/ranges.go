@@ -146,7 +146,7 @@ func operationsChart(r *result.Result, s size) chart {
 // nodesChart sets the nodes against the floor, and the acquire's median beside it.
 func nodesChart(r *result.Result, s size) chart {
 	var rows []rangeRow
-	for _, n := range r.Nodes {
+	for _, n := range r.Servers() {
 		rows = append(rows, rangeRow{Name: n.Node, Missing: "no answer", Latencies: n.Ping})
 	}
 	var references []reference

@@ -21,7 +21,7 @@ const (
 
 // stall is a time for which an answer was held up. The zero value stands for none.
 type stall struct {
-	where  string // a node, or aCall
+	where  string // a server, or aCall
 	length time.Duration
 	isOpen bool // the run has ended in it
 }
@@ -33,14 +33,14 @@ func (s stall) isOutage() bool { return s.length > longestToOutlast || s.isOpen 
 
 func (s stall) lengthText() string { return units.Latency(float64(s.length) / 1e3) }
 
-// withoutFaults leaves out the nodes of -fault, whose pings measure the fault.
+// withoutFaults returns the servers without those of -fault, whose pings measure the fault.
 func withoutFaults(r *result.Result) []result.Node {
-	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n result.Node) bool {
+	return slices.DeleteFunc(r.Servers(), func(n result.Node) bool {
 		return slices.ContainsFunc(r.Faults, func(f result.FaultSpan) bool { return f.Node == n.Node })
 	})
 }
 
-// stallsOf returns the longest stall of each node, however short, and the longer ones in which the run has ended.
+// stallsOf returns the longest stall of each server, however short, and the longer ones in which the run has ended.
 func stallsOf(r *result.Result) (stalls []stall) {
 	var least, longestPing time.Duration
 	if r.IsBusy() {
@@ -87,15 +87,23 @@ func quorumWait(r *result.Result) time.Duration {
 	stalls := stallsOf(r)
 	var waits []time.Duration
 	for _, n := range r.Nodes {
-		own := longestOf(slices.DeleteFunc(slices.Clone(stalls), func(s stall) bool { return s.where != n.Node && s.where != aCall }))
-		wait := max(own.length, asDuration(n.Usual.P50))
-		if own.isOutage() || n.Usual.Count == 0 || n.Refuses != "" || n.Failures > 0 && own.length == 0 {
-			wait = math.MaxInt64
+		var wait time.Duration
+		for _, server := range n.Servers() {
+			wait = max(wait, waitFor(server, stalls))
 		}
 		waits = append(waits, wait)
 	}
 	slices.Sort(waits)
 	return waits[r.Quorum-1]
+}
+
+// waitFor is quorumWait for the vote of one server.
+func waitFor(n result.Node, stalls []stall) time.Duration {
+	own := longestOf(slices.DeleteFunc(slices.Clone(stalls), func(s stall) bool { return s.where != n.Node && s.where != aCall }))
+	if own.isOutage() || n.Usual.Count == 0 || !hasVote(n) || n.Failures > 0 && own.length == 0 {
+		return math.MaxInt64
+	}
+	return max(own.length, asDuration(n.Usual.P50))
 }
 
 // adviseStalls names the stalls that are long enough to matter.

@@ -12,7 +12,7 @@ const mostStrips = 9
 
 // stripsOf are the nodes with a time line, in their order.
 func stripsOf(r *result.Result) []result.Node {
-	nodes := slices.DeleteFunc(slices.Clone(r.Nodes), func(n result.Node) bool { return len(n.Timeline) == 0 })
+	nodes := slices.DeleteFunc(r.Servers(), func(n result.Node) bool { return len(n.Timeline) == 0 })
 	if len(nodes) <= mostStrips {
 		return nodes
 	}

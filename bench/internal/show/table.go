@@ -54,6 +54,9 @@ func describeNodes(r *result.Result) string {
 	case "spawned":
 		return units.Counted(n, "server") + " started on this machine"
 	}
+	if n == 1 && len(r.Nodes[0].Primaries) > 0 {
+		return "1 node (a Cluster of " + primariesText(r.Nodes[0]) + ")"
+	}
 	return units.Counted(n, "node")
 }
 
@@ -109,24 +112,22 @@ func writeFailures(b *strings.Builder, r *result.Result) {
 func writeNodes(b *strings.Builder, r *result.Result) {
 	t := table{left: 2}
 	t.row("node", "", "pings", "p50", "p99", "max", "failed")
-	for _, n := range r.Nodes {
+	for _, n := range r.Servers() {
 		t.row(n.Node, n.Version, units.Count(n.Ping.Count), latencyText(n.Ping, n.Ping.P50),
 			latencyText(n.Ping, n.Ping.P99), latencyText(n.Ping, longestPing(n)), units.Count(n.Failures))
 	}
 	t.write(b)
-	for _, n := range r.Nodes {
-		if n.Failures > 0 || n.Error != "" {
-			b.WriteString(wrapped(fmt.Sprintf("%s left pings unanswered: %s", n.Node, n.Error), "  "))
-		}
-		if n.Refuses != "" {
-			b.WriteString(wrapped(fmt.Sprintf("%s could not serve locks: %s", n.Node, n.Refuses), "  "))
-		}
+	for _, sentence := range clusterSentences(r) {
+		b.WriteString(wrapped(sentence, "  "))
+	}
+	for _, trouble := range troubles(r) {
+		b.WriteString(wrapped(trouble.Name+": "+trouble.Text, "  "))
 	}
 }
 
 func writeFloor(b *strings.Builder, r *result.Result) {
+	b.WriteString("\n" + wrapped(floorSentence(r), ""))
 	if f := r.Floor; f != nil {
-		b.WriteString("\n" + wrapped(floorSentence(r), ""))
 		if text := roundTripText(r, f.Node); text != "" {
 			b.WriteString(wrapped(text, ""))
 		}

@@ -72,7 +72,7 @@ func TestPartialAndFailureFreeResultsSaySo(t *testing.T) {
 	text := rendered(t, r)
 	require.Contains(t, text, "PARTIAL: interrupted after 3.00 s of 1m30s\n")
 	require.Contains(t, text, "no failures\n")
-	require.NotContains(t, text, "floor")
+	require.Contains(t, text, "no floor")
 
 	r.Inputs.Nodes = "embedded"
 	require.Contains(t, rendered(t, r), "5 nodes inside this process")
