@@ -217,8 +217,8 @@ func Notes(in Inputs) []string {
 	n = append(n, "Each node gets a ping every 5 ms, over a connection of its own. Pings count from that schedule, "+
 		"so a stall shows in every ping that it delays.")
 	if in.Nodes == "embedded" {
-		n = append(n, "Nodes inside this process share its CPU. Install redis-server, memurai or valkey-server, "+
-			"or name your nodes with -nodes or -config, to see what a quorum costs.")
+		n = append(n, "Nodes inside this process share its CPU. Install redis-server (6.2 or later), memurai or "+
+			"valkey-server (8 or later), or name your nodes with -nodes or -config, to see what a quorum costs.")
 	}
 	return n
 }
