@@ -25,7 +25,7 @@
 //	REDLOCK_LONG_TESTS=1       adds the long tests and gives the others their full size, as in CI
 //	REDLOCK_SEED=n             the seed for those tests
 //	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or on Linux TLS or a C compiler
-//	REDIS_SERVER=PATH:PATH     the server binaries to use, even unsupported ones; several mix versions
+//	REDIS_SERVER=PATH:PATH     the server binaries to use, even unsupported ones; several mix versions; they get cleanenv's variables
 //	SOAK_FOR=10m               the length of the soak test, and of other tests that keep real servers busy
 //	LIMITS=1                   adds the tests that need a quiet machine and minutes (.ci/run limits)
 //	SIM_FROM=n, SIM_SEEDS=n    the simulator's first seed, and how many it runs

@@ -90,6 +90,22 @@ func TestASickShardCostsOnlyItsOwnKeys(t *testing.T) {
 	}
 }
 
+// No acquire succeeds meanwhile, so the whole Cluster seems to refuse everything.
+func TestAShardThatRefusesWritesDelaysNoRenewalOfAnother(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		healthy, sick := primariesOf(w)
+		l := openSharded(w)
+		sick.holdEveryKind(w, l, 150)
+		time.Sleep(3 * time.Second) // so that the sick shard's locks end first, and lead the queue
+		locks := healthy.holdEveryKind(w, l, 3)
+		sick.refuseWrites(noReplicas, holdersTTL)
+		time.Sleep(holdersTTL * 3 / 5)
+		for _, k := range locks {
+			require.Greater(t, k.Validity(), holdersTTL/2)
+		}
+	})
+}
+
 func TestANewLockerServesTheOtherShardsWhileOnePausesWrites(t *testing.T) {
 	withEachShardSick(t, func(t *testing.T, w *world.World, sick, healthy *primary) {
 		sick.pauseWrites(10 * time.Second)
