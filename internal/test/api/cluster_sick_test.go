@@ -151,7 +151,9 @@ func TestOnlyAShardsSuccessorCanShowAKey(t *testing.T) {
 			k := w.Hold(openSharded(w), low.key(0), time.Minute)
 			comeBackRefusing(low.Node, uptime, noReplicas)
 			tell := clusterPrimarysInfo(low.Node, false, new(atomic.Int32))
-			low.Answer(func(c *server.Peer, command string) bool { return refuseWrite(c, command, noReplicas) || tell(c, command) })
+			low.Answer(func(c *server.Peer, command string) bool {
+				return refuseWrite(c, command, noReplicas) || tell(c, command)
+			})
 			time.Sleep(10 * time.Second)
 			require.ErrorIs(t, k.Err(), want)
 		})
