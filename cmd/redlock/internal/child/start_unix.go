@@ -121,7 +121,7 @@ func isText(path string) bool {
 	if err != nil {
 		return false
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	begin := make([]byte, 256)
 	n, _ := file.Read(begin)
 	return bytes.IndexByte(begin[:n], 0) < 0
