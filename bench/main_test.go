@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -84,7 +85,10 @@ func runInterrupted(t *testing.T, args ...string) (status int, stdout, stderr st
 	defer interrupt()
 	warmUp := settings.Settings{Duration: time.Hour}.WarmUp()
 	var ends []time.Time // the first is that of the call before the warm-up
+	var mu sync.Mutex    // the trial locks after the run are released together
 	trace := &redlock.Trace{Released: func(context.Context, redlock.ReleaseInfo) {
+		mu.Lock()
+		defer mu.Unlock()
 		if len(ends) > 1 && ends[len(ends)-1].Sub(ends[1]) > warmUp {
 			interrupt()
 		}
