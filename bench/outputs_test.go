@@ -18,7 +18,7 @@ func TestFilesThatCannotBeWrittenAreRefusedBeforeTheMeasurement(t *testing.T) {
 		"-hgrm " + filepath.Join(dir, "no", "x"): "bench: -hgrm: " + filepath.Join(dir, "no", "x-acquire.hgrm") + ": the directory " +
 			filepath.Join(dir, "no") + " does not exist; create it first\n",
 	} {
-		status, stdout, stderr := runFor(t, t.Context(), append([]string{"-d", "24h"}, strings.Fields(flag)...)...)
+		status, stdout, stderr := runFor(t, t.Context(), append([]string{"-d", "24h"}, strings.SplitN(flag, " ", 2)...)...)
 		require.Equal(t, exitNothing, status)
 		require.Empty(t, stdout)
 		require.Equal(t, want, stderr)
