@@ -32,7 +32,7 @@ type recipe struct {
 
 var (
 	readmeRecipe  = recipe{"README.md", `redlock run .* nightly -- \S+`, "nightly", 0}
-	cronRecipe    = recipe{"docs/jobs.md", `(?m)^0 2 \* \* \* +app +(.*)`, "report", 0}
+	cronRecipe    = recipe{"docs/jobs.md", `(?m)^0 5 \* \* \* +app +(.*)`, "report", 0}
 	twoKeysRecipe = recipe{"docs/jobs.md", `redlock run .* cleanup -- \\\n.*`, "db", cli.ExitHeld}
 )
 

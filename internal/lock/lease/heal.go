@@ -144,7 +144,7 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	return wire.Command{Args: l.renewArgs(token, former, ttl, mode)}, true
 }
 
-// Answer records the node's answer. If SET NX has found an existing key, or the node refuses writes, Answer submits the
+// Answer records the node's answer. If SET NX has found an existing key, or a successor refuses writes, Answer submits the
 // healing again with the script, because only the script tells whose token the key holds.
 func (h *healing) Answer(_ *node.Call, from node.Answer) {
 	l, e := h.lease, h.event
@@ -191,7 +191,8 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 	if h.of != nil && from.Err == nil {
 		h.of.noteAnswer()
 	}
-	if h.plain && from.Err == nil && (from.Reply.Kind == wire.Nil || wire.RefusesWrites(from.Reply.Err())) {
+	mayShowKey := wire.RefusesWrites(from.Reply.Err()) && l.nodes.Guard.Identity(h.node).Replaced
+	if h.plain && from.Err == nil && (from.Reply.Kind == wire.Nil || mayShowKey) {
 		h.plain, h.event = false, event{}
 		h.submit()
 		return
