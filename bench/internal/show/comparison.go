@@ -22,10 +22,7 @@ func WriteComparison(w io.Writer, beforeName, afterName string, before, after *r
 			b.WriteString(wrapped("THE MACHINE WAS BUSY: "+machineText(one.r), "  "))
 		}
 	}
-	writeDifferences(&b, differences(before, after))
-	if text := uncompared(before, after); text != "" {
-		b.WriteString(wrapped(text, "  "))
-	}
+	writeDifferences(&b, differences(before, after), uncompared(before, after))
 	writeFigures(&b, before, after)
 	b.WriteByte('\n')
 	b.WriteString(wrapped("ratio: after / before; for latencies and failures less is better. "+
@@ -41,14 +38,20 @@ func setUp(r *result.Result) string {
 		lockText(r.Inputs), r.Started.UTC().Format(time.DateTime+" UTC"), units.Time(r.MeasuredMs))
 }
 
-func writeDifferences(b *strings.Builder, found []difference) {
-	if len(found) == 0 {
+func writeDifferences(b *strings.Builder, found []difference, uncompared string) {
+	switch {
+	case len(found) > 0:
+		b.WriteString("\nDIFFERENT SET-UP: the figures are not of the same thing\n")
+	case uncompared != "":
+		b.WriteString("\nno difference in the inputs and environment that both have recorded\n")
+	default:
 		b.WriteString("\nsame inputs and environment\n")
-		return
 	}
-	b.WriteString("\nDIFFERENT SET-UP: the figures are not of the same thing\n")
 	for _, d := range found {
 		b.WriteString(wrapped(fmt.Sprintf("%s: %s → %s", d.Name, d.Before, d.After), "  "))
+	}
+	if uncompared != "" {
+		b.WriteString(wrapped(uncompared, "  "))
 	}
 }
 

@@ -107,5 +107,6 @@ func TestWhatAnOlderResultLacksIsNotCalledADifference(t *testing.T) {
 	before.Config, after.Nodes[0].TLS = nil, true
 	require.Empty(t, differences(before, after))
 	require.Contains(t, words(compared(t, before, after)), "not compared, because an older version did not record them: prefix,")
+	require.NotContains(t, compared(t, before, after), "same inputs")
 	require.NotContains(t, compared(t, after, after), "not compared")
 }
