@@ -4,8 +4,8 @@ package quiet_test
 
 import (
 	"context"
-	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -16,8 +16,16 @@ import (
 )
 
 // The race detector empties pools at random, so this test runs without it.
+//
+// The pulse, the timers and the questions for the server's run allocate by time, and not by lock. Virtual time keeps them
+// out of the count on a slow machine, because it stands still while a goroutine waits for a real socket.
 func TestALockTakesAFixedNumberOfAllocations(t *testing.T) {
-	l, err := redlock.Open(redistest.URLs(redistest.ForTest(t, 1)), redlock.WithNodeTimeout(10*time.Second))
+	urls := redistest.URLs(redistest.ForTest(t, 1))
+	synctest.Test(t, func(t *testing.T) { countAllocations(t, urls) })
+}
+
+func countAllocations(t *testing.T, urls []string) {
+	l, err := redlock.Open(urls, redlock.WithNodeTimeout(10*time.Second))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
 	ctx := context.Background()
@@ -37,15 +45,11 @@ func TestALockTakesAFixedNumberOfAllocations(t *testing.T) {
 		{"Acquire", func() error { return release(l.Acquire(ctx, "orders", time.Minute)) }, 17},
 		{"Do", func() error { return l.Do(ctx, "orders", time.Minute, work) }, 19},
 	} {
-		// The pulse and the questions for the server's run allocate by time, and not by lock. So the quickest series counts.
-		least := math.Inf(1)
-		for range 100 {
-			least = min(least, testing.AllocsPerRun(5, func() {
-				if err := c.cycle(); err != nil {
-					t.Fatal(err)
-				}
-			}))
-		}
-		assert.LessOrEqual(t, least, c.want, c.name)
+		got := testing.AllocsPerRun(500, func() {
+			if err := c.cycle(); err != nil {
+				t.Fatal(err)
+			}
+		})
+		assert.LessOrEqual(t, got, c.want, c.name)
 	}
 }
