@@ -25,7 +25,8 @@ func TestALockTakesAFixedNumberOfAllocations(t *testing.T) {
 }
 
 func countAllocations(t *testing.T, urls []string) {
-	l, err := redlock.Open(urls, redlock.WithNodeTimeout(10*time.Second))
+	const ttl = time.Hour
+	l, err := redlock.Open(urls, redlock.WithNodeTimeout(ttl/4)) // the socket's deadline is set once, and runs in real time
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
 	ctx := context.Background()
@@ -41,9 +42,9 @@ func countAllocations(t *testing.T, urls []string) {
 		cycle func() error
 		want  float64
 	}{
-		{"TryAcquire", func() error { return release(l.TryAcquire(ctx, "orders", time.Minute)) }, 11},
-		{"Acquire", func() error { return release(l.Acquire(ctx, "orders", time.Minute)) }, 17},
-		{"Do", func() error { return l.Do(ctx, "orders", time.Minute, work) }, 19},
+		{"TryAcquire", func() error { return release(l.TryAcquire(ctx, "orders", ttl)) }, 11},
+		{"Acquire", func() error { return release(l.Acquire(ctx, "orders", ttl)) }, 17},
+		{"Do", func() error { return l.Do(ctx, "orders", ttl, work) }, 19},
 	} {
 		got := testing.AllocsPerRun(500, func() {
 			if err := c.cycle(); err != nil {
