@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,7 +17,8 @@ import (
 
 // clockProbe reads all clocks in turn until its input ends. It prints by how much, in nanoseconds, a reading ever
 // was behind the one before: of any monotonic clock, and, as the wall clocks are to keep one distance to
-// those, of any wall clock less that distance; and how far wall and monotonic clock got.
+// those, of any wall clock less that distance; and how far wall and monotonic clock got. Before that, it says when it is
+// ready, and when it has enough readings.
 const clockProbe = `
 #include <fcntl.h>
 #include <stdio.h>
@@ -54,6 +57,10 @@ int main(void) {
 		long long micros = tv.tv_sec * 1000000LL + tv.tv_usec, seconds = time(NULL);
 		if ((last + distance) / 1000 - micros > rounded) rounded = (last + distance) / 1000 - micros;
 		if (seconds < tv.tv_sec) rounded = 1000000;
+		if (readings == 6 * 200) {
+			puts("enough");
+			fflush(stdout);
+		}
 	}
 	printf("{\"back\":%lld,\"slow\":%lld,\"rounded\":%lld,\"spread\":%lld,\"readings\":%lld,\"went\":%lld}\n",
 		back, slow, rounded, spread, readings, get(CLOCK_MONOTONIC) - start);
@@ -86,8 +93,13 @@ func TestClocksOfAProcessAgreeAndNeverGoBackWhateverTheRate(t *testing.T) {
 	require.NoError(t, c.readBy(probe.Process.Pid))
 	require.Error(t, c.readBy(probe.Process.Pid+1), "another process does not")
 
+	var hasEnough atomic.Bool
+	go func() {
+		_, _ = io.ReadFull(output, make([]byte, len("enough\n"))) // an early end of the probe fails Wait
+		hasEnough.Store(true)
+	}()
 	begin := time.Now()
-	for i := 0; time.Since(begin) < 150*time.Millisecond; i++ {
+	for i := 0; time.Since(begin) < 150*time.Millisecond || !hasEnough.Load(); i++ {
 		c.set(0, []float64{0.01, 20, 1, 0.5}[i%4])
 		time.Sleep(50 * time.Microsecond) // readers wait while it changes
 	}
