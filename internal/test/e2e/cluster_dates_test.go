@@ -70,6 +70,7 @@ func grantsEveryKind(t *testing.T, l *redlock.Locker, tag string) {
 	require.NoError(t, err)
 }
 
+// A failover pauses the shard unless one round trip takes less than 100 ms (docs/limits.md), so the machine must allow that.
 func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 	t.Parallel()
 	redistest.NeedOldServers(t)

@@ -130,6 +130,7 @@ func TestClusterIsFollowedWhenASlotHasLeftAPrimaryThatIsGone(t *testing.T) {
 	awaitQuorum(t, acquire)
 }
 
+// A failover pauses the shard unless one round trip takes less than 100 ms (docs/limits.md), so the machine must allow that.
 func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.T) {
 	t.Parallel()
 	redistest.NeedOldServers(t)
