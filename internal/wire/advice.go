@@ -74,6 +74,7 @@ var advice = []struct{ prefix, text string }{
 	{"NOREPLICAS", "the node wants replicas, and locks need none: set its min-replicas-to-write to 0"},
 	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag}, or use independent nodes"},
 	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: repair it, or give independent nodes"},
+	{"TRYAGAIN the key's primary", "as during a failover or CLIENT PAUSE"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},
 	{"NOAUTH", "the node wants a password: " + GivePassword},
 	{"WRONGPASS", CheckPassword},

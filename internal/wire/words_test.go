@@ -200,6 +200,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"CROSSSLOT Keys in request":                                                     "independent nodes",
 		"CLUSTERDOWN Hash slot not served":                                              "independent nodes",
 		"TRYAGAIN Multiple keys request during rehashing of slot":                       "moving the slot",
+		"TRYAGAIN the key's primary does not answer writes":                             "CLIENT PAUSE",
 		"NOAUTH Authentication required.":                                               "put it into the node's URL",
 		"WRONGPASS invalid username-password pair":                                      "check user and password",
 		"invalid password": "check user and password",
@@ -234,7 +235,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 24, "the table above has them all")
+	require.Len(t, advice, 25, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {

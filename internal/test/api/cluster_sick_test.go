@@ -125,6 +125,7 @@ func TestAPausedShardSaysSoAndKeepsItsLocksWhileAnotherRestarts(t *testing.T) {
 		time.Sleep(time.Second)
 		_, err = l.TryAcquire(t.Context(), sick.key(2), holdersTTL)
 		require.ErrorContains(t, err, "does not answer writes")
+		require.NotContains(t, err.Error(), "moving the slot")
 		healthy.restart("")
 		time.Sleep(8 * time.Second)
 		require.NoError(t, k.Renew(t.Context(), holdersTTL))

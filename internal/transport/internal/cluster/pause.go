@@ -12,7 +12,7 @@ import (
 // A primary that pauses its writes answers INFO, but no script. It must not count as down, because it still shows that it
 // has kept its keys. But neither a greeting nor a pipeline may wait for it, or the other shards would wait too.
 
-var errPaused = errors.New("TRYAGAIN the key's primary does not answer writes, as during a failover or CLIENT PAUSE")
+var errPaused = errors.New("TRYAGAIN the key's primary does not answer writes")
 
 // primaryToTry returns the primary on which a greeting tries the scripts, after so many tries without an answer. Only a
 // young primary can refuse keys because of a restart, so if there is none, any primary will do.
