@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -64,6 +65,17 @@ func TestEachPrimaryOfAClusterIsMeasured(t *testing.T) {
 	_, r, _ = runJSON(t, t.Context(), "-nodes", cluster.URL(), "-keys", "1", "-d", "10ms")
 	require.Equal(t, 1, r.Inputs.Keys)
 	require.ElementsMatch(t, []int{1, 0, 0}, keysByPrimary(r))
+}
+
+func TestPrimariesThatAnswerPingsButNoLocksAreNamed(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.ClusterForTest(t)
+	for _, server := range cluster.Servers() {
+		require.NoError(t, adminOf(t, server).Do(t.Context(), "client", "pause", 600_000, "write").Err())
+	}
+	_, stdout, _ := runFor(t, t.Context(), "-nodes", cluster.URL(), "-d", "1s")
+	require.Contains(t, strings.Join(strings.Fields(stdout), " "), "could not serve locks, so no quorum is left")
 }
 
 func TestPrimariesArePingedWithTheLoginAndTheCertificatesOfTheLocks(t *testing.T) {

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/nodes"
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 const (
@@ -35,10 +37,14 @@ type votes struct {
 	from     time.Time // the end of the warm-up
 	withheld map[server]result.Withheld
 	refusals map[server]string
+	silences map[server]string // of primaries, why locks got no answer
 }
 
 func newVotes(layout nodes.Layout, prefix string) *votes {
-	return &votes{layout: layout, prefix: prefix, withheld: map[server]result.Withheld{}, refusals: map[server]string{}}
+	return &votes{
+		layout: layout, prefix: prefix,
+		withheld: map[server]result.Withheld{}, refusals: map[server]string{}, silences: map[server]string{},
+	}
 }
 
 // begin makes votes count from an instant on.
@@ -104,14 +110,17 @@ func (l *Load) try(stem string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), trialLimit+4*farthest)
 	defer cancel()
-	locker, locks := l.lockers[0], make([]*redlock.Lock, trialAcquires)
+	locker, locks, errs := l.lockers[0], make([]*redlock.Lock, trialAcquires), make([]error, trialAcquires)
 	var calls sync.WaitGroup
 	for i := range locks {
-		calls.Go(func() { locks[i], _ = locker.TryAcquire(ctx, fmt.Sprintf("%s:%d", stem, i), l.ttl) })
+		calls.Go(func() { locks[i], errs[i] = locker.TryAcquire(ctx, fmt.Sprintf("%s:%d", stem, i), l.ttl) })
 	}
 	calls.Wait()
 	_, _ = locker.Inspect(ctx, stem) // unlike an acquire, it waits for the nodes beyond a quorum
 	l.votes.noteRefusals(stem, locker.Stats().Nodes)
+	if failed, ok := errors.AsType[*redlock.QuorumError](errs[0]); ok && !slices.Contains(errs, nil) {
+		l.votes.noteShardErrors(stem, failed.Nodes)
+	}
 	for _, lock := range locks {
 		if lock != nil {
 			calls.Go(func() { _ = lock.Release(ctx) })
@@ -124,8 +133,23 @@ func (v *votes) noteRefusals(key string, stats []redlock.NodeStats) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for node, n := range stats {
-		if cause := n.Cause(); cause != "" && cause != "timeout" && cause != "unreachable" { // the pings tell of those
-			v.refusals[v.serverOf(node, v.prefix+key)] = n.Err.Error()
+		switch s := v.serverOf(node, v.prefix+key); n.Cause() {
+		case "":
+		case "timeout", "unreachable":
+			v.silences[s] = n.Err.Error()
+		default:
+			v.refusals[s] = n.Err.Error()
+		}
+	}
+}
+
+// noteShardErrors finds a paused primary whose Cluster goes on serving other keys, and so counts as up.
+func (v *votes) noteShardErrors(key string, outcomes []redlock.NodeError) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for node, outcome := range outcomes {
+		if wire.IsAboutKey(outcome.Err) {
+			v.silences[v.serverOf(node, v.prefix+key)] = outcome.Err.Error()
 		}
 	}
 }
@@ -142,6 +166,13 @@ func (v *votes) addTo(figures []result.Node, keys []string) {
 	}
 	for s, w := range v.withheld {
 		of(s).Withheld = &w
+	}
+	missedPings := func(n result.Node) bool { return n.Failures > 0 }
+	for s, why := range v.silences {
+		// A primary that hangs can hold up the locks of others. The pings then tell which one is to blame.
+		if primaries := figures[s.node].Primaries; len(primaries) > 0 && !slices.ContainsFunc(primaries, missedPings) {
+			of(s).Refuses = why
+		}
 	}
 	for s, why := range v.refusals {
 		if n := of(s); n.Ping.Count > 0 {

@@ -28,7 +28,7 @@ type Cluster struct {
 // Primary is the server that takes the locks of a shard.
 type Primary struct {
 	addr    string
-	slot    int // its first
+	slots   []int
 	connect func() connection
 }
 
@@ -50,7 +50,7 @@ func (l Layout) Tags() []string {
 	var slots []int
 	for _, node := range slices.Sorted(maps.Keys(l)) {
 		for _, p := range l[node].Primaries {
-			slots = append(slots, p.slot)
+			slots = append(slots, p.slots[len(p.slots)/2]) // a resharding begins with the first slot, and slows it down
 		}
 		if len(l[node].Primaries) == 0 {
 			for i := range blindSlots {
@@ -110,9 +110,11 @@ func listCluster(ctx context.Context, options address.Node) (Cluster, error) {
 		}
 		if _, known := positions[server]; !known {
 			positions[server] = len(c.Primaries)
-			c.Primaries = append(c.Primaries, primaryOf(server, slot, options))
+			c.Primaries = append(c.Primaries, primaryOf(server, options))
 		}
-		c.owners[slot] = positions[server]
+		owner := positions[server]
+		c.owners[slot] = owner
+		c.Primaries[owner].slots = append(c.Primaries[owner].slots, slot)
 	}
 	if len(c.Primaries) == 0 {
 		return Cluster{}, errNoPrimary
@@ -121,11 +123,11 @@ func listCluster(ctx context.Context, options address.Node) (Cluster, error) {
 }
 
 // primaryOf returns a Primary whose connections need no other server, so that only its own stalls delay its pings.
-func primaryOf(server *redis.Client, slot int, options address.Node) Primary {
+func primaryOf(server *redis.Client, options address.Node) Primary {
 	limit := options.WriteTimeout
 	settings := address.Tuned(address.SettingsOf(server), limit)
 	settings.PoolSize, settings.DialTimeout, settings.ReadTimeout = 1, limit, limit
 	settings.OnConnect = nil // the greeting of the lockers would count as part of a ping
 	connect := func() connection { return clientConnection{redis.NewClient(new(*settings))} }
-	return Primary{addr: settings.Addr, slot: slot, connect: connect}
+	return Primary{addr: settings.Addr, connect: connect}
 }

@@ -85,6 +85,12 @@ func TestARefusedPingIsAnAnswer(t *testing.T) {
 	require.EqualValues(t, 1, logins.Load())
 }
 
+func TestTheKeysOfAPrimaryAvoidTheSlotThatAReshardingMovesFirst(t *testing.T) {
+	tags := Layout{0: {Primaries: []Primary{{slots: []int{3, 4, 5}}}}}.Tags()
+	require.Len(t, tags, 1)
+	require.Equal(t, 4, wire.Slot(tags[0]))
+}
+
 func TestKeysForAClusterThatCannotBeListedReachAllPartsOfItsSlots(t *testing.T) {
 	const shards = 20
 	reached := map[int]bool{}

@@ -85,7 +85,8 @@ func adviseShards(r *result.Result) []advice {
 		out := slices.DeleteFunc(slices.Clone(n.Primaries), func(p result.Node) bool { return isUsable(p, nodeTimeout(r)) })
 		if len(out) > 0 && len(out) < len(n.Primaries) {
 			given = append(given, advice{Subject: "unusable shards", Warning: true, Text: "at the end of the run, " +
-				nodeNames(out) + " could not serve locks. Unless a replica has taken over, the Cluster has no vote on those keys"})
+				nodeNames(out) + " could not serve locks. The Cluster has no vote on those keys until that is mended, " +
+				"or for up to a ttl after a failover"})
 		}
 	}
 	return given

@@ -48,6 +48,12 @@ func TestAShardThatRefusesLocksDoesNotMakeItsClusterUnusable(t *testing.T) {
 	require.Contains(t, advised(r, "fault tolerance"), "no node may fail. A Cluster counts as one node")
 }
 
+func TestVotesThatAFailoverCostsAreThoseOfTheShard(t *testing.T) {
+	r := sharded(1, 1, 1)
+	r.Nodes[0].Primaries[1].Withheld = &result.Withheld{Acquires: 5, Reason: "failed over", AtEnd: true}
+	require.Contains(t, words(rendered(t, r)), "the shard of b had no vote in 5 acquires: failed over")
+}
+
 func TestTheFloorOfAClusterFollowsItsKeys(t *testing.T) {
 	r, acquired := sharded(20, 1, 2), result.Latencies{Count: 99, P50: 30e3}
 	require.Equal(t, "c", result.FloorOf(r.Nodes, 1, acquired).Node)

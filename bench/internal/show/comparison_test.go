@@ -104,7 +104,7 @@ func TestEachInputOutsideTheFlagsOfTheLoadIsCompared(t *testing.T) {
 
 func TestWhatAnOlderResultLacksIsNotCalledADifference(t *testing.T) {
 	before, after := resulttest.Sample(), resulttest.Sample()
-	before.Config, after.Nodes[0].TLS = nil, true
+	before.Config, after.Nodes[0].TLS, after.Nodes[0].Refuses = nil, true, "OOM"
 	require.Empty(t, differences(before, after))
 	require.Contains(t, words(compared(t, before, after)), "not compared, because an older version did not record them: prefix,")
 	require.NotContains(t, compared(t, before, after), "same inputs")

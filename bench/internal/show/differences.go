@@ -43,7 +43,6 @@ func differences(before, after *result.Result) []difference {
 			add(was.Name, was.Value, is[i].Value)
 		}
 	}
-	add("servers without a vote", units.Count(withoutVote(before)), units.Count(withoutVote(after)))
 	add("servers", versions(before), versions(after))
 	add("faults", faultTexts(before), faultTexts(after))
 	add("interrupted", partialText(before), partialText(after))
@@ -74,6 +73,7 @@ func configFacts(r *result.Result) []fact {
 		fact{"nodes behind a proxy", units.Count(proxied)},
 		fact{"Sentinel sets", units.Count(int64(countKind(r, result.SentinelSet)))},
 		fact{"Clusters", units.Count(int64(countKind(r, result.Cluster)))},
+		fact{"servers without a vote", units.Count(withoutVote(r))},
 		fact{"primaries with keys", cmp.Or(strings.Join(loaded, ", "), "none")})
 }
 

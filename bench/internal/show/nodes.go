@@ -74,15 +74,21 @@ func hasVote(n result.Node) bool { return n.Refuses == "" && (n.Withheld == nil 
 // troubles lists the servers that left pings unanswered or had no vote, each with the error.
 func troubles(r *result.Result) []example {
 	var found []example
-	for _, n := range r.Servers() {
-		if n.Failures > 0 || n.Error != "" {
-			found = append(found, example{n.Node + " left pings unanswered", n.Error})
-		}
-		if n.Refuses != "" {
-			found = append(found, example{n.Node + " could not serve locks", n.Refuses})
-		}
-		if w := n.Withheld; w != nil {
-			found = append(found, example{n.Node + " had no vote in " + units.Counted(int(w.Acquires), "acquire"), w.Reason})
+	for _, node := range r.Nodes {
+		for _, n := range node.Servers() {
+			if n.Failures > 0 || n.Error != "" {
+				found = append(found, example{n.Node + " left pings unanswered", n.Error})
+			}
+			if n.Refuses != "" {
+				found = append(found, example{n.Node + " could not serve locks", n.Refuses})
+			}
+			voter := n.Node
+			if len(node.Primaries) > 0 {
+				voter = "the shard of " + voter // it may have another primary by now
+			}
+			if w := n.Withheld; w != nil {
+				found = append(found, example{voter + " had no vote in " + units.Counted(int(w.Acquires), "acquire"), w.Reason})
+			}
 		}
 	}
 	return found
