@@ -67,7 +67,7 @@ func TestEachPrimaryOfAClusterIsMeasured(t *testing.T) {
 	require.ElementsMatch(t, []int{1, 0, 0}, keysByPrimary(r))
 }
 
-func TestPrimariesThatAnswerPingsButNoLocksAreNamed(t *testing.T) {
+func TestAClusterThatAnswersPingsButNoLocksIsNamed(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	cluster := redistest.ClusterForTest(t)
@@ -76,6 +76,18 @@ func TestPrimariesThatAnswerPingsButNoLocksAreNamed(t *testing.T) {
 	}
 	_, stdout, _ := runFor(t, t.Context(), "-nodes", cluster.URL(), "-d", "1s")
 	require.Contains(t, strings.Join(strings.Fields(stdout), " "), "could not serve locks, so no quorum is left")
+}
+
+func TestAPausedPrimaryIsNamedWhileTheOthersServeLocks(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := redistest.StaggeredClusterForTest(t)
+	require.NoError(t, adminOf(t, cluster.Primary(1)).Do(t.Context(), "client", "pause", 600_000, "write").Err())
+	_, r, _ := runJSON(t, t.Context(), "-nodes", cluster.URL(), "-d", "1s", paced)
+	require.Len(t, r.Nodes[0].Primaries, 3)
+	for i, p := range r.Nodes[0].Primaries {
+		require.Equal(t, i == 1, p.Refuses != "", p.Refuses)
+	}
 }
 
 func TestPrimariesArePingedWithTheLoginAndTheCertificatesOfTheLocks(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/result"
-	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -31,20 +30,4 @@ func TestOnlyANodeThatAnswersPingsRefusesLocks(t *testing.T) {
 	nodes := []result.Node{{Ping: answered}, {Ping: answered}, {Failures: 5}}
 	l.addRefusals(nodes)
 	require.Equal(t, []string{"", "READONLY", ""}, []string{nodes[0].Refuses, nodes[1].Refuses, nodes[2].Refuses})
-}
-
-func TestAShardIsFoundByAnErrorThatOnlyItsKeysGet(t *testing.T) {
-	v := newVotes(nil, "")
-	v.noteShardErrors("key", []redlock.NodeError{{Err: wire.Error("TRYAGAIN")}, {Err: errors.New("no answer yet")}, {}})
-	require.Equal(t, map[server]string{{node: 0}: "TRYAGAIN"}, v.silences)
-}
-
-func TestAShardWhoseLocksGetNoAnswerIsBlamedUnlessAPrimaryHangs(t *testing.T) {
-	for failures, want := range map[int64]string{0: "timed out", 1: ""} {
-		v := newVotes(nil, "")
-		v.silences[server{0, 1}] = "timed out"
-		primaries := []result.Node{{Failures: failures}, {}}
-		v.addTo([]result.Node{{Primaries: primaries}}, nil)
-		require.Equal(t, []string{"", want}, []string{primaries[0].Refuses, primaries[1].Refuses})
-	}
 }

@@ -37,14 +37,10 @@ type votes struct {
 	from     time.Time // the end of the warm-up
 	withheld map[server]result.Withheld
 	refusals map[server]string
-	silences map[server]string // of primaries, why locks got no answer
 }
 
 func newVotes(layout nodes.Layout, prefix string) *votes {
-	return &votes{
-		layout: layout, prefix: prefix,
-		withheld: map[server]result.Withheld{}, refusals: map[server]string{}, silences: map[server]string{},
-	}
+	return &votes{layout: layout, prefix: prefix, withheld: map[server]result.Withheld{}, refusals: map[server]string{}}
 }
 
 // begin makes votes count from an instant on.
@@ -133,12 +129,8 @@ func (v *votes) noteRefusals(key string, stats []redlock.NodeStats) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for node, n := range stats {
-		switch s := v.serverOf(node, v.prefix+key); n.Cause() {
-		case "":
-		case "timeout", "unreachable":
-			v.silences[s] = n.Err.Error()
-		default:
-			v.refusals[s] = n.Err.Error()
+		if cause := n.Cause(); cause != "" && cause != "timeout" && cause != "unreachable" { // the pings tell of those
+			v.refusals[v.serverOf(node, v.prefix+key)] = n.Err.Error()
 		}
 	}
 }
@@ -148,8 +140,8 @@ func (v *votes) noteShardErrors(key string, outcomes []redlock.NodeError) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for node, outcome := range outcomes {
-		if wire.IsAboutKey(outcome.Err) {
-			v.silences[v.serverOf(node, v.prefix+key)] = outcome.Err.Error()
+		if len(v.layout[node].Primaries) > 0 && wire.IsAboutKey(outcome.Err) {
+			v.refusals[v.serverOf(node, v.prefix+key)] = outcome.Err.Error()
 		}
 	}
 }
@@ -166,13 +158,6 @@ func (v *votes) addTo(figures []result.Node, keys []string) {
 	}
 	for s, w := range v.withheld {
 		of(s).Withheld = &w
-	}
-	missedPings := func(n result.Node) bool { return n.Failures > 0 }
-	for s, why := range v.silences {
-		// A primary that hangs can hold up the locks of others. The pings then tell which one is to blame.
-		if primaries := figures[s.node].Primaries; len(primaries) > 0 && !slices.ContainsFunc(primaries, missedPings) {
-			of(s).Refuses = why
-		}
 	}
 	for s, why := range v.refusals {
 		if n := of(s); n.Ping.Count > 0 {

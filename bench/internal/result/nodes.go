@@ -41,9 +41,19 @@ func (r *Result) Servers() []Node {
 	return servers
 }
 
+// RefusesAsAWhole reports whether the node is a Cluster that grants no locks although all its primaries count. One primary
+// that pauses its writes can do that, and nothing tells which.
+func (n Node) RefusesAsAWhole(counts func(Node) bool) bool {
+	return len(n.Primaries) > 0 && n.Refuses != "" && !slices.ContainsFunc(n.Primaries, func(p Node) bool { return !counts(p) })
+}
+
 // Typical returns the server that stands for the node in a median, of those that count. In a Cluster, that is the
-// fastest primary that serves half the run's keys together with the faster ones. ok is false if no server counts.
+// fastest primary that serves half the run's keys together with the faster ones. ok is false if no server counts, or
+// if the node [Node.RefusesAsAWhole].
 func (n Node) Typical(counts func(Node) bool) (server Node, ok bool) {
+	if n.RefusesAsAWhole(counts) {
+		return Node{}, false
+	}
 	servers := slices.DeleteFunc(slices.Clone(n.Servers()), func(s Node) bool { return !counts(s) })
 	slices.SortStableFunc(servers, ByRoundTrip)
 	all, served := 0, 0

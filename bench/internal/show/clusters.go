@@ -84,7 +84,11 @@ func adviseShards(r *result.Result) []advice {
 	for _, n := range r.Nodes {
 		out := slices.DeleteFunc(slices.Clone(n.Primaries), func(p result.Node) bool { return isUsable(p, nodeTimeout(r)) })
 		if len(out) > 0 && len(out) < len(n.Primaries) {
-			given = append(given, advice{Subject: "unusable shards", Warning: true, Text: "at the end of the run, " +
+			shards := "the shard of "
+			if len(out) > 1 {
+				shards = "the shards of "
+			}
+			given = append(given, advice{Subject: "unusable shards", Warning: true, Text: "at the end of the run, " + shards +
 				nodeNames(out) + " could not serve locks. The Cluster has no vote on those keys until that is mended, " +
 				"or for up to a ttl after a failover"})
 		}

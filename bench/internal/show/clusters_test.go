@@ -44,8 +44,16 @@ func TestOnlyThePrimaryThatStalledIsBlamed(t *testing.T) {
 func TestAShardThatRefusesLocksDoesNotMakeItsClusterUnusable(t *testing.T) {
 	r := sharded(1, 1, 1)
 	r.Nodes[0].Refuses, r.Nodes[0].Primaries[1].Refuses = "OOM", "OOM"
-	require.Contains(t, advised(r, "unusable shards"), "WARNING at the end of the run, b could not serve locks")
+	require.Contains(t, advised(r, "unusable shards"), "WARNING at the end of the run, the shard of b could not serve locks")
 	require.Contains(t, advised(r, "fault tolerance"), "no node may fail. A Cluster counts as one node")
+}
+
+func TestAClusterThatRefusesLocksIsNamedItselfIfNoPrimaryShowsWhy(t *testing.T) {
+	r := sharded(1, 1, 1)
+	r.Nodes[0].Refuses, r.Nodes[0].Primaries[2].Failures = "timed out", 1
+	require.Contains(t, words(rendered(t, r)), "the Cluster at a could not serve locks: timed out")
+	require.Contains(t, advised(r, "fault tolerance"), "so no quorum is left")
+	require.Empty(t, adviseShards(r))
 }
 
 func TestVotesThatAFailoverCostsAreThoseOfTheShard(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 const slowRatio, slowMicros = 2, 2000
 
 // sortNodes splits the nodes that serve locks with splitAtGap. A Cluster has the figures of its typical primary, and is
-// unusable only if all its primaries are.
+// unusable only if all its primaries are, or if it refuses locks as a whole.
 func sortNodes(r *result.Result) (fast, slow, unusable []result.Node) {
 	var usable []result.Node
 	for _, n := range r.Nodes {
@@ -75,6 +75,9 @@ func hasVote(n result.Node) bool { return n.Refuses == "" && (n.Withheld == nil 
 func troubles(r *result.Result) []example {
 	var found []example
 	for _, node := range r.Nodes {
+		if node.RefusesAsAWhole(func(p result.Node) bool { return isUsable(p, nodeTimeout(r)) }) {
+			found = append(found, example{node.Name() + " could not serve locks", node.Refuses})
+		}
 		for _, n := range node.Servers() {
 			if n.Failures > 0 || n.Error != "" {
 				found = append(found, example{n.Node + " left pings unanswered", n.Error})
