@@ -20,7 +20,7 @@ func floorSentence(r *result.Result) string {
 	case r.Locks() == 0:
 		return "The floor is unknown, because no lock was taken."
 	case len(voters) < r.Quorum:
-		return "The floor is unknown, because too few nodes both answered pings and voted for most of the run."
+		return "The floor is unknown, because too few nodes answered pings and voted, both for most of the run and at its end."
 	default:
 		last := voters[r.Quorum-1]
 		return fmt.Sprintf("The pings give no floor: an acquire took %s (p50), which is less time than a ping to %s, %s (%s). "+
