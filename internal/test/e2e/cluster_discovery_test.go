@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"io"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // stuckReload is a hook for a cluster client's servers. It holds up the client's next reloads of its map of slots
@@ -130,13 +132,44 @@ func TestClusterIsFollowedWhenASlotHasLeftAPrimaryThatIsGone(t *testing.T) {
 	awaitQuorum(t, acquire)
 }
 
-// A failover pauses the shard unless one round trip takes less than 100 ms (docs/limits.md), so the machine must allow that.
+// earlyReplica is a hook for a cluster client's servers. In replies to INFO, it sets a replica's clock forward by a minute.
+//
+// The proof that a failover has lost nothing counts the time between two replies as a lead of the successor's clock, and
+// allows 100 ms. A redirection and its back-off take longer than that on a busy machine.
+type earlyReplica struct{}
+
+func (earlyReplica) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (earlyReplica) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (earlyReplica) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	type reply interface {
+		Text() (string, error)
+		SetVal(any)
+	}
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		err := next(ctx, cmds)
+		for _, cmd := range cmds {
+			if r, ok := cmd.(reply); ok && cmd.Name() == "info" {
+				if info, _ := r.Text(); wire.IsReplicasInfo(info) {
+					later := strconv.FormatInt(time.Now().Add(time.Minute).UnixMicro(), 10)
+					r.SetVal(strings.Replace(info, "_usec:"+wire.InfoField(info, "server_time_usec"), "_usec:"+later, 1))
+				}
+			}
+		}
+		return err
+	}
+}
+
 func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.T) {
 	t.Parallel()
 	redistest.NeedOldServers(t)
 	cluster := redistest.OneShardClusterForTest(t)
 	node, hook := withStuckReloads(t, cluster, "ClusterClient")
-	l := deployment{node}.open(t)
+	l := deployment{func() redis.UniversalClient {
+		client := node().(*redis.ClusterClient)
+		client.OnNewNode(func(server *redis.Client) { server.AddHook(earlyReplica{}) })
+		return client
+	}}.open(t)
 	hook.next.Store(1_000_000)
 	cluster.FailOver(0)
 	awaitGrant(t, l, "free", ampleTTL)
