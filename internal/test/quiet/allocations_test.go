@@ -26,7 +26,10 @@ func TestALockTakesAFixedNumberOfAllocations(t *testing.T) {
 
 func countAllocations(t *testing.T, urls []string) {
 	const ttl = time.Hour
-	l, err := redlock.Open(urls, redlock.WithNodeTimeout(ttl/4)) // the socket's deadline is set once, and runs in real time
+	l, err := redlock.Open(urls,
+		redlock.WithNodeTimeout(ttl/4),             // the socket's deadline is set once, and runs in real time
+		redlock.WithRestartGuard(redlock.GuardOff), // a wait for a young server's vote would never end
+	)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
 	ctx := context.Background()
