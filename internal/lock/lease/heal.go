@@ -216,9 +216,10 @@ func (h *healing) judgeShown(left time.Duration) wire.Outcome {
 	return wire.Done
 }
 
-// mayBeFormerPrimary reports whether node i may have restarted, rather than failed over. It may then refuse writes because it
-// has lost its replicas to a successor. A Cluster can count as Replaced in either case, since its other primaries go on answering.
+// mayBeFormerPrimary reports whether node i may refuse writes because it has lost its replicas to a successor. That is so if
+// it may have restarted rather than failed over, or if another run has come between it and the last that had the token.
+// A Cluster can count as Replaced after a restart too, since its other primaries go on answering.
 func (l *Lease) mayBeFormerPrimary(i int) bool {
 	id, confirmed := l.nodes.Guard.Identity(i), l.start.Add(l.on[i].set)
-	return !id.Replaced || l.nodes.Node(i).IsCluster() && id.Booted.Since(confirmed) > 0
+	return !id.Replaced || id.Runs > l.on[i].run+1 || l.nodes.Node(i).IsCluster() && id.Booted.Since(confirmed) > 0
 }

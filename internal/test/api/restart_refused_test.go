@@ -1,7 +1,10 @@
 package api
 
 import (
+	"context"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -165,4 +168,26 @@ func TestNeitherAReplicaNorARestartedServerCanShowAKey(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A proxy or a name leads the holder to the successor, and back again before its time for a restore is over.
+func TestAFormerPrimaryCannotShowAKeyThatItsSuccessorLacks(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		former, successor := w.Nodes[0], w.Nodes[1]
+		var behindProxy atomic.Pointer[world.Node]
+		behindProxy.Store(former)
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return behindProxy.Load().Dial(ctx, network, addr)
+		}
+		k := w.Hold(w.OpenAt([]world.Endpoint{{Addr: former.Addr, Dial: dial}}), "orders", time.Minute)
+		for _, next := range []*world.Node{successor, former} {
+			time.Sleep(300 * time.Millisecond)
+			require.NoError(t, k.Err())
+			next.Answer(func(c *server.Peer, command string) bool { return refuseWrite(c, command, noReplicas) })
+			behindProxy.Swap(next).Cut()
+			awaitRestore(next)
+		}
+		time.Sleep(2 * time.Second)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
 }
