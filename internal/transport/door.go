@@ -36,6 +36,7 @@ type Commander interface {
 
 	Introduced() bool               // the first attempt to connect is over, successful or not
 	Answers(now clock.Instant) bool // the node is up, does not reject every acquire, and has no overdue call
+	HasRefused() bool               // it has rejected an acquire or a renewal, and has taken no write since
 	RoundTrip() time.Duration       // a moving average of the round-trip time; 0 before the first reply
 	Stats() node.Stats
 

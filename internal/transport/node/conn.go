@@ -32,7 +32,7 @@ type conn struct {
 	left       error  // why the replies that still arrive do not count
 	accepted   string // the Key of the latest acquire or renewal that had no error
 	acceptedAt clock.Instant
-	probedAt   clock.Instant // see probeWrites
+	probedAt   clock.Instant // see probe
 
 	// These belong to the worker.
 	out         encoder

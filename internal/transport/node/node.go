@@ -89,6 +89,7 @@ type Node struct {
 	ended     atomic.Uint32 // connections that have ended
 	stopping  atomic.Bool
 	watch     atomic.Int32           // see watchOff
+	refusals  atomic.Int32           // of acquires and renewals since the last write, up to maxErrors; set by the reader
 	refusing  atomic.Pointer[error]  // why the server refuses every acquire and renewal
 	runID     atomic.Pointer[string] // the latest that a server has told
 	bridged   atomic.Bool            // the latest connection is a bridge
@@ -97,7 +98,6 @@ type Node struct {
 	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire through this client is ever safe
 
 	// These belong to the reader of the connection.
-	refusals    int   // errors in a row in answer to acquires and renewals
 	leftReplica bool  // since the last write, a new connection has been tried to get away from a replica
 	writeProbe  []any // for the latest command that was refused, or nil
 	refusedAt   clock.Instant

@@ -3,11 +3,13 @@ package node
 import (
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A server may answer and yet refuse every lock, for example because it is full. That state ends with the next acquire or
-// renewal that it accepts, or in an idle Locker with a probe.
+// A server may answer and yet refuse every lock, for example because it is full. That state ends with the next SET
+// that it accepts, or with a probe. A script's success proves nothing: a renewal that finds no key writes nothing, and a
+// full server still extends keys. But in a Cluster any success counts, so that one sick shard does not take the node down.
 
 // maxErrors is the number of errors in a row after which a node counts as refusing everything.
 const maxErrors = 3
@@ -20,10 +22,18 @@ func (c *conn) countAnswer(r *request, err error) {
 	switch {
 	case err == nil:
 		c.accepted, c.acceptedAt = call.Key, now
+		if c.node.HasRefused() && r.callsScript() && !c.node.IsCluster() {
+			set := wire.Set{Key: wire.KeysOf(r.cmd.Args)[0]}
+			c.probe(wire.WriteProbeArgs(wire.Command{Set: set}), pauseAfterScript)
+			return
+		}
 	case wire.IsAboutKey(err) && isAnotherKey && now.Since(c.acceptedAt) < idlePeriod:
 		return
 	default:
 		c.node.writeProbe, c.node.refusedAt = wire.WriteProbeArgs(r.cmd), now
+		if c.node.refusals.Load() < maxErrors { // single refusals must not add up while the next probe has to wait
+			c.probedAt = clock.Instant{}
+		}
 	}
 	c.node.countRefusal(err)
 }
@@ -31,40 +41,48 @@ func (c *conn) countAnswer(r *request, err error) {
 // countRefusal notes whether the server answers every acquire and renewal with an error. err is that
 // of the latest reply to one of them, or nil.
 func (n *Node) countRefusal(err error) {
-	refused := n.refusals >= maxErrors
-	if n.refusals = min(n.refusals+1, maxErrors); err == nil {
-		n.refusals, n.leftReplica = 0, false
+	if err == nil {
+		n.leftReplica = false
+		if n.HasRefused() && n.refusals.Swap(0) == maxErrors {
+			n.refusing.Store(nil)
+			n.Hooks.Refusing(nil)
+		}
+		return
 	}
-	switch {
-	case refused && err == nil:
-		n.refusing.Store(nil)
-	case !refused && n.refusals == maxErrors:
+	if n.refusals.Load() < maxErrors && n.refusals.Add(1) == maxErrors {
 		why := wire.Explain(err)
 		n.refusing.Store(&why)
-		err = why
 		n.rouse()
-	default:
-		return
+		n.Hooks.Refusing(why)
 	}
-	n.Hooks.Refusing(err)
 }
 
-// writeProbePause is the least time from a refusal or a probe to the next probe. A busy Locker thus sends none.
-const writeProbePause = 4 * time.Second
+// HasRefused reports whether the server has refused an acquire or a renewal, and has taken no write since.
+func (n *Node) HasRefused() bool { return n.refusals.Load() > 0 }
+
+const (
+	writeProbePause  = 4 * time.Second        // from a refusal or a probe to the next of probeWrites, so a busy Locker sends none
+	pauseAfterScript = 250 * time.Millisecond // between the probes that follow the success of a script
+)
 
 // probeWrites asks a refusing server whether it would accept the command that it has refused last. It is called whenever
-// the server has told who it is. Without a reply, or after another refusal, the state stays.
+// the server has told who it is.
 func (c *conn) probeWrites() {
 	n := c.node
-	if n.refusals < maxErrors || n.writeProbe == nil || n.replica.Load() {
-		return
+	if n.refusing.Load() != nil && n.writeProbe != nil && !n.replica.Load() && n.Clock().Since(n.refusedAt) >= writeProbePause {
+		c.probe(n.writeProbe, writeProbePause)
 	}
-	now := n.Clock()
-	if min(now.Since(n.refusedAt), now.Since(c.probedAt)) < writeProbePause {
+}
+
+// probe sends a write that changes nothing, unless the last one is more recent than pause, and forgets the refusals if
+// the server allows it. Without a reply, or after another refusal, the state stays.
+func (c *conn) probe(args []any, pause time.Duration) {
+	n, now := c.node, c.node.Clock()
+	if now.Since(c.probedAt) < pause {
 		return
 	}
 	c.probedAt = now
-	_ = n.Ask(n.writeProbe, now, func(reply wire.Value, err error) {
+	_ = n.Ask(args, now, func(reply wire.Value, err error) {
 		if err == nil && wire.PassesWriteProbe(reply) && !n.replica.Load() { // with a reply, this is the reader
 			n.countRefusal(nil)
 		}
