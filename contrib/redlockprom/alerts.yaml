@@ -68,6 +68,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot use the node {{ or $labels.exported_node $labels.node }}."
+      # A node in a crash loop is up too often for RedlockNodeDown. A Cluster counts each change of a primary as a restart,
+      # so raise `for` if your rolling restarts change two primaries a minute for more than three minutes.
+      - alert: RedlockNodeCrashLooping
+        expr: increase(redlock_node_restarts_total[2m]) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node {{ or $labels.exported_node $labels.node }} keeps restarting or failing over. Read its log."
       - alert: RedlockNodeMisconfigured
         expr: redlock_node_error{cause=~"auth|permission|replica|duplicate|tls"}
         for: 1m

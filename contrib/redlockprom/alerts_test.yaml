@@ -219,3 +219,31 @@ tests:
       - eval_time: 20m
         expr: count by (alertname) (ALERTS{alertname=~".*Quorum"})
         exp_samples: [{labels: '{alertname="RedlockNoQuorum"}', value: 1}]
+
+  - name: a node restarts every 2 s, and another every 30 s, until both are cured at minute 10
+    interval: 30s
+    input_series:
+      - {series: 'redlock_node_restarts_total{instance="a",node="n1"}', values: "0+15x20 300x10"}
+      - {series: 'redlock_node_restarts_total{instance="a",node="machine",exported_node="n2"}', values: "0+1x20 20x10"}
+      - {series: 'redlock_node_restarts_total{instance="a",node="n3"}', values: "40x30"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: RedlockNodeCrashLooping}
+      - eval_time: 7m
+        alertname: RedlockNodeCrashLooping
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, node: n1}
+            exp_annotations: {summary: "The node n1 keeps restarting or failing over. Read its log."}
+          - exp_labels: {severity: warning, instance: a, node: machine, exported_node: n2}
+            exp_annotations: {summary: "The node n2 keeps restarting or failing over. Read its log."}
+      - {eval_time: 12m, alertname: RedlockNodeCrashLooping}
+
+  - name: rolling restarts are not crash loops, even if each shard of a Cluster fails over twice
+    interval: 1m
+    input_series:
+      - {series: 'redlock_node_restarts_total{node="one of three servers"}', values: "0x5 1x60"}
+      - {series: 'redlock_node_restarts_total{node="3 shards in a minute"}', values: "0x5 6x60"}
+      - {series: 'redlock_node_restarts_total{node="3 shards in three minutes"}', values: "0x5 2 4 6x60"}
+      - {series: 'redlock_node_restarts_total{node="30 shards in three minutes"}', values: "0x5 20 40 60x60"}
+      - {series: 'redlock_node_restarts_total{node="30 shards in an hour"}', values: "0x5 1+1x59"}
+    promql_expr_test:
+      - {eval_time: 65m, expr: 'count_over_time(ALERTS{alertstate="firing"}[65m])', exp_samples: []}

@@ -19,7 +19,7 @@
 //	redlock_lost_total{key}                        lost locks
 //	redlock_votes_withheld_total{node}             votes that the restart guard did not count
 //	redlock_debts_paid_total{node}                 releases delivered late
-//	redlock_node_restarts_total{node}
+//	redlock_node_restarts_total{node}              restarts and failovers; in a Cluster, those of any primary
 //
 // Gauges:
 //

@@ -176,6 +176,12 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 	require.NoError(t, nodes[1].Restart())
 	p.eventually("RedlockVotesWithheld", p.fires)
 	p.eventually("RedlockNoQuorum", func(name string) bool { return !p.fires(name) })
+	for restarts := 1; restarts < 4; restarts++ {
+		p.eventually(fmt.Sprintf("redlock_node_restarts_total{node=%q} >= %d", nodes[0].Addr(), restarts), p.finds)
+		require.NoError(t, nodes[0].Kill())
+		require.NoError(t, nodes[0].Restart())
+	}
+	p.eventually("RedlockNodeCrashLooping", p.fires)
 
 	admin := redis.NewClient(&redis.Options{Addr: nodes[0].Addr()})
 	defer func() { _ = admin.Close() }()
