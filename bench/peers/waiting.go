@@ -13,6 +13,7 @@ const waitingEach = 6 * time.Second
 const (
 	sectionHandOver   = "handover"
 	sectionContention = "contention"
+	sectionDistant    = "distant"
 )
 
 // A section of -waiting is one question, with a table of its own.
@@ -25,6 +26,7 @@ func sections() []section {
 	return []section{
 		{sectionHandOver, (*bench).runHandOver},
 		{sectionContention, (*bench).runContention},
+		{sectionDistant, (*bench).runDistantNode},
 	}
 }
 
@@ -33,7 +35,7 @@ func sectionNames() []string { return mapped(sections(), func(s section) string 
 // A plan says how much of everything a run with -waiting does. Tests make it small.
 type plan struct {
 	handOver handOverPlan
-	contest  time.Duration // contention
+	contest  time.Duration // contention, and all turns of a distant node together
 	lockers  int           // contention
 }
 

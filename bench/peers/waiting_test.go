@@ -18,9 +18,10 @@ var shortPlan = plan{
 
 func TestEverySectionMeasuresEveryLibraryOnRealServers(t *testing.T) {
 	out := ran(t, "-waiting -rounds 1")
-	handOver, contention, _ := strings.Cut(out, "Contention:")
+	handOver, rest, _ := strings.Cut(out, "Contention:")
+	contention, distant, _ := strings.Cut(rest, "Distant node:")
 	mustContain(t, handOver, "Hand-over:")
-	for _, table := range []string{handOver, contention} {
+	for _, table := range []string{handOver, contention, distant} {
 		mustContain(t, table, "| redlock ", "| redsync ", "| redsync-failfast ", "| rueidislock ")
 	}
 }
