@@ -84,13 +84,16 @@ func (l *Lease) Rollback(via Route) {
 			gate = g
 		}
 	}
-	wakesAll := wakes && len(l.keys) > 1 && l.countHolders() > 0
+	wasInTheWay := wakes && l.countHolders() > 0
 	d := l.newDeletion(releaseCmd, gate, now)
 	l.mu.Unlock()
 
 	d.round.SendAll()
-	if wakesAll {
+	if wasInTheWay && len(l.keys) > 1 {
 		l.table.wakeNext(l.keys, nil, wire.WakeIfFree)
+	}
+	if wasInTheWay {
+		l.wakeAtOtherGates(wire.WakeIfFree)
 	}
 }
 

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -88,6 +89,30 @@ func (t *Table) wakeNext(keys []any, h *handover, wake wire.Wake) {
 		if refused != nil {
 			h.onReply(i, false)
 		}
+	}
+}
+
+// wakeAtOtherGates wakes the waiters of Lockers that judge a sick node differently, and so have another gate. That may be
+// any node in a key's order of gates, up to the first that is beyond doubt. It must follow the release of the keys.
+func (l *Lease) wakeAtOtherGates(wake wire.Wake) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isInDoubt := func(n *nodeset.Node) bool { return l.on[n.Index].failed || n.HasRefused() }
+	if !slices.ContainsFunc(l.nodes.All(), isInDoubt) {
+		return
+	}
+	if l.reader {
+		wake = wire.WakeIfFree // other readers may remain
+	}
+	for i := range l.keys {
+		key := l.storedKey(i)
+		ours := l.nodes.Gate(key, l.nodes.Now())
+		l.nodes.GateAmong(key, func(n *nodeset.Node) bool {
+			if n.Index != ours {
+				n.WakeNext(key, l.table.cfg.Channel, wake)
+			}
+			return !isInDoubt(n)
+		})
 	}
 }
 

@@ -15,6 +15,7 @@ type presence struct {
 	late   bool        // a command was cut off, and may still arrive
 	kept   bool        // the node has confirmed the hold
 	owes   bool        // a release was entered in the node's ledger, and may overtake the release round
+	failed bool        // at some time, the node has failed to store the token, has lost it, or has restarted
 	found  restoration // what a command has found on the node after a restart; never overdue
 	open   int32       // how many commands were sent and are not answered yet, not counting releases
 	run    int32       // the latest run of the node in which it had the token
@@ -70,6 +71,10 @@ type event struct {
 func (p presence) after(e *event) presence {
 	if e.open {
 		p.open--
+	}
+	hasRestarted := p.run > 0 && e.run != p.run
+	if e.effect != deletes && (e.outcome == wire.Unknown || e.outcome == wire.Missing || hasRestarted) {
+		p.failed = true
 	}
 	switch {
 	case e.delivery == unsent:

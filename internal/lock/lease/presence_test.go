@@ -21,19 +21,20 @@ func TestTransitionsOfPresence(t *testing.T) {
 	}{
 		"granted":              {p{open: 1}, event{effect: takes, outcome: wire.Done, open: true, run: 1, set: 2, ttl: 30}, false, held, noDebt},
 		"healed":               {p{}, event{effect: takes, outcome: wire.Healed, run: 1, set: 2, ttl: 30}, false, held, noDebt},
+		"restored":             {held, event{effect: takes, outcome: wire.Healed, run: 2}, false, p{token: present, run: 2, failed: true}, noDebt},
 		"refused":              {p{open: 1}, event{effect: takes, outcome: wire.OtherToken, open: true, several: true}, false, p{}, noDebt},
 		"refused by own token": {held, event{effect: takes, outcome: wire.OtherToken}, false, held, noDebt},
-		"not sent":             {p{}, event{effect: takes, delivery: unsent}, true, p{}, noDebt},
-		"an error":             {p{}, event{effect: takes}, false, p{token: maybe}, noDebt},
-		"cut off":              {p{}, event{effect: takes, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true}, noDebt},
-		"cut off after undo":   {p{}, event{effect: takes, delivery: cutOff}, true, p{token: maybe, late: true}, releaseNow},
+		"not sent":             {p{}, event{effect: takes, delivery: unsent}, true, p{failed: true}, noDebt},
+		"an error":             {p{}, event{effect: takes}, false, p{token: maybe, failed: true}, noDebt},
+		"cut off":              {p{}, event{effect: takes, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, failed: true}, noDebt},
+		"cut off after undo":   {p{}, event{effect: takes, delivery: cutOff}, true, p{token: maybe, late: true, failed: true}, releaseNow},
 
-		"renewal not sent":       {held, event{effect: extends, delivery: unsent}, false, p{token: maybe, run: 1, set: 2, ttl: 30}, noDebt},
-		"renewal finds nothing":  {held, event{effect: extends, outcome: wire.Missing, run: 2}, false, p{run: 1, set: 2}, noDebt},
-		"one of several is gone": {held, event{effect: extends, outcome: wire.Missing, several: true}, false, p{token: maybe, run: 1, set: 2}, noDebt},
-		"extension cut off":      {p{}, event{effect: extends, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true}, noDebt},
-		"shorter TTL cut off":    {p{cut: 9}, event{effect: shortens, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, cut: 5}, noDebt},
-		"the shortest one stays": {p{cut: 3}, event{effect: shortens, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, cut: 3}, noDebt},
+		"renewal not sent":       {held, event{effect: extends, delivery: unsent}, false, p{token: maybe, run: 1, set: 2, ttl: 30, failed: true}, noDebt},
+		"renewal finds nothing":  {held, event{effect: extends, outcome: wire.Missing, run: 2}, false, p{run: 1, set: 2, failed: true}, noDebt},
+		"one of several is gone": {held, event{effect: extends, outcome: wire.Missing, several: true}, false, p{token: maybe, run: 1, set: 2, failed: true}, noDebt},
+		"extension cut off":      {p{}, event{effect: extends, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, failed: true}, noDebt},
+		"shorter TTL cut off":    {p{cut: 9}, event{effect: shortens, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, cut: 5, failed: true}, noDebt},
+		"the shortest one stays": {p{cut: 3}, event{effect: shortens, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, cut: 3, failed: true}, noDebt},
 
 		"released":                   {p{token: present}, event{effect: deletes, outcome: wire.Done}, true, p{}, noDebt},
 		"released before a late SET": {p{late: true}, event{effect: deletes, outcome: wire.Missing}, true, p{late: true}, releaseAgain},
@@ -42,12 +43,12 @@ func TestTransitionsOfPresence(t *testing.T) {
 		"release meets an error":     {p{token: present}, event{effect: deletes}, true, p{token: maybe}, releaseNow},
 
 		"kept":                  {p{}, event{effect: keeps, outcome: wire.Done}, false, p{token: present, kept: true}, noDebt},
-		"hold not sent":         {p{token: present}, event{effect: keeps, delivery: unsent}, false, p{token: maybe}, holdNow},
-		"hold cut off":          {p{token: present}, event{effect: keeps, delivery: cutOff}, false, p{token: maybe, late: true}, holdNow},
-		"nothing there to keep": {p{token: maybe}, event{effect: keeps, outcome: wire.Missing}, false, p{}, holdNow},
+		"hold not sent":         {p{token: present}, event{effect: keeps, delivery: unsent}, false, p{token: maybe, failed: true}, holdNow},
+		"hold cut off":          {p{token: present}, event{effect: keeps, delivery: cutOff}, false, p{token: maybe, late: true, failed: true}, holdNow},
+		"nothing there to keep": {p{token: maybe}, event{effect: keeps, outcome: wire.Missing}, false, p{failed: true}, holdNow},
 		"hold meets a rival":    {p{}, event{effect: keeps, outcome: wire.OtherToken}, false, p{}, holdAgain},
-		"hold meets an error":   {p{token: present}, event{effect: keeps}, false, p{token: maybe}, holdAgain},
-		"hold is over":          {p{}, event{effect: keeps, outcome: wire.Missing}, true, p{}, noDebt},
+		"hold meets an error":   {p{token: present}, event{effect: keeps}, false, p{token: maybe, failed: true}, holdAgain},
+		"hold is over":          {p{}, event{effect: keeps, outcome: wire.Missing}, true, p{failed: true}, noDebt},
 	} {
 		after := c.before.after(&c.event)
 		require.Equal(t, c.after, after, name)

@@ -44,6 +44,7 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	if d.gate == NoGate {
 		l.table.wakeNext(l.keys, h, d.wakeAfter(lost))
 	}
+	l.wakeAtOtherGates(d.wakeAfter(lost))
 	err := l.awaitRelease(d, by)
 	if h != nil {
 		h.passBy(by)
@@ -168,7 +169,7 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 	return d
 }
 
-// wakeAfter returns the kind of wake-up to send if d itself wakes no waiter. lost is why the lease had already ended, or nil.
+// wakeAfter returns the kind of wake-up to send where d itself wakes no waiter. lost is why the lease had already ended, or nil.
 func (d *deletion) wakeAfter(lost error) wire.Wake {
 	switch {
 	case lost != nil:

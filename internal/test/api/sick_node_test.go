@@ -1,0 +1,135 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// fill makes a node refuse SET, also within scripts.
+func fill(n *world.Node) { n.Fail(refusing("OOM command not allowed", "SET")) }
+
+// takeLocks takes and releases some locks, and lets all nodes answer each.
+func takeLocks(w *world.World, l *redlock.Locker, count int) {
+	for i := range count {
+		k := w.Hold(l, fmt.Sprint("brief", i), time.Minute)
+		time.Sleep(10 * time.Millisecond)
+		require.NoError(w.T, k.Release(w.T.Context()))
+	}
+}
+
+func TestALeaderReportsANodeFromItsThirdRefusalUntilItTakesAWrite(t *testing.T) {
+	for name, open := range bothEngines {
+		for _, reply := range []string{"OOM command not allowed", "NOPERM this user has no permissions to run the 'set' command"} {
+			t.Run(name+"/"+strings.Fields(reply)[0], func(t *testing.T) {
+				world.Run(t, 3, func(t *testing.T, w *world.World) {
+					l := open(w)
+					w.Nodes[0].Fail(refusing(reply, "SET"))
+					k := w.Hold(l, "leader", time.Minute)
+					isUpAfterRenewal := func() bool {
+						require.NoError(t, k.Renew(t.Context(), time.Minute))
+						time.Sleep(time.Second)
+						return l.Stats().Nodes[0].Up
+					}
+					require.True(t, isUpAfterRenewal())
+					for range 5 {
+						require.False(t, isUpAfterRenewal())
+					}
+					w.Nodes[0].Fail(nil)
+					require.True(t, isUpAfterRenewal())
+				})
+			})
+		}
+	}
+}
+
+func TestSingleRefusalsDoNotAddUpInALockerThatSendsOnlyScripts(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		var downs atomic.Int32
+		l := w.Open(redlock.WithFencing(), redlock.WithTrace(&redlock.Trace{NodeDown: func(string, error) { downs.Add(1) }}))
+		for range 10 {
+			fill(w.Nodes[0])
+			takeLocks(w, l, 1)
+			w.Nodes[0].Fail(nil)
+			takeLocks(w, l, 1)
+		}
+		require.Zero(t, downs.Load())
+	})
+}
+
+func TestAFullNodeGetsFewProbesHoweverManyScriptsSucceed(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		fill(w.Nodes[0])
+		takeLocks(w, l, 3)
+		k := w.Hold(l, "orders", time.Minute)
+		for range 90 {
+			require.NoError(t, k.Renew(t.Context(), time.Minute))
+			time.Sleep(10 * time.Millisecond)
+		}
+		require.Len(t, w.Nodes[0].Commands("px never"), 4)
+	})
+}
+
+func TestAReleaseWakesAWaiterThatHasLeftASickGate(t *testing.T) {
+	for kind, hold := range lockKinds {
+		t.Run(kind, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				waiter := w.Open(world.Patient)
+				fill(w.GateOf(waiter, "orders"))
+				takeLocks(w, waiter, 3)
+				k := hold(w)
+				call := w.StartWaiting(waiter, "orders")
+				require.NoError(t, k.Release(t.Context()))
+				time.Sleep(world.HandoverTime)
+				require.True(t, call.IsOver())
+			})
+		})
+	}
+}
+
+func TestAReleaseWakesAWaiterThatHasStayedAtASickGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		holder := w.Open()
+		k := w.Hold(holder, "orders", time.Minute)
+		call := w.StartWaiting(w.Open(world.Patient), "orders")
+		fill(w.GateOf(holder, "orders"))
+		takeLocks(w, holder, 3)
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(world.HandoverTime)
+		require.True(t, call.IsOver())
+	})
+}
+
+func TestARollbackWakesAWaiterThatHasLeftASickGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		waiter, rival := w.Open(world.Patient), w.Open()
+		sick := w.GateOf(waiter, "orders")
+		fill(sick)
+		takeLocks(w, waiter, 3)
+		w.Each(func(n *world.Node) {
+			if n != sick && n != w.GateOf(waiter, "orders") {
+				n.Delay(100 * time.Millisecond)
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		attempt := world.Go(func() error {
+			_, err := rival.TryAcquire(ctx, "orders", time.Minute)
+			return err
+		})
+		time.Sleep(time.Millisecond)
+		call := w.StartWaiting(waiter, "orders")
+		require.Error(t, <-attempt)
+		time.Sleep(time.Second)
+		require.True(t, call.IsOver())
+	})
+}
