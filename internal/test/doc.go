@@ -2,7 +2,7 @@
 //
 //	api, e2e        the public API in virtual time, and on real servers; files by subject
 //	sim             the simulator and its negative controls
-//	recovery        an old Locker is as good as a new one once the faults are over
+//	recovery        an old Locker is as good as a new one once the faults are over; a sick node is no worse than a dead one
 //	quiet           what a client costs when nothing fails
 //	promises        comparisons with released commits (.ci/run promises)
 //	docs            links, listings, the table of claims, and the walls between the layers
@@ -31,7 +31,7 @@
 //	SIM_FROM=n, SIM_SEEDS=n    the simulator's first seed, and how many it runs
 //	SIM_PART=name, SIM_CONTROL=name the only episode to simulate; the negative control to switch on
 //	SIM_LOG=1                  prints the log of each simulated run
-//	RECOVERY_SEEDS=n           how many seeds the test of recovery runs
+//	RECOVERY_SEEDS=n           how many seeds each test of package recovery runs
 //	REDSYNC_SEEDS=n            how many sequences compare the adapter with redsync
 //	REDLOCK_SCREENSHOTS=DIR    keeps the pictures from the long test of the benchmark's report in a browser
 //

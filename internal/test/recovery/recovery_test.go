@@ -49,13 +49,19 @@ var setUps = []setUp{
 	{"Cluster by client", cluster, 3, false, "a Cluster's URL", 10},
 }
 
-func TestOnceTheFaultsAreOverAnOldLockerIsAsGoodAsANewOne(t *testing.T) {
-	seeds := long.Size(10, 100)
-	if text := os.Getenv("RECOVERY_SEEDS"); text != "" {
-		var err error
-		seeds, err = strconv.Atoi(text)
-		require.NoError(t, err, "RECOVERY_SEEDS")
+// seedCount returns how many seeds a test should run.
+func seedCount(t *testing.T, quick, full int) int {
+	text := os.Getenv("RECOVERY_SEEDS")
+	if text == "" {
+		return long.Size(quick, full)
 	}
+	seeds, err := strconv.Atoi(text)
+	require.NoError(t, err, "RECOVERY_SEEDS")
+	return seeds
+}
+
+func TestOnceTheFaultsAreOverAnOldLockerIsAsGoodAsANewOne(t *testing.T) {
+	seeds := seedCount(t, 10, 100)
 	for _, u := range setUps {
 		t.Run(u.name, func(t *testing.T) {
 			for range (seeds*u.percent + 99) / 100 {
@@ -144,8 +150,8 @@ const (
 )
 
 // open returns a new Locker, and a function that closes it with its clients. The end of the test does that too.
-func (u setUp) open(s *site) (l *redlock.Locker, closeAll func()) {
-	opts := []redlock.Option{world.WithClocks(world.Now, time.Now), seam.WithChance(s.w.Dice.Split()).(redlock.Option)}
+func (u setUp) open(s *site, opts ...redlock.Option) (l *redlock.Locker, closeAll func()) {
+	opts = append(opts, world.WithClocks(world.Now, time.Now), seam.WithChance(s.w.Dice.Split()).(redlock.Option))
 	var clients []redis.UniversalClient
 	var err error
 	if u.byURL {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	peers "github.com/alicebob/miniredis/v2/server"
@@ -30,8 +31,10 @@ type server struct {
 	site                   *site
 	id                     string
 	instantUp, instantDown *fakenode.Link
+	evalMu                 sync.Mutex // is held while a script runs
 
 	// These are guarded by site.mu.
+	scriptHasWritten       bool // a full server lets such a script go on
 	role                   role
 	history, formerHistory string // master_replid and master_replid2
 	exports                int    // how often it has given slots away
@@ -132,10 +135,21 @@ func (v *server) answer(c *peers.Peer, args []string) (wire.Value, bool) {
 		v.broadcast(args[1], args[2])
 	case isWrite(command) && v.role == replica:
 		return failure("READONLY You can't write against a read only replica."), true
-	case isWrite(command) && v.refusal != "" && (v.refusal != outOfMemory || command == "SET" || command == "ZADD"):
+	case isWrite(command) && v.refuses(command, fakenode.InScript(c)):
 		return failure(v.refusal), true
+	case isWrite(command) && fakenode.InScript(c):
+		v.scriptHasWritten = true
 	}
 	return wire.Value{}, false
+}
+
+// refuses reports whether a write gets v.refusal. The caller holds site.mu.
+func (v *server) refuses(command string, isInScript bool) bool {
+	if v.refusal != outOfMemory {
+		return v.refusal != ""
+	}
+	mayGoOn := isInScript && v.scriptHasWritten
+	return !mayGoOn && (command == "SET" || command == "ZADD")
 }
 
 func (v *server) awaitEndOfPause() {
@@ -156,7 +170,10 @@ func (v *server) load(body string) string {
 }
 
 func (v *server) eval(args []string) wire.Value {
+	v.evalMu.Lock()
+	defer v.evalMu.Unlock()
 	v.site.mu.Lock()
+	v.scriptHasWritten = false
 	sha := args[1]
 	if args[0] == "EVAL" {
 		sha = v.load(args[1])
