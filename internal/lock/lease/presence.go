@@ -72,7 +72,7 @@ func (p presence) after(e *event) presence {
 	if e.open {
 		p.open--
 	}
-	hasRestarted := p.run > 0 && e.run != p.run
+	hasRestarted := p.run > 0 && e.run > p.run
 	if e.effect != deletes && (e.outcome == wire.Unknown || e.outcome == wire.Missing || hasRestarted) {
 		p.failed = true
 	}
