@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -111,15 +114,20 @@ func TestAReleaseWakesAWaiterThatHasStayedAtASickGate(t *testing.T) {
 
 func TestARollbackWakesAWaiterThatHasLeftASickGate(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		waiter, rival := w.Open(world.Patient), w.Open()
+		waiter := w.Open(world.Patient)
 		sick := w.GateOf(waiter, "orders")
 		fill(sick)
 		takeLocks(w, waiter, 3)
-		w.Each(func(n *world.Node) {
-			if n != sick && n != w.GateOf(waiter, "orders") {
-				n.Delay(100 * time.Millisecond)
-			}
-		})
+
+		// One of the rival's two grants comes back too late.
+		endpoints, late := w.Endpoints(), fakenode.NewLink(0)
+		slow := slices.IndexFunc(w.Nodes, func(n *world.Node) bool { return n != sick })
+		endpoints[slow].Dial = func(context.Context, string, string) (net.Conn, error) {
+			return w.Nodes[slow].DialOver(w.Nodes[slow].Up, late)
+		}
+		rival := w.OpenAt(endpoints)
+		time.Sleep(10 * time.Millisecond)
+		late.Delay(30 * time.Millisecond)
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		attempt := world.Go(func() error {
@@ -129,7 +137,7 @@ func TestARollbackWakesAWaiterThatHasLeftASickGate(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		call := w.StartWaiting(waiter, "orders")
 		require.Error(t, <-attempt)
-		time.Sleep(time.Second)
+		time.Sleep(world.HandoverTime)
 		require.True(t, call.IsOver())
 	})
 }
