@@ -39,7 +39,7 @@ func TestALeaderReportsANodeFromItsThirdRefusalUntilItTakesAWrite(t *testing.T) 
 					k := w.Hold(l, "leader", time.Minute)
 					isUpAfterRenewal := func() bool {
 						require.NoError(t, k.Renew(t.Context(), time.Minute))
-						time.Sleep(time.Second)
+						time.Sleep(10 * time.Millisecond)
 						return l.Stats().Nodes[0].Up
 					}
 					require.True(t, isUpAfterRenewal())
@@ -68,17 +68,18 @@ func TestSingleRefusalsDoNotAddUpInALockerThatSendsOnlyScripts(t *testing.T) {
 	})
 }
 
-func TestAFullNodeGetsFewProbesHoweverManyScriptsSucceed(t *testing.T) {
+func TestAFullNodeGetsOneProbeAtATime(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		fill(w.Nodes[0])
 		takeLocks(w, l, 3)
 		k := w.Hold(l, "orders", time.Minute)
-		for range 90 {
+		w.Nodes[0].Delay(40 * time.Millisecond)
+		for range 20 {
 			require.NoError(t, k.Renew(t.Context(), time.Minute))
-			time.Sleep(10 * time.Millisecond)
 		}
-		require.Len(t, w.Nodes[0].Commands("px never"), 4)
+		time.Sleep(time.Second)
+		require.Len(t, w.Nodes[0].Commands("px never"), 1)
 	})
 }
 

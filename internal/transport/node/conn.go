@@ -25,14 +25,15 @@ type conn struct {
 	likeClient bool          // it was found to lead where the client of the node does
 	exited     chan struct{} // closed by the reader of a socket as its last act
 
-	known  atomic.Bool  // Met has accepted the latest identity
-	asking atomic.Int32 // open questions for the identity
+	known   atomic.Bool  // Met has accepted the latest identity
+	asking  atomic.Int32 // open questions for the identity
+	probing atomic.Bool  // a probe has no answer yet
 
 	// These belong to the reader.
 	left       error  // why the replies that still arrive do not count
 	accepted   string // the Key of the latest acquire or renewal that had no error
 	acceptedAt clock.Instant
-	probedAt   clock.Instant // see probe
+	probedAt   clock.Instant // see probeWrites
 
 	// These belong to the worker.
 	out         encoder

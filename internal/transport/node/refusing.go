@@ -3,7 +3,6 @@ package node
 import (
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -24,16 +23,13 @@ func (c *conn) countAnswer(r *request, err error) {
 		c.accepted, c.acceptedAt = call.Key, now
 		if c.node.HasRefused() && r.callsScript() && !c.node.IsCluster() {
 			set := wire.Set{Key: wire.KeysOf(r.cmd.Args)[0]}
-			c.probe(wire.WriteProbeArgs(wire.Command{Set: set}), pauseAfterScript)
+			c.probe(wire.WriteProbeArgs(wire.Command{Set: set}))
 			return
 		}
 	case wire.IsAboutKey(err) && isAnotherKey && now.Since(c.acceptedAt) < idlePeriod:
 		return
 	default:
 		c.node.writeProbe, c.node.refusedAt = wire.WriteProbeArgs(r.cmd), now
-		if c.node.refusals.Load() < maxErrors { // single refusals must not add up while the next probe has to wait
-			c.probedAt = clock.Instant{}
-		}
 	}
 	c.node.countRefusal(err)
 }
@@ -60,29 +56,31 @@ func (n *Node) countRefusal(err error) {
 // HasRefused reports whether the server has refused an acquire or a renewal, and has taken no write since.
 func (n *Node) HasRefused() bool { return n.refusals.Load() > 0 }
 
-const (
-	writeProbePause  = 4 * time.Second        // from a refusal or a probe to the next of probeWrites, so a busy Locker sends none
-	pauseAfterScript = 250 * time.Millisecond // between the probes that follow the success of a script
-)
+// writeProbePause is the least time from a refusal or a probe to the next of probeWrites. A busy Locker thus sends none.
+const writeProbePause = 4 * time.Second
 
 // probeWrites asks a refusing server whether it would accept the command that it has refused last. It is called whenever
 // the server has told who it is.
 func (c *conn) probeWrites() {
 	n := c.node
-	if n.refusing.Load() != nil && n.writeProbe != nil && !n.replica.Load() && n.Clock().Since(n.refusedAt) >= writeProbePause {
-		c.probe(n.writeProbe, writeProbePause)
+	if n.refusing.Load() == nil || n.writeProbe == nil || n.replica.Load() {
+		return
+	}
+	if now := n.Clock(); min(now.Since(n.refusedAt), now.Since(c.probedAt)) >= writeProbePause {
+		c.probe(n.writeProbe)
 	}
 }
 
-// probe sends a write that changes nothing, unless the last one is more recent than pause, and forgets the refusals if
-// the server allows it. Without a reply, or after another refusal, the state stays.
-func (c *conn) probe(args []any, pause time.Duration) {
-	n, now := c.node, c.node.Clock()
-	if now.Since(c.probedAt) < pause {
+// probe sends a write that changes nothing, unless one is under way, and forgets the refusals if the server allows it.
+// Without a reply, or after another refusal, the state stays.
+func (c *conn) probe(args []any) {
+	if c.probing.Swap(true) {
 		return
 	}
-	c.probedAt = now
-	_ = n.Ask(args, now, func(reply wire.Value, err error) {
+	n := c.node
+	c.probedAt = n.Clock()
+	_ = n.Ask(args, c.probedAt, func(reply wire.Value, err error) { // fails only if this connection is ending
+		c.probing.Store(false)
 		if err == nil && wire.PassesWriteProbe(reply) && !n.replica.Load() { // with a reply, this is the reader
 			n.countRefusal(nil)
 		}
