@@ -119,7 +119,7 @@ func (s sickness) delayOfAHandover(p plan) time.Duration {
 	switch {
 	case !p.isGate:
 		return 0
-	case p.isTakenBefore && s.isOneOf(full, unableToSave, withoutReplicas, pausing): // "One wake-up can be lost"
+	case p.isTakenBefore && s.isOneOf(full, unableToSave, withoutReplicas, demoted, pausing): // "One wake-up can be lost"
 		return lostWakeUp
 	case s == slowToDial, s == refusingLogins && (p.holder.isOld || p.waiter.isOld): // "While a node keeps its connections"
 		return lostWakeUp
