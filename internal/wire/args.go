@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"crypto/fips140"
 	"crypto/sha1"
 	"encoding/hex"
 	"strconv"
@@ -16,7 +17,8 @@ type Script struct {
 
 // ScriptOf names a script.
 func ScriptOf(body string) Script {
-	sum := sha1.Sum([]byte(body))
+	var sum [sha1.Size]byte
+	fips140.WithoutEnforcement(func() { sum = sha1.Sum([]byte(body)) }) // GODEBUG=fips140=only would panic
 	return Script{Body: body, SHA: hex.EncodeToString(sum[:])}
 }
 
