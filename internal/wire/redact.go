@@ -36,7 +36,8 @@ var (
 		`BUSY( (Redis|Valkey) is busy running a script)?`,
 		`DENIED( (Redis is |Valkey is )?running in protected mode)?`,
 		`value is not an integer or out of range`,
-		`ASK|CLUSTERDOWN|MASTERDOWN|MISCONF|MOVED|NOPERM|NOPROTO|NOSCRIPT|OOM|READONLY|TRYAGAIN`,
+		`redis: nil`, // go-redis passes this off as a server's error
+		`ASK|CLUSTERDOWN|MASTERDOWN|MISCONF|MOVED|NOPERM|NOPROTO|NOREPLICAS|NOSCRIPT|OOM|READONLY|TRYAGAIN`,
 	}, "|") + `)?\.?`)
 
 	// aboutLogin matches an error that speaks of a login.
@@ -110,9 +111,9 @@ func Redact(err error) error {
 }
 
 // RedactUnknown is for a client that may pass off a refused login as the reply to a command. It keeps
-// the text of an error only if there is advice for it.
+// the text of an error only if there is advice for it, or if it names a line of a script, which no login runs.
 func RedactUnknown(v Value) Value {
-	if err := v.Err(); err != nil && Explain(err) == err {
+	if err := v.Err(); err != nil && Explain(err) == err && !strings.Contains(v.Text, "@user_script:") {
 		v.Text = cutAfter(knownWording, v.Text)
 	}
 	return v

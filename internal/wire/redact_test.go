@@ -34,3 +34,14 @@ func TestExplainSaysOnceHowToTrustACertificate(t *testing.T) {
 	require.EqualError(t, err, cause.Error()+" ("+TrustCertificate+")")
 	require.Equal(t, "tls", Cause(err))
 }
+
+func TestAClustersReplyKeepsItsTextUnlessItMayAnswerALogin(t *testing.T) {
+	for text, isKept := range map[string]bool{
+		"MISCONF Errors writing to the AOF file: No space left on device":               true,
+		"BUSY Redis is busy running a script. You can only call SCRIPT KILL.":           true,
+		"ERR Script attempted to access a non local key script: 1f, on @user_script:4.": true,
+		"ERR no such tenant: secret": false,
+	} {
+		require.Equal(t, isKept, RedactUnknown(Value{Kind: Failure, Text: text}).Text == text, text)
+	}
+}

@@ -213,6 +213,9 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"NOTIME the node refuses TIME: ERR Unknown Redis command":        "other locks work",
 		"WRONGTYPE Operation against a key":                              "something else than a lock",
 		"FENCEFULL the next number of key 1 of 1 (sorted) would be 2^53": "redlock-fence",
+		"MISCONF Errors writing to the AOF file":                         "its disk",
+		"BUSY Redis is busy running a script.":                           "blocks the node",
+		"redis: nil":                                                     "unknown-endpoint",
 		"OOM command not allowed":                                        "out of memory",
 		"LOADING Redis is loading the dataset in memory":                 "still loading",
 		"max number of clients reached":                                  "maxclients",
@@ -235,7 +238,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		}
 		require.Equal(t, errors.New(reply), Explain(errors.New(reply)), "not said by a node")
 	}
-	require.Len(t, advice, 25, "the table above has them all")
+	require.Len(t, advice, 28, "the table above has them all")
 }
 
 func TestExplainLeavesOtherErrorsAsTheyAre(t *testing.T) {
