@@ -48,6 +48,7 @@ func Start(n int, args ...string) ([]*Server, error) {
 // kind is how servers differ from those of Start.
 type kind struct {
 	skewable, fresh bool
+	bare            bool   // they get only an address and a directory
 	sentinel        string // if they are sentinels, the text of their configuration file
 }
 
@@ -113,6 +114,14 @@ func StopAll(servers []*Server) error {
 func ForTest(tb testing.TB, n int, args ...string) []*Server {
 	tb.Helper()
 	servers, err := Start(n, args...)
+	return forTest(tb, servers, err)
+}
+
+// BareForTest is ForTest for servers as a newcomer starts them: they are new, and have their default settings but for the
+// address, the directory and args. sentinelConfig is the text of a Sentinel's configuration file, or "".
+func BareForTest(tb testing.TB, n int, sentinelConfig string, args ...string) []*Server {
+	tb.Helper()
+	servers, err := start(n, kind{fresh: true, bare: true, sentinel: sentinelConfig}, args)
 	return forTest(tb, servers, err)
 }
 

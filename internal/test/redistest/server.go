@@ -25,6 +25,7 @@ type Server struct {
 	claim  io.Closer // reserves the port until Stop
 	dir    string
 	config string // the path of its configuration file, or ""
+	bare   bool   // see kind
 	clock  *clock // nil: it has the machine's time
 
 	ops      sync.Mutex // held during an operation; guards the next two
@@ -140,7 +141,7 @@ func startServer(binary string, k kind, args []string) (*Server, error) {
 		if err != nil {
 			return nil, fmt.Errorf("redistest: a directory for the server: %w", errors.Join(err, claim.Close()))
 		}
-		server := &Server{binary: binary, args: args, addr: address(port), claim: claim, dir: dir, backdate: !k.fresh}
+		server := &Server{binary: binary, args: args, addr: address(port), claim: claim, dir: dir, bare: k.bare, backdate: !k.fresh}
 		if k.skewable {
 			server.clock, err = newClock()
 		}
@@ -168,9 +169,9 @@ func (s *Server) start() error {
 	if err != nil {
 		return err
 	}
-	arguments := []string{
-		"--bind", "127.0.0.1", "--port", port, "--dir", s.dir,
-		"--save", "", "--appendonly", "no", "--daemonize", "no", "--loglevel", "warning",
+	arguments := []string{"--bind", "127.0.0.1", "--port", port, "--dir", s.dir}
+	if !s.bare {
+		arguments = append(arguments, "--save", "", "--appendonly", "no", "--daemonize", "no", "--loglevel", "warning")
 	}
 	if runtime.GOOS == "windows" { // a native port cannot replicate without a file
 		arguments = append(arguments, "--repl-diskless-sync", "no")

@@ -3,7 +3,9 @@ package address
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/redis/go-redis/v9"
@@ -34,6 +36,18 @@ func (m memberCheck) vet(cmd redis.Cmder) error {
 		m.members.Store(&ids)
 	}
 	return cmd.Err()
+}
+
+// fillInHost replaces an empty host by the one that was asked. A server that has met no other does not know its own.
+func (m memberCheck) fillInHost(slots []redis.ClusterSlot) {
+	host, _, _ := net.SplitHostPort(m.addr)
+	for _, span := range slots {
+		for i, server := range span.Nodes {
+			if port, lacksHost := strings.CutPrefix(server.Addr, ":"); lacksHost {
+				span.Nodes[i].Addr = net.JoinHostPort(host, port)
+			}
+		}
+	}
 }
 
 // serverIDs returns the IDs of the primaries that have slots, and of their replicas.
@@ -73,6 +87,9 @@ func (m memberCheck) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
 		if err := next(ctx, cmd); err != nil {
 			return err
+		}
+		if slots, ok := cmd.(*redis.ClusterSlotsCmd); ok {
+			m.fillInHost(slots.Val())
 		}
 		return m.vet(cmd)
 	}
