@@ -31,6 +31,9 @@ type FenceGuard struct {
 	largest map[string]int64
 }
 
+// String returns the name of the type, so that printing reads no field that may be changing.
+func (*FenceGuard) String() string { return "redlock.FenceGuard" }
+
 // Admit reports whether a holder with this fence (Lock.Fence) may act on key. A holder is admitted
 // until a larger fence has been admitted. Fences below 1 are invalid and refused. The guard keeps
 // one number for every key ever admitted.

@@ -33,6 +33,12 @@ func (k *Lock) Key() string {
 	return k.lease.Key()
 }
 
+// String returns the Key, so that printing a lock neither shows its token nor races with its renewal.
+func (k *Lock) String() string { return k.Key() }
+
+// GoString does the same for %#v, with which tests report their failures.
+func (k *Lock) GoString() string { return fmt.Sprintf("redlock.Lock(%q)", k.Key()) }
+
 // Keys returns all keys of the lock, in the order given.
 func (k *Lock) Keys() []string {
 	if k.isZero() {

@@ -82,6 +82,9 @@ func (e *Elector) set(lock *redlock.Lock, reason error) {
 	e.lock, e.reason = lock, reason
 }
 
+// String returns the name of the type, so that printing reads no field that may be changing.
+func (*Elector) String() string { return "redlockgocron.Elector" }
+
 // IsLeader returns nil while this process leads, and otherwise ErrNotLeader. Unless another process
 // leads, the error also wraps the reason, such as redlock.ErrNoQuorum with the errors of the nodes.
 //

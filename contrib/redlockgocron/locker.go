@@ -55,6 +55,9 @@ func NewLockerWithMaxHold(locker *redlock.Locker, ttl, minHold, maxHold time.Dur
 	}
 }
 
+// String returns the name of the type, so that printing reads no field that may be changing.
+func (*Locker) String() string { return "redlockgocron.Locker" }
+
 // Lock gets the lock of a run. gocron calls it, and skips the run after an error.
 //
 // redlock.ErrHeld means that the job runs elsewhere, or has just run there. After any other error it

@@ -88,6 +88,9 @@ func New(opts ...Option) (*Telemetry, error) {
 	return t, err
 }
 
+// String returns the name of the type, so that printing reads no field that may be changing.
+func (*Telemetry) String() string { return "redlockotel.Telemetry" }
+
 // Watch sets the Locker of the gauges. Call it again after you replaced the Locker, and with nil
 // after you closed it for good. It fails if the provider refuses an instrument.
 func (t *Telemetry) Watch(l *redlock.Locker) error {

@@ -68,6 +68,9 @@ func (c *Collector) begin(key string) {
 	c.renewals.WithLabelValues("failed", key)
 }
 
+// String returns the name of the type, so that printing reads no field that may be changing.
+func (*Collector) String() string { return "redlockprom.Collector" }
+
 // Watch sets the Locker of the gauges. Call it again after you replaced the Locker, and with nil
 // after you closed it for good.
 func (c *Collector) Watch(l *redlock.Locker) {
