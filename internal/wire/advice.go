@@ -95,7 +95,7 @@ var advice = []struct{ prefix, text string }{
 	{"OOM", "the node is out of memory"},
 	{"MISCONF", "the node cannot write to its disk: make room there, or turn its persistence off"},
 	{"BUSY ", "another client's script blocks the node"},
-	{"redis: nil", "go-redis was given no address: the Sentinels do not know the master name, " +
+	{"redis: nil", "go-redis has missed a value, for example because the Sentinels do not know the master name, " +
 		"or a Cluster has cluster-preferred-endpoint-type unknown-endpoint, which needs go-redis 9.24"},
 	{"LOADING", "the node is still loading its data"},
 	{"max number of clients", "the node has no room for another connection: raise maxclients"},

@@ -94,7 +94,7 @@ func Redact(err error) error {
 		if !hasPrefix(text, "NOPERM") { // a login needs no rights
 			text = cutAfter(knownWording, text)
 		}
-		if text != reply.Error() {
+		if text != reply.Error() || strings.Contains(err.Error(), "\n") { // errors.Join may have added other replies
 			return Error(text)
 		}
 		if err.Error() == reply.Error() {

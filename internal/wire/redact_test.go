@@ -45,3 +45,10 @@ func TestAClustersReplyKeepsItsTextUnlessItMayAnswerALogin(t *testing.T) {
 		require.Equal(t, isKept, RedactUnknown(Value{Kind: Failure, Text: text}).Text == text, text)
 	}
 }
+
+func TestAHarmlessReplyDoesNotVouchForThoseThatAreJoinedToIt(t *testing.T) {
+	for _, harmless := range []Error{"redis: nil", "NOAUTH Authentication required."} {
+		joined := fmt.Errorf("no Sentinel answers: %w", errors.Join(harmless, Error("ERR invalid password: secret")))
+		require.Equal(t, harmless, Redact(joined))
+	}
+}
