@@ -17,6 +17,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -76,6 +77,22 @@ func TestAServerASentinelSetAndAClusterWorkWithTheirDefaultSettings(t *testing.T
 			require.NoError(t, report.Nodes[0].Err)
 		})
 	}
+}
+
+func TestAClusterOfOneServerIsReachedAtTheMappedPortOfItsURL(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	mapped := redistest.ProxyForTest(t, bareCluster(t, 1)[0].Addr())
+	nodes, err := address.Parse([]string{"redis+cluster://" + mapped.Addr()}, soon)
+	require.NoError(t, err)
+	client := nodes[0].NewClient().(*redis.ClusterClient)
+	defer func() { _ = client.Close() }()
+	primary, err := client.MasterForKey(t.Context(), "orders")
+	require.NoError(t, err)
+	require.Equal(t, mapped.Addr(), primary.Options().Addr)
+
+	_, err = openURLs(t, []string{"redis+cluster://" + mapped.Addr()}).Acquire(t.Context(), "orders", ampleTTL, redlock.Wait(soon))
+	require.NoError(t, err)
 }
 
 func TestAClusterNamesTheCauseOfAnError(t *testing.T) {

@@ -3,7 +3,6 @@ package address
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -38,14 +37,19 @@ func (m memberCheck) vet(cmd redis.Cmder) error {
 	return cmd.Err()
 }
 
-// fillInHost replaces an empty host by the one that was asked. A server that has met no other does not know its own.
-func (m memberCheck) fillInHost(slots []redis.ClusterSlot) {
-	host, _, _ := net.SplitHostPort(m.addr)
-	for _, span := range slots {
-		for i, server := range span.Nodes {
-			if port, lacksHost := strings.CutPrefix(server.Addr, ":"); lacksHost {
-				span.Nodes[i].Addr = net.JoinHostPort(host, port)
+// locateLoneServer gives the only server of a map the address that was asked, if it lists no host. A server that has met no
+// other does not know its own, and a container may have mapped its port.
+func (m memberCheck) locateLoneServer(cmd redis.Cmder) {
+	switch cmd := cmd.(type) {
+	case *redis.ClusterSlotsCmd:
+		for _, span := range cmd.Val() {
+			if len(span.Nodes) == 1 && strings.HasPrefix(span.Nodes[0].Addr, ":") && len(serverIDs(cmd)) == 1 {
+				span.Nodes[0].Addr = m.addr
 			}
+		}
+	case *redis.ClusterShardsCmd:
+		if all := cmd.Val(); len(all) == 1 && len(all[0].Nodes) == 1 && all[0].Nodes[0].Endpoint == "" {
+			all[0].Nodes[0].Port, all[0].Nodes[0].TLSPort = 0, 0 // go-redis then takes the port that it has asked, like the host
 		}
 	}
 }
@@ -88,9 +92,7 @@ func (m memberCheck) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		if err := next(ctx, cmd); err != nil {
 			return err
 		}
-		if slots, ok := cmd.(*redis.ClusterSlotsCmd); ok {
-			m.fillInHost(slots.Val())
-		}
+		m.locateLoneServer(cmd)
 		return m.vet(cmd)
 	}
 }

@@ -101,7 +101,7 @@ func AdviseOnTLS(err error, speaksTLS bool, kind string) error {
 		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://)", err, kind)
 	case !speaksTLS && pipeline.WasClosed(err):
 		return fmt.Errorf("%w (if the node speaks TLS, use rediss%s://; "+
-			"if it is a proxy such as twemproxy, use the servers behind it)", err, kind)
+			"if it is a proxy such as twemproxy, use the servers behind it; or it may have reached maxclients)", err, kind)
 	}
 	return err
 }
