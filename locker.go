@@ -144,6 +144,9 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 	return l
 }
 
+// String returns the name of the type, so that printing shows no token of its locks.
+func (*Locker) String() string { return "redlock.Locker" }
+
 // Close ends the Locker. Attempts under way and waiting callers get ErrClosed at once. Every held
 // lock ends as lost: its Err is both ErrLost and ErrClosed. Its key stays for the rest of the TTL,
 // so release locks first if their keys should become free immediately. Close still sends owed

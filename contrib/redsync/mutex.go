@@ -58,6 +58,9 @@ func (m *Mutex) shared() *state {
 	return m.state
 }
 
+// String returns the name, so that printing a Mutex does not show its value.
+func (m *Mutex) String() string { return m.name }
+
 // Name returns the name, which is the key.
 func (m *Mutex) Name() string { return m.name }
 

@@ -14,7 +14,7 @@ func During(use func(), values ...any) string {
 		var text strings.Builder
 		log := slog.New(slog.NewMultiHandler(slog.NewTextHandler(&text, nil), slog.NewJSONHandler(&text, nil)))
 		for _, value := range values {
-			log.Info(fmt.Sprint(value), "value", value)
+			log.Info(fmt.Sprintf("%v %[1]s", value), "value", value)
 		}
 		printed <- text.String()
 	}()
