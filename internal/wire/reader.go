@@ -1,10 +1,13 @@
 package wire
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 )
 
 // Bounds of one reply. An announced length costs nothing before the bytes arrive.
@@ -25,24 +28,24 @@ var ErrProtocol = errors.New("not the Redis protocol")
 // bounds above, whatever the server sends. It reads strictly: after an invalid reply the connection
 // is of no more use.
 type Reader struct {
-	src  io.Reader
-	buf  []byte
-	r, w int // buf[r:w] has arrived and is not used yet
-
+	src     *bufio.Reader
 	list    []Value // of the latest reply
 	text    int     // bytes left for the strings of the present reply
 	entries int
 }
 
 // NewReader returns a Reader of src.
-func NewReader(src io.Reader) *Reader { return &Reader{src: src, buf: make([]byte, 1<<13)} }
+func NewReader(src io.Reader) *Reader { return &Reader{src: bufio.NewReaderSize(src, maxLine)} }
 
 // Read returns the next reply. The next Read may overwrite its list; its strings stay. The error is
 // an ErrProtocol, or comes from the source. io.EOF comes only between two replies.
 func (r *Reader) Read() (Value, error) {
+	if _, err := r.src.Peek(1); err != nil {
+		return Value{}, err
+	}
 	r.text, r.entries = maxReply, maxEntries
 	v, err := r.value(0)
-	if err == io.EOF && (r.w > r.r || v.Kind != Nil) {
+	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
 	}
 	return v, err
@@ -51,24 +54,21 @@ func (r *Reader) Read() (Value, error) {
 func (r *Reader) value(depth int) (Value, error) {
 	line, err := r.line()
 	if err != nil {
-		if depth > 0 {
-			err = within(err)
-		}
 		return Value{}, err
-	}
-	if len(line) == 0 {
-		return Value{}, fmt.Errorf("%w: an empty line", ErrProtocol)
 	}
 	kind, rest := line[0], line[1:]
 	switch kind {
 	case '+':
-		return Value{Kind: Status, Text: status(rest)}, nil
+		if string(rest) == "OK" { // the usual reply needs no allocation
+			return Value{Kind: Status, Text: "OK"}, nil
+		}
+		return Value{Kind: Status, Text: string(rest)}, nil
 	case '-':
 		return Value{Kind: Failure, Text: string(rest)}, nil
 	}
-	n, ok := parseInt(rest)
+	n, err := strconv.ParseInt(string(rest), 10, 64)
 	switch {
-	case !ok:
+	case err != nil || rest[0] == '+':
 	case kind == ':':
 		return Value{Kind: Int, Int: n}, nil
 	case n == -1 && (kind == '$' || kind == '*'):
@@ -80,17 +80,6 @@ func (r *Reader) value(depth int) (Value, error) {
 		return r.entriesOf(int(n), depth)
 	}
 	return Value{}, fmt.Errorf("%w: %.40q", ErrProtocol, line)
-}
-
-// status returns text as a string. For frequent texts it needs no allocation.
-func status(text []byte) string {
-	switch string(text) {
-	case "OK":
-		return "OK"
-	case "PONG":
-		return "PONG"
-	}
-	return string(text)
 }
 
 func (r *Reader) entriesOf(n, depth int) (Value, error) {
@@ -115,132 +104,51 @@ func (r *Reader) entriesOf(n, depth int) (Value, error) {
 // bulk reads a string of n bytes and its line end.
 func (r *Reader) bulk(n int) (Value, error) {
 	if n > maxText || n > r.text {
-		if err := r.discard(n); err != nil {
+		if _, err := r.src.Discard(n); err != nil {
 			return Value{}, err
 		}
 		return Value{Kind: Failure, Text: fmt.Sprintf("a string of %d bytes is too long for a reply", n)}, r.lineEnd()
 	}
 	r.text -= n
-	if err := r.fill(n + 2); err != nil {
-		return Value{}, err
+	var text strings.Builder
+	for text.Len() < n {
+		part, err := r.take(min(n-text.Len(), maxLine))
+		if err != nil {
+			return Value{}, err
+		}
+		text.Write(part)
 	}
-	text := string(r.buf[r.r : r.r+n])
-	r.r += n
-	return Value{Kind: Text, Text: text}, r.lineEnd()
+	return Value{Kind: Text, Text: text.String()}, r.lineEnd()
 }
 
 func (r *Reader) lineEnd() error {
-	if err := r.fill(2); err != nil {
-		return err
-	}
-	if r.buf[r.r] != '\r' || r.buf[r.r+1] != '\n' {
+	end, err := r.take(2)
+	if err == nil && string(end) != "\r\n" {
 		return fmt.Errorf("%w: a string is longer than announced", ErrProtocol)
-	}
-	r.r += 2
-	return nil
-}
-
-// line returns the next line without its end. It is valid until the next read.
-func (r *Reader) line() ([]byte, error) {
-	for from := 0; ; {
-		have := r.buf[r.r:r.w]
-		if i := bytes.IndexByte(have[from:], '\n'); i >= 0 {
-			i += from
-			if i == 0 || have[i-1] != '\r' {
-				return nil, fmt.Errorf("%w: a line without a carriage return", ErrProtocol)
-			}
-			r.r += i + 1
-			return have[:i-1], nil
-		}
-		if from = len(have); from > maxLine {
-			return nil, fmt.Errorf("%w: a line of more than %d bytes", ErrProtocol, maxLine)
-		}
-		if err := r.more(); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// fill reads until n bytes are in the buffer.
-func (r *Reader) fill(n int) error {
-	for r.w-r.r < n {
-		if err := r.more(); err != nil {
-			return within(err)
-		}
-	}
-	return nil
-}
-
-func (r *Reader) discard(n int) error {
-	for n > 0 {
-		taken := min(n, r.w-r.r)
-		r.r += taken
-		if n -= taken; n > 0 {
-			if err := r.more(); err != nil {
-				return within(err)
-			}
-		}
-	}
-	return nil
-}
-
-func within(err error) error {
-	if err == io.EOF {
-		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// more reads some data. The buffer grows only if it is full of unused bytes.
-func (r *Reader) more() error {
-	switch {
-	case r.r == r.w:
-		r.r, r.w = 0, 0
-		if len(r.buf) > maxLine { // it grew for one large reply
-			r.buf = make([]byte, 1<<13)
-		}
-	case r.w < len(r.buf):
-	case r.r > 0:
-		r.w = copy(r.buf, r.buf[r.r:r.w])
-		r.r = 0
-	default:
-		r.buf = append(r.buf, make([]byte, len(r.buf))...)
-	}
-	for range 100 {
-		n, err := r.src.Read(r.buf[r.w:])
-		r.w += n
-		if n > 0 {
-			return nil // an error will come again
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return io.ErrNoProgress
+// take returns the next n bytes, at most maxLine. They are valid until the next read.
+func (r *Reader) take(n int) ([]byte, error) {
+	taken, err := r.src.Peek(n)
+	_, _ = r.src.Discard(len(taken)) // cannot fail for bytes in the buffer
+	return taken, err
 }
 
-// parseInt reads a decimal number of the protocol: digits, with or without a minus sign, within
-// int64.
-func parseInt(text []byte) (n int64, ok bool) {
-	negative := len(text) > 0 && text[0] == '-'
-	if negative {
-		text = text[1:]
-	}
-	if len(text) == 0 || len(text) > 19 {
-		return 0, false
-	}
-	var u uint64
-	for _, c := range text {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		u = u*10 + uint64(c-'0')
-	}
+// line returns the next line, which is not empty, without its end. It is valid until the next read.
+func (r *Reader) line() ([]byte, error) {
+	line, err := r.src.ReadSlice('\n')
+	line, hasEnd := bytes.CutSuffix(line, []byte("\r\n"))
 	switch {
-	case negative && u <= 1<<63:
-		return -int64(u), true
-	case negative || u >= 1<<63:
-		return 0, false
+	case err == bufio.ErrBufferFull:
+		return nil, fmt.Errorf("%w: a line of more than %d bytes", ErrProtocol, maxLine)
+	case err != nil:
+		return nil, err
+	case !hasEnd:
+		return nil, fmt.Errorf("%w: a line without a carriage return", ErrProtocol)
+	case len(line) == 0:
+		return nil, fmt.Errorf("%w: an empty line", ErrProtocol)
 	}
-	return int64(u), true
+	return line, nil
 }

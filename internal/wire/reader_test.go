@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -71,6 +72,11 @@ func TestATextThatIsTooLongIsAFailureOfItsReplyAlone(t *testing.T) {
 	require.Equal(t, Value{Kind: Int, Int: 1}, v)
 }
 
+func TestATextMayBeLongerThanTheBuffer(t *testing.T) {
+	text := strings.Repeat("abc", maxLine)
+	require.Equal(t, text, read(t, string(appendText(nil, text))).Text)
+}
+
 func TestCommonRepliesCostNoAllocation(t *testing.T) {
 	stream := "+OK\r\n$-1\r\n:1\r\n*3\r\n:1\r\n:2\r\n:3\r\n"
 	src := strings.NewReader(stream)
@@ -85,11 +91,14 @@ func TestCommonRepliesCostNoAllocation(t *testing.T) {
 	}))
 }
 
-// FuzzReader feeds any bytes: nothing panics, and no more is kept than was sent, but for a constant.
+// FuzzReader feeds any bytes: nothing panics, and memory grows with what was sent, not with what was announced.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nabc\r\n:1\r\n+OK\r\n-ERR\r\n$-1\r\n"))
 	f.Add([]byte("*1048576\r\n$1073741824\r\n"))
+	f.Add([]byte("$1048576\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
 		r := NewReader(bytes.NewReader(data))
 		for {
 			v, err := r.Read()
@@ -103,8 +112,10 @@ func FuzzReader(f *testing.F) {
 			}
 			_, _ = Of(v.Any())
 		}
-		if len(r.buf) > 2*len(data)+1<<14 {
-			t.Fatalf("%d bytes are kept of %d", len(r.buf), len(data))
+		runtime.ReadMemStats(&after)
+		const perByte = 256 // three bytes make an entry of a list, which is copied as the list grows
+		if used := after.TotalAlloc - before.TotalAlloc; used > uint64(perByte*len(data)+4*maxLine) {
+			t.Fatalf("%d bytes were allocated for %d", used, len(data))
 		}
 	})
 }
