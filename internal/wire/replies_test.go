@@ -1,0 +1,59 @@
+package wire
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// errorReplies says how each list of this package must treat an error, by the code with which it begins.
+var errorReplies = map[string]struct {
+	cause                          string
+	passes, refusesWrites, isOfKey bool
+}{
+	"BUSY":        {cause: "other", passes: true},
+	"CLUSTERDOWN": {cause: "other", passes: true},
+	"CROSSSLOT":   {cause: "other", isOfKey: true},
+	"DENIED":      {cause: "auth"},
+	"FENCEFULL":   {cause: "other", isOfKey: true},
+	"LOADING":     {cause: "loading", passes: true},
+	"MASTERDOWN":  {cause: "replica", passes: true},
+	"MISCONF":     {cause: "other", passes: true, refusesWrites: true},
+	"NOAUTH":      {cause: "auth", passes: true},
+	"NOPERM":      {cause: "permission"},
+	"NOREPLICAS":  {cause: "other", refusesWrites: true},
+	"NOTIME":      {cause: "other"},
+	"OOM":         {cause: "full", passes: true, refusesWrites: true},
+	"READONLY":    {cause: "replica"},
+	"TRYAGAIN":    {cause: "other", passes: true, isOfKey: true},
+	"WRONGPASS":   {cause: "auth", passes: true},
+	"WRONGTYPE":   {cause: "other", isOfKey: true},
+}
+
+func TestAllListsAgreeAboutEachErrorReply(t *testing.T) {
+	for code, want := range errorReplies {
+		reply := Value{Kind: Failure, Text: code + " and its reason"}
+		err := reply.Err()
+		assert.Equal(t, reply, RedactUnknown(reply), "%s in advice.go: without advice, a Cluster erases it", code)
+		assert.Equal(t, want.cause, Cause(Explain(err)), "%s in cause.go", code)
+		assert.Equal(t, want.passes, IsPassing(err), "%s in refusal.go, passingCause", code)
+		assert.Equal(t, want.isOfKey, IsAboutKey(err), "%s in refusal.go, keyCause", code)
+		assert.Equal(t, want.refusesWrites, RefusesWrites(err), "%s in refusal.go, writeCause", code)
+		assert.Equal(t, want.refusesWrites, strings.Contains(luaFile("refused"), "'"+code), "%s in lua/refused.lua", code)
+		if want.passes || want.refusesWrites { // a greeting can meet these
+			assert.ErrorContains(t, Redact(err), code, "%s in redact.go, knownWording", code)
+		}
+	}
+}
+
+func TestEachCodeInAListHasARowAmongTheErrorReplies(t *testing.T) {
+	lists := []string{passingCause.String(), writeCause.String(), keyCause.String(), expand(luaFile("refused"))}
+	for _, a := range advice {
+		lists = append(lists, strings.TrimPrefix(a.prefix, "ACL "))
+	}
+	for _, code := range regexp.MustCompile(`[A-Z]{3,}`).FindAllString(strings.Join(lists, " "), -1) {
+		assert.Contains(t, errorReplies, code)
+	}
+}
