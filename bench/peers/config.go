@@ -29,7 +29,6 @@ type config struct {
 	waiting     bool            // the workload is waiting, not cycles
 	trials      bool            // faults, and who fails how often
 	maintenance bool            // routine events, and what they cost
-	overload    bool            // a client whose goroutines wait for a processor
 	lockers     int             // in contention
 	sections    []string        // names of sections; empty for all
 	plan        plan            // of -waiting
@@ -85,10 +84,6 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 		parts = eventNames()
 		c.nodes = 1 // it tells the version; each event has servers of its own
 	}
-	if c.overload {
-		parts = overloadNames()
-		c.nodes = 1 // it tells the version; each section has servers of its own
-	}
 	known := libraryNames()
 	if len(c.shards) > 0 {
 		known = mapped(clusterLibraries(), func(l library) string { return l.name })
@@ -109,9 +104,6 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 	if len(c.paces) > 0 && !given["d"] {
 		c.each = pacedEach
 	}
-	if c.overload && !given["d"] {
-		c.each = overloadEach
-	}
 	if len(c.rtts) > 0 && !given["callers"] {
 		c.callers = []int{1, 16, 64}
 	}
@@ -124,7 +116,6 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 	fs := flag.NewFlagSet("peers", flag.ContinueOnError)
 	fs.BoolVar(&c.trials, "trials", false, "do the same faults to every library, and count who fails how often")
 	fs.BoolVar(&c.maintenance, "maintenance", false, "measure what stalls, restarts and failovers cost a busy service")
-	fs.BoolVar(&c.overload, "overload", false, "compare with redsync in a client whose goroutines wait 200ms for a processor")
 	fs.BoolVar(&c.waiting, "waiting", false, "let lockers wait for the same key")
 	const distances = "put the nodes at a distance: a list of `round trips`, such as 1ms,10ms,50ms"
 	fs.Func("rtt", distances, func(text string) (err error) {
@@ -147,14 +138,13 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 		return err
 	})
 	fs.DurationVar(&c.each, "d", time.Second,
-		"time per measurement; by default 6s with -waiting, 10s with -every, and 25s with -overload")
+		"time per measurement; by default 6s with -waiting, and 10s with -every")
 	fs.IntVar(&c.rounds, "rounds", 3, "rounds; the tables have their median and spread")
 	fs.IntVar(&c.nodes, "nodes", 5, "redis-servers to start")
 	fs.IntVar(&c.lockers, "lockers", 16, "with -waiting: lockers that contend for one key")
 	fs.StringVar(only, "only", "", "`libraries` to run, of "+strings.Join(libraryNames(), ","))
 	fs.StringVar(sections, "sections", "", "`parts` to run: with -waiting of "+strings.Join(sectionNames(), ",")+
-		"; with -trials of "+strings.Join(trialNames(), ",")+"; with -maintenance of "+strings.Join(eventNames(), ",")+
-		"; with -overload of "+strings.Join(overloadNames(), ","))
+		"; with -trials of "+strings.Join(trialNames(), ",")+"; with -maintenance of "+strings.Join(eventNames(), ","))
 	fs.StringVar(&c.pool, "pool", poolRaised, "connections of the others' clients: "+poolRaised+
 		" (to the callers) or "+poolDefault+" (go-redis' own)")
 	return fs
@@ -164,9 +154,6 @@ func (c *config) flags(only, sections *string) *flag.FlagSet {
 func (c config) checkWorkload(given map[string]bool) error {
 	if c.maintenance {
 		return allowOnly(given, "maintenance", "sections")
-	}
-	if c.overload {
-		return allowOnly(given, "overload", "sections", "d")
 	}
 	for _, name := range []string{"nodes", "every", "rtt", "waiting", "trials"} {
 		if given["shards"] && given[name] {
@@ -195,7 +182,7 @@ func (c config) checkWorkload(given map[string]bool) error {
 	case !c.waiting && given["lockers"]:
 		return errors.New("-lockers: only with -waiting")
 	case !c.waiting && given["sections"]:
-		return errors.New("-sections: only with -waiting, -trials, -maintenance or -overload")
+		return errors.New("-sections: only with -waiting, -trials or -maintenance")
 	}
 	return c.checkWaiters()
 }

@@ -77,9 +77,6 @@ func TestBadFlagsAreNamed(t *testing.T) {
 		"-shards 3 -nodes 3":    "not with -shards",
 		"-shards 3 -only floor": "-only",
 
-		"-overload -rounds 2":      "not with -overload",
-		"-overload -sections tie3": "-sections",
-
 		"-every 0s":            "-every",
 		"-every 1s -callers 8": "not with -every",
 		"-every 1s -trials":    "not with -every",

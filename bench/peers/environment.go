@@ -33,11 +33,6 @@ func (b *bench) printEnvironment(ctx context.Context) error {
 		b.out.list(explainMaintenance()...)
 		return nil
 	}
-	if b.cfg.overload {
-		b.out.list("servers: " + server + " on loopback, no persistence")
-		b.out.list(explainOverload(b.cfg)...)
-		return nil
-	}
 	setup := count(b.cfg.nodes, "redis-server")
 	if len(b.cfg.shards) > 0 {
 		setup = "one Cluster without replicas"

@@ -5,8 +5,7 @@
 // distance, and with -every one caller takes a lock only now and then. With -waiting several lockers want
 // the same key and wait for it. With -trials the nodes, the network and the process fail, and a table
 // shows who fails how often. With -maintenance a table shows what stalls, restarts and failovers cost a
-// busy service. With -shards redlock and redsync work on Clusters of several sizes. With -overload they work
-// in a process that has more to compute than its one processor can do.
+// busy service. With -shards redlock and redsync work on Clusters of several sizes.
 //
 // The speed of a machine drifts by more than the differences of interest. So the libraries take
 // turns within every round. Three numbers are shown for each quantity: the median of the rounds,
@@ -31,7 +30,7 @@ import (
 func main() {
 	logging.Disable() // or go-redis would print every failed dial into the tables
 	if isChild() {
-		if err := runChild(context.Background(), os.Args[1], os.Args[2:]); err != nil {
+		if err := serve(context.Background(), os.Args[2:], os.Stdin, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, "peers:", err)
 			os.Exit(1)
 		}
@@ -55,16 +54,7 @@ func main() {
 }
 
 // isChild reports whether another peers has started this process.
-func isChild() bool {
-	return len(os.Args) > 1 && (os.Args[1] == machineCommand || os.Args[1] == overloadCommand)
-}
-
-func runChild(ctx context.Context, command string, args []string) error {
-	if command == overloadCommand {
-		return serveOverloaded(ctx, args, os.Stdout)
-	}
-	return serve(ctx, args, os.Stdin, os.Stdout)
-}
+func isChild() bool { return len(os.Args) > 1 && os.Args[1] == machineCommand }
 
 // run spawns the nodes, measures and prints. However it ends, the nodes are stopped before it returns.
 func run(ctx context.Context, cfg config, out io.Writer) (err error) {
@@ -93,8 +83,6 @@ func (b *bench) runWorkload(ctx context.Context) error {
 	switch {
 	case b.cfg.maintenance:
 		return b.runMaintenance(ctx)
-	case b.cfg.overload:
-		return b.runOverload(ctx)
 	case len(b.cfg.shards) > 0:
 		return b.runShards(ctx)
 	case b.cfg.trials:

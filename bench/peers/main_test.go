@@ -8,7 +8,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// The machines of a trial and the overloaded client are this program again.
+// The machines of a trial are this program again.
 func TestMain(m *testing.M) {
 	if isChild() {
 		main()
