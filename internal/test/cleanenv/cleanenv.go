@@ -1,7 +1,7 @@
 // Package cleanenv keeps tests, and the servers that we start, independent of the user's shell.
 //
 // A test binary that imports it loses every variable that is not listed here, such as REDLOCK_NODES or LANG, before its
-// first test. Packages long and redistest import it, and package docs fails if any package's tests import none of the three.
+// first test. Tests that read the environment or start a program need it, and get it with packages long or redistest too.
 // It does nothing in other programs. Users' tests must keep their environment, so no public package may depend on it.
 package cleanenv
 

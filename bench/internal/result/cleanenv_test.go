@@ -1,3 +1,0 @@
-package result_test
-
-import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,3 +1,0 @@
-package check
-
-import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,3 +1,0 @@
-package nodeset_test
-
-import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,3 +1,0 @@
-package luascript
-
-import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,3 +1,0 @@
-package wire
-
-import _ "github.com/redlock-go/redlock/internal/test/cleanenv"

@@ -1,3 +1,0 @@
-package redlocktest_test
-
-import _ "github.com/redlock-go/redlock/internal/test/cleanenv"
