@@ -39,7 +39,7 @@
 //
 // At most one client holds a lock at a time, even while a minority of the nodes is down, hung, slow
 // or unreachable. A holder learns of its loss before anyone else can get the key. After the first
-// contact, a round waits for no node longer than the node timeout.
+// contact, a round waits for no node longer than the node timeout, plus the scheduling delays of a busy process.
 //
 // With Permits(n), a key has up to n holders, and the promise applies to each permit. With Shared,
 // it has any number of readers or else one writer.

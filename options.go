@@ -93,7 +93,7 @@ func WithDrift(factor float64, constant time.Duration) Option {
 
 // WithNodeTimeout sets how long a round waits for the nodes. The default is 200 ms, the least 1 ms.
 // A round for a lock gets at most a quarter of its TTL, whatever d is, and calls with a TTL of d or less are
-// refused. Both times leave out scheduling delays, so a busy process waits longer. See the [time limits] of calls.
+// refused. A busy process waits longer, because the timeout leaves out scheduling delays. See the [time limits] of calls.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func WithNodeTimeout(d time.Duration) Option {

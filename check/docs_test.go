@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var listedCode = regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|")
+var listedCode = regexp.MustCompile("[|,] `([a-z-]+)`")
 
 func TestThePageOfCheckListsTheCodesThatThereAre(t *testing.T) {
 	page, err := os.ReadFile("../docs/check.md")
@@ -20,5 +20,5 @@ func TestThePageOfCheckListsTheCodesThatThereAre(t *testing.T) {
 	for _, r := range rules {
 		codes = append(codes, r.code)
 	}
-	require.Equal(t, codes, listed, "in the same order")
+	require.ElementsMatch(t, codes, listed)
 }

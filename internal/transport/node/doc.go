@@ -6,7 +6,7 @@
 // client that hides its connections, which gets each batch as a pipeline; the primaries of a cluster count as
 // one server then. [Beside] is Open for a client that shows its settings, and tracks it to other servers.
 //
-// go-redis only dials and authenticates, because it would repeat a SET NX, which then meets its own key and looks like a
+// With Open, go-redis only logs in, because it would repeat a SET NX, which then meets its own key and looks like a
 // refusal. Renewals and releases go before acquires, so that overload costs no held lock. Releases are merged into one
 // script call to save the server's CPU, but acquires are not, because a plain SET is cheaper.
 //
