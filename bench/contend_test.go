@@ -6,13 +6,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/result"
-	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 func TestContendingCallersAreAllServed(t *testing.T) {
-	t.Parallel()
-	redistest.ForTest(t, 1) // skips where there is none
-	status, r, stderr := runJSON(t, t.Context(), "-spawn", "3", "-contend", "-c", "6", "-lockers", "3", "-d", "2s", paced)
+	world.Run(t, 3, testContendingCallers)
+}
+
+func testContendingCallers(t *testing.T, w *world.World) {
+	status, r, stderr := runJSON(t, t.Context(), "-nodes", virtualNodes(w), "-contend", "-c", "6", "-lockers", "3", "-d", "1s", "-hold=20ms")
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Equal(t, 1, r.Inputs.Keys)
 	require.Equal(t, 3, r.Inputs.Lockers)

@@ -25,6 +25,8 @@ import (
 	"github.com/redlock-go/redlock/bench/internal/settings"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 func TestMain(m *testing.M) {
@@ -95,6 +97,27 @@ func runInterrupted(t *testing.T, args ...string) (status int, stdout, stderr st
 		ends = append(ends, time.Now())
 	}}
 	return runWith(ctx, args, patient, redlock.WithTrace(trace))
+}
+
+// virtualNodes returns a value for -nodes that leads to the nodes of w. In virtual time, a run of fixed length makes the same
+// progress on any machine. The test must not be parallel, because all dials of the process lead to w until it ends.
+func virtualNodes(w *world.World) string {
+	var urls []string
+	byAddr := make(map[string]*world.Node)
+	for _, n := range w.Nodes {
+		urls = append(urls, "redis://"+n.Addr)
+		byAddr[n.Addr] = n
+	}
+	w.MayExhaustPool()
+	connect := address.Connect
+	address.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return byAddr[addr].Dial(ctx, network, addr)
+	}
+	w.T.Cleanup(func() {
+		time.Sleep(time.Minute) // the dials of closed clients must end before the bubble does
+		address.Connect = connect
+	})
+	return strings.Join(urls, ",")
 }
 
 func givenNodes(t *testing.T, n int) ([]string, []*miniredis.Miniredis) {
@@ -169,20 +192,20 @@ func TestAbandonStopsSpawnedNodes(t *testing.T) {
 }
 
 func TestUnreachableMinorityIsNamedAndTheRunGoesOn(t *testing.T) {
-	t.Parallel()
-	urls, servers := givenNodes(t, 2)
-	down := unreachable(t)
-	_, addr, _ := strings.Cut(down, "@")
-	nodes := strings.Join(append(urls, down), ",")
-	status, stdout, stderr := runFor(t, t.Context(), "-nodes", nodes, "-d", "1s", "-c", "2", paced)
-	require.Equal(t, exitMeasured, status, stderr)
-	require.Contains(t, stdout, "3 nodes; a quorum is 2")
-	require.Contains(t, stdout, addr+" left pings unanswered: ")
-	require.Contains(t, stdout, "refused")
-	require.NotContains(t, stdout+stderr, "s3cret")
-	for _, server := range servers {
-		require.Empty(t, server.Keys(), "nothing is left on the nodes")
-	}
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		down := w.Nodes[2]
+		down.Stop()
+		urls := strings.Replace(virtualNodes(w), down.Addr, ":s3cret@"+down.Addr, 1)
+		status, stdout, stderr := runFor(t, t.Context(), "-nodes", urls, "-d", "500ms", "-c", "2", "-hold=20ms")
+		require.Equal(t, exitMeasured, status, stderr)
+		require.Contains(t, stdout, "3 nodes; a quorum is 2")
+		require.Contains(t, stdout, down.Addr+" left pings unanswered: ")
+		require.Contains(t, stdout, "refused")
+		require.NotContains(t, stdout+stderr, "s3cret")
+		for _, n := range w.Nodes[:2] {
+			require.Empty(t, n.Server().Keys(), "nothing is left on the nodes")
+		}
+	})
 }
 
 func TestHungNodeIsNamedThoughItNeverRefuses(t *testing.T) {

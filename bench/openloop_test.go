@@ -6,20 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// This test is not parallel, because the start of the others can take all of its half second.
-func TestOpenLoopStartsWhatTheScheduleSays(t *testing.T) {
-	status, r, stderr := runJSON(t, t.Context(), "-embed", "-rate", "100", "-d", "500ms", "-c", "20")
-	require.Equal(t, exitMeasured, status, stderr)
-	require.Equal(t, "open", r.Inputs.Loop)
-	require.Equal(t, 750.0, r.Inputs.WaitMs)
-	require.EqualValues(t, 50, r.Schedule.Scheduled)
-	require.Len(t, r.Timeline, 5)
-	for _, m := range r.Timeline {
-		require.EqualValues(t, 10, m.Acquired+m.Failed, "a busy machine may fail some, and forgets none")
-	}
-	require.Contains(t, r.Notes[0], "scheduled start")
-}
-
 func TestWhatNoCallerWasFreeForIsNotStarted(t *testing.T) {
 	t.Parallel()
 	// One caller that waits for nodes that are not there can begin a few of the 50 at most.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -186,19 +187,21 @@ func TestTheWaitIsBoundedByTheEarlierOfCtxAndWait(t *testing.T) {
 		"the deadline has passed":               {750 * time.Millisecond, false, -time.Minute, -time.Minute, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx := context.Background()
-			if c.deadline != none {
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithDeadline(ctx, time.Now().Add(c.deadline))
-				defer cancel()
-			}
-			begin := after(0)
-			p := NewPace(ctx, begin, c.limit, c.asked, 1, 1)
-			require.Equal(t, c.want != none, p.bounded)
-			if p.bounded {
-				require.InDelta(t, c.want.Seconds(), p.end.Left(begin).Seconds(), 0.1)
-			}
-			require.Equal(t, c.byCtx, p.slack > 0, "only ctx may still end the last sleep")
+			synctest.Test(t, func(t *testing.T) {
+				ctx := context.Background()
+				if c.deadline != none {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithDeadline(ctx, time.Now().Add(c.deadline))
+					defer cancel()
+				}
+				begin := after(0)
+				p := NewPace(ctx, begin, c.limit, c.asked, 1, 1)
+				require.Equal(t, c.want != none, p.bounded)
+				if p.bounded {
+					require.Equal(t, c.want, p.end.Since(begin))
+				}
+				require.Equal(t, c.byCtx, p.slack > 0, "only ctx may still end the last sleep")
+			})
 		})
 	}
 }
