@@ -4,34 +4,36 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 )
 
-// userConfig returns the path of the user's config file, in an empty directory that everyone may enter.
+// userConfig returns the path of the user's config file, in an empty directory.
 func userConfig(t *testing.T) string {
 	t.Helper()
 	home := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", home)
 	require.NoError(t, os.Mkdir(filepath.Join(home, "redlock"), 0o700))
-	for _, dir := range []string{filepath.Dir(home), home, filepath.Join(home, "redlock")} {
-		require.NoError(t, os.Chmod(dir, 0o755))
-	}
 	return filepath.Join(home, "redlock", "config.yaml")
 }
 
 // obeyFileModes subjects this goroutine to the modes of files until the test ends, even if it runs as root.
+// It gives up its capabilities but stays the same user, because no other user can enter a private TMPDIR.
 func obeyFileModes(t *testing.T) {
-	const nobody = 65534
 	runtime.LockOSThread()
-	_ = syscall.Setfsuid(nobody) // it has no effect for other users, who need none
+	thread := &unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var usual [2]unix.CapUserData
+	require.NoError(t, unix.Capget(thread, &usual[0]))
+	reduced := usual
+	reduced[0].Effective &^= 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_DAC_READ_SEARCH
+	require.NoError(t, unix.Capset(thread, &reduced[0]))
 	t.Cleanup(func() {
-		_ = syscall.Setfsuid(os.Geteuid())
+		require.NoError(t, unix.Capset(thread, &usual[0]))
 		runtime.UnlockOSThread()
 	})
 }
