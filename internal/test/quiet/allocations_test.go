@@ -4,6 +4,7 @@ package quiet_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,7 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/test/world"
 )
 
 // The race detector empties pools at random, so this test runs without it.
@@ -26,13 +30,22 @@ func TestALockTakesAFixedNumberOfAllocations(t *testing.T) {
 
 func countAllocations(t *testing.T, urls []string) {
 	const ttl = time.Hour
+	var skipped atomic.Int64
+	now := func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
 	l, err := redlock.Open(urls,
-		redlock.WithNodeTimeout(ttl/4),             // the socket's deadline is set once, and runs in real time
-		redlock.WithRestartGuard(redlock.GuardOff), // a wait for a young server's vote would never end
+		redlock.WithNodeTimeout(ttl/4), // the socket's deadline is set once, and runs in real time
+		world.WithClocks(func() clock.Instant { return clock.At(now(), 0) }, now),
 	)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, l.Close()) }()
 	ctx := context.Background()
+
+	// The restart guard may count its grace from the first contact, as it does with Redis 6.2. A wait would never end here,
+	// so the Locker meets the server, and then its clock skips that time.
+	_, err = l.Inspect(ctx, "orders")
+	require.NoError(t, err)
+	skipped.Store(int64(2 * guard.Grace))
+
 	release := func(k *redlock.Lock, err error) error {
 		if err != nil {
 			return err
