@@ -411,6 +411,27 @@ func TestABusyInstanceDoesNotRepeatAJobWhoseHoldIsOver(t *testing.T) {
 	}
 }
 
+func TestABusyInstanceStartsAJobOnlyInTheFirstQuarterOfItsHold(t *testing.T) {
+	const grantAfter, wait = 3 * time.Second, 300 * time.Millisecond
+	for quarter, want := range map[time.Duration]error{
+		grantAfter - 50*time.Millisecond:        redlock.ErrNoQuorum,
+		grantAfter + wait + 50*time.Millisecond: nil, // the caller may have to wait for a processor once more
+	} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			p := newProcess(w)
+			l := p.openSockets()
+			p.setWait(wait)
+			w.Nodes[0].Hang()
+			time.AfterFunc(grantAfter-wait, w.Nodes[0].Resume)
+			_, err := l.TryAcquire(t.Context(), "job", time.Minute, redlock.Scheduled(4*quarter, 0))
+			require.ErrorIs(t, err, want, quarter)
+			if want != nil {
+				require.ErrorContains(t, err, "in a busy process")
+			}
+		})
+	}
+}
+
 // Another instance may have skipped the job because of this key.
 func TestAJobRunsAlthoughItsProcessIsStoppedBeforeItReadsTheGrant(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {

@@ -258,3 +258,20 @@ func TestAVoteThatTheClientHasSentLateNeedsANewCheck(t *testing.T) {
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
 	})
 }
+
+// If go-redis cannot log in after a redirection, it returns that error as if it were the reply to the command.
+func TestALinkOmitsWhatAnUnknownErrorReplyQuotes(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		link, err := c.Greet(t.Context(), t.Context())
+		require.NoError(t, err)
+		shards[0].Fail(func(command string) string {
+			if strings.HasPrefix(command, "SET") {
+				return "ERR bad login 'app' 'hunter2'"
+			}
+			return ""
+		})
+		err = vote(t.Context(), link, 0)
+		require.ErrorContains(t, err, "ERR")
+		require.NotContains(t, err.Error(), "hunter2")
+	})
+}

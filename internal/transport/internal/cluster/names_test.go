@@ -30,6 +30,8 @@ const (
 	successor
 	bystander // has the upper slots
 	nobody
+	stranger // belongs to another Cluster
+	shared   // the successor has joined as a primary, and has taken half of the lower slots
 )
 
 // handOver is a planned failover of a Cluster's lower slots, of which each party may hear at another time.
@@ -88,6 +90,12 @@ func (h *handOver) mapOf(low int) (slots []redis.ClusterSlot) {
 		slots = append(slots, redis.ClusterSlot{End: wire.Slots/2 - 1, Nodes: []redis.ClusterNode{node(predecessor), node(successor)}})
 	case successor:
 		slots = append(slots, redis.ClusterSlot{End: wire.Slots/2 - 1, Nodes: []redis.ClusterNode{node(successor)}})
+	case shared:
+		slots = append(slots,
+			redis.ClusterSlot{End: wire.Slots/4 - 1, Nodes: []redis.ClusterNode{node(predecessor)}},
+			redis.ClusterSlot{Start: wire.Slots / 4, End: wire.Slots/2 - 1, Nodes: []redis.ClusterNode{node(successor)}})
+	case stranger:
+		return []redis.ClusterSlot{{End: wire.Slots - 1, Nodes: []redis.ClusterNode{{ID: "stranger", Addr: h.servers[predecessor].Addr}}}}
 	}
 	return append(slots, redis.ClusterSlot{Start: wire.Slots / 2, End: wire.Slots - 1, Nodes: []redis.ClusterNode{node(bystander)}})
 }
@@ -272,5 +280,42 @@ func TestADiscoveryDoesNotWaitForAHungPrimaryThatHasBeenRemoved(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, link.topology.primaries, 1)
 		require.Less(t, time.Since(begin), h.patience())
+	})
+}
+
+// The client of a URL refuses a stranger by itself, but an application's client leaves that to the discovery.
+func TestANewRunAtAPrimarysAddressIsARestartOnlyIfItBelongsToTheCluster(t *testing.T) {
+	for ownMap, want := range map[int]error{predecessor: nil, stranger: errStranger} {
+		withHandOver(t, func(t *testing.T, h *handOver) {
+			h.servers[predecessor].Answer(func(c *server.Peer, command string) bool {
+				if strings.HasPrefix(command, "CLUSTER") {
+					c.WriteInt(ownMap)
+					return true
+				}
+				return h.answer(stranger, c, command) // with a new run
+			})
+			link, err := h.Greet(t.Context(), t.Context())
+			require.NoError(t, err)
+			p := link.topology.ownerOf(0)
+			require.ErrorIs(t, p.err, want)
+			require.Equal(t, want == nil, p.run != "id0=run0", "the run is %s", p.run)
+		})
+	}
+}
+
+// A holder would otherwise miss the restarts of that primary.
+func TestALinkWithoutVotesReportsAPrimaryThatHasJoinedAHealthyCluster(t *testing.T) {
+	withHandOver(t, func(t *testing.T, h *handOver) {
+		link, err := h.Greet(t.Context(), t.Context())
+		require.NoError(t, err)
+		var changed atomic.Bool
+		link.Watch(func(error) { changed.Store(true) })
+		time.Sleep(31 * time.Second)
+		require.False(t, changed.Load())
+
+		h.setMaps(t, shared, shared)
+		time.Sleep(30 * time.Second)
+		require.Len(t, h.topology.Load().up(), 3)
+		require.True(t, changed.Load())
 	})
 }
