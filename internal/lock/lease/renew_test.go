@@ -94,3 +94,18 @@ func TestAFailedRenewalNeverLengthensUntil(t *testing.T) {
 		require.LessOrEqual(t, l.Validity(), validity)
 	})
 }
+
+// The lease may end between two rounds of a renewal. The next round would then extend a key that has no holder.
+func TestARoundOfARenewalIsSentOnlyWhileTheLeaseIsValid(t *testing.T) {
+	for left, isSent := range map[time.Duration]bool{time.Millisecond: true, -time.Millisecond: false} {
+		InWorld(t, 3, func(t *testing.T, w *World) {
+			l, now := leaseOnHandSetClock(w.Open(), 10*time.Second)
+			*now = l.until.Add(-left)
+			e := queuedRenewal(l)
+			require.Equal(t, isSent, e.depart(0), left)
+			if !isSent {
+				require.ErrorIs(t, e.round.Cause(), ErrLost)
+			}
+		})
+	}
+}

@@ -50,6 +50,7 @@ func TestEveryOptionOutOfRangeIsAnErrorThatNamesItAndItsRange(t *testing.T) {
 		{"negative constant", redlock.WithDrift(0.01, -time.Second),
 			[]string{"WithDrift", "constant -1s", "2ms … " + year}},
 		{"huge constant", redlock.WithDrift(0.01, math.MaxInt64), []string{"WithDrift", "constant", "2ms … " + year}},
+		{"unknown guard", redlock.WithRestartGuard(redlock.GuardBrief + 1), []string{"WithRestartGuard", "4 is none of"}},
 		{"no node timeout", redlock.WithNodeTimeout(0), []string{"WithNodeTimeout", "0s", "1ms … " + year}},
 		{"short node timeout", redlock.WithNodeTimeout(time.Millisecond - 1),
 			[]string{"WithNodeTimeout", "999.999µs", "1ms … " + year}},

@@ -553,3 +553,27 @@ func TestANodeThatNeverGreetsIsToldAsNotConnected(t *testing.T) {
 		require.Error(t, b.node.Submit(&Call{Class: Acquire}, b.node.Clock()))
 	})
 }
+
+func TestAReplyToNoCommandEndsTheConnection(t *testing.T) {
+	for _, extra := range []string{"+OK\r\n", "-ERR idle for too long\r\n"} {
+		inBubble(t, false, func(t *testing.T, b *bench) {
+			time.Sleep(3 * time.Second)
+			b.set(func(args []string) []byte {
+				if args[0] == "get" {
+					return []byte("+OK\r\n" + extra)
+				}
+				return nil
+			})
+			b.submit(Acquire, "get", "k")
+			time.Sleep(10 * time.Millisecond)
+			require.EqualValues(t, 1, b.node.Ended(), extra)
+
+			time.Sleep(time.Second)
+			next := b.submit(Acquire, "set", "k")
+			time.Sleep(nodeTimeout)
+			require.Len(t, next.all(), 1)
+			require.NoError(t, next.all()[0].Err)
+			require.Equal(t, 2, b.dialled())
+		})
+	}
+}

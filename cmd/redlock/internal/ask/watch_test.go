@@ -49,6 +49,16 @@ func TestWatchThatCannotRedrawWritesNoEscapesAndEndsAtOnce(t *testing.T) {
 	assert.Regexp(t, `^KEY [^\x1b]*\n\n$`, out.String())
 }
 
+func TestWatchWithJSONPrintsALineForEachKeyEvenAtATerminal(t *testing.T) {
+	server, l := lockerOnOne(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	out := watched{seen: func(int) { cancel() }}
+	s := status{app: &cli.App{Out: &out, Redraws: true}, json: true, watch: true, every: time.Hour}
+	s.settings.Nodes = []string{"redis://" + server.Addr()}
+	require.NoError(t, s.execute(ctx, l, []string{"a&b", "job"}))
+	assert.Regexp(t, `^\{.*"key":"a&b".*\}\n\{.*"key":"job".*\}\n$`, out.String())
+}
+
 func TestWatchGoesOnThroughAnOutageUnlessItBeganInOne(t *testing.T) {
 	server, l := lockerOnOne(t)
 	ctx, cancel := context.WithCancel(t.Context())

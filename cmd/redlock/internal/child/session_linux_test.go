@@ -20,6 +20,7 @@ import (
 func init() {
 	roletest.Roles["shell"] = shellRole
 	roletest.Roles["count"] = countRole
+	roletest.Roles["orphaned"] = orphanedRole
 }
 
 // shellRole is a shell with job control, for one job. It takes orders on descriptor 3 and answers
@@ -106,6 +107,26 @@ func countRole(args []string) {
 		_, _ = fmt.Fprintf(f, "%020d", n)
 		_, _ = f.Seek(0, 0)
 	}
+}
+
+// orphanedRole is a run in the background that no shell would continue. It acts as if its command had asked for the
+// terminal, then forwards SIGTERM, and prints the status. A command that is about to be continued before that is killed.
+func orphanedRole(command []string) {
+	foreground := exec.Command("cat") // ends when the terminal hangs up
+	foreground.Stdin = os.Stdin
+	foreground.SysProcAttr = &syscall.SysProcAttr{Foreground: true}
+	if err := foreground.Start(); err != nil {
+		panic(err)
+	}
+	c, err := Start(Config{Argv: command, MayGoOn: func() bool { return false }})
+	if err != nil {
+		panic(err)
+	}
+	_ = c.Forward(syscall.SIGSTOP)
+	c.suspend(true)
+	_ = c.Forward(syscall.SIGTERM)
+	<-c.Done()
+	fmt.Println("exit", c.Status())
 }
 
 // session is a terminal, and a program that leads its session.

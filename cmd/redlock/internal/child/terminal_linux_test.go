@@ -200,3 +200,8 @@ func TestWithoutAShellToGoBackToCtrlZStopsNothing(t *testing.T) {
 	s.press("hello\n")
 	s.see("<hello>")
 }
+
+// If it were continued, it would ask for the terminal again in an endless loop.
+func TestWithoutAShellACommandThatReadsInTheBackgroundStaysStoppedUntilItIsTerminated(t *testing.T) {
+	lead(t, nil, "orphaned", "sleep", "600").see("exit 143")
+}

@@ -1,0 +1,25 @@
+package run
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestACommandThatIsNotFoundGetsAHintAtTheLikelyMistake(t *testing.T) {
+	notFound := exec.ErrNotFound.Error()
+	for _, test := range []struct {
+		command []string
+		want    string
+	}{
+		{[]string{""}, "the command after -- is empty"},
+		{[]string{"--ttl", "1m", "backup"}, notFound + "; redlock's own flags come before --"},
+		{[]string{"backup | gzip"}, notFound + "; a line for the shell is given as: -- sh -c '…'"},
+		{[]string{"my backup", "--all"}, notFound},
+		{[]string{"backup"}, notFound},
+	} {
+		r := run{command: test.command}
+		assert.EqualError(t, r.withHint(exec.ErrNotFound), test.want, "%q", test.command)
+	}
+}
