@@ -109,3 +109,16 @@ func TestARoundOfARenewalIsSentOnlyWhileTheLeaseIsValid(t *testing.T) {
 		})
 	}
 }
+
+// After that time, a machine that has voted may have rebooted unnoticed, and may vote for a rival.
+func TestTheVotesOfARoundStandForTwoSeconds(t *testing.T) {
+	InWorld(t, 3, func(t *testing.T, w *World) {
+		l := w.Hold("orders", time.Minute)
+		e := queuedRenewal(l)
+		e.round.Run(t.Context(), l.nodes.Deadline(l.nodes.Now(), time.Second))
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		require.True(t, e.stands(e.round.Start().Add(2*time.Second-time.Millisecond)))
+		require.False(t, e.stands(e.round.Start().Add(2*time.Second+time.Millisecond)))
+	})
+}

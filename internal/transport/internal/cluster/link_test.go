@@ -245,18 +245,42 @@ func TestAPrimaryThatTakesOneSectionAtATimeIsAskedTwice(t *testing.T) {
 }
 
 func TestAVoteThatTheClientHasSentLateNeedsANewCheck(t *testing.T) {
-	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
-		ctx := t.Context()
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
-		c.sender.Timeout = time.Minute // as in a busy process
-		shards[0].Hang()
-		time.AfterFunc(2*c.cfg.Timeout, func() {
-			shards[1].SetRunID("successor")
-			shards[0].Resume()
+	for late, want := range map[time.Duration]error{-10 * time.Millisecond: nil, 10 * time.Millisecond: errClusterChanged} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			ctx := t.Context()
+			c.cfg.CheckPeriod = c.cfg.Timeout / 2 // so the first check is too old in both cases
+			link, err := c.Greet(ctx, ctx)
+			require.NoError(t, err)
+			c.sender.Timeout = time.Minute // as in a busy process
+			shards[0].Hang()
+			time.AfterFunc(c.cfg.Timeout+late, func() {
+				shards[1].SetRunID("successor")
+				shards[0].Resume()
+			})
+			require.ErrorIs(t, vote(ctx, link, 0), want, late)
 		})
-		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
-	})
+	}
+}
+
+func TestACheckCoversVotesForOnePeriodFromItsBeginning(t *testing.T) {
+	for _, isGreeting := range []bool{true, false} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			ctx, began := t.Context(), time.Now()
+			shards[1].Delay(10 * time.Millisecond)
+			link, err := c.Greet(ctx, ctx)
+			require.NoError(t, err)
+			if !isGreeting {
+				time.Sleep(2 * c.cfg.CheckPeriod)
+				began = time.Now()
+				require.NoError(t, vote(ctx, link, 0))
+			}
+			shards[1].SetRunID("successor")
+			time.Sleep(c.cfg.CheckPeriod - time.Since(began) - time.Millisecond)
+			require.NoError(t, vote(ctx, link, 0))
+			time.Sleep(2 * time.Millisecond)
+			require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
+		})
+	}
 }
 
 // If go-redis cannot log in after a redirection, it returns that error as if it were the reply to the command.
