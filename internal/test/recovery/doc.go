@@ -1,8 +1,9 @@
 // Package recovery has only tests, of two rules. The first: once the faults are over, an old Locker is as good as a new one.
 //
 // A Locker lives through random events while it acquires, holds and waits. After a calm minute it is examined,
-// and so is a new Locker. The old one must get the same free keys, hand locks over as promptly, report the same health,
-// and cost no more. The test does not judge what happens during the events, which is the job of package sim.
+// and so is a new Locker. The old one must get the same free keys, hand locks over and follow a failover as promptly, keep
+// the same subscriptions, report the same health, and cost no more, whether idle or for each lock.
+// The test does not judge what happens during the events, which is the job of package sim.
 //
 // The second: one sick node among three costs no more than a dead one. sick_trial_test.go carries out a random plan with
 // each of the two, and sick_test.go compares the results and lists the exceptions.

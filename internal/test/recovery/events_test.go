@@ -73,9 +73,9 @@ func (s *story) chapter(l *redlock.Locker) {
 
 // next makes one event happen, and lets some time pass.
 func (s *story) next() {
-	events := append(s.faultKinds(), s.peak, s.restart, s.failover)
+	events := append(s.faultKinds(), s.peak, s.restart, s.failover, s.brokenSubscriptions)
 	if s.site.kind == cluster && s.flip() { // often, since most faults make the Locker forget what it knew of the slots
-		events = []func(){s.newShard, s.newShard, s.removedShard, s.resharding}
+		events = []func(){s.newShard, s.newShard, s.removedShard, s.resharding, s.abandonedShard}
 	}
 	if s.hasFaultySentinels {
 		events = append(events, s.sentinelOutage)
@@ -162,6 +162,11 @@ func (s *story) refusedLogins() {
 	s.mayCut(servers)
 }
 
+func (s *story) brokenSubscriptions() {
+	s.note("all subscriptions break")
+	s.site.breakSubscriptions()
+}
+
 func (s *story) peak() {
 	callers := 10 + s.random.IntN(30)
 	s.note("a peak of %d callers", callers)
@@ -197,12 +202,7 @@ func (s *story) failover() {
 	s.site.promote(sh, isPlanned)
 	s.site.announce(sh)
 	time.Sleep(takes / 2)
-	switch s.site.kind {
-	case independent:
-		s.site.swapAddresses(former, sh.primary)
-	case sentinelSet:
-		former.Cut() // Sentinels disconnect the clients of a server that they reconfigure
-	}
+	s.site.leadAway(sh)
 	if !isPlanned {
 		former.start(false)
 	}
@@ -221,6 +221,17 @@ func (s *story) newShard() {
 		s.site.locked(func() { added.primary.firstDialTime = takes })
 	}
 	s.moveSome(added)
+}
+
+// abandonedShard adds a shard, and removes it while it imports its first slots. So it votes, but the primaries never change.
+func (s *story) abandonedShard() {
+	added, r := s.site.addShard(), s.random.IntN(ranges)
+	s.note("%s imports range %d for a second, and leaves", added.primary.Addr, r)
+	s.site.locked(func() { s.site.importers[r] = added })
+	s.traffic.visit(r)
+	time.Sleep(time.Second)
+	s.site.locked(func() { s.site.importers[r] = nil })
+	s.site.remove(added)
 }
 
 func (s *story) resharding() { s.moveSome(pick(s, s.site.shards...)) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -16,18 +17,22 @@ import (
 
 // result is how good a Locker is while nothing fails.
 type result struct {
-	failure  error         // of calls for free keys, and of handovers
+	failure  error         // of any step of the exam
 	handover time.Duration // the longest time from a release to the grant for a waiter
+	failover time.Duration // from a planned failover until a free key is granted, and reaches the new primary
+	perLock  int           // see commandsPerLock
 
 	// The cost of an idle minute.
 	commands, dials int
 	connections     int      // open at its end
+	subscriptions   int      // among those connections
 	goroutines      []string // their stacks at its end
 }
 
 // examine measures a Locker, which must be the only one that is open. openRival opens another.
 func examine(s *site, l *redlock.Locker, openRival func() (*redlock.Locker, func())) (r result) {
 	r.failure = useFreeKeys(s, l)
+	r.perLock = commandsPerLock(s, l)
 
 	rival, closeRival := openRival()
 	r.handOver(rival, l, "to")
@@ -41,6 +46,11 @@ func examine(s *site, l *redlock.Locker, openRival func() (*redlock.Locker, func
 	synctest.Wait()
 	r.commands, r.dials = int(s.commands.Load()-commands), int(s.dials.Load()-dials)
 	r.connections, r.goroutines = int(s.connections.Load()), goroutinesOfClients()
+	r.subscriptions = len(s.subscriptions())
+
+	// These come last, because a fault may clear a wrong verdict.
+	r.failOver(s, l)
+	r.failure = errors.Join(r.failure, subscribeAgain(s, l))
 	return r
 }
 
@@ -74,6 +84,85 @@ func useFreeKey(s *site, l *redlock.Locker, key string, kind []redlock.AcquireOp
 		return err
 	}
 	return k.Release(ctx)
+}
+
+// commandsPerLock returns the cost of a plain lock on the shard where it is highest. It takes the cheapest of a few locks
+// on each shard, which leaves out upkeep and the loading of scripts.
+//
+// It returns 0 for a Cluster that has had a slow dial. A URL may take that server for a distant one for good, and a vote
+// without a stamp then casts doubt on the stamps of the others.
+func commandsPerLock(s *site, l *redlock.Locker) (most int) {
+	if s.kind == cluster && s.hadSlowDial.Load() {
+		return 0
+	}
+	ctx := context.Background()
+	for _, sh := range s.shards {
+		r := slices.Index(s.owners[:], sh)
+		if r < 0 {
+			continue
+		}
+		least := math.MaxInt // which fails the comparison if no lock is granted
+		for range 5 {
+			before := s.commands.Load()
+			if k, err := l.TryAcquire(ctx, keyIn(r, "counted"), ttl); err == nil && k.Release(ctx) == nil {
+				time.Sleep(10 * time.Millisecond)
+				least = min(least, int(s.commands.Load()-before))
+			}
+		}
+		most = max(most, least)
+	}
+	return most
+}
+
+// failOver replaces a primary as planned, and measures how long the Locker takes to follow.
+func (r *result) failOver(s *site, l *redlock.Locker) {
+	sh, began := s.owners[0], time.Now()
+	s.locked(func() { sh.replica.exports = 0 }) // or its past as a primary would cause a pause in only one of the exams
+	s.promote(sh, true)
+	s.announce(sh)
+	s.leadAway(sh)
+	// This call does not count, because its result depends on whether the Locker has noticed the failover by itself.
+	_ = lockOn(sh.primary, l, keyIn(0, "first"))
+	var err error
+	for i := 0; r.failover < calm; i++ {
+		time.Sleep(failoverStep)
+		r.failover = time.Since(began)
+		if err = lockOn(sh.primary, l, keyIn(0, fmt.Sprint("moved-", i))); err == nil {
+			return
+		}
+	}
+	r.failure = errors.Join(r.failure, fmt.Errorf("long after a failover: %w", err))
+}
+
+// lockOn acquires and releases a key, which must reach v.
+func lockOn(v *server, l *redlock.Locker, key string) error {
+	return l.TryDo(context.Background(), key, ttl, func(context.Context, *redlock.Lock) error {
+		time.Sleep(10 * time.Millisecond)
+		_, err := v.Server().Get(key)
+		return err
+	})
+}
+
+// failoverStep is the pause between the attempts after a failover.
+const failoverStep = 500 * time.Millisecond
+
+// subscribeAgain breaks all subscriptions during a wait. They must be back before the wait ends.
+func subscribeAgain(s *site, l *redlock.Locker) error {
+	key := keyIn(0, "occupied")
+	s.occupy(key, ttl)
+	ctx, cancel := context.WithTimeout(context.Background(), ttl)
+	var waiter sync.WaitGroup
+	defer waiter.Wait()
+	defer cancel()
+	waiter.Go(func() { _, _ = l.Acquire(ctx, key, ttl) }) // is cancelled before the key expires
+	time.Sleep(time.Second)
+	before := len(s.subscriptions())
+	s.breakSubscriptions()
+	time.Sleep(6 * time.Second) // a subscription to a Sentinel is renewed after 5 s
+	if after := len(s.subscriptions()); before == 0 || after < before {
+		return fmt.Errorf("%d of %d broken subscriptions are back", after, before)
+	}
+	return nil
 }
 
 // handOver passes some keys from a holder to a waiter, at moments that no poll is likely to meet.

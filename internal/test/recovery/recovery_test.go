@@ -24,8 +24,8 @@ import (
 
 func TestMain(m *testing.M) { world.Main(m) }
 
-// chapters is how often a run has events and then a calm time. Free keys are tried after each chapter, because a later fault
-// may clear a wrong verdict.
+// chapters is how often a run has events and then a calm time. Free keys and their cost are tried after each chapter,
+// because a later fault may clear a wrong verdict.
 const chapters = 3
 
 // setUp is a kind of site, and the way to it.
@@ -95,15 +95,20 @@ func (u setUp) run(t *testing.T, w *world.World) {
 	old, closeOld := open()
 	events.note("the Locker is opened")
 	events.chapter(old)
+	perLock := 0
 	for range chapters - 1 {
 		require.NoError(t, useFreeKeys(s, old), "the old Locker")
+		perLock = max(perLock, commandsPerLock(s, old))
 		events.chapter(old)
 	}
 
 	got := examine(s, old, open)
+	got.perLock = max(got.perLock, perLock)
 	closeOld()
 	time.Sleep(settle)
 	assert.Zero(t, s.connections.Load(), "connections that outlast the old Locker and its clients")
+	time.Sleep(calm) // after the failover of the exam
+	s.forgetSlowDials()
 	fresh, _ := open()
 	u.compare(t, s, got, examine(s, fresh, open))
 }
@@ -113,11 +118,14 @@ func (u setUp) compare(t *testing.T, s *site, old, fresh result) {
 	require.NoError(t, fresh.failure, "the new Locker")
 	assert.NoError(t, old.failure, "the old Locker")
 	assert.LessOrEqual(t, old.handover, fresh.handover+5*time.Millisecond, "a handover, with a few more round trips")
+	assert.Less(t, old.failover, fresh.failover+2*failoverStep, "following a failover, with one more attempt")
+	assert.LessOrEqual(t, old.perLock, fresh.perLock, "commands for each lock")
+	assert.Equal(t, fresh.subscriptions, old.subscriptions, "subscriptions while idle")
 
 	spare := u.allowance(s)
 	assert.LessOrEqual(t, old.commands, fresh.commands+spare.commands, "commands in an idle minute")
 	assert.LessOrEqual(t, old.dials, fresh.dials+spare.dials, "dials in an idle minute")
-	assert.LessOrEqual(t, old.connections, fresh.connections+spare.connections, "open connections")
+	assert.InDelta(t, fresh.connections, old.connections, float64(spare.connections), "open connections")
 	assert.LessOrEqual(t, len(old.goroutines), len(fresh.goroutines)+spare.goroutines, strings.Join(old.goroutines, "\n\n"))
 	if u.row != "" {
 		most := quiet.Idle(u.row).Commands * max(u.shards, len(s.shards)) / u.shards
@@ -125,7 +133,7 @@ func (u setUp) compare(t *testing.T, s *site, old, fresh result) {
 	}
 }
 
-// allowance is how much more one healthy Locker may cost than another.
+// allowance is by how much the costs of two healthy Lockers may differ.
 type allowance struct{ commands, dials, connections, goroutines int }
 
 // allowance is zero unless the set-up leaves the connections to go-redis.

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net"
@@ -33,6 +34,7 @@ type site struct {
 
 	commands, dials atomic.Int64 // of all clients so far
 	connections     atomic.Int64 // that neither end has closed
+	hadSlowDial     atomic.Bool
 	gossip          sync.WaitGroup
 
 	// mu guards the fields below, and the state of all servers and shards. Scripts take it while their server is locked,
@@ -42,6 +44,7 @@ type site struct {
 	routes    map[string]*server // where each address leads
 	shards    []*shard           // an independent server or a Sentinel set is one shard
 	sentinels []*server
+	listeners []*socket      // that have sent SUBSCRIBE
 	owners    [ranges]*shard // of the ranges of slots in a Cluster
 	importers [ranges]*shard // where the keys of a range are while it moves, or nil
 	epoch     int            // counts the failovers
@@ -136,6 +139,24 @@ func (s *site) homesOf(key string) []*server {
 	return []*server{s.owners[rangeOf(key)].primary}
 }
 
+// forgetSlowDials prepares the site for a Locker that has met none.
+func (s *site) forgetSlowDials() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, v := range s.servers {
+		v.firstDialTime = 0
+	}
+	s.hadSlowDial.Store(false)
+}
+
+// occupy stores the token of another process under key.
+func (s *site) occupy(key string, ttl time.Duration) {
+	for _, v := range s.homesOf(key) {
+		_ = v.Server().Set(key, "rival") // fails only for a key of another type
+		v.Server().SetTTL(key, ttl)
+	}
+}
+
 // promote swaps the roles in a shard. Unless the failover is lossless, the keys of the former primary are lost.
 func (s *site) promote(sh *shard, isLossless bool) {
 	former, next := sh.primary, sh.replica
@@ -154,6 +175,16 @@ func (s *site) promote(sh *shard, isLossless bool) {
 			former.formerHistory = next.formerHistory
 		}
 	})
+}
+
+// leadAway does what follows a failover: it leads clients away from the former primary, which is now the replica of sh.
+func (s *site) leadAway(sh *shard) {
+	switch s.kind {
+	case independent:
+		s.swapAddresses(sh.replica, sh.primary)
+	case sentinelSet:
+		sh.replica.Cut() // Sentinels disconnect the clients of a server that they reconfigure
+	}
 }
 
 // swapAddresses lets the addresses of two servers lead to each other's server. Open connections stay.
@@ -191,6 +222,9 @@ func (s *site) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		delay = max(delay, v.firstDialTime)
 	}
 	s.mu.Unlock()
+	if delay > 0 {
+		s.hadSlowDial.Store(true)
+	}
 	if delay > 0 && !clock.Sleep(ctx, delay) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
 	}
@@ -202,7 +236,7 @@ func (s *site) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 
 func (s *site) connect(v *server, addr string, up, down *fakenode.Link) (net.Conn, error) {
 	client, near := net.Pipe()
-	c := &socket{Conn: client, site: s, remote: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
+	c := &socket{Conn: client, site: s, peer: near, remote: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
 	s.connections.Add(1)
 	if err := v.Join(serverEnd{near, c}, up, down); err != nil {
 		c.end()
@@ -211,10 +245,26 @@ func (s *site) connect(v *server, addr string, up, down *fakenode.Link) (net.Con
 	return c, nil
 }
 
+// subscriptions returns the open connections that have subscribed.
+func (s *site) subscriptions() []*socket {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.listeners = slices.DeleteFunc(s.listeners, func(c *socket) bool { return c.hasEnded.Load() })
+	return slices.Clone(s.listeners)
+}
+
+// breakSubscriptions leaves all other connections open, like CLIENT KILL TYPE pubsub.
+func (s *site) breakSubscriptions() {
+	for _, c := range s.subscriptions() {
+		_ = serverEnd{c.peer, c}.Close() // a pipe's Close never fails
+	}
+}
+
 // socket is the client's end of a connection. Like a TCP socket, it lets go-redis find out that the server has hung up.
 type socket struct {
 	net.Conn
 	site     *site
+	peer     net.Conn // the server's end
 	remote   net.Addr
 	isClosed atomic.Bool // by the client
 	hasEnded atomic.Bool // either end has closed it
@@ -224,6 +274,13 @@ func (c *socket) end() {
 	if !c.hasEnded.Swap(true) {
 		c.site.connections.Add(-1)
 	}
+}
+
+func (c *socket) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("\r\nsubscribe\r\n")) {
+		c.site.locked(func() { c.site.listeners = append(c.site.listeners, c) })
+	}
+	return c.Conn.Write(p)
 }
 
 func (c *socket) Close() error {

@@ -97,10 +97,7 @@ func (t *traffic) hold(i int) {
 func (t *traffic) wait(i int) {
 	const held = time.Second
 	key := keyIn(i*5%ranges, fmt.Sprint("awaited-", i))
-	for _, v := range t.site.homesOf(key) {
-		_ = v.Server().Set(key, "rival") // fails only for a key of another type
-		v.Server().SetTTL(key, held)
-	}
+	t.site.occupy(key, held)
 	if k, err := t.locker.Acquire(t.ctx, key, ttl, redlock.Wait(5*held)); err == nil {
 		_ = k.Release(t.ctx)
 	}
