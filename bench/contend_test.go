@@ -14,7 +14,8 @@ func TestContendingCallersAreAllServed(t *testing.T) {
 }
 
 func testContendingCallers(t *testing.T, w *world.World) {
-	status, r, stderr := runJSON(t, t.Context(), "-nodes", virtualNodes(w), "-contend", "-c", "6", "-lockers", "3", "-d", "1s", "-hold=20ms")
+	status, r, stderr := runJSON(t, t.Context(),
+		"-nodes", virtualNodes(w), "-contend", "-c", "6", "-lockers", "3", "-d", "1s", "-hold=20ms")
 	require.Equal(t, exitMeasured, status, stderr)
 	require.Equal(t, 1, r.Inputs.Keys)
 	require.Equal(t, 3, r.Inputs.Lockers)
