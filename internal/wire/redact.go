@@ -2,6 +2,7 @@ package wire
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"regexp"
 	"strings"
@@ -94,11 +95,14 @@ func Redact(err error) error {
 		if !hasPrefix(text, "NOPERM") { // a login needs no rights
 			text = cutAfter(knownWording, text)
 		}
-		if text != reply.Error() || strings.Contains(err.Error(), "\n") { // errors.Join may have added other replies
+		if text != reply.Error() {
 			return Error(text)
 		}
 		if err.Error() == reply.Error() {
 			return err
+		}
+		if before, after, _ := strings.Cut(err.Error(), text); strings.Contains(after, "\n") {
+			err = fmt.Errorf("%s%w", before, reply) // errors.Join may have added other replies
 		}
 	}
 	if loginInAddress.MatchString(err.Error()) {

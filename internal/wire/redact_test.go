@@ -49,6 +49,6 @@ func TestAClustersReplyKeepsItsTextUnlessItMayAnswerALogin(t *testing.T) {
 func TestAHarmlessReplyDoesNotVouchForThoseThatAreJoinedToIt(t *testing.T) {
 	for _, harmless := range []Error{"redis: nil", "NOAUTH Authentication required."} {
 		joined := fmt.Errorf("no Sentinel answers: %w", errors.Join(harmless, Error("ERR invalid password: secret")))
-		require.Equal(t, harmless, Redact(joined))
+		require.EqualError(t, Redact(joined), "no Sentinel answers: "+string(harmless))
 	}
 }
