@@ -1,6 +1,7 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -220,11 +221,8 @@ func (l *Locker) Check(ctx context.Context) (*check.Report, error) {
 	defer l.nodes.Leave()
 
 	report := l.nodes.Check(ctx, l.checkSettings(), checkTimeouts*l.cfg.nodeTimeout)
-	switch {
-	case ctx.Err() != nil:
-		return nil, fmt.Errorf("redlock: check: %w", ctx.Err())
-	case l.nodes.IsClosed():
-		return nil, fmt.Errorf("redlock: check: %w", ErrClosed)
+	if err := cmp.Or(ctx.Err(), l.nodes.Err(ctx)); err != nil {
+		return nil, fmt.Errorf("redlock: check: %w", err)
 	}
 	return report, nil
 }

@@ -132,21 +132,10 @@ func parseInfo(text string) map[string]string {
 
 // readConfig adds the reply to CONFIG GET, a list of names and values or a map, to a map.
 func readConfig(config map[string]string, reply any) {
-	add := func(name, value any) {
-		n, isName := name.(string)
-		v, isValue := value.(string)
-		if isName && isValue {
-			config[n] = clean(v)
-		}
-	}
-	switch reply := reply.(type) {
-	case []any:
-		for i := 0; i+1 < len(reply); i += 2 {
-			add(reply[i], reply[i+1])
-		}
-	case map[any]any:
-		for name, value := range reply {
-			add(name, value)
+	pairs, _ := wire.Of(reply)
+	for pair := range slices.Chunk(pairs.List, 2) {
+		if len(pair) == 2 && pair[0].Kind == wire.Text && pair[1].Kind == wire.Text {
+			config[pair[0].Text] = clean(pair[1].Text)
 		}
 	}
 }

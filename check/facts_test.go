@@ -32,7 +32,7 @@ func TestInfoAndConfigAreReadForHowTheNodeIsSetUp(t *testing.T) {
 		"maxmemory_policy:volatile-lru\r\naof_enabled:1\r\nconnected_slaves:2\r\ncluster_enabled:1\r\n"
 	config := make(map[string]string)
 	readConfig(config, []any{"maxclients", "200", "odd"}) // INFO comes first
-	readConfig(config, map[any]any{"appendfsync": "everysec", 7: "x", "y": 8})
+	readConfig(config, map[any]any{"appendfsync": "everysec", int64(7): "x", "y": int64(8)})
 	readConfig(config, "nothing of the kind")
 	f := factsOf(parseInfo(info), config)
 	require.True(t, f.cluster)

@@ -72,12 +72,9 @@ func (s *survey) sameHost(f *facts) remark {
 
 // hostOf returns the host of an address in one spelling, "" if there is none.
 func hostOf(addr string) string {
-	host, _, err := net.SplitHostPort(address.Canonical(addr))
-	ip, bad := netip.ParseAddr(host)
-	switch {
-	case err != nil:
-		return ""
-	case host == "localhost" || bad == nil && ip.IsLoopback():
+	host, _, _ := net.SplitHostPort(address.Canonical(addr))
+	ip, _ := netip.ParseAddr(host)
+	if host == "localhost" || ip.IsLoopback() {
 		return "loopback"
 	}
 	return host

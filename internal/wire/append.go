@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// AppendCommand appends a command to b. Its arguments are strings, byte slices and integers.
+// AppendCommand appends a command to b. Its arguments are strings and integers.
 // Anything else is a mistake of the caller, and panics.
 func AppendCommand(b []byte, args []any) []byte {
 	b = appendHead(b, '*', int64(len(args)))
@@ -23,8 +23,6 @@ func appendArg(b []byte, arg any) []byte {
 		return appendInt(b, arg)
 	case int:
 		return appendInt(b, int64(arg))
-	case []byte:
-		return appendText(b, string(arg))
 	}
 	panic(fmt.Sprintf("wire: a %T is no argument", arg))
 }

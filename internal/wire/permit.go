@@ -35,11 +35,7 @@ func SplitPermit(name string) (key string, i int) {
 
 // CutPermit cuts [PermitInfix] and a number off the end of a name.
 func CutPermit(name string) (before, number string, found bool) {
-	isDigit := func(b byte) bool { return '0' <= b && b <= '9' }
-	end := len(name)
-	for end > 0 && isDigit(name[end-1]) {
-		end--
-	}
+	end := len(strings.TrimRight(name, "0123456789"))
 	before, found = strings.CutSuffix(name[:end], PermitInfix)
 	return before, name[end:], found && end < len(name)
 }

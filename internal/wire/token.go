@@ -63,15 +63,8 @@ func OwnerOf(token string) string {
 
 // isRandomPart reports whether text has the shape of what [NewToken] puts after the owner.
 func isRandomPart(text string) bool {
-	return len(text) == randomLength && !strings.ContainsFunc(text, notBase64URL)
-}
-
-func notBase64URL(r rune) bool {
-	switch {
-	case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '-', r == '_':
-		return false
-	}
-	return true
+	const base64URL = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	return len(text) == randomLength && strings.TrimLeft(text, base64URL) == ""
 }
 
 // NotInOwner reports whether the owner part of a token must not have this character.

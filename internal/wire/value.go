@@ -129,9 +129,6 @@ func (v Value) String() string {
 
 // numbers reads the integers at the start of a list into room, and returns how many there are.
 func (v Value) numbers(room *[4]int64) (n int) {
-	if v.Kind != List {
-		return 0
-	}
 	for n < len(v.List) && n < len(room) && v.List[n].Kind == Int {
 		room[n] = v.List[n].Int
 		n++

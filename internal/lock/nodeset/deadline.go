@@ -47,10 +47,8 @@ func (s *Set) TimeoutFor(ttl time.Duration) time.Duration {
 
 // Sleep blocks until d has passed, ctx ends or Shutdown is called. It returns ErrClosed after Shutdown, and otherwise ctx.Err().
 func (s *Set) Sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	case <-s.ctx.Done():
 	}

@@ -9,27 +9,18 @@ import (
 // printer prints messages on a goroutine of its own. The reader may have paused them (Ctrl-S, a
 // pager), and neither the lock nor the end of the command may wait for that.
 type printer struct {
-	out    io.Writer
-	jobs   chan func()
-	ending chan struct{} // closed by close
-	ended  chan struct{} // closed when all jobs are done
-	drawn  int           // the width of the line that draw has left; only jobs use it
+	out   io.Writer
+	jobs  chan func()   // a nil job is the last
+	ended chan struct{} // closed when all jobs are done
+	drawn int           // the width of the line that draw has left; only jobs use it
 }
 
 func newPrinter(out io.Writer) *printer {
-	p := &printer{out: out, jobs: make(chan func(), 100), ending: make(chan struct{}), ended: make(chan struct{})}
+	p := &printer{out: out, jobs: make(chan func(), 100), ended: make(chan struct{})}
 	go func() {
 		defer close(p.ended)
-		for {
-			select {
-			case job := <-p.jobs:
-				job()
-			case <-p.ending:
-				for len(p.jobs) > 0 {
-					(<-p.jobs)()
-				}
-				return
-			}
+		for job := <-p.jobs; job != nil; job = <-p.jobs {
+			job()
 		}
 	}()
 	return p
@@ -90,9 +81,9 @@ func (p *printer) clear() {
 // patienceWithReaders is how long the end of the program waits for its messages to be read.
 const patienceWithReaders = time.Second
 
-// close waits until the messages are read, but not for long. Later messages are not printed.
+// close waits until the messages are read, but not for long. Messages after its return are not printed.
 func (p *printer) close() {
-	close(p.ending)
+	go func() { p.jobs <- nil }() // the queue may be full
 	select {
 	case <-p.ended:
 	case <-time.After(patienceWithReaders):

@@ -2,8 +2,6 @@ package listener
 
 import (
 	"context"
-	"errors"
-	"net"
 
 	"github.com/redis/go-redis/v9"
 
@@ -73,9 +71,7 @@ func (s *Listener) trySubscription(ctx context.Context) error {
 		_, err := sub.ReceiveTimeout(ctx, ListenPeriod)
 		return err == nil, err
 	})
-	netErr, fromNetwork := errors.AsType[net.Error](err)
-	timedOut := fromNetwork && netErr.Timeout()
-	if timedOut || ctx.Err() != nil {
+	if handshake.IsTimeout(err) || ctx.Err() != nil {
 		return nil
 	}
 	return err

@@ -52,7 +52,7 @@ func New(cfg Config, client pipeline.Client) *Client {
 			cfg.HasRoom()
 		}
 	}
-	return &Client{cfg: cfg, sender: sender, cluster: cluster.New(cfg.Config, sender)}
+	return &Client{cfg: cfg, sender: sender, cluster: cluster.New(cfg.Config, sender), vetted: vetted{all: map[any]bool{}}}
 }
 
 // Busy returns how many pipelines have not come back.

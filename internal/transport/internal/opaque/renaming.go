@@ -151,9 +151,6 @@ func (v *vetted) has(key any) bool {
 func (v *vetted) add(key any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.all == nil {
-		v.all = make(map[any]bool)
-	}
 	if len(v.all) < maxVetted && reflect.ValueOf(key).Comparable() {
 		v.all[key] = true
 	}
