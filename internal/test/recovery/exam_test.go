@@ -89,8 +89,8 @@ func useFreeKey(s *site, l *redlock.Locker, key string, kind []redlock.AcquireOp
 // commandsPerLock returns the cost of a plain lock on the shard where it is highest. It takes the cheapest of a few locks
 // on each shard, which leaves out upkeep and the loading of scripts.
 //
-// It returns 0 for a Cluster that has had a slow dial. A URL may take that server for a distant one for good, and a vote
-// without a stamp then casts doubt on the stamps of the others.
+// It returns 0 for a Cluster that has had a slow dial, after which an old Locker with a URL may pay one more command for
+// each lock, even on other shards.
 func commandsPerLock(s *site, l *redlock.Locker) (most int) {
 	if s.kind == cluster && s.hadSlowDial.Load() {
 		return 0
