@@ -33,7 +33,7 @@ func TestTheLineOfAWaitFitsTheTerminalAndIsNotDrawnFromTheBackground(t *testing.
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, terminal := roletest.NewTerminal(t)
-			defer terminal.Close()
+			defer func() { _ = terminal.Close() }()
 			require.NoError(t, unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: test.width}))
 			shell := exec.CommandContext(t.Context(), "/bin/sh", "-c", test.line, roletest.Program())
 			shell.Env = roletest.Playing("columns")
