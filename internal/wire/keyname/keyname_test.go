@@ -53,7 +53,15 @@ func TestTheKeysOfALockAreComparedInLinearTime(t *testing.T) {
 			require.Equal(t, i, slices.Index(keys, key))
 		}
 	})
-	require.Less(t, least(func() { require.NoError(t, checkList(keys)) }), eachWithEach/10)
+	hashing := least(func() { // which is slow in an emulator
+		first := make(map[string]int, len(keys))
+		for i, key := range keys {
+			if _, found := first[key]; !found {
+				first[key] = i
+			}
+		}
+	})
+	require.Less(t, least(func() { require.NoError(t, checkList(keys)) })-hashing, eachWithEach/10)
 	keys[999] = keys[3]
 	require.ErrorContains(t, checkList(keys), "keys[3] and keys[999]: both are")
 	require.Less(t, len(checkList(keys).Error()), 300)
