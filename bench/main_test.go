@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
@@ -115,6 +116,7 @@ func virtualNodes(w *world.World) string {
 	}
 	w.T.Cleanup(func() {
 		time.Sleep(time.Minute) // the dials of closed clients must end before the bubble does
+		synctest.Wait()         // a sleep does not order their reads before this write
 		address.Connect = connect
 	})
 	return strings.Join(urls, ",")
