@@ -53,7 +53,7 @@ var (
 	namedUser = regexp.MustCompile(`User \S+ has no permissions`)
 
 	// loginInAddress matches an error that quotes an address with a login. The path of a socket may have an @ of its own.
-	loginInAddress = regexp.MustCompile(`(?i)((^|: )(address|lookup) ` + inAddress + `|(redis|valkey)s?://\S*)` + endOfLogin +
+	loginInAddress = regexp.MustCompile(`(?im)((^|: )(address|lookup) ` + inAddress + `|(redis|valkey)s?://\S*)` + endOfLogin +
 		`|\bdial ` + inAddress + `(:[^ ]` + inAddress + `@|(pass|password|passwd|pwd)=)`)
 )
 
