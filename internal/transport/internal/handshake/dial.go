@@ -92,5 +92,5 @@ func (d *Dialer) logIn(ctx context.Context, s *Socket) error {
 		}
 		return replies, err
 	}
-	return d.greet(send, &s.Greeting)
+	return d.Greet(send, &s.Greeting)
 }

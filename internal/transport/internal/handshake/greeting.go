@@ -35,17 +35,10 @@ type Greeting struct {
 // SendFunc sends commands as one pipeline. If a reply is missing, it returns the earlier replies and the reason.
 type SendFunc func(commands ...[]any) ([]wire.Value, error)
 
-// Greet greets a server through a go-redis client. It sends no login, because the client does that itself.
-func (g *Greeter) Greet(send SendFunc) (Greeting, error) {
-	var result Greeting
-	err := g.greet(send, &result)
-	return result, err
-}
-
-// greet sends INFO, loads g.Scripts and tries g.Release. It fails if the server cannot identify itself at present. It
+// Greet sends INFO, loads g.Scripts and tries g.Release. It fails if the server cannot identify itself at present. It
 // also fails if there is no way to call scripts, because a lock could then be neither renewed nor released. If send
 // has to log in first, it may reset result.Asked afterwards, so that the round trip excludes the login.
-func (g *Greeter) greet(send SendFunc, result *Greeting) error {
+func (g *Greeter) Greet(send SendFunc, result *Greeting) error {
 	commands := [][]any{wire.InfoServer, wire.InfoPersistence, wire.InfoReplication}
 	for _, s := range g.Scripts {
 		commands = append(commands, s.Load())

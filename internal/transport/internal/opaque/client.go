@@ -181,8 +181,8 @@ func (c *Client) greetCluster(ctx context.Context) (*Link, error) {
 }
 
 func (c *Client) greetServer(ctx context.Context) (*Link, error) {
-	greeting, err := c.cfg.Greet(handshake.Through(ctx, c.sender))
-	if err != nil {
+	var greeting handshake.Greeting
+	if err := c.cfg.Greet(handshake.Through(ctx, c.sender), &greeting); err != nil { // the client logs in by itself
 		return nil, err
 	}
 	life, end := context.WithCancel(context.Background())
