@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,4 +53,9 @@ func TestAHarmlessReplyDoesNotVouchForThoseThatAreJoinedToIt(t *testing.T) {
 		joined := fmt.Errorf("no Sentinel answers: %w", errors.Join(harmless, Error("ERR invalid password: secret")))
 		require.EqualError(t, Redact(joined), "no Sentinel answers: "+string(harmless))
 	}
+}
+
+func TestALoginInAnAddressIsFoundOnAnyLineOfAJoinedError(t *testing.T) {
+	joined := errors.Join(io.EOF, &net.AddrError{Addr: "user:secret@localhost:26379", Err: "too many colons in address"})
+	require.NotContains(t, Redact(joined).Error(), "secret")
 }
