@@ -108,7 +108,7 @@ func (l *Lease) wakeAtOtherGates(wake wire.Wake) {
 		key := l.storedKey(i)
 		ours := l.nodes.Gate(key, l.nodes.Now())
 		l.nodes.GateAmong(key, func(n *nodeset.Node) bool {
-			if n.Index != ours {
+			if n.Index != ours && !n.Stats().Overdue { // or wake-ups could keep a slow node from ever catching up
 				n.WakeNext(key, l.table.cfg.Channel, wake)
 			}
 			return !isInDoubt(n)

@@ -294,6 +294,20 @@ func TestASlowNodeCostsABoundedQueue(t *testing.T) {
 			require.LessOrEqual(t, backlog, callers*int(timeout/(2*roundTrip)), "the acquires of one node timeout")
 		})
 	})
+	t.Run("of wake-ups", func(t *testing.T) {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open(redlock.WithNodeTimeout(timeout))
+			w.Each(func(f *world.Node) { f.Delay(roundTrip) })
+			slow := w.GateOf(l, "orders")
+			slow.Up.Limit(5000) // less than half of what one wake-up for each release would take
+			for end := time.Now().Add(5 * lasts); time.Now().Before(end); {
+				require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))
+			}
+			slow.Record()
+			time.Sleep(time.Minute)
+			require.LessOrEqual(t, len(slow.Commands("orders")), int(timeout/roundTrip)+2, "the commands of one node timeout")
+		})
+	})
 	t.Run("in the queue", func(t *testing.T) {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			l, slow := w.OpenHidden(), 0

@@ -261,6 +261,7 @@ func (n *Node) RoundTrip() time.Duration { return time.Duration(n.roundTrip.Load
 type Stats struct {
 	Fault     error // why the node is down; nil if it is not
 	Refusing  error // the error in answer to every acquire and renewal; nil if there is none
+	Overdue   bool  // a call has had no answer for the node timeout, so the node takes no acquires
 	DownFor   time.Duration
 	RoundTrip time.Duration
 	Queued    int
@@ -272,6 +273,7 @@ func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := Stats{Fault: n.fault, RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s.Overdue = n.age(n.Pulse.Now()) >= n.Timeout
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
 	if why := n.refusing.Load(); why != nil {
 		s.Refusing = *why
