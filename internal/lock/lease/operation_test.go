@@ -49,7 +49,7 @@ func TestOnlyTheReplyOfTheKnownServerIsAGrant(t *testing.T) {
 }
 
 func TestVoteThroughAnOpaqueClientCountsOnlyForAMoment(t *testing.T) {
-	for nodes, moment := range map[int]time.Duration{1: loneVoteTime, 2: restartTime} {
+	for nodes, moment := range map[int]time.Duration{1: 500 * time.Millisecond, 2: 10 * time.Millisecond} {
 		InWorld(t, nodes, func(t *testing.T, w *World) {
 			table := w.OpenHidden()
 			time.Sleep(10 * time.Millisecond)

@@ -3,6 +3,7 @@ package run
 import (
 	"math/rand/v2"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -13,6 +14,8 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -47,6 +50,30 @@ func TestACommandDoesNotStartWithALockThatIsOverAlready(t *testing.T) {
 	err = r.hold(lock, nil)
 	require.Equal(t, 9, cli.StatusOf(err), "%v", err)
 	require.ErrorIs(t, err, redlock.ErrLost)
+}
+
+// The reserve is a tenth of the TTL, and half a second at most.
+func TestACommandStartsOnlyWithTimeLeftToKillIt(t *testing.T) {
+	const ms, lost, started = time.Millisecond, 9, child.ExitNotFound
+	for _, c := range []struct {
+		ttl, left time.Duration
+		want      int
+	}{
+		{time.Second, 100 * ms, lost},
+		{time.Second, 101 * ms, started},
+		{time.Minute, 500 * ms, lost},
+		{time.Minute, 501 * ms, started},
+	} {
+		var now atomic.Pointer[clock.Instant] // is set by hand, because virtual time allows no signal handlers
+		now.Store(new(world.Now()))
+		clocks := world.WithClocks(func() clock.Instant { return *now.Load() }, time.Now)
+		l := redlocktest.Nodes(t, 1).Locker(redlock.WithNodeTimeout(20*time.Second), clocks)
+		lock, err := l.TryAcquire(t.Context(), "job", time.Minute)
+		require.NoError(t, err)
+		now.Store(new(now.Load().Add(lock.Validity() - c.left)))
+		r := run{app: &cli.App{}, locker: l, command: []string{"no-such-command"}, ttl: c.ttl, exitLost: lost}
+		require.Equal(t, c.want, cli.StatusOf(r.hold(lock, nil)), "%+v", c)
+	}
 }
 
 func TestReloadAtTheMomentOfTheGrantEndsOnlyARunWithATerminal(t *testing.T) {

@@ -143,7 +143,8 @@ func TestStartWaitsOnlyForLastMomentOfHold(t *testing.T) {
 		"before it":              {hold: time.Minute, rest: 1100 * ms, want: redlock.ErrHeld},
 		"long hold, last second": {hold: 10 * time.Minute, rest: 900 * ms},
 		"long hold, before it":   {hold: 10 * time.Minute, rest: 1100 * ms, want: redlock.ErrHeld},
-		"short hold":             {hold: time.Second, rest: 500 * ms, want: redlock.ErrHeld},
+		"short hold, last fifth": {hold: time.Second, rest: 190 * ms},
+		"short hold, before it":  {hold: time.Second, rest: 210 * ms, want: redlock.ErrHeld},
 		"default hold":           {hold: time.Second, rest: 100 * ms, scheduled: true, want: redlock.ErrHeld},
 		"command runs":           {hold: time.Minute, rest: 500 * ms, running: true, want: redlock.ErrHeld},
 	} {

@@ -1,0 +1,131 @@
+package lease
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// These tests meet each margin from both sides, with no other safeguard in the way.
+
+// meetRun lets node 0 tell a run_id and an exact age.
+func (l *Lease) meetRun(runID string, age time.Duration) {
+	now := l.nodes.Now()
+	l.nodes.Guard.Met(0, guard.Info{RunID: runID, AtLeast: age, AtMost: age}, now, now)
+}
+
+// leaseOnNewRun returns a lease on a hand-set clock, whose only node has just turned into a server of this age.
+func leaseOnNewRun(w *World, age time.Duration) (*Lease, *clock.Instant) {
+	l, now := leaseOnHandSetClock(w.Open(), time.Minute)
+	l.meetRun("first", time.Hour)
+	l.on[0] = presence{token: present, run: 1}
+	*now = now.Add(time.Second)
+	l.meetRun("second", age)
+	return l, now
+}
+
+func TestAFailedRestoreEndsALockBeforeTheGraceByTheDriftOfTwoClocks(t *testing.T) {
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l, now := leaseOnNewRun(w, 0)
+		*now = now.Add(2*time.Second - 2*l.table.cfg.Drift.Allowance(2*time.Second) - time.Millisecond)
+		l.noteRestore(0, 2, false)
+		require.NoError(t, l.Err())
+		*now = now.Add(time.Millisecond)
+		l.noteRestore(0, 2, false)
+		require.ErrorIs(t, l.Err(), ErrLost)
+	})
+}
+
+func TestARestoreThatFindsTheKeyFreeIsInTimeForTwoSeconds(t *testing.T) {
+	for after, want := range map[time.Duration]restoration{2*time.Second - time.Millisecond: inTime, 2 * time.Second: late} {
+		InWorld(t, 1, func(t *testing.T, w *World) {
+			l, now := leaseOnNewRun(w, 0)
+			*now = now.Add(after)
+			l.noteGap(0, wire.Healed)
+			require.Equal(t, want, l.on[0].found, after)
+		})
+	}
+}
+
+func TestAnUnansweredRestoreFailsAfterOneNodeTimeout(t *testing.T) {
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l, now := leaseOnNewRun(w, 0)
+		*now = now.Add(guard.Grace) // so that the failure ends the lock at once
+		leases, begun := []*Lease{l}, time.Now()
+		l.table.limitFirstTry(newBacklog(l.nodes.Node(0), 2, leases), leases, nil)
+		require.ErrorIs(t, l.Err(), ErrLost)
+		require.WithinRange(t, time.Now(), begun.Add(l.nodes.Timeout()), begun.Add(l.nodes.Timeout()+50*time.Millisecond))
+	})
+}
+
+// Among several nodes, the others may have kept the lock alive while its key expired on this one.
+func TestAClusterThatMayHaveTheTokenNeedsARestoreUnlessItIsTheOnlyNode(t *testing.T) {
+	for _, c := range []struct {
+		nodes    int
+		before   presence
+		isIntact bool
+	}{
+		{3, presence{token: present, run: 1}, true},
+		{3, presence{token: maybe, run: 1}, false},
+		{1, presence{token: maybe, run: 1}, true},
+		{1, presence{token: maybe}, false},
+	} {
+		InWorld(t, c.nodes, func(t *testing.T, w *World) {
+			l, now := leaseOnHandSetClock(w.Open(), time.Minute)
+			owner := slotdate.Primary{Slots: []slotdate.Range{{Last: wire.Slots - 1}}}
+			l.nodes.Guard.Slots(0).Saw(slotdate.Topology{Primaries: []slotdate.Primary{owner}}, now.Add(-time.Hour))
+			l.on[0] = c.before
+			require.Equal(t, c.isIntact, l.noteIntact(0), "%+v", c)
+		})
+	}
+}
+
+func TestAShownKeyMayLackOneRoundTripWhichTheLockGivesUp(t *testing.T) {
+	const roundTrip = 100 * time.Millisecond
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l, now := leaseOnNewRun(w, time.Hour)
+		h, sent := &healing{lease: l}, *now
+		h.Take(nil)
+		*now = now.Add(roundTrip)
+		least := h.event.ttl - roundTrip
+		require.Equal(t, wire.Unknown, h.judgeShown(least-time.Millisecond))
+		require.Equal(t, wire.Done, h.judgeShown(least))
+		require.Equal(t, l.table.cfg.Drift.Until(sent, least), l.until)
+	})
+}
+
+func TestAVerifiedKeyThatFallsShortCountsForItsTTLLessTheDrift(t *testing.T) {
+	const valid = 30 * time.Second
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l, now := leaseOnHandSetClock(w.Open(), time.Minute)
+		keptFor := func(left time.Duration) time.Duration {
+			return l.keptFor([]wire.Reading{{Token: l.Token(), Left: left}}, *now, valid, 0)
+		}
+		drift := l.table.cfg.Drift
+		enough := drift.TTLFor(valid) - drift.Constant()
+		require.Equal(t, valid, keptFor(enough))
+		short := enough - time.Millisecond
+		require.Equal(t, short-drift.Allowance(short), keptFor(short))
+	})
+}
+
+func TestTheWallClockMayJumpAheadByATenthOfASecond(t *testing.T) {
+	for jump, isDoubted := range map[time.Duration]bool{100 * time.Millisecond: false, 101 * time.Millisecond: true} {
+		InWorld(t, 1, func(t *testing.T, w *World) {
+			table := w.Hold("orders", time.Minute).table
+			table.mu.Lock()
+			table.cfg.WallClock = func() time.Time { return time.Now().Add(jump) }
+			table.mu.Unlock()
+			time.Sleep(time.Second)
+			table.mu.Lock()
+			defer table.mu.Unlock()
+			require.Equal(t, isDoubted, table.doubted != clockDoubt{}, jump)
+		})
+	}
+}
