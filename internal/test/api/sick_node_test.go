@@ -113,6 +113,31 @@ func TestAReleaseWakesAWaiterThatHasStayedAtASickGate(t *testing.T) {
 	})
 }
 
+// After a rolling restart, every gate is in doubt for the locks that have outlived it.
+func TestABurstOfReleasesDoesNotQueueBehindItsWakeUps(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		w.Each(func(f *world.Node) {
+			f.RestartEmpty()
+			time.Sleep(5 * time.Second)
+		})
+		mentions := func() (n int) { // several releases and wake-ups may share a command
+			w.Each(func(f *world.Node) { n += strings.Count(strings.Join(f.Commands("EVALSHA"), " "), " orders ") })
+			return n
+		}
+		w.Each(func(f *world.Node) {
+			f.Record()
+			f.Down.Delay(10 * time.Millisecond)
+		})
+		released := world.Go(func() error { return k.Release(t.Context()) })
+		time.Sleep(5 * time.Millisecond)
+		require.Equal(t, 3, mentions(), "only the releases")
+		require.NoError(t, <-released)
+		time.Sleep(5 * time.Millisecond)
+		require.Equal(t, 5, mentions(), "and a wake-up at each other gate")
+	})
+}
+
 func TestARollbackWakesAWaiterThatHasLeftASickGate(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		waiter := w.Open(world.Patient)
