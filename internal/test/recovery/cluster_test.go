@@ -93,7 +93,7 @@ func (s *site) move(r int, to *shard, takes time.Duration) {
 		from.primary.Server().Del(key)
 	}
 	time.Sleep(takes)
-	s.locked(func() { s.owners[r], s.importers[r] = to, nil })
+	s.locked(func() { s.owners[r], s.importers[r], s.hasMoved[r] = to, nil, true })
 }
 
 // remove takes a shard without slots out of the Cluster. Its servers keep running.

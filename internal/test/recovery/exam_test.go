@@ -89,18 +89,20 @@ func useFreeKey(s *site, l *redlock.Locker, key string, kind []redlock.AcquireOp
 // commandsPerLock returns the cost of a plain lock on the shard where it is highest. It takes the cheapest of a few locks
 // on each shard, which leaves out upkeep and the loading of scripts.
 //
-// It returns 0 for a Cluster that has had a slow dial, after which an old Locker with a URL may pay one more command for
-// each lock, even on other shards.
+// After a slow dial, a Cluster's URL may go without that primary's stamps for good (docs/benchmark.md). So its slots are left
+// out, and so are slots that have moved, which a Link still judges by their former owner. A slot that has moved to that
+// primary puts all stamps in doubt for up to 30 s.
 func commandsPerLock(s *site, l *redlock.Locker) (most int) {
-	if s.kind == cluster && s.hadSlowDial.Load() {
-		return 0
+	mayLackStamps := s.kind == cluster && slices.ContainsFunc(s.servers, func(v *server) bool { return v.hadSlowDial.Load() })
+	if mayLackStamps {
+		time.Sleep(31 * time.Second)
 	}
-	ctx := context.Background()
-	for _, sh := range s.shards {
-		r := slices.Index(s.owners[:], sh)
-		if r < 0 {
+	ctx, isCounted := context.Background(), map[*shard]bool{}
+	for r, sh := range s.owners {
+		if isCounted[sh] || mayLackStamps && (sh.primary.hadSlowDial.Load() || s.hasMoved[r]) {
 			continue
 		}
+		isCounted[sh] = true
 		least := math.MaxInt // which fails the comparison if no lock is granted
 		for range 5 {
 			before := s.commands.Load()

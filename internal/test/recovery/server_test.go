@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	peers "github.com/alicebob/miniredis/v2/server"
@@ -32,6 +33,7 @@ type server struct {
 	id                     string
 	instantUp, instantDown *fakenode.Link
 	evalMu                 sync.Mutex // is held while a script runs
+	hadSlowDial            atomic.Bool
 
 	// These are guarded by site.mu.
 	scriptHasWritten       bool // a full server lets such a script go on

@@ -34,7 +34,6 @@ type site struct {
 
 	commands, dials atomic.Int64 // of all clients so far
 	connections     atomic.Int64 // that neither end has closed
-	hadSlowDial     atomic.Bool
 	gossip          sync.WaitGroup
 
 	// mu guards the fields below, and the state of all servers and shards. Scripts take it while their server is locked,
@@ -46,6 +45,7 @@ type site struct {
 	sentinels []*server
 	listeners []*socket      // that have sent SUBSCRIBE
 	owners    [ranges]*shard // of the ranges of slots in a Cluster
+	hasMoved  [ranges]bool
 	importers [ranges]*shard // where the keys of a range are while it moves, or nil
 	epoch     int            // counts the failovers
 	failedAt  time.Time      // of the latest failover
@@ -145,8 +145,8 @@ func (s *site) forgetSlowDials() {
 	defer s.mu.Unlock()
 	for _, v := range s.servers {
 		v.firstDialTime = 0
+		v.hadSlowDial.Store(false)
 	}
-	s.hadSlowDial.Store(false)
 }
 
 // occupy stores the token of another process under key.
@@ -223,7 +223,7 @@ func (s *site) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	}
 	s.mu.Unlock()
 	if delay > 0 {
-		s.hadSlowDial.Store(true)
+		v.hadSlowDial.Store(true)
 	}
 	if delay > 0 && !clock.Sleep(ctx, delay) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
