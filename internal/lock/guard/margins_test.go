@@ -80,3 +80,8 @@ func TestAFailoverKeepsLocksOnlyIfTheNewPrimarysClockIsHardlyAhead(t *testing.T)
 		require.Equal(t, c.isKept, g.HasKept(0, Request{TTL: c.ttl, Key: "orders"}, time.Second, now), "%+v", c)
 	}
 }
+
+func TestAPrimaryMayBeRejoiningUntilJustAfterTheLongestLoad(t *testing.T) {
+	require.True(t, ParseInfo("redis_mode:cluster\nuptime_in_seconds:302").MayRejoin)
+	require.False(t, ParseInfo("redis_mode:cluster\nuptime_in_seconds:303").MayRejoin)
+}

@@ -129,3 +129,24 @@ func TestTheWallClockMayJumpAheadByATenthOfASecond(t *testing.T) {
 		})
 	}
 }
+
+// The restore may have been answered after the question.
+func TestAKeyThatIsMissingWithinTheGraceIsNoSignOfALoss(t *testing.T) {
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l, now := leaseOnNewRun(w, 0)
+		l.on[0].run = 2
+		missing := []wire.Reading{{}}
+		require.Equal(t, time.Minute, l.keptFor(missing, now.Add(2*time.Second-time.Millisecond), time.Minute, 0))
+		require.Zero(t, l.keptFor(missing, now.Add(2*time.Second), time.Minute, 0))
+	})
+}
+
+// A later release could free the next lock with the same token.
+func TestTheReleaseOfATokenThatMayReturnIsSentOnlyWithinTheNodeTimeout(t *testing.T) {
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l, now := leaseOnHandSetClock(w.Open(), time.Minute)
+		l.repeats = true
+		require.NoError(t, l.tooLate(now.Add(-l.nodes.Timeout())))
+		require.Error(t, l.tooLate(now.Add(-l.nodes.Timeout()-time.Millisecond)))
+	})
+}

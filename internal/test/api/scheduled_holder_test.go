@@ -122,6 +122,7 @@ func TestARunThatEndsWhileItIsWatchedIsNotRepeated(t *testing.T) {
 		"it has ended":         {hold, 100 * ms, 50 * ms, 0},
 		"it leaves a hold":     {hold, 100 * ms, 450 * ms, 250 * ms},
 		"it goes on":           {hold, 100 * ms, 2000 * ms, 1000 * ms},
+		"its hold ends soon":   {4000 * ms, 2650 * ms, 4100 * ms, 600 * ms},
 		"it outlasts its hold": {4000 * ms, 3650 * ms, 4100 * ms, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -67,20 +67,28 @@ func TestAJobWaitsOutTheGuardOnlyWithinAQuarterOfItsHold(t *testing.T) {
 }
 
 func TestALateStartSkipsAJobThatOnlyTheRemainingNodeRemembers(t *testing.T) {
-	for due, want := range map[time.Duration]outcome{time.Second: {}, hold - time.Second/2: ranOnce} {
-		for _, sinceCrash := range []time.Duration{time.Second, 6 * time.Second} {
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				first, late := connect(t, 1, w.OpenDefault), connect(t, 1, w.OpenDefault)
-				require.Equal(t, ranOnce, tick(t.Context(), first, "report", time.Hour, succeed))
-				require.NoError(t, first[0].Close())
-				time.Sleep(due - sinceCrash)
-				w.Nodes[0].Delay(10 * time.Millisecond)
-				world.Upsets["restart"].Happen(w.Nodes[1])
-				world.Upsets["restart"].Happen(w.Nodes[2])
-				time.Sleep(sinceCrash)
-				require.Equal(t, want, tick(t.Context(), late, "report", time.Hour, succeed), "%v, %v", due, sinceCrash)
-			})
-		}
+	const ms, stillDown, back = time.Millisecond, time.Second, 6 * time.Second
+	for _, c := range []struct {
+		due, sinceCrash time.Duration
+		want            outcome
+	}{
+		{time.Second, stillDown, outcome{}},
+		{time.Second, back, outcome{}},
+		{hold - 1200*ms, back, outcome{}},
+		{hold - 900*ms, back, ranOnce}, // in the last second of a hold, the next run may be due
+		{hold - 500*ms, stillDown, ranOnce},
+	} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			first, late := connect(t, 1, w.OpenDefault), connect(t, 1, w.OpenDefault)
+			require.Equal(t, ranOnce, tick(t.Context(), first, "report", time.Hour, succeed))
+			require.NoError(t, first[0].Close())
+			time.Sleep(c.due - c.sinceCrash)
+			w.Nodes[0].Delay(10 * time.Millisecond)
+			world.Upsets["restart"].Happen(w.Nodes[1])
+			world.Upsets["restart"].Happen(w.Nodes[2])
+			time.Sleep(c.sinceCrash)
+			require.Equal(t, c.want, tick(t.Context(), late, "report", time.Hour, succeed), "%v, %v", c.due, c.sinceCrash)
+		})
 	}
 }
 

@@ -28,3 +28,13 @@ func TestKeeperThatReadsLateKeepsTheDeadline(t *testing.T) {
 	require.LessOrEqual(t, left, time.Hour-delay+time.Millisecond)
 	require.Greater(t, left, time.Hour-roletest.Patience)
 }
+
+func TestKeeperLooksTenTimesASecondAndAtItsDeadline(t *testing.T) {
+	k := kept{target: target{group: os.Getpid()}, end: clock.Now().Add(time.Hour)}
+	require.Equal(t, 100*time.Millisecond, k.nextLook())
+	require.False(t, k.isOver())
+	k.end = clock.Now().Add(10 * time.Millisecond)
+	require.LessOrEqual(t, k.nextLook(), 10*time.Millisecond)
+	time.Sleep(10 * time.Millisecond)
+	require.True(t, k.isOver())
+}

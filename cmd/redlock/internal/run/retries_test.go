@@ -47,6 +47,7 @@ func TestOnlyAChosenHoldWithoutAFlagAboutWaitingSetsTheTimeForRetries(t *testing
 		flags         []string
 	}{
 		{time.Hour, 10 * time.Second, []string{"min-hold"}},
+		{32 * time.Second, 8 * time.Second, []string{"min-hold"}},
 		{4 * time.Second, time.Second, []string{"min-hold"}},
 		{time.Hour, 2 * time.Second, []string{"min-hold", "nonblock"}},
 		{time.Hour, 2 * time.Second, []string{"min-hold", "wait"}},

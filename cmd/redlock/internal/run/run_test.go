@@ -109,3 +109,15 @@ func TestValidityThatEndsBeforeTheReleaseProvesNoLoss(t *testing.T) {
 		require.False(t, provesLoss(err, newGuardian(lock, r).left()))
 	})
 }
+
+func TestTheGraceIsAQuarterOfTheTTLAndAtMostAThird(t *testing.T) {
+	r := run{ttl: 12 * time.Second}
+	require.NoError(t, r.settings(func(string) bool { return false }))
+	require.Equal(t, 3*time.Second, r.grace)
+
+	given := func(flag string) bool { return flag == "grace" }
+	r.grace = 4 * time.Second
+	require.NoError(t, r.settings(given))
+	r.grace += time.Millisecond
+	require.ErrorContains(t, r.settings(given), "a third of the ttl")
+}

@@ -299,3 +299,18 @@ func TestALinkOmitsWhatAnUnknownErrorReplyQuotes(t *testing.T) {
 		require.NotContains(t, err.Error(), "hunter2")
 	})
 }
+
+// A longer wait would delay the news of another primary's restart.
+func TestADiscoveryWaitsForASlowPrimaryForHalfTheNodeTimeout(t *testing.T) {
+	for delay, isDown := range map[time.Duration]bool{450 * time.Millisecond: false, 550 * time.Millisecond: true} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			c.cfg.MaxPatience = time.Minute
+			_, err := c.Greet(t.Context(), t.Context())
+			require.NoError(t, err)
+			shards[1].Delay(delay)
+			found, err := c.discoverTopology(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, isDown, found.isDegraded(), delay)
+		})
+	}
+}

@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -29,11 +31,27 @@ func TestALoadIsEvidentOnlyIfEveryRivalFindsThatPrimaryRefusingKeys(t *testing.T
 		"it allows reads":              {loader, old, errOnlyReads, time.Second, nil},
 		"the youngest primary serves":  {loader, old, nil, time.Second, hidden},
 		"another run was seen loading": {"3\nuptime_in_seconds:4", old, down, time.Second, nil},
-		"the load was long ago":        {loader, old, down, time.Minute, nil},
+		"the load was 2 s ago":         {loader, old, down, 2 * time.Second, evident},
+		"the load was longer ago":      {loader, old, down, 2001 * time.Millisecond, nil},
 	} {
 		loading := topologyOf(nil, "a", "b", map[string]string{"b": c.b})
 		loading.find("a").loading = sighting{run: "1", sent: seen}
 		back := topologyOf(loading, "a", "b", map[string]string{"a": c.a, "b": c.b})
 		require.Equal(t, c.want, back.latestLoad(c.refusal, seen.Add(c.after)), name)
 	}
+}
+
+func TestAPrimaryIsTriedWithAWriteInItsFirstSixMinutes(t *testing.T) {
+	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+		shards[0].Fail(func(command string) string {
+			if strings.HasPrefix(command, "PEXPIRE") {
+				return "ERR only reads are served"
+			}
+			return ""
+		})
+		for uptime, want := range map[string]error{"360": errOnlyReads, "361": nil} {
+			p := primary{route: wire.KeyIn(0), info: "uptime_in_seconds:" + uptime}
+			require.ErrorIs(t, c.tryWrite(t.Context(), p), want, uptime)
+		}
+	})
 }

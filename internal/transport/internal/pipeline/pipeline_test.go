@@ -73,3 +73,8 @@ func TestAHookChangesOnlyItsOwnCopyOfTheArguments(t *testing.T) {
 	require.Equal(t, "renamed", observed)
 	require.Equal(t, "k", args[1])
 }
+
+func TestALongPipelineGetsAtMostHalfOfTheTimeForRestores(t *testing.T) {
+	require.Equal(t, 999*time.Millisecond, TimeFor(999))
+	require.Equal(t, time.Second, TimeFor(1001))
+}
