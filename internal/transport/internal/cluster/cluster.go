@@ -55,7 +55,9 @@ type Cluster struct {
 }
 
 // New returns a Cluster for the sender's client, which may turn out to lead to a single server. It sends nothing.
-func New(cfg Config, sender *pipeline.Sender) *Cluster { return &Cluster{cfg: cfg, sender: sender} }
+func New(cfg Config, sender *pipeline.Sender) *Cluster {
+	return &Cluster{cfg: cfg, sender: sender, witnesses: witnesses{byRun: make(map[string]*redis.Client)}}
+}
 
 // WasGreeted reports whether Greet has been called.
 func (c *Cluster) WasGreeted() bool { return c.wasGreeted.Load() }

@@ -40,9 +40,6 @@ type witnesses struct {
 func (w *witnesses) add(run string, client *redis.Client) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.byRun == nil {
-		w.byRun = make(map[string]*redis.Client)
-	}
 	w.byRun[strings.Clone(run)] = client
 }
 
