@@ -93,7 +93,9 @@ func (l *Lease) Rollback(via Route) {
 		l.table.wakeNext(l.keys, nil, wire.WakeIfFree)
 	}
 	if wasInTheWay {
-		l.wakeAtOtherGates(wire.WakeIfFree)
+		for _, send := range l.wakeUpsAtOtherGates(wire.WakeIfFree) {
+			send()
+		}
 	}
 }
 
