@@ -93,9 +93,7 @@ func (l *Lease) Rollback(via Route) {
 		l.table.wakeNext(l.keys, nil, wire.WakeIfFree)
 	}
 	if wasInTheWay {
-		for _, send := range l.wakeUpsAtOtherGates(wire.WakeIfFree) {
-			send()
-		}
+		l.wakeAtOtherGates(wire.WakeIfFree)
 	}
 }
 

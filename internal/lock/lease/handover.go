@@ -92,14 +92,14 @@ func (t *Table) wakeNext(keys []any, h *handover, wake wire.Wake) {
 	}
 }
 
-// wakeUpsAtOtherGates returns calls that wake the waiters of Lockers that judge a sick node differently, and so have another
-// gate. That may be any node in a key's order of gates, up to the first that is beyond doubt.
-func (l *Lease) wakeUpsAtOtherGates(wake wire.Wake) (wakeUps []func()) {
+// wakeAtOtherGates wakes the waiters of Lockers that judge a sick node differently, and so have another gate. That may be
+// any node in a key's order of gates, up to the first that is beyond doubt. It must follow the release of the keys.
+func (l *Lease) wakeAtOtherGates(wake wire.Wake) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	isInDoubt := func(n *nodeset.Node) bool { return l.on[n.Index].failed || n.HasRefused() }
 	if !slices.ContainsFunc(l.nodes.All(), isInDoubt) {
-		return nil
+		return
 	}
 	if l.reader {
 		wake = wire.WakeIfFree // other readers may remain
@@ -109,12 +109,11 @@ func (l *Lease) wakeUpsAtOtherGates(wake wire.Wake) (wakeUps []func()) {
 		ours := l.nodes.Gate(key, l.nodes.Now())
 		l.nodes.GateAmong(key, func(n *nodeset.Node) bool {
 			if n.Index != ours && !n.Stats().Overdue { // or wake-ups could keep a slow node from ever catching up
-				wakeUps = append(wakeUps, func() { n.WakeNext(key, l.table.cfg.Channel, wake) })
+				n.WakeNext(key, l.table.cfg.Channel, wake)
 			}
 			return !isInDoubt(n)
 		})
 	}
-	return wakeUps
 }
 
 // wakeLocally tells this Locker's next caller of a released key to try again, if the gate cannot wake it.

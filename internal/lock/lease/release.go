@@ -41,14 +41,12 @@ func (l *Lease) Release(ctx context.Context, now clock.Instant) error {
 	d.round.SendAll()
 	// Normally the release on the gate also wakes the next waiter. A lease that has several keys or leaves a hold sends
 	// the wake-ups separately. A hold does not free the key, but the waiter must learn when the hold ends.
+	wake := d.wakeAfter(lost)
 	if d.gate == NoGate {
-		l.table.wakeNext(l.keys, h, d.wakeAfter(lost))
+		l.table.wakeNext(l.keys, h, wake)
 	}
-	wakeUps := l.wakeUpsAtOtherGates(d.wakeAfter(lost)) // our own gate may change during the round
 	err := l.awaitRelease(d, by)
-	for _, send := range wakeUps { // only now, so that a burst of releases does not queue behind them
-		send()
-	}
+	l.wakeAtOtherGates(wake) // only now, so that a burst of releases does not queue behind its own wake-ups
 	if h != nil {
 		h.passBy(by)
 	} else if l.table.hasLeftLines.Load() {

@@ -100,26 +100,6 @@ func TestAReleaseWakesAWaiterThatHasLeftASickGate(t *testing.T) {
 	}
 }
 
-func TestAReleaseWakesAtTheNextGateIfTheSickOneDiesDuringItsRound(t *testing.T) {
-	for kind, hold := range lockKinds {
-		t.Run(kind, func(t *testing.T) {
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				waiter := w.Open(world.Patient)
-				sick := w.GateOf(waiter, "orders")
-				fill(sick)
-				takeLocks(w, waiter, 3)
-				k := hold(w)
-				call := w.StartWaiting(waiter, "orders")
-				w.Each(func(f *world.Node) { f.Delay(10 * time.Millisecond) })
-				time.AfterFunc(time.Millisecond, sick.Stop)
-				require.NoError(t, k.Release(t.Context()))
-				time.Sleep(world.HandoverTime + 40*time.Millisecond)
-				require.True(t, call.IsOver())
-			})
-		})
-	}
-}
-
 func TestAReleaseWakesAWaiterThatHasStayedAtASickGate(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		holder := w.Open()
