@@ -68,15 +68,17 @@ func TestAJobWaitsOutTheGuardOnlyWithinAQuarterOfItsHold(t *testing.T) {
 
 func TestALateStartSkipsAJobThatOnlyTheRemainingNodeRemembers(t *testing.T) {
 	const ms, stillDown, back = time.Millisecond, time.Second, 6 * time.Second
+	const settled = 10 * time.Second // an attempt no longer waits to see whether all nodes have restarted
 	for _, c := range []struct {
 		due, sinceCrash time.Duration
 		want            outcome
 	}{
 		{time.Second, stillDown, outcome{}},
 		{time.Second, back, outcome{}},
-		{hold - 1200*ms, back, outcome{}},
-		{hold - 900*ms, back, ranOnce}, // in the last second of a hold, the next run may be due
+		{hold - 1200*ms, settled, outcome{}},
+		{hold - 900*ms, settled, ranOnce}, // in the last second of a hold, the next run may be due
 		{hold - 500*ms, stillDown, ranOnce},
+		{hold - 500*ms, back, ranOnce},
 	} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			first, late := connect(t, 1, w.OpenDefault), connect(t, 1, w.OpenDefault)
