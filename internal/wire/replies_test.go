@@ -57,3 +57,9 @@ func TestEachCodeInAListHasARowAmongTheErrorReplies(t *testing.T) {
 		assert.Contains(t, errorReplies, code)
 	}
 }
+
+func TestTheWriteProbePassesHoweverAServerWordsAnInvalidNumber(t *testing.T) {
+	for _, text := range []string{"ERR value is not an integer or out of range", "ERR not started as an integer"} {
+		assert.True(t, PassesWriteProbe(Value{Kind: Failure, Text: text}), text)
+	}
+}

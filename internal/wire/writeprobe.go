@@ -18,8 +18,8 @@ func WriteProbeArgs(refused Command) []any {
 	return WriteProbe.OnKeys(KeysOf(refused.Args))
 }
 
-// wrongArgument matches the errors of a healthy server.
-var wrongArgument = regexp.MustCompile(`not an integer|WRONGTYPE|CROSSSLOT`)
+// wrongArgument matches the errors of a healthy server. Kvrocks says "not started as an integer".
+var wrongArgument = regexp.MustCompile(`an integer|WRONGTYPE|CROSSSLOT`)
 
 // PassesWriteProbe reports whether the reply to [WriteProbeArgs] shows that the server accepts locks.
 func PassesWriteProbe(reply Value) bool {
