@@ -134,7 +134,7 @@ func (w *Waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting
 	listener, listed := w.advisers.Nodes.Node(w.gate).Listener, w.caller.List.IsListed()
 	loss.Refused = !moved
 	loss.Deaf = listed && w.isDeaf()
-	loss.Listed = listed && listener.IsHearing() && !loss.Deaf && !w.mayMissRelease(f.Gate.Holder)
+	loss.Listed = listed && listener.IsHearing() && !loss.Deaf && !w.mayMissRelease()
 	loss.Timed, loss.Left = f.Gate.Timed, f.Gate.Left
 	seenFor := w.caller.List.Sighted(f.Gate.Holder, now)
 	if wire.OwnerOf(f.Gate.Holder) == "" { // another library's token, whose release sends no wake-up
@@ -144,11 +144,8 @@ func (w *Waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting
 }
 
 // mayMissRelease reports whether the holder may still trust a full gate that this waiter has left. A full server goes on
-// granting readers and permits, because their scripts delete before they store.
-func (w *Waiter) mayMissRelease(holder string) bool {
-	if holder != wire.Readers && w.request.Permits <= 1 {
-		return false
-	}
+// renewing keys and granting readers and permits, so the holder need not have met a refusal.
+func (w *Waiter) mayMissRelease() bool {
 	nodes := w.advisers.Nodes
 	first := nodes.GateAmong(w.caller.List.Key, func(n *nodeset.Node) bool { return !n.IsDown() })
 	return first != w.gate && wire.Cause(nodes.Node(first).Err()) == "full"

@@ -100,6 +100,22 @@ func TestAReleaseWakesAWaiterThatHasLeftASickGate(t *testing.T) {
 	}
 }
 
+// The holder has met no refusal, so it wakes only the full gate.
+func TestAWaiterThatHasLeftAFullGatePolls(t *testing.T) {
+	for waited := 20 * time.Second; waited < 24*time.Second; waited += time.Second {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			k, waiter := w.Hold(w.Open(), "orders", time.Minute), w.Open()
+			fill(w.GateOf(waiter, "orders"))
+			takeLocks(w, waiter, 3)
+			call := w.StartWaiting(waiter, "orders")
+			time.Sleep(waited)
+			require.NoError(t, k.Release(t.Context()))
+			time.Sleep(backoffStep)
+			require.True(t, call.IsOver())
+		})
+	}
+}
+
 func TestAReleaseWakesAWaiterThatHasStayedAtASickGate(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		holder := w.Open()
