@@ -80,6 +80,7 @@ type Suspicions struct {
 	RanAhead  time.Duration // its clock was found to run ahead
 	Silent    bool          // it told its run_id before, and does not any more
 	Unguarded string        // why it has never told its run_id to the guard; "" if it has
+	LastGate  bool          // not a suspicion: its address has ?gate=last
 
 	// SentinelWait is how long the application's failover client waits for a silent Sentinel. It is 0 for other
 	// clients, and negative for no limit.
@@ -118,6 +119,7 @@ func examine(ctx context.Context, n Node, s *Settings) facts {
 		c.subscribe = nil // it has failed like every new connection
 	}
 	c.seen = n.Suspicions()
+	c.LastGate = c.seen.LastGate
 	if n, ok := n.(clustered); ok {
 		c.wholeCluster = n.IsCluster()
 	}

@@ -65,6 +65,7 @@ var rules = []struct {
 
 	{code: "clock-offset", whole: (*survey).clockOffsetOfAll, each: (*survey).clockOffset},
 	{code: "node-timeout", each: (*survey).slowForTimeout},
+	{code: "distant-node", each: (*survey).distantNode},
 }
 
 // findings applies the rules.

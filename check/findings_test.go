@@ -73,6 +73,13 @@ func uptimes(edition string, d ...time.Duration) func(*survey) {
 	return onAll(func(i int, f *facts) { f.edition, f.Uptime = edition, d[i] })
 }
 
+func roundTrips(millis ...float64) func(*survey) {
+	return func(s *survey) {
+		s.NodeTimeout = time.Second
+		onAll(func(i int, f *facts) { f.RoundTrip = time.Duration(millis[i] * float64(time.Millisecond)) })(s)
+	}
+}
+
 func offsets(d ...time.Duration) func(*survey) {
 	return onAll(func(i int, f *facts) { f.ClockOffset = d[i] })
 }
@@ -319,9 +326,19 @@ var findingCases = map[string][]findingCase{
 		{name: "the only one", nodes: 1, spoil: offsets(5 * time.Second), want: []string{"warning clock-offset 0", "info single-node -"}},
 	},
 	"node-timeout": {
-		{name: "above a tenth", spoil: onNode(0, func(f *facts) { f.RoundTrip = 20*time.Millisecond + 1 }), want: []string{"warning node-timeout 0"}},
-		{name: "a tenth", spoil: onNode(0, func(f *facts) { f.RoundTrip = 20 * time.Millisecond })},
+		{name: "above a tenth", spoil: onNode(0, func(f *facts) { f.RoundTrip = 20*time.Millisecond + 1 }), want: []string{"warning node-timeout 0", "info distant-node 0"}},
+		{name: "a tenth", spoil: onNode(0, func(f *facts) { f.RoundTrip = 20 * time.Millisecond }), want: []string{"info distant-node 0"}},
 		{name: "unknown", spoil: onNode(0, func(f *facts) { f.RoundTrip = -1 })},
+	},
+	"distant-node": {
+		{name: "beyond the limit", spoil: roundTrips(0.1, 1, 8.01), want: []string{"info distant-node 2"}},
+		{name: "at the limit", spoil: roundTrips(0.1, 1, 8)},
+		{name: "two of five", nodes: 5, spoil: roundTrips(70, 1, 1, 70, 1), want: []string{"info distant-node 0", "info distant-node 3"}},
+		{name: "all far", spoil: roundTrips(70, 71, 72)},
+		{name: "beside the distant one", spoil: roundTrips(70, 70, 0.3)},
+		{name: "a near one is unknown", spoil: roundTrips(-1, 1, 70)},
+		{name: "marked", spoil: func(s *survey) { roundTrips(1, 1, 70)(s); s.nodes[2].LastGate = true }},
+		{name: "another is marked", spoil: func(s *survey) { roundTrips(1, 1, 70)(s); s.nodes[0].LastGate = true }},
 	},
 }
 

@@ -38,6 +38,8 @@ type NodeReport struct {
 	Connections    int // clients connected now, with this one
 	MaxConnections int // maxclients
 	Replicas       int // connected to it
+
+	LastGate bool // its address has ?gate=last
 }
 
 // Severity says how bad a Finding is.

@@ -21,6 +21,7 @@ func TestEverySectionMeasuresEveryLibraryOnRealServers(t *testing.T) {
 	handOver, rest, _ := strings.Cut(out, "Contention:")
 	contention, distant, _ := strings.Cut(rest, "Distant node:")
 	mustContain(t, handOver, "Hand-over:")
+	mustContain(t, distant, "| redlock, marked ")
 	for _, table := range []string{handOver, contention, distant} {
 		mustContain(t, table, "| redlock ", "| redsync ", "| redsync-failfast ", "| rueidislock ")
 	}

@@ -138,3 +138,21 @@ func TestConnectionStringIsAnsweredWithItsURLWhereverNodesAreGiven(t *testing.T)
 		assert.NotContains(t, got.err, "hunter")
 	}
 }
+
+func TestAMarkIsTakenWhereverNodesAreGiven(t *testing.T) {
+	servers, _ := embedded(t, 3)
+	near, far := servers[0].Addr()+","+servers[1].Addr(), servers[2].Addr()
+	for list, want := range map[string]string{
+		near + "," + far + "?gate=last": far + " is marked with gate=last",
+		near + "," + far + "?gate=far":  "write ?gate=last",
+		near + "?gate=last":             "half of the nodes or more",
+	} {
+		for _, got := range []outcome{
+			invocation{}.run(t, "check", "--nodes", list),
+			invocation{env: map[string]string{"REDLOCK_NODES": list, "REDLOCK_PASSWORD": "pw"}}.run(t, "check"),
+			invocation{}.run(t, "check", "--config", fileWith(t, "nodes: "+list)),
+		} {
+			assert.Contains(t, got.out+got.err, want)
+		}
+	}
+}

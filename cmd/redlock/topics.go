@@ -54,6 +54,8 @@ Sentinel set or a Cluster is one node, with rediss+ for TLS:
     redis+cluster://host:7000?addr=host2:7000
 
 The parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
+host:port?gate=last, or gate=last in a URL, keeps waiting lists off a distant node. All clients of
+a key must mark the same nodes, and fewer than half of them.
 Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
 
     nodes: [10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379]

@@ -24,3 +24,8 @@ func TestAConfiguredPasswordIsThatOfThePrimaryAndNotOfTheSentinels(t *testing.T)
 		require.Contains(t, full, "://:watch@")
 	})
 }
+
+func TestAMarkedNodeGetsTheTLSOfTheSettings(t *testing.T) {
+	url, _ := Settings{Password: "pw", TLS: TLS{On: true}}.url("h:1?gate=last")
+	require.Equal(t, "rediss://:pw@h:1?gate=last", url)
+}

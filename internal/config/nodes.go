@@ -43,6 +43,7 @@ const quotes = "\"'`“”‘’"
 func misspelt(node string) string {
 	first, _ := utf8.DecodeRuneInString(node)
 	last, _ := utf8.DecodeLastRuneInString(node)
+	bare, _, badMark := address.CutMark(node)
 	switch {
 	case strings.ContainsRune(quotes, first):
 		return "begins with a quotation mark; give the list without quotes"
@@ -54,14 +55,16 @@ func misspelt(node string) string {
 		return "is a bare number; write host:port, without a space after the colon"
 	case address.HasScheme(node):
 		return ""
+	case badMark != nil:
+		return "is not host:port; " + badMark.Error()
 	case strings.Contains(node, ";"):
 		return "has a semicolon; separate the nodes by commas"
 	case strings.Count(node, "[") != strings.Count(node, "]"):
 		return "has a single bracket; give the list without brackets"
-	case strings.Contains(node, "?"):
+	case strings.Contains(bare, "?"):
 		return "has parameters but no scheme; a URL has one host, and takes those of further Sentinels or servers " +
 			"of a Cluster as ?addr=host:port&addr=host:port"
-	case strings.Contains(node, "="):
+	case strings.Contains(bare, "="):
 		return "is not host:port; REDLOCK_PASSWORD is for the password"
 	}
 	u, err := url.Parse("redis://" + node)

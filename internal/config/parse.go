@@ -55,6 +55,7 @@ func parseConfig(data []byte, advice FlagAdvice) (Settings, error) {
 	data = textfile.Decode(data)
 	text := strings.TrimSuffix(strings.ToValidUTF8(string(data), "\uFFFD"), "\x1a") // copy /a appends Ctrl-Z
 	text = tabsBeforeNothing.ReplaceAllString(text, "$1")
+	text = quoteMarked(text)
 	p := configParser{
 		settings: Settings{lines: map[string]int{}},
 		lines:    strings.SplitAfter(text, "\n"),

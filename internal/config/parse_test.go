@@ -61,6 +61,8 @@ func TestOrdinaryConfigsAreRead(t *testing.T) {
 	for text, want := range map[string]Settings{
 		"": {},
 		"password: # not yet\nprefix: null\nmax-ttl:": {},
+		"nodes: [a:1?gate=last,b:1]":                  {Nodes: []string{"a:1?gate=last", "b:1"}},
+		"nodes: a:1, b:1?gate=last":                   {Nodes: []string{"a:1, b:1?gate=last"}},
 		"---\nnodes: [a:1, b:1]\n---\n":               {Nodes: []string{"a:1", "b:1"}},
 		"Node_Timeout: 1 s\r\nmaxTTL: 1m\r\n\x1a":     {NodeTimeout: time.Second, MaxTTL: time.Minute},
 		"# f\xfcr alle\n\t\n\t# on\ntls: 'True'":      {TLS: TLS{On: true}},

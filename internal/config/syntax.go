@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 const (
@@ -44,6 +46,20 @@ func documents(text string) (roots []*yaml.Node, err error) {
 			roots = append(roots, document.Content[0])
 		}
 	}
+}
+
+// markedElement matches a node with a mark and without quotes, together with what precedes it in a list.
+var markedElement = regexp.MustCompile(`([\[,\s])([^\s'"\[\],]+[?&]` + address.Mark + `[^\s'"\[\],]*)`)
+
+// quoteMarked puts marked nodes in quotes if that makes a text readable. Within brackets, the YAML reader refuses a
+// question mark, although YAML 1.2 allows it.
+func quoteMarked(text string) string {
+	quoted := markedElement.ReplaceAllString(text, "$1'$2'")
+	_, before := documents(text)
+	if _, after := documents(quoted); before != nil && after == nil {
+		return quoted
+	}
+	return text
 }
 
 var (

@@ -3,6 +3,8 @@ package transport
 import (
 	"cmp"
 	"crypto/tls"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -20,6 +22,7 @@ type Endpoint struct {
 	Name     string
 	Settings *redis.Options // the options for the node's connections, tuned for locks
 	Client   redis.UniversalClient
+	LastGate bool // the node comes last in every key's order of gates
 
 	follows    *redis.Client   // the application's client from which Settings were copied; may be nil
 	ownsClient bool            // the node must close Client
@@ -36,6 +39,11 @@ func FromURLs(urls []string, timeout time.Duration, secure *tls.Config, secrets 
 	if err != nil {
 		return nil, err
 	}
+	unmarked := slices.DeleteFunc(slices.Clone(nodes), func(n address.Node) bool { return n.LastGate })
+	if len(unmarked) <= len(nodes)/2 {
+		return nil, errors.New("redlock: urls: half of the nodes or more have " + address.Mark +
+			"; mark fewer, and the same ones on all clients, wherever they run")
+	}
 	if err := address.WithTLS(nodes, secure); err != nil {
 		return nil, err
 	}
@@ -46,10 +54,10 @@ func FromURLs(urls []string, timeout time.Duration, secure *tls.Config, secrets 
 		}
 		if n.IsCluster() {
 			n.LookUps = new(lookup.Watcher)
-			endpoints[i] = Endpoint{Name: n.Addr, Client: n.NewClient(), ownsClient: true, lookUps: n.LookUps}
+			endpoints[i] = Endpoint{Name: n.Addr, LastGate: n.LastGate, Client: n.NewClient(), ownsClient: true, lookUps: n.LookUps}
 		} else {
 			settings, sentinels := n.Settings()
-			endpoints[i] = Endpoint{Name: n.Addr, Settings: settings, sentinels: sentinels}
+			endpoints[i] = Endpoint{Name: n.Addr, LastGate: n.LastGate, Settings: settings, sentinels: sentinels}
 		}
 	}
 	return endpoints, nil

@@ -118,6 +118,7 @@ func (t checkTarget) Owe(key, token string, ttl time.Duration) {
 func (t checkTarget) Suspicions() check.Suspicions {
 	now, id := t.set.Now(), t.node.Identity()
 	s := check.Suspicions{Restarted: -1, RanAhead: -1, Silent: id.Silent && id.Runs > 0, SentinelWait: t.node.SentinelWait}
+	s.LastGate = t.node.LastGate
 	if why := t.node.Unguarded(); why != nil {
 		s.Unguarded = why.Error()
 	}

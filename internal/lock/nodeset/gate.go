@@ -9,7 +9,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Gate returns the node that keeps the waiting list of a key: the working node with the largest hash of key and address. If
+// Gate returns the node that keeps the waiting list of a key: the first working node in the key's order. If
 // Lockers disagree about the gate, waiting is slower but locks stay safe.
 func (s *Set) Gate(key string, now clock.Instant) int {
 	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) })
@@ -22,8 +22,8 @@ func (s *Set) ConnectedGate(key string, now clock.Instant) int {
 }
 
 // TieGate returns the gate through which callers settle a tie: the voter with the largest run_id. The key's usual gate
-// is not suitable, because it may have no vote, and because Lockers that name the nodes differently choose different
-// gates.
+// is not suitable, because it may have no vote, and because Lockers that name or mark the nodes differently choose
+// different gates.
 func (s *Set) TieGate(key string, r guard.Request, now clock.Instant) int {
 	gate, largest := s.ConnectedGate(key, now), ""
 	for i, n := range s.nodes {
@@ -36,14 +36,18 @@ func (s *Set) TieGate(key string, r guard.Request, now clock.Instant) int {
 
 // GateAmong returns the first node in the key's order for which fits returns true, or node 0 if no node fits. The order
 // comes from rendezvous hashing of key and address, so all Lockers compute the same order without communicating, and
-// when a node goes down, only that node's keys move to another gate. The order must never change between versions.
+// when a node goes down, only that node's keys move to another gate. Marked nodes ([Node.LastGate]) follow all others.
+// The order must never change between versions.
 func (s *Set) GateAmong(key string, fits func(*Node) bool) int {
 	h := hashOf(wire.KeyOf(key))
 	for below := uint64(math.MaxUint64); ; {
 		var best *Node
 		var bestScore uint64
 		for _, n := range s.nodes {
-			score := mix(h ^ n.hash)
+			score := mix(h^n.hash) >> 1
+			if !n.LastGate {
+				score |= 1 << 63
+			}
 			isBetter := best == nil || score > bestScore
 			if score < below && isBetter {
 				best, bestScore = n, score

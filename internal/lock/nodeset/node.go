@@ -18,7 +18,8 @@ import (
 // Node is one member of a Set: a [transport.Node] with a name and an identity.
 type Node struct {
 	transport.Node
-	Name string
+	Name     string
+	LastGate bool // it comes last in every key's order of gates, because it is far away
 
 	hash     uint64 // the hash of the node's address, for choosing the gate of a key
 	guard    *guard.Guard
@@ -71,7 +72,7 @@ func (n *Node) LostTime() time.Duration {
 // newNode creates node i and its listener, but starts neither. It is not a method of Set, because the compiler could then
 // reach the client type of go-redis from a Locker, which slows the build of every package that uses a Locker.
 func newNode(s *Set, i int, e transport.Endpoint) *Node {
-	n := &Node{Name: e.Name, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
+	n := &Node{Name: e.Name, LastGate: e.LastGate, hash: hashOf(address.Canonical(e.Name)), guard: s.Guard}
 	options := node.Options{
 		Index: i, Timeout: s.cfg.Timeout, Clock: s.cfg.Now, Pulse: s.Pulse, Chance: s.Chance,
 		Scripts: s.cfg.Scripts.All(), Release: s.cfg.Scripts.Release, Renew: s.cfg.Scripts.Renew,

@@ -40,7 +40,7 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 		if strings.TrimSpace(raw) == "" {
 			return nil, fmt.Errorf("redlock: urls[%d]: the address is empty; if it comes from a variable, set that", i)
 		}
-		if isHostAndPort(raw) {
+		if bare, _, _ := CutMark(raw); isHostAndPort(bare) {
 			raw = "redis://" + raw
 		}
 		n, err := parse(strings.Clone(raw)) // the node keeps parts of it

@@ -16,8 +16,9 @@ type Node struct {
 	// Options apply to the single server, or to the primary of a Sentinel set. A Cluster takes TLSConfig and tuning such
 	// as timeouts from here, but not its login. For a Sentinel set or a Cluster, Addr is only the node's name.
 	*redis.Options
-	Secrets Secrets
-	LookUps *lookup.Watcher // tracks the look-ups of a Cluster's client, so that a timeout can name slow DNS; may be nil
+	Secrets  Secrets
+	LastGate bool            // its address has the [Mark]
+	LookUps  *lookup.Watcher // tracks the look-ups of a Cluster's client, so that a timeout can name slow DNS; may be nil
 
 	hasServerName bool // WithTLS has set a ServerName, which every server's certificate must have
 

@@ -24,6 +24,10 @@ var schemes = map[string]string{"redis": "redis", "rediss": "rediss", "valkey": 
 
 // parse returns the node that a URL names. It checks all parameters, but applies only those listed in [effective].
 func parse(raw string) (Node, error) {
+	raw, isMarked, err := CutMark(raw)
+	if err != nil {
+		return Node{}, err
+	}
 	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
 	plainScheme, k := splitScheme(scheme)
 	u, err := url.Parse(raw)
@@ -56,6 +60,7 @@ func parse(raw string) (Node, error) {
 		return Node{}, errors.New("client_name has a space or another character that servers refuse; take printable ASCII")
 	}
 	n.DB = max(n.DB, 0) // go-redis stays in database 0 if the number is negative
+	n.LastGate = isMarked
 	return n, checkSet(u, n)
 }
 
@@ -185,7 +190,7 @@ var loginParameter = regexp.MustCompile(`(?i)^(sentinel[_.-]?)?(username|passwor
 
 func (k kind) unknownParameter(p parameter, number int, afterPassword bool) error {
 	used := slices.DeleteFunc(slices.Clone(effective), func(name string) bool { return !k.knows(name) })
-	advice := "remove it (the parameters of go-redis are accepted, and these are used: " + strings.Join(used, ", ") + ")"
+	advice := "remove it (the parameters of go-redis are accepted, and these are used: " + strings.Join(append(used, Mark), ", ") + ")"
 	switch {
 	case afterPassword || !nameAndValue.MatchString(p.text):
 		return fmt.Errorf("parameter number %d is unknown, and not shown because it may be a password; %s",

@@ -112,3 +112,29 @@ func TestHostAndPortNeedNoScheme(t *testing.T) {
 	_, err := Parse([]string{"127.0.0.1:6379", "redis://127.0.0.1"}, time.Second)
 	require.ErrorContains(t, err, "both are 127.0.0.1:6379")
 }
+
+func TestAMarkChangesNothingElseInAnAddress(t *testing.T) {
+	for marked, plain := range map[string]string{
+		"h:1?gate=last": "h:1", "rediss://u:p@h/2?gate=last": "rediss://u:p@h/2", "unix:///s?gate=last&db=1": "unix:///s?db=1",
+		"redis+cluster://h:1?addr=i:1&gate=last":                "redis+cluster://h:1?addr=i:1",
+		"redis+sentinel://h?master_name=m&gate=last&password=p": "redis+sentinel://h?master_name=m&password=p",
+		"redis://:a&gate=b@gate?client_name=api-gate&gate=last": "redis://:a&gate=b@gate?client_name=api-gate",
+	} {
+		want, err := Parse([]string{plain}, time.Second)
+		require.NoError(t, err)
+		require.False(t, want[0].LastGate)
+		want[0].LastGate = true
+		got, err := Parse([]string{marked}, time.Second)
+		require.NoError(t, err)
+		assert.Equal(t, want, got)
+	}
+}
+
+func TestAMisspeltMarkIsRefusedWithTheRightForm(t *testing.T) {
+	for rest := range strings.FieldsSeq(`?gate ?gate=hunter ?Gate=last ?gate=LAST ?gates=last &gate=last #gate=last /gate=last
+		?gate=last&gate=first ?gate=last?db=1 ?client_name=shop?gate=last ?gate=hunter&client_name=a@b`) {
+		_, err := Parse([]string{"redis://:hunter@h:1" + rest}, time.Second)
+		require.ErrorContains(t, err, Mark, rest)
+		require.NotContains(t, err.Error(), "hunter")
+	}
+}

@@ -18,6 +18,11 @@ import (
 func writeReport(w io.Writer, r *check.Report) error {
 	var b strings.Builder
 	b.WriteString(nodesText(r.Nodes))
+	for _, n := range r.Nodes {
+		if n.LastGate {
+			fmt.Fprintf(&b, "\n%s is marked with gate=last.\n", n.Node)
+		}
+	}
 	findings := grouped(r.Findings)
 	fmt.Fprintf(&b, "\n%s\n", findingCounts(findings))
 	for _, f := range findings {
@@ -163,6 +168,7 @@ type nodeReportJSON struct {
 	Connections    *int     `json:"connections"`
 	MaxConnections *int     `json:"max_connections"`
 	Replicas       *int     `json:"replicas"`
+	LastGate       bool     `json:"last_gate,omitempty"`
 }
 
 func reportJSON(r *check.Report) reportDocument {
@@ -172,7 +178,7 @@ func reportJSON(r *check.Report) reportDocument {
 			Node: n.Node, Version: n.Version, RunID: n.RunID, Role: n.Role, Persistence: n.Persistence,
 			Eviction: n.Eviction, Uptime: milliseconds(n.Uptime), RoundTrip: milliseconds(n.RoundTrip),
 			ClockError: milliseconds(n.ClockError), MaxMemory: known(n.MaxMemory), Connections: known(n.Connections),
-			MaxConnections: known(n.MaxConnections), Replicas: known(n.Replicas),
+			MaxConnections: known(n.MaxConnections), Replicas: known(n.Replicas), LastGate: n.LastGate,
 		}
 		if j.ClockError != nil { // offsets are negative too
 			j.ClockOffset = new(float64(n.ClockOffset.Microseconds()) / 1000)
