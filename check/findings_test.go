@@ -338,7 +338,7 @@ var findingCases = map[string][]findingCase{
 		{name: "beside the distant one", spoil: roundTrips(70, 70, 0.3)},
 		{name: "a near one is unknown", spoil: roundTrips(-1, 1, 70)},
 		{name: "marked", spoil: func(s *survey) { roundTrips(1, 1, 70)(s); s.nodes[2].LastGate = true }},
-		{name: "another is marked", spoil: func(s *survey) { roundTrips(1, 1, 70)(s); s.nodes[0].LastGate = true }},
+		{name: "another is marked", spoil: func(s *survey) { roundTrips(1, 1, 70)(s); s.nodes[0].LastGate = true }, want: []string{"info distant-node 2"}},
 	},
 }
 

@@ -376,16 +376,14 @@ func (s *survey) slowForTimeout(f *facts) remark {
 		clock.Rounded(f.RoundTrip), s.NodeTimeout, clock.Rounded(10*f.RoundTrip))
 }
 
-// distantNode requires a quorum of much nearer nodes without a mark, so its advice never leads to too many marks.
 func (s *survey) distantNode(f *facts) remark {
-	isCandidate := func(f *facts) bool { return f.Err == nil && f.RoundTrip >= 0 && !f.LastGate }
 	isMuchNearer := func(other *facts) bool {
-		return isCandidate(other) && 3*other.RoundTrip+5*time.Millisecond < f.RoundTrip
+		return other.Err == nil && other.RoundTrip >= 0 && 3*other.RoundTrip+5*time.Millisecond < f.RoundTrip
 	}
-	if !isCandidate(f) || s.count(isMuchNearer) < s.Quorum {
+	if f.Err != nil || f.LastGate || s.count(isMuchNearer) < s.Quorum {
 		return remark{}
 	}
 	return info("its round trip of %v is far above that of a quorum, which slows the keys whose waiting lists it keeps; "+
-		"upgrade all clients, and then add ?gate=last to its address on each of them, wherever it runs "+
-		"(New takes no mark; see docs/nodes.md#a-distant-node)", clock.Rounded(f.RoundTrip))
+		"if it is far away and not just busy, upgrade all clients, and then give each of them ?gate=last on this address "+
+		"and on no nearer one (New takes no mark; see docs/nodes.md#a-distant-node)", clock.Rounded(f.RoundTrip))
 }

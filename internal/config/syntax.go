@@ -10,8 +10,6 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 const (
@@ -48,18 +46,23 @@ func documents(text string) (roots []*yaml.Node, err error) {
 	}
 }
 
-// markedElement matches a node with a mark and without quotes, together with what precedes it in a list.
-var markedElement = regexp.MustCompile(`([\[,\s])([^\s'"\[\],]+[?&]` + address.Mark + `[^\s'"\[\],]*)`)
+var (
+	nodesInBrackets = regexp.MustCompile(`(?mi)^[\s{"']*nodes["']?\s*:\s*\[('[^']*'|"[^"]*"|[^\]])*\]`)
+	listElement     = regexp.MustCompile(`#.*|'[^']*'|"[^"]*"|[^\s'"\[\],]+`) // or a comment
+	unquotedMark    = regexp.MustCompile(`(?i)^[^'"#].*[?&]gate\b`)
+)
 
-// quoteMarked puts marked nodes in quotes if that makes a text readable. Within brackets, the YAML reader refuses a
-// question mark, although YAML 1.2 allows it.
+// quoteMarked puts quotes around the marked nodes of a list in brackets. The YAML reader refuses a question mark there,
+// although YAML 1.2 allows it.
 func quoteMarked(text string) string {
-	quoted := markedElement.ReplaceAllString(text, "$1'$2'")
-	_, before := documents(text)
-	if _, after := documents(quoted); before != nil && after == nil {
-		return quoted
-	}
-	return text
+	return nodesInBrackets.ReplaceAllStringFunc(text, func(list string) string {
+		return listElement.ReplaceAllStringFunc(list, func(element string) string {
+			if unquotedMark.MatchString(element) {
+				return "'" + element + "'"
+			}
+			return element
+		})
+	})
 }
 
 var (

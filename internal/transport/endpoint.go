@@ -41,7 +41,7 @@ func FromURLs(urls []string, timeout time.Duration, secure *tls.Config, secrets 
 	}
 	unmarked := slices.DeleteFunc(slices.Clone(nodes), func(n address.Node) bool { return n.LastGate })
 	if len(unmarked) <= len(nodes)/2 {
-		return nil, errors.New("redlock: urls: half of the nodes or more have " + address.Mark +
+		return nil, errors.New("redlock: half of the nodes or more have " + address.Mark +
 			"; mark fewer, and the same ones on all clients, wherever they run")
 	}
 	if err := address.WithTLS(nodes, secure); err != nil {

@@ -11,7 +11,7 @@ import (
 const Mark = "gate=last"
 
 // strayMark matches what was meant as a mark, unless it is part of a login.
-var strayMark = regexp.MustCompile(`(?i)([?&]gate(=|&|$)|gate=last)[^@]*$`)
+var strayMark = regexp.MustCompile(`(?i)([?&]gate(=|&|$)|\bgate=last)[^@]*$`)
 
 // CutMark returns a URL or host:port without its [Mark], and whether it had one. It refuses a mark that is misspelt or
 // misplaced, because a client that ignored it would disagree with the others about the gates.
