@@ -148,6 +148,19 @@ func TestForceReleaseNeedsAQuorumAndOwesTheOtherNodes(t *testing.T) {
 	})
 }
 
+func TestAForcedReleaseOfAForeignValueIsNotOwed(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Each(func(f *world.Node) { f.Store("orders", "locked", time.Hour) })
+		w.Nodes[2].Stop()
+		require.Equal(t, 1, forceRelease(w, l, func(string) bool { return true }))
+		w.Nodes[2].Store("orders", "locked", time.Hour) // by its next holder
+		w.Nodes[2].Start()
+		time.Sleep(5 * time.Second)
+		require.Equal(t, "locked", w.Nodes[2].Value("orders"))
+	})
+}
+
 func TestForceReleaseInANewLockerWaitsOneTimeoutForASilentNode(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		w.Nodes[0].Hang()

@@ -5,9 +5,13 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 )
 
 func TestAProcessIsMarkedAlsoWhileItChangesItsProgram(t *testing.T) {
@@ -31,4 +35,31 @@ func TestAProcessWithoutAnEnvironmentIsNotWaitedFor(t *testing.T) {
 	require.False(t, isMarked(bare.Process.Pid, "MARK=1"))
 	require.True(t, hasNoEnvironment(bare.Process.Pid))
 	require.False(t, hasNoEnvironment(os.Getpid()))
+}
+
+// The daemon has neither the job's group nor its mark, so only its living parent gives it away.
+func TestKeeperLooksOnceMoreBeforeItKills(t *testing.T) {
+	job := exec.Command("/bin/sh", "-c", `read go; setsid env -i /bin/sh -c 'echo $$; exec /bin/sleep 100' & wait`)
+	job.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	start, err := job.StdinPipe()
+	require.NoError(t, err)
+	out, err := job.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, job.Start())
+	t.Cleanup(func() { _, _ = job.Process.Kill(), job.Wait() })
+	var keeper target
+	keeper.learn("group", fmt.Sprint(job.Process.Pid))
+	keeper.watch()
+
+	require.NoError(t, start.Close())
+	var pid int
+	_, err = fmt.Fscan(out, &pid)
+	require.NoError(t, err)
+	daemon, err := os.FindProcess(pid)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = daemon.Kill() })
+	keeper.tree.mu.Lock() // delays the next look, so that a job that was killed before it has time to die
+	time.AfterFunc(100*time.Millisecond, keeper.tree.mu.Unlock)
+	keeper.kill()
+	require.Eventually(t, func() bool { return isZombie(pid) }, roletest.Patience, time.Millisecond)
 }
