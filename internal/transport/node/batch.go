@@ -14,6 +14,7 @@ const (
 	maxBatch = 4096    // calls in one write, about
 	maxBytes = 1 << 20 // of one write, about
 	maxArgs  = 1 << 15 // in one pipeline, about; that makes maxBytes with usual keys
+	maxOwed  = 32      // debts in one command, so that even a narrow link brings a reply within the node timeout
 	maxSpare = 32      // answered batches that are kept for reuse
 )
 
@@ -30,6 +31,7 @@ type request struct {
 type batch struct {
 	requests []request
 	own      int // how many of them the node itself has made
+	repeats  int // how many of its commands are debts or restores
 	answered int
 	sent     pulse.Moment
 
@@ -229,6 +231,9 @@ func (e *encoder) add(lists ...[]request) {
 	}
 	for next < len(b.requests) {
 		r := &b.requests[next]
+		if r.call.isDebt || r.call.Restores {
+			b.repeats++
+		}
 		switch {
 		case r.cmd.Args != nil:
 			e.write(e.spell(r.cmd.Args, r.misses))
@@ -248,6 +253,8 @@ func (e *encoder) joinReleases(requests []request) int {
 	limit, misses := min(len(requests), maxChunk), requests[0].misses
 	if e.single.Load() {
 		limit = 1
+	} else if requests[0].call.isDebt {
+		limit = min(limit, maxOwed)
 	}
 	e.joined = e.joined[:0]
 	for i := range limit {

@@ -33,6 +33,7 @@ type Call struct {
 	Deletes bool // it only deletes a token, so it does not matter whether the server has restarted
 
 	Restores bool // it is one of many that store the tokens again after a restart; see [Node.TimeToRestore]
+	isDebt   bool
 }
 
 // dependsOnRun reports whether the reply counts only if it is known which run of the server has given it.

@@ -53,6 +53,7 @@ type connState struct {
 	err         error        // why the connection has ended
 	open        int          // requests in the batches that are not fully answered
 	restores    int          // how many of those are restores, with a bridge
+	repeats     int          // how many of their commands are debts or restores
 	silentSince pulse.Moment // the last arrival, or the first write after all had been answered; see also pop
 	overlapped  bool         // the oldest open batch was sent beside others
 	answered    bool         // something has arrived since the greeting
@@ -130,6 +131,7 @@ func (c *conn) push(b *batch, now pulse.Moment) {
 	b.sent = now
 	c.open += len(b.requests)
 	c.restores += b.restores
+	c.repeats += b.repeats
 	c.batches.push(b)
 }
 
@@ -174,6 +176,7 @@ func (c *conn) remove(b *batch) {
 		c.batches.remove(func(open *batch) bool { return open == b })
 	}
 	c.restores -= b.restores
+	c.repeats -= b.repeats
 	if c.open -= len(b.requests); c.open > 0 {
 		oldest := c.batches.first()
 		n.oldest.Store(int64(oldest.sent.Pulse))

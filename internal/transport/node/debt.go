@@ -126,7 +126,7 @@ func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
 		calls = append(calls, newPayment(n, d))
 	}
 	for _, d := range n.holds.takeBatch(limit-len(calls), now, stopping) {
-		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew, Key: d.Hold.Key()})
+		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew, Key: d.Hold.Key(), isDebt: true})
 	}
 	return calls
 }
@@ -140,7 +140,7 @@ type payment struct {
 
 func newPayment(n *Node, d Debt) *Call {
 	p := &payment{node: n, debt: d}
-	p.Owner, p.Class = p, Release
+	p.Owner, p.Class, p.isDebt = p, Release, !d.courtesy
 	if key, ok := d.Key.(string); ok {
 		p.Key = wire.KeyOf(key)
 	}

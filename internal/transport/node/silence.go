@@ -15,6 +15,7 @@ import (
 const (
 	slowRounds   = 4                // a connection may be silent for this many round trips
 	besidePeriod = 2 * time.Second  // between two dials beside a connection that is not watched
+	maxExtraTime = 2 * besidePeriod // by then a dial beside has taken over anyway
 	pipelineCost = time.Millisecond // of silence for each call in a client, which shows no reply before the last
 )
 
@@ -35,7 +36,22 @@ func (w *worker) untilTimeout(s connState, now pulse.Moment) time.Duration {
 	if s.open == 0 {
 		return never
 	}
-	return s.silentSince.Pulse + w.TimeToRestore(s.restores) - now.Pulse
+	return s.silentSince.Pulse + w.TimeToRestore(s.restores) + w.extraTime(s, now) - now.Pulse
+}
+
+// extraTime returns how much longer than usual a connection may be silent. Over a narrow link, one debt or restore may
+// outlast the node timeout, and would do so on every new connection. So each connection that they cost gives them more time.
+func (w *worker) extraTime(s connState, now pulse.Moment) time.Duration {
+	if s.repeats == 0 || w.extraEnd.Over(now.Clock) {
+		return 0
+	}
+	return w.extra
+}
+
+func (w *worker) raiseExtraTime(s connState, now pulse.Moment) {
+	if s.repeats > 0 && !w.Opaque() { // in a client, a hook may be the cause, and lanes split up a long pipeline
+		w.extra, w.extraEnd = min(2*w.extraTime(s, now)+w.Timeout, maxExtraTime), now.Clock.Add(time.Minute)
+	}
 }
 
 // TimeToRestore returns how long the server may be silent while so many restores are under way. A socket shows each reply

@@ -27,6 +27,8 @@ type worker struct {
 	sweptAt   clock.Instant // see sweepDebts
 	exitBy    time.Duration // never until the worker has noticed Stop
 	lastDial  bool          // one more dial is allowed after Stop
+	extra     time.Duration // see extraTime …
+	extraEnd  clock.Instant // … and when that ends
 
 	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
 	wasExcused bool // a dial has failed since the node last went up or down; see dialFailed
@@ -134,6 +136,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 		case next != nil:
 			c.drain() // its replies may have arrived, although the reader has not run yet
 			c.suspectOldest(true)
+			w.raiseExtraTime(s, now)
 			c.close(broken(errSilent))
 			return next
 		case s.err != nil:
@@ -143,6 +146,7 @@ func (w *worker) serve(c *conn) (next *conn) {
 		case w.untilTimeout(s, now) <= 0:
 			why := fmt.Errorf("no answer within %v", w.Timeout)
 			c.suspectOldest(false)
+			w.raiseExtraTime(s, now)
 			c.close(why)
 			w.goDown(why, now)
 			return nil
