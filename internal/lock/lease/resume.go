@@ -101,8 +101,7 @@ func (t *Table) EndHandles(key, token, why string) { t.endHandles([]any{key}, to
 func (t *Table) endHandles(keys []any, token, why string, except *Lease) {
 	for _, other := range t.handlesOf(token, keys) {
 		// Resume takes over one key at a time, so two handles with the same token may have no key in common.
-		sharesKey := slices.ContainsFunc(other.keys, func(key any) bool { return slices.Contains(keys, key) })
-		if other == except || !sharesKey {
+		if other == except || !other.hasAnyOf(keys) {
 			continue
 		}
 		other.mu.Lock()
@@ -126,10 +125,14 @@ func (t *Table) handlesOf(token string, keys []any) (handles []*Lease) {
 	}
 	if wire.IsReleased(token) {
 		for _, l := range t.list() {
-			if l.minHold > 0 && l.holdToken() == token {
+			if l.minHold > 0 && l.hasAnyOf(keys) && l.holdToken() == token { // the token costs a hash
 				handles = append(handles, l)
 			}
 		}
 	}
 	return handles
+}
+
+func (l *Lease) hasAnyOf(keys []any) bool {
+	return slices.ContainsFunc(l.keys, func(key any) bool { return slices.Contains(keys, key) })
 }
