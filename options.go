@@ -132,7 +132,7 @@ func WithOwner(s string) Option {
 // former holder. All Lockers that use a key must have this option. Normally it costs no extra round
 // trip; it costs one if the numbers on the nodes differ.
 //
-// Fences cost memory. For each key of a lock, each node keeps one more key of about 130 bytes. It
+// Fences cost memory. For each key of a lock, each node keeps one more key of about 146 bytes. It
 // stays for WithFenceLife after the last grant or renewal. At 2^53, a time of day in the year 2255,
 // an acquire fails and tells you what to do.
 func WithFencing() Option { return func(c *config) { c.fencing = true } }

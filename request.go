@@ -200,9 +200,9 @@ func MaxHold(d time.Duration) AcquireOption {
 //
 // After Release the key holds a token that cannot be resumed. It goes to all nodes, and expires at d
 // by their clocks. For as long as the Locker is open, it sends that token again to nodes that missed
-// it or restart. After Close, a majority that restarts without its keys forgets the finished job;
-// see GuardStrict. Until d, each hold takes about 900 bytes in the Locker, and keeps nothing of its
-// caller's context.
+// it or restart, but it remembers only the latest 65,536 holds that a node has missed. After Close, a
+// majority that restarts without its keys forgets the finished job; see GuardStrict. Until d, each hold
+// takes about 900 bytes in the Locker, and keeps nothing of its caller's context.
 func MinHold(d time.Duration) AcquireOption {
 	return func(c *acquireConfig) { c.minHold, c.minSet = d, true }
 }
@@ -218,6 +218,7 @@ func MinHold(d time.Duration) AcquireOption {
 //
 // One node chooses a free permit before the others vote, which costs a round trip; see the [time limits].
 // Callers that wait take turns as described for Acquire, and TryAcquire does not overtake them unless its n is 1.
+// A refusal reads all n permits on all nodes, so with hundreds of permits, let callers wait instead of trying again.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = n } }

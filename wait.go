@@ -26,8 +26,8 @@ import (
 // that was deleted meanwhile.
 //
 // The errors are those of TryAcquire, with the reason of the last attempt and the Elapsed of the whole call. If ctx ended
-// the waiting, the error also wraps ctx's error. If other callers of this Locker came first, the error is [ErrHeld] too,
-// unless too few nodes are known to work.
+// the waiting, the error also wraps ctx's error. If other callers of this Locker came first, or only the node with the
+// waiting list has refused, the error is [ErrHeld] too, unless too few nodes are known to work.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 // [overtaken]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#waiting

@@ -64,7 +64,7 @@ func (t *Attempt) mayBeDeadToken(f *lease.Failure) bool {
 // shouldPass reports whether a waiter should ask all nodes in spite of the gate's refusal. The error, here and in the
 // other methods, is that of ctx or ErrClosed.
 func (t *Attempt) shouldPass(ctx context.Context, refusal *lease.Failure) (bool, error) {
-	first, err := t.survey(ctx, t.via.Gate)
+	first, err := t.survey(ctx, t.shuffled(), t.via.Gate)
 	if first == nil {
 		return false, err
 	}
@@ -75,9 +75,9 @@ func (t *Attempt) shouldPass(ctx context.Context, refusal *lease.Failure) (bool,
 	return len(stuck) > 0 || t.mayHaveRecovered(first), nil
 }
 
-// survey asks all nodes which permits are free, in random order. It returns nil if all have been refused.
-func (t *Attempt) survey(ctx context.Context, gate int) (*nodeset.Vacancies, error) {
-	permits := slices.DeleteFunc(t.shuffled(), func(permit int) bool { return slices.Contains(t.refused, permit) })
+// survey asks all nodes which of these permits are free. It returns nil if all have been refused.
+func (t *Attempt) survey(ctx context.Context, permits []int, gate int) (*nodeset.Vacancies, error) {
+	permits = slices.DeleteFunc(permits, func(permit int) bool { return slices.Contains(t.refused, permit) })
 	if len(permits) == 0 {
 		return nil, nil
 	}
@@ -98,7 +98,7 @@ func (t *Attempt) behindDeadTokens(ctx context.Context, refusal *lease.Failure, 
 	if waited, err := t.outwaitHandOver(ctx, refusal); !waited {
 		return nil, err
 	}
-	second, err := t.survey(ctx, t.via.Gate)
+	second, err := t.survey(ctx, t.shuffled(), t.via.Gate)
 	if second == nil {
 		return nil, err
 	}

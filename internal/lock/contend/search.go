@@ -158,11 +158,8 @@ func (t *Attempt) changeGate(fits func(*nodeset.Node) bool) bool {
 // also free at the gate (open), the next round offers them to the gate. Otherwise the next round bypasses the gate, and
 // asks for one free permit that the gate cannot grant (stuck), usually because it keeps a dead token.
 func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lease.Failure) {
-	gateFailed, awaited := t.gateFailed(f), t.via.Gate
-	if gateFailed {
-		awaited = lease.NoGate
-	}
-	v, err := t.survey(ctx, awaited)
+	gateFailed := t.gateFailed(f)
+	v, err := t.surveyAfter(ctx, f)
 	if v == nil {
 		return f.WithCause(err)
 	}
@@ -185,6 +182,9 @@ func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lea
 	case len(open) > 0:
 		t.via.Way = lease.GateFirst
 		t.offer(open)
+		if gateFailed && t.request.Permits > sampleSize {
+			t.candidates = nil // the survey may have covered only a sample
+		}
 	case len(stuck) > 0:
 		t.via.Way = lease.PastGate
 		t.via.Permits = stuck[:1]
@@ -197,6 +197,21 @@ func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lea
 		return f.WithCause(err)
 	}
 	return nil
+}
+
+// surveyAfter surveys the permits after the failed round f. If the gate has failed, it asks about all of them only once a sample
+// has turned out to be held, or every attempt in an outage would cost as much as the key has permits.
+func (t *Attempt) surveyAfter(ctx context.Context, f *lease.Failure) (*nodeset.Vacancies, error) {
+	if !t.gateFailed(f) {
+		return t.survey(ctx, t.shuffled(), t.via.Gate)
+	}
+	if t.request.Permits > sampleSize {
+		v, err := t.survey(ctx, t.sample(), lease.NoGate)
+		if err != nil || v != nil && (v.HasFree() || !surveyAsVotes(*f, v).Denied) {
+			return v, err
+		}
+	}
+	return t.survey(ctx, t.shuffled(), lease.NoGate)
 }
 
 // stuckAfterRefusal returns the permits to try directly on all nodes, because survey v suggests that the gate refused wrongly.
@@ -225,6 +240,8 @@ func surveyAsVotes(f lease.Failure, v *nodeset.Vacancies) *lease.Failure {
 			f.Tally.Failed++
 		case v.IsPending(i):
 			f.Reasons[i] = round.ErrNotHeard
+		case v.IsBlockedByOutage(i):
+			f.Reasons[i] = round.ErrNotAsked
 		default:
 			f.Reasons[i] = lease.ErrOtherToken
 			f.Tally.Refused++

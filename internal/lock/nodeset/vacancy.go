@@ -12,10 +12,12 @@ import (
 // Vacancies tells which permits of some keys are free on a quorum, not counting nodes whose vote is withheld.
 type Vacancies struct {
 	*Survey
+	permits  []int       // those that the survey asks about
 	width    int         // how many keys the lock has; the survey asks about each of them once per permit
 	first    map[int]int // for each permit, the index of its first key in the survey
 	withheld []error     // why each node has no vote; nil for a node that has a vote
 	free     []int       // the permits that are free on a quorum; [Vacancies.count] rewrites the list
+	isOutage bool        // fewer than a quorum have voted or may still do so
 }
 
 // FindVacancies surveys the given permits of the keys. It returns once a permit is known to be free or the pending
@@ -23,7 +25,7 @@ type Vacancies struct {
 // waits for the node whose index is gate, unless gate is negative. It returns ctx.Err() if ctx ends the wait, and
 // ErrClosed if Shutdown does.
 func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r guard.Request, gate int) (*Vacancies, error) {
-	v := &Vacancies{width: len(keys), first: make(map[int]int, len(permits)), withheld: make([]error, len(s.nodes))}
+	v := &Vacancies{permits: permits, width: len(keys), first: make(map[int]int, len(permits)), withheld: make([]error, len(s.nodes))}
 	var names []string
 	for _, permit := range permits {
 		v.first[permit] = len(names)
@@ -37,12 +39,13 @@ func (s *Set) FindVacancies(ctx context.Context, keys []string, permits []int, r
 			v.withheld[i] = s.withheld(i, r)
 		}
 		awaitsGate := gate >= 0 && v.IsPending(gate)
-		return v.count(permits, s.Quorum) && !awaitsGate
+		return v.count(s.Quorum) && !awaitsGate
 	})
 	if err != nil {
 		return nil, err
 	}
 	v.Survey = survey
+	v.count(s.Quorum) // some nodes may have timed out since the last answer
 	return v, nil
 }
 
@@ -55,7 +58,7 @@ func (s *Set) withheld(i int, r guard.Request) error {
 
 // count stores in v.free the permits that are free on a quorum of voters. It reports whether the answers of the pending
 // nodes no longer matter.
-func (v *Vacancies) count(permits []int, quorum int) (decided bool) {
+func (v *Vacancies) count(quorum int) (decided bool) {
 	var voters []int
 	pending := 0
 	for i, holders := range v.Holders {
@@ -67,9 +70,9 @@ func (v *Vacancies) count(permits []int, quorum int) (decided bool) {
 			voters = append(voters, i)
 		}
 	}
-	v.free = v.free[:0]
+	v.free, v.isOutage = v.free[:0], len(voters)+pending < quorum
 	mayBeFree := false
-	for _, permit := range permits {
+	for _, permit := range v.permits {
 		lacking := 0
 		for _, i := range voters {
 			if v.isFree(i, permit) {
@@ -94,6 +97,14 @@ func (v *Vacancies) Err(i int) error { return cmp.Or(v.withheld[i], v.Errs[i]) }
 
 // HasVoted reports whether a node has answered, and has a vote.
 func (v *Vacancies) HasVoted(n *Node) bool { return v.Holders[n.Index] != nil && v.Err(n.Index) == nil }
+
+// HasFree reports whether a permit is free on a quorum.
+func (v *Vacancies) HasFree() bool { return len(v.free) > 0 }
+
+// IsBlockedByOutage reports whether a node has a free permit, but too many others have failed for any quorum.
+func (v *Vacancies) IsBlockedByOutage(node int) bool {
+	return v.isOutage && slices.ContainsFunc(v.permits, func(permit int) bool { return v.isFree(node, permit) })
+}
 
 // HoldersOf returns the holders of a permit's keys on a node, or nil if the node has not answered.
 func (v *Vacancies) HoldersOf(node, permit int) []wire.Holder {

@@ -402,6 +402,57 @@ func TestTheLastFreePermitIsFound(t *testing.T) {
 	})
 }
 
+// After its gate has failed, a caller surveys a sample. That may be held, or be taken by others before its next round.
+func TestTheLastPermitsAreFoundBesideAGateThatHangs(t *testing.T) {
+	const n = 60
+	for _, held := range []int{n - 1, 0} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			for _, name := range wire.PermitNames("exports", n)[:held] {
+				w.Each(func(f *world.Node) { f.Store(name, "another holder", time.Hour) })
+			}
+			w.Each(func(f *world.Node) { f.Delay(10 * time.Millisecond) })
+			w.GateOf(l, "exports").Hang()
+			var calls []chan error
+			for range n - held {
+				calls = append(calls, world.Go(func() error { return errorOf(l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(n))) }))
+			}
+			for _, err := range calls {
+				require.NoError(t, <-err)
+			}
+		})
+	}
+}
+
+func TestAnOutageIsNotTakenForAHolder(t *testing.T) {
+	for _, nodes := range []int{2, 3, 4} {
+		for _, permits := range []int{3, 40} {
+			world.Run(t, nodes, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				gate := world.GateIndex(l, "exports")
+				for i := range (nodes + 1) / 2 {
+					w.Nodes[(gate+i)%nodes].Hang()
+				}
+				_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(permits))
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.ErrorContains(t, err, w.Nodes[gate].Addr)
+				require.NotContains(t, err.Error(), "another token")
+			})
+		}
+	}
+	for _, fault := range []func(*world.Node){(*world.Node).Stop, (*world.Node).Hang} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			gate := world.GateIndex(l, "exports")
+			w.Nodes[gate].Store("exports", newToken("dead"), time.Hour)
+			fault(w.Nodes[(gate+1)%3])
+			fault(w.Nodes[(gate+2)%3])
+			_, err := l.Acquire(t.Context(), "exports", time.Minute)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum, "only the gate has refused the waiter")
+		})
+	}
+}
+
 func TestTheWaitLimitHoldsIfEveryNodeHasMissedGrants(t *testing.T) {
 	const n, trip, limit = 90, 60 * time.Millisecond, 100 * time.Millisecond
 	world.Run(t, 3, func(t *testing.T, w *world.World) {

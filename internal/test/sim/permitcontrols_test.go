@@ -23,8 +23,8 @@ var permitControls = []control{
 		"withFirst(t.shuffled()[1:]",
 	}, {
 		"internal/lock/contend/gate.go", // or the survey would find it
-		"DeleteFunc(t.shuffled()",
-		"DeleteFunc(t.shuffled()[1:]",
+		"DeleteFunc(permits,",
+		"DeleteFunc(permits[1:],",
 	}}},
 	{name: "reservation without expiry", rule: WaitersLeave, mutations: []mutation{{
 		luaDir + "turns.lua",
