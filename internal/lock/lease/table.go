@@ -3,6 +3,7 @@ package lease
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -145,10 +146,7 @@ func (t *Table) All() []*Lease {
 
 // list returns all leases in the table. The caller holds t.mu.
 func (t *Table) list() []*Lease {
-	leases := make([]*Lease, 0, len(t.leases))
-	for _, l := range t.leases {
-		leases = append(leases, l)
-	}
+	leases := slices.AppendSeq(make([]*Lease, 0, len(t.leases)), maps.Values(t.leases))
 	for _, handles := range t.copies {
 		leases = append(leases, handles...)
 	}

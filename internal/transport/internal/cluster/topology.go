@@ -123,10 +123,8 @@ func byWidth(a, b redis.ClusterSlot) int { return (a.End - a.Start) - (b.End - b
 func isSlotRange(first, last int64) bool { return 0 <= first && first <= last && last < wire.Slots }
 
 func (t *topology) find(name string) *primary {
-	for i := range t.primaries {
-		if t.primaries[i].name == name {
-			return &t.primaries[i]
-		}
+	if i := slices.IndexFunc(t.primaries, func(p primary) bool { return p.name == name }); i >= 0 {
+		return &t.primaries[i]
 	}
 	return nil
 }
@@ -140,22 +138,12 @@ func (t *topology) ownerOf(slot int) *primary {
 
 // indexOfOwner returns the index of the primary that serves a slot, or -1.
 func (t *topology) indexOfOwner(slot int) int {
-	for i := range t.primaries {
-		if t.primaries[i].serves(slot) {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(t.primaries, func(p primary) bool { return p.serves(slot) })
 }
 
 // indexOfRun returns the index of the primary that is up and has this run, or -1.
 func (t *topology) indexOfRun(runID string) int {
-	for i := range t.primaries {
-		if p := &t.primaries[i]; p.err == nil && p.runID == runID {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil && p.runID == runID })
 }
 
 func (t *topology) up() []primary {
