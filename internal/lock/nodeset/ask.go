@@ -33,22 +33,14 @@ func Ask[T any](
 	ctx context.Context, s *Set, silent []error,
 	count int, command func(i, node int) []any, read func(reply wire.Value, err error) (T, error),
 ) ([]Answers[T], error) {
-	type answer struct {
-		value T
-		err   error
-	}
 	all, timeout := make([]Answers[T], count), askTimeouts*s.Timeout()
 	for i := range all {
 		all[i] = Answers[T]{make([]T, s.Len()), slices.Repeat([]error{TimeoutError(timeout)}, s.Len())}
 	}
-	q := questions[answer]{
-		count: count, command: command, silent: silent, timeout: timeout,
-		read: func(reply wire.Value, err error) (a answer) {
-			a.value, a.err = read(reply, err)
-			return a
-		},
-		record: func(i, node int, a answer) bool {
-			all[i].Values[node], all[i].Errs[node] = a.value, a.err
+	q := questions[T]{
+		count: count, command: command, silent: silent, timeout: timeout, read: read,
+		record: func(i, node int, value T, err error) bool {
+			all[i].Values[node], all[i].Errs[node] = value, err
 			return false
 		},
 	}

@@ -105,8 +105,9 @@ func (s *Set) inspect(
 	}
 	q := questions[wire.Reading]{
 		count: len(commands), command: func(k, _ int) []any { return commands[k] },
-		timeout: timeout, endsWithShutdown: enough != nil, read: wire.ReadInspection,
-		record: func(k, node int, reading wire.Reading) bool {
+		timeout: timeout, endsWithShutdown: enough != nil,
+		read: func(reply wire.Value, err error) (wire.Reading, error) { return wire.ReadInspection(reply, err), nil },
+		record: func(k, node int, reading wire.Reading, _ error) bool {
 			all[k].ByNode[node] = reading
 			return enough != nil && enough(all, k)
 		},
@@ -127,9 +128,9 @@ type questions[T any] struct {
 	silent           []error // see [Ask]; may be nil
 	timeout          time.Duration
 	endsWithShutdown bool
-	read             func(reply wire.Value, err error) T             // parses a reply, on the node's goroutine
-	record           func(command, node int, answer T) (enough bool) // stores an answer, on the caller's goroutine
-	mayHurry         func() bool                                     // whether the timeout runs in real time now; may be nil
+	read             func(reply wire.Value, err error) (T, error)               // parses a reply, on the node's goroutine
+	record           func(command, node int, answer T, err error) (enough bool) // stores an answer, on the caller's goroutine
+	mayHurry         func() bool                                                // whether the timeout runs in real time now; may be nil
 }
 
 // ask sends the commands, and returns nil when all answers are recorded, when q.record returns true, or at the timeout.
@@ -138,17 +139,20 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 	type arrival struct {
 		command, node int
 		answer        T
+		err           error
 	}
 	arrivals := make(chan arrival, q.count*len(s.nodes))
 	for c := range q.count {
 		for i, n := range s.nodes {
+			onReply := func(reply wire.Value, _ bool, err error) {
+				answer, err := q.read(reply, err)
+				arrivals <- arrival{c, i, answer, err}
+			}
 			if q.silent != nil && q.silent[i] != nil {
-				arrivals <- arrival{c, i, q.read(wire.Value{}, q.silent[i])}
+				onReply(wire.Value{}, false, q.silent[i])
 				continue
 			}
-			n.query(q.command(c, i), s.Pulse.Now(), func(reply wire.Value, _ bool, err error) {
-				arrivals <- arrival{c, i, q.read(reply, err)}
-			})
+			n.query(q.command(c, i), s.Pulse.Now(), onReply)
 		}
 	}
 	var closed <-chan struct{}
@@ -161,7 +165,7 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 		select {
 		case a := <-arrivals:
 			pending--
-			if q.record(a.command, a.node, a.answer) {
+			if q.record(a.command, a.node, a.answer, a.err) {
 				return nil
 			}
 		case <-limit.C:

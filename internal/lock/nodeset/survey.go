@@ -32,24 +32,19 @@ func (v *Survey) Count(k int, holder wire.Holder) (n int) {
 func (s *Set) Survey(
 	ctx context.Context, keys []string, timeout time.Duration, enough func(*Survey) bool,
 ) (*Survey, error) {
-	type answer struct {
-		holders []wire.Holder
-		err     error
-	}
 	v := &Survey{Holders: make([][]wire.Holder, len(s.nodes)), Errs: make([]error, len(s.nodes))}
 	stopped := false
 	args := s.cfg.Scripts.Survey.OnKeys(keys)
-	q := questions[answer]{
+	q := questions[[]wire.Holder]{
 		count: 1, command: func(int, int) []any { return args }, timeout: timeout, endsWithShutdown: true,
-		read: func(reply wire.Value, err error) (a answer) {
+		read: func(reply wire.Value, err error) ([]wire.Holder, error) {
 			if err != nil {
-				return answer{err: err}
+				return nil, err
 			}
-			a.holders, a.err = wire.ReadSurvey(reply, len(keys))
-			return a
+			return wire.ReadSurvey(reply, len(keys))
 		},
-		record: func(_, node int, a answer) bool {
-			v.Holders[node], v.Errs[node] = a.holders, a.err
+		record: func(_, node int, holders []wire.Holder, err error) bool {
+			v.Holders[node], v.Errs[node] = holders, err
 			stopped = enough(v)
 			return stopped
 		},
