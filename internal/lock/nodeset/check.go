@@ -48,21 +48,15 @@ func (t checkTarget) IsCluster() bool        { return t.node.IsCluster() }
 func (t checkTarget) DownFor() time.Duration { return t.node.Stats().DownFor }
 
 func (t checkTarget) Meet(ctx context.Context) bool {
-	limit := t.set.Pulse.Timer(2 * t.node.Timeout)
-	defer limit.Stop()
+	p := t.set.Pulse
+	end := p.Now() + 2*t.node.Timeout
 	for {
 		contacted := *t.set.contacted.Load()
 		if t.node.Introduced() {
 			return true
 		}
-		select {
-		case <-contacted:
-		case <-limit.C:
-			if limit.Over() {
-				return true
-			}
-		case <-ctx.Done():
-			return false
+		if _, inTime := pulse.Receive(ctx, p, end-p.Now(), contacted); !inTime {
+			return ctx.Err() == nil
 		}
 	}
 }
