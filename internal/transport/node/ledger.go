@@ -121,16 +121,10 @@ func (l *ledger) takeBatch(limit int, now clock.Instant, stopping bool) []Debt {
 // take removes up to limit due debts, and drops expired ones. With all it also takes debts not due
 // yet.
 func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {
-	for len(l.owed) > 0 && len(taken) < limit {
-		d := l.owed[0]
-		l.owed[0], l.owed = Debt{}, l.owed[1:]
-		if d.mayMatter(now) {
-			taken = append(taken, d)
-		}
-	}
-	for _, list := range [...]*[]Debt{&l.repeats, &l.refused} {
+	for _, list := range [...]*[]Debt{&l.owed, &l.repeats, &l.refused} {
 		debts := *list
-		for len(debts) > 0 && len(taken) < limit && (all || debts[0].due.Over(now)) {
+		allAreDue := all || list == &l.owed
+		for len(debts) > 0 && len(taken) < limit && (allAreDue || debts[0].due.Over(now)) {
 			d := debts[0]
 			debts[0], debts = Debt{}, debts[1:]
 			if d.mayMatter(now) {
