@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -123,11 +124,7 @@ type link struct {
 // connect returns a link whose connection is closed when ctx ends. It dials in place of go-redis, which would print each failure
 // to standard error. If a slow DNS look-up outlasts the time limit, connect calls overdue, unless it is nil, and keeps dialing.
 func (m *member) connect(ctx context.Context, overdue func(why error)) (l *link, err error) {
-	defer func() {
-		if value := recover(); value != nil { // a callback of the TLS settings may panic
-			err = fmt.Errorf("the dialer panicked: %v", value)
-		}
-	}()
+	defer pipeline.Rescue("the dialer", &err) // a callback of the TLS settings may panic
 	limit := max(replyLimit, dialTimeouts*m.set.cfg.Timeout)
 	conn, err := lookup.Within(limit, m.lookUps.Watch(m.settings.Dialer), overdue)(ctx, "tcp", m.addr)
 	if err != nil {
