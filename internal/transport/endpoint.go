@@ -20,7 +20,7 @@ import (
 // through Client.
 type Endpoint struct {
 	Name     string
-	Settings *redis.Options // the options for the node's connections, tuned for locks
+	Settings *redis.Options // the options for the node's connections, tuned for locks and with a Dialer
 	Client   redis.UniversalClient
 	LastGate bool // the node comes last in every key's order of gates
 

@@ -6,7 +6,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/listener"
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
@@ -55,9 +54,6 @@ func (e Endpoint) NewNode(ctx context.Context, options node.Options, channel str
 			n.OwnClient = e.Client
 		}
 	} else {
-		if e.Settings.Dialer == nil {
-			e.Settings.Dialer = address.Dialer(e.Settings.TLSConfig)
-		}
 		subscriber = handshake.NewSubscriber(e.Settings)
 		n.Subscriber = subscriber
 		e.Settings.Dialer = lookUps.Watch(e.Settings.Dialer)
