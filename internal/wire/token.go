@@ -55,14 +55,14 @@ func AgeOf(token string, now time.Time) time.Duration {
 func OwnerOf(token string) string {
 	token = strings.TrimSuffix(token, readerMark)
 	i := strings.LastIndexByte(token, '/')
-	if i < 0 || !isRandomPart(token[i+1:]) {
+	if i < 0 || !IsRandomPart(token[i+1:]) {
 		return ""
 	}
 	return token[:i]
 }
 
-// isRandomPart reports whether text has the shape of what [NewToken] puts after the owner.
-func isRandomPart(text string) bool {
+// IsRandomPart reports whether text has the shape of what [NewToken] puts after the owner.
+func IsRandomPart(text string) bool {
 	const base64URL = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	return len(text) == randomLength && strings.TrimLeft(text, base64URL) == ""
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	"github.com/redlock-go/redlock/internal/transport/address"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // view is the state of one permit of a key, with the reason if it is not certain. A plain lock is
@@ -137,15 +137,12 @@ func silentIn(state *redlock.State) []error {
 	return silent
 }
 
-// ours matches the tokens of this library: owner/random.
-var ours = regexp.MustCompile(`/[A-Za-z0-9_-]{22}$`)
-
-// tokenEnd is the length of what ours matches.
+// tokenEnd is the length of "/random", which follows the owner in the tokens of this library.
 const tokenEnd = 23
 
 func isOurs(value string) bool {
 	at := len(value) - tokenEnd
-	return at >= 0 && value[at] == '/' && ours.MatchString(value[at:])
+	return at >= 0 && value[at] == '/' && wire.IsRandomPart(value[at+1:])
 }
 
 // isForeign reports whether a key belongs to another program.
