@@ -17,7 +17,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-const minReleaseTTL = 10 * time.Second
+const minReleaseTTL = 10 * time.Second // of the lock between its adoption and its release
 
 // release is one `redlock release`.
 type release struct {
@@ -26,7 +26,6 @@ type release struct {
 	token string
 	force bool
 	yes   bool
-	ttl   time.Duration // of the lock between its adoption and its release
 }
 
 // ReleaseCommand is `redlock release`.
@@ -73,12 +72,12 @@ you said no; 69 if too few nodes answered. In that case the lock may be gone on 
 }
 
 func (r *release) execute(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-	r.ttl = max(minReleaseTTL, 2*s.NodeTimeout) // the library takes none below the node timeout,
-	if s.MaxTTL != 0 {                          // and none above the longest
-		r.ttl = min(r.ttl, s.MaxTTL)
-	}
 	if !r.force {
-		lock, err := resume(ctx, s, l, r.key, r.token, r.ttl)
+		ttl := max(minReleaseTTL, 2*s.NodeTimeout) // the library takes none below the node timeout,
+		if s.MaxTTL != 0 {                         // and none above the longest
+			ttl = min(ttl, s.MaxTTL)
+		}
+		lock, err := resume(ctx, s, l, r.key, r.token, ttl)
 		if err == nil {
 			err = lock.Release(ctx)
 		}

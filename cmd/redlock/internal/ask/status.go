@@ -29,8 +29,6 @@ type status struct {
 	every time.Duration // of watch
 
 	settings cli.Settings
-	quorum   int
-	origin   string // the full keys and the config file, or ""
 }
 
 // StatusCommand is `redlock status`.
@@ -78,7 +76,7 @@ Exit status: 0, or 69 if too few nodes answered or the list ended before any loc
 				return cli.UsageError(c, fmt.Sprintf("--every %v is below %v", s.every, minWatch))
 			}
 			return a.WithNodes(func(ctx context.Context, nodes cli.Settings, l *redlock.Locker) error {
-				s.quorum, s.settings, s.origin = len(nodes.Nodes)/2+1, nodes, cli.Origin(nodes, keys...)
+				s.settings = nodes
 				return s.execute(ctx, l, keys)
 			})
 		},
@@ -129,8 +127,8 @@ func (s *status) warnOfPatterns(views []permits) {
 
 // printOrigin uses standard error, so that scripts read only the table.
 func (s *status) printOrigin() {
-	if s.origin != "" && !s.json {
-		_, _ = fmt.Fprintln(s.app.Err, "redlock:", s.origin)
+	if origin := s.app.Origin(); origin != "" && !s.json {
+		_, _ = fmt.Fprintln(s.app.Err, "redlock:", origin)
 	}
 }
 

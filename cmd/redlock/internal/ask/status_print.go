@@ -213,7 +213,7 @@ func (s *status) documents(views []permits) []keyJSON {
 		state := v.state
 		k := keyJSON{Key: state.Key, Token: state.Token, Owner: state.Owner, Fence: state.Fence, Holders: holdersJSON(p)}
 		k.Shared, k.Readers = p[0].state.Shared, readersJSON(p[0].state.Readers)
-		k.Quorum, k.Time = s.quorum, now
+		k.Quorum, k.Time = len(s.settings.Nodes)/2+1, now
 		k.Waiting = p[0].waiting
 		if v.err != nil {
 			k.Error = cli.Words(v.err.Error())

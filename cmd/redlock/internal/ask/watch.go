@@ -23,7 +23,7 @@ func (s *status) redraw(views []permits) error {
 		return err
 	}
 	var frame bytes.Buffer
-	fmt.Fprintf(&frame, "%s, every %v; Ctrl-C ends it\n%s\n", time.Now().Format(time.DateTime), s.every, s.origin)
+	fmt.Fprintf(&frame, "%s, every %v; Ctrl-C ends it\n%s\n", time.Now().Format(time.DateTime), s.every, s.app.Origin())
 	if err := writeViews(&frame, slices.Concat(views...), s.nodes); err != nil {
 		return err
 	}

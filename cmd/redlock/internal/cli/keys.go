@@ -95,11 +95,8 @@ func PatternHint(keys ...string) string {
 // PatternHint is [PatternHint] for the keys of the command that has run.
 func (a *App) PatternHint() string { return PatternHint(a.keys()...) }
 
-// Origin is [config.Settings.Origin], made fit for a terminal.
-func Origin(s Settings, keys ...string) string { return PrintableLine(s.Origin(keys...)) }
-
-// Origin is [Origin] for the settings and keys of the command that has run.
-func (a *App) Origin() string { return Origin(a.used, a.keys()...) }
+// Origin is [config.Settings.Origin] for the settings and keys of the command, made fit for a terminal.
+func (a *App) Origin() string { return PrintableLine(a.used.Origin(a.keys()...)) }
 
 func (a *App) keys() []string {
 	if a.Command == nil {
