@@ -49,7 +49,7 @@ func registerTLS(flags *pflag.FlagSet, t *config.TLS) {
 	flags.BoolVar(&t.Insecure, "insecure", false, "do not verify the nodes' certificates")
 }
 
-// Settings returns the settings for this run. An error says where they come from.
+// Settings returns the settings for this run. An error says where they come from. a.Command must be set.
 func (a *App) Settings() (Settings, error) {
 	warn := func(text string) { _, _ = fmt.Fprintln(a.Err, "redlock: warning:", text) }
 	from := config.Sources{
@@ -82,9 +82,6 @@ func (a *App) Settings() (Settings, error) {
 // warnOfUnreadVariables warns of each variable that is named like a flag which was not given, but has no effect. A guessed
 // REDLOCK_PREFIX would otherwise lock another key in silence.
 func (a *App) warnOfUnreadVariables(warn func(text string)) {
-	if a.Command == nil {
-		return
-	}
 	known := append([]string{"REDLOCK_CONFIG", "REDLOCK_KEY", "REDLOCK_FENCE", TokenVariable}, config.Variables...)
 	a.Command.Flags().VisitAll(func(f *pflag.Flag) {
 		variable := "REDLOCK_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
@@ -105,9 +102,6 @@ func nodesOfFlag(list string) ([]string, error) {
 
 // placeOfFlag is the command's [config.FlagAdvice].
 func (a *App) placeOfFlag(name string) string {
-	if a.Command == nil {
-		return ""
-	}
 	flag, commands := commandsWithFlag(a.Command.Root(), name)
 	if flag == "" {
 		return ""
