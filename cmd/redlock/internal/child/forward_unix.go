@@ -12,11 +12,9 @@ import (
 // them. With [Config.SingleChild] only the command gets the signal, and the others get SIGTERM once the command has
 // exited for any reason. When the command has ended Forward does nothing, like Terminate and Kill.
 func (c *Child) Forward(s os.Signal) error {
-	number, ok := s.(syscall.Signal)
+	number := s.(syscall.Signal)
 	ends := number == syscall.SIGTERM || number == syscall.SIGINT || number == syscall.SIGQUIT || number == syscall.SIGABRT
 	switch {
-	case !ok:
-		return fmt.Errorf("there is no signal %v here", s)
 	case c.single:
 		return c.signalCommand(number)
 	case ends:

@@ -89,7 +89,7 @@ func (c *Child) start(cmd *exec.Cmd) error {
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	dieWithUs(cmd.SysProcAttr)
-	if c.terminal.isOurs() && isForeground(cmd) {
+	if c.terminal.isOurs() && isForeground(cmd.Stdin.(*os.File), cmd.Stdout.(*os.File)) {
 		// The child takes the terminal by itself before it runs: so it never finds itself in the
 		// background.
 		c.terminal.lent = true

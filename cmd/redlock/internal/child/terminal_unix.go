@@ -4,7 +4,6 @@ package child
 
 import (
 	"os"
-	"os/exec"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -84,16 +83,11 @@ func ourGroup() int {
 // isForeground reports whether a command gets the terminal from the beginning. It must be able to
 // read from it, and be no part of a pipeline: another part may want the terminal too. Otherwise it
 // gets the terminal when it asks.
-func isForeground(cmd *exec.Cmd) bool {
-	stdin, isFile := cmd.Stdin.(*os.File)
-	return isFile && term.IsTerminal(int(stdin.Fd())) && !isPipe(cmd.Stdout)
+func isForeground(stdin, stdout *os.File) bool {
+	return term.IsTerminal(int(stdin.Fd())) && !isPipe(stdout)
 }
 
-func isPipe(w any) bool {
-	file, isFile := w.(*os.File)
-	if !isFile {
-		return false
-	}
+func isPipe(file *os.File) bool {
 	info, err := file.Stat()
 	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }

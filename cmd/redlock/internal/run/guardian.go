@@ -6,8 +6,6 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
-
-	"github.com/redlock-go/redlock"
 )
 
 // heldLock is the guardian's view of a lock.
@@ -18,8 +16,6 @@ type heldLock interface {
 	Done() <-chan struct{}
 	Err() error
 }
-
-var _ heldLock = (*redlock.Lock)(nil)
 
 // process is the guardian's view of a running command.
 type process interface {

@@ -34,8 +34,5 @@ func (r *run) interruption(s os.Signal) error {
 	if !asksToEnd(s) && (r.detached || !child.EndsWaitAtTerminal(s)) {
 		return nil
 	}
-	if number, ok := s.(syscall.Signal); ok {
-		return cli.Exit(128+int(number), nil)
-	}
-	return cli.Exit(cli.ExitInterrupted, nil)
+	return cli.Exit(128+int(s.(syscall.Signal)), nil)
 }
