@@ -135,10 +135,6 @@ func (c *Child) hasEndedByItself() bool {
 	return c.free
 }
 
-// GoOn allows the command to run for d from now. If the next call does not come in time, because we
-// were stopped or have too much to do, the keeper kills the command.
-func (c *Child) GoOn(d time.Duration) { c.keeper.goOn(d) }
-
 // lostKeeper kills the command: nobody would, if we were killed next.
 func (c *Child) lostKeeper() {
 	c.mu.Lock()

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"sync"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/windows"
@@ -185,10 +184,6 @@ func (c *Child) Kill() error {
 	}
 	return nil
 }
-
-// GoOn allows the command to run for d from now. If the next call does not come in time, because we
-// were suspended or have too much to do, the keeper kills the command.
-func (c *Child) GoOn(d time.Duration) { c.keeper.goOn(d) }
 
 // Unkept is false: the command goes on if its keeper ends.
 func (c *Child) Unkept() bool { return false }

@@ -10,6 +10,10 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 )
 
+// GoOn allows the command to run for d from now. If the next call does not come in time, because we
+// were suspended or have too much to do, the keeper kills the command.
+func (c *Child) GoOn(d time.Duration) { c.keeper.goOn(d) }
+
 // goOn tells the keeper that the command may run for d more. The line includes the time, because a keeper that is
 // still starting reads it late.
 func (k *keeper) goOn(d time.Duration) { k.tell("on %d %d", d.Milliseconds(), systemMillis()) }
