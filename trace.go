@@ -202,14 +202,17 @@ func (s NodeStats) Cause() string { return wire.Cause(s.Err) }
 // MarshalJSON writes Err as its text, or "" for none.
 func (s NodeStats) MarshalJSON() ([]byte, error) {
 	type plain NodeStats
-	text := ""
-	if s.Err != nil {
-		text = s.Err.Error()
-	}
 	return json.Marshal(struct {
 		plain
 		Err string
-	}{plain(s), text})
+	}{plain(s), textOf(s.Err)})
+}
+
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
 }
 
 // Stats returns counters and the state of every node. It does no I/O.
@@ -252,17 +255,10 @@ func statsOf(n *nodeset.Node) NodeStats {
 	stats := NodeStats{
 		Node: n.Name, Up: err == nil, Err: err, RoundTrip: s.RoundTrip, Queued: s.Queued, Debts: s.Debts,
 		Restarts: max(0, int(n.Identity().Runs)-1), LostTime: n.LostTime(),
-	}
-	if cause := n.Listener.Polling(); cause != nil {
-		stats.Polling = cause.Error()
-	}
-	if why := n.Unguarded(); why != nil {
-		stats.Unguarded = why.Error()
+		Polling: textOf(n.Listener.Polling()), Unguarded: textOf(n.Unguarded()),
 	}
 	if n.Sentinels != nil {
-		if why := n.Sentinels.Err(); why != nil {
-			stats.NoSentinel = why.Error()
-		}
+		stats.NoSentinel = textOf(n.Sentinels.Err())
 	}
 	return stats
 }
