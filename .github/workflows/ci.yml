@@ -5,21 +5,23 @@ on:
   schedule: [{cron: "17 4 * * 1"}] # new advisories and releases of go-redis come without a push
 permissions: {contents: read}
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }} # a push must not cancel the weekly run
   cancel-in-progress: true
 
 jobs:
   check: # with the oldest supported Go, which the pinned linters understand
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 120 }}
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0} # some steps compare with the released commits
       - uses: actions/setup-go@v6
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends prometheus redis-server spin
-      - run: sudo systemctl disable --now prometheus redis-server # tests start their own
+      - uses: mamba-org/setup-micromamba@v3
+        with: {init-shell: none}
+      - run: sudo sysctl -ew kernel.apparmor_restrict_unprivileged_userns=0 # the tests in containers need namespaces
       - run: .ci/run ${{ github.event_name == 'schedule' && 'all' || '' }}
+        env: {CI_STRICT: "1"} # it installs what it needs with sudo, and a check that cannot run fails
 
   test: # the tests that need no redis-server, with the latest Go
     strategy:
