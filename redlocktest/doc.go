@@ -28,6 +28,9 @@
 // network; Fail, Forget and FastForward on its answers, keys and clock. Call them on one node or on
 // several: nodes[0].Stop(), nodes[:2].Stop(), nodes.Stop().
 //
+// CutOff and Rejoin act on the network of one Locker, so that a rival can take over while the holder
+// still runs. The package's example shows that, and how a fence stops the holder's late write.
+//
 // # Permits
 //
 // Faults act on all permits of a key (redlock.Permits), and Locker.InspectPermits reports their

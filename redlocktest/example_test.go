@@ -1,7 +1,6 @@
 package redlocktest_test
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -11,41 +10,38 @@ import (
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
-// Import is the code under test: it works in batches, and stops when its lock is lost.
-func Import(ctx context.Context, locker *redlock.Locker, batch func()) error {
-	return locker.Do(ctx, "import", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
-		for ctx.Err() == nil {
-			batch()
-		}
-		return context.Cause(ctx)
-	})
-}
-
-// The test of Import: a majority of the nodes hangs after a minute, and no batch begins once the
-// lock is lost. In a file of yours it is func TestImportStopsWhenTheLockIsLost(t *testing.T).
-func testImportStopsWhenTheLockIsLost(t *testing.T) {
+// A holder is cut off from the nodes, and a rival takes over. In a file of yours, begin the name with Test.
+func testALateWriteIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)
-		var last time.Time
-		time.AfterFunc(time.Minute, nodes[:2].Hang)
-		begin := time.Now()
-		err := Import(t.Context(), nodes.Locker(), func() {
-			last = time.Now()
-			time.Sleep(time.Second)
-		})
-		if !errors.Is(err, redlock.ErrLost) {
-			t.Error("the import went on without its lock:", err)
+		holder, rival := nodes.Locker(redlock.WithFencing()), nodes.Locker(redlock.WithFencing())
+		var account redlock.FenceGuard // stands for your database
+
+		first, err := holder.Acquire(t.Context(), "account", 10*time.Second, redlock.AutoRenew())
+		if err != nil {
+			t.Fatal(err)
 		}
-		if ran := last.Sub(begin); ran < time.Minute || ran > 80*time.Second {
-			t.Error("the last batch began after", ran)
+		nodes.CutOff(holder)
+
+		second, err := rival.Acquire(t.Context(), "account", 10*time.Second, redlock.Wait(time.Minute))
+		if err != nil {
+			t.Fatal("the rival did not take over:", err)
+		}
+		if !errors.Is(first.Err(), redlock.ErrLost) {
+			t.Error("the holder has not learned of its loss:", first.Err())
+		}
+		if !account.Admit("account", second.Fence()) {
+			t.Error("the rival may not write")
+		}
+
+		nodes.Rejoin(holder)
+		if account.Admit("account", first.Fence()) {
+			t.Error("the former holder's late write went through")
 		}
 	})
 }
 
-func Example_lost() {
-	tests := []testing.InternalTest{{
-		Name: "TestImportStopsWhenTheLockIsLost",
-		F:    testImportStopsWhenTheLockIsLost,
-	}}
+func Example() {
+	tests := []testing.InternalTest{{Name: "TestALateWriteIsRejected", F: testALateWriteIsRejected}}
 	testing.RunTests(func(string, string) (bool, error) { return true, nil }, tests) // go test does this for you
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 )
 
@@ -20,9 +21,18 @@ type Node struct {
 	t    testing.TB
 	node *fakenode.Node
 
-	mu   sync.Mutex
-	door *door // on a real port; nil: nobody asked for it
+	mu    sync.Mutex
+	door  *door // on a real port; nil: nobody asked for it
+	paths map[*redlock.Locker]path
 }
+
+// path carries the connections of one client to the node.
+type path struct {
+	node     *fakenode.Node
+	up, down *fakenode.Link
+}
+
+func (n *Node) newPath() path { return path{n.node, n.node.Up.Branch(), n.node.Down.Branch()} }
 
 // String returns the name of the node in errors, Stats and Trace, "10.0.0.1:6379" for the first.
 // Nothing listens there: see URL.
@@ -51,6 +61,25 @@ func (n *Node) Hang() { n.node.Hang() }
 
 // Resume ends Hang. Commands sent meanwhile arrive now, even if their clients have given up.
 func (n *Node) Resume() { n.node.Resume() }
+
+// CutOff is Hang for one Locker, while all other clients go on. The test fails unless Set.Locker has made the Locker
+// over this node.
+func (n *Node) CutOff(l *redlock.Locker) { n.onPathOf(l, (*fakenode.Link).Hold) }
+
+// Rejoin ends CutOff. Commands that the Locker has sent meanwhile arrive now, unless the node hangs or has stopped.
+func (n *Node) Rejoin(l *redlock.Locker) { n.onPathOf(l, (*fakenode.Link).Free) }
+
+func (n *Node) onPathOf(l *redlock.Locker, change func(*fakenode.Link)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	p, ok := n.paths[l]
+	if !ok {
+		n.t.Errorf("redlocktest: this Locker was not made by Set.Locker over %s", n)
+		return
+	}
+	change(p.up)
+	change(p.down)
+}
 
 // Delay makes each round trip take d longer, half of it on the way to the node. 0 ends that.
 // Messages under way keep their time.
@@ -92,11 +121,13 @@ func (n *Node) Value(key string) string { return n.node.Value(key) }
 func (n *Node) TTL(key string) time.Duration { return n.node.TTL(key) }
 
 // Client makes a client of the node, for redlock.New or to change keys by hand. It suffers the same
-// faults as a Locker. The end of the test closes it.
-func (n *Node) Client() *redis.Client {
+// faults as a Locker, except CutOff. The end of the test closes it.
+func (n *Node) Client() *redis.Client { return n.clientOver(n.newPath()) }
+
+func (n *Node) clientOver(p path) *redis.Client {
 	const timeout = 2 * time.Second
 	c := redis.NewClient(&redis.Options{
-		Addr: n.node.Addr, Dialer: n.dial, Protocol: 2, DisableIdentity: true,
+		Addr: n.node.Addr, Dialer: p.dial, Protocol: 2, DisableIdentity: true,
 		MaxRetries: -1, DialerRetries: 1, ContextTimeoutEnabled: true,
 		DialTimeout: timeout, ReadTimeout: timeout, WriteTimeout: timeout,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
@@ -110,8 +141,8 @@ func (n *Node) Client() *redis.Client {
 
 // dial never fails. Otherwise the client would go on dialling in the background, up to a second
 // after its Close.
-func (n *Node) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	c, err := n.node.Dial(ctx, network, addr)
+func (p path) dial(context.Context, string, string) (net.Conn, error) {
+	c, err := p.node.DialOver(p.up, p.down)
 	if err != nil {
 		dead, _ := net.Pipe()
 		return refused{dead, err}, nil

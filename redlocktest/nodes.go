@@ -21,7 +21,7 @@ func Nodes(t testing.TB, n int) Set {
 	}
 	s := make(Set, n)
 	for i := range s {
-		s[i] = &Node{t: t, node: fakenode.New(t, i)}
+		s[i] = &Node{t: t, node: fakenode.New(t, i), paths: make(map[*redlock.Locker]path)}
 	}
 	t.Cleanup(func() {
 		for _, n := range s {
@@ -34,14 +34,24 @@ func Nodes(t testing.TB, n int) Set {
 // Locker makes a Locker over the nodes. Two Lockers behave like two processes. The test fails if an
 // option is refused. The end of the test closes the Locker, but you may close it earlier.
 func (s Set) Locker(opts ...redlock.Option) *redlock.Locker {
-	clients := s.Clients() // closed after the Locker
+	paths, clients := make([]path, len(s)), make([]redis.UniversalClient, len(s))
+	for i, n := range s {
+		paths[i] = n.newPath()
+		clients[i] = n.clientOver(paths[i]) // closed after the Locker
+	}
 	locker, err := redlock.New(clients, opts...)
 	if err != nil {
 		s[0].t.Helper()
 		s[0].t.Fatal(err)
 	}
+	for i, n := range s {
+		n.mu.Lock()
+		n.paths[locker] = paths[i]
+		n.mu.Unlock()
+	}
 	s[0].t.Cleanup(func() {
 		s.Resume()
+		s.Rejoin(locker)
 		_ = locker.Close()
 	})
 	return locker
@@ -82,6 +92,12 @@ func (s Set) Hang() { s.each((*Node).Hang) }
 
 // Resume is Node.Resume for each node.
 func (s Set) Resume() { s.each((*Node).Resume) }
+
+// CutOff is Node.CutOff for each node.
+func (s Set) CutOff(l *redlock.Locker) { s.each(func(n *Node) { n.CutOff(l) }) }
+
+// Rejoin is Node.Rejoin for each node.
+func (s Set) Rejoin(l *redlock.Locker) { s.each(func(n *Node) { n.Rejoin(l) }) }
 
 // Forget is Node.Forget for each node.
 func (s Set) Forget() { s.each((*Node).Forget) }

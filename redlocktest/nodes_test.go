@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
@@ -40,7 +41,55 @@ func inBubble(t *testing.T, test func(*testing.T, redlocktest.Set, *redlock.Lock
 	})
 }
 
-func TestImportStopsWhenTheLockIsLost(t *testing.T) { testImportStopsWhenTheLockIsLost(t) }
+func TestALateWriteIsRejected(t *testing.T) {
+	world.SkipOn32Bits(t)
+	testALateWriteIsRejected(t)
+}
+
+func TestWorkThatOutlivesAShutdownStillEndsWithItsLock(t *testing.T) {
+	inBubble(t, func(t *testing.T, nodes redlocktest.Set, locker *redlock.Locker, _ *redlock.Lock) {
+		ctx, shutDown := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, shutDown)
+		time.AfterFunc(time.Minute, nodes[:2].Hang)
+		begin := time.Now()
+		err := locker.Do(ctx, "import", ttl, func(ctx context.Context, lock *redlock.Lock) error {
+			ctx, cancel := lock.Context(context.WithoutCancel(ctx))
+			defer cancel()
+			<-ctx.Done()
+			return nil
+		})
+		require.ErrorIs(t, err, redlock.ErrLost)
+		require.WithinRange(t, time.Now(), begin.Add(time.Minute), begin.Add(time.Minute+ttl))
+	})
+}
+
+func TestACutAndTheOtherFaultsAreIndependent(t *testing.T) {
+	inBubble(t, func(t *testing.T, nodes redlocktest.Set, locker *redlock.Locker, _ *redlock.Lock) {
+		other := nodes.Locker()
+		reaches := func(l *redlock.Locker) bool {
+			time.Sleep(5 * time.Second)
+			_, err := l.Inspect(t.Context(), "orders")
+			return err == nil
+		}
+		nodes[0].CutOff(locker)
+		require.True(t, reaches(locker), "a minority")
+		nodes[1].Stop()
+		require.False(t, reaches(locker))
+		require.True(t, reaches(other))
+		nodes.CutOff(locker)
+		nodes[1].Start()
+		nodes.Restart()
+		nodes.Resume()
+		require.False(t, reaches(locker), "only Rejoin ends a cut")
+		nodes.Hang()
+		nodes.Rejoin(locker)
+		require.False(t, reaches(locker), "Rejoin does not end Hang")
+		nodes.Resume()
+		require.True(t, reaches(locker))
+		nodes.CutOff(locker) // the end of the test must cope with that
+		require.False(t, reaches(locker))
+	})
+}
 
 // On a busy machine a node may answer later than the node timeout: so the test waits, and asks
 // again.

@@ -16,10 +16,14 @@ type Link struct {
 	random *rand.Rand    // draws the spread
 	each   time.Duration // that a byte takes
 	gate   chan struct{} // closed by Free; nil: open
+	trunk  *Link         // see Branch; may be nil
 }
 
 // NewLink makes a link with a delay that never changes.
 func NewLink(least time.Duration) *Link { return &Link{least: least} }
+
+// Branch returns a link for some of the connections. It has the settings of l, and can also be held by itself.
+func (l *Link) Branch() *Link { return &Link{trunk: l} }
 
 // Takes returns how long the link takes, without the spread.
 func (l *Link) Takes() time.Duration {
@@ -70,15 +74,20 @@ func (l *Link) Free() {
 
 // piece is some bytes on their way.
 type piece struct {
-	data []byte
-	due  time.Time
-	gate chan struct{}
+	data  []byte
+	due   time.Time
+	gates []chan struct{} // an element may be nil
 }
 
 // accept schedules bytes. free is the time when the link has carried all earlier ones.
 func (l *Link) accept(data []byte, free *time.Time) *piece {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.trunk != nil {
+		p := l.trunk.accept(data, free)
+		p.gates = append(p.gates, l.gate)
+		return p
+	}
 	if now := time.Now(); free.Before(now) {
 		*free = now
 	}
@@ -87,7 +96,7 @@ func (l *Link) accept(data []byte, free *time.Time) *piece {
 	if l.spread > 0 {
 		due = due.Add(time.Duration(l.random.Int64N(int64(l.spread))))
 	}
-	return &piece{append([]byte(nil), data...), due, l.gate}
+	return &piece{append([]byte(nil), data...), due, []chan struct{}{l.gate}}
 }
 
 type buffer = [64 << 10]byte
@@ -119,8 +128,10 @@ func deliver(pieces <-chan *piece, to net.Conn) {
 	defer to.Close()
 	for p := range pieces {
 		time.Sleep(time.Until(p.due))
-		if p.gate != nil {
-			<-p.gate
+		for _, gate := range p.gates {
+			if gate != nil {
+				<-gate
+			}
 		}
 		_, _ = to.Write(p.data) // a closed end swallows it
 	}
