@@ -59,7 +59,12 @@ func (m *Mutex) shared() *state {
 }
 
 // String returns the name, so that printing a Mutex does not show its value.
-func (m *Mutex) String() string { return m.name }
+func (m *Mutex) String() string {
+	if m == nil { // fmt would print a panic for a struct that embeds it
+		return "<nil>"
+	}
+	return m.name
+}
 
 // Name returns the name, which is the key.
 func (m *Mutex) Name() string { return m.name }

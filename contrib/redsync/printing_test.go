@@ -1,6 +1,7 @@
 package redsync_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 
@@ -21,5 +22,6 @@ func TestValuesCanBePrintedWhileTheyAreInUse(t *testing.T) {
 			require.NoError(t, err)
 		}, r, mutex)
 		require.NotContains(t, text, mutex.Value())
+		require.Equal(t, "<nil>", fmt.Sprint(struct{ *redsync.Mutex }{}))
 	})
 }
