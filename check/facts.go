@@ -72,7 +72,7 @@ func factsOf(info, config map[string]string) facts {
 	f.loading = info["loading"] == "1"
 	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
-	f.RunID = cmp.Or(info["run_id"], unknown)
+	f.RunID = cmp.Or(wire.RunName(info["run_id"], ""), unknown)
 	f.processID = info["process_id"]
 	f.Role = cmp.Or(info["role"], unknown)
 	f.Uptime = seconds(info["uptime_in_seconds"])

@@ -285,6 +285,7 @@ var findingCases = map[string][]findingCase{
 	},
 	"no-run-id": {
 		{name: "persistence unknown", spoil: onNode(0, func(f *facts) { f.RunID, f.Persistence = unknown, unknown }), want: []string{"critical no-run-id 0"}},
+		{name: "told as 0", spoil: onNode(0, func(f *facts) { f.RunID = factsOf(parseInfo("run_id:0"), nil).RunID }), want: []string{"warning no-run-id 0"}},
 		{name: "not told", spoil: onNode(0, func(f *facts) { f.RunID = unknown }), want: []string{"warning no-run-id 0"}},
 		{name: "unreachable", spoil: onNode(0, func(f *facts) { f.RunID, f.Err = unknown, errors.New("refused") }), want: []string{"warning unreachable 0"}},
 	},

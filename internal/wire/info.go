@@ -42,9 +42,13 @@ func RunOf(info string) string {
 }
 
 // RunName names one run of one server, or is "" without a run_id. That alone would not do, because servers without
-// a source of random numbers, as Redis 5 for Windows, draw it from a few thousand values.
+// a source of random numbers, as Redis 5 for Windows, draw it from a few thousand values. ElastiCache Serverless
+// reportedly answers 0, which names nothing.
 func RunName(runID, processID string) string {
-	if runID == "" || processID == "" {
+	if runID == "" || runID == "0" {
+		return ""
+	}
+	if processID == "" {
 		return runID
 	}
 	return runID + "/" + processID
