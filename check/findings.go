@@ -110,15 +110,8 @@ func (s *survey) others(f *facts, match func(other *facts) bool) (names []string
 
 // isFirst reports whether f comes before all nodes with these names.
 func (s *survey) isFirst(f *facts, names []string) bool {
-	for i := range s.nodes {
-		if &s.nodes[i] == f {
-			return true
-		}
-		if slices.Contains(names, s.nodes[i].Node) {
-			return false
-		}
-	}
-	return false
+	first := slices.IndexFunc(s.nodes, func(n facts) bool { return n.Node == f.Node || slices.Contains(names, n.Node) })
+	return &s.nodes[first] == f
 }
 
 func (s *survey) count(match func(f *facts) bool) (n int) {

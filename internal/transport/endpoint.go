@@ -72,11 +72,7 @@ func FromClients(clients []redis.UniversalClient, timeout time.Duration, through
 	}
 	endpoints := make([]Endpoint, len(clients))
 	for i, c := range clients {
-		if throughClients {
-			endpoints[i] = Endpoint{Name: names[i], Client: c}
-		} else {
-			endpoints[i] = endpointOf(names[i], c, timeout)
-		}
+		endpoints[i] = endpointOf(names[i], c, timeout, throughClients)
 	}
 	return endpoints, nil
 }
@@ -84,9 +80,9 @@ func FromClients(clients []redis.UniversalClient, timeout time.Duration, through
 // endpointOf returns the endpoint for a client of the application. For a *redis.Client, the node makes its own
 // connections with the client's options. A failover client is the exception, because it moves to a new primary without
 // notice, while the former primary may still take writes.
-func endpointOf(name string, client redis.UniversalClient, timeout time.Duration) Endpoint {
+func endpointOf(name string, client redis.UniversalClient, timeout time.Duration, throughClient bool) Endpoint {
 	single, ok := client.(*redis.Client)
-	if !ok || single.Options().Addr == opaque.FailoverAddr {
+	if throughClient || !ok || single.Options().Addr == opaque.FailoverAddr {
 		return Endpoint{Name: name, Client: client}
 	}
 	settings := address.Tuned(address.SettingsOf(single), timeout)
