@@ -27,7 +27,7 @@ import (
 //
 // only is called with the token of each holder, and says whether to free it. It also gets values that this library has not
 // written, which may be data. If only is nil, each value is freed that expires and has the shape of this library's tokens:
-// text without spaces, a slash and 22 characters of base64url. Any other value stays and is reported as an error.
+// text without spaces, a slash and 22 characters of base64url, as some URLs have too. Any other value stays and is reported as an error.
 //
 // Errors: [ErrNoQuorum] if too few nodes answered within the [time limits], ctx's error, or [ErrClosed]. It is also an error
 // if a node cannot list all readers. Some holders may have been freed all the same, and you may call again. A node that

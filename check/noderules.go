@@ -57,7 +57,8 @@ func (s *survey) singleNode() remark {
 	if len(s.nodes) != 1 {
 		return remark{}
 	}
-	return info("locks are only as available and as safe as this node; three nodes survive the failure of one")
+	return info("locks are only as available and as safe as this node; three nodes survive the failure of one, " +
+		"but add them one at a time (docs/nodes.md#adding-and-replacing-a-node)")
 }
 
 func (s *survey) sameHost(f *facts) remark {
@@ -82,14 +83,13 @@ func hostOf(addr string) string {
 
 func (s *survey) replica(f *facts) remark {
 	if f.Role == "active-replica" {
-		return critical("is an active replica: writes on its peers overwrite its locks; " +
-			"use independent servers (active-replica no, REPLICAOF NO ONE)")
+		return critical("is an active replica: writes on its peers overwrite its locks; use independent servers")
 	}
 	if f.Role != "slave" && !answered(f.set, "READONLY") {
 		return remark{}
 	}
 	return critical("is a replica: it refuses writes, or loses them at its next synchronisation; " +
-		"use the address of its primary, or promote it (REPLICAOF NO ONE)")
+		"use the address of its primary")
 }
 
 func (s *survey) hasReplicas(f *facts) remark {
@@ -177,15 +177,15 @@ func isBelow(version, least string) bool {
 }
 
 func (s *survey) eviction(f *facts) remark {
-	const advice = "can evict lock keys before they expire"
+	const advice = "keep locks on a server with noeviction; on a cache, that setting makes writes fail once it is full"
 	switch {
 	case f.Eviction == "noeviction" || f.Eviction == unknown:
 		return remark{}
 	case f.MaxMemory > 0:
-		return critical("maxmemory-policy %s %s once %d bytes are in use: set noeviction", f.Eviction, advice,
-			f.MaxMemory)
+		return critical("maxmemory-policy %s can evict lock keys before they expire once %d bytes are in use: %s",
+			f.Eviction, f.MaxMemory, advice)
 	}
-	return warning("maxmemory-policy %s %s if a maxmemory is set: set noeviction", f.Eviction, advice)
+	return warning("maxmemory-policy %s can evict lock keys before they expire if a maxmemory is set: %s", f.Eviction, advice)
 }
 
 // developer reports whether a node runs an edition with special limits.

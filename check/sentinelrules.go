@@ -99,5 +99,6 @@ func (s *survey) sentinelTimeout(f *facts) remark {
 		return remark{}
 	}
 	return warning("its client waits too long for a Sentinel that hangs, so holders can lose their locks in a failover; " +
-		"set ReadTimeout: 500 * time.Millisecond in its FailoverOptions, or give Open a redis+sentinel:// URL")
+		"give Open a redis+sentinel:// URL, or give New a client only for locks with a ReadTimeout of 500ms, " +
+		"which in a shared client would make your own commands run twice after a stall")
 }

@@ -37,7 +37,7 @@ func (s *survey) noKeyPermission(f *facts) remark {
 			barred("SET", f.set), replyText(f.set))
 	case keyDenied:
 		return warning("the node's user may not write the key that was tried, so the rest could not be checked; " +
-			"use WithKeyPrefix so that all keys are in its allowed range")
+			"allow your keys, or give all clients at once a WithKeyPrefix that it may use")
 	}
 	return remark{}
 }
@@ -245,6 +245,7 @@ func (s *survey) forgetsOnRestart(f *facts) remark {
 		fact += " (" + noFsyncOnRewrite + " is on)"
 		advice += " and " + noFsyncOnRewrite + " no"
 	}
+	advice += ", which slows every write; apply it with CONFIG SET first, or the next restart drops all data"
 	switch {
 	case f.Persistence == unknown || f.isDurable():
 		return remark{}

@@ -45,7 +45,8 @@ How long to wait between starting one node and restarting another. It should exc
 
 .PARAMETER Memurai
 The path of memurai.exe, or of a native redis-server.exe that knows --service-install. Later runs take it from the
-services that are installed.
+services that are installed. A native port needs no license. zkteco-home's port lacks TLS, and its own redis.conf
+evicts keys.
 
 .PARAMETER Remove
 Removes what this script has made, including the nodes' data.

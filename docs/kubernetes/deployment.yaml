@@ -1,4 +1,7 @@
 # One pod works while the other stands by. Needs nodes.yaml.
+#
+# A standby does not start the worker, so a broken image passes its probes, and fails only when it
+# takes over. Test the image before you roll it out.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: worker}

@@ -1,4 +1,10 @@
 # Three independent Redis nodes, each on its own machine. They need a secret; see ../jobs.md.
+#
+# Update the nodes only while all three pods are ready, because Kubernetes may restart the last pod
+# even though another one is down.
+#
+# To change the password, apply the steps of ../nodes.md#changing-passwords-and-certificates to the user
+# "default" on each pod, and update the secret in step 2. Wait until it has reached every pod before step 3.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: redlock}

@@ -126,7 +126,8 @@ func (from Sources) noNodes(file string, skipped []skippedFile) string {
 	}
 	switch {
 	case from.Getenv("REDLOCK_TOKEN") != "":
-		return text + "redlock run hides REDLOCK_NODES from its command, unless it has --pass-nodes"
+		return text + "inside redlock run, repeat all its flags for the nodes, such as --nodes, --config and --cacert; " +
+			"--pass-nodes passes on only variables like REDLOCK_NODES"
 	case file != "":
 		return text + "add nodes: [host:port, host:port, host:port] to " + file + ", or set REDLOCK_NODES"
 	case len(skipped) > 0:

@@ -71,8 +71,8 @@ const SlowLogin = "the login is waiting for the client's provider of credentials
 var advice = []struct{ prefix, text string }{
 	{"READONLY", "this node is a replica: give the address of its primary"},
 	{"MASTERDOWN", "this node is a replica: give the address of its primary"},
-	{"NOREPLICAS", "the node wants replicas, and locks need none: set its min-replicas-to-write to 0"},
-	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag}, or use independent nodes"},
+	{"NOREPLICAS", "the node takes no writes until min-replicas-to-write replicas are connected: check them"},
+	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag} wherever they are locked, or use independent nodes"},
 	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: repair it, or give independent nodes"},
 	{"TRYAGAIN the key's primary", "as during a failover or CLIENT PAUSE"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},
@@ -93,13 +93,13 @@ var advice = []struct{ prefix, text string }{
 		"set this machine's clock if it is wrong; or else delete {key}:redlock-fence on all nodes, " +
 			"and the number that the guarded resource has stored"},
 	{"OOM", "the node is out of memory"},
-	{"MISCONF", "the node cannot write to its disk: make room there, or turn its persistence off"},
+	{"MISCONF", "the node cannot write to its disk: make room there, or see its log"},
 	{"BUSY ", "another client's script blocks the node"},
 	{"redis: nil", "go-redis has missed a value, for example because the Sentinels do not know the master name, " +
 		"or a Cluster has cluster-preferred-endpoint-type unknown-endpoint, which needs go-redis 9.24"},
 	{"LOADING", "the node is still loading its data"},
 	{"max number of clients", "the node has no room for another connection: raise maxclients"},
-	{"DENIED", "the node is in protected mode: set a password or bind it to this address"},
+	{"DENIED", "the node is in protected mode: set a password, and give it to all its clients"},
 }
 
 // Explain adds advice to a node's error. If a deadline of the worker has passed, Explain returns
@@ -198,4 +198,4 @@ func Unexpected(v Value, to string) error {
 }
 
 // MayBeData ends a sentence about a value under a lock's key that no lock has stored.
-const MayBeData = `may be data; keep locks apart from data with a prefix such as "lock:" (WithKeyPrefix)`
+const MayBeData = `may be data; keep locks apart from data with a prefix such as "lock:" (WithKeyPrefix), on all clients at once`

@@ -1,4 +1,5 @@
 -- This file reads and writes fence numbers, for renew and acquire. It uses no locals of the including script.
+-- A vote fails at the limit, because starting over would make the guarded resource reject every holder.
 local fenceLimit = 2 ^ 53 -- Lua cannot count exactly from here on
 
 -- The first released version stores the number under the old name {key}:fence. While a number exists under the old name
