@@ -116,8 +116,8 @@ func TestHostAndPortNeedNoScheme(t *testing.T) {
 func TestAMarkChangesNothingElseInAnAddress(t *testing.T) {
 	for marked, plain := range map[string]string{
 		"h:1?gate=last": "h:1", "rediss://u:p@h/2?gate=last": "rediss://u:p@h/2", "unix:///s?gate=last&db=1": "unix:///s?db=1",
-		"redis+cluster://h:1?addr=i:1&gate=last":                "redis+cluster://h:1?addr=i:1",
-		"redis+sentinel://h?master_name=m&gate=last&password=p": "redis+sentinel://h?master_name=m&password=p",
+		"redis+cluster://h:1?addr=i:1&gate=last":                          "redis+cluster://h:1?addr=i:1",
+		"redis+sentinel://h?master_name=m&gate=last&password=p":           "redis+sentinel://h?master_name=m&password=p",
 		"redis://:a&gate=b@gate?client_name=delegate=last-gate&gate=last": "redis://:a&gate=b@gate?client_name=delegate=last-gate",
 	} {
 		want, err := Parse([]string{plain}, time.Second)
