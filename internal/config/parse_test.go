@@ -60,19 +60,19 @@ func TestConfigErrorsNameLineSettingAndReasonButNoValue(t *testing.T) {
 func TestOrdinaryConfigsAreRead(t *testing.T) {
 	for text, want := range map[string]Settings{
 		"": {},
-		"password: # not yet\nprefix: null\nmax-ttl:":                              {},
-		"nodes: [a:1?gate=last,b:1]":                                               {Nodes: []string{"a:1?gate=last", "b:1"}},
-		"nodes: ['[::1]:1', # it's near\n b:1?gate=last]\nprefix: a [b?gate=last]": {Nodes: []string{"[::1]:1", "b:1?gate=last"}, Prefix: "a [b?gate=last]"},
-		"nodes: a:1, b:1?gate=last":                                                {Nodes: []string{"a:1, b:1?gate=last"}},
-		"---\nnodes: [a:1, b:1]\n---\n":                                            {Nodes: []string{"a:1", "b:1"}},
-		"Node_Timeout: 1 s\r\nmaxTTL: 1m\r\n\x1a":                                  {NodeTimeout: time.Second, MaxTTL: time.Minute},
-		"# f\xfcr alle\n\t\n\t# on\ntls: 'True'":                                   {TLS: TLS{On: true}},
-		"password: 007\nprefix: a#b #c":                                            {Password: "007", Prefix: "a#b"},
-		"password: '!a'\nprefix: !!str 1.0":                                        {Password: "!a", Prefix: "1.0"},
-		"password: |\n  a\nrestart-guard: off":                                     {Password: "a", Guard: "off"},
-		"username: &u a\nprefix: *u":                                               {Username: "a", Prefix: "a"},
-		"prefix: a\n<<: {prefix: b, username: c}":                                  {Prefix: "a", Username: "c"},
-		"{\n\t\"prefix\": \"a\"\n}":                                                {Prefix: "a"},
+		"password: # not yet\nprefix: null\nmax-ttl:":                                        {},
+		"nodes: [a:1?gate=last,b:1]":                                                         {Nodes: []string{"a:1?gate=last", "b:1"}},
+		"nodes: # all\n ['[::1]:1', # it's [near]\n b:1?gate=last]\nprefix: a [b?gate=last]": {Nodes: []string{"[::1]:1", "b:1?gate=last"}, Prefix: "a [b?gate=last]"},
+		"nodes: a:1, b:1?gate=last":                                                          {Nodes: []string{"a:1, b:1?gate=last"}},
+		"---\nnodes: [a:1, b:1]\n---\n":                                                      {Nodes: []string{"a:1", "b:1"}},
+		"Node_Timeout: 1 s\r\nmaxTTL: 1m\r\n\x1a":                                            {NodeTimeout: time.Second, MaxTTL: time.Minute},
+		"# f\xfcr alle\n\t\n\t# on\ntls: 'True'":                                             {TLS: TLS{On: true}},
+		"password: 007\nprefix: a#b #c":                                                      {Password: "007", Prefix: "a#b"},
+		"password: '!a'\nprefix: !!str 1.0":                                                  {Password: "!a", Prefix: "1.0"},
+		"password: |\n  a\nrestart-guard: off":                                               {Password: "a", Guard: "off"},
+		"username: &u a\nprefix: *u":                                                         {Username: "a", Prefix: "a"},
+		"prefix: a\n<<: {prefix: b, username: c}":                                            {Prefix: "a", Username: "c"},
+		"{\n\t\"prefix\": \"a\"\n}":                                                          {Prefix: "a"},
 	} {
 		got, err := parseConfig([]byte(text), nil)
 		require.NoError(t, err, text)

@@ -47,7 +47,7 @@ func documents(text string) (roots []*yaml.Node, err error) {
 }
 
 var (
-	nodesInBrackets = regexp.MustCompile(`(?mi)^[\s{"']*nodes["']?\s*:\s*\[('[^']*'|"[^"]*"|[^\]])*\]`)
+	nodesInBrackets = regexp.MustCompile(`(?i)\bnodes["']?\s*:(\s#.*|\s)*\[(\s#.*|'[^']*'|"[^"]*"|[^\]])*\]`)
 	listElement     = regexp.MustCompile(`#.*|'[^']*'|"[^"]*"|[^\s'"\[\],]+`) // or a comment
 	unquotedMark    = regexp.MustCompile(`(?i)^[^'"#].*[?&]gate\b`)
 )
