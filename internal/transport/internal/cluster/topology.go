@@ -138,7 +138,12 @@ func (t *topology) ownerOf(slot int) *primary {
 
 // indexOfOwner returns the index of the primary that serves a slot, or -1.
 func (t *topology) indexOfOwner(slot int) int {
-	return slices.IndexFunc(t.primaries, func(p primary) bool { return p.serves(slot) })
+	for i := range t.primaries { // slices.IndexFunc would copy each primary for every command
+		if t.primaries[i].serves(slot) {
+			return i
+		}
+	}
+	return -1
 }
 
 // indexOfRun returns the index of the primary that is up and has this run, or -1.
