@@ -15,7 +15,7 @@ import (
 const (
 	slowRounds   = 4                // a connection may be silent for this many round trips
 	besidePeriod = 2 * time.Second  // between two dials beside a connection that is not watched
-	maxExtraTime = 2 * besidePeriod // by then a dial beside has taken over anyway
+	maxExtraTime = besidePeriod     // by then a dial beside takes over anyway
 	pipelineCost = time.Millisecond // of silence for each call in a client, which shows no reply before the last
 )
 
@@ -50,7 +50,7 @@ func (w *worker) extraTime(s connState, now pulse.Moment) time.Duration {
 
 func (w *worker) raiseExtraTime(s connState, now pulse.Moment) {
 	if s.repeats > 0 && !w.Opaque() { // in a client, a hook may be the cause, and lanes split up a long pipeline
-		w.extra, w.extraEnd = min(2*w.extraTime(s, now)+w.Timeout, maxExtraTime), now.Clock.Add(time.Minute)
+		w.extra, w.extraEnd = min(2*w.extraTime(s, now)+w.Timeout, maxExtraTime), now.Clock.Add(3*maxExtraTime)
 	}
 }
 
