@@ -39,7 +39,8 @@ type Route struct {
 	lease.Route
 
 	// offersAll lets the gate pick a free permit among all permits in the first round, instead of among a random sample.
-	offersAll bool
+	offersAll     bool
+	followsOutage bool // offersAll applies only once the gate has refused a sample, which shows that it works again
 
 	// doubtsGate reports whether a refusal by the gate is worth checking with the other nodes. The field is nil only if
 	// Way is [lease.Direct] and the key has no permits.

@@ -61,6 +61,12 @@ func (t *Attempt) mayBeDeadToken(f *lease.Failure) bool {
 	return t.via.Way.AsksGateFirst() && f.RefusedAtGate() && f.Gate.Holder != wire.Reserved
 }
 
+// isGatesWord reports whether only the gate has refused, which proves nothing if the other nodes fail, because its token may
+// be dead. Nodes that merely wait after a restart do not count, since they may well have the holder's token.
+func (a *Advisers) isGatesWord(q Request, f *lease.Failure) bool {
+	return f.Denied && !f.Tally.Blocked() && a.Nodes.QuorumIn(q.Request, a.Nodes.Now()) == 0
+}
+
 // shouldPass reports whether a waiter should ask all nodes in spite of the gate's refusal. The error, here and in the
 // other methods, is that of ctx or ErrClosed.
 func (t *Attempt) shouldPass(ctx context.Context, refusal *lease.Failure) (bool, error) {

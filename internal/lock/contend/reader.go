@@ -49,6 +49,9 @@ func (t *Attempt) nextForReader(ctx context.Context, f *lease.Failure) (final *l
 		}
 	}
 	switch {
+	case f.Tally.Failed > f.Tally.Nodes-f.Tally.Quorum && t.advisers.isGatesWord(t.request, f):
+		f = new(*f)
+		f.Denied = false
 	case f.RefusedAtGate():
 		t.advisers.Lines.NoteWriter(t.readKey, waiting.WriterAtGate)
 	case f.Denied:

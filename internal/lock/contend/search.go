@@ -29,7 +29,7 @@ func (t *Attempt) beginSearch() {
 	switch {
 	case t.via.Way == lease.OnItsTurn:
 		// The gate's wake-up has named the permit, which is already in t.via.Permits.
-	case t.request.Permits > sampleSize && !t.via.offersAll:
+	case t.request.Permits > sampleSize && (!t.via.offersAll || t.via.followsOutage):
 		t.via.Permits = withFirst(t.sample(), t.via.Permits)
 	default:
 		t.offer(t.all())
@@ -118,7 +118,7 @@ func (t *Attempt) afterRefusal(ctx context.Context, f *lease.Failure) (final *le
 	}
 	if len(t.via.Permits) < len(t.candidates) {
 		// Offering the remaining permits is usually pointless if others are waiting, because a free permit would go to them.
-		if f.Gate.Place.Alone || t.surveyed || t.via.doubtsGate(f) {
+		if f.Gate.Place.Alone || t.via.offersAll || t.surveyed || t.via.doubtsGate(f) {
 			t.via.Permits = t.candidates
 			return nil
 		}
@@ -200,14 +200,14 @@ func (t *Attempt) afterSurvey(ctx context.Context, f *lease.Failure) (final *lea
 }
 
 // surveyAfter surveys the permits after the failed round f. If the gate has failed, it asks about all of them only once a sample
-// has turned out to be held, or every attempt in an outage would cost as much as the key has permits.
+// has shown that a quorum works and free permits are scarce. Otherwise each attempt in an outage would read every permit.
 func (t *Attempt) surveyAfter(ctx context.Context, f *lease.Failure) (*nodeset.Vacancies, error) {
 	if !t.gateFailed(f) {
 		return t.survey(ctx, t.shuffled(), t.via.Gate)
 	}
 	if t.request.Permits > sampleSize {
 		v, err := t.survey(ctx, t.sample(), lease.NoGate)
-		if err != nil || v != nil && (v.HasFree() || !surveyAsVotes(*f, v).Denied) {
+		if err != nil || v != nil && (v.AreMostlyFree() || !surveyAsVotes(*f, v).Denied) {
 			return v, err
 		}
 	}

@@ -117,8 +117,7 @@ func (w *Waiter) Next(failure *lease.Failure) (_ Route, final *lease.Failure) {
 		return w.ask(), nil
 	}
 	final = w.last
-	isGatesWord := final.Denied && !final.Tally.Blocked() // its token may be dead, which only a quorum could show
-	if (w.waitsForOwnLocker() || isGatesWord) && !w.advisers.Nodes.IsClosed() {
+	if (w.waitsForOwnLocker() || w.advisers.isGatesWord(w.request, final)) && !w.advisers.Nodes.IsClosed() {
 		final = cmp.Or(w.outage(), final)
 	}
 	final = final.WithCause(w.ended())
@@ -240,8 +239,7 @@ func (w *Waiter) throughGate(now clock.Instant) Route {
 			via.Way = lease.AfterYield
 		}
 	}
-	mayWin := w.last == nil || w.last.Denied // after an outage, a sample is enough to find out whether it is over
-	return Route{Route: via, offersAll: w.polls && mayWin || notice.Turn}
+	return Route{Route: via, offersAll: w.polls || notice.Turn, followsOutage: w.last != nil && !w.last.Denied}
 }
 
 // doubtsGate reports whether the attempt should check the gate's refusal with the other nodes. A waiter that polls

@@ -98,8 +98,8 @@ func (v *Vacancies) Err(i int) error { return cmp.Or(v.withheld[i], v.Errs[i]) }
 // HasVoted reports whether a node has answered, and has a vote.
 func (v *Vacancies) HasVoted(n *Node) bool { return v.Holders[n.Index] != nil && v.Err(n.Index) == nil }
 
-// HasFree reports whether a permit is free on a quorum.
-func (v *Vacancies) HasFree() bool { return len(v.free) > 0 }
+// AreMostlyFree reports whether more than half of the surveyed permits are free on a quorum.
+func (v *Vacancies) AreMostlyFree() bool { return 2*len(v.free) > len(v.permits) }
 
 // IsBlockedByOutage reports whether a node has a free permit, but too many others have failed for any quorum.
 func (v *Vacancies) IsBlockedByOutage(node int) bool {

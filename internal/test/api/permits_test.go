@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -402,17 +404,24 @@ func TestTheLastFreePermitIsFound(t *testing.T) {
 	})
 }
 
-// After its gate has failed, a caller surveys a sample. That may be held, or be taken by others before its next round.
+// After its gate has failed, a caller surveys a sample. That may be held, or be taken by others before its next round, and the
+// next gate may have missed the holders.
 func TestTheLastPermitsAreFoundBesideAGateThatHangs(t *testing.T) {
 	const n = 60
-	for _, held := range []int{n - 1, 0} {
+	for _, held := range []int{n - 1, n - 8, 0} {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			l := w.Open()
+			gate, trip := w.GateOf(l, "exports"), 10*time.Millisecond
 			for _, name := range wire.PermitNames("exports", n)[:held] {
 				w.Each(func(f *world.Node) { f.Store(name, "another holder", time.Hour) })
 			}
-			w.Each(func(f *world.Node) { f.Delay(10 * time.Millisecond) })
-			w.GateOf(l, "exports").Hang()
+			if held == n-8 {
+				next := seam.LayersOf(l).Nodes.GateAmong("exports", func(n *nodeset.Node) bool { return n.Name != gate.Addr })
+				w.Nodes[next].Server().FlushAll()
+				trip = 100 * time.Millisecond
+			}
+			w.Each(func(f *world.Node) { f.Delay(trip) })
+			gate.Hang()
 			var calls []chan error
 			for range n - held {
 				calls = append(calls, world.Go(func() error { return errorOf(l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(n))) }))
@@ -422,6 +431,26 @@ func TestTheLastPermitsAreFoundBesideAGateThatHangs(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAPollerFindsTheLastPermitWithItsFirstAttemptAfterAnOutage(t *testing.T) {
+	const n = 200
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		node, names := w.Nodes[0], wire.PermitNames("exports", n)
+		for _, name := range names {
+			node.Store(name, newToken("other"), time.Hour)
+		}
+		steady := redlock.WithBackoff(100*time.Millisecond, 100*time.Millisecond)
+		first := w.StartWaiting(w.Open(steady), "exports", redlock.Permits(n))
+		w.StartWaiting(w.Open(world.Patient), "exports", redlock.Permits(n))
+		time.Sleep(500 * time.Millisecond)
+		node.Fail(func(string) string { return "BUSY Redis is busy running a script." })
+		time.Sleep(300 * time.Millisecond)
+		node.Server().Del(names[7])
+		node.Fail(nil)
+		time.Sleep(100*time.Millisecond + world.HandoverTime)
+		require.True(t, first.IsOver())
+	})
 }
 
 func TestAnOutageIsNotTakenForAHolder(t *testing.T) {
@@ -441,16 +470,31 @@ func TestAnOutageIsNotTakenForAHolder(t *testing.T) {
 		}
 	}
 	for _, fault := range []func(*world.Node){(*world.Node).Stop, (*world.Node).Hang} {
-		world.Run(t, 3, func(t *testing.T, w *world.World) {
-			l := w.Open()
-			gate := world.GateIndex(l, "exports")
-			w.Nodes[gate].Store("exports", newToken("dead"), time.Hour)
-			fault(w.Nodes[(gate+1)%3])
-			fault(w.Nodes[(gate+2)%3])
-			_, err := l.Acquire(t.Context(), "exports", time.Minute)
-			require.ErrorIs(t, err, redlock.ErrNoQuorum, "only the gate has refused the waiter")
-		})
+		for _, opts := range readerAndWriter {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open()
+				gate := world.GateIndex(l, "exports")
+				w.Nodes[gate].Store("exports", newToken("dead"), time.Hour)
+				fault(w.Nodes[(gate+1)%3])
+				fault(w.Nodes[(gate+2)%3])
+				require.ErrorIs(t, errorOf(l.TryAcquire(t.Context(), "exports", time.Minute, opts...)), redlock.ErrNoQuorum)
+				require.ErrorIs(t, errorOf(l.Acquire(t.Context(), "exports", time.Minute, opts...)), redlock.ErrNoQuorum)
+			})
+		}
 	}
+}
+
+func TestAHolderIsReportedWhileRestartedNodesHaveNoVote(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Hold(w.Open(), "exports", time.Minute)
+		for i := range 2 {
+			w.Nodes[(world.GateIndex(l, "exports")+1+i)%3].Restart()
+			time.Sleep(5 * time.Second)
+		}
+		require.ErrorIs(t, errorOf(l.Acquire(t.Context(), "exports", time.Minute)), redlock.ErrHeld)
+		require.ErrorIs(t, errorOf(l.TryAcquire(t.Context(), "exports", time.Minute, shared)), redlock.ErrHeld)
+	})
 }
 
 func TestTheWaitLimitHoldsIfEveryNodeHasMissedGrants(t *testing.T) {
