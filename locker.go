@@ -43,7 +43,7 @@ type Locker struct {
 // Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name=, with TLS
 // ?skip_verify=, and from go-redis 9.24 on those for empty passwords and ?tls_verify_node_host=. It
 // ignores those for pools, timeouts, retries, replicas and the protocol, and refuses any other.
-// Every form also takes ?gate=last, which keeps waiting lists off a [distant node].
+// Every form also takes ?gate=last, which keeps waiting lists off a distant node (docs/nodes.md#a-distant-node).
 //
 // The last two forms name a Sentinel set and a Cluster, each as one node; with TLS they begin with rediss+.
 // Apart from the scheme they are those of redis.ParseFailoverURL and ParseClusterURL. So a user and password
@@ -57,8 +57,6 @@ type Locker struct {
 // Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
 // same address. Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
 // Close the Locker to free its connections and goroutines.
-//
-// [distant node]: https://github.com/redlock-go/redlock/blob/main/docs/nodes.md#a-distant-node
 func Open(urls []string, opts ...Option) (*Locker, error) {
 	cfg, err := newConfig(opts)
 	if err != nil {

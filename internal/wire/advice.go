@@ -161,7 +161,9 @@ func adviceFor(cause string) string {
 		return "the user of a Cluster needs CLUSTER SLOTS: add +cluster|slots to its rights"
 	}
 	if strings.HasPrefix(cause, "MOVED") {
-		return "this node belongs to a cluster: write " + ClusterURL(movedTo(cause)) + ", or give a ClusterClient to New"
+		var addr string
+		_, _ = fmt.Sscanf(cause, "MOVED %d %s", new(int), &addr) // ClusterURL copes without one
+		return "this node belongs to a cluster: write " + ClusterURL(addr) + ", or give a ClusterClient to New"
 	}
 	for _, a := range advice {
 		if strings.HasPrefix(cause, a.prefix) {
@@ -178,14 +180,6 @@ func ClusterURL(addr string) string {
 		addr = "host:port"
 	}
 	return "redis+cluster://" + addr + " (rediss+ for TLS) as one node, with ?addr=host:port for further servers"
-}
-
-// movedTo returns the address in "MOVED slot address", or "".
-func movedTo(cause string) string {
-	if words := strings.Fields(cause); len(words) >= 3 {
-		return words[2]
-	}
-	return ""
 }
 
 var hostAndPort = regexp.MustCompile(`^[\w.-]+:\d+$`)

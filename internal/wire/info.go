@@ -48,10 +48,7 @@ func RunName(runID, processID string) string {
 	if runID == "" || runID == "0" {
 		return ""
 	}
-	if processID == "" {
-		return runID
-	}
-	return runID + "/" + processID
+	return strings.TrimSuffix(runID+"/"+processID, "/")
 }
 
 // PrimaryRun names the run of a cluster's primary. run is a [RunName], or "" if the primary has not told it yet.
