@@ -177,7 +177,7 @@ func isBelow(version, least string) bool {
 }
 
 func (s *survey) eviction(f *facts) remark {
-	const advice = "keep locks on a server with noeviction; on a cache, that setting makes writes fail once it is full"
+	const advice = "move all clients at once to a server with noeviction; on a cache, that setting makes writes fail once it is full"
 	switch {
 	case f.Eviction == "noeviction" || f.Eviction == unknown:
 		return remark{}

@@ -245,7 +245,7 @@ func (s *survey) forgetsOnRestart(f *facts) remark {
 		fact += " (" + noFsyncOnRewrite + " is on)"
 		advice += " and " + noFsyncOnRewrite + " no"
 	}
-	advice += ", which slows every write; apply it with CONFIG SET first, or the next restart drops all data"
+	advice += ", which slows every write; turn appendonly on with CONFIG SET before you put it in the config file, or a restart drops all data"
 	switch {
 	case f.Persistence == unknown || f.isDurable():
 		return remark{}

@@ -119,7 +119,7 @@ docs/jobs.md has the details, and examples for cron, systemd and Kubernetes.`
 const signalsTopic = `The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
 and the passwords, unless you give --pass-nodes. If one run is inside another, REDLOCK_OUTER_TOKENS
-has the tokens of the outer locks. It inherits no flags, so repeat those that concern the nodes.
+has the tokens of the outer locks. The inner run inherits no flags, so repeat those for the nodes.
 
 redlock renews the lock while the command runs, and releases it afterwards. If the nodes do not
 renew it, the command gets SIGTERM (on Windows Ctrl-Break) --grace before the lock ends, and is
