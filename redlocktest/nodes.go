@@ -21,7 +21,7 @@ func Nodes(t testing.TB, n int) Set {
 	}
 	s := make(Set, n)
 	for i := range s {
-		s[i] = &Node{t: t, node: fakenode.New(t, i), paths: make(map[*redlock.Locker]path)}
+		s[i] = &Node{t: t, node: fakenode.New(t, i), paths: &map[*redlock.Locker]path{}}
 	}
 	t.Cleanup(func() {
 		for _, n := range s {
@@ -46,7 +46,7 @@ func (s Set) Locker(opts ...redlock.Option) *redlock.Locker {
 	}
 	for i, n := range s {
 		n.mu.Lock()
-		n.paths[locker] = paths[i]
+		(*n.paths)[locker] = paths[i]
 		n.mu.Unlock()
 	}
 	s[0].t.Cleanup(func() {
