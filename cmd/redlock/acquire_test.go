@@ -158,4 +158,4 @@ func TestRenewStoresTheKeyAgainOnANodeThatHasLostIt(t *testing.T) {
 	require.Equal(t, 3, holders("deploy", servers))
 }
 
-const mayBeData = `it may be data; keep locks apart from data with a prefix such as "lock:" (--prefix)` + "\n"
+const mayBeData = `it may be data; keep locks apart from data with a prefix such as "lock:" (--prefix), on all clients at once` + "\n"
