@@ -209,7 +209,7 @@ func TestDialsOfANodeSlowerThanTheNodeTimeoutAreBounded(t *testing.T) {
 		}
 		dials = w.Nodes[1].Dials() - dials
 		t.Logf("%.1f dials a second", float64(dials)/10)
-		require.Less(t, dials, 60, "every 250 ms or sooner, in ten seconds")
+		require.Less(t, dials, 50, "about one in 250 ms, for ten seconds")
 	})
 }
 

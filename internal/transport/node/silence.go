@@ -90,7 +90,7 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	if s.lanes {
 		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
 	}
-	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
+	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse || !w.extraEnd.Over(now.Clock) { // slow rather than dead
 		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
 	}
 	if w.isWatched() { // neither a long node timeout nor a starved process may hide a restart
