@@ -57,6 +57,8 @@ func TestWaitersBehindConnectionsWithoutDeadlinesAreWokenOrTold(t *testing.T) {
 		took := passKey(w, w.Open(), l)
 		if hides {
 			require.Contains(t, l.Stats().Nodes[0].Polling, errNoDeadline.Error())
+			// go-redis holds a mutex while it reconnects, and a Close that waits for it would stop virtual time.
+			time.Sleep(listenPeriod) // the listener ends
 			return
 		}
 		require.Less(t, took, world.HandoverTime)
