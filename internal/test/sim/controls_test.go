@@ -50,7 +50,7 @@ var basicControls = []control{
 	}}},
 	{name: "debts not paid", rule: KeysEnd, mutations: []mutation{{
 		"internal/transport/node/debt.go",
-		"n.ledgerOf(&d).owe(",
+		"n.ledger.owe(",
 		"func(Debt) {}(",
 	}}},
 	{name: "renewals count healed nodes", rule: RenewalHolds, from: 24, mutations: []mutation{{

@@ -38,20 +38,16 @@ type Hold interface {
 	IsStored() bool // follows Answer
 }
 
-// ledgerOf returns where a debt is kept. Holds have a ledger of their own, because a full server refuses them for as
-// long as they last, but accepts releases.
-func (n *Node) ledgerOf(d *Debt) *ledger {
-	if d.Hold != nil {
-		return &n.holds
-	}
-	return &n.ledger
-}
-
-// Owe adds a debt: a release that the node must still get.
+// Owe adds a debt: a release or a hold that the node must still get. Holds have a ledger of their own, because a full server
+// refuses them for as long as they last, but accepts releases.
 func (n *Node) Owe(d Debt) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ledgerOf(&d).owe(d)
+	if d.Hold != nil {
+		n.holds.owe(d)
+	} else {
+		n.ledger.owe(d)
+	}
 	n.rouse()
 }
 
