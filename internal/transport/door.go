@@ -35,7 +35,7 @@ type Commander interface {
 	IsCluster() bool // the node is a Cluster, so one key can fail or be lost while keys on other shards work
 
 	Introduced() bool               // the first attempt to connect is over, successful or not
-	Answers(now clock.Instant) bool // the node is up, does not reject every acquire, and has no overdue call
+	Answers(now clock.Instant) bool // the node is up, does not reject every acquire, and is neither overdue nor late
 	HasRefused() bool               // it has rejected an acquire or a renewal, and has taken no write since
 	RoundTrip() time.Duration       // a moving average of the round-trip time; 0 before the first reply
 	Stats() node.Stats

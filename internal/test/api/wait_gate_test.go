@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -372,6 +374,31 @@ func TestAMinorityGateThatHangsHoldsUpTheLocalQueueForANodeTimeoutOnce(t *testin
 			require.Less(t, next.At.Sub(released), most+world.HandoverTime)
 		}
 		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
+// Steady calls keep such a node from falling silent, so it stays up.
+func TestANodeThatAnswersTooLateIsNoGate(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.GateOf(l, "orders").Delay(210 * time.Millisecond)
+		var late atomic.Int32
+		var callers sync.WaitGroup
+		for range 4 {
+			callers.Go(func() {
+				for range 60 {
+					begin := time.Now()
+					assert.NoError(t, w.Hold(l, "orders", 2*time.Second, redlock.Permits(100)).Release(t.Context()))
+					if time.Since(begin) > 100*time.Millisecond {
+						late.Add(1)
+					}
+					time.Sleep(50 * time.Millisecond)
+				}
+			})
+			time.Sleep(13 * time.Millisecond)
+		}
+		callers.Wait()
+		require.Less(t, late.Load(), int32(60), "of 240 calls")
 	})
 }
 

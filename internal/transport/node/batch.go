@@ -15,6 +15,7 @@ const (
 	maxBytes = 1 << 20 // of one write, about
 	maxArgs  = 1 << 15 // in one pipeline, about; that makes maxBytes with usual keys
 	maxOwed  = 32      // debts in one command, so that even a narrow link brings a reply within the node timeout
+	maxSmall = 2 << 10 // bytes of a write that gets no extra time: a slow node would only stay up for longer
 	maxSpare = 32      // answered batches that are kept for reuse
 )
 
@@ -31,7 +32,7 @@ type request struct {
 type batch struct {
 	requests []request
 	own      int // how many of them the node itself has made
-	repeats  int // how many of its commands are debts or restores
+	repeats  int // how many of its commands are debts or restores that end beyond maxSmall
 	answered int
 	sent     pulse.Moment
 
@@ -231,9 +232,6 @@ func (e *encoder) add(lists ...[]request) {
 	}
 	for next < len(b.requests) {
 		r := &b.requests[next]
-		if r.call.isDebt || r.call.Restores {
-			b.repeats++
-		}
 		switch {
 		case r.cmd.Args != nil:
 			e.write(e.spell(r.cmd.Args, r.misses))
@@ -243,6 +241,9 @@ func (e *encoder) add(lists ...[]request) {
 			e.bytes = r.cmd.Set.Append(e.bytes)
 		default:
 			r.shared = int32(e.joinReleases(b.requests[next:]) - 1)
+		}
+		if (r.call.isDebt || r.call.Restores) && len(e.bytes) > maxSmall {
+			b.repeats++
 		}
 		next += 1 + int(r.shared)
 	}

@@ -53,7 +53,7 @@ type connState struct {
 	err         error        // why the connection has ended
 	open        int          // requests in the batches that are not fully answered
 	restores    int          // how many of those are restores, with a bridge
-	repeats     int          // how many of their commands are debts or restores
+	repeats     int          // the sum of their repeats
 	silentSince pulse.Moment // the last arrival, or the first write after all had been answered; see also pop
 	overlapped  bool         // the oldest open batch was sent beside others
 	answered    bool         // something has arrived since the greeting
@@ -187,6 +187,7 @@ func (c *conn) remove(b *batch) {
 		n.oldest.Store(int64(never))
 		n.Pulse.LetGo()
 	}
+	n.late.Store(c.open > 0 && c.arrival.Latency(b.sent) >= n.Timeout)
 }
 
 // Read reads from the socket, and notes when data arrived.

@@ -84,6 +84,7 @@ type Node struct {
 	contact   atomic.Int64  // when the first contact ended, by the pulse; 0 before
 	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
 	roundTrip atomic.Int64  // smoothed
+	late      atomic.Bool   // the latest batch took a node timeout, and more are open, so silence may never take it down
 	providing atomic.Int32  // how many logins are waiting for their credentials
 	nameMoves atomic.Int32  // see minAbsences
 	ended     atomic.Uint32 // connections that have ended
@@ -221,11 +222,11 @@ func (n *Node) age(now time.Duration) time.Duration {
 	return max(0, now-max(oldest, contact))
 }
 
-// Answers reports whether the node takes acquires, and does not refuse them all.
+// Answers reports whether the node takes acquires, does not refuse them all, and is not answering too late.
 func (n *Node) Answers(now clock.Instant) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.fault == nil && n.refusing.Load() == nil && n.age(n.Pulse.At(now)) < n.Timeout
+	return n.fault == nil && n.refusing.Load() == nil && !n.late.Load() && n.age(n.Pulse.At(now)) < n.Timeout
 }
 
 // Stop makes the worker send all queued calls and debts, and exit when they are answered, or after

@@ -49,7 +49,7 @@ func (w *worker) extraTime(s connState, now pulse.Moment) time.Duration {
 }
 
 func (w *worker) raiseExtraTime(s connState, now pulse.Moment) {
-	if s.repeats > 0 && !w.Opaque() { // in a client, a hook may be the cause, and lanes split up a long pipeline
+	if s.repeats > 0 { // never in a client, where a hook may be the cause, and lanes split up a long pipeline
 		w.extra, w.extraEnd = min(2*w.extraTime(s, now)+w.Timeout, maxExtraTime), now.Clock.Add(3*maxExtraTime)
 	}
 }
@@ -90,7 +90,7 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	if s.lanes {
 		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
 	}
-	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse || !w.extraEnd.Over(now.Clock) { // slow rather than dead
+	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
 		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
 	}
 	if w.isWatched() { // neither a long node timeout nor a starved process may hide a restart
