@@ -15,7 +15,7 @@ const (
 	maxBytes = 1 << 20 // of one write, about
 	maxArgs  = 1 << 15 // in one pipeline, about; that makes maxBytes with usual keys
 	maxOwed  = 32      // debts in one command, so that even a narrow link brings a reply within the node timeout
-	maxSmall = 2 << 10 // bytes of a write that gets no extra time: a slow node would only stay up for longer
+	maxSmall = 1 << 10 // bytes of a write that gets no extra time: a slow node would only stay up for longer
 	maxSpare = 32      // answered batches that are kept for reuse
 )
 

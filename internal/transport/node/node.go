@@ -84,7 +84,7 @@ type Node struct {
 	contact   atomic.Int64  // when the first contact ended, by the pulse; 0 before
 	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
 	roundTrip atomic.Int64  // smoothed
-	late      atomic.Bool   // the latest batch took a node timeout, and more are open, so silence may never take it down
+	late      atomic.Bool   // the latest answer took a node timeout, and more are to come, so the node may never fall silent
 	providing atomic.Int32  // how many logins are waiting for their credentials
 	nameMoves atomic.Int32  // see minAbsences
 	ended     atomic.Uint32 // connections that have ended

@@ -39,7 +39,7 @@ func (w *worker) untilTimeout(s connState, now pulse.Moment) time.Duration {
 	return s.silentSince.Pulse + w.TimeToRestore(s.restores) + w.extraTime(s, now) - now.Pulse
 }
 
-// extraTime returns how much longer than usual a connection may be silent. Over a narrow link, one debt or restore may
+// extraTime returns how much longer than usual a connection may be silent. Over a narrow link, large debts or restores may
 // outlast the node timeout, and would do so on every new connection. So each connection that they cost gives them more time.
 func (w *worker) extraTime(s connState, now pulse.Moment) time.Duration {
 	if s.repeats == 0 || w.extraEnd.Over(now.Clock) {
@@ -49,7 +49,7 @@ func (w *worker) extraTime(s connState, now pulse.Moment) time.Duration {
 }
 
 func (w *worker) raiseExtraTime(s connState, now pulse.Moment) {
-	if s.repeats > 0 { // never in a client, where a hook may be the cause, and lanes split up a long pipeline
+	if s.repeats > 0 { // a client has no bytes to count; there a hook may be the cause, and lanes split up a long pipeline
 		w.extra, w.extraEnd = min(2*w.extraTime(s, now)+w.Timeout, maxExtraTime), now.Clock.Add(3*maxExtraTime)
 	}
 }
