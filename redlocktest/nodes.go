@@ -1,6 +1,7 @@
 package redlocktest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -28,12 +29,13 @@ func Nodes(t testing.TB, n int) Set {
 			n.end()
 		}
 	})
-	return s
+	return slices.Clone(s) // the test may change its Set
 }
 
 // Locker makes a Locker over the nodes. Two Lockers behave like two processes. The test fails if an
 // option is refused. The end of the test closes the Locker, but you may close it earlier.
 func (s Set) Locker(opts ...redlock.Option) *redlock.Locker {
+	s = slices.Clone(s) // the test may change its Set before the clean-up
 	paths, clients := make([]path, len(s)), make([]redis.UniversalClient, len(s))
 	for i, n := range s {
 		paths[i] = n.newPath()

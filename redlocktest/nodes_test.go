@@ -333,3 +333,14 @@ func TestURLsAreForOtherClients(t *testing.T) {
 	renewed := func() bool { return lock.Renew(t.Context(), time.Hour) == nil }
 	require.Eventually(t, renewed, time.Minute, time.Millisecond)
 }
+
+func TestASetMayChangeAfterItHasMadeALocker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // whose clean-up must end all nodes, and find the first Locker's
+		nodes := redlocktest.Nodes(t, 3)
+		_, err := nodes.Locker().TryAcquire(t.Context(), "ledger", time.Minute)
+		require.NoError(t, err)
+		nodes[2] = redlocktest.Nodes(t, 4)[3]
+		_, err = nodes.Locker().TryAcquire(t.Context(), "ledger", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+	})
+}
