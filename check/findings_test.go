@@ -436,6 +436,8 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"has-replicas", 3, onNode(0, func(f *facts) { f.Replicas = 1 }), "has 1 replica:"},
 		{"no-script-permission", 3, onNode(0, func(f *facts) { f.renewal = replied(noRun) }), "may not run a command of the renew script (" + noRun + ")"},
 		{"no-script-permission", 3, onNode(0, func(f *facts) { f.renewal = replied("ERR Unknown Redis command called from script") }), "lacks a command of the renew script, or has renamed it (ERR"},
+		{"eviction", 3, onNode(0, func(f *facts) { f.Eviction = "volatile-lru" }), "set it to noeviction, unless the server is also a cache"},
+		{"no-key-permission", 3, onNode(0, func(f *facts) { f.set = replied(noKey) }), "give the check alone a WithKeyPrefix"},
 		{"no-key-permission", 3, onNode(0, func(f *facts) { f.set = replied("ERR unknown command 'set'") }), "lacks SET, or has renamed it (ERR"},
 		{"no-permission-beside", 3, func(s *survey) { s.Prefix, s.nodes[0].setReservation = "{app}:", replied(noKey) }, "allow keys like ~{app}:*:redlock-permit-0:redlock-waiters"},
 		{"no-permission-beside", 3, onNode(0, func(f *facts) { f.time = replied("ERR unknown command 'time'") }), "lacks TIME, or has renamed it"},

@@ -177,7 +177,8 @@ func isBelow(version, least string) bool {
 }
 
 func (s *survey) eviction(f *facts) remark {
-	const advice = "move all clients at once to a server with noeviction; on a cache, that setting makes writes fail once it is full"
+	const advice = "set it to noeviction, unless the server is also a cache, which would then refuse writes once it is full; " +
+		"in that case, move the locks of all clients at once to another server"
 	switch {
 	case f.Eviction == "noeviction" || f.Eviction == unknown:
 		return remark{}

@@ -37,7 +37,7 @@ func (s *survey) noKeyPermission(f *facts) remark {
 			barred("SET", f.set), replyText(f.set))
 	case keyDenied:
 		return warning("the node's user may not write the key that was tried, so the rest could not be checked; " +
-			"allow your keys, or give all clients at once a WithKeyPrefix that it may use")
+			"if your own keys are allowed, give the check alone a WithKeyPrefix that the user may write")
 	}
 	return remark{}
 }

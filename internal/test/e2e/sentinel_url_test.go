@@ -203,4 +203,5 @@ func TestClusterURLWithTLSSuspectsASilentServerOfLackingIt(t *testing.T) {
 	l := openURLs(t, []string{"rediss+cluster://" + redistest.ForTest(t, 1)[0].Addr()}, usual)
 	eventually(t, func() bool { return !l.Stats().Nodes[0].Up })
 	require.ErrorContains(t, l.Stats().Nodes[0].Err, "does not speak TLS, use redis+cluster://")
+	require.ErrorContains(t, l.Stats().Nodes[0].Err, "CLUSTER SLOTS must be reachable", "an announced address is just as silent")
 }

@@ -88,7 +88,10 @@ func (c *Client) RunID(ctx context.Context, client *redis.Client) (string, error
 // Advise takes the error of a server that was never reached. It may add a hint for a ClusterClient or a failover client.
 func (c *Client) Advise(err error) error {
 	if client, ok := c.sender.Client.(*redis.ClusterClient); ok && client.Options().ClusterSlots == nil {
-		return handshake.AdviseOnTLS(handshake.Late(err, c.sender.Timeout), client.Options().TLSConfig != nil, "+cluster")
+		if err = handshake.Late(err, c.sender.Timeout); handshake.IsTimeout(err) {
+			err = fmt.Errorf("%w; the addresses in CLUSTER SLOTS must be reachable too", err)
+		}
+		return handshake.AdviseOnTLS(err, client.Options().TLSConfig != nil, "+cluster")
 	}
 	if client, ok := c.sender.Client.(*redis.Client); ok && client.Options().Addr == FailoverAddr && handshake.IsTimeout(err) {
 		return fmt.Errorf("%w; the failover client has never answered, so try its Ping, "+
