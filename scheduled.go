@@ -16,8 +16,8 @@ import (
 //
 // minHold is as for [MinHold], and keeps an instance that starts late from repeating the job. Make it a third
 // longer than the difference between the instances' start times, and shorter than the interval between runs.
-// maxHold is as for [MaxHold], and ends a job that hangs. Make it shorter than the interval too.
-// Zero turns either off.
+// maxHold is as for [MaxHold], and ends a job that hangs. Make it longer than any normal run, even if that
+// exceeds the interval, because starts during a run are skipped. Zero turns either off.
 //
 // [ErrHeld] then means that another instance runs the job or has run it, so it is the only error to ignore. Any other
 // holder of the key is taken for the job, so give the job a key of its own. The call does not wait for a running job.

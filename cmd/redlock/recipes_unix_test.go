@@ -73,22 +73,29 @@ type tickResult struct {
 	said     string
 }
 
+// shell returns sh with these arguments, on one of the machines.
+func (s *site) shell(t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
+	config, err := filepath.Abs(filepath.Join("testdata", "patient.yaml"))
+	require.NoError(t, err)
+	c := exec.Command("sh", args...)
+	c.Dir, c.Env = s.dir, slices.Concat(roletest.Playing(""), []string{
+		"PATH=" + s.dir + ":" + os.Getenv("PATH"),
+		"REDLOCK_NODES=" + nodeList(s.servers), "REDLOCK_PASSWORD=", "REDLOCK_CONFIG=" + config,
+	})
+	return c
+}
+
 // tick starts a line on all machines. await returns when they and all that they started have ended.
 func (s *site) tick(t *testing.T, line string, env ...string) (await func() tickResult) {
 	t.Helper()
 	runs := filepath.Join(s.dir, "runs")
 	require.NoError(t, os.WriteFile(runs, nil, 0o600))
-	config, err := filepath.Abs(filepath.Join("testdata", "patient.yaml"))
-	require.NoError(t, err)
-	env = slices.Concat(roletest.Playing(""), []string{
-		"PATH=" + s.dir + ":" + os.Getenv("PATH"),
-		"REDLOCK_NODES=" + nodeList(s.servers), "REDLOCK_PASSWORD=", "REDLOCK_CONFIG=" + config,
-	}, env)
 	var machines []*exec.Cmd
 	said := make([]bytes.Buffer, 3)
 	for i := range said {
-		c := exec.Command("sh", "-c", "exec "+line)
-		c.Dir, c.Env, c.Stderr = s.dir, env, &said[i]
+		c := s.shell(t, "-c", "exec "+line)
+		c.Env, c.Stderr = append(c.Env, env...), &said[i]
 		require.NoError(t, c.Start())
 		t.Cleanup(func() { _ = c.Process.Kill() })
 		machines = append(machines, c)
@@ -195,4 +202,23 @@ func TestRealServersTheRecipeWithTwoKeysWaitsForReadersAndRunsOnce(t *testing.T)
 	}, roletest.Patience, 20*time.Millisecond)
 	endReader()
 	assert.Equal(t, onceAndSilent, await())
+}
+
+func TestRealServersTheScriptOfTheHelpFailsWithItsDeployAndFreesTheKey(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, readmeRecipe)
+	script := regexp.MustCompile(`(?s)  sh:(.*)  PowerShell:`).FindStringSubmatch(invocation{}.run(t, "help", "acquire").out)[1]
+	for deploy, status := range map[string]int{
+		"true": 0, "exit 3": 3,
+		"redlock release deploy --force --yes": cli.ExitNo, // as if it had outlasted the lock
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(s.dir, "deploy.sh"), []byte("#!/bin/sh\n"+deploy), 0o700))
+		for _, flags := range []string{"-c", "-ec"} {
+			c := s.shell(t, flags, script)
+			output, _ := c.CombinedOutput()
+			assert.Equal(t, status, c.ProcessState.ExitCode(), "sh %s, %s: %s", flags, deploy, output)
+			output, _ = s.shell(t, "-c", "redlock ttl deploy").Output()
+			assert.Equal(t, "-2\n", string(output), "sh %s, %s: the key is free", flags, deploy)
+		}
+	}
 }

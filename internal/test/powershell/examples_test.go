@@ -100,6 +100,17 @@ func TestPowerShellExamples(t *testing.T) {
 	}
 	assert.GreaterOrEqual(t, locking, 4, "the scheduled task, and the help of redlock, run and acquire")
 
+	for deploy, status := range map[string]int{"exit 3": 3, "throw 'broken'": 1, "sh -c 'exit 4'": 4} {
+		t.Run("a deploy fails with "+deploy, func(t *testing.T) {
+			m := s.newMachine(t)
+			m.prepareJob()
+			m.write("deploy.ps1", deploy)
+			r := m.run(all["help acquire 1"])
+			assert.Equal(t, status, r.status, r.output)
+			assert.Equal(t, "-2", m.run("redlock ttl deploy").output, "the key is free")
+		})
+	}
+
 	t.Run("a failed renewal ends the script", func(t *testing.T) {
 		m := s.newMachine(t)
 		m.prepareJob()

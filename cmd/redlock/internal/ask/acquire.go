@@ -43,7 +43,7 @@ func AcquireCommand(a *cli.App) *cobra.Command {
 		Short: "Take a lock and exit, for scripts that run cannot wrap",
 		Long: `The lock ends after --ttl, unless "redlock renew" comes in time. Then another client can get it,
 whatever your script is doing. Use "redlock run" where you can: it renews the lock, and stops the
-command if the lock is lost.
+command if the lock is lost. Do not release in a trap, because the work may outlive the script.
 
 It prints REDLOCK_KEY, REDLOCK_TOKEN, REDLOCK_UNTIL and, with --fence, REDLOCK_FENCE, as variables
 for a shell. With --json it prints one document. Several keys are locked together or not at all;
@@ -57,12 +57,14 @@ which is a client without --shared. Your token renews and releases only your own
 
 Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few nodes answered.`,
 		Example: `  sh:          lock=$(redlock acquire deploy --ttl 5m) || exit; eval "$lock"
-               ./deploy.sh
-               redlock release deploy --token "$REDLOCK_TOKEN"
+               result=0; ./deploy.sh || result=$?
+               redlock release deploy --token "$REDLOCK_TOKEN" || exit
+               exit $result
   PowerShell:  $lock = redlock acquire deploy --ttl 5m --json | ConvertFrom-Json
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }
-               .\deploy.ps1
-               redlock release deploy --token $lock.token`,
+               try { .\deploy.ps1; $result = $LASTEXITCODE } catch { Write-Warning $_; $result = 1 }
+               redlock release deploy --token $lock.token
+               if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE } else { exit $result }`,
 		Args: q.needTTL(cli.NeedKeys(1, 0)),
 		RunE: func(c *cobra.Command, keys []string) error {
 			if err := q.holders.Check(c, keys); err != nil {

@@ -47,7 +47,7 @@ Exit status: 0 if the lock was released; 1 if the key or this token does not hol
 you said no; 69 if too few nodes answered. In that case the lock may be gone on some nodes.`,
 		Example: `  sh:          redlock release lock:jobprocessor --token "$REDLOCK_TOKEN"
                redlock release lock:jobprocessor --force
-  PowerShell:  redlock release lock:jobprocessor --token $env:REDLOCK_TOKEN
+  PowerShell:  redlock release lock:jobprocessor --token $lock.token
                redlock release lock:jobprocessor --force --yes`,
 		ValidArgsFunction: completeKey(a),
 		Args: func(c *cobra.Command, args []string) error {

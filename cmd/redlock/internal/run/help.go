@@ -12,7 +12,7 @@ With several keys, the lock covers all of them or none. "redlock help jobs" expl
 
 	examples = `  sh:          redlock run --wait 30s deploy -- sh -c './build && ./install'
                redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh --all
-               redlock run --exit-held 0 --min-hold 30s --max-hold 50s sync -- ./sync.sh # each minute
+               redlock run --exit-held 0 --min-hold 30s --max-hold 10m sync -- ./sync.sh # each minute
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --shared --wait 1h db -- ./job.sh       # any number, but no writer
