@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log"
 	"os/signal"
 	"strconv"
 	"sync"
@@ -21,9 +22,13 @@ import (
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
-// An order that is delivered twice is charged once. The worker that comes second while the
-// first is at work gets ErrHeld and skips. The lock cannot know of a delivery that comes after
-// its release, so the order's own record is looked up as well, under the lock.
+// A queue's handler charges an order once, although its message may be retried or arrive twice. It returns nil
+// only if the order is paid, because nil acknowledges the message, and a worker that holds the lock may still die.
+// So let the queue retry for longer than a charge and the TTL together. A lock does not remember finished work, so
+// the handler looks at the order's own record, under the lock.
+//
+// The charge needs a time limit of its own, because the lock is renewed while it hangs. A real bank also needs an
+// idempotency key, because a crash or a lost lock can come between a charge and its record.
 func ExampleLocker_TryAcquire() {
 	nodes := startNodes(3) // yours: redis://10.0.0.1:6379 and so on
 	defer nodes.stop()
@@ -36,49 +41,44 @@ func ExampleLocker_TryAcquire() {
 
 	charged := make(map[string]bool) // in your database
 	handle := func(ctx context.Context, worker, order string, charge func()) error {
-		lock, err := locker.TryAcquire(ctx, "order:"+order, 30*time.Second)
-		if errors.Is(err, redlock.ErrHeld) {
-			fmt.Println(worker, "skips: the order is in work")
-			return nil
-		}
+		lock, err := locker.TryAcquire(ctx, "lock:order:"+order, 20*time.Second, redlock.AutoRenew())
 		if err != nil {
-			return err // no quorum of nodes answered: deliver the order again later
+			return err // also ErrHeld, so that the queue retries
 		}
 		defer lock.Release(ctx)
 
 		if charged[order] {
-			fmt.Println(worker, "skips: the order is done")
+			fmt.Println(worker, "skips: the order is paid")
 			return nil
 		}
-		charge()
+		charge() // if yours fails, return its error here
 		charged[order] = true
 		return nil
 	}
 
-	ctx := context.Background()
-	err = handle(ctx, "first worker", "4711", func() {
-		fmt.Println("first worker charges")
-		if err := handle(ctx, "second worker", "4711", nil); err != nil { // delivered again meanwhile
-			fmt.Println(err)
+	deliver := func(worker string, charge func()) { // stands for your queue
+		if err := handle(context.Background(), worker, "4711", charge); err != nil {
+			fmt.Println(worker, "asks for a retry; held:", errors.Is(err, redlock.ErrHeld))
 		}
+	}
+	chargeAgain := func() { fmt.Println("charged twice") }
+	deliver("first worker", func() {
+		fmt.Println("first worker charges")
+		deliver("second worker", chargeAgain) // a duplicate arrives meanwhile
 	})
-	if err == nil {
-		err = handle(ctx, "third worker", "4711", nil) // and once more, later
-	}
-	if err != nil {
-		fmt.Println(err)
-	}
+	deliver("second worker", chargeAgain) // and is retried
 
 	// Output:
 	// first worker charges
-	// second worker skips: the order is in work
-	// third worker skips: the order is done
+	// second worker asks for a retry; held: true
+	// second worker skips: the order is paid
 }
 
 // A job that every instance of a service starts by the same schedule runs once.
 //
-// The key is kept for a minute, so an instance that starts late skips the job too, even if it has failed. The hour limits a
-// job that hangs, and the short TTL is the time for which a crash keeps the key.
+// The key is kept for a minute, so an instance that starts late skips the job too, even if it has failed or a deploy has
+// stopped it. After an hour, the ctx of a job that hangs ends. A crash keeps the key only for the TTL, so a late instance
+// can then repeat the job.
 //
 // The instances come at the same moment, and may split the votes so that none of them has a
 // quorum. Such a tie is settled: one of them gets the lock.
@@ -86,20 +86,20 @@ func ExampleScheduled() {
 	nodes := startNodes(3)
 	defer nodes.stop()
 
-	instance := func(ctx context.Context, job func() error) error {
+	instance := func(ctx context.Context, job func(context.Context) error) error {
 		locker, err := redlock.Open(nodes.urls)
 		if err != nil {
 			return err
 		}
 		defer locker.Close()
-		return locker.TryDo(ctx, "daily-report", 20*time.Second, func(context.Context, *redlock.Lock) error { return job() },
-			redlock.Scheduled(time.Minute, time.Hour))
+		run := func(ctx context.Context, _ *redlock.Lock) error { return job(ctx) }
+		return locker.TryDo(ctx, "lock:daily-report", 20*time.Second, run, redlock.Scheduled(time.Minute, time.Hour))
 	}
 
 	var instances sync.WaitGroup
 	for range 3 {
 		instances.Go(func() {
-			err := instance(context.Background(), func() error {
+			err := instance(context.Background(), func(context.Context) error {
 				fmt.Println("the report of the day")
 				return nil
 			})
@@ -120,7 +120,7 @@ func ExampleScheduled() {
 
 // A long job runs under a short ttl: Do renews the lock while the job runs. The job looks at
 // its context between two steps, and stops when the service shuts down or the lock is lost.
-// Either way Do releases.
+// Either way Do releases. A step that hangs would keep the lock, so add MaxHold if that can happen.
 func ExampleLocker_Do() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -133,7 +133,7 @@ func ExampleLocker_Do() {
 
 	ctx, shutDown := context.WithCancel(context.Background())
 	defer shutDown()
-	err = locker.Do(ctx, "import", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	err = locker.Do(ctx, "lock:import", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 		for batch := 1; batch <= 1000; batch++ {
 			if ctx.Err() != nil {
 				return fmt.Errorf("stopped before batch %d: %w", batch, context.Cause(ctx))
@@ -148,7 +148,7 @@ func ExampleLocker_Do() {
 	fmt.Println(err)
 
 	// The key is free again, long before its ttl.
-	next, err := locker.TryAcquire(context.Background(), "import", 20*time.Second)
+	next, err := locker.TryAcquire(context.Background(), "lock:import", 20*time.Second)
 	fmt.Println("free again:", err == nil)
 	if err == nil {
 		_ = next.Release(context.Background())
@@ -173,7 +173,7 @@ func ExampleLocker_Do_lost() {
 	}
 	defer locker.Close()
 
-	err = locker.Do(context.Background(), "import", time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	err = locker.Do(context.Background(), "lock:import", time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 		for _, server := range nodes.servers[:2] {
 			server.SetError("LOADING the data after a restart")
 		}
@@ -193,13 +193,14 @@ func ExampleLocker_Do_lost() {
 // the lock is released by then, and the next holder would read the old rows.
 //
 // A commit that is already under way can succeed after a loss, so ErrLost does not prove a
-// rollback. Lock.Fence shows how the database can refuse a late holder.
+// rollback. So if the call can be retried, let the transaction check whether its invoice exists.
+// Lock.Fence shows how the database can refuse a late holder.
 func ExampleLocker_Do_transaction() {
 	var ( // opened when your service starts
 		db     *sql.DB
 		locker *redlock.Locker
 	)
-	err := locker.Do(context.Background(), "invoices", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	err := locker.Do(context.Background(), "lock:invoices", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 		tx, err := db.BeginTx(ctx, nil)
 		if err != nil {
 			return err
@@ -221,7 +222,7 @@ func ExampleLocker_Do_transaction() {
 }
 
 // At most five exports run at a time, however many pods there are. Here the sixth is turned away.
-// With Acquire or Do, it would wait for a free permit.
+// With Acquire or Do, it would wait for a free permit. A real export must stop when its Lock.Context ends.
 func ExamplePermits() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -234,7 +235,7 @@ func ExamplePermits() {
 
 	ctx := context.Background()
 	for export := 1; export <= 6; export++ {
-		lock, err := locker.TryAcquire(ctx, "exports", 20*time.Second, redlock.Permits(5), redlock.AutoRenew())
+		lock, err := locker.TryAcquire(ctx, "lock:exports", 20*time.Second, redlock.Permits(5), redlock.AutoRenew())
 		switch {
 		case errors.Is(err, redlock.ErrHeld):
 			fmt.Println("export", export, "is turned away")
@@ -256,7 +257,8 @@ func ExamplePermits() {
 }
 
 // Any number of jobs may run, but none during the migration. Here the migration is turned away.
-// With Do it would wait for the running jobs, and later jobs would wait for it.
+// With Do it would wait for the running jobs, and later jobs would wait for it. A real job must stop
+// when its Lock.Context ends.
 func ExampleShared() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -269,7 +271,7 @@ func ExampleShared() {
 
 	ctx := context.Background()
 	for job := 1; job <= 2; job++ {
-		lock, err := locker.TryAcquire(ctx, "schema", 20*time.Second, redlock.Shared(), redlock.AutoRenew())
+		lock, err := locker.TryAcquire(ctx, "lock:schema", 20*time.Second, redlock.Shared(), redlock.AutoRenew())
 		if err != nil {
 			fmt.Println(err)
 			return
@@ -277,7 +279,7 @@ func ExampleShared() {
 		defer func() { _ = lock.Release(ctx) }()
 		fmt.Println("job", job, "runs")
 	}
-	if _, err := locker.TryAcquire(ctx, "schema", 20*time.Second); errors.Is(err, redlock.ErrHeld) {
+	if _, err := locker.TryAcquire(ctx, "lock:schema", 20*time.Second); errors.Is(err, redlock.ErrHeld) {
 		fmt.Println("the migration is turned away")
 	}
 
@@ -307,10 +309,11 @@ func ExampleLock_Permit() {
 		return nil
 	}
 	ctx, shutDown := context.WithCancel(context.Background())
+	tell := redlock.OnWait(func(reason error) { log.Println("serving no shard:", reason) })
 	var workers sync.WaitGroup
 	for range shards {
 		workers.Go(func() {
-			if err := locker.Lead(ctx, "shards", 20*time.Second, serve, redlock.Permits(shards)); err != nil {
+			if err := locker.Lead(ctx, "lock:shards", 20*time.Second, serve, redlock.Permits(shards), tell); err != nil {
 				fmt.Println(err)
 			}
 		})
@@ -340,7 +343,7 @@ func ExampleLock_Renew() {
 	defer locker.Close()
 
 	ctx := context.Background()
-	lock, err := locker.TryAcquire(ctx, "leader", 30*time.Second)
+	lock, err := locker.TryAcquire(ctx, "lock:leader", 30*time.Second)
 	if err != nil {
 		fmt.Println("not the leader:", err)
 		return
@@ -352,7 +355,7 @@ func ExampleLock_Renew() {
 
 	// An operator deletes the key by hand, and somebody else takes it on two nodes.
 	for _, server := range nodes.servers[:2] {
-		_ = server.Set("leader", "somebody/else")
+		_ = server.Set("lock:leader", "somebody/else")
 	}
 	fmt.Println("renewed:", renew())
 	if err := lock.Err(); err != nil {
@@ -382,7 +385,7 @@ func ExampleLocker_Acquire() {
 	defer locker.Close()
 
 	ctx := context.Background()
-	first, err := locker.Acquire(ctx, "migration", 30*time.Second)
+	first, err := locker.Acquire(ctx, "lock:migration", 30*time.Second, redlock.AutoRenew())
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -390,12 +393,12 @@ func ExampleLocker_Acquire() {
 
 	impatient, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
-	_, err = locker.Acquire(impatient, "migration", 30*time.Second)
+	_, err = locker.Acquire(impatient, "lock:migration", 30*time.Second, redlock.AutoRenew())
 	fmt.Println("held:", errors.Is(err, redlock.ErrHeld))
 	fmt.Println("out of time:", errors.Is(err, context.DeadlineExceeded))
 
 	time.AfterFunc(50*time.Millisecond, func() { _ = first.Release(ctx) })
-	second, err := locker.Acquire(ctx, "migration", 30*time.Second, redlock.Wait(10*time.Second))
+	second, err := locker.Acquire(ctx, "lock:migration", 30*time.Second, redlock.AutoRenew(), redlock.Wait(10*time.Second))
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -424,10 +427,10 @@ func ExampleQuorumError() {
 	}
 	defer locker.Close()
 
-	_, err = locker.TryAcquire(context.Background(), "orders", 10*time.Second)
+	_, err = locker.TryAcquire(context.Background(), "lock:orders", 10*time.Second)
 	switch {
 	case errors.Is(err, redlock.ErrHeld):
-		fmt.Println("somebody else is at it: skip")
+		fmt.Println("somebody else is at it: try again later")
 	case errors.Is(err, redlock.ErrNoQuorum):
 		fmt.Println("too few nodes: tell the operator")
 	}
@@ -475,7 +478,7 @@ func (e *embedded) stop() {
 
 // A deployment asks whether the nodes are fit for locks before it goes on.
 func ExampleLocker_Check() {
-	nodes := startNodes(4)
+	nodes := startNodes(1)
 	defer nodes.stop()
 	locker, err := redlock.Open(nodes.urls, redlock.WithNodeTimeout(2*time.Second))
 	if err != nil {
@@ -489,24 +492,17 @@ func ExampleLocker_Check() {
 		fmt.Println(err) // ctx ended, or the locker was closed
 		return
 	}
-	for _, node := range report.Nodes { // node.Node is its host:port
-		fmt.Println("a node of version", node.Version, "answers:", node.Err == nil)
-	}
 	critical := false
 	for _, finding := range report.Findings { // the worst first
 		critical = critical || finding.Severity == check.Critical
-		if finding.Node == "" { // not about a single node
-			fmt.Println(finding.Severity, finding.Code+":", finding.Text)
-		}
+		fmt.Println(finding.Severity, finding.Code)
+		log.Println(finding.Node, finding.Text) // where, and what to do
 	}
-	fmt.Println("fit for locks:", !critical) // these nodes report no run_id, so a restart would go unnoticed
+	fmt.Println("fit for locks:", !critical) // this node reports no run_id, so a restart would go unnoticed
 
 	// Output:
-	// a node of version unknown answers: true
-	// a node of version unknown answers: true
-	// a node of version unknown answers: true
-	// a node of version unknown answers: true
-	// warning even-nodes: 4 nodes survive the failure of 1, just as 3 would; remove one or add one
+	// critical no-run-id
+	// info single-node
 	// fit for locks: false
 }
 
@@ -540,24 +536,24 @@ func ExampleLocker_Inspect() {
 		}
 	}
 
-	who("migration")
-	lock, err := locker.TryAcquire(ctx, "migration", 5*time.Minute, redlock.Owner("worker-7"))
+	who("lock:migration")
+	lock, err := locker.TryAcquire(ctx, "lock:migration", 5*time.Minute, redlock.Owner("worker-7"))
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	defer lock.Release(ctx)
-	who("migration")
+	who("lock:migration")
 
 	for _, server := range nodes.servers[1:] {
 		server.SetError("LOADING the data after a restart")
 	}
-	who("migration")
+	who("lock:migration")
 
 	// Output:
-	// migration is not known to be held
-	// migration is held by worker-7 for 5m0s
-	// migration is a riddle; what is known of it:
+	// lock:migration is not known to be held
+	// lock:migration is held by worker-7 for 5m0s
+	// lock:migration is a riddle; what is known of it:
 	//   node 1 token: true error: false
 	//   node 2 token: false error: true
 	//   node 3 token: false error: true
@@ -566,7 +562,7 @@ func ExampleLocker_Inspect() {
 // One replica of a Deployment does the work, the others are ready to follow. In Kubernetes no Lease
 // object and no rights are needed. When a pod is deleted it gets SIGTERM: its ctx ends, it
 // releases, and the next one leads a round trip later. When a node of Kubernetes dies, the next one
-// leads after the TTL.
+// leads after the TTL. A leader that hangs keeps the lock, so give each step a time limit.
 //
 // Three settings of the Deployment fit to this: terminationGracePeriodSeconds longer than a step of
 // the work takes; a readiness probe that does not ask who leads; and the name of the pod as owner,
@@ -585,7 +581,7 @@ func ExampleLocker_Lead() {
 
 	ctx, shutDown := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer shutDown()
-	err = locker.Lead(ctx, "dispatcher", 15*time.Second, func(ctx context.Context, lock *redlock.Lock) error {
+	err = locker.Lead(ctx, "lock:dispatcher", 15*time.Second, func(ctx context.Context, lock *redlock.Lock) error {
 		fmt.Println(lock.Owner(), "leads")
 		for step := 1; ctx.Err() == nil; step++ {
 			fmt.Println("step", step)
@@ -594,10 +590,10 @@ func ExampleLocker_Lead() {
 			}
 		}
 		return ctx.Err()
-	})
+	}, redlock.OnWait(func(reason error) { log.Println("not leading:", reason) })) // Lead also waits through a wrong password
 	fmt.Println("shut down:", err == nil)
 
-	next, err := locker.TryAcquire(context.Background(), "dispatcher", 15*time.Second)
+	next, err := locker.TryAcquire(context.Background(), "lock:dispatcher", 15*time.Second)
 	fmt.Println("free for the next leader:", err == nil)
 	if err == nil {
 		_ = next.Release(context.Background())
@@ -617,7 +613,8 @@ func ExampleLocker_Lead() {
 //
 //	UPDATE account SET balance = ?, fence = ? WHERE id = ? AND fence <= ?
 //
-// which changes no row for a stale holder.
+// which changes no row for a stale holder. If the new value depends on the old one, also store the fence when you
+// read the row, as in docs/use.md.
 func ExampleLock_Fence() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -696,7 +693,8 @@ func ExampleFenceGuard() {
 }
 
 // Money goes from one account to another under one lock on both. In whatever order two transfers name
-// the accounts, they never wait for each other for good.
+// the accounts, they never wait for each other for good. A real transfer must stop when its Lock.Context ends, and
+// check under the lock that it has not been made before.
 func ExampleLocker_AcquireAll() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -712,7 +710,7 @@ func ExampleLocker_AcquireAll() {
 	balance := map[string]int{"anna": 10, "bert": 10}
 	transfer := func(from, to string, amount int) error {
 		lock, err := locker.AcquireAll(ctx, []string{"lock:account:" + from, "lock:account:" + to}, 10*time.Second,
-			redlock.Wait(2*time.Second)) // leaves the transfer most of ctx's time
+			redlock.AutoRenew(), redlock.Wait(2*time.Second)) // leaves the transfer most of ctx's time
 		if err != nil {
 			return err
 		}
@@ -728,42 +726,12 @@ func ExampleLocker_AcquireAll() {
 	// Output: <nil> <nil> 12 8
 }
 
-// A process that is about to be replaced passes its lock on: the token travels with the work. From then
-// on the old process must not act. Resume swaps the token, so the old handle cannot touch the new lock.
-func ExampleLocker_Resume() {
-	nodes := startNodes(3)
-	defer nodes.stop()
-	ctx := context.Background()
-	old, err := redlock.Open(nodes.urls, redlock.WithOwner("worker:1"))
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer old.Close()
-	lock, err := old.TryAcquire(ctx, "migration", 30*time.Second)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	token := lock.Detach() // goes to the new process, with what remains to be done
-
-	successor, err := redlock.Open(nodes.urls, redlock.WithOwner("worker:2"))
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer successor.Close()
-	lock, err = successor.Resume(ctx, "migration", token, 30*time.Second, redlock.AutoRenew())
-	if err != nil {
-		fmt.Println(err) // ErrLost: the lock ended on the way
-		return
-	}
-	defer lock.Release(ctx)
-	fmt.Println("held, acquired by", lock.Owner())
-	// Output: held, acquired by worker:1
-}
-
-// A web service locks a video, and a queue's worker unlocks it. The TTL must cover the time in the queue.
+// A web service locks a video, and a queue's worker converts and unlocks it. A token serves once, so the worker
+// acquires the key anew for a job that is retried, arrives twice, or has been queued for longer than the TTL. Other
+// jobs may have run meanwhile, so it checks under the lock that neither this job nor a newer one is done.
+//
+// Let the queue retry for longer than a conversion and the TTL together. A crash or a lost lock can come between a
+// conversion and its record, so converting again must do no harm.
 func ExampleLock_Detach() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -774,44 +742,71 @@ func ExampleLock_Detach() {
 	}
 	defer func() { _ = locker.Close() }()
 
-	queue := make(chan string, 1)
-	submit := func(ctx context.Context) error {
-		lock, err := locker.TryAcquire(ctx, "lock:video:7", time.Minute)
+	type job struct {
+		Video, Token string
+		Version      int
+	}
+	uploaded, converted := make(map[string]int), make(map[string]int) // versions, in your database
+	submit := func(ctx context.Context, video string, enqueue func(job) error) error {
+		lock, err := locker.TryAcquire(ctx, "lock:video:"+video, time.Minute)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = lock.Release(ctx) }() // frees the key if the job could not be queued
-		select {
-		case queue <- lock.Token():
-			lock.Detach()
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
+		uploaded[video]++
+		if err := enqueue(job{video, lock.Token(), uploaded[video]}); err != nil {
+			return err
 		}
+		lock.Detach()
+		return nil
 	}
-	work := func(ctx context.Context, token string) error {
-		lock, err := locker.Resume(ctx, "lock:video:7", token, time.Minute, redlock.AutoRenew())
-		if err != nil {
-			return err // ErrLost: the lock has ended in the queue, or another worker has the job
+	work := func(ctx context.Context, j job, convert func(context.Context) error) error {
+		key := "lock:video:" + j.Video
+		options := []redlock.AcquireOption{redlock.AutoRenew(), redlock.MaxHold(time.Hour)}
+		lock, err := locker.Resume(ctx, key, j.Token, time.Minute, options...)
+		if errors.Is(err, redlock.ErrLost) {
+			lock, err = locker.TryAcquire(ctx, key, time.Minute, options...)
 		}
-		fmt.Println("converting")
-		return lock.Release(ctx)
+		if err != nil {
+			return err // also ErrHeld, so that the queue retries
+		}
+		defer func() { _ = lock.Release(ctx) }()
+		ctx, cancel := lock.Context(ctx)
+		defer cancel()
+
+		if converted[j.Video] >= j.Version {
+			return nil
+		}
+		if err := convert(ctx); err != nil {
+			return err
+		}
+		converted[j.Video] = j.Version
+		return nil
 	}
 
 	ctx := context.Background()
-	if err := submit(ctx); err != nil {
+	var queued job
+	enqueue := func(j job) error { queued = j; return nil }
+	if err := submit(ctx, "7", enqueue); err != nil {
 		fmt.Println(err)
 		return
 	}
-	fmt.Println("a second request is refused:", errors.Is(submit(ctx), redlock.ErrHeld))
-	fmt.Println(work(ctx, <-queue))
+	fmt.Println("a second request is refused:", errors.Is(submit(ctx, "7", enqueue), redlock.ErrHeld))
+	fail := func(context.Context) error { return errors.New("the disk is full") }
+	convert := func(context.Context) error { fmt.Println("converting"); return nil }
+	fmt.Println("first try:", work(ctx, queued, fail))
+	fmt.Println("retry:", work(ctx, queued, convert))
+	fmt.Println("duplicate:", work(ctx, queued, convert))
 	// Output:
 	// a second request is refused: true
+	// first try: the disk is full
 	// converting
-	// <nil>
+	// retry: <nil>
+	// duplicate: <nil>
 }
 
 // A reminder is sent at most once an hour. A TTL of an hour would also keep a restarted node from voting for that long.
+// A reminder that fails is not repeated within the hour either, but one whose process crashes can be.
 func ExampleMinHold() {
 	nodes := startNodes(3)
 	defer nodes.stop()
@@ -837,40 +832,6 @@ func ExampleMinHold() {
 	// Output:
 	// reminded
 	// too soon
-}
-
-// A stuck lock is freed by its name. Stop its holder first, because that notices only at its next renewal.
-func ExampleLocker_Resume_stuckLock() {
-	nodes := startNodes(3)
-	defer nodes.stop()
-	locker, err := redlock.Open(nodes.urls)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer func() { _ = locker.Close() }()
-
-	free := func(ctx context.Context, key string) error {
-		state, err := locker.Inspect(ctx, key)
-		if err != nil || !state.Held {
-			return err
-		}
-		lock, err := locker.Resume(ctx, key, state.Token, 20*time.Second, redlock.KeepToken())
-		if err != nil {
-			return err // ErrLost: that lock has ended meanwhile
-		}
-		return lock.Release(ctx)
-	}
-
-	ctx := context.Background()
-	for range 2 {
-		stuck, err := locker.TryAcquire(ctx, "lock:import", time.Minute)
-		stuck.Detach() // as if its process had crashed
-		fmt.Println("acquired:", err == nil, "freed:", free(ctx, "lock:import") == nil)
-	}
-	// Output:
-	// acquired: true freed: true
-	// acquired: true freed: true
 }
 
 func TestMain(m *testing.M) {

@@ -23,9 +23,9 @@ func (k *Lock) Fence() int64 {
 }
 
 // FenceGuard keeps stale holders away from a resource inside one process. Ask it before each write,
-// and allow no other way to the resource. A resource outside the process must compare fences
-// itself, in the same step as the write. The zero value is ready to use. It is safe for concurrent
-// use.
+// under a mutex that you keep until the write is done, and allow no other way to the resource. A
+// resource outside the process must compare fences itself, in the same step as the write. The zero
+// value is ready to use. It is safe for concurrent use.
 type FenceGuard struct {
 	mu      sync.Mutex
 	largest map[string]int64

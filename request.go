@@ -218,7 +218,7 @@ func MinHold(d time.Duration) AcquireOption {
 //
 // One node chooses a free permit before the others vote, which costs a round trip; see the [time limits].
 // Callers that wait take turns as described for Acquire, and TryAcquire does not overtake them unless its n is 1.
-// A refusal reads all n permits on all nodes, so with hundreds of permits, let callers wait instead of trying again.
+// A refusal reads all n permits on all nodes, so use about 100 permits at most if refusals are frequent.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func Permits(n int) AcquireOption { return func(c *acquireConfig) { c.permits = n } }

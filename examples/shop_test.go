@@ -1,14 +1,17 @@
 package examples_test
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,18 +24,21 @@ import (
 type shop struct {
 	addr    string
 	process *exec.Cmd
-	log     bytes.Buffer
+	logFile string
 }
 
 func startShop(t *testing.T, program string, servers int) *shop {
 	t.Helper()
-	s := &shop{addr: "127.0.0.1:" + redistest.PortForTest(t)}
+	s := &shop{addr: "127.0.0.1:" + redistest.PortForTest(t), logFile: filepath.Join(t.TempDir(), "log")}
 	args := []string{s.addr}
 	for _, server := range redistest.ForTest(t, servers) {
 		args = append(args, server.Addr())
 	}
 	s.process = exec.Command(program, args...)
-	s.process.Stderr = &s.log
+	log, err := os.Create(s.logFile)
+	require.NoError(t, err)
+	defer func() { _ = log.Close() }()
+	s.process.Stderr = log
 	require.NoError(t, s.process.Start())
 	t.Cleanup(func() { s.stop() })
 	require.Eventually(t, func() bool {
@@ -46,7 +52,12 @@ func startShop(t *testing.T, program string, servers int) *shop {
 func (s *shop) stop() string {
 	_ = s.process.Process.Kill()
 	_ = s.process.Wait()
-	return s.log.String()
+	return s.log()
+}
+
+func (s *shop) log() string {
+	text, _ := os.ReadFile(s.logFile) // without it, the test misses what it expects
+	return string(text)
 }
 
 // pay sends a request for each order of an account, at this interval, and counts the answers by their text.
@@ -107,4 +118,18 @@ func TestTheShopChargesOnceAndFinishesItsWorkOnABusyKey(t *testing.T) {
 			require.Equal(t, begun, finished, "cut off: %v", busy)
 		})
 	}
+}
+
+func TestTheShopFinishesItsChargeAfterSIGTERM(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no SIGTERM")
+	}
+	t.Parallel()
+	s := startShop(t, build(t, "./shop"), 1)
+	answer := make(chan string, 1)
+	go func() { answer <- s.post("/pay/anna/4711") }()
+	require.Eventually(t, func() bool { return strings.Contains(s.log(), "charging 4711") }, time.Minute, time.Millisecond)
+	require.NoError(t, s.process.Process.Signal(syscall.SIGTERM))
+	require.Equal(t, "charged", <-answer)
+	require.NoError(t, s.process.Wait())
 }

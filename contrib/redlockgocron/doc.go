@@ -56,8 +56,9 @@
 // # Failures
 //
 // Task of either gives the job a ctx that ends when the lock is lost. Then the job must stop, because
-// another instance may run it. gocron reports failed and skipped runs only to listeners. Ignore only
-// redlock.ErrHeld, which means that another instance has run the tick or is running it:
+// another instance may run it. A run that fails, or that Shutdown cuts off, is not repeated before the next
+// tick. gocron reports failed and skipped runs only to listeners. Ignore only redlock.ErrHeld, which means
+// that another instance has run the tick or is running it:
 //
 //	gocron.WithEventListeners(
 //		gocron.AfterJobRunsWithError(func(_ uuid.UUID, job string, err error) {

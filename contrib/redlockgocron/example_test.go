@@ -2,11 +2,14 @@ package redlockgocron_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/go-co-op/gocron/v2"
+	"github.com/google/uuid"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/contrib/redlockgocron"
@@ -20,8 +23,18 @@ func Example() {
 	}
 	defer node.Close()
 
-	reports := make(chan string, 2)                                                            // of which there is one
+	reports := make(chan string, 2) // of which there is one
+
 	tick := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(3 * time.Second))) // yours: a CronJob
+	listeners := gocron.WithEventListeners(                                                    // without them, nothing tells you of a run that has failed or run nowhere
+		gocron.AfterJobRunsWithError(func(_ uuid.UUID, job string, err error) {
+			slog.Error("job failed", "job", job, "error", err)
+		}),
+		gocron.AfterLockError(func(_ uuid.UUID, job string, err error) {
+			if !errors.Is(err, redlock.ErrHeld) {
+				slog.Error("job skipped", "job", job, "error", err)
+			}
+		}))
 	for _, instance := range []string{"a", "b"} {
 		nodes, err := redlock.Open([]string{"redis://" + node.Addr()}, redlock.WithOwner(instance))
 		if err != nil {
@@ -38,7 +51,7 @@ func Example() {
 			reports <- "the report"
 			return nil
 		})
-		if _, err := scheduler.NewJob(tick, report, gocron.WithName("report")); err != nil {
+		if _, err := scheduler.NewJob(tick, report, gocron.WithName("report"), listeners); err != nil {
 			panic(err)
 		}
 		scheduler.Start()

@@ -45,8 +45,8 @@ func NewLocker(locker *redlock.Locker, ttl, minHold time.Duration) *Locker {
 // maxHold the lock is lost and the key is free, even if the job goes on. The ctx of a [Locker.Task] then
 // ends, and the run fails with redlock.ErrLost.
 //
-// maxHold must be at least ttl. Choose at least minHold, because a lost lock leaves no hold, and less than
-// the period, so that the next tick can run.
+// maxHold must be at least ttl. Choose at least minHold, because a lost lock leaves no hold, and well above
+// the longest normal run. That may exceed the period: ticks during a run are skipped.
 func NewLockerWithMaxHold(locker *redlock.Locker, ttl, minHold, maxHold time.Duration) *Locker {
 	return &Locker{
 		locker: locker, ttl: ttl, minHold: minHold, maxHold: maxHold,

@@ -36,7 +36,7 @@ func Example() {
 	}
 
 	ctx, span := tracers.Tracer("shop").Start(context.Background(), "POST /orders")
-	err = locker.Do(ctx, "order:4711", 20*time.Second, func(context.Context, *redlock.Lock) error { return nil })
+	err = locker.Do(ctx, "lock:order:4711", 20*time.Second, func(context.Context, *redlock.Lock) error { return nil })
 	span.End()
 	fmt.Println(err)
 	for _, s := range spans.GetSpans() {

@@ -25,7 +25,7 @@ func Example() {
 	defer node.Close()
 
 	metrics := redlockprom.New(redlockprom.KeyLabel(func(key string) string {
-		kind, _, _ := strings.Cut(key, ":") // few values, never the whole key
+		kind, _, _ := strings.Cut(strings.TrimPrefix(key, "lock:"), ":") // few values, never the whole key
 		return kind
 	}))
 	locker, err := redlock.Open([]string{"redis://" + node.Addr()}, redlock.WithTrace(metrics.Trace()))
@@ -37,7 +37,7 @@ func Example() {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(metrics)
 
-	lock, err := locker.TryAcquire(context.Background(), "order:4711", 20*time.Second)
+	lock, err := locker.TryAcquire(context.Background(), "lock:order:4711", 20*time.Second)
 	if err != nil {
 		panic(err)
 	}

@@ -5,8 +5,8 @@
 //	github.com/go-redsync/redsync/v4/redis/goredis/v9   github.com/redlock-go/redlock/contrib/redsync/redis/goredis/v9
 //
 // It covers clients of go-redis v9, including those for Sentinel and Cluster. A program that uses redigo,
-// go-redis v8 or older, rueidis, valkey-go or a Pool of its own does not compile. Both libraries use the same
-// keys and exclude each other, so you can move one process after the other.
+// go-redis v8 or older, rueidis, valkey-go or a Pool of its own needs a v9 client just for its locks. Both
+// libraries use the same keys and exclude each other, so you can move one process after the other.
 //
 // New code should use redlock itself: its handle tells you when the lock is lost.
 //
@@ -21,6 +21,9 @@
 //   - Cost: each Lock and Extend sends an INFO too, and the first call after ten idle seconds loads 10 kB of
 //     scripts. With several pools, a Lock that takes over 10 ms takes a second round trip. docs/benchmark.md has
 //     the figures.
+//   - Rights: Extend and waiting need the right to PTTL. docs/nodes.md lists all commands.
+//   - Traces: while a lock is held, each client gets two INFOs a second, which redisotel exports as traces of
+//     their own. From makes none, if its Locker has URLs or plain clients.
 //   - Cancelled Unlock: it frees the lock even if its ctx has ended.
 //   - Same value: Lock leaves a key alone that already has the value of your WithGenValueFunc. redsync deletes
 //     it after a failed try, so that its next try takes the lock from the holder.

@@ -10,7 +10,8 @@ import (
 	"github.com/redlock-go/redlock/contrib/redsync/redis/goredis/v9"
 )
 
-// The example of redsync's README, with other imports and a Close.
+// The example of redsync's README, with other imports and a Close. The lock ends after 8 s unless you call Extend,
+// and only Unlock tells you so. For work that may take longer, use Do of package redlock.
 func Example() {
 	server := miniredis.NewMiniRedis()
 	if err := server.Start(); err != nil {

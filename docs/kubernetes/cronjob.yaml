@@ -1,4 +1,5 @@
 # A scheduled job that runs once, even if it is started twice within five minutes. Needs nodes.yaml.
+# If the job fails or its pod is evicted, the Job fails, and is not repeated before the next one is due.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: report}

@@ -20,7 +20,8 @@ import (
 )
 
 // dispatch is the recipe. Until ctx ends, it calls step again and again whenever this process leads.
-func dispatch(ctx context.Context, locker *redlock.Locker, logger *log.Logger, step func()) error {
+// A step that hangs would keep the lead, so each gets a time limit.
+func dispatch(ctx context.Context, locker *redlock.Locker, logger *log.Logger, step func(context.Context)) error {
 	tell := redlock.OnWait(func(reason error) {
 		if errors.Is(reason, redlock.ErrHeld) {
 			logger.Print("stands by")
@@ -29,10 +30,12 @@ func dispatch(ctx context.Context, locker *redlock.Locker, logger *log.Logger, s
 		}
 	})
 	// The TTL is short so that renewals happen while you watch. In production, 10 to 15 s is usual.
-	return locker.Lead(ctx, "dispatcher", 3*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	return locker.Lead(ctx, "lock:dispatcher", 3*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 		logger.Print("leads")
 		for ctx.Err() == nil { // it ends with the lock, and at shutdown
-			step()
+			stepCtx, cancel := context.WithTimeout(ctx, time.Minute)
+			step(stepCtx)
+			cancel()
 		}
 		logger.Print("steps down: ", context.Cause(ctx))
 		return nil
@@ -51,8 +54,12 @@ func main() {
 		ctx, shutDown := context.WithCancelCause(ctx)
 		defer shutDown(nil)
 		batches := 0
-		return dispatch(ctx, in.Locker, in.Log, func() {
-			time.Sleep(*batch)
+		return dispatch(ctx, in.Locker, in.Log, func(ctx context.Context) {
+			select {
+			case <-time.After(*batch):
+			case <-ctx.Done():
+				return
+			}
 			batches++
 			in.Log.Print("dispatched batch ", batches)
 			switch {

@@ -1,5 +1,5 @@
 // Nightly runs a scheduled job on one machine: three instances start it one after the other, and it runs
-// once a night.
+// once a night. A run that fails, or that a deploy stops, is reported but not repeated in that night.
 //
 //	go run ./examples/nightly [-nodes URL,URL,URL]
 package main
@@ -19,8 +19,8 @@ func main() {
 	night := func(key string, hold time.Duration) {
 		nodes.Run(func(in demo.Instance) error {
 			time.Sleep(time.Duration(in.Number) * 100 * time.Millisecond) // no two schedulers agree
-			err := in.Locker.TryDo(context.Background(), key, 20*time.Second, func(context.Context, *redlock.Lock) error {
-				in.Log.Print("writes ", key)
+			err := in.Locker.TryDo(context.Background(), "lock:"+key, 20*time.Second, func(context.Context, *redlock.Lock) error {
+				in.Log.Print("writes ", key) // a real job must stop when its ctx ends
 				return nil
 			}, redlock.Scheduled(hold, time.Hour))
 			if errors.Is(err, redlock.ErrHeld) {

@@ -110,6 +110,7 @@ func (s service) lead(ctx context.Context) error {
 }
 
 // dispatch stands for your work. It must return soon after ctx ends, which happens with the lock and at a stop.
+// Work that hangs keeps the lead, so give each of its steps a time limit.
 func dispatch(ctx context.Context) error {
 	<-ctx.Done()
 	return nil

@@ -14,7 +14,9 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -38,7 +40,24 @@ func main() {
 		w.WriteHeader(status)
 		_, _ = fmt.Fprintln(w, text) // the client may have hung up
 	})
-	log.Fatal(errors.Join(http.ListenAndServe(os.Args[1], nil), locker.Close()))
+	if err := errors.Join(serve(os.Args[1]), locker.Close()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// serve returns after SIGTERM or Ctrl-C, once all requests are answered, so that a deploy cuts off no charge.
+func serve(address string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	server, failed := &http.Server{Addr: address}, make(chan error, 1)
+	go func() { failed <- server.ListenAndServe() }()
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		stop() // a second signal ends the process at once
+		return server.Shutdown(context.Background())
+	}
 }
 
 // Orders stands for the bank, and for the database that all instances share. Its methods need time limits of their own.
@@ -50,7 +69,7 @@ type Orders interface {
 func pay(ctx context.Context, locker *redlock.Locker, orders Orders, account, order string) error {
 	// A client that hangs up must not cut off its charge, because its retry would begin a second one.
 	ctx = context.WithoutCancel(ctx)
-	return locker.Do(ctx, "account:"+account, 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	return locker.Do(ctx, "lock:account:"+account, 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 		if paid, err := orders.IsPaid(ctx, order); paid || err != nil {
 			return err // a lock does not remember finished work
 		}

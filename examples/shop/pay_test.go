@@ -149,7 +149,7 @@ func TestNoOrderIsChargedTwiceWithoutAWarning(t *testing.T) {
 func TestTheHandlerChargesNothingWithoutTheLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)
-		_, err := nodes.Locker().TryAcquire(t.Context(), "account:anna", time.Minute)
+		_, err := nodes.Locker().TryAcquire(t.Context(), "lock:account:anna", time.Minute)
 		require.NoError(t, err)
 		var p purchase
 		locker := nodes.Locker()

@@ -36,8 +36,8 @@ var latestPassword func() string
 var latestCertificate func(*tls.CertificateRequestInfo) (*tls.Certificate, error)
 var job, migrate func(context.Context, *redlock.Lock) error
 
-func step()       {}
-func alert(error) {}
+func step(context.Context) {}
+func alert(error)          {}
 `
 
 var docsImports = map[string]string{
