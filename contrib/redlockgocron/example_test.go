@@ -23,7 +23,7 @@ func Example() {
 	}
 	defer node.Close()
 
-	reports := make(chan string, 2) // of which there is one
+	outcomes := make(chan string, 2)
 
 	tick := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(time.Now().Add(3 * time.Second))) // yours: a CronJob
 	listeners := gocron.WithEventListeners(                                                    // without them, nothing tells you of a run that has failed or run nowhere
@@ -34,6 +34,7 @@ func Example() {
 			if !errors.Is(err, redlock.ErrHeld) {
 				slog.Error("job skipped", "job", job, "error", err)
 			}
+			outcomes <- "skipped"
 		}))
 	for _, instance := range []string{"a", "b"} {
 		nodes, err := redlock.Open([]string{"redis://" + node.Addr()}, redlock.WithOwner(instance))
@@ -48,7 +49,7 @@ func Example() {
 		}
 		defer scheduler.Shutdown()
 		report := locker.Task(func(ctx context.Context) error { // ctx ends if the lock is lost
-			reports <- "the report"
+			outcomes <- "the report"
 			return nil
 		})
 		if _, err := scheduler.NewJob(tick, report, gocron.WithName("report"), listeners); err != nil {
@@ -56,7 +57,10 @@ func Example() {
 		}
 		scheduler.Start()
 	}
-	fmt.Println(<-reports)
+	fmt.Println(<-outcomes)
+	fmt.Println(<-outcomes)
 
-	// Output: the report
+	// Unordered output:
+	// the report
+	// skipped
 }

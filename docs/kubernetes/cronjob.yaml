@@ -1,5 +1,5 @@
 # A scheduled job that runs once, even if it is started twice within five minutes. Needs nodes.yaml.
-# If the job fails or its pod is evicted, the Job fails, and is not repeated before the next one is due.
+# A run that fails or is evicted is not repeated before the next one is due, so it must not exit with 0.
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: report}

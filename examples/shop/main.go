@@ -49,7 +49,8 @@ func main() {
 func serve(address string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	server, failed := &http.Server{Addr: address}, make(chan error, 1)
+	server := &http.Server{Addr: address, ReadTimeout: 5 * time.Second} // or a stalled client would hold up Shutdown
+	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	select {
 	case err := <-failed:

@@ -100,7 +100,7 @@ func TestPowerShellExamples(t *testing.T) {
 	}
 	assert.GreaterOrEqual(t, locking, 4, "the scheduled task, and the help of redlock, run and acquire")
 
-	for deploy, status := range map[string]int{"exit 3": 3, "throw 'broken'": 1, "sh -c 'exit 4'": 4} {
+	for deploy, status := range map[string]int{"exit 3": 3, "throw 'broken'": 1, "sh -c 'exit 4'": 4, "Copy-Item missing x": 1} {
 		t.Run("a deploy fails with "+deploy, func(t *testing.T) {
 			m := s.newMachine(t)
 			m.prepareJob()

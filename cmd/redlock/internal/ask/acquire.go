@@ -62,7 +62,8 @@ Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few n
                exit $result
   PowerShell:  $lock = redlock acquire deploy --ttl 5m --json | ConvertFrom-Json
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }
-               try { .\deploy.ps1; $result = $LASTEXITCODE } catch { Write-Warning $_; $result = 1 }
+               $ErrorActionPreference = 'Stop'; $result = 1    # let deploy.ps1 end with exit 0
+               try { .\deploy.ps1; $result = $LASTEXITCODE } catch { Write-Warning $_ }
                redlock release deploy --token $lock.token
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE } else { exit $result }`,
 		Args: q.needTTL(cli.NeedKeys(1, 0)),
