@@ -62,6 +62,7 @@ func (l *Locker) tryOnce(ctx context.Context, q *request) (*Lock, error) {
 		k, failure = l.settleTie(ctx, q, failure, l.nodes.Now().Add(-failure.Elapsed))
 	}
 	if failure != nil {
+		l.callFailed(ctx, q, failure)
 		return nil, l.requestError(q, failure)
 	}
 	return k, nil

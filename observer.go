@@ -62,9 +62,28 @@ func (o *observer) ValuesOf(ctx context.Context) context.Context {
 	return context.WithoutCancel(ctx)
 }
 
-// attemptDone counts and traces a finished attempt. It builds an error from the failure only if Trace.AttemptDone is
-// set.
+// attemptDone counts and traces a finished attempt, unless it is the first in a row to split the votes. While a node is
+// down, rivals often do that, and the next attempt settles it. A split that repeats may be due to a dead token.
 func (l *Locker) attemptDone(ctx context.Context, q *request, elapsed time.Duration, failure *lease.Failure) {
+	q.firstSplit = nil
+	if failure.IsSplit() && !q.wasSplit {
+		q.firstSplit = failure
+	} else {
+		l.countAttempt(ctx, q, elapsed, failure)
+	}
+	q.wasSplit = failure.IsSplit()
+}
+
+// callFailed counts and traces a split that no further attempt has settled, with the failure that has ended its call.
+func (l *Locker) callFailed(ctx context.Context, q *request, final *lease.Failure) {
+	if q.firstSplit != nil {
+		l.countAttempt(ctx, q, q.firstSplit.Elapsed, final)
+		q.firstSplit = nil // a scheduled job may retry
+	}
+}
+
+// countAttempt builds an error from the failure only if Trace.AttemptDone is set.
+func (l *Locker) countAttempt(ctx context.Context, q *request, elapsed time.Duration, failure *lease.Failure) {
 	o := l.observer
 	switch {
 	case failure == nil:
@@ -165,11 +184,18 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 	}
 	h.Up = func(down time.Duration) {
 		o.log.Info("redlock: node up", "node", n.Name, "down", down)
-		o.traceHealth(n, nil, down)
+		if !n.Stats().Slow { // such a node connects again and again, but never votes
+			o.traceHealth(n, nil, down)
+		}
 	}
 	h.Refusing = func(err error) {
 		o.logCondition(n, err, "node answers every command with an error", "node answers commands again")
 		o.traceHealth(n, err, 0)
+	}
+	h.Slow = func() {
+		if n.Err() == nil {
+			o.traceHealth(n, n.VoteErr(), 0)
+		}
 	}
 	h.Duplicate = func(err error) {
 		o.logCondition(n, err, "two nodes are one server", "node has a server of its own again")

@@ -28,6 +28,8 @@ type request struct {
 	metOutage    bool           // of a scheduled job: one of its attempts has found no quorum
 	retriedAfter time.Duration  // of a scheduled job: from its first attempt to this one
 	began        *jobStart      // of a call with a hold that does not wait; otherwise nil
+	wasSplit     bool           // the latest attempt has split the votes …
+	firstSplit   *lease.Failure // … but the one before has not, so it is not counted yet; otherwise nil
 }
 
 // newRequest returns the request of any call but Do and TryDo.
@@ -160,7 +162,8 @@ func Wait(d time.Duration) AcquireOption {
 func WaitForever() AcquireOption { return Wait(0) }
 
 // OnWait tells why a call of Acquire, Do or Lead is waiting, so that an outage or a wrong password does
-// not look like standing by. The reason is ErrHeld or ErrNoQuorum, as a *QuorumError.
+// not look like standing by. The reason is ErrHeld or ErrNoQuorum, as a *QuorumError. Votes that rivals
+// have split are reported as ErrHeld, unless the next attempt finds them split too.
 //
 // report is called when the waiting begins, when the class of the reason changes, and every ten seconds
 // while there is no quorum. It runs on the caller's goroutine and delays the next attempt. A panic in it

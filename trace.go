@@ -32,15 +32,17 @@ type Trace struct {
 	Lost         func(ctx context.Context, key string, err error) // err is what Lock.Err or Release returns
 	Released     func(ctx context.Context, info ReleaseInfo)      // the first call of Release is over
 	NodeDone     func(NodeInfo)                                   // one round trip to a node
-	NodeDown     func(node string, err error)                     // unreachable or useless: see err
-	NodeUp       func(node string, down time.Duration)            // useful again; down is 0 unless it was unreachable
+	NodeDown     func(node string, err error)                     // unreachable, useless or too slow: see err
+	NodeUp       func(node string, down time.Duration)            // useful again; down is 0 unless it was unreachable until now
 	VoteWithheld func(node, key string, err error)                // see WithRestartGuard
 	DebtPaid     func(node, key string)                           // an owed release reached its node
 
 	ScheduledDone func(ctx context.Context, info ScheduledInfo) // an acquire with Scheduled is over, with all its retries
 }
 
-// AttemptInfo is one attempt to acquire. Err is nil if the attempt was won.
+// AttemptInfo is one attempt to acquire. Err is nil if the attempt was won. An attempt whose votes are split between
+// rivals is left out if the call tries again, unless the attempt before it was split too. If the call ends instead, Err has
+// the class of the call's error. So rivals do not look like an outage while a node is down, but a split that lasts does.
 type AttemptInfo struct {
 	Key     string
 	Elapsed time.Duration
@@ -158,14 +160,14 @@ func both[A, B any](a, b func(A, B)) func(A, B) {
 }
 
 // Stats is a snapshot of a Locker. In JSON, for example for expvar, errors are texts and durations
-// are nanoseconds.
+// are nanoseconds. It counts the attempts that a Trace gets as [AttemptInfo].
 type Stats struct {
 	Holding     int           // locks held now
 	Waiting     int           // callers of Acquire that have to wait now
 	Attempts    uint64        // attempts to acquire; Attempts/Acquired is the mean per grant
 	Acquired    uint64        // locks granted
 	Held        uint64        // attempts lost to another holder
-	NoQuorum    uint64        // attempts lost for another reason
+	NoQuorum    uint64        // other failed attempts, also those that ctx or Close cut short
 	Renewed     uint64        // renewals that succeeded
 	RenewFailed uint64        // renewals that failed; a lock may survive some
 	Lost        uint64        // locks that were lost
@@ -180,7 +182,7 @@ type Stats struct {
 // NodeStats is a snapshot of one node.
 type NodeStats struct {
 	Node      string
-	Up        bool          // reachable and useful; also true during the first contact
+	Up        bool          // reachable, useful, and within the node timeout at its latest answer; true during the first contact
 	Err       error         // why it is not up
 	RoundTrip time.Duration // smoothed over the latest batches; 0 before the first
 	Queued    int           // calls that wait for the worker
@@ -251,7 +253,7 @@ func (l *Locker) HeldKeys() []string {
 }
 
 func statsOf(n *nodeset.Node) NodeStats {
-	s, err := n.Stats(), n.Err()
+	s, err := n.Stats(), n.VoteErr()
 	stats := NodeStats{
 		Node: n.Name, Up: err == nil, Err: err, RoundTrip: s.RoundTrip, Queued: s.Queued, Debts: s.Debts,
 		Restarts: max(0, int(n.Identity().Runs)-1), LostTime: n.LostTime(),

@@ -65,6 +65,7 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 	*call = waitingCall{locker: l, ctx: ctx, request: *q, begin: l.nodes.Now()}
 	k, failure := call.acquire()
 	if failure != nil {
+		l.callFailed(ctx, &call.request, failure)
 		e := l.requestError(q, failure)
 		e.waited = call.hasWaited
 		err = e

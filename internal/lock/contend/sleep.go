@@ -232,8 +232,11 @@ func (w *Waiter) report(failure *lease.Failure) {
 	if !w.reports {
 		return
 	}
+	if failure.IsSplit() && !w.staysSplit { // a rival is in the way
+		failure = failure.AsDenied()
+	}
 	if failure.Denied {
-		failure = cmp.Or(w.outage(), failure)
+		failure = cmp.Or(w.outage((*nodeset.Node).VoteErr), failure)
 	}
 	now := w.now()
 	isOutageDue := !failure.Denied && now.Since(w.reportedAt) >= outageReportPeriod
@@ -246,10 +249,10 @@ func (w *Waiter) report(failure *lease.Failure) {
 
 // outage returns a failure if too few nodes could vote now, and otherwise nil. A refusal by the gate says nothing about
 // the other nodes, so without this check a standby that could never take over would look healthy.
-func (w *Waiter) outage() *lease.Failure {
+func (w *Waiter) outage(faultOf func(*nodeset.Node) error) *lease.Failure {
 	nodes, f := w.advisers.Nodes, &lease.Failure{Op: lease.OpAcquire, TTL: w.request.TTL}
 	for i, n := range nodes.All() {
-		err := cmp.Or(n.Err(), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
+		err := cmp.Or(faultOf(n), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
 		if err != nil {
 			f.Tally.Failed++
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 )
 
@@ -79,6 +80,7 @@ type Waiter struct {
 	// These fields are for Trace and OnWait (sleep.go).
 	reports    bool           // whether the caller wants to be told why it waits
 	woken      bool           // whether the latest attempt followed a wake-up from the gate, or a wait for a place
+	staysSplit bool           // whether the latest two attempts have both split the votes
 	reported   *lease.Failure // the latest reason for Events.Report, or nil
 	reportedAt clock.Instant
 }
@@ -118,7 +120,7 @@ func (w *Waiter) Next(failure *lease.Failure) (_ Route, final *lease.Failure) {
 	}
 	final = w.last
 	if (w.waitsForOwnLocker() || w.advisers.isGatesWord(w.request, final)) && !w.advisers.Nodes.IsClosed() {
-		final = cmp.Or(w.outage(), final)
+		final = cmp.Or(w.outage((*nodeset.Node).Err), final)
 	}
 	final = final.WithCause(w.ended())
 	w.listenAt(lease.NoGate)
@@ -131,6 +133,7 @@ func (w *Waiter) waitsAfter(failure *lease.Failure) bool {
 	if failure.IsTie() {
 		w.tiedAt = w.now()
 	}
+	w.staysSplit = failure.IsSplit() && w.last.IsSplit()
 	ended := w.ended() != nil
 	if w.last == nil || !ended {
 		w.last = failure

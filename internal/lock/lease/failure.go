@@ -91,6 +91,9 @@ func (f *Failure) AsPartOf(op Op, ttl time.Duration) *Failure {
 // IsTie reports whether rival callers may have split the votes. It is false if the failure has a Cause.
 func (f *Failure) IsTie() bool { return f.Cause == nil && f.Tally.Tied() }
 
+// IsSplit reports whether the failure is a tie that does not show a holder, so that callers see it as no quorum.
+func (f *Failure) IsSplit() bool { return f != nil && f.IsTie() && !f.Denied }
+
 // RefusedAtGate reports whether the gate has found the key taken.
 func (f *Failure) RefusedAtGate() bool { return f.Gate != nil && f.Gate.Outcome == wire.OtherToken }
 

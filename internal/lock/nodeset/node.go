@@ -42,6 +42,14 @@ func (n *Node) Err() error {
 	return cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
 }
 
+// VoteErr is Err, or a timeout if the node answers too late to vote. It is for reports, and not for decisions.
+func (n *Node) VoteErr() error {
+	if err := n.Err(); err != nil || !n.Stats().Slow {
+		return err
+	}
+	return TimeoutError(n.Timeout)
+}
+
 // Identity returns what is known of the node's present run.
 func (n *Node) Identity() *guard.Identity { return n.guard.Identity(n.Index) }
 

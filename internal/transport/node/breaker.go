@@ -62,6 +62,7 @@ func (w *worker) goUp() {
 		w.mu.Lock()
 		w.fault = nil
 		w.mu.Unlock()
+		w.wasSlow = w.slow.Load()
 		w.Hooks.Up(w.Clock().Since(w.downAt))
 	}
 }

@@ -45,8 +45,8 @@ type Options struct {
 	Explain func(err error) error
 }
 
-// Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid
-// may be nil.
+// Hooks report events, on the goroutine of the event and without a lock held. Sent, Paid
+// and Slow may be nil.
 type Hooks struct {
 	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
@@ -59,6 +59,7 @@ type Hooks struct {
 	Down       func(err error)          // calls fail from now on
 	Up         func(down time.Duration) // calls are carried again
 	Refusing   func(err error)          // the server refuses every acquire and renewal with this error; nil: no more
+	Slow       func()                   // Stats.Slow has changed while the node was up
 	Moved      func(host string)        // the node has left its server, because this name leads to another
 	Paid       func(key string)         // the server has paid a debt
 
@@ -85,6 +86,7 @@ type Node struct {
 	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
 	roundTrip atomic.Int64  // smoothed
 	late      atomic.Bool   // the latest answer took a node timeout, and more are to come, so the node may never fall silent
+	slow      atomic.Bool   // see Stats.Slow
 	providing atomic.Int32  // how many logins are waiting for their credentials
 	nameMoves atomic.Int32  // see minAbsences
 	ended     atomic.Uint32 // connections that have ended
@@ -263,6 +265,7 @@ type Stats struct {
 	Fault     error // why the node is down; nil if it is not
 	Refusing  error // the error in answer to every acquire and renewal; nil if there is none
 	Overdue   bool  // a call has had no answer for the node timeout, so the node takes no acquires
+	Slow      bool  // the latest round trip after the first contact took a node timeout
 	DownFor   time.Duration
 	RoundTrip time.Duration
 	Queued    int
@@ -273,7 +276,7 @@ type Stats struct {
 func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Stats{Fault: n.fault, RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s := Stats{Fault: n.fault, Slow: n.slow.Load(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
 	s.Overdue = n.age(n.Pulse.Now()) >= n.Timeout
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
 	if why := n.refusing.Load(); why != nil {

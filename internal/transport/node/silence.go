@@ -136,6 +136,7 @@ func (w *worker) isOnlyBusy(s connState, next *conn, now pulse.Moment) bool {
 
 // measured adds a sample to the smoothed round trip.
 func (n *Node) measured(elapsed time.Duration) {
+	n.slow.Store(elapsed >= n.Timeout && n.Introduced())
 	took := max(1, int64(elapsed)) // the pulse may have stood still meanwhile, and 0 means not measured
 	if was := n.roundTrip.Load(); was > 0 {
 		took = was + (took-was)/8

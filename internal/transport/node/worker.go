@@ -32,6 +32,7 @@ type worker struct {
 
 	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
 	wasExcused bool // a dial has failed since the node last went up or down; see dialFailed
+	wasSlow    bool // at the latest call of Hooks.Slow or Hooks.Up
 	holdsPulse bool
 
 	timer    *time.Timer
@@ -153,6 +154,10 @@ func (w *worker) serve(c *conn) (next *conn) {
 		case w.stopped() && (now.Pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
 			c.close(w.Closed)
 			return nil
+		}
+		if w.slow.Load() != w.wasSlow && w.Hooks.Slow != nil {
+			w.wasSlow = !w.wasSlow
+			w.Hooks.Slow()
 		}
 		wait := w.untilTracked(now)
 		switch {

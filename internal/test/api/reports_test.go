@@ -1,0 +1,128 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// classesOf is an OnWait that writes down whether each reason is an outage.
+func classesOf(r *recorder) redlock.AcquireOption {
+	return redlock.OnWait(func(reason error) { r.add("outage %v", errors.Is(reason, redlock.ErrNoQuorum)) })
+}
+
+// withANodeDown returns a Locker that reaches two of three nodes. other is neither its gate of "orders" nor that of a tie.
+func withANodeDown(t *testing.T, test func(t *testing.T, w *world.World, l *redlock.Locker, other *world.Node)) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		nodes := slices.Clone(w.Nodes)
+		gate := w.GateOf(l, "orders")
+		nodes = slices.DeleteFunc(nodes, func(n *world.Node) bool { return n == gate })
+		other, down := nodes[0], nodes[1]
+		if other.RunID() > down.RunID() {
+			other, down = down, other
+		}
+		require.Greater(t, gate.RunID(), other.RunID())
+		down.Stop()
+		time.Sleep(time.Second)
+		test(t, w, l, other)
+	})
+}
+
+func TestARivalIsNotCountedOrReportedAsAnOutageWhileANodeIsDown(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[2].Stop()
+		lockers := race{2, 3, time.Millisecond, true}.open(w, 1)
+		var reasons recorder
+		for i := range 10 {
+			locks, errs, _ := ask(lockers, func(_ int, l *redlock.Locker) (*redlock.Lock, error) {
+				if i%2 == 0 {
+					return l.TryAcquire(t.Context(), fmt.Sprint("key", i), time.Minute)
+				}
+				return l.Acquire(t.Context(), fmt.Sprint("key", i), time.Minute, classesOf(&reasons))
+			})
+			require.Len(t, locks, 1)
+			require.Empty(t, errs)
+		}
+		require.Equal(t, []string{"outage false"}, slices.Compact(reasons.all()))
+		require.Zero(t, lockers[0].Stats().NoQuorum+lockers[1].Stats().NoQuorum)
+	})
+}
+
+func TestASplitThatLastsIsCountedAndReported(t *testing.T) {
+	withANodeDown(t, func(t *testing.T, w *world.World, l *redlock.Locker, other *world.Node) {
+		other.Store("orders", newToken("dead"), time.Hour)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		tried := l.Stats()
+		require.Positive(t, tried.NoQuorum)
+		require.Zero(t, tried.Held)
+
+		var reasons recorder
+		w.StartWaiting(l, "orders", classesOf(&reasons))
+		time.Sleep(2 * time.Second)
+		require.Equal(t, []string{"outage false", "outage true"}, reasons.all())
+		require.Greater(t, l.Stats().NoQuorum, tried.NoQuorum, "while the call still waits")
+	})
+}
+
+func TestACallThatEndsAfterOneSplitIsCountedByItsResult(t *testing.T) {
+	withANodeDown(t, func(t *testing.T, w *world.World, l *redlock.Locker, other *world.Node) {
+		other.Store("orders", newToken("dead"), time.Hour)
+		w.Each(func(n *world.Node) { n.Delay(10 * time.Millisecond) })
+		for i, acquire := range []func(context.Context, string, time.Duration, ...redlock.AcquireOption) (*redlock.Lock, error){
+			l.TryAcquire, l.Acquire,
+		} {
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(10*time.Millisecond+time.Microsecond, cancel) // just after the votes
+			_, err := acquire(ctx, "orders", time.Minute)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.EqualValues(t, i+1, l.Stats().NoQuorum)
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestANodeThatCannotVoteInTimeIsNotUp(t *testing.T) {
+	for _, pause := range []time.Duration{20 * time.Millisecond, time.Second} { // only the first keeps a connection from falling silent
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			var events, reasons recorder
+			l := w.Open(redlock.WithTrace(events.trace(new(*redlock.Locker))))
+			w.Hold(w.Open(), "orders", time.Hour)
+			w.StartWaiting(l, "orders", classesOf(&reasons))
+			gate := world.GateIndex(l, "orders")
+			slow := (gate + 1) % 3
+			name := l.Stats().Nodes[slow].Node
+			upIn := func(looks int, delay time.Duration) (up int) {
+				w.Nodes[slow].Delay(delay)
+				w.Nodes[(gate+2)%3].Delay(delay)
+				for i := range 2 * looks {
+					go func() { _, _ = l.Inspect(t.Context(), "free") }()
+					if time.Sleep(pause); i >= looks && l.Stats().Nodes[slow].Up {
+						up++
+					}
+				}
+				return up
+			}
+			require.Equal(t, 60, upIn(60, 180*time.Millisecond))
+			require.False(t, events.has("down "))
+
+			require.Zero(t, upIn(60, 230*time.Millisecond))
+			require.Equal(t, "timeout", l.Stats().Nodes[slow].Cause())
+			require.True(t, events.has("down "+name))
+			require.False(t, events.has("up "))
+			require.Equal(t, []string{"outage false", "outage true"}, slices.Compact(reasons.all()), "the standby could not take over")
+
+			require.Equal(t, 60, upIn(60, 0))
+			require.True(t, events.has("up "+name))
+		})
+	}
+}
