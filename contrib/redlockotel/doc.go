@@ -17,8 +17,9 @@
 //	redlock.release   a release
 //	redlock.lost      the moment of the loss, as a child of the acquire's caller
 //
-// Each has the attribute redlock.key, and an error if it failed. A held key is no error: such spans
-// have redlock.key_is_held.
+// Each has the attribute redlock.key, and an error if it failed. A held key is not an error, and such spans
+// have redlock.key_is_held. Nor is a call that is cancelled, or a renewal that a release cuts short: these have
+// redlock.canceled. A missed deadline and a lost lock are errors.
 //
 // # Metrics
 //

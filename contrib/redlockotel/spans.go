@@ -37,9 +37,16 @@ func (s spans) past(ctx context.Context, name, key string, took time.Duration, e
 	case err == nil:
 	case errors.Is(err, redlock.ErrHeld): // a normal answer
 		span.SetAttributes(attribute.Bool("redlock.key_is_held", true))
+	case isCanceled(err):
+		span.SetAttributes(attribute.Bool("redlock.canceled", true))
 	default:
 		span.RecordError(err)
 		span.SetStatus(codes.Error, err.Error())
 	}
 	span.End()
+}
+
+// isCanceled reports whether the application has ended an operation, by its ctx, a release or Close, without losing a lock.
+func isCanceled(err error) bool {
+	return !errors.Is(err, redlock.ErrLost) && (endedByHolder(err) || errors.Is(err, redlock.ErrClosed))
 }

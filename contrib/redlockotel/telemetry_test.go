@@ -327,3 +327,41 @@ func TestAttributesMayBeOverwrittenOnceTheCallHasReturned(t *testing.T) {
 	clear(given)
 	require.ElementsMatch(t, attributes(strings.Clone), newLab(t, option).attributes)
 }
+
+func TestWhatTheApplicationEndsIsNotAnErrorButAMissedDeadlineAndALossAre(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, nodes := newLab(t, WithRootSpans()), redlocktest.Nodes(t, 3)
+		l := nodes.Locker(redlock.WithTrace(b.Trace()))
+		renewed, err := l.TryAcquire(t.Context(), "renewed", ttl)
+		require.NoError(t, err)
+		_, err = l.TryAcquire(t.Context(), "held", ttl)
+		require.NoError(t, err)
+		nodes.Delay(100 * time.Millisecond)
+
+		cancelled, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Millisecond, cancel)
+		_, _ = l.TryAcquire(cancelled, "cancelled", ttl)
+		hurried, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		_, _ = l.TryAcquire(hurried, "hurried", ttl)
+		time.AfterFunc(time.Millisecond, func() { _ = renewed.Release(t.Context()) })
+		_ = renewed.Renew(t.Context(), ttl)
+		time.Sleep(time.Second)
+		time.AfterFunc(time.Millisecond, func() { _ = l.Close() })
+		_, _ = l.TryAcquire(t.Context(), "closed", ttl)
+		time.Sleep(time.Second)
+
+		var errs, canceled []string
+		for _, s := range b.spans.Ended() {
+			name := s.Name() + " " + s.Attributes()[0].Value.AsString()
+			if s.Status().Code == codes.Error {
+				errs = append(errs, name)
+			}
+			if slices.Contains(s.Attributes(), attribute.Bool("redlock.canceled", true)) {
+				canceled = append(canceled, name)
+			}
+		}
+		require.Equal(t, []string{"redlock.acquire hurried", "redlock.lost held"}, errs)
+		require.Equal(t, []string{"redlock.acquire cancelled", "redlock.renew renewed", "redlock.acquire closed"}, canceled)
+	})
+}
