@@ -1,4 +1,4 @@
-# Alert rules for the metrics of redlockprom. Tested by: promtool test rules alerts_test.yaml
+# Alert rules for the metrics of redlockprom. alerts_test.go and alerts_test.yaml test them.
 # A `for` is longer than the range in its expression, unless a single event should raise the alert.
 # If the scraper adds a label node of its own, Prometheus renames ours to exported_node.
 groups:
@@ -12,16 +12,22 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reaches too few nodes ({{ $value }}) for a quorum. It gets no lock."
-      - alert: RedlockAcquiresFail # also for reasons that RedlockNoQuorum does not see: full nodes, votes withheld
+      # This also fires for reasons that RedlockNoQuorum does not see: full nodes, withheld votes, and nodes that are
+      # slower than the callers' deadlines, whose attempts count as canceled. Waiters make many attempts in a short
+      # outage, so `for` outlasts two of those in a row.
+      - alert: RedlockAcquiresFail
         expr: >-
-          rate(redlock:attempts:count{result="no_quorum"}[2m])
-          > ignoring (result) group_left 0.1 * sum without (result) (rate(redlock:attempts:count[2m]))
-        for: 3m
+          sum without (result) (rate(redlock:attempts:count{result="no_quorum"}[2m]))
+          > 0.1 * sum without (result) (rate(redlock:attempts:count[2m]))
+          or sum without (result) (rate(redlock:attempts:count{result="canceled"}[2m]))
+          > 0.9 * sum without (result) (rate(redlock:attempts:count[2m]))
+        for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot acquire locks: too few nodes vote. Run redlock check."
+          summary: "{{ $labels.instance }} cannot acquire locks: too few nodes vote in time. Run redlock check."
       # increase() does not see the first sample of a series, so `unless … offset` adds the new ones.
       # The second half is for Scheduled, whose attempts count as held if readers or a stuck key are in the way.
+      # It overlooks a single missed run of a job that starts every seven minutes or more often.
       - alert: RedlockRunMissed
         expr: >-
           sum by (namespace, job, locker, key) (
@@ -41,6 +47,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No instance of {{ $labels.job }} could get {{ or $labels.key `a lock` }}, so its work may not have run."
+      # A lock that is left to expire counts as lost too, unless it is detached.
       - alert: RedlockLost
         expr: >-
           increase(redlock_lost_total[5m]) > 0
@@ -48,12 +55,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} lost locks while it worked. Its work may overlap with that of others."
-      - alert: RedlockRenewalsFail
-        expr: rate(redlock_renewals_total{result="failed"}[2m]) > 0
-        for: 3m
-        labels: {severity: warning}
-        annotations:
-          summary: "Renewals of {{ $labels.instance }} fail. It loses its locks if that goes on."
       - alert: RedlockBareQuorum
         expr: >-
           sum without (node, exported_node) (redlock_node_up) == floor(count without (node, exported_node) (redlock_node_up) / 2) + 1
@@ -94,6 +95,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} would miss a failover of {{ or $labels.exported_node $labels.node }}, because no Sentinel answers. Run redlock check."
+      # A distant node raises this for ever, even if it is marked with gate=last, so exclude it here.
       - alert: RedlockNodeSlow
         expr: redlock_node_round_trip_seconds > 0.02
         for: 10m

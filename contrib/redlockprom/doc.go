@@ -34,7 +34,8 @@
 //	redlock_node_queued{node}, redlock_node_debts{node}
 //
 // The label key is missing unless you give KeyLabel. The causes are those of
-// [redlock.NodeStats.Cause], such as auth for a wrong password.
+// [redlock.NodeStats.Cause], such as auth for a wrong password. [redlock.AttemptInfo] says which attempts are
+// counted, and a Resume is not one. An attempt that its ctx or Close cuts short counts as canceled.
 //
 // # Alerts and dashboard
 //
@@ -42,7 +43,8 @@
 // rule_file of Prometheus, the second as an import in Grafana. The rules need a scrape and an
 // evaluation at least once a minute.
 //
-// Critical alerts mean an outage that has lasted a minute or more. RedlockRunMissed warns if an attempt
+// Critical alerts mean that too few nodes have been up for a minute, or that attempts have kept failing for
+// about five. The comments in alerts.yaml say where a rule needs your help. RedlockRunMissed warns if an attempt
 // found no quorum, and no instance got the key or found it held in the minutes around it. It also
 // warns if redlock.Scheduled reports that a job may have run nowhere, and no instance has seen it run. Give each
 // scheduled job a KeyLabel of its own, or other locks will hide a missed run. For a key that must
