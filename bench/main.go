@@ -32,6 +32,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -83,6 +85,8 @@ type command struct {
 	nodes          atomic.Pointer[nodes.Set] // set while there are nodes to stop
 	total          *result.Recorder          // what all callers recorded, once measured
 	sweep          sweepProgress
+	args           []string // as they were given
+	told           []string // the classes of failures that were shown while the load ran
 }
 
 // abandon stops the nodes without waiting for the callers.
@@ -94,6 +98,7 @@ func (c *command) abandon() {
 
 // run is the whole command: it measures until the duration or ctx ends, prints and returns the exit status.
 func (c *command) run(ctx context.Context, args []string) int {
+	c.args = args
 	if len(args) > 0 && args[0] == "compare" {
 		return c.compare(args[1:])
 	}
@@ -165,6 +170,19 @@ func firstFailure(s settings.Settings, r *result.Result) string {
 	return settings.WithoutFlags(s.Config.ExplainText(r.FirstFailure()))
 }
 
+// firstOfItsClass returns a line about a failure, or "" if one of its class has been shown.
+func (c *command) firstOfItsClass(s settings.Settings, err error, inWarmUp bool) string {
+	class, message := result.Explain(err)
+	if slices.Contains(c.told, class) {
+		return ""
+	}
+	c.told = append(c.told, class)
+	if inWarmUp {
+		class += ", in the warm-up"
+	}
+	return fmt.Sprintf("bench: first failure (%s): %s", class, settings.WithoutFlags(s.Config.ExplainText(message)))
+}
+
 // measure sets up the nodes, runs the load on them and takes them down again.
 func (c *command) measure(ctx context.Context, s settings.Settings) (r *result.Result, err error) {
 	err = c.onNodes(s, func(set *nodes.Set) (err error) {
@@ -195,12 +213,15 @@ func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes
 		return nil, err
 	}
 	stopProbes := nodes.StartProbes(set, layout, l.From, s.Duration)
-	line := load.StartProgress(c.stderr, l, c.sweep.text)
+	progress := load.Progress{Out: c.stderr, Prefix: c.sweep.text, Tell: func(err error, inWarmUp bool) string {
+		return c.firstOfItsClass(s, err, inWarmUp)
+	}}
+	stopProgress := progress.Start(l)
 	faults := faults.Start(set.Spawned, s.Faults, l.From)
 	l.Run(ctx)
 	partial := ctx.Err() != nil
 	spans := faults.Stop() // before anything that needs the nodes to answer
-	line.Stop()
+	stopProgress()
 	pinged := stopProbes()
 	if !partial { // a second Ctrl-C stops them while this goes on
 		c.complain(set.Died())
@@ -234,10 +255,18 @@ func (c *command) printFigures(interrupted bool, write func(io.Writer) error) er
 }
 
 func (c *command) complain(err error) {
-	switch {
-	case isOfConfig(err):
-		_, _ = fmt.Fprintf(c.stderr, "bench: %s\n", settings.WithoutFlags(err.Error()))
-	case err != nil:
-		fmt.Fprintf(c.stderr, "bench: %v\n", err)
+	if err == nil {
+		return
 	}
+	text := err.Error()
+	if isOfConfig(err) {
+		text = settings.WithoutFlags(text)
+	}
+	for _, arg := range c.args { // a URL may have been given to the wrong flag
+		if _, value, hasValue := strings.Cut(arg, "="); hasValue && strings.HasPrefix(arg, "-") {
+			arg = value
+		}
+		text = strings.ReplaceAll(text, arg, config.Shown(arg))
+	}
+	_, _ = fmt.Fprintln(c.stderr, "bench:", text)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"io"
 	"net"
 	"os"
 	"runtime"
@@ -233,7 +234,7 @@ func TestNoLockAtAllIsStatusOneWithTheReason(t *testing.T) {
 	require.Equal(t, exitNothing, status)
 	require.Contains(t, stderr, "no lock could be taken; 0 of 2 nodes answered pings, 2 needed: ")
 	require.Contains(t, stderr, "refused")
-	require.Regexp(t, `^bench: warning: .* REDLOCK_PASSWORD instead\nbench: no lock .*\n$`, stderr, "a line for each")
+	require.Regexp(t, `^bench: warning: .* REDLOCK_PASSWORD instead\nbench: first failure .*\nbench: no lock .*\n$`, stderr, "a line for each")
 	require.NotContains(t, stderr, "s3cret")
 	require.Nil(t, r.Floor)
 	require.Len(t, r.Failures, 1)
@@ -300,4 +301,34 @@ func TestWrongFlagsAreStatusTwoAndOneLine(t *testing.T) {
 	require.Equal(t, exitUsage, status)
 	require.Empty(t, stdout)
 	require.Equal(t, 1, strings.Count(stderr, "\n"))
+}
+
+// interrupting cancels a run as soon as it writes to standard error.
+type interrupting struct {
+	strings.Builder
+	cancel context.CancelFunc
+}
+
+func (w *interrupting) Write(p []byte) (int, error) {
+	defer w.cancel()
+	return w.Builder.Write(p)
+}
+
+func TestAWrongPasswordIsShownWithItsAdviceWhileCallersStillWait(t *testing.T) {
+	urls, servers := givenNodes(t, 1)
+	servers[0].RequireAuth("right")
+	ctx, cancel := context.WithCancel(t.Context())
+	stderr := &interrupting{cancel: cancel}
+	c := &command{stdout: io.Discard, stderr: stderr}
+	require.Equal(t, exitInterrupted, c.run(ctx, []string{"-nodes", urls[0], "-contend", "-wait", "1m", "-d", "1m"}))
+	require.Regexp(t, `^bench: first failure \(no quorum, in the warm-up\): .*set REDLOCK_PASSWORD`, stderr.String())
+}
+
+func TestAURLInThePlaceOfAFileOrANumberIsNotShown(t *testing.T) {
+	const url = "redis://locks:s3cret@127.0.0.1:1"
+	for _, args := range [][]string{{"-config", url}, {"-config=" + url}, {"-spawn", url}, {"-report", url}, {"compare", url, url}} {
+		status, _, stderr := runFor(t, t.Context(), args...)
+		require.NotZero(t, status, args)
+		require.NotContains(t, stderr, "s3cret", args)
+	}
 }

@@ -244,6 +244,7 @@ func TestNodesThatCannotBeUsedAreNamedWithTheirSource(t *testing.T) {
 		{"a bad one", nil, []string{"--nodes", "10.0.0.1:6379,http://10.0.0.2"}, "--nodes: number 2: not of the form"},
 		{"twice", map[string]string{"REDLOCK_NODES": "a:1,a:1"}, nil, "REDLOCK_NODES: number 1 and number 2: both are a:1"},
 		{"no file", nil, []string{"--config", missing}, "config file: open " + missing},
+		{"a URL as the file", nil, []string{"--config", "redis://:secret@a:1"}, "config file: open (a URL, which may have a password)"},
 		{"a bad timeout", map[string]string{"REDLOCK_NODES": "a:1"}, []string{"--node-timeout", "1us"}, "--node-timeout: 1µs is outside"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

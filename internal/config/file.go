@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ import (
 // has to be there and readable: a service may have the home of another user.
 func (from Sources) readFile() (s Settings, skipped []skippedFile, err error) {
 	if from.File != "" {
-		text, err := os.ReadFile(from.File)
+		text, err := readNamed(from.File)
 		if err != nil {
 			return Settings{}, nil, fmt.Errorf("config file: %w", err)
 		}
@@ -41,6 +42,26 @@ func (from Sources) readFile() (s Settings, skipped []skippedFile, err error) {
 		}
 	}
 	return Settings{}, skipped, nil
+}
+
+// withPassword matches a URL or a connection string that may have a password.
+var withPassword = regexp.MustCompile(`(?i)://.*@|^[^/\\]*:[^\\].*@|password=`)
+
+// Shown returns the name of a file for a message, or a stand-in if a node was given in its place.
+func Shown(name string) string {
+	if withPassword.MatchString(name) {
+		return "(a URL, which may have a password)"
+	}
+	return name
+}
+
+// readNamed reads a file that the user has named. Its error shows no password.
+func readNamed(name string) ([]byte, error) {
+	text, err := os.ReadFile(name)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		failed.Path = Shown(name)
+	}
+	return text, err
 }
 
 // skippedFile is a config file in a usual place that could not be read.

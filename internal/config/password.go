@@ -92,7 +92,7 @@ func (from Sources) takeLogin(s *Settings, l login) (err error) {
 var outerLines = regexp.MustCompile(`^\s*[\r\n]|[\r\n]\s*$`)
 
 func readPassword(variable, file string) (string, error) {
-	content, err := os.ReadFile(file)
+	content, err := readNamed(file)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", variable, err)
 	}

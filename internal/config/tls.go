@@ -8,7 +8,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -148,7 +147,7 @@ func (s Settings) readPEM(setting, path string) ([]byte, error) {
 	if strings.Contains(path, "-----BEGIN") { // the error of ReadFile would show a private key
 		return nil, fmt.Errorf("%s: takes the name of a file, not its content", s.Where(setting))
 	}
-	data, err := os.ReadFile(path)
+	data, err := readNamed(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Where(setting), err)
 	}

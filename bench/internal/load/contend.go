@@ -47,15 +47,18 @@ func (l *Load) contendingCaller(ctx context.Context, r *result.Recorder, c *cont
 		}
 		lock, err := c.locker.Acquire(ctx, key, l.ttl, redlock.Wait(l.wait))
 		granted := clock.Precise()
-		recorded := !start.Before(l.From)
+		recorded := l.counts(start, granted)
 		l.finish(r, result.Acquire, granted, err)
 		if recorded {
 			r.Note(result.Acquire, granted.Sub(start), err)
-			r.Begun(start.Sub(l.From), granted.Sub(start), err != nil)
+			r.Begun(max(0, start.Sub(l.From)), granted.Sub(start), err != nil)
 		}
 		if err != nil {
 			pause(ctx, randv2.N(failurePause))
 			continue
+		}
+		if recorded {
+			c.grants++
 		}
 		k := l.contests[key]
 		if released := l.start.Add(time.Duration(k.released.Load())); recorded && start.Before(released) {
@@ -67,9 +70,10 @@ func (l *Load) contendingCaller(ctx context.Context, r *result.Recorder, c *cont
 		err = lock.Release(ctx)
 		released := clock.Precise()
 		l.finish(r, result.Release, released, err)
-		l.finish(r, result.Cycle, released, err)
-		if recorded {
-			c.grants++
+		if err == nil {
+			l.finish(r, result.Cycle, released, nil)
+		}
+		if l.counts(start, released) {
 			r.Note(result.Release, released.Sub(begun), err)
 			if err == nil {
 				r.Note(result.Cycle, released.Sub(start), nil)

@@ -22,7 +22,7 @@ func measured(t *testing.T, faults func(redlocktest.Set), args ...string) (r *re
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Nodes(t, 3)
 		lockers := []*redlock.Locker{nodes.Locker()}
-		awaitVotes(t.Context(), lockers, s.TTL)
+		require.NoError(t, awaitVotes(t.Context(), lockers, s.TTL))
 		nodes.Delay(5 * time.Millisecond)
 		l := newLoad(lockers, newVotes(nil, ""), s)
 		time.AfterFunc(time.Until(l.From), func() { faults(nodes) })
@@ -47,9 +47,25 @@ func TestBacklogCountsFromTheSchedule(t *testing.T) {
 	require.EqualValues(t, 90, r.Schedule.Scheduled)
 	require.EqualValues(t, 90, r.Locks()+r.Schedule.NotStarted)
 	require.Positive(t, r.Schedule.Late)
-	require.Greater(t, r.Results[result.Acquire].P50, 200e3, "mostly the time before it began")
+	require.Greater(t, r.Results[result.Acquire].P50, 100e3, "mostly the time before it began")
+	require.Greater(t, r.Schedule.AllBusy, r.Schedule.Late)
 	require.InEpsilon(t, 5e3, r.Results[result.Release].P50, 0.1, "from its own start")
 	require.EqualValues(t, 9, r.Timeline[9].Failed, "not started")
+}
+
+func TestTheBacklogOfTheWarmUpLeavesTimeToMeasure(t *testing.T) {
+	r := measured(t, noFaults, "-rate", "5000", "-d", "1s", "-c", "1")
+	require.InDelta(t, 66, r.Locks(), 3)
+	require.EqualValues(t, 5000, r.Locks()+r.Schedule.NotStarted)
+}
+
+func TestCallsThatLastFromTheWarmUpIntoTheRunAreCounted(t *testing.T) {
+	r := measured(t, noFaults, "-contend", "-c", "16", "-hold", "500ms", "-wait", "4s", "-d", "1s")
+	require.EqualValues(t, 8, r.FailedCalls(), "their first waits")
+	require.InEpsilon(t, 4e6, r.Contention.LongestWaitUs, 0.05)
+
+	r = measured(t, redlocktest.Set.Forget, "-hold", "2s", "-d", "1s")
+	require.EqualValues(t, 1, r.FailedCalls(), "the release of the warm-up's lock")
 }
 
 func TestOutageAppearsInTheRightPiecesOfTheTimeLine(t *testing.T) {

@@ -36,7 +36,7 @@ type Load struct {
 	next     atomic.Int64  // the first start that no caller has taken yet
 
 	start time.Time           // of the warm-up
-	From  time.Time           // cycles that start earlier are not recorded
+	From  time.Time           // the end of the warm-up; see counts
 	until time.Time           // cycles that have started by then are finished and recorded
 	ended time.Time           // when the last caller was done; this and the next field are set by Run
 	nodes []redlock.NodeStats // as they were at the end
@@ -46,6 +46,9 @@ type Load struct {
 	stem      string     // of all keys
 	keys      [][]string // by caller
 	recorders []*result.Recorder
+
+	failures atomic.Int64            // failed calls so far, warm-up included
+	untold   atomic.Pointer[failure] // the first one since Progress has last looked, or nil
 
 	stopTimers func() // of the metronome
 
@@ -63,8 +66,11 @@ func Open(
 	if err != nil {
 		return nil, err
 	}
-	awaitVotes(ctx, lockers, s.TTL)
+	failed := awaitVotes(ctx, lockers, s.TTL)
 	l := newLoad(lockers, votes, s)
+	if failed != nil { // callers that wait would meet it only much later
+		l.fail(failed, l.start)
+	}
 	if l.stopTimers, err = preciseTimers(s, l); err != nil {
 		return nil, errors.Join(err, closeLockers(lockers))
 	}
@@ -166,9 +172,8 @@ func (l *Load) caller(ctx context.Context, r *result.Recorder, keys []string) {
 // cycle acquires, renews, holds and releases once, and reports whether it got the lock. The acquire and the
 // whole cycle count from start; in an open loop start can be long past.
 func (l *Load) cycle(ctx context.Context, r *result.Recorder, key string, start time.Time) bool {
-	recorded := !start.Before(l.From)
 	note := func(o result.Operation, from, to time.Time, err error) {
-		if recorded {
+		if l.counts(start, to) {
 			r.Note(o, to.Sub(from), err)
 		}
 		l.finish(r, o, to, err)
@@ -180,8 +185,8 @@ func (l *Load) cycle(ctx context.Context, r *result.Recorder, key string, start 
 	lock, err := l.acquire(ctx, key)
 	acquired := clock.Precise()
 	note(result.Acquire, start, acquired, err)
-	if recorded {
-		r.Begun(start.Sub(l.From), acquired.Sub(start), err != nil)
+	if l.counts(start, acquired) {
+		r.Begun(max(0, start.Sub(l.From)), acquired.Sub(start), err != nil)
 	}
 	if err != nil {
 		return false
@@ -200,16 +205,30 @@ func (l *Load) cycle(ctx context.Context, r *result.Recorder, key string, start 
 		if l.wait > 0 && l.shares {
 			asked = acquired
 		}
-		if recorded {
-			r.Took(max(acquired.Sub(asked), renewed.Sub(acquired), released.Sub(begun)))
+		for _, call := range [...][2]time.Time{{asked, acquired}, {acquired, renewed}, {begun, released}} {
+			if l.counts(start, call[1]) {
+				r.Took(call[1].Sub(call[0]))
+			}
 		}
 	}
 	return true
 }
 
-// finish counts what ended well within the measured time.
+// counts reports whether a call is recorded, given the start of its cycle and its own end. It counts by its end, or a
+// call that lasts from the warm-up through the run would be missed. A schedule has later starts that show such a delay,
+// and its measured starts must add up.
+func (l *Load) counts(start, end time.Time) bool {
+	if l.schedule.rate > 0 {
+		return !start.Before(l.From)
+	}
+	return !end.Before(l.From)
+}
+
+// finish counts what has ended well within the measured time for the rate, and what has failed for the progress.
 func (l *Load) finish(r *result.Recorder, o result.Operation, at time.Time, err error) {
-	if err == nil && !at.Before(l.From) && at.Before(l.until) {
+	if err != nil {
+		l.fail(err, at)
+	} else if !at.Before(l.From) && at.Before(l.until) {
 		r.Finish(o)
 	}
 }

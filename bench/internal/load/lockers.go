@@ -4,8 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/settings"
@@ -32,17 +33,19 @@ func openLockers(nodes config.Settings, s settings.Settings, options ...redlock.
 }
 
 // awaitVotes makes the first call of each locker, which waits up to 2 s if the nodes have just
-// started. It ignores errors, because the load meets and reports the same ones.
-func awaitVotes(ctx context.Context, lockers []*redlock.Locker, ttl time.Duration) {
-	var calls sync.WaitGroup
+// started. It returns the first error of an acquire.
+func awaitVotes(ctx context.Context, lockers []*redlock.Locker, ttl time.Duration) error {
+	var calls errgroup.Group
 	for _, locker := range lockers {
-		calls.Go(func() {
-			if lock, err := locker.TryAcquire(ctx, "redlock-bench:"+rand.Text()[:8], ttl); err == nil {
+		calls.Go(func() error {
+			lock, err := locker.TryAcquire(ctx, "redlock-bench:"+rand.Text()[:8], ttl)
+			if err == nil {
 				_ = lock.Release(ctx)
 			}
+			return err
 		})
 	}
-	calls.Wait()
+	return calls.Wait()
 }
 
 func closeLockers(lockers []*redlock.Locker) error {

@@ -21,6 +21,10 @@ func (l *Load) openCaller(ctx context.Context, r *result.Recorder, keys []string
 		}
 		due := l.schedule.at(n)
 		now := clock.Precise()
+		if due.Before(l.From) && !now.Before(l.From) { // the warm-up's backlog could take up the whole run
+			continue
+		}
+		allBusy := now.Sub(due) > result.LateAfter
 		for ; now.Before(due) && ctx.Err() == nil; now = clock.Precise() { // a timer may be a step early on Windows
 			timer.Reset(due.Sub(now))
 			select {
@@ -29,25 +33,25 @@ func (l *Load) openCaller(ctx context.Context, r *result.Recorder, keys []string
 			}
 		}
 		if late := now.Sub(due) > result.LateAfter; late && (ctx.Err() != nil || !now.Before(l.until)) {
-			l.skip(r, due, now)
+			l.skip(r, due, now, allBusy)
 			return
 		}
 		if ctx.Err() != nil { // it came first
 			return
 		}
 		if !due.Before(l.From) {
-			r.Started(now.Sub(due))
+			r.Started(now.Sub(due), allBusy)
 		}
 		l.cycle(ctx, r, keys[turn%len(keys)], due)
 	}
 }
 
 // skip records a cycle as due and never started, with its waiting time so far.
-func (l *Load) skip(r *result.Recorder, due, now time.Time) {
+func (l *Load) skip(r *result.Recorder, due, now time.Time, allBusy bool) {
 	if due.Before(l.From) {
 		return
 	}
-	r.Skipped(due.Sub(l.From), now.Sub(due))
+	r.Skipped(due.Sub(l.From), now.Sub(due), allBusy)
 }
 
 // skipRest records the starts due by the end (or by an interrupt) and not taken by any caller. Call it after the
@@ -55,7 +59,7 @@ func (l *Load) skip(r *result.Recorder, due, now time.Time) {
 func (l *Load) skipRest(end time.Time) {
 	rest := result.NewRecorder(l.until.Sub(l.From))
 	for n := l.next.Load(); n < l.schedule.total && l.schedule.at(n).Before(end); n++ {
-		l.skip(rest, l.schedule.at(n), end)
+		l.skip(rest, l.schedule.at(n), end, true)
 	}
 	l.recorders = append(l.recorders, rest)
 }

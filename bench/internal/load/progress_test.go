@@ -1,6 +1,7 @@
 package load
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -18,4 +19,6 @@ func TestProgressLineTellsThePhase(t *testing.T) {
 	require.Equal(t, "warming up: 1,234 locks", progressLine(l, start))
 	require.Equal(t, "measuring: 0.5 s of 2.0 s, 1,234 locks", progressLine(l, start.Add(1500*time.Millisecond)))
 	require.Equal(t, "measuring: 2.0 s of 2.0 s, 1,234 locks", progressLine(l, start.Add(time.Minute)))
+	l.fail(errors.New("refused"), start)
+	require.Equal(t, "warming up: 1,234 locks, 1 failure", progressLine(l, start))
 }

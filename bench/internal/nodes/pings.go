@@ -26,6 +26,7 @@ type pings struct {
 	longest    time.Duration
 	silent     time.Duration // at the end of the run
 	failures   int64
+	cause      string // of the latest failure, even in the warm-up
 	lastError  string
 }
 
@@ -60,13 +61,19 @@ func (p *pings) failed(begun, took time.Duration, why string) {
 	} else {
 		p.unanswered = 0 // a node that refuses is down, and no node timeout would help
 	}
+	p.cause = why
+	p.missed(begun, took)
+}
+
+// missed counts the pings that were due in this time as failed. It is also called for the pause after a failure.
+func (p *pings) missed(begun, took time.Duration) {
 	if begun+took < 0 {
 		return
 	}
 	for range heldUp(begun, took) {
 		p.failures++
 	}
-	p.lastError = why
+	p.lastError = p.cause
 	p.overTime(begun, took, true)
 }
 

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	pingEvery = 5 * time.Millisecond // often enough for a p99; every 2 ms cost 4 % of the throughput at 256 callers
+	pingEvery = 5 * time.Millisecond   // often enough for a p99; every 2 ms cost 4 % of the throughput at 256 callers
+	dialEvery = 100 * time.Millisecond // at most, because a login or a TLS handshake that fails costs the server far more
 	pingLimit = time.Second
 	pingHangs = 200 * time.Millisecond // the library's node timeout: a node this slow has no say in a lock
 
@@ -75,7 +76,7 @@ func StartProbes(nodes *Set, layout Layout, from time.Time, duration time.Durati
 
 // describe returns what is known of node i without asking it.
 func describe(nodes *Set, i int, options address.Node) result.Node {
-	n := result.Node{Node: options.Addr, Kind: result.SentinelSet, TLS: options.TLSConfig != nil}
+	n := result.Node{Node: options.Addr, Kind: result.SentinelSet, TLS: options.TLSConfig != nil, LastGate: new(options.LastGate)}
 	switch {
 	case options.IsServer():
 		n.Kind = result.Server
@@ -96,7 +97,7 @@ func figuresOf(probes []*probe, length time.Duration) []result.Node {
 	for _, p := range probes {
 		n, known := p.figures(length), p.known
 		n.Node, n.Version, n.Kind, n.Unlisted = known.Node, cmp.Or(known.Version, unknown), known.Kind, known.Unlisted
-		n.RTTMs, n.Proxied, n.TLS = known.RTTMs, known.Proxied, known.TLS
+		n.RTTMs, n.Proxied, n.TLS, n.LastGate = known.RTTMs, known.Proxied, known.TLS, known.LastGate
 		n.Primaries = figuresOf(p.primaries, length)
 		figures = append(figures, n)
 	}
@@ -123,6 +124,7 @@ func (p *probe) run(ctx context.Context, connect func() connection, from time.Ti
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
+		nextDial := time.Now().Add(dialEvery)
 		client := connect()
 		// A cancelled ctx does not end a read of go-redis; a closed client does.
 		detach := context.AfterFunc(ctx, client.close)
@@ -134,6 +136,11 @@ func (p *probe) run(ctx context.Context, connect func() connection, from time.Ti
 		}
 		detach()
 		client.close()
+		if pause := time.Until(nextDial); pause > pingEvery && ctx.Err() == nil {
+			failed := clock.Precise()
+			clock.Sleep(ctx, pause)
+			p.missed(failed.Sub(from), clock.Precise().Sub(failed))
+		}
 		wait(ctx, tick)
 	}
 }

@@ -1,10 +1,13 @@
 package nodes
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -98,4 +101,21 @@ func TestKeysForAClusterThatCannotBeListedReachAllPartsOfItsSlots(t *testing.T) 
 		reached[wire.Slot("key:"+tag)*shards/wire.Slots] = true
 	}
 	require.Len(t, reached, shards)
+}
+
+// refusing is a server with another password.
+type refusing struct{ connection }
+
+func (refusing) ping(context.Context) error { return errors.New("WRONGPASS") }
+func (refusing) close()                     {}
+
+func TestAProbeThatFailsPausesButCountsAllThePingsThatWereDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second-time.Millisecond)
+		defer cancel()
+		p, dials := &probe{pings: newPings(time.Second, pingHangs)}, 0
+		p.run(ctx, func() connection { dials++; return refusing{} }, time.Now())
+		require.Equal(t, 10, dials)
+		require.InDelta(t, 200, p.failures, 10)
+	})
 }

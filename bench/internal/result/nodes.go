@@ -23,6 +23,9 @@ func (n Node) Name() string {
 	return n.Node
 }
 
+// IsMarked reports whether the node is known to have ?gate=last.
+func (n Node) IsMarked() bool { return n.LastGate != nil && *n.LastGate }
+
 // Servers returns the primaries of a Cluster. If it has none, it returns the node itself, under its Name.
 func (n Node) Servers() []Node {
 	if len(n.Primaries) > 0 {

@@ -111,6 +111,11 @@ var inOurWords = strings.NewReplacer(append([]string{
 	wire.CheckPassword, config.CheckPassword,
 }, config.SentinelAdvice...)...)
 
+// Explain returns the class of a failure, and its message with this tool's advice.
+func Explain(err error) (class, message string) {
+	return classify(err).String(), inOurWords.Replace(err.Error())
+}
+
 // failures are those of one operation and class.
 type failures struct {
 	Latencies *hdrhistogram.Histogram
@@ -169,20 +174,20 @@ func (r *Recorder) Begun(at, latency time.Duration, failed bool) {
 	r.Track.Note(at, latency, failed)
 }
 
-// Started counts a start of the schedule and how late it was.
-func (r *Recorder) Started(late time.Duration) {
+// Started counts a start of the schedule and how late it was. allBusy means that it was late before a caller was free.
+func (r *Recorder) Started(late time.Duration, allBusy bool) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	r.Starts.note(late)
+	r.Starts.note(late, allBusy)
 }
 
 // Skipped records a cycle that was due and never started, with its waiting time so far.
-func (r *Recorder) Skipped(due, waited time.Duration) {
+func (r *Recorder) Skipped(due, waited time.Duration, allBusy bool) {
 	r.Note(Acquire, waited, ErrNotStarted)
 	r.Begun(due, 0, true)
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	r.Starts.Scheduled++
+	r.Starts.note(0, allBusy)
 	r.Starts.NotStarted++
 }
 

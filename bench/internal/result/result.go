@@ -57,7 +57,7 @@ type Inputs struct {
 	HoldMs     float64 `json:"hold_ms"` // between the grant and the release; part of a full cycle
 	Fencing    bool    `json:"fencing"` // each lock has a fence
 	DurationMs float64 `json:"duration_ms"`
-	WarmUpMs   float64 `json:"warm_up_ms"` // not counted in any figure
+	WarmUpMs   float64 `json:"warm_up_ms"` // what ends in it is not counted, nor what -rate has scheduled for it
 
 	NodeTimeoutMs float64 `json:"node_timeout_ms"`
 }
@@ -164,6 +164,8 @@ type Node struct {
 	TLS      bool      `json:"tls"`
 	Proxied  bool      `json:"proxied"`  // it is behind a proxy of -rtt or -fault
 	Withheld *Withheld `json:"withheld"` // null if the restart guard has counted all its votes
+
+	LastGate *bool `json:"last_gate,omitempty"` // its address has ?gate=last; missing for primaries and in older results
 
 	// The other figures of a Cluster are those of pings to any of its servers.
 	Primaries []Node `json:"primaries,omitempty"` // of a Cluster when the run began, in the order of their slots

@@ -15,7 +15,7 @@ const (
 	timeoutsInTTL = 10
 	longestInTTL  = 4
 	usualTTL      = 10 * time.Second // the shortest that docs/nodes.md recommends
-	enoughPings   = 1000             // fewer have no p99.9 of their own: it is their longest
+	enoughPings   = 1000             // fewer may have missed the stalls
 )
 
 // advice is a recommendation for the settings of a locker.

@@ -43,34 +43,64 @@ func quorumOf(slowestP999 float64, names ...string) *result.Result {
 
 func TestNodeTimeoutFollowsTheSlowestNode(t *testing.T) {
 	for _, c := range []struct {
-		p999 float64
+		p50  float64
 		want string
 	}{
 		{0.4, "at least 10 ms: a process can be paused for as long"},
-		{1_400, "at least 15 ms, 10 times the highest p99.9 of the pings (a:1, 1.40 ms). The default, 200 ms, is enough"},
+		{1_400, "at least 15 ms, 10 times the highest p50 of the pings (a:1, 1.40 ms). The default, 200 ms, is enough"},
 		{20_000, "at least 200 ms, "},
 		{20_001, "WARNING at least 250 ms, "},
-		{900_000, "WARNING at least 10 s, "},
+		{900_000, "WARNING a:1 answers in 900 ms, so the default, 200 ms, is too short: set WithNodeTimeout to 10 s"},
 	} {
-		require.Contains(t, advised(quorumOf(c.p999, "a:1", "b:1", "c:1"), "node timeout"), c.want)
+		require.Contains(t, advised(quorumOf(9*c.p50, "a:1", "b:1", "c:1"), "node timeout"), c.want)
 	}
-	require.Contains(t, advised(quorumOf(30_000, "a:1", "b:1"), "node timeout"), "set WithNodeTimeout to 300 ms")
+	require.Contains(t, advised(quorumOf(9*30_000, "a:1", "b:1"), "node timeout"), "set WithNodeTimeout to 300 ms")
 }
 
 func TestNodesWithAFaultOrWithoutAnAnswerSayNothingOfTheNodeTimeout(t *testing.T) {
 	r := quorumOf(900_000, "a:1", "b:1", "c:1")
-	r.Nodes[1].Ping.P999, r.Nodes[1].Usual.P999 = 3_000, 3_000
+	r.Nodes[1].Usual.P50 = 3_000
 	r.Nodes[2] = result.Node{Node: "c:1", Failures: 9}
 	r.Faults = []result.FaultSpan{{Node: "a:1"}}
-	require.Contains(t, advised(r, "node timeout"), "at least 30 ms, 10 times the highest p99.9 of the pings (b:1")
+	require.Contains(t, advised(r, "node timeout"), "at least 30 ms, 10 times the highest p50 of the pings (b:1")
 	r.Faults = append(r.Faults, result.FaultSpan{Node: "b:1"})
 	require.Contains(t, advised(r, "node timeout"), "unknown")
 	r.Faults, r.Nodes[1].Usual.Count = nil, 40
 	r.Nodes[0] = result.Node{Node: "a:1"}
 	require.Contains(t, advised(r, "node timeout"), "the default, 200 ms, was enough for 40 pings")
-	r.Nodes[1].Usual.P999 = 300_000
-	require.Contains(t, advised(r, "node timeout"), "the slowest of 40 pings took 300 ms (b:1). That may be a stall or a slow node")
-	require.NotContains(t, advised(r, "node timeout"), "WithNodeTimeout")
+	r.Nodes[1].Usual.P50 = 30_000
+	require.Contains(t, advised(r, "node timeout"), "set WithNodeTimeout to 300 ms", "few pings are enough for a median")
+}
+
+func TestABetterNodeNeverGetsAWorseVerdict(t *testing.T) {
+	for _, others := range []float64{0, 110e3, 150e3} { // the longest answer of a second node
+		var former time.Duration
+		for late := 10e3; late < 1e6; late += 10e3 { // that of the first
+			r := quorumOf(1_400, "a:1", "b:1", "c:1")
+			r.Nodes[0].LongestUs, r.Nodes[1].LongestUs = late, others
+			if late < float64(result.LeastStall.Microseconds()) {
+				r.Nodes[0].Usual.P999 = late
+			}
+			timeout, _ := adviseNodeTimeout(r)
+			require.GreaterOrEqual(t, timeout, former, "%v µs beside %v", late, others)
+			former = timeout
+		}
+	}
+}
+
+func TestMoreCallersAreAdvisedOnlyIfTheirNumberHeldUpTheSchedule(t *testing.T) {
+	r := resulttest.Sample()
+	r.Inputs.Keys, r.Schedule = r.Inputs.Callers, &result.Starts{Scheduled: 100, Late: 30, NotStarted: 10, AllBusy: 40}
+	require.Contains(t, words(rendered(t, r)), "more of them (-c) help")
+	for name, change := range map[string]func(r *result.Result){
+		"callers were idle": func(r *result.Result) { r.Schedule = &result.Starts{Scheduled: 100, Late: 30} },
+		"a busy machine":    func(r *result.Result) { r.Machine = &result.Machine{StallMs: 100} },
+		"a shared key":      func(r *result.Result) { r.Inputs.Keys = 1 },
+	} {
+		changed := *r
+		change(&changed)
+		require.Empty(t, moreCallersText(&changed), name)
+	}
 }
 
 // What a busy machine measures is its own.
@@ -90,7 +120,7 @@ func TestABusyMachineGivesNoAdviceOnTheNodes(t *testing.T) {
 func TestTTLLeavesRoomForRenewals(t *testing.T) {
 	r := quorumOf(1_400, "a:1")
 	require.Contains(t, advised(r, "ttl"), "the usual 10 to 30 s")
-	require.Contains(t, advised(quorumOf(140_000, "a:1"), "ttl"), "at least 15 s, 10 node timeouts of 1.5 s")
+	require.Contains(t, advised(quorumOf(9*140_000, "a:1"), "ttl"), "at least 15 s, 10 node timeouts of 1.5 s")
 	r.Results[result.Renew].Max = 4_000_000
 	require.Contains(t, advised(r, "ttl"), "at least 20 s, 4 times the longest acquire or renewal (4.00 s)")
 	r.Results[result.Acquire].Max, r.Results[result.Renew].Max, r.Inputs.Loop = 4_000_000, 1, result.OpenLoop
@@ -160,7 +190,7 @@ func TestNodesAreJudgedByTheNodeTimeoutOfTheRun(t *testing.T) {
 	r.Inputs.NodeTimeoutMs = 60_000
 	require.NotContains(t, advised(r, "fault tolerance")+advised(r, "node timeout"), "WARNING")
 
-	r = quorumOf(9000, "a:1")
+	r = quorumOf(9*9000, "a:1")
 	r.Inputs.NodeTimeoutMs = 20
 	require.Regexp(t, "^WARNING .*This run's is 20 ms", advised(r, "node timeout"))
 }

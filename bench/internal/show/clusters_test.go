@@ -36,7 +36,7 @@ func TestOnlyThePrimaryThatStalledIsBlamed(t *testing.T) {
 	r := sharded(1, 1, 1)
 	r.Nodes[0].LongestUs, r.Nodes[0].Primaries[2].LongestUs = 1e6, 1e6
 	require.Equal(t, "c gave no answer for up to 1.00 s", advised(r, "stalls"))
-	require.Contains(t, advised(r, "node timeout"), "the longest stall (c, 1.00 s)")
+	require.Contains(t, advised(r, "node timeout"), "longest stall (c, 1.00 s)")
 	r.Nodes[0].Primaries = nil
 	require.Equal(t, "the Cluster at a gave no answer for up to 1.00 s", advised(r, "stalls"))
 }

@@ -92,6 +92,7 @@ func TestEachInputOutsideTheFlagsOfTheLoadIsCompared(t *testing.T) {
 		"Sentinel sets: 0 → 1":          func(r *result.Result) { r.Nodes[0].Kind = result.SentinelSet },
 		"primaries with keys: none → p": func(r *result.Result) { r.Nodes[0].Primaries = []result.Node{{Node: "p", Keys: 1}} },
 		"servers without a vote: 0 → 1": func(r *result.Result) { r.Nodes[0].Refuses = "OOM" },
+		"gate=last: none → a:1":         func(r *result.Result) { r.Nodes[0].LastGate = new(true) },
 		"prefix: none → app:":           func(r *result.Result) { r.Config.Prefix = "app:" },
 		"restart guard: auto → off":     func(r *result.Result) { r.Config.RestartGuard = "off" },
 		"max ttl: 0 ms → 20 s":          func(r *result.Result) { r.Config.MaxTTLMs = 20e3 },
@@ -109,4 +110,13 @@ func TestWhatAnOlderResultLacksIsNotCalledADifference(t *testing.T) {
 	require.Contains(t, words(compared(t, before, after)), "not compared, because an older version did not record them: prefix,")
 	require.NotContains(t, compared(t, before, after), "same inputs")
 	require.NotContains(t, compared(t, after, after), "not compared")
+
+	before = resulttest.Sample()
+	for i := range before.Nodes {
+		before.Nodes[i].LastGate = nil
+	}
+	after = resulttest.Sample()
+	after.Nodes[0].LastGate = new(true)
+	require.Empty(t, differences(before, after))
+	require.Contains(t, words(compared(t, before, after)), "did not record them: nodes with gate=last")
 }

@@ -43,6 +43,9 @@ func differences(before, after *result.Result) []difference {
 			add(was.Name, was.Value, is[i].Value)
 		}
 	}
+	if knowsMarks(before) && knowsMarks(after) {
+		add(marksName, marks(before), marks(after))
+	}
 	add("servers", versions(before), versions(after))
 	add("faults", faultTexts(before), faultTexts(after))
 	add("interrupted", partialText(before), partialText(after))
@@ -79,14 +82,37 @@ func configFacts(r *result.Result) []fact {
 
 // uncompared says which inputs an older result leaves open, or returns "".
 func uncompared(before, after *result.Result) string {
-	if before.Config != nil && after.Config != nil {
+	var names []string
+	if before.Config == nil || after.Config == nil {
+		for _, f := range configFacts(&result.Result{Config: new(result.Config)}) {
+			names = append(names, f.Name)
+		}
+	}
+	if !knowsMarks(before) || !knowsMarks(after) {
+		names = append(names, marksName)
+	}
+	if names == nil {
 		return ""
 	}
-	var names []string
-	for _, f := range configFacts(&result.Result{Config: new(result.Config)}) {
-		names = append(names, f.Name)
-	}
 	return "not compared, because an older version did not record them: " + strings.Join(names, ", ")
+}
+
+const marksName = "nodes with gate=last"
+
+// knowsMarks reports whether a result tells which nodes were marked. Those that bench provides never are.
+func knowsMarks(r *result.Result) bool {
+	return r.Inputs.Nodes != "given" || slices.ContainsFunc(r.Nodes, func(n result.Node) bool { return n.LastGate != nil })
+}
+
+func marks(r *result.Result) string {
+	var marked []string
+	for _, n := range r.Nodes {
+		if n.IsMarked() {
+			marked = append(marked, n.Node)
+		}
+	}
+	slices.Sort(marked)
+	return cmp.Or(strings.Join(marked, ", "), "none")
 }
 
 // roundTrips keeps the order of the nodes, because faults name them by their position.

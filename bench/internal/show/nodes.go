@@ -20,7 +20,7 @@ func sortNodes(r *result.Result) (fast, slow, unusable []result.Node) {
 	var usable []result.Node
 	for _, n := range r.Nodes {
 		server, ok := n.Typical(func(s result.Node) bool { return isUsable(s, nodeTimeout(r)) })
-		server.Node = n.Name()
+		server.Node, server.LastGate = n.Name(), n.LastGate
 		if ok {
 			usable = append(usable, server)
 		} else {
@@ -144,6 +144,10 @@ func slowNodes(r *result.Result) []slowness {
 		s.Text += ": every quorum waits for " + them
 	case len(slow) > -spare:
 		s.Text += fmt.Sprintf(": every quorum waits for %d of them", -spare)
+	}
+	if spare >= 0 && slices.ContainsFunc(slow, func(n result.Node) bool { return !n.IsMarked() }) {
+		s.Text += ". But a slow node sets the pace of the keys whose waiting lists it keeps, so runs of -contend differ " +
+			"by their random key. If it is far away, add ?gate=last to its address in all clients"
 	}
 	return []slowness{s}
 }

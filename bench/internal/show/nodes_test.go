@@ -15,7 +15,7 @@ func away(millis ...float64) *result.Result {
 	r.Nodes, r.Quorum = make([]result.Node, len(millis)), len(millis)/2+1
 	for i, ms := range millis {
 		pings := result.Latencies{Count: int64(100 * ms), P50: 1e3 * ms}
-		r.Nodes[i] = result.Node{Node: string(rune('a' + i)), Ping: pings, Usual: pings}
+		r.Nodes[i] = result.Node{Node: string(rune('a' + i)), Ping: pings, Usual: pings, LastGate: new(ms > 5)}
 	}
 	return r
 }
@@ -34,6 +34,14 @@ func TestSlowNodesAreNamedWithTheirPartInAQuorum(t *testing.T) {
 	for _, r := range []*result.Result{away(50), away(0), away(0.1, 0.1, 0.9), away(40, 50, 60), away(0, 9, 9)} {
 		require.Empty(t, adviseSlow(r))
 	}
+}
+
+func TestTheMarkIsAdvisedForASlowNodeThatLacksItUnlessAQuorumNeedsTheNode(t *testing.T) {
+	spare, needed := away(1, 1, 9), away(0, 1, 9)
+	require.NotContains(t, advised(spare, "slow node"), "gate=last")
+	spare.Nodes[2].LastGate, needed.Nodes[2].LastGate = new(false), new(false)
+	require.Contains(t, advised(spare, "slow node"), "add ?gate=last")
+	require.NotContains(t, advised(needed, "slow node"), "gate=last")
 }
 
 func TestTilesNameUnusableAndSlowNodes(t *testing.T) {

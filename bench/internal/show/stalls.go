@@ -73,9 +73,10 @@ func longestOf(stalls []stall) (longest stall) {
 	return longest
 }
 
-// toOutlast returns the longest stall that a node timeout should outlast.
+// toOutlast returns the longest stall that a node timeout should outlast. That is none beyond the quorum's, or a node
+// would get a worse verdict if its stall were a little shorter.
 func toOutlast(r *result.Result) stall {
-	return longestOf(slices.DeleteFunc(stallsOf(r), func(s stall) bool { return s.isOutage() || s.sparesQuorum(r) }))
+	return longestOf(slices.DeleteFunc(stallsOf(r), func(s stall) bool { return s.isOutage() || s.length > quorumWait(r) }))
 }
 
 // sparesQuorum reports whether a quorum of the nodes has never stalled for nearly as long.

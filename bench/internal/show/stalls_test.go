@@ -21,11 +21,11 @@ func stalled(millis float64, timedOut int64) *result.Result {
 }
 
 func TestTheAdvisedTimeoutOutlastsTheStalls(t *testing.T) {
-	require.Equal(t, "WARNING at least 1 s, 1.5 times the longest stall (b:1, 600 ms). The default, 200 ms, is too short: "+
+	require.Equal(t, "WARNING at least 1 s, 1.5 times a quorum's longest stall (a:1, 540 ms). The default, 200 ms, is too short: "+
 		"set WithNodeTimeout to 1 s. That would have avoided 92 of 95 failures", advised(stalled(600, 92), "node timeout"))
-	require.Equal(t, "at least 60 ms, 1.5 times the longest stall (b:1, 40.0 ms). The default, 200 ms, is enough",
+	require.Equal(t, "at least 60 ms, 1.5 times a quorum's longest stall (a:1, 36.0 ms). The default, 200 ms, is enough",
 		advised(stalled(40, 0), "node timeout"))
-	require.Contains(t, advised(stalled(9, 0), "node timeout"), "at least 15 ms, 10 times the highest p99.9 of the pings (")
+	require.Contains(t, advised(stalled(6, 0), "node timeout"), "at least 10 ms: a process can be paused")
 
 	long := stalled(3000, 92)
 	require.Contains(t, advised(long, "node timeout"), "to 5 s. With the ttl below, that would have avoided 92 of")
@@ -113,12 +113,12 @@ func TestStallsMakeNeitherAFloorNorASlowNode(t *testing.T) {
 func TestAStallThatOnlyCallsMeetIsOutlastedToo(t *testing.T) {
 	r := stalled(3, 0)
 	r.LongestCallUs = 600e3
-	require.Contains(t, advised(r, "node timeout"), "at least 1 s, 1.5 times the longest stall (a call, 600 ms)")
+	require.Contains(t, advised(r, "node timeout"), "at least 1 s, 1.5 times a quorum's longest stall (a call, 600 ms)")
 	require.Equal(t, "a call took 600 ms, far longer than any ping", advised(r, "stalls"))
 
 	r = stalled(600, 0)
 	r.LongestCallUs = 750e3 // with its retries
-	require.Contains(t, advised(r, "node timeout"), "(b:1, 600 ms)")
+	require.Contains(t, advised(r, "node timeout"), "(a:1, 540 ms)")
 }
 
 func TestTablesAndPagesShowStalls(t *testing.T) {

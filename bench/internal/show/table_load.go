@@ -48,14 +48,23 @@ func scheduleText(s result.Starts) string {
 		return fmt.Sprintf("schedule kept: none of %s late by more than %s", of,
 			units.Time(units.Millis(result.LateAfter)))
 	}
-	return fmt.Sprintf("schedule NOT kept: of %s %s late by more than %s, %s never started: "+
-		"more callers (-c) help if the nodes are fast enough",
+	return fmt.Sprintf("schedule NOT kept: of %s %s late by more than %s, %s never started",
 		of, units.Count(s.Late), units.Time(units.Millis(result.LateAfter)), units.Count(s.NotStarted))
+}
+
+// moreCallersText advises more callers if their number has held up most of the late starts. They would only add to the
+// load of a busy machine, or to the queue for a shared key.
+func moreCallersText(r *result.Result) string {
+	s := r.Schedule
+	if 2*s.AllBusy <= s.Late+s.NotStarted || r.IsBusy() || r.Inputs.Keys < r.Inputs.Callers {
+		return ""
+	}
+	return ". All callers were busy, so more of them (-c) help, unless this machine or the nodes are at their limit"
 }
 
 func writeSchedule(b *strings.Builder, r *result.Result) {
 	if r.Schedule != nil {
-		b.WriteString("\n" + wrapped(scheduleText(*r.Schedule), ""))
+		b.WriteString("\n" + wrapped(scheduleText(*r.Schedule)+moreCallersText(r), ""))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 const (
 	libraryNodeTimeout = 200 * time.Millisecond // the default of redlock.WithNodeTimeout
 	leastNodeTimeout   = 10 * time.Millisecond  // shorter ones are over when a process is not scheduled for a moment
-	roundTripsToWait   = 10                     // node timeout / p99.9 of the slowest node
+	roundTripsToWait   = 10                     // node timeout / p50 of the slowest node
 	stallsToWait       = 1.5                    // node timeout / the longest stall
 )
 
@@ -24,7 +24,7 @@ func adviseNodeTimeout(r *result.Result) (time.Duration, advice) {
 	s := toOutlast(r)
 	if outlasting := niceAbove(time.Duration(stallsToWait * float64(s.length))); outlasting > timeout {
 		timeout = outlasting
-		a = atLeast(timeout, fmt.Sprintf(", %g times the longest stall (%s, %s)", stallsToWait, s.where, s.lengthText()))
+		a = atLeast(timeout, fmt.Sprintf(", %g times a quorum's longest stall (%s, %s)", stallsToWait, s.where, s.lengthText()))
 	}
 	own := nodeTimeout(r)
 	if own != libraryNodeTimeout {
@@ -77,47 +77,36 @@ func weighTimeouts(r *result.Result, timeout time.Duration, a advice) advice {
 	return a
 }
 
-// timeoutForRoundTrips advises a timeout for the times between stalls.
+// timeoutForRoundTrips advises a timeout for the times between stalls. Like redlock check, it goes by the median, because
+// a few late answers matter only if they hold up a quorum, and those are stalls.
 func timeoutForRoundTrips(r *result.Result) (time.Duration, advice) {
-	var slowest, farthest result.Node
+	var farthest result.Node
 	for _, n := range withoutFaults(r) {
-		if n.Usual.Count > 0 && n.Usual.P999 >= slowest.Usual.P999 {
-			slowest = n
-		}
-		if n.Usual.P50 > farthest.Usual.P50 {
+		if n.Usual.Count > 0 && n.Usual.P50 >= farthest.Usual.P50 {
 			farthest = n
 		}
 	}
-	usual := slowest.Usual
-	asked := roundTripsToWait * asDuration(usual.P999)
+	usual := farthest.Usual
+	asked := roundTripsToWait * asDuration(usual.P50)
 	timeout := niceAbove(max(asked, leastNodeTimeout))
-	pings := units.Counted(int(usual.Count), "ping")
-	switch few := usual.Count < enoughPings; {
+	switch {
 	case usual.Count == 0:
 		return libraryNodeTimeout, advice{Text: "unknown: no node without a fault answered a ping. Keep the default, 200 ms"}
-	case asDuration(farthest.Usual.P50) >= libraryNodeTimeout: // a median, so not a stall
+	case asDuration(usual.P50) >= libraryNodeTimeout: // even a busy machine does not explain that
 		return timeout, advice{Warning: true,
 			Text: fmt.Sprintf("%s answers in %s, so the default, 200 ms, is too short: set WithNodeTimeout to %s",
-				farthest.Node, units.Latency(farthest.Usual.P50), millisText(timeout))}
+				farthest.Node, units.Latency(usual.P50), millisText(timeout))}
 	case r.IsBusy():
 		return libraryNodeTimeout, advice{
 			Text: "this machine was too busy to tell. Keep the default, 200 ms, until you have measured on a quiet one"}
-	case few && timeout > libraryNodeTimeout:
-		return libraryNodeTimeout, advice{
-			Text: fmt.Sprintf("the slowest of %s took %s (%s). That may be a stall or a slow node: measure for "+
-				"longer (-d). Until then keep the default, 200 ms", pings, units.Latency(usual.P999), slowest.Node)}
-	case few:
-		return timeout, advice{
-			Text: "the default, 200 ms, was enough for " + pings + ". Measure for longer (-d) for a figure of your own"}
+	case usual.Count < enoughPings && timeout <= libraryNodeTimeout:
+		return timeout, advice{Text: "the default, 200 ms, was enough for " + units.Counted(int(usual.Count), "ping") +
+			". Measure for longer (-d) for a figure of your own"}
 	case asked < leastNodeTimeout:
 		return timeout, atLeast(timeout, ": a process can be paused for as long")
 	}
-	pings = "the pings"
-	if usual.P999 != slowest.Ping.P999 {
-		pings = "the pings, stalls aside"
-	}
-	return timeout, atLeast(timeout, fmt.Sprintf(", %d times the highest p99.9 of %s (%s, %s)",
-		roundTripsToWait, pings, slowest.Node, units.Latency(usual.P999)))
+	return timeout, atLeast(timeout, fmt.Sprintf(", %d times the highest p50 of the pings (%s, %s)",
+		roundTripsToWait, farthest.Node, units.Latency(usual.P50)))
 }
 
 // atLeast advises a timeout for a reason, and compares it with the default.

@@ -4,7 +4,7 @@ import "github.com/redlock-go/redlock/bench/internal/result"
 
 func pinged(name string, p50 float64) result.Node {
 	pings := result.Latencies{Count: 100, P50: p50, P99: 4 * p50, Max: 5 * p50}
-	return result.Node{Node: name, Version: "Redis 7.0.15", Ping: pings, Usual: pings}
+	return result.Node{Node: name, Version: "Redis 7.0.15", Ping: pings, Usual: pings, LastGate: new(false)}
 }
 
 // Sample is a result as a run on five nodes gives it.
