@@ -184,19 +184,13 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 	}
 	h.Up = func(down time.Duration) {
 		o.log.Info("redlock: node up", "node", n.Name, "down", down)
-		if !n.Stats().Slow { // such a node connects again and again, but never votes
-			o.traceHealth(n, nil, down)
-		}
+		o.traceHealth(n, nil, down)
 	}
 	h.Refusing = func(err error) {
 		o.logCondition(n, err, "node answers every command with an error", "node answers commands again")
 		o.traceHealth(n, err, 0)
 	}
-	h.Slow = func() {
-		if n.Err() == nil {
-			o.traceHealth(n, n.VoteErr(), 0)
-		}
-	}
+	h.Slow = func() { o.traceHealth(n, n.VoteErr(), 0) }
 	h.Duplicate = func(err error) {
 		o.logCondition(n, err, "two nodes are one server", "node has a server of its own again")
 		o.traceHealth(n, err, 0)
@@ -237,11 +231,10 @@ func (o *observer) logCondition(n *nodeset.Node, err error, begun, ended string)
 	}
 }
 
-// traceHealth calls Trace.NodeDown for a node that cannot be used. If err is nil, the node can be used again, and
-// traceHealth calls Trace.NodeUp.
+// traceHealth calls Trace.NodeDown for a node that cannot be used, or Trace.NodeUp if err is nil.
 func (o *observer) traceHealth(n *nodeset.Node, err error, down time.Duration) {
 	switch {
-	case err == nil && o.trace.NodeUp != nil:
+	case err == nil && o.trace.NodeUp != nil && !n.Stats().Slow: // a slow node connects again and again, but never votes
 		o.trace.NodeUp(n.Name, down)
 	case err != nil && o.trace.NodeDown != nil:
 		o.trace.NodeDown(n.Name, err)

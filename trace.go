@@ -32,7 +32,7 @@ type Trace struct {
 	Lost         func(ctx context.Context, key string, err error) // err is what Lock.Err or Release returns
 	Released     func(ctx context.Context, info ReleaseInfo)      // the first call of Release is over
 	NodeDone     func(NodeInfo)                                   // one round trip to a node
-	NodeDown     func(node string, err error)                     // unreachable, useless or too slow: see err
+	NodeDown     func(node string, err error)                     // unreachable, useless or too slow: see err; it may repeat
 	NodeUp       func(node string, down time.Duration)            // useful again; down is 0 unless it was unreachable until now
 	VoteWithheld func(node, key string, err error)                // see WithRestartGuard
 	DebtPaid     func(node, key string)                           // an owed release reached its node

@@ -337,10 +337,9 @@ func TestURLsAreForOtherClients(t *testing.T) {
 func TestASetMayChangeAfterItHasMadeALocker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // whose clean-up must end all nodes, and find the first Locker's
 		nodes := redlocktest.Nodes(t, 3)
-		_, err := nodes.Locker().TryAcquire(t.Context(), "ledger", time.Minute)
-		require.NoError(t, err)
+		locker := nodes.Locker()
 		nodes[2] = redlocktest.Nodes(t, 4)[3]
-		_, err = nodes.Locker().TryAcquire(t.Context(), "ledger", time.Minute)
-		require.ErrorIs(t, err, redlock.ErrHeld)
+		_, err := locker.TryAcquire(t.Context(), "ledger", time.Minute)
+		require.NoError(t, err)
 	})
 }

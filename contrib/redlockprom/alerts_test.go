@@ -2,7 +2,6 @@ package redlockprom
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -24,6 +23,7 @@ import (
 )
 
 const (
+	ms           = time.Millisecond
 	scrapePeriod = 15 * time.Second
 	scrapes      = 36
 	playTime     = scrapes * scrapePeriod // each fault begins after the first minute
@@ -144,13 +144,11 @@ func requireAlerts(t *testing.T, series map[string][]string, alerts []string) {
 	}
 	rules, err := filepath.Abs("alerts.yaml")
 	require.NoError(t, err)
-	quoted, err := json.Marshal(rules)
-	require.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "test.yaml")
-	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{rule_files: [%s], evaluation_interval: %v, tests: [{
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `{rule_files: [%q], evaluation_interval: %v, tests: [{
 		interval: %[2]v, input_series: [%s], promql_expr_test: [{eval_time: %v, exp_samples: [%s],
 		expr: 'group by (alertname, severity) (count_over_time(ALERTS{alertstate="firing"}[1h]))'}]}]}`,
-		quoted, scrapePeriod, strings.Join(input, ",\n "), playTime-scrapePeriod, strings.Join(expected, ", ")), 0o600))
+		rules, scrapePeriod, strings.Join(input, ",\n "), playTime-scrapePeriod, strings.Join(expected, ", ")), 0o600))
 	output, err := exec.CommandContext(t.Context(), program(t, "promtool"), "test", "rules", file).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 }
@@ -158,14 +156,10 @@ func requireAlerts(t *testing.T, series map[string][]string, alerts []string) {
 func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
 	long.Test(t)
 	program(t, "promtool")
-	const (
-		ms      = time.Millisecond
-		oneDown = "warning:NodeDown warning:BareQuorum"
-		outage  = "critical:NoQuorum critical:AcquiresFail warning:NodeDown"
-	)
+	const oneDown = "warning:NodeDown warning:BareQuorum"
+	const outage = "critical:NoQuorum critical:AcquiresFail warning:NodeDown"
 	patient, hurried := orders(2*time.Second, 10*time.Second), orders(2*time.Second, 100*ms)
 	brief := orders(10*time.Second, time.Second)
-	healthy := func(context.Context, *service) {}
 	stopOne := func(_ context.Context, s *service) { s.nodes[2].Stop() }
 	delay := func(n int, d time.Duration) func(context.Context, *service) {
 		return func(_ context.Context, s *service) { s.nodes[:n].Delay(d) }
@@ -190,7 +184,7 @@ func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
 		fault         func(context.Context, *service)
 		fails, alerts string
 	}{
-		{"rivals", 3, rivals(false), healthy, "never", ""},
+		{"rivals", 3, rivals(false), delay(3, 0), "never", ""},
 		{"rivals beside a node that is down", 3, rivals(false), stopOne, "never", oneDown},
 		{"rivals that wait beside a node that is down", 3, rivals(true), stopOne, "never", oneDown},
 		{"a split that lasts", 3, rivals(false), func(ctx context.Context, s *service) {

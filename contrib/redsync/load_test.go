@@ -131,3 +131,14 @@ func TestLockWaitsForTheRoundTripsOfItsTriesToo(t *testing.T) {
 		})
 	}
 }
+
+func TestLockAlsoWaitsForTheRoundTripsOfANodeThatIsTooSlowToVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Nodes(t, 3)
+		rs := redsync.From(nodes.Locker())
+		nodes[2].Delay(230 * time.Millisecond)
+		require.NoError(t, rs.NewMutex("invoice", redsync.WithExpiry(30*time.Second)).Lock())
+		time.Sleep(20 * time.Second) // the rest is twice as long as the delays of all tries
+		require.NoError(t, rs.NewMutex("invoice").Lock())
+	})
+}

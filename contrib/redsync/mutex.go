@@ -193,7 +193,7 @@ const longest = 365 * 24 * time.Hour
 func roundTripsOf(tries int, locker *redlock.Locker) time.Duration {
 	var slowest time.Duration
 	for _, n := range locker.Stats().Nodes {
-		if n.Up {
+		if n.Up || n.Cause() == "timeout" { // redsync also waits for a node that is too slow to vote here
 			slowest = max(slowest, n.RoundTrip)
 		}
 	}

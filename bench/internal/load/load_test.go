@@ -3,6 +3,7 @@ package load
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -25,9 +26,12 @@ func TestEachCallerHasAKeyOnEachShardAndBeginsOnAnother(t *testing.T) {
 
 func TestOnlyANodeThatAnswersPingsRefusesLocks(t *testing.T) {
 	readonly, refused := errors.New("READONLY"), errors.New("connection refused")
-	l := &Load{nodes: []redlock.NodeStats{{Up: true}, {Err: readonly}, {Err: refused}}}
+	late := errors.New("no answer within 200ms")
+	l := &Load{nodes: []redlock.NodeStats{{Up: true}, {Err: readonly}, {Err: refused}, {Err: late}, {Err: late}}}
 	answered := result.Latencies{Count: 5}
-	nodes := []result.Node{{Ping: answered}, {Ping: answered}, {Failures: 5}}
-	l.addRefusals(nodes)
+	nodes := []result.Node{{Ping: answered}, {Ping: answered}, {Failures: 5}, {Ping: answered, Usual: result.Latencies{P50: 230e3}}, {Ping: answered}}
+	l.addRefusals(nodes, 200*time.Millisecond)
 	require.Equal(t, []string{"", "READONLY", ""}, []string{nodes[0].Refuses, nodes[1].Refuses, nodes[2].Refuses})
+	require.Empty(t, nodes[3].Refuses, "it is only far away")
+	require.NotEmpty(t, nodes[4].Refuses, "it holds up writes")
 }

@@ -17,7 +17,7 @@ import (
 func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, partial bool) *result.Result {
 	measured := max(l.ended.Sub(l.From), 0)
 	keys := distinctKeys(l.keys)
-	l.addRefusals(nodes)
+	l.addRefusals(nodes, cmp.Or(s.Config.NodeTimeout, config.DefaultNodeTimeout))
 	l.votes.addTo(nodes, keys)
 	r := &result.Result{
 		Tool:    "redlock-bench",
@@ -62,10 +62,12 @@ func (l *Load) Result(s settings.Settings, kind string, nodes []result.Node, par
 	return r
 }
 
-// addRefusals notes which nodes answer pings and refuse locks, as replicas do.
-func (l *Load) addRefusals(nodes []result.Node) {
-	for i := range nodes {
-		if err := l.nodes[i].Err; err != nil && nodes[i].Ping.Count > 0 && nodes[i].Failures == 0 {
+// addRefusals notes which nodes answer pings and refuse locks, as replicas do. A node whose pings take longer than
+// the node timeout has refused nothing.
+func (l *Load) addRefusals(nodes []result.Node, timeout time.Duration) {
+	for i, n := range nodes {
+		isTooFar := n.Usual.P50 >= units.Micros(int64(timeout)) && l.nodes[i].Cause() == "timeout"
+		if err := l.nodes[i].Err; err != nil && n.Ping.Count > 0 && n.Failures == 0 && !isTooFar {
 			nodes[i].Refuses = err.Error()
 		}
 	}

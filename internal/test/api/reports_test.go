@@ -19,22 +19,14 @@ func classesOf(r *recorder) redlock.AcquireOption {
 	return redlock.OnWait(func(reason error) { r.add("outage %v", errors.Is(reason, redlock.ErrNoQuorum)) })
 }
 
-// withANodeDown returns a Locker that reaches two of three nodes. other is neither its gate of "orders" nor that of a tie.
-func withANodeDown(t *testing.T, test func(t *testing.T, w *world.World, l *redlock.Locker, other *world.Node)) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		nodes := slices.Clone(w.Nodes)
-		gate := w.GateOf(l, "orders")
-		nodes = slices.DeleteFunc(nodes, func(n *world.Node) bool { return n == gate })
-		other, down := nodes[0], nodes[1]
-		if other.RunID() > down.RunID() {
-			other, down = down, other
-		}
-		require.Greater(t, gate.RunID(), other.RunID())
-		down.Stop()
-		time.Sleep(time.Second)
-		test(t, w, l, other)
-	})
+// splitForGood stops one of three nodes, and leaves a dead token on another that is not a gate.
+func splitForGood(w *world.World) *redlock.Locker {
+	l := w.Open()
+	w.Nodes[2].Stop()
+	w.Nodes[0].Store("stock", newToken("dead"), time.Hour)
+	time.Sleep(time.Second)
+	require.Equal(w.T, 1, world.GateIndex(l, "stock"))
+	return l
 }
 
 func TestARivalIsNotCountedOrReportedAsAnOutageWhileANodeIsDown(t *testing.T) {
@@ -58,16 +50,16 @@ func TestARivalIsNotCountedOrReportedAsAnOutageWhileANodeIsDown(t *testing.T) {
 }
 
 func TestASplitThatLastsIsCountedAndReported(t *testing.T) {
-	withANodeDown(t, func(t *testing.T, w *world.World, l *redlock.Locker, other *world.Node) {
-		other.Store("orders", newToken("dead"), time.Hour)
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := splitForGood(w)
+		_, err := l.TryAcquire(t.Context(), "stock", time.Minute)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		tried := l.Stats()
 		require.Positive(t, tried.NoQuorum)
 		require.Zero(t, tried.Held)
 
 		var reasons recorder
-		w.StartWaiting(l, "orders", classesOf(&reasons))
+		w.StartWaiting(l, "stock", classesOf(&reasons))
 		time.Sleep(2 * time.Second)
 		require.Equal(t, []string{"outage false", "outage true"}, reasons.all())
 		require.Greater(t, l.Stats().NoQuorum, tried.NoQuorum, "while the call still waits")
@@ -75,15 +67,15 @@ func TestASplitThatLastsIsCountedAndReported(t *testing.T) {
 }
 
 func TestACallThatEndsAfterOneSplitIsCountedByItsResult(t *testing.T) {
-	withANodeDown(t, func(t *testing.T, w *world.World, l *redlock.Locker, other *world.Node) {
-		other.Store("orders", newToken("dead"), time.Hour)
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := splitForGood(w)
 		w.Each(func(n *world.Node) { n.Delay(10 * time.Millisecond) })
 		for i, acquire := range []func(context.Context, string, time.Duration, ...redlock.AcquireOption) (*redlock.Lock, error){
 			l.TryAcquire, l.Acquire,
 		} {
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(10*time.Millisecond+time.Microsecond, cancel) // just after the votes
-			_, err := acquire(ctx, "orders", time.Minute)
+			_, err := acquire(ctx, "stock", time.Minute)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.EqualValues(t, i+1, l.Stats().NoQuorum)
 			time.Sleep(time.Second)
@@ -98,12 +90,11 @@ func TestANodeThatCannotVoteInTimeIsNotUp(t *testing.T) {
 			l := w.Open(redlock.WithTrace(events.trace(new(*redlock.Locker))))
 			w.Hold(w.Open(), "orders", time.Hour)
 			w.StartWaiting(l, "orders", classesOf(&reasons))
-			gate := world.GateIndex(l, "orders")
-			slow := (gate + 1) % 3
+			slow := (world.GateIndex(l, "orders") + 1) % 3
 			name := l.Stats().Nodes[slow].Node
 			upIn := func(looks int, delay time.Duration) (up int) {
 				w.Nodes[slow].Delay(delay)
-				w.Nodes[(gate+2)%3].Delay(delay)
+				w.Nodes[(slow+1)%3].Delay(delay)
 				for i := range 2 * looks {
 					go func() { _, _ = l.Inspect(t.Context(), "free") }()
 					if time.Sleep(pause); i >= looks && l.Stats().Nodes[slow].Up {
@@ -121,7 +112,9 @@ func TestANodeThatCannotVoteInTimeIsNotUp(t *testing.T) {
 			require.False(t, events.has("up "))
 			require.Equal(t, []string{"outage false", "outage true"}, slices.Compact(reasons.all()), "the standby could not take over")
 
-			require.Equal(t, 60, upIn(60, 0))
+			w.Nodes[slow].Delay(0)
+			time.Sleep(2500 * time.Millisecond)
+			require.True(t, l.Stats().Nodes[slow].Up, "without any call")
 			require.True(t, events.has("up "+name))
 		})
 	}

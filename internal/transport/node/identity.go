@@ -17,7 +17,7 @@ import (
 const (
 	watchedProbe  = 250 * time.Millisecond // for a watched node that is not Known; also between its dials
 	WatchedPeriod = 500 * time.Millisecond // for any other watched node
-	unknownPeriod = time.Second            // for any other node that is not Known
+	unknownPeriod = time.Second            // for any other node that is not Known, or is slow
 	opaquePeriod  = 5 * time.Second        // for any other node over an opaque client
 	idlePeriod    = 10 * time.Second
 )
@@ -54,7 +54,7 @@ func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 		period = watchedProbe
 	case watched:
 		period = WatchedPeriod
-	case !known:
+	case !known, c.node.slow.Load(): // an idle node must be seen to recover
 		period = unknownPeriod
 	case c.node.Opaque():
 		period = opaquePeriod
