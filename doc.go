@@ -1,5 +1,4 @@
-// Package redlock holds locks on a quorum of independent Redis nodes (Redis or Valkey). It is also
-// meant for Memurai on Windows, but has not been tested there.
+// Package redlock holds locks on a quorum of independent Redis or Valkey nodes.
 //
 // # Model
 //
@@ -51,8 +50,6 @@
 //
 // Paused or very busy holders, wrong clocks, forced releases and nodes that lose keys, as in a failover, can
 // break the promise. Start at https://github.com/redlock-go/redlock/blob/main/docs/set-ups.md.
-//
-// A holder that acquires its key again waits for itself, unless both calls are Reentrant or Shared.
 //
 // # Words
 //

@@ -53,10 +53,7 @@ type config struct {
 	chance    chance.Source
 }
 
-// defaultFenceLife is how long the nodes remember the fence of a key after its last grant or
-// renewal. A fence ahead of the node's clock lives longer by that lead. After that, the next fence
-// is the time of day, and it is larger. So the nodes need not keep fences for ever.
-const defaultFenceLife = 7 * 24 * time.Hour
+const defaultFenceLife = 7 * 24 * time.Hour // see WithFenceLife
 
 const defaultNodeTimeout = 200 * time.Millisecond
 

@@ -1,12 +1,7 @@
 // Package check tells whether nodes are fit for locks. It asks each node about its setup, tries the
 // commands of a lock on it, and draws findings from the answers.
 //
-// Use it through [redlock.Locker.Check]:
-//
-//	report, err := locker.Check(ctx)
-//	for _, f := range report.Findings {
-//		fmt.Println(f.Severity, f.Code, f.Node, f.Text)
-//	}
+// Use it through [redlock.Locker.Check], which has an example.
 //
 // The files:
 //

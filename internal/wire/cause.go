@@ -19,8 +19,7 @@ var causes = []struct {
 	{"unreachable", []string{"dial ", "connection ", "eof", "broken pipe", "closed pipe"}},
 }
 
-// Cause names the reason for a node's error in one word: auth, permission, replica, full, loading,
-// duplicate, tls, timeout, unreachable or other. It returns "" for nil.
+// Cause names the reason for a node's error in one word: that of one of the causes, or "other". It returns "" for nil.
 func Cause(err error) string {
 	if err == nil {
 		return ""

@@ -10,7 +10,8 @@ import (
 )
 
 // Gate returns the node that keeps the waiting list of a key: the first working node in the key's order. If
-// Lockers disagree about the gate, waiting is slower but locks stay safe.
+// Lockers disagree about the gate, waiting is slower but locks stay safe. Old and new Lockers disagree, and lose
+// wake-ups, while a node keeps its connections but refuses or delays new ones, as at maxclients or after a new password.
 func (s *Set) Gate(key string, now clock.Instant) int {
 	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) })
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A bridge (bridge.go) stands in for a socket: it sends each batch through a go-redis client, as one pipeline.
-// A hook of the client sees whole pipelines, so if it refuses, panics on or holds up one key, it stops all calls in the
+// A hook of the client sees whole pipelines (bridge.go), so if it refuses, panics on or holds up one key, it stops all calls in the
 // pipeline, and does not say why. So the keys of a stopped pipeline become suspects (suspects.go), and their calls are
 // diverted to lanes. A lane is a goroutine that sends smaller pipelines, whose failure is not a failure of the node.
 //

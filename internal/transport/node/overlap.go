@@ -7,7 +7,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 )
 
-// A bridge (bridge.go) sends each batch through a go-redis client, as one pipeline.
 // A call should not wait a whole round trip for the previous pipeline, so a bridge to a distant server keeps several
 // pipelines open at a time. These pipelines may overtake each other, so a call stays in the queue while an open
 // pipeline has a call for the same key. A call for [AnyKey] is sent only when no pipeline is open, and no other

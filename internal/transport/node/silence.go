@@ -107,7 +107,8 @@ func (n *Node) patience() time.Duration {
 }
 
 // seeksAnotherServer reports whether the server refuses everything. It may have become a replica in a
-// failover, and then a new connection leads to the primary.
+// failover, and then a new connection leads to the primary. If the address also leads to replicas, the node thus gives
+// up a full primary for a replica, and its locks are lost.
 func (w *worker) seeksAnotherServer() bool { return w.refusing.Load() != nil && !w.Opaque() }
 
 // replacement returns a connection that was made beside the present one and should take over, or nil.

@@ -23,7 +23,8 @@
 //
 // # Other promises
 //
-//   - The run of that server changes when a primary restarts, fails over, joins or leaves.
+//   - The run of that server changes when a primary restarts, fails over, joins or leaves. A primary that is silent
+//     meanwhile may have restarted too, so its holders lose their locks unless it answers within about 2 s.
 //   - If the greeting has found a primary down or paused, commands for its keys fail at once, and the other keys are served.
 //   - Whatever fails, a slot's date (the time since which it has lost no key) is never earlier than package slotdate allows.
 //

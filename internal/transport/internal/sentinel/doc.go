@@ -23,7 +23,8 @@
 //     such a majority at once if its config epoch is higher, or if its server says that it is a primary. But Sentinels
 //     with a lower epoch, or that have lost touch with all others, must insist for [maxLag], and for [maxDissent] if
 //     they are a minority of the whole set and the primary works. That wait does not apply if only their server is a
-//     working primary, or if the Set has seen an operator remove the former primary from a Sentinel.
+//     working primary, or if the Set has seen an operator remove the former primary from a Sentinel. Held locks are
+//     lost if a set is rebuilt while the former primary's address drops packets.
 //   - A failover is undone. The Set sees another changed answer, or a majority against the Sentinel that it followed.
 //   - They name a replica. The Set keeps a primary that works, unless there was a failover. Otherwise it connects to
 //     the replica, where the node grants nothing and keeps dialing.
