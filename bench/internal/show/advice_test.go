@@ -95,6 +95,7 @@ func TestMoreCallersAreAdvisedOnlyIfTheirNumberHeldUpTheSchedule(t *testing.T) {
 	for name, change := range map[string]func(r *result.Result){
 		"callers were idle": func(r *result.Result) { r.Schedule = &result.Starts{Scheduled: 100, Late: 30} },
 		"a busy machine":    func(r *result.Result) { r.Machine = &result.Machine{StallMs: 100} },
+		"calls queue":       func(r *result.Result) { r.Floor = &result.Floor{P50: 200} },
 		"a shared key":      func(r *result.Result) { r.Inputs.Keys = 1 },
 	} {
 		changed := *r

@@ -53,13 +53,20 @@ func scheduleText(s result.Starts) string {
 }
 
 // moreCallersText advises more callers if their number has held up most of the late starts. They would only add to the
-// load of a busy machine, or to the queue for a shared key.
+// load of a busy machine, or to a queue, such as that for a shared key.
 func moreCallersText(r *result.Result) string {
 	s := r.Schedule
-	if 2*s.AllBusy <= s.Late+s.NotStarted || r.IsBusy() || r.Inputs.Keys < r.Inputs.Callers {
+	if 2*s.AllBusy <= s.Late+s.NotStarted || r.IsBusy() || cyclesQueue(r) || r.Inputs.Keys < r.Inputs.Callers {
 		return ""
 	}
 	return ". All callers were busy, so more of them (-c) help, unless this machine or the nodes are at their limit"
+}
+
+// cyclesQueue reports whether a cycle takes twice as long as its hold and its three round trips explain. A release stands
+// for each call, because it counts from its own start.
+func cyclesQueue(r *result.Result) bool {
+	hold := 1e3 * r.Inputs.HoldMs
+	return r.Floor != nil && hold+3*r.Results[result.Release].P50 > 2*(hold+3*r.Floor.P50)
 }
 
 func writeSchedule(b *strings.Builder, r *result.Result) {
