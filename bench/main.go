@@ -33,6 +33,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -170,10 +171,12 @@ func firstFailure(s settings.Settings, r *result.Result) string {
 	return settings.WithoutFlags(s.Config.ExplainText(r.FirstFailure()))
 }
 
-// firstOfItsClass returns a line about a failure, or "" if one of its class has been shown.
+// firstOfItsClass returns a line about a failure, or "" if one of its class has been shown. Callers that share keys without
+// waiting are meant to be refused.
 func (c *command) firstOfItsClass(s settings.Settings, err error, inWarmUp bool) string {
 	class, message := result.Explain(err)
-	if slices.Contains(c.told, class) {
+	isMeant := errors.Is(err, redlock.ErrHeld) && s.Keys < s.Callers && s.Wait == 0
+	if isMeant || slices.Contains(c.told, class) {
 		return ""
 	}
 	c.told = append(c.told, class)
@@ -266,7 +269,11 @@ func (c *command) complain(err error) {
 		if _, value, hasValue := strings.Cut(arg, "="); hasValue && strings.HasPrefix(arg, "-") {
 			arg = value
 		}
-		text = strings.ReplaceAll(text, arg, config.Shown(arg))
+		for _, part := range append([]string{arg}, strings.Split(arg, ",")...) {
+			if shown := config.Shown(part); shown != part {
+				text = strings.NewReplacer(strconv.Quote(part), shown, part, shown).Replace(text)
+			}
+		}
 	}
 	_, _ = fmt.Fprintln(c.stderr, "bench:", text)
 }

@@ -283,6 +283,7 @@ func TestFewerKeysThanCallersShowRefusals(t *testing.T) {
 	urls, servers := givenNodes(t, 1)
 	status, stdout, stderr := runFor(t, t.Context(), "-nodes", urls[0], "-d", "1s", "-c", "8", "-keys", "1", "-hold", "20ms")
 	require.Equal(t, exitMeasured, status, stderr)
+	require.NotContains(t, stderr, "first failure (held", "they are meant to be refused")
 	require.Regexp(t, `acquire +held +[1-9]`, stdout)
 	require.Contains(t, stdout, "acquire, held, for example:")
 	require.Contains(t, stdout, "the key is held by")
@@ -326,7 +327,8 @@ func TestAWrongPasswordIsShownWithItsAdviceWhileCallersStillWait(t *testing.T) {
 
 func TestAURLInThePlaceOfAFileOrANumberIsNotShown(t *testing.T) {
 	const url = "redis://locks:s3cret@127.0.0.1:1"
-	for _, args := range [][]string{{"-config", url}, {"-config=" + url}, {"-spawn", url}, {"-report", url}, {"compare", url, url}} {
+	for _, args := range [][]string{{"-config", url}, {"-config=" + url}, {"-spawn", url}, {"-report", url}, {"compare", url, url},
+		{"-rtt", url + "," + url}, {"-d", `redis://:s3cret"@a`}} {
 		status, _, stderr := runFor(t, t.Context(), args...)
 		require.NotZero(t, status, args)
 		require.NotContains(t, stderr, "s3cret", args)

@@ -98,7 +98,8 @@ const jobsTopic = `To run a scheduled job on one machine, give it these three fl
 --min-hold keeps the key for 5m from the start, so that a machine that starts late skips the job,
 even if it has failed. Keep it below the interval between runs. --max-hold stops a job that hangs,
 so make it longer than any normal run; starts during a run are skipped. --exit-held 0 makes a skip
-a success. In an outage, redlock retries for about 10s, but at most for a quarter of --min-hold.
+a success. In an outage, redlock retries for 10s after any pause for a restart, but at most for a
+quarter of --min-hold; -n limits that to 2s.
 
 Give each job a key of its own. If the job needs a key that others use too, lock it inside the job.
 

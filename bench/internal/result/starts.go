@@ -9,7 +9,7 @@ import (
 const LateAfter = 10 * time.Millisecond
 
 // ErrNotStarted is the failure of a scheduled cycle that was still not begun at the end.
-var ErrNotStarted = errors.New("the run ended before it was begun")
+var ErrNotStarted = errors.New("the schedule was not kept, so it was never begun")
 
 // Starts tells how well the schedule was kept; after the warm-up alone.
 type Starts struct {

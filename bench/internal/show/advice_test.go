@@ -100,7 +100,7 @@ func TestMoreCallersAreAdvisedOnlyIfTheirNumberHeldUpTheSchedule(t *testing.T) {
 	} {
 		changed := *r
 		change(&changed)
-		require.Empty(t, moreCallersText(&changed), name)
+		require.NotContains(t, moreCallersText(&changed), "help", name)
 	}
 }
 

@@ -56,8 +56,11 @@ func scheduleText(s result.Starts) string {
 // load of a busy machine, or to a queue, such as that for a shared key.
 func moreCallersText(r *result.Result) string {
 	s := r.Schedule
-	if 2*s.AllBusy <= s.Late+s.NotStarted || r.IsBusy() || cyclesQueue(r) || r.Inputs.Keys < r.Inputs.Callers {
+	switch {
+	case 2*s.AllBusy <= s.Late+s.NotStarted:
 		return ""
+	case r.IsBusy(), cyclesQueue(r), r.Inputs.Keys < r.Inputs.Callers:
+		return ". All callers were busy"
 	}
 	return ". All callers were busy, so more of them (-c) help, unless this machine or the nodes are at their limit"
 }

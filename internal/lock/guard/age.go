@@ -47,7 +47,8 @@ type Request struct {
 //	                       └───────────────── Grace ──────────────┘ (or at opens, if that is later)
 //
 // The quickest client may begin to count its votes anywhere between Exposed and RestoreBy. A lock whose restore has failed
-// is given up at the first, because the key can become theirs at any moment. A restore that finds the key free counts
+// is given up at the first, because the key can become theirs at any moment. So a holder that was cut off or refused
+// can lose its lock, although it could have restored it within the Grace. A restore that finds the key free counts
 // until the second: no rival holds it then, and judging by Exposed would end locks that were restored well within the
 // Grace. While a node loads its data, ready, Exposed and RestoreBy move with each answer. A Cluster
 // whose primary refuses keys after its start has them later (allowForRejoin).

@@ -113,7 +113,7 @@ func TestANodeThatCannotVoteInTimeIsNotUp(t *testing.T) {
 			require.Equal(t, []string{"outage false", "outage true"}, slices.Compact(reasons.all()), "the standby could not take over")
 
 			w.Nodes[slow].Delay(0)
-			time.Sleep(2500 * time.Millisecond)
+			time.Sleep(5500 * time.Millisecond)
 			require.True(t, l.Stats().Nodes[slow].Up, "without any call")
 			require.True(t, events.has("up "+name))
 		})

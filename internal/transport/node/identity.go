@@ -17,8 +17,8 @@ import (
 const (
 	watchedProbe  = 250 * time.Millisecond // for a watched node that is not Known; also between its dials
 	WatchedPeriod = 500 * time.Millisecond // for any other watched node
-	unknownPeriod = time.Second            // for any other node that is not Known, or is slow
-	opaquePeriod  = 5 * time.Second        // for any other node over an opaque client
+	unknownPeriod = time.Second            // for any other node that is not Known
+	opaquePeriod  = 5 * time.Second        // for any other node that is slow, or over an opaque client
 	idlePeriod    = 10 * time.Second
 )
 
@@ -54,9 +54,9 @@ func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 		period = watchedProbe
 	case watched:
 		period = WatchedPeriod
-	case !known, c.node.slow.Load(): // an idle node must be seen to recover
+	case !known:
 		period = unknownPeriod
-	case c.node.Opaque():
+	case c.node.Opaque(), c.node.slow.Load(): // a slow node must be seen to recover, but each timeout costs a dial
 		period = opaquePeriod
 	}
 	return min(period-now.Clock.Since(c.asked.Clock), idlePeriod-now.Clock.Since(c.askedRole))
