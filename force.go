@@ -144,10 +144,9 @@ func (f *forcedRelease) free(ctx context.Context) (freed int, _ error) {
 	err = f.wrap(err)
 	for i, r := range results {
 		t, wasThere := f.chosen[i], slices.Contains(r.Values, true)
-		isUnique := wire.OwnerOf(t.token) != "" && t.token != wire.Readers // or a late release could free the next holder
 		confirmed := r.Count()
 		for n, missed := range r.Errs {
-			if missed != nil && isUnique {
+			if missed != nil && wire.IsUnique(t.token) { // or a late release could free the next holder
 				expires := l.nodes.Now().Add(max(t.left, lease.UnknownTTL))
 				l.nodes.Node(n).Owe(node.Debt{Key: t.name, Args: f.releaseArgs(t), Expires: expires})
 			}

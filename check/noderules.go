@@ -101,7 +101,7 @@ func (s *survey) hasReplicas(f *facts) remark {
 		plural = ""
 	}
 	return warning("has %d replica%s: a failover can lose the latest keys, and clients that start afterwards "+
-		"may not wait for their holders; use nodes without replicas, or this one as one of three, and pause writes "+
+		"may not wait for their holders; use nodes without replicas, or pause writes "+
 		"before a planned Sentinel failover (CLIENT PAUSE; see docs/sentinel-cluster.md#a-planned-failover)", f.Replicas, plural)
 }
 
@@ -113,7 +113,7 @@ func (f *facts) isClusterMember() bool {
 func (s *survey) clusterMode(f *facts) remark {
 	if f.wholeCluster && f.cluster {
 		return warning("is a cluster: a failover may lose keys, and the other findings describe only one of its " +
-			"primaries; use it as one of three nodes")
+			"primaries; three independent servers are safer")
 	}
 	if !f.isClusterMember() {
 		return remark{}

@@ -73,6 +73,7 @@ var advice = []struct{ prefix, text string }{
 	{"MASTERDOWN", "this node is a replica: give the address of its primary"},
 	{"NOREPLICAS", "the node takes no writes until min-replicas-to-write replicas are connected: check them"},
 	{"CROSSSLOT", "this node is a cluster: give the keys of one lock the same {tag} wherever they are locked, or use independent nodes"},
+	{"CLUSTERDOWN the primary of slot", "check that server, and the network between it and this machine"},
 	{"CLUSTERDOWN", "this node belongs to a cluster that lacks a primary: repair it, or give independent nodes"},
 	{"TRYAGAIN the key's primary", "as during a failover or CLIENT PAUSE"},
 	{"TRYAGAIN", "the cluster is moving the slot of this key"},

@@ -44,7 +44,19 @@ type Command struct {
 	Args    []any
 	Set     Set
 	Release Release
+	Late    Late
 }
+
+// Late says what a command does if it arrives long after it was given up. The commands that are open on a connection
+// arrive or vanish together, so the one with the largest value decides for all.
+type Late uint8
+
+const (
+	Harmless Late = iota
+	Blocking      // it can lock a free key, which matters less than a release or a hold
+	Useful        // it should arrive, even after the program has exited
+	Harmful       // it must not arrive
+)
 
 // Own reports whether the command is sent by itself. A Release is not: it may share a command with
 // others.
@@ -75,6 +87,17 @@ type Release struct {
 	Listed     bool   // it also concerns the waiting list of the key
 	Channel    string // is taken off this list; "" for none
 	Wake       Wake
+}
+
+// ReleasesCommonValue reports whether args call the script release for one key, with a value that a later holder may
+// store again.
+func ReleasesCommonValue(release Script, args []any) bool {
+	const sha, keys, value = 1, 2, 4 // positions in args
+	if len(args) <= value || args[sha] != release.SHA || args[keys] != 1 {
+		return false
+	}
+	token, _ := args[value].(string)
+	return !IsUnique(token)
 }
 
 // RenewArgs returns the arguments to renew a lock. fence is "" for a lock without a fence, and "0"

@@ -97,3 +97,6 @@ func Released(owner, token string) string {
 func IsReleased(token string) bool {
 	return strings.HasSuffix(token[:max(0, len(token)-releasedDigest)], releasedMark)
 }
+
+// IsUnique reports whether a stored value is a token of this library, which no later holder will have.
+func IsUnique(value string) bool { return OwnerOf(value) != "" && value != Readers }

@@ -96,7 +96,9 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 		}
 		n.ready, n.RestoreBy = n.Started, n.Started.Add(Grace)
 		n.Exposed = n.earliest.Add(Grace)
-		if s.Loaded { // holders count from the end of loading, and INFO does not tell when that was
+		// Holders count from the end of loading, and INFO does not tell when that was. Nor does it tell for how long a
+		// readiness probe has hidden the server from them, as it has from a Locker that knew the former run.
+		if s.Loaded || n.Runs > 1 {
 			n.ready = now
 		}
 		n.ready, n.promoted = n.ready.Add(s.rejoinTime()), s.Promoted

@@ -289,6 +289,7 @@ func (a *acquisition) needsListOf(i int) bool {
 // a vote would only be in the way of a holder that restores its own token there.
 func (a *acquisition) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 	i, l := int(c.Index), a.lease
+	cmd.Late = a.cmd.late
 	switch why := a.withheld(i); {
 	case a.isGate(i) && a.gate.knownHeld:
 		cmd.Args = l.acquireArgs(0, "", a.gate.listing)

@@ -13,19 +13,40 @@ type command struct {
 	op     Op
 	class  node.Class // the priority in a node's queue; votes of class Acquire may be withheld after a restart
 	effect effect
+	late   wire.Late
 	read   func(reply wire.Value, keys int) wire.Result
 }
 
+// A command can arrive a minute after we have given it up, because the kernel or a proxy goes on sending it. The node
+// resets its socket to prevent that for a command that is [wire.Harmful]. It cannot do so through a Cluster, a wrapped client
+// or a proxy, or if the process is killed, and docs/limits.md names what remains then. If it arrives:
+//
+//   - An acquire locks a free key for a TTL, or leaves an entry in a waiting list, which delays the next waiter. Through
+//     a client, the repeats of its rollback free the key.
+//   - A confirmation or a renewal extends the key only if that has the token. It never lowers a fence.
+//   - The swap of Resume replaces the former token after the undo, so that the key is locked for nobody.
+//   - A renewal that shortens ends the key early. Its own lease allows for that (presence.cut), but another handle with
+//     KeepToken does not, and then there are two holders.
+//   - A healing or a restore locks a free key like an acquire, so it is [wire.Blocking]. It never replaces another token.
+//   - A release, a rollback, the undo of a swap and a forced release compare the token, and spare a later holder.
+//   - That fails for a value that a later holder stores again: the readers' marker, which the command's forced release
+//     deletes, another library's value, or one of the redsync adapter's caller. Then there are two holders, so such a
+//     release is Harmful.
+//   - A hold replaces only its own token, but counts its time from its arrival, so it ends later. One that is sent as a
+//     healing also takes a free key.
+//   - A command for a waiting list costs a waiter its place or its reservation, or wakes it in vain.
+//   - Greetings, questions and the write probe change nothing, and Check locks only keys of its own. The listener's
+//     connection only subscribes and pings, and the server ends that subscription with the connection.
 var (
-	setCmd     = &command{OpAcquire, node.Acquire, takes, readSet}          // SET NX PX
-	acquireCmd = &command{OpAcquire, node.Acquire, takes, wire.ReadAcquire} // for several keys, a fence, a gate or a reader
-	confirmCmd = &command{OpAcquire, node.Acquire, extends, readRenewal}
-	resumeCmd  = &command{OpResume, node.Acquire, extends, readRenewal}
-	renewCmd   = &command{OpRenew, node.Renew, extends, readRenewal}
-	shortenCmd = &command{OpRenew, node.Renew, shortens, readRenewal} // a renewal with a shorter TTL
-	releaseCmd = &command{OpRelease, node.Release, deletes, wire.ReadReleases}
-	recheckCmd = &command{OpRelease, node.Release, deletes, wire.ReadReleases} // a release that is repeated
-	keepCmd    = &command{OpRelease, node.Renew, keeps, readRenewal}           // a release within MinHold
+	setCmd     = &command{OpAcquire, node.Acquire, takes, wire.Harmful, readSet}          // SET NX PX
+	acquireCmd = &command{OpAcquire, node.Acquire, takes, wire.Harmful, wire.ReadAcquire} // for several keys, a fence, a gate or a reader
+	confirmCmd = &command{OpAcquire, node.Acquire, extends, wire.Harmless, readRenewal}
+	resumeCmd  = &command{OpResume, node.Acquire, extends, wire.Harmful, readRenewal}
+	renewCmd   = &command{OpRenew, node.Renew, extends, wire.Harmless, readRenewal}
+	shortenCmd = &command{OpRenew, node.Renew, shortens, wire.Harmful, readRenewal} // a renewal with a shorter TTL
+	releaseCmd = &command{OpRelease, node.Release, deletes, wire.Useful, wire.ReadReleases}
+	recheckCmd = &command{OpRelease, node.Release, deletes, wire.Useful, wire.ReadReleases} // a release that is repeated
+	keepCmd    = &command{OpRelease, node.Renew, keeps, wire.Useful, readRenewal}           // a release within MinHold
 )
 
 func readSet(v wire.Value, _ int) wire.Result     { return wire.ReadSet(v) }

@@ -124,10 +124,12 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	token, former := l.token, l.former
 	left := l.until.Left(now)
 	mode, effect, ttl := wire.Heals, takes, l.table.cfg.Drift.TTLFor(left)
+	cmd.Late = wire.Blocking
 	if l.stage == kept {
 		token, former = l.holdToken(), l.token
 		left = l.minHoldEnd().Left(now)
 		mode, effect, ttl = wire.Holds, keeps, l.holdTTL(now)
+		cmd.Late = keepCmd.late
 	}
 	hasEnded := l.stage != held && l.stage != kept
 	if left <= 0 || hasEnded || l.nodes.Guard.SameServer(h.node) != nil {
@@ -139,9 +141,11 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	h.stage, h.until = l.stage, l.until
 	h.event = event{effect: effect, open: true, set: now.Since(l.start), ttl: ttl}
 	if h.plain {
-		return wire.Command{Set: wire.Set{Key: l.keys[0], Token: token, TTL: ttl}}, true
+		cmd.Set = wire.Set{Key: l.keys[0], Token: token, TTL: ttl}
+	} else {
+		cmd.Args = l.renewArgs(token, former, ttl, mode)
 	}
-	return wire.Command{Args: l.renewArgs(token, former, ttl, mode)}, true
+	return cmd, true
 }
 
 // Answer records the node's answer. If SET NX has found an existing key, or a successor refuses writes, Answer submits the

@@ -13,6 +13,7 @@ import (
 type presence struct {
 	token  certainty   // whether the node has the token, according to its latest answer
 	late   bool        // a command was cut off, and may still arrive
+	stores bool        // such a command stores the token even on a free key
 	kept   bool        // the node has confirmed the hold
 	owes   bool        // a release was entered in the node's ledger, and may overtake the release round
 	failed bool        // at some time, the node has failed to store the token, has lost it, or has restarted
@@ -98,6 +99,7 @@ func (p presence) after(e *event) presence {
 	}
 	if e.delivery == cutOff && e.effect != deletes {
 		p.late = true
+		p.stores = p.stores || e.effect == takes
 	}
 	if e.delivery == cutOff && e.effect == shortens {
 		p.cut = p.trustedTTL(e.ttl)
@@ -179,7 +181,7 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 	l.on[i].owes = true
 	for _, key := range l.keys {
 		d := node.Debt{
-			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late,
+			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late, MayStore: l.on[i].stores,
 			Listed: list.wakes, Channel: list.leaves, Intercepted: owed == releaseUntilExpiry,
 		}
 		if l.reader {

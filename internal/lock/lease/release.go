@@ -187,15 +187,17 @@ func (d *deletion) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 		d.Answer(c, node.Answer{Err: why, Unsent: true})
 		return cmd, false
 	}
-	if d.args != nil {
-		return wire.Command{Args: d.args}, true
+	cmd.Late = d.cmd.late
+	if d.lease.repeats {
+		cmd.Late = wire.Harmful
 	}
-	if d.lease.reader {
-		return wire.Command{Args: d.lease.share().ReleaseArgs(int(c.Index) == d.gate)}, true
-	}
-	cmd.Release = wire.Release{
-		Key: d.lease.keys[0], Token: d.lease.token,
-		Listed: int(c.Index) == d.gate, Channel: d.leaves, Wake: d.wake,
+	switch isGate := int(c.Index) == d.gate; {
+	case d.args != nil:
+		cmd.Args = d.args
+	case d.lease.reader:
+		cmd.Args = d.lease.share().ReleaseArgs(isGate)
+	default:
+		cmd.Release = wire.Release{Key: d.lease.keys[0], Token: d.lease.token, Listed: isGate, Channel: d.leaves, Wake: d.wake}
 	}
 	return cmd, true
 }

@@ -222,7 +222,7 @@ func (e *extension) Take(c *node.Call) (cmd wire.Command, wanted bool) {
 		e.Answer(c, node.Answer{Err: why, Unsent: true})
 		return cmd, false
 	}
-	return wire.Command{Args: e.args}, e.depart(int(c.Index))
+	return wire.Command{Args: e.args, Late: e.cmd.late}, e.depart(int(c.Index))
 }
 
 // Answer counts the vote of a node. It also checks the key's remaining TTL, to notice if our clock has fallen behind the node's.

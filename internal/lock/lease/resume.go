@@ -71,7 +71,7 @@ func (l *Lease) SwapBack() {
 	for i, p := range l.on {
 		if l.former != nil && p.mayHold() {
 			args := l.renewArgs(l.former, l.token, time.Millisecond, wire.Extends)
-			l.nodes.Node(i).Owe(node.Debt{Key: l.keys[0], Token: l.token, Args: args, Late: true, Expires: l.expiry()})
+			l.nodes.Node(i).Owe(node.Debt{Key: l.keys[0], Token: l.token, Args: args, Late: true, MayStore: true, Expires: l.expiry()})
 		}
 	}
 }

@@ -168,7 +168,7 @@ func (e *encoder) recycle(b *batch) {
 // addOwn adds a command of the node itself.
 func (e *encoder) addOwn(args []any, heed func(Answer)) {
 	e.batch.own++
-	r := request{call: newQuestion(args, heed), cmd: wire.Command{Args: args}, own: true}
+	r := request{call: &newQuestion(args, heed).Call, cmd: wire.Command{Args: args}, own: true}
 	e.batch.requests = append(e.batch.requests, r)
 	e.write(args)
 }

@@ -150,6 +150,12 @@ func (w *worker) untilDial(now pulse.Moment) time.Duration {
 	if w.dialer.busy {
 		wait = probeMax - sinceDial
 	}
+	// The kernel repeats a lost SYN only after a second, which would turn a hiccup into an outage. A server that stalls
+	// still answers a SYN, so it gets no further dials.
+	isNewOutage := w.down() && now.Clock.Since(w.downAt) < probeMax
+	if isNewOutage && w.dialer.busy && w.dialer.connects.Load() > 0 {
+		wait = min(wait, max(watchedProbe, 2*w.RoundTrip())-sinceDial)
+	}
 	if w.isWatched() {
 		wait = min(wait, watchedProbe-sinceDial+w.dialer.slack())
 	}

@@ -82,17 +82,21 @@ func (c *Call) reject(err error) { c.Owner.Answer(c, Answer{Err: err, Unsent: tr
 type question struct {
 	Call
 	args []any
+	late wire.Late
 	heed func(Answer)
 }
 
-func newQuestion(args []any, heed func(Answer)) *Call {
+func newQuestion(args []any, heed func(Answer)) *question {
 	q := &question{args: args, heed: heed}
 	q.Owner, q.Class = q, Question
-	return &q.Call
+	return q
 }
 
-func (q *question) Take(*Call) (wire.Command, bool) { return wire.Command{Args: q.args}, true }
-func (q *question) Answer(_ *Call, a Answer)        { q.heed(a) }
+func (q *question) Take(*Call) (wire.Command, bool) {
+	return wire.Command{Args: q.args, Late: q.late}, true
+}
+
+func (q *question) Answer(_ *Call, a Answer) { q.heed(a) }
 
 var errRenames = errors.New("a hook of the client names keys by a value in the ctx, which calls that share a pipeline " +
 	"do not have, so a lock could get two holders: put that value, such as the tenant, into the name of the lock")

@@ -359,6 +359,7 @@ func (c *conn) drain() {
 // close ends a connection that is in use, and fails its open calls.
 func (c *conn) close(why error) {
 	c.fail(why)
+	c.resetIfHarmful()
 	c.hangUp()
 	if c.bridge != nil {
 		c.bridge.awaitReader()

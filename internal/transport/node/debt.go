@@ -13,6 +13,7 @@ type Debt struct {
 	Key, Token  any           // strings
 	Expires     clock.Instant // the key has expired by then …
 	Late        bool          // … unless a delayed command may still set it: only payment helps
+	MayStore    bool          // that command stores the token even after the payment; see late.go
 	Intercepted bool          // a hook or an ACL has stopped its command: it ends at Expires even if Late
 	Listed      bool          // at the gate: the first payment should wake a waiter …
 	Channel     string        // … and take this one off the list
@@ -21,8 +22,14 @@ type Debt struct {
 
 	due      clock.Instant // when to repeat it
 	wake     wire.Wake     // see WakeNext
-	again    bool          // it has been paid once; this is the second payment
+	again    bool          // it has been paid once; this is a further payment
 	courtesy bool          // it is sent once, and may get lost
+
+	// owedAt is when the debt was first entered.
+	owedAt clock.Instant
+
+	// repeatUntil is when the repeats of a paid debt end. It is zero if the second payment is the last.
+	repeatUntil clock.Instant
 }
 
 // mayMatter reports whether the key may still have the token, or the hold has time left.
@@ -41,6 +48,7 @@ type Hold interface {
 // Owe adds a debt: a release or a hold that the node must still get. Holds have a ledger of their own, because a full server
 // refuses them for as long as they last, but accepts releases.
 func (n *Node) Owe(d Debt) {
+	d.owedAt = n.Clock()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if d.Hold != nil {
@@ -67,6 +75,7 @@ func (n *Node) afterRefusal() clock.Instant {
 
 // OweAgain repeats a release later, in case a delayed command still arrives, or a hold that was refused.
 func (n *Node) OweAgain(d Debt) {
+	d.owedAt = n.Clock()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if d.Hold != nil {
@@ -146,10 +155,10 @@ func newPayment(n *Node, d Debt) *Call {
 func (p *payment) Take(*Call) (wire.Command, bool) {
 	d := &p.debt
 	if d.Args != nil {
-		return wire.Command{Args: d.Args}, true
+		return wire.Command{Args: d.Args, Late: wire.Useful}, true
 	}
 	release := wire.Release{Key: d.Key, Token: d.Token, Listed: d.Listed, Channel: d.Channel, Wake: d.wake}
-	return wire.Command{Release: release}, true
+	return wire.Command{Release: release, Late: wire.Useful}, true
 }
 
 func (p *payment) Answer(_ *Call, a Answer) {
@@ -175,6 +184,7 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 		n.ledger.postpone(d, n.afterRefusal())
 		answered = false
 	default:
+		n.planRepeats(&d, answered, n.Clock())
 		n.ledger.settle(d, answered, n.Clock().Add(repeatTimeouts*n.Timeout))
 	}
 	n.rouse()

@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock/pulse"
@@ -26,6 +28,10 @@ type dialer struct {
 	busy   bool         // the latest dial is under way, and began after the latest loss
 	began  pulse.Moment // of the latest dial
 	losses int          // see noteLoss
+
+	// connects counts the TCP connects of the latest dial that have no answer yet. It is never nil, and stays 0 if the
+	// application's dialer does not pass its ctx on to package net.
+	connects *atomic.Int32
 }
 
 // dialed is the result of a dial.
@@ -39,7 +45,7 @@ type dialed struct {
 
 func newDialer(n *Node) dialer {
 	ctx, cancel := context.WithCancel(context.Background())
-	return dialer{node: n, results: make(chan dialed, maxDials), ctx: ctx, cancel: cancel}
+	return dialer{node: n, results: make(chan dialed, maxDials), ctx: ctx, cancel: cancel, connects: new(atomic.Int32)}
 }
 
 // full reports whether the next dial must wait until an earlier one, or a pipeline, has come back.
@@ -81,18 +87,32 @@ func (d *dialer) start(now pulse.Moment, isOverdue bool) {
 	if n.tracker != nil {
 		reached = n.tracker.reached
 	}
+	traced := d.traceConnects()
 	go func() {
 		switch {
 		case n.settings == nil:
 			r.conn, r.err = n.connectThroughClient(r.ctx, isOverdue)
 		case reached != "":
-			r.conn, r.err = n.connectLikeClient(r.ctx, reached)
+			r.conn, r.err = n.connectLikeClient(traced, reached)
 		default:
-			r.conn, r.err = n.connect(r.ctx, limit)
+			r.conn, r.err = n.connect(traced, limit)
 		}
 		d.results <- r
 		n.rouse()
 	}()
+}
+
+// traceConnects returns the ctx for a new dial, whose TCP connects d.connects counts from now on.
+func (d *dialer) traceConnects() context.Context {
+	n, connects := d.node, new(atomic.Int32)
+	d.connects = connects
+	return httptrace.WithClientTrace(d.ctx, &httptrace.ClientTrace{
+		ConnectStart: func(string, string) {
+			connects.Add(1)
+			n.rouse()
+		},
+		ConnectDone: func(string, string, error) { connects.Add(-1) },
+	})
 }
 
 // noteLoss follows the end of a connection. What has ended it may have hit the open dials too, so the next dial does

@@ -17,7 +17,8 @@
 //     with different Keys may overtake each other.
 //   - A connection begins with the scripts to renew and release. Any other is loaded ahead of its first call.
 //   - A command runs at most once. When a connection ends, its open calls fail, with [ErrBroken]
-//     unless the node has timed out or was stopped. They may still reach the server later.
+//     unless the node has timed out or was stopped. They may still reach the server later, but a socket is reset if their
+//     [wire.Late] asks for that.
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take
 //     together) is rewritten on the same connection, unless its call was dropped. Only then can later
 //     calls overtake it.
@@ -29,8 +30,9 @@
 //   - A server is blamed only for its own silence: timeouts count by a [pulse.Pulse], which stands still
 //     while this process is stopped or busy. Ages and pauses blame no server, and count in real time.
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
-//     command can set it again. It is sent once more two node timeouts later, so a SET that arrives after that blocks
-//     the node for a TTL. A server that refuses debts gets only a few at a time, however many there are.
+//     command can set it again. It is sent once more two node timeouts later, and for up to a minute if the socket is
+//     hidden. A SET that arrives after that blocks the node for a TTL. A server that refuses debts gets only a few at a
+//     time, however many there are.
 //   - A panic in a dialer, connection or provider is an error of the node.
 //   - If a hook of the client refuses a call, panics on it or holds it up, only calls for that key fail for good. The
 //     others in its pipeline are sent again, or fail with [ErrBroken] if they may have run. That takes at most
@@ -43,7 +45,8 @@
 // A call (call.go) waits in the queue (queue.go) until the worker (worker.go) puts it into a batch
 // (batch.go) and writes that to the connection, whose reader delivers the answer (conn.go).
 // dialer.go makes connections with package handshake, and silence.go and breaker.go decide when a connection or the
-// node is given up. identity.go keeps asking the server who it is, and debt.go repeats releases.
+// node is given up. identity.go keeps asking the server who it is, debt.go repeats releases, and late.go
+// is about commands that outlive their connection.
 //
 // The rest can wait. bridge.go sends a batch through package opaque as a pipeline, and overlap.go keeps several
 // pipelines open at a time. lane.go and suspects.go are about the client's hooks. track.go follows a client or a host

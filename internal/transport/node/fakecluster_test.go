@@ -203,7 +203,7 @@ func (c *fakeCluster) slots() (reply []any) {
 
 // acquire submits a call of lockScript, whose Key is order.
 func (c *fakeCluster) acquire(key, order string, number int, heed func(Answer)) {
-	call := newQuestion(lockArgs(key, number), heed)
+	call := &newQuestion(lockArgs(key, number), heed).Call
 	call.Class, call.Key = Acquire, order
 	if err := c.node.Submit(call, clock.Now()); err != nil {
 		call.reject(err)

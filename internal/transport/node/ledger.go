@@ -143,7 +143,7 @@ func (l *ledger) settle(d Debt, answered bool, due clock.Instant) {
 		l.repeat(d, due)
 	case !answered:
 		l.owe(d)
-	case !d.again:
+	case !d.again, !d.repeatUntil.Over(due):
 		l.repeat(d, due)
 	}
 }

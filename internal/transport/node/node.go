@@ -100,6 +100,9 @@ type Node struct {
 	replica   atomic.Bool            // the server has told that it is one
 	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire through this client is ever safe
 
+	// cannotReset is true if the latest socket that should have been reset was hidden by a wrapper of the dialer.
+	cannotReset atomic.Bool
+
 	// These belong to the reader of the connection.
 	leftReplica bool  // since the last write, a new connection has been tried to get away from a replica
 	writeProbe  []any // for the latest command that was refused, or nil
@@ -210,7 +213,11 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 // there is none. If Ask returns an error, the node did not take the command, and heed is not
 // called.
 func (n *Node) Ask(args []any, now clock.Instant, heed func(reply wire.Value, err error)) error {
-	return n.Submit(newQuestion(args, func(a Answer) { heed(a.Reply, a.Err) }), now)
+	q := newQuestion(args, func(a Answer) { heed(a.Reply, a.Err) })
+	if wire.ReleasesCommonValue(n.Release, args) {
+		q.late = wire.Harmful
+	}
+	return n.Submit(&q.Call, now)
 }
 
 // age returns for how long the oldest call, queued or sent, has had no answer. The first contact

@@ -88,6 +88,8 @@ func (c *Cluster) look(ctx context.Context, former *topology) (*topology, error)
 	c.describeAll(ctx, t, former)
 	if client, ok := c.sender.Client.(clusterClient); ok && client.Options().ClusterSlots == nil {
 		c.confirmNames(ctx, t, before, former)
+	} else if ok && former != nil {
+		t.keepNames(former)
 	}
 	return t, t.check()
 }

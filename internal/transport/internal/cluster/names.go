@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -63,6 +64,20 @@ func (c *Cluster) confirmNames(ctx context.Context, t *topology, before []primar
 		case former != nil:
 			t.primaries[r.index] = before[r.index]
 			t.primaries[r.index].err = r.err
+		}
+	}
+}
+
+// keepNames gives each primary whose run_id is known the name that it has in former. It takes the place of confirmNames if
+// the client lists the slots itself, as a FailoverClusterClient does, because those servers have no map of slots to ask for.
+func (t *topology) keepNames(former *topology) {
+	for i := range t.primaries {
+		p := &t.primaries[i]
+		for _, was := range former.primaries {
+			name, isSameRun := strings.CutSuffix(was.run, wire.PrimaryRun("", p.runID))
+			if p.err == nil && isSameRun && t.find(name) == nil {
+				p.name, p.run = name, was.run
+			}
 		}
 	}
 }

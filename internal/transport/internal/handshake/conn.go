@@ -55,6 +55,8 @@ func (c safeConn) SetWriteDeadline(t time.Time) (err error) {
 	return c.conn.SetWriteDeadline(t)
 }
 
+func (c safeConn) NetConn() net.Conn { return c.conn }
+
 // LocalAddr does not ask the connection, because the client library only prints the result.
 func (safeConn) LocalAddr() net.Addr { return &net.TCPAddr{} }
 
@@ -68,6 +70,28 @@ func (c safeConn) RemoteAddr() net.Addr {
 		return nil
 	})
 	return peer
+}
+
+// maxWrappers limits how far reset unwraps a connection, in case a wrapper returns itself.
+const maxWrappers = 16
+
+// reset finds the TCP connection behind conn, and makes its close a reset. It reports whether it has found one.
+func reset(conn net.Conn) bool {
+	for range maxWrappers {
+		switch c := conn.(type) {
+		case *net.TCPConn:
+			_ = c.SetLinger(0) // fails only if c is closed
+			_ = c.Close()      // before TLS, whose close would wait for room to say goodbye
+			return true
+		case interface{ SetLinger(seconds int) error }:
+			return c.SetLinger(0) == nil
+		case interface{ NetConn() net.Conn }:
+			conn = c.NetConn()
+		default:
+			return false
+		}
+	}
+	return false
 }
 
 // WithDeadlines adds deadlines to connections that have none, such as those through SSH. It puts a
@@ -95,6 +119,7 @@ type pipedConn struct {
 }
 
 func (c pipedConn) RemoteAddr() net.Addr { return c.behind.RemoteAddr() }
+func (c pipedConn) NetConn() net.Conn    { return c.behind }
 
 func (c pipedConn) Close() error {
 	go func() { _ = c.behind.Close() }() // it writes to the tunnel, which may hang

@@ -35,6 +35,18 @@ func (s *Socket) HangUp() {
 	s.Login.end()
 }
 
+// Reset ends the TCP connection so that the kernel discards what it has not delivered yet. It returns false if a wrapper
+// without a method NetConn hides a TCP connection. The caller must still hang up.
+func (s *Socket) Reset() bool {
+	isReset := false
+	_ = pipeline.Safely("the connection", func() error {
+		isReset = reset(s.Conn)
+		return nil
+	})
+	peer, _ := s.RemoteAddr().(*net.TCPAddr)
+	return isReset || !peer.AddrPort().IsValid()
+}
+
 // Dial connects, logs in and greets. It returns a [LateError] if that takes longer than limit.
 func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)

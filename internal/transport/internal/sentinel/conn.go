@@ -77,6 +77,9 @@ func (c *primaryConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// NetConn lets the node reset the connection.
+func (c *primaryConn) NetConn() net.Conn { return c.Conn }
+
 func (c *primaryConn) Close() error {
 	if !c.untie() { // the automatic close has begun, and a second close would fail
 		return nil
