@@ -22,6 +22,9 @@ import (
 //     report that, and the nodes get the release later. If fn returns the ErrNoQuorum of a Renew,
 //     Release or Inspect, that class is hidden, because it would say that fn did not run.
 //
+// If a node has replicas, a network partition can give it two primaries, and the key two holders. Do then reports no
+// loss if the other holder has finished before the partition ends.
+//
 // If fn fails to acquire another lock and returns that error, the error keeps its class, so that nested calls of Do act
 // as a single call. Therefore take all locks before the work begins. A call for a key that its caller already holds
 // waits for itself, unless both calls are readers or both are Reentrant.

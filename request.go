@@ -142,7 +142,8 @@ func resuming(c *acquireConfig) { c.resumes = true }
 // lock over. It is for one holder that acts through several processes in turn, like a script that
 // renews and releases by the token it was given. The nodes cannot tell such handles apart, so use
 // one at a time, and without AutoRenew on the others. Within one Locker, a release or swap of the token
-// ends them all. Other calls refuse this option.
+// ends them all. Give all handles one TTL, because a renewal that has timed out may still arrive, and
+// shorten the next handle's lock. Other calls refuse this option.
 //
 // Nodes store one fence per key, and if no quorum agrees on it, the handle gets the smallest. So pass
 // the fence along with the token.

@@ -423,6 +423,7 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"uptime-limit", 3, uptimes(dev, 2*day, 2*day, 5*day), "within 10m0s of redis1:6379,"},
 		{"uptime-limit", 3, uptimes(dev, 9*day+12*time.Hour, 2*day, 5*day), "has run for 9.5 days"},
 		{"unreachable", 3, onNode(0, func(f *facts) { f.Err = errors.New("dial\ntcp: refused") }), "dial tcp: refused; the others are a quorum"},
+		{"unreachable", 3, onNode(0, func(f *facts) { f.Err = errors.New("no answer within 200ms") }), "check the MTU"},
 		{"eviction", 3, onNode(0, func(f *facts) { f.Eviction, f.MaxMemory = "volatile-lru", 1000 }), "volatile-lru can evict lock keys before they expire once 1000 bytes"},
 		{"no-expiry-precision", 3, onNode(0, func(f *facts) { f.expiry.millis = 4000 }), "had 4000 ms left after 1ms at most"},
 		{"no-expiry-precision", 3, onNode(0, func(f *facts) { f.expiry.millis = -1 }), "has no expiry"},

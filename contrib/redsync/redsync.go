@@ -119,6 +119,7 @@ func WithRetryDelayFunc(delayFunc DelayFunc) Option {
 
 // WithGenValueFunc sets the value, which is stored as given and may repeat. Lock then takes two round trips,
 // and a node that misses Unlock keeps the key until it expires. Do not return a Value that this package has made.
+// As in redsync, an Unlock that the network has delayed can free a later lock with the same value.
 func WithGenValueFunc(genValueFunc func() (string, error)) Option {
 	return OptionFunc(func(m *Mutex) { m.genValueFunc = genValueFunc })
 }

@@ -199,6 +199,7 @@ func TestExplainSaysWhatToDoAboutRepliesThatALockCannotWorkWith(t *testing.T) {
 		"ACL failure in script: User x has no permissions to run the 'pexpire' command": "EVALSHA",
 		"CROSSSLOT Keys in request":                                                     "independent nodes",
 		"CLUSTERDOWN Hash slot not served":                                              "independent nodes",
+		"CLUSTERDOWN the primary of slot 5: no answer within 100ms":                     "the network",
 		"TRYAGAIN Multiple keys request during rehashing of slot":                       "moving the slot",
 		"TRYAGAIN the key's primary does not answer writes":                             "CLIENT PAUSE",
 		"NOAUTH Authentication required.":                                               "put it into the node's URL",

@@ -270,3 +270,13 @@ func TestOpaqueClientWaitsTheWholeWindowAfterARestartThatItHasSeen(t *testing.T)
 	g.Met(0, young("b"), after(time.Hour), after(time.Hour))
 	require.Error(t, g.Withheld(0, Request{TTL: time.Minute}, after(time.Hour+time.Minute)))
 }
+
+// A readiness probe hides a restarted server from holders and rivals alike.
+func TestGraceBeginsWhenALockerReachesAServerAgain(t *testing.T) {
+	const unloaded = "\nloading:0\nrdb_last_load_keys_expired:0\nrdb_last_load_keys_loaded:0\naof_enabled:0"
+	g, met, lease := newGuard(1, after(0)), after(10*time.Second), Request{TTL: time.Minute}
+	g.Met(0, ParseInfo("run_id:a\nuptime_in_seconds:999"+unloaded), after(0), after(0))
+	g.Met(0, ParseInfo("run_id:b\nuptime_in_seconds:5"+unloaded), met, met)
+	require.Error(t, g.Withheld(0, lease, met.Add(Grace-1)))
+	require.NoError(t, g.Withheld(0, lease, met.Add(Grace)))
+}

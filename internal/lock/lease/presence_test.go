@@ -26,8 +26,8 @@ func TestTransitionsOfPresence(t *testing.T) {
 		"refused by own token": {held, event{effect: takes, outcome: wire.OtherToken}, false, held, noDebt},
 		"not sent":             {p{}, event{effect: takes, delivery: unsent}, true, p{failed: true}, noDebt},
 		"an error":             {p{}, event{effect: takes}, false, p{token: maybe, failed: true}, noDebt},
-		"cut off":              {p{}, event{effect: takes, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, failed: true}, noDebt},
-		"cut off after undo":   {p{}, event{effect: takes, delivery: cutOff}, true, p{token: maybe, late: true, failed: true}, releaseNow},
+		"cut off":              {p{}, event{effect: takes, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, stores: true, failed: true}, noDebt},
+		"cut off after undo":   {p{}, event{effect: takes, delivery: cutOff}, true, p{token: maybe, late: true, stores: true, failed: true}, releaseNow},
 
 		"renewal not sent":       {held, event{effect: extends, delivery: unsent}, false, p{token: maybe, run: 1, set: 2, ttl: 30, failed: true}, noDebt},
 		"renewal finds nothing":  {held, event{effect: extends, outcome: wire.Missing, run: 2}, false, p{run: 1, set: 2, failed: true}, noDebt},

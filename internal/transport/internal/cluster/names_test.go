@@ -319,3 +319,12 @@ func TestALinkWithoutVotesReportsAPrimaryThatHasJoinedAHealthyCluster(t *testing
 		require.True(t, changed.Load())
 	})
 }
+
+func TestAKnownRunKeepsItsNameIfTheClientListsTheSlots(t *testing.T) {
+	withHandOver(t, func(t *testing.T, h *handOver) {
+		h.client.Options().ClusterSlots = func(context.Context) ([]redis.ClusterSlot, error) { return h.mapOf(successor), nil }
+		require.Equal(t, "id0=run0", h.greet(t), "the client still sends to the former primary")
+		h.setMaps(t, successor, successor)
+		require.Equal(t, "id1=run1", h.greet(t))
+	})
+}

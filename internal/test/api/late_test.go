@@ -1,0 +1,167 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http/httptrace"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// resettable counts how often it is told to close with a reset.
+type resettable struct {
+	net.Conn
+	resets *atomic.Int32
+}
+
+func (c resettable) SetLinger(int) error { c.resets.Add(1); return nil }
+
+// shrouded is a TCP connection in a wrapper that does not show it.
+type shrouded struct{ net.Conn }
+
+func (shrouded) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 6379} }
+
+func openWrapping(w *world.World, wrap func(net.Conn) net.Conn) *redlock.Locker {
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := w.Nodes[0].Dial(ctx, network, addr)
+		return wrap(conn), err
+	}
+	return w.OpenAt([]world.Endpoint{{Addr: w.Nodes[0].Addr, Dial: dial}})
+}
+
+func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
+	const ttl = time.Minute
+	ctx := context.Background()
+	// A call begins with the locks "held" and "job". The node misses its commands, from the first that has the text lost.
+	type call func(l *redlock.Locker, held, job *redlock.Lock)
+	force := func(key string) call {
+		return func(l *redlock.Locker, _, _ *redlock.Lock) {
+			_, _ = l.ForceRelease(ctx, key, func(string) bool { return true })
+		}
+	}
+	for name, test := range map[string]struct {
+		lost     string
+		restarts bool
+		call     call
+		isReset  bool
+	}{
+		"an acquire":           {isReset: true, call: func(l *redlock.Locker, _, _ *redlock.Lock) { _, _ = l.TryAcquire(ctx, "free", ttl) }},
+		"a swap":               {isReset: true, call: func(l *redlock.Locker, k, _ *redlock.Lock) { _, _ = l.Resume(ctx, "held", k.Detach(), ttl) }},
+		"a shorter renewal":    {isReset: true, call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Renew(ctx, ttl/2) }},
+		"a renewal":            {call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Renew(ctx, ttl) }},
+		"a release":            {call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Release(ctx) }},
+		"a hold":               {call: func(_ *redlock.Locker, _, k *redlock.Lock) { _ = k.Release(ctx) }},
+		"a restore":            {isReset: true, restarts: true, lost: "SET", call: func(*redlock.Locker, *redlock.Lock, *redlock.Lock) {}},
+		"a restore and a hold": {restarts: true, lost: "SET", call: func(_ *redlock.Locker, _, k *redlock.Lock) { _ = k.Release(ctx) }},
+		"a forced release":     {lost: "EVALSHA " + world.ReleaseScript.SHA, call: force("held")},
+		"… of a common value":  {isReset: true, lost: "EVALSHA " + world.ReleaseScript.SHA, call: force("foreign")},
+		"a release of all readers": {isReset: true, lost: "EVALSHA " + world.ReleaseScript.SHA,
+			call: func(l *redlock.Locker, _, _ *redlock.Lock) {
+				if k, err := l.Resume(ctx, "read", wire.Readers, ttl, redlock.KeepToken()); err == nil {
+					_ = k.Release(ctx)
+				}
+			}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var resets atomic.Int32
+				n := w.Nodes[0]
+				l := openWrapping(w, func(c net.Conn) net.Conn { return resettable{c, &resets} })
+				held, job := w.Hold(l, "held", ttl), w.Hold(l, "job", ttl, redlock.MinHold(ttl))
+				n.Store("foreign", "constant", ttl)
+				n.Store("read", wire.Readers, ttl)
+				n.Fail(func(command string) string {
+					if strings.HasPrefix(command, test.lost) {
+						n.Mute()
+					}
+					return ""
+				})
+				if test.restarts {
+					n.RestartEmpty()
+					time.Sleep(10 * time.Millisecond)
+				}
+				test.call(l, held, job)
+				time.Sleep(time.Second)
+				require.False(t, l.Stats().Nodes[0].Up)
+				require.Equal(t, test.isReset, resets.Load() > 0)
+			})
+		})
+	}
+}
+
+func TestARollbackIsRepeatedOnlyIfTheSocketIsHidden(t *testing.T) {
+	const partition = 4 * time.Second
+	for name, test := range map[string]struct {
+		open    func(w *world.World) *redlock.Locker
+		repeats bool
+	}{
+		"own socket":     {func(w *world.World) *redlock.Locker { return w.Open() }, false},
+		"wrapped client": {func(w *world.World) *redlock.Locker { return w.OpenHidden() }, true},
+		"wrapped socket": {func(w *world.World) *redlock.Locker {
+			return openWrapping(w, func(c net.Conn) net.Conn { return shrouded{c} })
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				l, n := test.open(w), w.Nodes[0]
+				renewed := w.Hold(l, "renewed", time.Minute)
+				n.Mute()
+				renewal := world.Go(func() error { return renewed.Renew(t.Context(), time.Minute) })
+				_, err := l.TryAcquire(t.Context(), "order", time.Minute)
+				require.Error(t, err)
+				require.Error(t, <-renewal)
+				require.Error(t, renewed.Release(t.Context()))
+				token := n.Value("order")
+				time.Sleep(partition)
+				n.Resume()
+
+				time.Sleep(partition)
+				require.Empty(t, n.Value("order"))
+				n.Record()
+				n.Store("order", token, time.Minute) // the kernel's next try
+				time.Sleep(2*world.DefaultNodeTimeout + 10*time.Millisecond)
+				require.Equal(t, test.repeats, n.Value("order") == "")
+				require.Empty(t, n.Commands("renewed"), "a late renewal cannot store its token")
+				time.Sleep(2 * partition)
+				require.Zero(t, l.Stats().Nodes[0].Debts)
+			})
+		})
+	}
+}
+
+func TestOnlyAnUnansweredConnectIsRepeatedSoon(t *testing.T) {
+	for answersSYN, want := range map[bool]int{false: 5, true: 2} {
+		t.Run(fmt.Sprint("answers SYN: ", answersSYN), func(t *testing.T) {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var dials atomic.Int32
+				n := w.Nodes[0]
+				l := w.OpenAt([]world.Endpoint{{Addr: n.Addr, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+					trace := httptrace.ContextClientTrace(ctx)
+					trace.ConnectStart(network, addr)
+					defer trace.ConnectDone(network, addr, nil)
+					if dials.Add(1) > 1 && !answersSYN {
+						<-ctx.Done()
+						return nil, ctx.Err()
+					}
+					return n.Dial(ctx, network, addr)
+				}}})
+				time.Sleep(time.Second)
+				n.Hang()
+				_, _ = l.TryAcquire(t.Context(), "order", time.Minute)
+				time.Sleep(time.Second)
+				require.EqualValues(t, want, dials.Load()-1)
+				time.Sleep(9 * time.Second)
+				require.EqualValues(t, want+10, dials.Load()-1, "later, one every 900 ms")
+			})
+		})
+	}
+}
