@@ -322,8 +322,16 @@ func TestALinkWithoutVotesReportsAPrimaryThatHasJoinedAHealthyCluster(t *testing
 
 func TestAKnownRunKeepsItsNameIfTheClientListsTheSlots(t *testing.T) {
 	withHandOver(t, func(t *testing.T, h *handOver) {
-		h.client.Options().ClusterSlots = func(context.Context) ([]redis.ClusterSlot, error) { return h.mapOf(successor), nil }
-		require.Equal(t, "id0=run0", h.greet(t), "the client still sends to the former primary")
+		type ofDiscovery struct{}
+		h.client.Options().ClusterSlots = func(ctx context.Context) ([]redis.ClusterSlot, error) {
+			if ctx.Value(ofDiscovery{}) != nil {
+				return h.mapOf(successor), nil
+			}
+			return h.mapOf(int(h.routed.Load())), nil
+		}
+		found, err := h.discoverTopology(context.WithValue(t.Context(), ofDiscovery{}, true))
+		require.NoError(t, err)
+		require.Equal(t, "id0=run0", found.ownerOf(0).run, "the client still sends to the former primary")
 		h.setMaps(t, successor, successor)
 		require.Equal(t, "id1=run1", h.greet(t))
 	})
