@@ -28,6 +28,11 @@ func worksWhileLoading(command string) bool {
 // guardBriefly sets GuardBrief in a quiet plan, often on the single node that it is meant for.
 func (p *plan) guardBriefly(rng *rand.Rand) {
 	p.brief = true
+	p.oftenAlone(rng)
+}
+
+// oftenAlone gives half of the quiet plans a single node.
+func (p *plan) oftenAlone(rng *rand.Rand) {
 	if chance(rng, 0.5) {
 		p.nodes = 1
 		p.equip(rng)

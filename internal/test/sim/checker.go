@@ -95,7 +95,8 @@ type checker struct {
 	hands      map[string]*handOvers // by waiting list, for the line of the finale
 	reserved   map[string]time.Time  // by key: the end of its MinHold
 	started    time.Time             // the latest start of a node
-	met        map[int]time.Time     // by client: when it last greeted a node that may have loaded data
+	met        map[int]time.Time     // by client: when it last greeted a node whose grace counts from then
+	firstRuns  map[int]map[int]int   // by client and node: the node's restarts when the present Locker first greeted it
 	violations []Violation
 	mistakes   mistakes
 }
@@ -108,6 +109,7 @@ func newChecker(p plan, log *eventLog) *checker {
 		stored: make(map[string]int), early: make(map[string]string),
 		holdings: make(map[string][]holding), excused: make(map[string]bool), closed: make(map[string]bool),
 		mistakes: make(mistakes), hands: make(map[string]*handOvers), met: make(map[int]time.Time), reserved: make(map[string]time.Time),
+		firstRuns: make(map[int]map[int]int),
 	}
 }
 
@@ -259,8 +261,8 @@ func (c *checker) executed(e execution) {
 			c.meets(e, o, token)
 		}
 	}
-	if slices.Equal(e.args, []string{"info", "persistence"}) && (!e.node.modern || e.node.loaded > 0) {
-		c.met[e.client] = time.Now()
+	if slices.Equal(e.args, []string{"info", "persistence"}) {
+		c.greets(e.client, e.node)
 	}
 	c.deleted(e)
 	c.ousts(e)
@@ -275,7 +277,7 @@ func (c *checker) meets(e execution, o *operation, token string) {
 	case has(e.before, token) == all, o.wasOffered(e.before[0]):
 		c.holdings[token] = append(c.holdings[token], holding{e.node.id, time.Now()})
 	case has(e.before, token) < has(e.after, token):
-		c.excused[excuse(e.node.id, token)] = e.late && c.tooLate(o, token)
+		c.excused[excuse(e.node.id, token)] = c.plan.hidden && e.late && c.tooLate(o, token)
 		if has(e.after, token) == all {
 			_, permit := words.SplitPermit(e.keys[slices.Index(e.after, token)])
 			c.grants(o, token, permit)

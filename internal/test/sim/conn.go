@@ -24,6 +24,7 @@ type conn struct {
 	session *session
 	flow    flow         // upwards
 	read    atomic.Int64 // bytes
+	resets  atomic.Bool  // Close drops the data that has not reached the node
 
 	mu       sync.Mutex
 	inbox    []byte
@@ -125,7 +126,11 @@ func (c *conn) Write(b []byte) (int, error) {
 		return 0, failure
 	}
 	data := append([]byte(nil), b...)
-	c.wire.up.send(&c.flow, func(late bool) { c.session.receive(data, late) }, c.cut)
+	c.wire.up.send(&c.flow, func(late bool) {
+		if !c.wasReset() {
+			c.session.receive(data, late)
+		}
+	}, c.cut)
 	return len(b), nil
 }
 
@@ -147,7 +152,19 @@ func (c *conn) rouse() {
 	}
 }
 
-// Close ends the connection on this side. Data written before still arrives.
+// SetLinger with 0 makes Close reset the connection, as for a TCP socket.
+func (c *conn) SetLinger(seconds int) error {
+	c.resets.Store(seconds == 0)
+	return nil
+}
+
+func (c *conn) wasReset() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closed && c.resets.Load()
+}
+
+// Close ends the connection on this side. Data written before still arrives, unless the connection is reset.
 func (c *conn) Close() error {
 	c.mu.Lock()
 	closed := c.closed

@@ -232,7 +232,7 @@ var basicControls = []control{
 		"p.late = true",
 		"p.token = absent",
 	}}},
-	{name: "queued calls outlive their rounds", rule: KeysEnd, from: 54, mutations: []mutation{{
+	{name: "queued calls outlive their rounds", rule: KeysEnd, from: 79, mutations: []mutation{{
 		"internal/lock/round/round.go",
 		"if r.withdrawn {",
 		"if false {",
@@ -275,6 +275,21 @@ var basicControls = []control{
 		luaDir + "release.lua",
 		"if value == ARGV[i] then",
 		"if value then",
+	}}},
+	{name: "no socket is reset", rule: KeysOutlast, episode: "late command", mutations: []mutation{{
+		"internal/transport/node/conn.go",
+		"c.resetIfHarmful()",
+		"",
+	}}},
+	{name: "a debt is repeated only once", rule: KeysEnd, episode: "late command", mutations: []mutation{{
+		"internal/transport/node/debt.go",
+		"n.planRepeats(&d, answered, n.Clock())",
+		"",
+	}}},
+	{name: "the grace counts from a hidden start", rule: OneHolder, episode: "readiness probe", from: 46, mutations: []mutation{{
+		"internal/lock/guard/age.go",
+		"s.Loaded || n.Runs > 1",
+		"s.Loaded",
 	}}},
 	{name: "amnesia without a guard", rule: OneHolder, unguarded: true},
 }

@@ -45,7 +45,7 @@
 //	brief restarts       under GuardBrief, nodes restart under a live holder and take time to load data
 //	brief absence        … while the holder is cut off
 //
-// About one seed in five also plays an extra episode, in a world of its own:
+// About one seed in three also plays an extra episode, in a world of its own:
 //
 //	faulty gate          readers of several lockers wait for a writer while a node is at fault, mostly the gate
 //	writer heals         a writer has missed a minority of the nodes, and readers ask for its key all the time
@@ -53,6 +53,8 @@
 //	nested reader        the function of a reader reads too, while a writer waits
 //	refused writes       a node refuses the holds, releases and restores of a locker, and then recovers
 //	refused keys         a hook of wrapped clients refuses some keys, in the pipelines of other calls (hook.go)
+//	late command         an acquire, a Resume or a shortening renewal is given up in a partition (network.go)
+//	readiness probe      all nodes restart under a live holder, and cannot be reached for their first seconds
 //
 // In "faulty gate" and "refused writes" a node may also be full, load its data or have dead tokens under the keys
 // (refusal.go).
@@ -69,6 +71,8 @@
 // A node is miniredis with a clock of its own. It executes one command at a time. Package luascript
 // runs its scripts. Clients are go-redis clients over in-memory connections. A link delays, loses,
 // cuts or keeps messages. So a command that the library sends twice may arrive twice, in any order.
+// After a partition, the commands of a closed connection arrive when a kernel would send them again,
+// up to two minutes later, unless the connection was reset.
 //
 // The clocks of a locker and a node differ by up to 1 %. No locker's clock is faster than true
 // time, because timers follow true time.
@@ -90,6 +94,9 @@
 //   - One locker has a wrong list of nodes. Two lockers may hold a key only if their lists have
 //     quorums without a common node.
 //   - A quorum loses its fence numbers. Then the next fence need not be larger.
+//   - A readiness probe hides restarted nodes. Then a new Locker may get a key before its holder is told.
+//   - Clients are wrapped, so their connections cannot be reset. Then a late command may lock a free key,
+//     or shorten a lock that was resumed with KeepToken.
 //
 // Among random faults no two nodes restart at about the same time under GuardAuto, because a holder
 // may be cut off then and unable to restore its keys. Common restarts are left to the episodes.

@@ -65,6 +65,8 @@ var extraPlots = []plot{
 	{"nested reader", 40, (*plan).mingle, (*episode).nestedReader},
 	{"refused writes", 20, (*plan).refusedWrites, (*episode).refusedWrites},
 	{"refused keys", 60, (*plan).wrapClients, (*episode).refusedKeys},
+	{"late command", 60, func(p *plan, _ *rand.Rand) { p.ttl, p.permits = 10*time.Minute, 1 }, (*episode).lateCommand},
+	{"readiness probe", 60, (*plan).oftenAlone, (*episode).readinessProbe},
 }
 
 // drawPlots draws the plot of a seed and its extra plots, unless part names one of them.

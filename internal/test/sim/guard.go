@@ -32,6 +32,25 @@ func (c *checker) starts() {
 	c.started = time.Now()
 }
 
+// opens notes that a client has a new Locker, which has not met any node.
+func (c *checker) opens(client int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.firstRuns[client] = make(map[int]int)
+}
+
+// greets notes a greeting. The grace counts from it if the node may have loaded data, or if the Locker has met a former
+// run of the node. c.mu and n.mu are held.
+func (c *checker) greets(client int, n *node) {
+	runs := c.firstRuns[client]
+	if _, ok := runs[n.id]; !ok {
+		runs[n.id] = n.restarts
+	}
+	if !n.modern || n.loaded > 0 || n.restarts > runs[n.id] {
+		c.met[client] = time.Now()
+	}
+}
+
 // graceLeft returns how much longer than usual a call from begin on may take while a node is young. It
 // waits if the votes of a common start are due within the grace period, and its wait limit then
 // begins anew. The guard counts no time that the machine has slept.
@@ -44,7 +63,7 @@ func (c *checker) graceLeft(l *locker, begin time.Time, wait time.Duration) time
 	slept := stretched(l.machine.missed(), c.plan.lag())
 	started := c.started.Add(uptimeGrain + slept)
 	young := started.Add(stretched(c.plan.window(), c.plan.lag())).Sub(begin)
-	if met := c.met[l.id].Add(slept); met.After(started) { // the node may have been loading until then
+	if met := c.met[l.id].Add(slept); met.After(started) { // the node may have been loading or hidden until then
 		started = met
 	}
 	return max(0, min(young, max(wait, started.Sub(begin))+grace))

@@ -51,14 +51,16 @@ type odds struct {
 
 // flow keeps one connection's direction in order, as TCP does.
 type flow struct {
-	lane lane
-	slot time.Duration // arrivals are at this many ns past those of the link
-	last time.Time     // arrival of the last message
-	dead bool          // nothing arrives any more
+	lane   lane
+	slot   time.Duration // arrivals are at this many ns past those of the link
+	last   time.Time     // arrival of the last message
+	dead   bool          // nothing arrives any more
+	closed bool          // by the client
 }
 
 type message struct {
 	flow   *flow
+	sent   time.Time
 	arrive func(late bool)
 }
 
@@ -99,7 +101,7 @@ func (l *link) send(f *flow, arrive func(late bool), broken func()) {
 	if f.dead {
 		return
 	}
-	m := message{f, arrive}
+	m := message{f, time.Now(), arrive}
 	switch l.fateLocked(f.lane) {
 	case isLost:
 		f.dead = true
@@ -126,7 +128,8 @@ func (l *link) send(f *flow, arrive func(late bool), broken func()) {
 func (l *link) finish(f *flow, arrive func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	m := message{f, func(bool) { arrive() }}
+	f.closed = true
+	m := message{f, time.Now(), func(bool) { arrive() }}
 	switch {
 	case f.dead:
 	case l.blocked > 0:
@@ -176,7 +179,7 @@ func (l *link) block() {
 }
 
 // unblock delivers the kept messages within spread. Those of an old connection may come after those
-// of a new one.
+// of a new one. The commands of a closed connection first wait for the kernel to send them again.
 func (l *link) unblock(spread time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,10 +187,24 @@ func (l *link) unblock(spread time.Duration) {
 		return
 	}
 	for _, m := range l.kept {
-		l.schedule(m, time.Duration(l.rngs[m.flow.lane].Int64N(int64(spread))))
+		d := time.Duration(l.rngs[m.flow.lane].Int64N(int64(spread)))
+		if m.flow.closed && m.flow.lane == commands {
+			d += untilResent(time.Since(m.sent))
+		}
+		l.schedule(m, d)
 	}
 	l.kept = nil
 	close(l.opened)
+}
+
+// untilResent returns how long it takes until Linux next repeats a packet of this age. The pauses double up to two
+// minutes, so it does so after about 3, 7, 13, 26, 52 and 105 s.
+func untilResent(age time.Duration) time.Duration {
+	var next time.Duration
+	for pause := 205 * time.Millisecond; next < age; pause = min(2*pause, 2*time.Minute) {
+		next += pause
+	}
+	return next - age
 }
 
 func (l *link) slow(extra time.Duration) {

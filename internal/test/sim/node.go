@@ -44,6 +44,7 @@ type node struct {
 	loaded    int       // keys that survived the last restart
 	started   time.Time // of the process, by the node's clock
 	ready     time.Time // the end of its loading, in true time
+	reachable time.Time // until then a readiness probe hides it, as if it were still down
 	modern    bool      // it tells server_time_usec
 	full      bool      // it is out of memory
 	written   bool      // the present command has written something
@@ -84,10 +85,10 @@ func (n *node) forgetScripts() { n.scripts = make(scripts) }
 func (n *node) accept(c *conn) (*session, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	switch {
-	case n.crashes > 0 && n.silent:
+	switch isAway := n.crashes > 0 || time.Now().Before(n.reachable); {
+	case isAway && n.silent:
 		return nil, errSilent
-	case n.crashes > 0:
+	case isAway:
 		return nil, errRefused
 	}
 	// The kernel accepts connections for a hung process, too.

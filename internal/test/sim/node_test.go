@@ -132,10 +132,14 @@ func TestABlockedLinkBringsLaterWhatItKept(t *testing.T) {
 	inBubble(t, 0, func(b *bench) {
 		require.NoError(b, b.client.Ping(b.Context()).Err())
 		b.wire.up.block()
+		sent := time.Now()
 		require.ErrorContains(b, b.client.Set(b.Context(), "k", "v", 0).Err(), "timeout")
 		require.Empty(b, b.node.value("k"))
+		time.Sleep(8*time.Second - time.Since(sent))
 		b.wire.up.unblock(time.Millisecond)
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(4 * time.Second)
+		require.Empty(b, b.node.value("k"), "the kernel sends it again only after 13 s")
+		time.Sleep(time.Second)
 		require.Equal(b, "v", b.node.value("k"))
 	})
 }

@@ -151,6 +151,7 @@ func (l *locker) name() string { return fmt.Sprintf("c%d.%d", l.id, l.generation
 
 // open makes the Locker and its clients. l.mu is held, or nobody else knows l.
 func (l *locker) open() {
+	l.check.opens(l.id)
 	l.clients = nil
 	for _, i := range l.plan.lists[l.id] {
 		l.clients = append(l.clients, l.client(i))
