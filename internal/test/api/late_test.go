@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http/httptrace"
 	"strings"
@@ -131,7 +130,12 @@ func TestARollbackIsRepeatedOnlyIfTheSocketIsHidden(t *testing.T) {
 				time.Sleep(2*world.DefaultNodeTimeout + 10*time.Millisecond)
 				require.Equal(t, test.repeats, n.Value("order") == "")
 				require.Empty(t, n.Commands("renewed"), "a late renewal cannot store its token")
-				time.Sleep(2 * partition)
+				for range partition / time.Second { // further stalls must not prolong the repeats
+					n.Mute()
+					time.Sleep(time.Second)
+					n.Resume()
+					time.Sleep(time.Second)
+				}
 				require.Zero(t, l.Stats().Nodes[0].Debts)
 			})
 		})
@@ -139,16 +143,27 @@ func TestARollbackIsRepeatedOnlyIfTheSocketIsHidden(t *testing.T) {
 }
 
 func TestOnlyAnUnansweredConnectIsRepeatedSoon(t *testing.T) {
-	for answersSYN, want := range map[bool]int{false: 5, true: 2} {
-		t.Run(fmt.Sprint("answers SYN: ", answersSYN), func(t *testing.T) {
+	for name, test := range map[string]struct {
+		losesSYN bool
+		lookUp   time.Duration
+		dials    int32
+	}{
+		"a hiccup":                     {losesSYN: true, dials: 5},
+		"a stall":                      {dials: 2},
+		"a stall, with a slow look-up": {lookUp: 300 * time.Millisecond, dials: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {
 				var dials atomic.Int32
 				n := w.Nodes[0]
 				l := w.OpenAt([]world.Endpoint{{Addr: n.Addr, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+					isFirst := dials.Add(1) == 1
+					time.Sleep(test.lookUp)
 					trace := httptrace.ContextClientTrace(ctx)
 					trace.ConnectStart(network, addr)
 					defer trace.ConnectDone(network, addr, nil)
-					if dials.Add(1) > 1 && !answersSYN {
+					time.Sleep(time.Millisecond)
+					if !isFirst && test.losesSYN {
 						<-ctx.Done()
 						return nil, ctx.Err()
 					}
@@ -158,9 +173,9 @@ func TestOnlyAnUnansweredConnectIsRepeatedSoon(t *testing.T) {
 				n.Hang()
 				_, _ = l.TryAcquire(t.Context(), "order", time.Minute)
 				time.Sleep(time.Second)
-				require.EqualValues(t, want, dials.Load()-1)
+				require.Equal(t, test.dials, dials.Load()-1)
 				time.Sleep(9 * time.Second)
-				require.EqualValues(t, want+10, dials.Load()-1, "later, one every 900 ms")
+				require.Equal(t, test.dials+10, dials.Load()-1, "later, one every 900 ms")
 			})
 		})
 	}

@@ -283,7 +283,7 @@ var basicControls = []control{
 	}}},
 	{name: "a debt is repeated only once", rule: KeysEnd, episode: "late command", mutations: []mutation{{
 		"internal/transport/node/debt.go",
-		"n.planRepeats(&d, answered, n.Clock())",
+		"n.planRepeats(&d, n.Clock())",
 		"",
 	}}},
 	{name: "the grace counts from a hidden start", rule: OneHolder, episode: "readiness probe", from: 46, mutations: []mutation{{

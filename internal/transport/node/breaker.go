@@ -151,10 +151,10 @@ func (w *worker) untilDial(now pulse.Moment) time.Duration {
 		wait = probeMax - sinceDial
 	}
 	// The kernel repeats a lost SYN only after a second, which would turn a hiccup into an outage. A server that stalls
-	// still answers a SYN, so it gets no further dials.
+	// answers a SYN until its backlog is full, so it gets no further connections.
 	isNewOutage := w.down() && now.Clock.Since(w.downAt) < probeMax
-	if isNewOutage && w.dialer.busy && w.dialer.connects.Load() > 0 {
-		wait = min(wait, max(watchedProbe, 2*w.RoundTrip())-sinceDial)
+	if c := w.dialer.connects; isNewOutage && w.dialer.busy && c.unanswered.Load() > 0 {
+		wait = min(wait, max(watchedProbe, 2*w.RoundTrip())-now.Clock.Since(*c.began.Load()))
 	}
 	if w.isWatched() {
 		wait = min(wait, watchedProbe-sinceDial+w.dialer.slack())

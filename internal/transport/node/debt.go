@@ -184,7 +184,9 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 		n.ledger.postpone(d, n.afterRefusal())
 		answered = false
 	default:
-		n.planRepeats(&d, answered, n.Clock())
+		if answered {
+			n.planRepeats(&d, n.Clock())
+		}
 		n.ledger.settle(d, answered, n.Clock().Add(repeatTimeouts*n.Timeout))
 	}
 	n.rouse()

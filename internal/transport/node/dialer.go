@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
@@ -29,9 +30,15 @@ type dialer struct {
 	began  pulse.Moment // of the latest dial
 	losses int          // see noteLoss
 
-	// connects counts the TCP connects of the latest dial that have no answer yet. It is never nil, and stays 0 if the
-	// application's dialer does not pass its ctx on to package net.
-	connects *atomic.Int32
+	// connects belongs to the latest dial, and is never nil.
+	connects *connects
+}
+
+// connects is what is known of the TCP connects of one dial. It stays zero if the application's dialer does not pass its
+// ctx on to package net.
+type connects struct {
+	unanswered atomic.Int32
+	began      atomic.Pointer[clock.Instant] // of the latest one; it is set before unanswered grows
 }
 
 // dialed is the result of a dial.
@@ -45,7 +52,7 @@ type dialed struct {
 
 func newDialer(n *Node) dialer {
 	ctx, cancel := context.WithCancel(context.Background())
-	return dialer{node: n, results: make(chan dialed, maxDials), ctx: ctx, cancel: cancel, connects: new(atomic.Int32)}
+	return dialer{node: n, results: make(chan dialed, maxDials), ctx: ctx, cancel: cancel, connects: new(connects)}
 }
 
 // full reports whether the next dial must wait until an earlier one, or a pipeline, has come back.
@@ -104,14 +111,15 @@ func (d *dialer) start(now pulse.Moment, isOverdue bool) {
 
 // traceConnects returns the ctx for a new dial, whose TCP connects d.connects counts from now on.
 func (d *dialer) traceConnects() context.Context {
-	n, connects := d.node, new(atomic.Int32)
-	d.connects = connects
+	n, c := d.node, new(connects)
+	d.connects = c
 	return httptrace.WithClientTrace(d.ctx, &httptrace.ClientTrace{
 		ConnectStart: func(string, string) {
-			connects.Add(1)
+			c.began.Store(new(n.Clock()))
+			c.unanswered.Add(1)
 			n.rouse()
 		},
-		ConnectDone: func(string, string, error) { connects.Add(-1) },
+		ConnectDone: func(string, string, error) { c.unanswered.Add(-1) },
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 
 // The kernel goes on sending what was written to a closed socket, with pauses that double, for about two minutes. So a
 // command that was given up in a partition arrives after the partition, and after the release that should have undone
-// it. Where that would do harm, the node resets the socket, which discards those bytes. If the socket is hidden, the node
+// it. Where that would do harm, the node resets the socket, which discards those bytes. If it cannot, the node
 // repeats the release instead.
 
 // maxRepeating is about the longest pause that the kernel makes before it sends a closed socket's bytes again.
@@ -18,29 +18,30 @@ const maxRepeating = time.Minute
 // resetIfHarmful resets the socket if its open commands had better not arrive. Otherwise they stay on their way, because
 // a program may exit right after a release or a hold.
 func (c *conn) resetIfHarmful() {
-	if late := c.weightiestOpen(); c.socket != nil && (late == wire.Blocking || late == wire.Harmful) {
-		c.node.cannotReset.Store(!c.socket.Reset())
+	if weightiest, hasBlocking := c.openCommands(); c.socket != nil && (weightiest == wire.Harmful || hasBlocking) {
+		isReset := weightiest != wire.Useful && c.socket.Reset()
+		c.node.wasNotReset.Store(!isReset)
 	}
 }
 
-func (c *conn) weightiestOpen() (late wire.Late) {
+// openCommands returns the largest [wire.Late] in the open batches, and whether any of them is Blocking.
+func (c *conn) openCommands() (weightiest wire.Late, hasBlocking bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, b := range c.batches.all() {
 		for i := range b.requests {
-			late = max(late, b.requests[i].cmd.Late)
+			late := b.requests[i].cmd.Late
+			weightiest = max(weightiest, late)
+			hasBlocking = hasBlocking || late == wire.Blocking
 		}
 	}
-	return late
+	return weightiest, hasBlocking
 }
 
-// planRepeats decides for how long a debt is repeated from its first answer on. The kernel's next try comes within the time
+// planRepeats decides at the first answer to a debt for how long it is repeated. The kernel's next try comes within the time
 // that the debt has waited, and may be lost too.
-func (n *Node) planRepeats(d *Debt, answered bool, now clock.Instant) {
-	switch {
-	case !answered:
-		d.repeatUntil = clock.Instant{}
-	case d.MayStore && d.repeatUntil == (clock.Instant{}) && (n.Opaque() || n.cannotReset.Load()):
+func (n *Node) planRepeats(d *Debt, now clock.Instant) {
+	if d.MayStore && d.repeatUntil == (clock.Instant{}) && (n.Opaque() || n.wasNotReset.Load()) {
 		d.repeatUntil = now.Add(min(2*now.Since(d.owedAt), maxRepeating))
 	}
 }

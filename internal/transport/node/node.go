@@ -100,8 +100,9 @@ type Node struct {
 	replica   atomic.Bool            // the server has told that it is one
 	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire through this client is ever safe
 
-	// cannotReset is true if the latest socket that should have been reset was hidden by a wrapper of the dialer.
-	cannotReset atomic.Bool
+	// wasNotReset is true if the latest socket that ended with a command that may do harm was not reset, because a wrapper
+	// of the dialer hides it, or because it also carried a release or a hold.
+	wasNotReset atomic.Bool
 
 	// These belong to the reader of the connection.
 	leftReplica bool  // since the last write, a new connection has been tried to get away from a replica
