@@ -9,7 +9,7 @@ import (
 
 // The kernel goes on sending what was written to a closed socket, with pauses that double, for about two minutes. So a
 // command that was given up in a partition arrives after the partition, and after the release that should have undone
-// it. Where that would do harm, the node resets the socket, which discards those bytes. If it cannot, the node
+// it. Where that would do harm, the node resets the socket, which discards those bytes. Otherwise the node
 // repeats the release instead.
 
 // maxRepeating is about the longest pause that the kernel makes before it sends a closed socket's bytes again.
@@ -19,8 +19,9 @@ const maxRepeating = time.Minute
 // a program may exit right after a release or a hold.
 func (c *conn) resetIfHarmful() {
 	if weightiest, hasBlocking := c.openCommands(); c.socket != nil && (weightiest == wire.Harmful || hasBlocking) {
-		isReset := weightiest != wire.Useful && c.socket.Reset()
-		c.node.wasNotReset.Store(!isReset)
+		if weightiest == wire.Useful || !c.socket.Reset() {
+			c.node.wasNotReset.Store(true)
+		}
 	}
 }
 

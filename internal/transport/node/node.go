@@ -100,8 +100,8 @@ type Node struct {
 	replica   atomic.Bool            // the server has told that it is one
 	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire through this client is ever safe
 
-	// wasNotReset is true if the latest socket that ended with a command that may do harm was not reset, because a wrapper
-	// of the dialer hides it, or because it also carried a release or a hold.
+	// wasNotReset is true for good once a socket with a command that may do harm has ended without a reset, because a
+	// wrapper of the dialer hid it, or because it also carried a release or a hold.
 	wasNotReset atomic.Bool
 
 	// These belong to the reader of the connection.
