@@ -177,27 +177,28 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 			o.log.Warn("redlock: node restarted: it may have lost keys", "node", n.Name)
 		}
 	}
-	h.Down = func(err error) {
-		o.log.Warn("redlock: node down", "node", n.Name, "error", err)
-		o.traceHealth(n, err, 0)
-		l.lines.WakeAll(n.Index)
+	h.Down = func() { l.lines.WakeAll(n.Index) }
+	h.Changed = func(err error, down time.Duration) {
+		switch {
+		case err != nil && o.trace.NodeDown != nil:
+			o.trace.NodeDown(n.Name, err)
+		case err == nil && o.trace.NodeUp != nil:
+			o.trace.NodeUp(n.Name, down)
+		}
 	}
-	h.Up = func(down time.Duration) {
-		o.log.Info("redlock: node up", "node", n.Name, "down", down)
-		o.traceHealth(n, nil, down)
-	}
-	h.Refusing = func(err error) {
-		o.logCondition(n, err, "node answers every command with an error", "node answers commands again")
-		o.traceHealth(n, err, 0)
-	}
-	h.Slow = func() { o.traceHealth(n, n.VoteErr(), 0) }
-	h.Duplicate = func(err error) {
-		o.logCondition(n, err, "two nodes are one server", "node has a server of its own again")
-		o.traceHealth(n, err, 0)
+	h.Log = func(err error, down time.Duration) {
+		if err != nil {
+			o.log.Warn("redlock: node down", "node", n.Name, "error", err)
+		} else {
+			o.log.Info("redlock: node up", "node", n.Name, "down", down)
+		}
 	}
 	h.NoSentinel = func(err error) {
-		o.logCondition(n, err, "the node's Sentinels have failed, so a failover would go unnoticed",
-			"a Sentinel names the primary again")
+		if err != nil {
+			o.log.Warn("redlock: the node's Sentinels have failed, so a failover would go unnoticed", "node", n.Name, "error", err)
+		} else {
+			o.log.Info("redlock: a Sentinel names the primary again", "node", n.Name)
+		}
 	}
 	h.Moved = func(host string) {
 		o.log.Warn("redlock: node moved: its host name leads to another server", "node", n.Name, "host", host)
@@ -220,25 +221,6 @@ func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 		}
 	}
 	return h
-}
-
-// logCondition logs that a condition of a node has begun with err, or that it has ended if err is nil.
-func (o *observer) logCondition(n *nodeset.Node, err error, begun, ended string) {
-	if err != nil {
-		o.log.Warn("redlock: "+begun, "node", n.Name, "error", err)
-	} else {
-		o.log.Info("redlock: "+ended, "node", n.Name)
-	}
-}
-
-// traceHealth calls Trace.NodeDown for a node that cannot be used, or Trace.NodeUp if err is nil.
-func (o *observer) traceHealth(n *nodeset.Node, err error, down time.Duration) {
-	switch {
-	case err == nil && o.trace.NodeUp != nil && !n.Stats().Slow: // a slow node connects again and again, but never votes
-		o.trace.NodeUp(n.Name, down)
-	case err != nil && o.trace.NodeDown != nil:
-		o.trace.NodeDown(n.Name, err)
-	}
 }
 
 func (o *observer) VoteWithheld(node, key string, reason error) {

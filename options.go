@@ -219,8 +219,11 @@ func WithTrace(t *Trace) Option {
 }
 
 // WithLogger logs lost locks, unconfirmed releases, lost time and changes in the state of the nodes.
-// Calls that succeed are not logged. A handler that blocks, as on a full pipe, keeps a node down until it returns. Keys are
-// then not restored after a restart of all nodes, which allows a second holder.
+// Calls that succeed are not logged. "node down" is logged once for each cause of an outage, and "node up" at most
+// once in 5 s, so a node that flaps adds few lines.
+//
+// A handler that blocks, as on a full pipe, keeps a node down until it returns. Keys are then not restored after a
+// restart of all nodes, which allows a second holder.
 func WithLogger(log *slog.Logger) Option {
 	return func(c *config) {
 		if log == nil {

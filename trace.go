@@ -24,6 +24,9 @@ import (
 // Functions about a lock get a ctx with the caller's values, for spans and logs. For Renew and
 // Release it is the ctx of that call. For an automatic renewal and a loss it has the values of the
 // acquire's ctx, and never ends.
+//
+// NodeDown and NodeUp follow [NodeStats.Up] at once. For each node they alternate, beginning with NodeDown, so a
+// reason that changes during an outage shows only in Stats and the log.
 type Trace struct {
 	AttemptDone  func(ctx context.Context, info AttemptInfo)      // one attempt to acquire; a call may make several
 	Waiting      func(ctx context.Context, info WaitInfo)         // Acquire begins to wait, or goes on waiting
@@ -32,8 +35,8 @@ type Trace struct {
 	Lost         func(ctx context.Context, key string, err error) // err is what Lock.Err or Release returns
 	Released     func(ctx context.Context, info ReleaseInfo)      // the first call of Release is over
 	NodeDone     func(NodeInfo)                                   // one round trip to a node
-	NodeDown     func(node string, err error)                     // unreachable, useless or too slow: see err; it may repeat
-	NodeUp       func(node string, down time.Duration)            // useful again; down is 0 unless it was unreachable until now
+	NodeDown     func(node string, err error)                     // the node is no longer up; err is the first reason
+	NodeUp       func(node string, down time.Duration)            // it is up again, so long after NodeDown
 	VoteWithheld func(node, key string, err error)                // see WithRestartGuard
 	DebtPaid     func(node, key string)                           // an owed release reached its node
 
@@ -180,9 +183,14 @@ type Stats struct {
 }
 
 // NodeStats is a snapshot of one node.
+//
+// A node is up unless it is unreachable, refuses every lock, has begun to refuse INFO or hide its run_id, is loading its
+// data, is the same server as another node, or has taken the node timeout for its latest answer. With GuardOff, INFO and
+// loading count only if a lock is refused. A node is up during the first contact, and while the restart guard withholds
+// its vote.
 type NodeStats struct {
 	Node      string
-	Up        bool          // reachable, useful, and within the node timeout at its latest answer; true during the first contact
+	Up        bool          // Err is nil
 	Err       error         // why it is not up
 	RoundTrip time.Duration // smoothed over the latest batches; 0 before the first
 	Queued    int           // calls that wait for the worker
@@ -253,7 +261,7 @@ func (l *Locker) HeldKeys() []string {
 }
 
 func statsOf(n *nodeset.Node) NodeStats {
-	s, err := n.Stats(), n.VoteErr()
+	s, err := n.Stats(), n.Health()
 	stats := NodeStats{
 		Node: n.Name, Up: err == nil, Err: err, RoundTrip: s.RoundTrip, Queued: s.Queued, Debts: s.Debts,
 		Restarts: max(0, int(n.Identity().Runs)-1), LostTime: n.LostTime(),

@@ -38,6 +38,7 @@ type Commander interface {
 	Answers(now clock.Instant) bool // the node is up, does not reject every acquire, and is neither overdue nor late
 	HasRefused() bool               // it has rejected an acquire or a renewal, and has taken no write since
 	RoundTrip() time.Duration       // a moving average of the round-trip time; 0 before the first reply
+	Health() error                  // why the node is not up, or nil; it is for reports, and not for choosing a gate
 	Stats() node.Stats
 
 	// TimeToRestore returns how long a working server may be silent while so many restores are under way.

@@ -148,7 +148,7 @@ func (w *Waiter) lossOf(f *lease.Failure, moved bool, now clock.Instant) waiting
 func (w *Waiter) mayMissRelease() bool {
 	nodes := w.advisers.Nodes
 	first := nodes.GateAmong(w.caller.List.Key, func(n *nodeset.Node) bool { return !n.IsDown() })
-	return first != w.gate && wire.Cause(nodes.Node(first).Err()) == "full"
+	return first != w.gate && wire.Cause(nodes.Node(first).Health()) == "full"
 }
 
 // isDeaf reports whether wake-ups from the gate are known not to arrive.
@@ -236,7 +236,7 @@ func (w *Waiter) report(failure *lease.Failure) {
 		failure = failure.AsDenied()
 	}
 	if failure.Denied {
-		failure = cmp.Or(w.outage((*nodeset.Node).VoteErr), failure)
+		failure = cmp.Or(w.outage(), failure)
 	}
 	now := w.now()
 	isOutageDue := !failure.Denied && now.Since(w.reportedAt) >= outageReportPeriod
@@ -249,10 +249,10 @@ func (w *Waiter) report(failure *lease.Failure) {
 
 // outage returns a failure if too few nodes could vote now, and otherwise nil. A refusal by the gate says nothing about
 // the other nodes, so without this check a standby that could never take over would look healthy.
-func (w *Waiter) outage(faultOf func(*nodeset.Node) error) *lease.Failure {
+func (w *Waiter) outage() *lease.Failure {
 	nodes, f := w.advisers.Nodes, &lease.Failure{Op: lease.OpAcquire, TTL: w.request.TTL}
 	for i, n := range nodes.All() {
-		err := cmp.Or(faultOf(n), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
+		err := cmp.Or(n.Health(), nodes.Guard.Withheld(i, w.request.Request, nodes.Now()))
 		if err != nil {
 			f.Tally.Failed++
 		}

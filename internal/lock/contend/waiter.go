@@ -8,7 +8,6 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/lease"
-	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 )
 
@@ -120,7 +119,7 @@ func (w *Waiter) Next(failure *lease.Failure) (_ Route, final *lease.Failure) {
 	}
 	final = w.last
 	if (w.waitsForOwnLocker() || w.advisers.isGatesWord(w.request, final)) && !w.advisers.Nodes.IsClosed() {
-		final = cmp.Or(w.outage((*nodeset.Node).Err), final)
+		final = cmp.Or(w.outage(), final)
 	}
 	final = final.WithCause(w.ended())
 	w.listenAt(lease.NoGate)

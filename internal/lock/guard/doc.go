@@ -3,7 +3,7 @@
 //
 // A Locker passes on each node's reply to INFO, and asks the guard before it sends an acquire:
 //
-//	started, paired := g.Met(node, guard.ParseInfo(reply), sent, now)
+//	started := g.Met(node, guard.ParseInfo(reply), sent, now)
 //	why := g.Withheld(node, guard.Request{TTL: ttl, Key: key}, now)
 //
 // The rules are the pure functions of age.go. A Cluster also has a vote on the slots that have lost no keys

@@ -12,6 +12,13 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/slotdate"
 )
 
+// These are the reasons to withhold a vote that only the server can end.
+var (
+	ErrLoading = errors.New("it is still loading its data, and has no vote before it has finished")
+	ErrSilent  = errors.New("it told its run_id before and does not any more (INFO), so it may have restarted: " +
+		"its votes count when it tells it again")
+)
+
 // Guard keeps the identities of a locker's nodes.
 type Guard struct {
 	Settings
@@ -52,8 +59,7 @@ func (g *Guard) lastHeard(node int) clock.Instant {
 }
 
 // Met records a node's reply to INFO, which was asked for at sent. started reports a new run_id.
-// paired lists the nodes that are now a second name of a server, or no longer one.
-func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, paired []int) {
+func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	nodes, was := slices.Clone(*g.nodes.Load()), g.Identity(node)
@@ -73,13 +79,13 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool, pa
 	}
 	if started || was.Runs == 0 {
 		regroup(nodes, &nodes[node], now)
-		paired = pair(nodes, node)
+		pair(nodes, node)
 	}
 	g.nodes.Store(&nodes)
 	if s.RunID != "" {
 		g.Heard(node, sent)
 	}
-	return started, paired
+	return started
 }
 
 // Withheld returns why a node has no vote on an acquire, or nil if it has one.
@@ -89,15 +95,14 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 		return nil
 	}
 	if n.Silent {
-		return errors.New("it told its run_id before and does not any more (INFO), so it may have restarted: " +
-			"its votes count when it tells it again")
+		return ErrSilent
 	}
 	left := g.pause(node, n, r, now)
 	if left <= 0 {
 		return nil
 	}
 	if n.loading {
-		return errors.New("it is still loading its data, and has no vote before it has finished")
+		return ErrLoading
 	}
 	if left > g.votesIn(n, r, now) {
 		return fmt.Errorf("failed over %v ago, vote withheld for %v", clock.Rounded(now.Ago(n.promoted)), clock.Rounded(left))

@@ -177,19 +177,22 @@ func TestANodeThatAnswersAndDoesNotTellItsAgeMayBeOld(t *testing.T) {
 func TestNamesThatNoLongerLeadToOneServerVoteAgain(t *testing.T) {
 	now := after(time.Hour)
 	g := newGuard(3, now)
-	met := func(node int, runID string) []int {
-		_, paired := g.Met(node, old(runID), now, now)
-		return paired
+	met := func(node int, runID string) (secondNames []int) {
+		g.Met(node, old(runID), now, now)
+		for i := range 3 {
+			if g.SameServer(i) != nil {
+				secondNames = append(secondNames, i)
+			}
+		}
+		return secondNames
 	}
 	require.Empty(t, met(0, "one"))
 	require.Equal(t, []int{1}, met(1, "one"))
-	require.Equal(t, []int{2}, met(2, "one"))
-	require.Empty(t, met(2, "one"))
-	require.Equal(t, []int{1}, met(0, "two"), "the first of the others speaks for them")
-	require.NoError(t, g.SameServer(1))
+	require.Equal(t, []int{1, 2}, met(2, "one"))
+	require.Equal(t, []int{1, 2}, met(2, "one"))
+	require.Equal(t, []int{2}, met(0, "two"), "the first of the others speaks for them")
 	require.ErrorContains(t, g.SameServer(2), "the same server as b")
-	require.Equal(t, []int{2}, met(1, "three"))
-	require.NoError(t, g.SameServer(2))
+	require.Empty(t, met(1, "three"))
 }
 
 // After a while the nodes of a new deployment vote although one is missing. What starts later must not end that, and

@@ -6,21 +6,16 @@ import (
 )
 
 // pair finds the second names of servers, after news of one node. The name that was met first keeps
-// the vote, so two names never count in one round. It returns the nodes that are now a second name, or
-// no longer one.
-func pair(nodes []Identity, news int) (changed []int) {
+// the vote, so two names never count in one round.
+func pair(nodes []Identity, news int) {
 	for i := range nodes {
-		n, was := &nodes[i], nodes[i].twin
-		if i != news && was == 0 {
+		n := &nodes[i]
+		if i != news && n.twin == 0 {
 			continue
 		}
 		n.twin = -1 // it is not its own first name
 		n.twin = 1 + slices.IndexFunc(nodes, func(m Identity) bool { return m.twin == 0 && m.Runs > 0 && m.runID == n.runID })
-		if (n.twin == 0) != (was == 0) {
-			changed = append(changed, i)
-		}
 	}
-	return changed
 }
 
 // SameServer returns an error if a node is a second name of a server. It has no vote of any kind.

@@ -7,7 +7,8 @@ import (
 
 // Identify passes on a node's reply to INFO, as its worker does.
 func (s *Set) Identify(i int, reply string, sent clock.Instant) (told bool) {
-	return s.identify(s.nodes[i], reply, nil, sent)
+	told, _ = s.identify(s.nodes[i], reply, nil, sent)
+	return told
 }
 
 // CheckTarget returns node i as package check sees it.

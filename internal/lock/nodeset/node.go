@@ -36,18 +36,11 @@ type lostTime struct {
 // IsDown reports whether the node cannot be reached.
 func (n *Node) IsDown() bool { return n.Stats().Fault != nil }
 
-// Err returns why the node is unreachable, refuses commands or duplicates another node, and otherwise nil.
+// Err returns why the node is unreachable, refuses commands or duplicates another node, and otherwise nil. Unlike
+// Health, it is nil for a slow node, which still stores what it is sent.
 func (n *Node) Err() error {
 	s := n.Stats()
 	return cmp.Or(s.Fault, s.Refusing, n.guard.SameServer(n.Index))
-}
-
-// VoteErr is Err, or a timeout if the node answers too late to vote. It is for reports, and not for decisions.
-func (n *Node) VoteErr() error {
-	if err := n.Err(); err != nil || !n.Stats().Slow {
-		return err
-	}
-	return TimeoutError(n.Timeout)
 }
 
 // Identity returns what is known of the node's present run.
@@ -87,7 +80,13 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 		Prefix: s.cfg.Prefix, Closed: ErrClosed, Trusted: s.Guard.Off, Dates: s.Guard.Slots(i),
 	}
 	n.hooks = s.cfg.HooksOf(n)
-	n.hooks.Met = func(info string, err error, sent clock.Instant) bool { return s.identify(n, info, err, sent) }
+	n.hooks.Met = func(info string, err error, sent clock.Instant) (bool, error) {
+		told, unfit := s.identify(n, info, err, sent)
+		if unfit == nil || s.Guard.Off {
+			unfit = s.Guard.SameServer(i)
+		}
+		return told, unfit
+	}
 	n.hooks.Introduced = s.endFirstContact
 	n.Node = e.NewNode(s.ctx, options, s.cfg.Channel, n.hooks.Hooks)
 	return n
@@ -95,36 +94,38 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 
 // identify processes the node's reply to INFO; sent is when the INFO was sent. This is where a restart is noticed.
 // identify returns false if the node is able to identify itself, but this reply does not settle who it is. The node's
-// grants then do not count until a later reply does. A node that has never reported a run_id, and never will, votes
-// without the restart guard.
-func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool) {
+// grants then do not count until a later reply does, and unfit says why, if the server is to blame. A node that has never
+// reported a run_id, and never will, votes without the restart guard.
+func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool, unfit error) {
 	known := n.Identity().Runs > 0
 	hidesForGood := !known && wire.IsLasting(err)
 	if err != nil && !hidesForGood {
-		return false
+		return false, fmt.Errorf("it refuses INFO, so it may have restarted: %w", wire.Explain(err))
 	}
 	info := guard.ParseInfo(reply)
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
 		// The server's start is computed from its uptime, which is too imprecise in a reply this late, as after a process pause.
-		return false
+		return false, nil
 	}
 	if n.Sentinels != nil {
 		if tenure, ok := n.Sentinels.Tenure(); ok {
 			info.Promoted = s.Now().Add(-tenure)
 		}
 	}
-	started, duplicates := s.Guard.Met(n.Index, info, sent, s.Now())
+	started := s.Guard.Met(n.Index, info, sent, s.Now())
 	if !known && info.RunID == "" {
 		s.noteHidden(n, err)
 	}
 	if started {
 		n.hooks.Started(n.Identity().Runs)
 	}
-	for _, i := range duplicates {
-		s.nodes[i].hooks.Duplicate(s.Guard.SameServer(i))
+	switch {
+	case info.Loading:
+		return false, guard.ErrLoading
+	case known && info.RunID == "":
+		return false, guard.ErrSilent
 	}
-	stoppedTelling := known && info.RunID == ""
-	return !info.Loading && !stoppedTelling
+	return true, nil
 }
 
 // noteHidden records why the guard cannot notice the restarts of a node. The first time, it also calls Hooks.Unguarded,

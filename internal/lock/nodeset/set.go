@@ -29,13 +29,12 @@ type Config struct {
 	HooksOf func(n *Node) Hooks // is called once for each node, before n has anything but its name
 }
 
-// Hooks report what happens to one node. Each is called on the goroutine of the event, without a mutex held. Only Paid,
-// Sent and Slow may be nil. Refusing, Duplicate and NoSentinel are called again with a nil error when the condition ends.
+// Hooks report what happens to one node. Each is called on the goroutine of the event, without a mutex held. Only Paid
+// and Sent may be nil.
 type Hooks struct {
 	transport.Hooks // the Set overwrites the hooks Met and Introduced with its own functions
 
 	Started   func(run int32) // the node has reported its first run_id, or a new one; run is how many it has had
-	Duplicate func(err error) // the node leads to the same server as another node
 	Unguarded func(why error) // the node hides its run_id, but still votes; called once
 }
 

@@ -70,7 +70,8 @@ func newNodes(t *testing.T, n int, opaque []int) *nodeset.Set {
 		Guard: guard.Settings{Allowance: func(time.Duration) time.Duration { return 0 }},
 		Now:   func() clock.Instant { return clock.At(time.Now(), 0) },
 		HooksOf: func(*nodeset.Node) (h nodeset.Hooks) {
-			h.Down = func(error) {}
+			h.Down = func() {}
+			h.Changed, h.Log = func(error, time.Duration) {}, func(error, time.Duration) {}
 			return h
 		},
 	}, endpoints)

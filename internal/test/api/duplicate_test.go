@@ -1,11 +1,8 @@
 package api
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -115,29 +112,4 @@ func TestAShorterRenewalUnderTwoNamesRaisesNoAlarm(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAServerWithTwoNamesIsToldOnce(t *testing.T) {
-	world.Run(t, 2, func(t *testing.T, w *world.World) {
-		var r recorder
-		l := openNamed(w, []int{0, 0, 1}, redlock.WithTrace(&redlock.Trace{
-			NodeDown: func(node string, err error) { r.add("down %s: %v", node, err) },
-		}))
-		synctest.Wait()
-		time.Sleep(time.Second)
-		for range 3 {
-			require.NoError(t, w.Hold(l, "orders", time.Second).Release(t.Context()))
-		}
-		s := l.Stats().Nodes
-		require.True(t, s[0].Up != s[1].Up && s[2].Up, "the name that was met first votes")
-		require.ErrorContains(t, errors.Join(s[0].Err, s[1].Err), "the same server as name")
-		told := 0
-		for _, event := range r.all() {
-			if strings.HasPrefix(event, "down ") {
-				require.Contains(t, event, ":6379: the same server as name")
-				told++
-			}
-		}
-		require.Equal(t, 1, told)
-	})
 }

@@ -96,7 +96,7 @@ func TestTextsStayShort(t *testing.T) {
 			require.Less(t, len(err.Error()), 3_000)
 		}
 		require.Contains(t, log.String(), "lock lost")
-		require.Contains(t, log.String(), "every command")
+		require.Contains(t, log.String(), "node down")
 		for line := range strings.Lines(log.String()) {
 			require.Less(t, len(line), 4_000)
 		}

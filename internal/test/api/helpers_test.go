@@ -101,10 +101,10 @@ var allClasses = []error{
 	redlock.ErrNotAcquired, redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrLost, redlock.ErrReleased, redlock.ErrClosed,
 }
 
-var bothEngines = map[string]func(w *world.World) *redlock.Locker{
-	"Open":        func(w *world.World) *redlock.Locker { return w.Open() },
-	"New":         func(w *world.World) *redlock.Locker { return w.OpenDefault() },
-	"New, hidden": func(w *world.World) *redlock.Locker { return w.OpenHidden() },
+var bothEngines = map[string]func(w *world.World, opts ...redlock.Option) *redlock.Locker{
+	"Open":        (*world.World).Open,
+	"New":         (*world.World).OpenDefault,
+	"New, hidden": (*world.World).OpenHidden,
 }
 
 // contest makes callers of each locker take a key again and again for so long; it returns the

@@ -180,51 +180,6 @@ func TestTheLoggerTellsOfNodesAndLossesAlone(t *testing.T) {
 	})
 }
 
-func TestLogAndTraceTellWhenANodeIsUselessAndWhenThatEnds(t *testing.T) {
-	for _, c := range []struct {
-		begun, ended string
-		spoil        func(w *world.World) (mend func())
-	}{
-		{"node answers every command with an error", "node answers commands again", func(w *world.World) func() {
-			w.Nodes[1].Fail(func(command string) string {
-				if strings.HasPrefix(command, "SET ") {
-					return "OOM command not allowed when used memory > 'maxmemory'."
-				}
-				return ""
-			})
-			return func() { w.Nodes[1].Fail(nil) }
-		}},
-		{"two nodes are one server", "node has a server of its own again", func(w *world.World) func() {
-			own := w.Nodes[1].RunID()
-			w.Nodes[1].SetRunID(w.Nodes[0].RunID())
-			return func() { w.Nodes[1].SetRunID(own) }
-		}},
-	} {
-		t.Run(c.begun, func(t *testing.T) {
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				var book logbook
-				mend := c.spoil(w)
-				l := w.Open(redlock.WithLogger(book.logger()), redlock.WithTrace(&redlock.Trace{
-					NodeDown: func(string, error) { _, _ = book.Write([]byte("<NodeDown>")) },
-					NodeUp:   func(string, time.Duration) { _, _ = book.Write([]byte("<NodeUp>")) },
-				}))
-				useFor := func(seconds int) {
-					for range seconds {
-						require.NoError(t, w.Hold(l, "orders", time.Second).Release(t.Context()))
-						time.Sleep(time.Second)
-					}
-				}
-				useFor(5)
-				require.Regexp(t, `WARN msg="redlock: `+c.begun+`".*\n<NodeDown>`, book.String())
-				require.NotContains(t, book.String(), "<NodeUp>")
-				mend()
-				useFor(15)
-				require.Regexp(t, `INFO msg="redlock: `+c.ended+`".*\n<NodeUp>`, book.String())
-			})
-		})
-	}
-}
-
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }

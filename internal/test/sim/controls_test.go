@@ -90,7 +90,7 @@ var basicControls = []control{
 	{name: "guard behind a client that hides its connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/lock/nodeset/node.go",
 		"	info := guard.ParseInfo(reply)",
-		"	if known && n.Opaque() {\n		return true\n	}\n	info := guard.ParseInfo(reply)",
+		"	if known && n.Opaque() {\n		return true, nil\n	}\n	info := guard.ParseInfo(reply)",
 	}}},
 	{name: "guard that does not heed new connections", rule: OneHolder, episode: "rolling restart", mutations: []mutation{{
 		"internal/lock/guard/age.go",
@@ -103,8 +103,8 @@ var basicControls = []control{
 		"wire.IsLasting(err)",
 	}, {
 		"internal/lock/nodeset/node.go",
-		"known && info.RunID == \"\"\n",
-		"false\n",
+		"case known && info.RunID == \"\":",
+		"case false:",
 	}, {
 		"internal/lock/guard/guard.go",
 		"	if n.Silent {",

@@ -32,7 +32,7 @@ type request struct {
 type batch struct {
 	requests []request
 	own      int // how many of them the node itself has made
-	repeats  int // how many of its commands are debts or restores that end beyond maxSmall
+	repeats  int // how many of its commands may get extra time; see [worker.extraTime]
 	answered int
 	sent     pulse.Moment
 
@@ -242,7 +242,7 @@ func (e *encoder) add(lists ...[]request) {
 		default:
 			r.shared = int32(e.joinReleases(b.requests[next:]) - 1)
 		}
-		if (r.call.isDebt || r.call.Restores) && len(e.bytes) > maxSmall {
+		if r.call.outlives || (r.call.isDebt || r.call.Restores) && len(e.bytes) > maxSmall {
 			b.repeats++
 		}
 		next += 1 + int(r.shared)

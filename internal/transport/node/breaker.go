@@ -44,8 +44,9 @@ func (w *worker) goDown(why error, now pulse.Moment) {
 	w.wasExcused = false
 	w.introduce()
 	w.rejectQueued(why)
+	w.report(now.Clock)
 	if wasUp {
-		w.Hooks.Down(why)
+		w.Hooks.Down()
 	}
 }
 
@@ -55,15 +56,13 @@ func (w *worker) wasSteady(now pulse.Moment) bool {
 	return now.Clock.Since(w.upSince.Clock) >= steadyPeriod
 }
 
-// goUp closes the breaker.
+// goUp closes the breaker. It reports nothing, because the greeting may show that the node is still of no use.
 func (w *worker) goUp() {
 	w.wasExcused = false
 	if w.upSince = w.Pulse.Moment(); w.down() {
 		w.mu.Lock()
 		w.fault = nil
 		w.mu.Unlock()
-		w.wasSlow = w.slow.Load()
-		w.Hooks.Up(w.Clock().Since(w.downAt))
 	}
 }
 

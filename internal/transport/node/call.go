@@ -34,6 +34,7 @@ type Call struct {
 
 	Restores bool // it is one of many that store the tokens again after a restart; see [Node.TimeToRestore]
 	isDebt   bool
+	outlives bool // it is a debt that has outlived its key, on a slow node that is not watched; see [worker.extraTime]
 }
 
 // dependsOnRun reports whether the reply counts only if it is known which run of the server has given it.

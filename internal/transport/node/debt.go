@@ -128,7 +128,9 @@ func (n *Node) untilDebt(now clock.Instant) time.Duration {
 func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
 	stopping := n.stopping.Load()
 	for _, d := range n.ledger.takeBatch(limit-len(calls), now, stopping) {
-		calls = append(calls, newPayment(n, d))
+		c := newPayment(n, d)
+		c.outlives = d.Expires.Over(now) && n.isSlow() && !n.isWatched()
+		calls = append(calls, c)
 	}
 	for _, d := range n.holds.takeBatch(limit-len(calls), now, stopping) {
 		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew, Key: d.Hold.Key(), isDebt: true})

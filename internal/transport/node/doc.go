@@ -46,7 +46,7 @@
 // (batch.go) and writes that to the connection, whose reader delivers the answer (conn.go).
 // dialer.go makes connections with package handshake, and silence.go and breaker.go decide when a connection or the
 // node is given up. identity.go keeps asking the server who it is, debt.go repeats releases, and late.go
-// is about commands that outlive their connection.
+// is about commands that outlive their connection. health.go says whether the node is up, and reports that.
 //
 // The rest can wait. bridge.go sends a batch through package opaque as a pipeline, and overlap.go keeps several
 // pipelines open at a time. lane.go and suspects.go are about the client's hooks. track.go follows a client or a host

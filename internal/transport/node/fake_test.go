@@ -178,11 +178,11 @@ func (o *told) sent() int {
 // bench is a node before a fake server, in virtual time.
 type bench struct {
 	*fakeServer
-	node     *Node
-	stopped  atomic.Int64 // for how long the process has been, as its clock tells at the moment
-	down     []error
-	met      int
-	refusing []error
+	node    *Node
+	stopped atomic.Int64 // for how long the process has been, as its clock tells at the moment
+	down    []error
+	met     int
+	changes []error
 }
 
 func (b *bench) note(change func()) {
@@ -192,7 +192,7 @@ func (b *bench) note(change func()) {
 }
 
 func (b *bench) faults() (down []error)    { b.note(func() { down = b.down }); return down }
-func (b *bench) refusals() (r []error)     { b.note(func() { r = b.refusing }); return r }
+func (b *bench) reports() (r []error)      { b.note(func() { r = b.changes }); return r }
 func (b *bench) meetings() (n int)         { b.note(func() { n = b.met }); return n }
 func (b *bench) dialled() (n int)          { b.note(func() { n = b.dials }); return n }
 func (b *bench) commands() (seen []string) { b.note(func() { seen = b.seen }); return seen }
@@ -222,11 +222,11 @@ func withTimeout(t *testing.T, pooled bool, timeout time.Duration, test func(t *
 			Timeout: timeout, Clock: now, Pulse: pulse.New(now),
 			Scripts: []wire.Script{wire.ScriptOf("release")}, Release: wire.ScriptOf("release"), Closed: net.ErrClosed,
 			Hooks: Hooks{
-				Met:        func(string, error, clock.Instant) bool { b.note(func() { b.met++ }); return true },
+				Met:        func(string, error, clock.Instant) (bool, error) { b.note(func() { b.met++ }); return true, nil },
 				Introduced: func() {},
-				Down:       func(err error) { b.note(func() { b.down = append(b.down, err) }) },
-				Up:         func(time.Duration) {},
-				Refusing:   func(err error) { b.note(func() { b.refusing = append(b.refusing, err) }) },
+				Down:       func() { b.note(func() { b.down = append(b.down, b.node.Health()) }) },
+				Changed:    func(err error, _ time.Duration) { b.note(func() { b.changes = append(b.changes, err) }) },
+				Log:        func(error, time.Duration) {},
 			},
 		}
 		options := &redis.Options{

@@ -80,7 +80,8 @@ func withCluster(t *testing.T, shards int, through newClient, test func(t *testi
 			Chance: dice.Split(), Timeout: nodeTimeout, Clock: clock.Now, Pulse: pulse.New(clock.Now),
 			Scripts: []wire.Script{release, lockScript}, Release: release, Closed: net.ErrClosed,
 			Hooks: Hooks{
-				Met: c.met, Introduced: func() {}, Down: func(error) {}, Up: func(time.Duration) {}, Refusing: func(error) {},
+				Met: c.met, Introduced: func() {}, Down: func() {},
+				Changed: func(error, time.Duration) {}, Log: func(error, time.Duration) {},
 			},
 		}, client)
 		go func() { _ = c.node.Run() }()
@@ -102,14 +103,14 @@ func (c *fakeCluster) locked(f func()) {
 }
 
 // met is the node's hook, whose first call for each connection is about the greeting.
-func (c *fakeCluster) met(_ string, _ error, sent clock.Instant) bool {
+func (c *fakeCluster) met(_ string, _ error, sent clock.Instant) (bool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if connection := c.node.Ended() + 1; connection != c.connection {
 		c.connection = connection
 		c.mayBeDegraded = !c.troubled.Before(sent.Time())
 	}
-	return true
+	return true, nil
 }
 
 // keyIn returns the nth key in a range of slots.

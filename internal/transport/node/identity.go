@@ -50,13 +50,17 @@ func (c *conn) untilInfo(now pulse.Moment) time.Duration {
 		return never
 	case c.asking.Load() > 0: // look again, since a prompt answer does not rouse the worker
 		return watchedProbe
+	case c.node.lateAnswers.Load() == 1 && (!watched || c.bridge != nil):
+		// One late answer is checked at once, because through a client the greeting after any pause is late. A watched
+		// socket is not: the answer would allow a dial beside it, which cuts off a restore over a narrow link.
+		period = 0
 	case watched && !known:
 		period = watchedProbe
 	case watched:
 		period = WatchedPeriod
 	case !known:
 		period = unknownPeriod
-	case c.node.Opaque(), c.node.slow.Load(): // a slow node must be seen to recover, but each timeout costs a dial
+	case c.node.Opaque(), c.node.isSlow(): // a slow node must be seen to recover, but each timeout costs a dial
 		period = opaquePeriod
 	}
 	return min(period-now.Clock.Since(c.asked.Clock), idlePeriod-now.Clock.Since(c.askedRole))
@@ -134,7 +138,9 @@ func (c *conn) meet(id wire.Identity, asked clock.Instant, greeting bool) {
 	isStillReplica := !greeting && id.Role() == "" && n.replica.Load()
 	told := false
 	if !id.IsReplica() && !isStillReplica {
-		told = n.Hooks.Met(info, err, asked) || n.Trusted
+		accepted, unfit := n.Hooks.Met(info, err, asked)
+		told = accepted || n.Trusted
+		n.setUnfit(unfit)
 	}
 	c.noteRole(&id, greeting)
 	c.known.Store(told) // so a replica is asked again before each call

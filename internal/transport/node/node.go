@@ -45,23 +45,24 @@ type Options struct {
 	Explain func(err error) error
 }
 
-// Hooks report events, on the goroutine of the event and without a lock held. Sent, Paid
-// and Slow may be nil.
+// Hooks report events, on the goroutine of the event and without a lock held. Sent and Paid may be nil.
 type Hooks struct {
 	// Met gets the reply to INFO server, and when it was sent. It returns false if the server
 	// cannot say now who it is. Then the server's replies are not Known, and it is asked again.
 	// After a greeting, and while Met returns false, the reply to INFO persistence follows in info.
 	// Met comes after all answers of the former connection, and before any Take for the
 	// new one. The node is up by then. It is not called for a replica.
-	Met func(info string, err error, sent clock.Instant) (told bool)
+	// unfit says why the server cannot vote, if that lies with the server. It lasts until the next call.
+	Met func(info string, err error, sent clock.Instant) (told bool, unfit error)
 
-	Introduced func()                   // the first contact is over, well or badly; once
-	Down       func(err error)          // calls fail from now on
-	Up         func(down time.Duration) // calls are carried again
-	Refusing   func(err error)          // the server refuses every acquire and renewal with this error; nil: no more
-	Slow       func()                   // Stats.Slow has changed while the node was up
-	Moved      func(host string)        // the node has left its server, because this name leads to another
-	Paid       func(key string)         // the server has paid a debt
+	// Changed and Log report the node's health, as health.go explains. err says why the node is not up. If err is nil,
+	// the node is up again, and down says for how long it was not.
+	Changed, Log func(err error, down time.Duration)
+
+	Introduced func()            // the first contact is over, well or badly; once
+	Down       func()            // the breaker has opened, so calls fail from now on
+	Moved      func(host string) // the node has left its server, because this name leads to another
+	Paid       func(key string)  // the server has paid a debt
 
 	// Sent reports a batch of calls. err is nil if it was answered, else the reason why not.
 	Sent func(calls int, elapsed time.Duration, err error)
@@ -85,20 +86,31 @@ type Node struct {
 	contact   atomic.Int64  // when the first contact ended, by the pulse; 0 before
 	oldest    atomic.Int64  // when the oldest open batch was sent, by the pulse; or never
 	roundTrip atomic.Int64  // smoothed
-	late      atomic.Bool   // the latest answer took a node timeout, and more are to come, so the node may never fall silent
-	slow      atomic.Bool   // see Stats.Slow
 	providing atomic.Int32  // how many logins are waiting for their credentials
 	nameMoves atomic.Int32  // see minAbsences
 	ended     atomic.Uint32 // connections that have ended
 	stopping  atomic.Bool
 	watch     atomic.Int32           // see watchOff
 	refusals  atomic.Int32           // of acquires and renewals since the last write, up to maxErrors; set by the reader
-	refusing  atomic.Pointer[error]  // why the server refuses every acquire and renewal
 	runID     atomic.Pointer[string] // the latest that a server has told
 	bridged   atomic.Bool            // the latest connection is a bridge
 	clustered atomic.Bool            // … to a cluster
 	replica   atomic.Bool            // the server has told that it is one
-	misnamed  atomic.Bool            // a hook has named a key by the ctx, so no acquire through this client is ever safe
+
+	// lateAnswers counts the answers in a row that have taken a node timeout, on any connection. The first greeting does
+	// not count. While the count is above 0, the node is slow, and its health is errSlow, which never changes.
+	lateAnswers atomic.Int64
+	errSlow     error
+
+	// late is true if the latest answer has taken a node timeout and further calls are open. Such a node may never fall
+	// silent, so it is no gate. Unlike lateAnswers, this ends with the last open call.
+	late atomic.Bool
+
+	// refusing says why the server refuses every acquire and renewal. It is nil unless refusals has reached maxErrors.
+	refusing atomic.Pointer[error]
+
+	// misnamed is true for good once a hook has named a key by the ctx, because no acquire through that client is safe.
+	misnamed atomic.Bool
 
 	// wasNotReset is true for good once a socket with a command that may do harm has ended without a reset, because a
 	// wrapper of the dialer hid it, or because it also carried a release or a hold.
@@ -113,10 +125,14 @@ type Node struct {
 	queue  queue
 	ledger ledger // of releases
 	holds  ledger
-	fault  error         // why the node is down; nil if it is up. Only the worker writes it
-	downAt clock.Instant // since when
 
-	faultAt clock.Instant // when the worker last had reason to believe fault. Only the worker writes it
+	// fault says why the breaker is open, and is nil while the node takes calls. The breaker opened at downAt, and the
+	// worker last had reason to believe the fault at faultAt. Only the worker writes these, so it reads them without mu.
+	fault           error
+	downAt, faultAt clock.Instant
+
+	// unfit is what Hooks.Met has held against the server in its latest call, or nil. It outlasts the connection.
+	unfit error
 }
 
 // Open makes a node that dials and greets as a client with these settings would, and then writes and
@@ -126,6 +142,7 @@ func Open(o Options, settings *redis.Options) *Node {
 	o.Dates = cmp.Or(o.Dates, new(slotdate.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
 	n.oldest.Store(int64(never))
+	n.errSlow = fmt.Errorf("no answer within %v", o.Timeout)
 	n.life, n.endLife = context.WithCancel(context.Background())
 	return n
 }
@@ -168,9 +185,8 @@ func (n *Node) newClient(client pipeline.Client) *opaque.Client {
 }
 
 func (n *Node) noteRenaming() {
-	if !n.misnamed.Swap(true) {
-		n.Hooks.Refusing(errRenames)
-	}
+	n.misnamed.Store(true)
+	n.rouse()
 }
 
 // TrackedClient returns the client that was given to Beside, or nil.
@@ -273,7 +289,6 @@ type Stats struct {
 	Fault     error // why the node is down; nil if it is not
 	Refusing  error // the error in answer to every acquire and renewal; nil if there is none
 	Overdue   bool  // a call has had no answer for the node timeout, so the node takes no acquires
-	Slow      bool  // the latest round trip after the first contact took a node timeout
 	DownFor   time.Duration
 	RoundTrip time.Duration
 	Queued    int
@@ -284,15 +299,9 @@ type Stats struct {
 func (n *Node) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s := Stats{Fault: n.fault, Slow: n.slow.Load(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
+	s := Stats{Fault: n.fault, Refusing: n.refusal(), RoundTrip: n.RoundTrip(), Queued: n.queue.len()}
 	s.Overdue = n.age(n.Pulse.Now()) >= n.Timeout
 	s.Debts = n.ledger.len() + n.ledger.out + n.holds.len() + n.holds.out
-	if why := n.refusing.Load(); why != nil {
-		s.Refusing = *why
-	}
-	if n.misnamed.Load() {
-		s.Refusing = errRenames
-	}
 	if n.fault != nil {
 		s.DownFor = n.Clock().Since(n.downAt)
 	}

@@ -448,16 +448,16 @@ func TestANodeThatAnswersEveryCommandWithAnErrorIsToldOnce(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		synctest.Wait()
-		require.Len(t, b.refusals(), 1)
-		require.ErrorContains(t, b.refusals()[0], "out of memory")
+		require.Len(t, b.reports(), 1)
+		require.ErrorContains(t, b.reports()[0], "out of memory")
 		require.ErrorContains(t, b.node.Stats().Refusing, "OOM")
 		require.Empty(t, b.faults())
 		b.set(nil)
 		b.submit(Acquire, "set", "k")
 		time.Sleep(10 * time.Millisecond)
 		synctest.Wait()
-		require.Len(t, b.refusals(), 2)
-		require.NoError(t, b.refusals()[1])
+		require.Len(t, b.reports(), 2)
+		require.NoError(t, b.reports()[1])
 	})
 }
 
@@ -475,7 +475,7 @@ func TestAServerThatRefusesEverythingIsConnectedAnew(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		synctest.Wait()
-		require.Len(t, b.refusals(), 1)
+		require.Len(t, b.reports(), 1)
 		time.Sleep(idlePeriod)
 		require.Equal(t, 2, b.dialled())
 		o := b.submit(Acquire, "set", "k")

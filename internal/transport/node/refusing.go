@@ -46,7 +46,7 @@ func (n *Node) countRefusal(err error) {
 		n.leftReplica = false
 		if n.HasRefused() && n.refusals.Swap(0) == maxErrors {
 			n.refusing.Store(nil)
-			n.Hooks.Refusing(nil)
+			n.rouse()
 		}
 		return
 	}
@@ -54,7 +54,6 @@ func (n *Node) countRefusal(err error) {
 		why := wire.Explain(err)
 		n.refusing.Store(&why)
 		n.rouse()
-		n.Hooks.Refusing(why)
 	}
 }
 

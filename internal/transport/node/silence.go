@@ -41,6 +41,7 @@ func (w *worker) untilTimeout(s connState, now pulse.Moment) time.Duration {
 
 // extraTime returns how much longer than usual a connection may be silent. Over a narrow link, large debts or restores may
 // outlast the node timeout, and would do so on every new connection. So each connection that they cost gives them more time.
+// The same goes for a small debt that only an answer can end, or a slow node would be dialed for as long as it is slow.
 func (w *worker) extraTime(s connState, now pulse.Moment) time.Duration {
 	if s.repeats == 0 || w.extraEnd.Over(now.Clock) {
 		return 0
@@ -137,7 +138,7 @@ func (w *worker) isOnlyBusy(s connState, next *conn, now pulse.Moment) bool {
 
 // measured adds a sample to the smoothed round trip.
 func (n *Node) measured(elapsed time.Duration) {
-	n.slow.Store(elapsed >= n.Timeout && n.Introduced())
+	n.noteAnswer(elapsed >= n.Timeout && n.Introduced())
 	took := max(1, int64(elapsed)) // the pulse may have stood still meanwhile, and 0 means not measured
 	if was := n.roundTrip.Load(); was > 0 {
 		took = was + (took-was)/8

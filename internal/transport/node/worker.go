@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,8 +31,10 @@ type worker struct {
 
 	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
 	wasExcused bool // a dial has failed since the node last went up or down; see dialFailed
-	wasSlow    bool // at the latest call of Hooks.Slow or Hooks.Up
 	holdsPulse bool
+
+	// reported is what the hooks have been told of the node's health. Only [worker.report] changes it.
+	reported reports
 
 	timer    *time.Timer
 	timerAt  clock.Instant
@@ -145,19 +146,14 @@ func (w *worker) serve(c *conn) (next *conn) {
 			w.connectionLost(s.err, now)
 			return nil
 		case w.untilTimeout(s, now) <= 0:
-			why := fmt.Errorf("no answer within %v", w.Timeout)
 			c.suspectOldest(false)
 			w.raiseExtraTime(s, now)
-			c.close(why)
-			w.goDown(why, now)
+			c.close(w.errSlow)
+			w.goDown(w.errSlow, now)
 			return nil
 		case w.stopped() && (now.Pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
 			c.close(w.Closed)
 			return nil
-		}
-		if w.slow.Load() != w.wasSlow && w.Hooks.Slow != nil {
-			w.wasSlow = !w.wasSlow
-			w.Hooks.Slow()
 		}
 		wait := w.untilTracked(now)
 		switch {
@@ -247,10 +243,11 @@ func (w *worker) look() pulse.Moment {
 
 func (w *worker) stopped() bool { return w.exitBy != never }
 
-// sleep waits for rouse, at most until wait has passed since now. Waking too early does no harm, so
-// a running timer is only ever brought forward, which most batches need not do.
+// sleep reports the node's health, and waits for rouse, at most until wait has passed since now. Waking too early does no
+// harm, so a running timer is only ever brought forward, which most batches need not do.
 func (w *worker) sleep(now pulse.Moment, wait time.Duration) {
-	if wait = min(wait, w.exitBy-now.Pulse, time.Hour); wait > 0 {
+	untilReport := w.report(now.Clock)
+	if wait = min(wait, untilReport, w.exitBy-now.Pulse, time.Hour); wait > 0 {
 		if !w.timerSet.Load() || w.timerAt.Ago(now.Clock) > wait {
 			w.setTimer(now.Clock, wait)
 		}

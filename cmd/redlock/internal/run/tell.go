@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -97,7 +96,6 @@ func (r *run) noteLock(lock *redlock.Lock) *time.Timer {
 
 // trace records the last attempt, and gives --verbose one line for each change of state.
 func (r *run) trace() *redlock.Trace {
-	var down sync.Map // by node
 	var unrenewed atomic.Bool
 	return &redlock.Trace{
 		AttemptDone: func(_ context.Context, info redlock.AttemptInfo) { r.attempt.Store(&info) },
@@ -112,15 +110,7 @@ func (r *run) trace() *redlock.Trace {
 				r.note("%s: renewed again", r.named(r.keys...))
 			}
 		},
-		NodeDown: func(node string, err error) {
-			if _, known := down.LoadOrStore(node, true); !known {
-				r.note("%s: %v", node, err)
-			}
-		},
-		NodeUp: func(node string, _ time.Duration) {
-			if _, known := down.LoadAndDelete(node); known {
-				r.note("%s is up again", node)
-			}
-		},
+		NodeDown: func(node string, err error) { r.note("%s: %v", node, err) },
+		NodeUp:   func(node string, _ time.Duration) { r.note("%s is up again", node) },
 	}
 }

@@ -106,8 +106,8 @@ func TestVerboseReportsEachOutageOnce(t *testing.T) {
 	out := printed(t, func(t *testing.T, r *run) {
 		trace := r.trace()
 		for range 2 {
+			trace.NodeDown("a", errors.New("EOF"))
 			for _, text := range []string{"EOF", "refused"} {
-				trace.NodeDown("a", errors.New(text))
 				trace.Renewed(t.Context(), redlock.RenewalInfo{Err: errors.New(text)})
 			}
 			trace.NodeUp("a", 0)
