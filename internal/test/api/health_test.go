@@ -242,7 +242,9 @@ func TestOnePauseOfHealthyNodesLeavesAHeldKeyHeldAndLosesNoWakeUp(t *testing.T) 
 							_, err := l.Acquire(t.Context(), "orders", time.Minute, redlock.WaitForever())
 							return err
 						})
-						time.Sleep(time.Minute + w.Within(time.Second)) // by now the waiter seldom polls
+						// By now the waiter seldom polls. If the pause kept it from entering its list again, as it does
+						// every 30 s, only a poll would find the key free, which limits.md admits.
+						time.Sleep(40*time.Second + w.Within(10*time.Second))
 						for i := range paused {
 							w.Nodes[(world.GateIndex(l, "orders")+i)%3].Hang()
 						}

@@ -75,7 +75,9 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 				var resets atomic.Int32
 				n := w.Nodes[0]
 				l := openWrapping(w, func(c net.Conn) net.Conn { return resettable{c, &resets} })
-				held, job := w.Hold(l, "held", ttl), w.Hold(l, "job", ttl, redlock.MinHold(ttl))
+				held := w.Hold(l, "held", ttl)
+				job, err := l.Acquire(ctx, "job", ttl, redlock.MinHold(ttl)) // its release also leaves the waiting list
+				require.NoError(t, err)
 				n.Store("foreign", "constant", ttl)
 				n.Store("read", wire.Readers, ttl)
 				n.Fail(func(command string) string {

@@ -50,6 +50,10 @@ type Listener struct {
 	deaf    error         // why there is no subscription although the node is up
 	mute    error         // why scripts cannot wake waiters
 	told    bool          // Polls has been called
+
+	// keptUntil is the earliest end of a subscription without waiters. A waiter that leaves a silent node stays in its list
+	// there, and releases go there again once it answers, which the waiter may notice only at its next poll.
+	keptUntil clock.Instant
 }
 
 // Join adds a waiter for a key. If no goroutine is running, spawn starts one, or refuses.
@@ -69,9 +73,14 @@ func (s *Listener) Join(key string, spawn func(func() error) bool) {
 
 // Quit removes a waiter.
 func (s *Listener) Quit() {
+	now := s.Node.Clock()
+	answers := s.Node.Answers(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiters--
+	if !answers {
+		s.keptUntil = now.Add(2 * ListenPeriod)
+	}
 }
 
 // IsHearing reports whether the subscription stands, as far as is known.
@@ -228,7 +237,7 @@ func (s *Listener) Polling() error {
 func (s *Listener) isIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.waiters == 0
+	return s.waiters == 0 && s.keptUntil.Over(s.Node.Clock())
 }
 
 // hearing notes whether the subscription stands, and returns whether it stood before.
