@@ -100,7 +100,7 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	known := n.Identity().Runs > 0
 	hidesForGood := !known && wire.IsLasting(err)
 	if err != nil && !hidesForGood {
-		return false, fmt.Errorf("it refuses INFO, so it may have restarted: %w", wire.Explain(err))
+		return false, fmt.Errorf("its votes do not count until it answers INFO again: %w", wire.Explain(err))
 	}
 	info := guard.ParseInfo(reply)
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
