@@ -99,6 +99,9 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool, unfit error) {
 	known := n.Identity().Runs > 0
 	hidesForGood := !known && wire.IsLasting(err)
+	if wire.IsAboutKey(err) && !hidesForGood { // a Cluster is asked with a key, and may be waiting for that of the first lock
+		return false, nil
+	}
 	if err != nil && !hidesForGood {
 		return false, fmt.Errorf("its votes do not count until it answers INFO again: %w", wire.Explain(err))
 	}

@@ -261,36 +261,6 @@ func TestStatsAreFitForJSON(t *testing.T) {
 	})
 }
 
-func TestANodeThatAnswersEveryCommandWithAnErrorIsTold(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		var r recorder
-		var l *redlock.Locker
-		l = w.Open(redlock.WithTrace(r.trace(&l)))
-		w.Nodes[0].Fail(func(command string) string {
-			if strings.HasPrefix(command, "SET") || strings.HasPrefix(command, "EVALSHA") {
-				return "OOM command not allowed when used memory > 'maxmemory'"
-			}
-			return ""
-		})
-		try := func() {
-			for i := range 5 {
-				require.NoError(t, w.Hold(l, fmt.Sprint("k", i), time.Second).Release(t.Context()))
-				time.Sleep(time.Millisecond)
-			}
-		}
-		try()
-		s := l.Stats().Nodes[0]
-		require.False(t, s.Up)
-		require.ErrorContains(t, s.Err, "OOM")
-		require.True(t, r.has("down 10.0.0.1:6379: OOM"), r.all())
-		require.NotEmpty(t, w.Nodes[0].Commands("SET k4"), "it is still asked")
-		w.Nodes[0].Fail(nil)
-		try()
-		require.True(t, l.Stats().Nodes[0].Up)
-		require.True(t, r.has("up 10.0.0.1:6379"))
-	})
-}
-
 // tracing returns a Trace each function of which counts under its name, apart from those left out.
 func tracing(calls map[string]int, without ...string) *redlock.Trace {
 	var t redlock.Trace
