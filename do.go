@@ -13,7 +13,7 @@ import (
 // should stop: the lock may belong to somebody else by then. fn may release the lock itself. If fn
 // panics, the lock is released and the panic continues.
 //
-// The result tells what happened to the work (the package documentation has a complete switch):
+// The result tells what happened to the work:
 //   - If the acquire fails, fn does not run, and the error is that of Acquire.
 //   - If the lock was lost before fn returned, the error is ErrLost and of no other class. It wraps
 //     fn's error too. That includes a loss that only the release finds, so fn's context may not have
@@ -21,6 +21,23 @@ import (
 //   - Otherwise it is fn's result, even if too few nodes confirm the release: Trace, Stats and the log
 //     report that, and the nodes get the release later. If fn returns the ErrNoQuorum of a Renew,
 //     Release or Inspect, that class is hidden, because it would say that fn did not run.
+//
+// Each outcome has one class of error, so these cases, from a service that charges orders, may stand in any order:
+//
+//	func answer(err error) (status int, text string) {
+//		switch {
+//		case err == nil:
+//			return 200, "charged"
+//		case errors.Is(err, redlock.ErrHeld): // the function did not run
+//			return 409, "the account is busy: try again"
+//		case errors.Is(err, redlock.ErrNoQuorum): // the function did not run
+//			return 503, "not charged: try again"
+//		case errors.Is(err, redlock.ErrLost): // the function has run, at least in part
+//			return 500, "may have been charged: check before you retry"
+//		default: // the function has failed, or the call ended before it asked the nodes
+//			return 500, "failed"
+//		}
+//	}
 //
 // If a node has replicas, a network partition can give it two primaries, and the key two holders. Do then reports no
 // loss if the other holder has finished before the partition ends.

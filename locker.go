@@ -43,7 +43,7 @@ type Locker struct {
 // Open takes the URLs of redis.ParseURL. It uses the parameters ?db=, ?client_name=, with TLS
 // ?skip_verify=, and from go-redis 9.24 on those for empty passwords and ?tls_verify_node_host=. It
 // ignores those for pools, timeouts, retries, replicas and the protocol, and refuses any other.
-// Every form also takes ?gate=last, which keeps waiting lists off a distant node (docs/nodes.md#a-distant-node).
+// Every form also takes ?gate=last, which keeps waiting lists off a [distant node].
 //
 // The last two forms name a Sentinel set and a Cluster, each as one node; with TLS they begin with rediss+.
 // Apart from the scheme they are those of redis.ParseFailoverURL and ParseClusterURL. So a user and password
@@ -57,6 +57,8 @@ type Locker struct {
 // Open fails if there are no URLs, if a URL or an option is invalid, or if two URLs lead to the
 // same address. Errors show no more of a URL than host, port, master_name and the name of a faulty parameter.
 // Close the Locker to free its connections and goroutines.
+//
+// [distant node]: https://github.com/redlock-go/redlock/blob/main/docs/nodes.md#a-distant-node
 func Open(urls []string, opts ...Option) (*Locker, error) {
 	cfg, err := newConfig(opts)
 	if err != nil {
@@ -82,9 +84,9 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 // whatever server it has gone to, if need be through the client. So if a DialHook leads elsewhere than
 // the address, use the client once before the first lock.
 //
-// Other clients hide their connections: those for Sentinel and Cluster, a Ring, and wrappers. The Locker
-// sends pipelines through them, which is slower and takes connections from their pool. Their hooks must
-// not name keys by a value in the ctx. Read about their [settings and limits] before you use one.
+// Other clients hide their connections: those for Sentinel and Cluster, a Ring, and a wrapped client, which is any
+// type of your own that embeds a client. The Locker sends pipelines through them, which is slower and takes connections
+// from their pool. Their hooks must not name keys by a value in the ctx. First read about their [settings and limits].
 //
 // A panic in a dialer or provider is an error of its node, unless a Ring or ClusterClient runs that code
 // on a goroutine of its own.

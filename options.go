@@ -81,16 +81,17 @@ func defaultOwner() string {
 	return wire.CleanOwner(fmt.Sprintf("%s:%d", host, os.Getpid())) // a host name may contain anything
 }
 
-// WithDrift sets the drift allowance: factor × ttl + constant. It is taken off every validity. The
-// default is 0.01 and 2 ms. Both can only be increased, and factor must be below 1. On Windows
+// WithDrift sets the allowance for clocks that run at different rates: factor × ttl + constant. It is taken off every
+// validity. The default is 0.01 and 2 ms. Both can only be increased, and factor must be below 1. On Windows
 // another 1/64 s is taken off, because the clock moves in steps.
 func WithDrift(factor float64, constant time.Duration) Option {
 	return func(c *config) { c.drift.factor, c.drift.constant = factor, constant }
 }
 
-// WithNodeTimeout sets how long a round waits for the nodes. The default is 200 ms, the least 1 ms.
-// A round for a lock gets at most a quarter of its TTL, whatever d is, and calls with a TTL of d or less are
-// refused. A busy process waits longer, because the timeout leaves out scheduling delays. See the [time limits] of calls.
+// WithNodeTimeout sets how long a round, which is one command to all nodes, waits for them after the first contact.
+// The default is 200 ms, the least 1 ms. A round for a lock gets at most a quarter of its TTL, whatever d is, and calls
+// with a TTL of d or less are refused. A busy process waits longer, because the timeout leaves out scheduling delays.
+// See the [time limits] of calls.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func WithNodeTimeout(d time.Duration) Option {

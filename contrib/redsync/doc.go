@@ -6,9 +6,11 @@
 //
 // It covers clients of go-redis v9, including those for Sentinel and Cluster. A program that uses redigo,
 // go-redis v8 or older, rueidis, valkey-go or a Pool of its own needs a v9 client just for its locks. Both
-// libraries use the same keys and exclude each other, so you can move one process after the other.
+// libraries use the same keys and exclude each other, so you can move one process after the other, as the
+// [migration guide] shows.
 //
-// New code should use redlock itself: its handle tells you when the lock is lost.
+// Like redsync, this package renews no lock by itself. New code should use [redlock.Locker.Do], which does, and tells you
+// when the lock is lost.
 //
 // # Differences
 //
@@ -19,9 +21,9 @@
 //     the queue for half of the time up to its deadline, and then tries at its delays, so that a busy key does
 //     not go to callers whose time is nearly over.
 //   - Cost: each Lock and Extend sends an INFO too, and the first call after ten idle seconds loads 10 kB of
-//     scripts. With several pools, a Lock that takes over 10 ms takes a second round trip. docs/benchmark.md has
+//     scripts. With several pools, a Lock that takes over 10 ms takes a second round trip. The [benchmark] has
 //     the figures.
-//   - Rights: Extend and waiting need the right to PTTL. docs/nodes.md lists all commands.
+//   - Rights: Extend and waiting need the right to PTTL. The manual lists [all commands].
 //   - Traces: while a lock is held, each client gets two INFOs a second, which redisotel exports as traces of
 //     their own. From makes none, if its Locker has URLs or plain clients.
 //   - Cancelled Unlock: it frees the lock even if its ctx has ended.
@@ -37,7 +39,7 @@
 //   - Outages: a command is not repeated after a timeout. Calls to a node that is down fail at once, for up to
 //     a second after it is back. It then gets the Unlock that it has missed, unless the value is your own.
 //   - Restarts: holders restore their keys on a node that has restarted or failed over, which processes with
-//     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that (redlock.GuardBrief).
+//     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that ([redlock.GuardBrief]).
 //     If the server may have loaded data and has run for less than one expiry, the first call of a process also
 //     waits. With several pools, the node has no vote for one expiry, unless all start together. From uses the
 //     guard of your Locker. For tests that start their own server, the environment variable
@@ -50,7 +52,7 @@
 //     share a pipeline, whose ctx then has the values of none of them. So if a hook names keys by a value in the
 //     ctx, every Lock fails: put that value into the name. If a hook refuses a key, other keys are not affected,
 //     except that with your own value, an Unlock in the same pipeline may fail if the hook panics or blocks.
-//     docs/sentinel-cluster.md has the limits of hooks.
+//     The manual has the [limits of hooks].
 //   - Pooled contexts: hooks may read the values of a ctx after the call has returned. So pass the request's own
 //     context, and not a *gin.Context or a *fasthttp.RequestCtx, which the framework reuses.
 //   - Pipes: no lock is granted over a net.Pipe, which has no buffer, as with the Dial of miniredis. In
@@ -62,10 +64,14 @@
 //
 // # Tests
 //
-// Tests with redismock fail, because they expect redsync's commands, so use miniredis or package redlocktest. The
-// first lock on miniredis is slow, because it compiles the scripts, so take a lock before any timed part. On a new
-// server, the first lock waits for two seconds unless the test sets REDSYNC_RESTART_GUARD=off. With goleak, call
-// Close on the Redsync.
+// Tests with redismock fail, because they expect redsync's commands, so use miniredis or
+// [github.com/redlock-go/redlock/redlocktest]. The first lock on miniredis is slow, because it compiles the scripts,
+// so take a lock before any timed part. On a new server, the first lock waits for two seconds unless the test sets
+// REDSYNC_RESTART_GUARD=off. With goleak, call Close on the Redsync.
 //
+// [migration guide]: https://github.com/redlock-go/redlock/blob/main/docs/migration/redsync.md
+// [benchmark]: https://github.com/redlock-go/redlock/blob/main/docs/benchmark.md#through-your-own-client
+// [all commands]: https://github.com/redlock-go/redlock/blob/main/docs/nodes.md#narrower-rights
+// [limits of hooks]: https://github.com/redlock-go/redlock/blob/main/docs/sentinel-cluster.md#through-a-client
 // [bring the key back]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#passing-locks-on
 package redsync

@@ -20,7 +20,7 @@ import (
 	"github.com/redlock-go/redlock/redlocktest"
 )
 
-func TestThePackageCommentOfRedlockShowsTheSwitchThatIsTested(t *testing.T) {
+func TestTheCommentOfDoShowsTheSwitchThatIsTested(t *testing.T) {
 	answerIn := func(file string) string {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
@@ -29,7 +29,7 @@ func TestThePackageCommentOfRedlockShowsTheSwitchThatIsTested(t *testing.T) {
 		require.NotEmpty(t, function, file)
 		return function
 	}
-	require.Equal(t, answerIn("main.go"), answerIn("../../doc.go"))
+	require.Equal(t, answerIn("main.go"), answerIn("../../do.go"))
 }
 
 // purchase is one order, as the bank and the customer see it.

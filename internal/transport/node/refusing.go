@@ -10,10 +10,9 @@ import (
 // that it accepts, or with a probe. A script's success proves nothing: a renewal that finds no key writes nothing, and a
 // full server still extends keys. But in a Cluster any success counts, so that one sick shard does not take the node down.
 //
-// Among three nodes, such a server costs no more than a dead one, with these limits. An idle Locker meets no refusal. A
-// refusing node may still grant readers and permits. As a gate, it can lose one wake-up when it begins to refuse or pause,
-// and while full it keeps no list, so waiters poll up to 500 ms late and out of order, and readers can starve a writer.
-// If all nodes refuse everything, a leader and its standby send about 7,700 requests a minute instead of 186.
+// Among three nodes, such a server costs no more than a dead one, with these limits. A refusing node may still grant
+// readers and permits. As a gate, it can lose one wake-up when it begins to refuse or pause, and while full it keeps no
+// list, so waiters poll up to 500 ms late and out of order, and readers can starve a writer.
 
 // maxErrors is the number of errors in a row after which a node counts as refusing everything.
 const maxErrors = 3
