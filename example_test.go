@@ -41,6 +41,7 @@ func ExampleLocker_TryAcquire() {
 
 	charged := make(map[string]bool) // in your database
 	handle := func(ctx context.Context, worker, order string, charge func()) error {
+		ctx = context.WithoutCancel(ctx) // or a deploy could cancel the record of a charge, and the retry would charge again
 		lock, err := locker.TryAcquire(ctx, "lock:order:"+order, 20*time.Second, redlock.AutoRenew())
 		if err != nil {
 			return err // also ErrHeld, so that the queue retries
@@ -76,7 +77,7 @@ func ExampleLocker_TryAcquire() {
 
 // A job that every instance of a service starts by the same schedule runs once.
 //
-// The key is kept for a minute, so an instance that starts late skips the job too, even if it has failed or a deploy has
+// The key is kept for a minute, so an instance that starts late skips the job too, even if it has failed or SIGTERM has
 // stopped it. After an hour, the ctx of a job that hangs ends. A crash keeps the key only for the TTL, so a late instance
 // can then repeat the job.
 //
@@ -96,10 +97,12 @@ func ExampleScheduled() {
 		return locker.TryDo(ctx, "lock:daily-report", 20*time.Second, run, redlock.Scheduled(time.Minute, time.Hour))
 	}
 
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM) // or a deploy would be like a crash
+	defer stop()
 	var instances sync.WaitGroup
 	for range 3 {
 		instances.Go(func() {
-			err := instance(context.Background(), func(context.Context) error {
+			err := instance(ctx, func(context.Context) error {
 				fmt.Println("the report of the day")
 				return nil
 			})
@@ -192,15 +195,24 @@ func ExampleLocker_Do_lost() {
 // lock is lost before the commit, database/sql rolls back. Never commit after Do has returned:
 // the lock is released by then, and the next holder would read the old rows.
 //
-// A commit that is already under way can succeed after a loss, so ErrLost does not prove a
-// rollback. So if the call can be retried, let the transaction check whether its invoice exists.
-// Lock.Fence shows how the database can refuse a late holder.
+// A commit can still succeed after a loss, if it is already under way or if the process was paused
+// just before it. ErrLost therefore does not prove a rollback, so if the call can be retried, let the
+// transaction check whether its invoice exists. Lock.Fence shows how the database can refuse a late holder.
 func ExampleLocker_Do_transaction() {
-	var ( // opened when your service starts
-		db     *sql.DB
-		locker *redlock.Locker
-	)
-	err := locker.Do(context.Background(), "lock:invoices", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+	db, err := sql.Open("pgx", "postgres:///shop") // import your database's driver
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = db.Close() }()
+	locker, err := redlock.Open([]string{"127.0.0.1:6379"})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = locker.Close() }()
+
+	err = locker.Do(context.Background(), "lock:invoices", 20*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 		tx, err := db.BeginTx(ctx, nil)
 		if err != nil {
 			return err

@@ -1,8 +1,13 @@
 package examples_test
 
 import (
+	"bytes"
 	"context"
 	"flag"
+	"go/doc"
+	"go/format"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -90,5 +95,32 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 				check(t, "-nodes", strings.Join(redistest.URLs(redistest.FreshForTest(t, 3)), ","))
 			})
 		})
+	}
+}
+
+// The API reference gives an Example a Run button if go/doc can make a program of it. go test runs only those with an output.
+func TestExamplesWithoutAnOutputRunAsPrograms(t *testing.T) {
+	t.Parallel()
+	needGo(t)
+	var files []string
+	for _, folders := range []string{".", "*", "contrib/*"} {
+		found, _ := filepath.Glob(filepath.Join("..", folders, "example*_test.go")) // the patterns are valid
+		files = append(files, found...)
+	}
+	require.Greater(t, len(files), 2)
+	for _, file := range files {
+		positions := token.NewFileSet()
+		parsed, err := parser.ParseFile(positions, file, nil, parser.ParseComments)
+		require.NoError(t, err)
+		for _, example := range doc.Examples(parsed) {
+			if example.Play == nil || example.Output != "" || example.EmptyOutput {
+				continue
+			}
+			var program bytes.Buffer
+			require.NoError(t, format.Node(&program, positions, example.Play))
+			source := filepath.Join(t.TempDir(), "main.go")
+			require.NoError(t, os.WriteFile(source, program.Bytes(), 0o600))
+			run(t, "go", "run", "-C", filepath.Dir(file), source)
+		}
 	}
 }

@@ -43,5 +43,5 @@ func testALateWriteIsRejected(t *testing.T) {
 
 func Example() {
 	tests := []testing.InternalTest{{Name: "TestALateWriteIsRejected", F: testALateWriteIsRejected}}
-	testing.RunTests(func(string, string) (bool, error) { return true, nil }, tests) // go test does this for you
+	testing.Main(func(string, string) (bool, error) { return true, nil }, tests, nil, nil) // go test does this for you
 }

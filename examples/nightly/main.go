@@ -8,6 +8,9 @@ import (
 	"context"
 	"errors"
 	"log"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -15,11 +18,14 @@ import (
 )
 
 func main() {
+	// Without this, a deploy would be like a crash, after which the key stays only for the TTL.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	nodes := demo.Start()
 	night := func(key string, hold time.Duration) {
 		nodes.Run(func(in demo.Instance) error {
 			time.Sleep(time.Duration(in.Number) * 100 * time.Millisecond) // no two schedulers agree
-			err := in.Locker.TryDo(context.Background(), "lock:"+key, 20*time.Second, func(context.Context, *redlock.Lock) error {
+			err := in.Locker.TryDo(ctx, "lock:"+key, 20*time.Second, func(context.Context, *redlock.Lock) error {
 				in.Log.Print("writes ", key) // a real job must stop when its ctx ends
 				return nil
 			}, redlock.Scheduled(hold, time.Hour))

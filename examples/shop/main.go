@@ -49,7 +49,11 @@ func main() {
 func serve(address string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	server := &http.Server{Addr: address, ReadTimeout: 5 * time.Second} // or a stalled client would hold up Shutdown
+	server := &http.Server{
+		Addr:        address,
+		ReadTimeout: 5 * time.Second,  // or a stalled client would hold up Shutdown
+		IdleTimeout: 15 * time.Minute, // or ReadTimeout would close connections that a load balancer is about to reuse
+	}
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
 	select {
