@@ -25,6 +25,16 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot acquire locks: too few nodes vote in time. Run redlock check."
+      # A Cluster counts as up while most of its shards work, and a network that loses packets takes nodes down only briefly.
+      - alert: RedlockSomeAcquiresFail
+        expr: >-
+          sum without (result) (rate(redlock:attempts:count{result="no_quorum"}[2m]))
+          > 0.01 * sum without (result) (rate(redlock:attempts:count[2m]))
+          and ignoring (key) min without (node, exported_node) (max_over_time(redlock_node_up[2m])) == 1
+        for: 7m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot acquire some locks, although its nodes are up. Look at each shard, and at the network."
       # increase() does not see the first sample of a series, so `unless … offset` adds the new ones.
       # The second half is for Scheduled, whose attempts count as held if readers or a stuck key are in the way.
       # It overlooks a single missed run of a job that starts every seven minutes or more often.

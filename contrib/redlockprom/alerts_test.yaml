@@ -193,3 +193,20 @@ tests:
       - {series: 'redlock_node_restarts_total{node="30 shards in an hour"}', values: "0x5 1+1x59"}
     promql_expr_test:
       - {eval_time: 65m, expr: 'count_over_time(ALERTS{alertstate="firing"}[65m])', exp_samples: []}
+
+  - name: a twelfth of the attempts fail, on a Cluster that is up (a), beside a node that is down (b), and for four minutes (c)
+    interval: 30s
+    input_series:
+      - {series: 'redlock_node_up{instance="a",node="cluster"}', values: "1x40"}
+      - {series: 'redlock_node_up{instance="b",node="n1"}', values: "0x40"}
+      - {series: 'redlock_node_up{instance="c",node="cluster"}', values: "1x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{instance="a",key="k",result="acquired"}', values: "0+110x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{instance="a",key="k",result="no_quorum"}', values: "0+10x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{instance="b",result="acquired"}', values: "0+110x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{instance="b",result="no_quorum"}', values: "0+10x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{instance="c",result="acquired"}', values: "0+110x40"}
+      - {series: 'redlock_attempt_duration_seconds_count{instance="c",result="no_quorum"}', values: "0+10x8 80x31"}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: group by (alertname, instance) (count_over_time(ALERTS{alertstate="firing",alertname=~".*AcquiresFail"}[20m]))
+        exp_samples: [{labels: '{alertname="RedlockSomeAcquiresFail",instance="a"}', value: 1}]

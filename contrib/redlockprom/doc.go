@@ -44,7 +44,8 @@
 // evaluation at least once a minute.
 //
 // Critical alerts mean that too few nodes have been up for a minute, or that attempts have kept failing for
-// about five. The comments in alerts.yaml say where a rule needs your help. RedlockRunMissed warns if an attempt
+// about five. The comments in alerts.yaml say where a rule needs your help. RedlockSomeAcquiresFail warns if over
+// 1 % fail for minutes although all nodes are up, as with one dead shard. RedlockRunMissed warns if an attempt
 // found no quorum, and no instance got the key or found it held in the minutes around it. It also
 // warns if redlock.Scheduled reports that a job may have run nowhere, and no instance has seen it run. Give each
 // scheduled job a KeyLabel of its own, or other locks will hide a missed run. For a key that must

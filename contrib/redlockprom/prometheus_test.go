@@ -160,7 +160,7 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 	p.eventually("RedlockBareQuorum", p.fires)
 	require.False(t, p.fires("RedlockNoQuorum"))
 	require.NoError(t, nodes[1].Kill())
-	for _, name := range []string{"RedlockNoQuorum", "RedlockAcquiresFail", "RedlockLost"} {
+	for _, name := range []string{"RedlockNoQuorum", "RedlockAcquiresFail", "RedlockSomeAcquiresFail", "RedlockLost"} {
 		p.eventually(name, p.fires)
 		native.eventually(name, native.fires)
 	}
@@ -220,7 +220,7 @@ func (s *troubles) trace() *redlock.Trace {
 func (s *troubles) explain(alert string, stats redlock.Stats) bool {
 	return map[string]bool{
 		"RedlockNoQuorum": s.down.Load(), "RedlockBareQuorum": s.down.Load(), "RedlockNodeDown": s.down.Load(),
-		"RedlockAcquiresFail": stats.NoQuorum > 0, "RedlockRunMissed": stats.NoQuorum > 0,
+		"RedlockAcquiresFail": stats.NoQuorum > 0, "RedlockSomeAcquiresFail": stats.NoQuorum > 0, "RedlockRunMissed": stats.NoQuorum > 0,
 		"RedlockLost": stats.Lost > 0, "RedlockNodeSlow": s.late.Load(), "RedlockVotesWithheld": s.withheld.Load(),
 	}[alert]
 }
