@@ -67,18 +67,22 @@ func TestASplitThatLastsIsCountedAndReported(t *testing.T) {
 }
 
 func TestACallThatEndsAfterOneSplitIsCountedByItsResult(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := splitForGood(w)
-		w.Each(func(n *world.Node) { n.Delay(10 * time.Millisecond) })
-		for i, acquire := range []func(context.Context, string, time.Duration, ...redlock.AcquireOption) (*redlock.Lock, error){
-			l.TryAcquire, l.Acquire,
-		} {
+	for _, waits := range []bool{false, true} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := splitForGood(w)
+			w.Each(func(n *world.Node) { n.Delay(10 * time.Millisecond) })
 			ctx, cancel := context.WithCancel(t.Context())
-			time.AfterFunc(10*time.Millisecond+time.Microsecond, cancel) // just after the votes
-			_, err := acquire(ctx, "stock", time.Minute)
+			defer cancel()
+			var err error
+			if waits {
+				_, err = l.Acquire(ctx, "stock", time.Minute, redlock.OnWait(func(error) { cancel() }))
+			} else {
+				time.AfterFunc(15*time.Millisecond, cancel) // after the votes, while it looks for a holder
+				_, err = l.TryAcquire(ctx, "stock", time.Minute)
+			}
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-			require.EqualValues(t, i+1, l.Stats().NoQuorum)
-			time.Sleep(time.Second)
-		}
-	})
+			require.Len(t, w.Nodes[1].Commands("SET stock"), 1, "a second attempt would be counted by itself")
+			require.EqualValues(t, 1, l.Stats().NoQuorum)
+		})
+	}
 }
