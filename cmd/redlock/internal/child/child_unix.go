@@ -23,7 +23,7 @@ type Child struct {
 	witness  *witness       // nil without a terminal
 	key      os.Signal      // see Key
 	prompts  bool           // the command is an interactive shell; only watch uses it
-	inherits bool           // the command was started with the signals ignored that would show that
+	inherits bool           // we were started with the signals ignored that would show that
 	pausing  bool           // we have passed on a Ctrl-Z, and the command has not stopped yet; only watch uses it
 	changes  chan os.Signal // SIGCHLD: the command has ended or was stopped
 	control  chan os.Signal // the signals of job control, sent to us

@@ -89,11 +89,17 @@ func (c *Child) start(cmd *exec.Cmd) error {
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	dieWithUs(cmd.SysProcAttr)
-	if c.terminal.isOurs() && isForeground(cmd.Stdin.(*os.File), cmd.Stdout.(*os.File)) {
+	switch {
+	case !c.terminal.isOurs():
+	case isForeground(cmd.Stdin.(*os.File), cmd.Stdout.(*os.File)):
 		// The child takes the terminal by itself before it runs: so it never finds itself in the
 		// background.
 		c.terminal.lent = true
 		cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = true, c.terminal.fd
+	default:
+		// The command asks for the terminal by stopping on these signals, but an interactive shell
+		// ignores them in $(…). If we catch them, the command starts with their default action.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGTTIN, syscall.SIGTTOU)
 	}
 	err := c.keeper.start(cmd)
 	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) { // a script without "#!" is run by sh, as shells do

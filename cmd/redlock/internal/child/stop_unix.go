@@ -43,7 +43,7 @@ func (c *Child) suspend(wantsTerminal bool) {
 	c.suspended = true
 	c.mu.Unlock()
 	hadTerminal := c.terminal.takeBack(c.pgid)
-	stopped := c.stopOurselves()
+	stopped := c.stopOurselves(wantsTerminal)
 	if wantsTerminal && !stopped && !c.terminal.isOurs() {
 		// It would ask again at once, for ever. It stays stopped, until somebody ends it or us.
 		c.mu.Lock()
@@ -76,14 +76,19 @@ func (c *Child) goOn(may bool) {
 
 // stopOurselves stops us and our neighbours in the process group, and returns when somebody
 // continues us. If nobody would, it returns false at once.
-func (c *Child) stopOurselves() bool {
+func (c *Child) stopOurselves(wantsTerminal bool) bool {
 	if isOrphaned() {
 		return false
 	}
 	continued := make(chan os.Signal, 1)
 	signal.Notify(continued, syscall.SIGCONT)
 	defer signal.Stop(continued)
-	if err := syscall.Kill(0, syscall.SIGSTOP); err != nil {
+	stop := syscall.SIGSTOP
+	if wantsTerminal {
+		stop = signalThatAsks()
+		defer signal.Ignore(syscall.SIGTTIN)
+	}
+	if err := syscall.Kill(0, stop); err != nil {
 		return false
 	}
 	<-continued // kill may return before we are stopped

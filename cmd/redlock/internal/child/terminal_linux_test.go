@@ -74,6 +74,28 @@ func TestInAPipelineACommandGetsTheTerminalWhenItReads(t *testing.T) {
 	s.see("<hello>")
 }
 
+func TestInAPipelineTheCommandOfAnInnerRunGetsTheTerminal(t *testing.T) {
+	s := newSession(t, []string{"IN_PIPELINE=1", "ROLE_OF_COMMAND=run"}, append([]string{roletest.Program()}, script(asks)...)...)
+	s.tell("start")
+	s.see("ready")
+	s.press("hello\n")
+	require.Equal(t, "exit 0, foreground: job", s.tell("wait"))
+	s.see("<hello>")
+}
+
+// An interactive shell ignores these signals in $(…).
+func TestACommandGetsTheTerminalEvenIfOurCallerIgnoresJobControl(t *testing.T) {
+	for _, first := range []string{"", "stty -echo || exit; "} { // TTIN and TTOU
+		job := append(script(`trap '' TSTP TTIN TTOU; exec "$0" "$@"`), roletest.Program())
+		s := lead(t, []string{"IN_PIPELINE=1"}, "shell", append(job, script(first+asks)...)...)
+		s.tell("start")
+		s.see("ready")
+		s.press("hello\n")
+		require.Equal(t, "exit 0, foreground: job", s.tell("wait"))
+		s.see("<hello>")
+	}
+}
+
 func TestCtrlZStopsUsWithTheCommandAndItGoesOnWithUs(t *testing.T) {
 	s := newSession(t, nil, script(asks)...)
 	s.tell("start")
