@@ -434,6 +434,7 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"old-version", 3, onNode(0, func(f *facts) { f.Version, f.redisVersion = "redis 2.4.0", "2.4.0" }), "redis 2.4.0 lacks commands that locks need; use 6.2 or later"},
 		{"old-version", 3, onNode(0, func(f *facts) { f.redisVersion = "4.0.14" }), "not woken and retry; use 6.2 or later"},
 		{"has-replicas", 3, onNode(0, func(f *facts) { f.Replicas = 2 }), "has 2 replicas:"},
+		{"connections-limit", 1, uptimes(dev, time.Hour), "stops after 10 days"},
 		{"has-replicas", 3, onNode(0, func(f *facts) { f.Replicas = 1 }), "has 1 replica:"},
 		{"no-script-permission", 3, onNode(0, func(f *facts) { f.renewal = replied(noRun) }), "may not run a command of the renew script (" + noRun + ")"},
 		{"no-script-permission", 3, onNode(0, func(f *facts) { f.renewal = replied("ERR Unknown Redis command called from script") }), "lacks a command of the renew script, or has renamed it (ERR"},

@@ -204,7 +204,8 @@ func (s *survey) connectionsLimit(f *facts) remark {
 			"and lose this node's vote; raise maxclients, "+
 			"or find out who is connected", f.Connections, f.MaxConnections)
 	case f.developer():
-		return info("this edition accepts clients from at most 10 addresses; an eleventh machine is refused")
+		return info("this edition stops after 10 days, so restart it every week. " +
+			"It accepts clients from at most 10 addresses; an eleventh machine is refused")
 	}
 	return remark{}
 }
