@@ -19,6 +19,7 @@ func TestHelpBeginsWithOneSentenceAndTheUsageAndFitsAScreen(t *testing.T) {
 
 func TestEveryTopicIsListedAndShownButIsNotACommand(t *testing.T) {
 	general := invocation{}.run(t, "--help").out
+	assert.Regexp(t, `https://\S+/docs\n`, general, "the topics name pages that no package has")
 	for _, topic := range topics {
 		assert.Contains(t, general, "redlock help "+topic.name)
 		got := invocation{}.run(t, "help", topic.name)

@@ -214,11 +214,32 @@ func TestRealServersTheScriptOfTheHelpFailsWithItsDeployAndFreesTheKey(t *testin
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(s.dir, "deploy.sh"), []byte("#!/bin/sh\n"+deploy), 0o700))
 		for _, flags := range []string{"-c", "-ec"} {
-			c := s.shell(t, flags, script)
+			c := s.shell(t, flags, script+"echo went on")
 			output, _ := c.CombinedOutput()
 			assert.Equal(t, status, c.ProcessState.ExitCode(), "sh %s, %s: %s", flags, deploy, output)
+			assert.Equal(t, status == 0, bytes.Contains(output, []byte("went on")), "sh %s, %s", flags, deploy)
 			output, _ = s.shell(t, "-c", "redlock ttl deploy").Output()
 			assert.Equal(t, "-2\n", string(output), "sh %s, %s: the key is free", flags, deploy)
 		}
 	}
+}
+
+func TestRealServersTheHelpsLinesForTwoKeysRunTheJobOnce(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, twoKeysRecipe)
+	line := regexp.MustCompile(twoKeysRecipe.pattern).FindString(jobsTopic)
+	assert.Equal(t, onceAndSilent, s.tick(t, line)())
+}
+
+func TestRealServersTheAdvisedBackupSurvivesASkipAndFailsWithItsDump(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, cronRecipe)
+	job := regexp.MustCompile(`-- \w*sh [^']*'dump .*'`).FindString(readPage(t, cronRecipe.page))
+	require.NotEmpty(t, job)
+	assert.Contains(t, jobsTopic, job)
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "dump"), []byte("#!/bin/sh\necho rows; exit 3"), 0o700))
+	lock, _, _ := strings.Cut(s.line, "-- ")
+	output, err := s.shell(t, "-c", "for machine in 1 2; do "+lock+job+"; echo $?; done; gzip -d <file").Output()
+	require.NoError(t, err)
+	assert.Equal(t, "3\n0\nrows\n", string(output))
 }

@@ -34,7 +34,9 @@ func execute(a *cli.App, args []string) int {
 
 const (
 	long = `Give one Redis, Valkey or Memurai server as a node, or several independent ones. A lock is held if
-a majority of the nodes stores it, so a minority may fail.`
+a majority of the nodes stores it, so a minority may fail.
+
+Pages such as docs/jobs.md are at https://github.com/redlock-go/redlock/tree/main/docs`
 
 	examples = `  sh:          export REDLOCK_NODES=10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379
                redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh

@@ -89,7 +89,11 @@ const restartsTopic = `A node that has just started may have forgotten locks, so
 --max-ttl). If all nodes started together, redlock waits only for their first 2s, in which each
 redlock run restores its lock. Nothing restores a lock of redlock acquire: to protect it, use
 --restart-guard strict, which makes no such exception. For a single server that fails over,
---restart-guard brief waits only 2s in any case. docs/limits.md says how restarts can repeat a job.`
+--restart-guard brief waits only 2s in any case.
+
+If a majority of the nodes restarts empty, it forgets which scheduled jobs have finished. With
+--restart-guard strict such a job runs once even then, because a node has no vote until it has run
+for --min-hold.`
 
 const jobsTopic = `To run a scheduled job on one machine, give it these three flags on every machine:
 
@@ -101,14 +105,21 @@ so make it longer than any normal run; starts during a run are skipped. --exit-h
 a success. In an outage, redlock retries for 10s after any pause for a restart, but at most for a
 quarter of --min-hold; -n limits that to 2s.
 
+Your shell carries out &&, | and > even after a skip, so "-- dump >file" would empty the file. Put
+them inside the job: -- bash -o pipefail -c 'dump | gzip >file'
+
 Give each job a key of its own. If the job needs a key that others use too, lock it inside the job.
+The inner run inherits no flags, so repeat those for the nodes, such as --config and --prefix:
+
+    redlock run --exit-held 0 --min-hold 5m --max-hold 2h --pass-nodes cleanup -- \
+        redlock run --wait 1h db -- ./cleanup
 
 --holders 3 runs up to three commands at a time; use the same number everywhere. --shared runs any
 number of commands at a time, but none beside a command without --shared. --min-hold applies to
 each holder separately, and not to readers. Readers can starve a writer of several keys, so nest
-one run for each key, always in the same order.
+one run for each key, with --pass-nodes and always in the same order.
 
-docs/jobs.md has the details, and examples for two keys, cron, systemd and Kubernetes.`
+docs/jobs.md has the details, and examples for cron, systemd and Kubernetes.`
 
 const signalsTopic = `The command inherits stdin, stdout, stderr and the terminal. It finds REDLOCK_KEY (the first key),
 REDLOCK_TOKEN and, with --fence, REDLOCK_FENCE in its environment. It does not find REDLOCK_NODES
@@ -157,4 +168,5 @@ If the command dies of a signal other than INT, QUIT and PIPE, or exits with 129
 counts as killed. Its processes then get TERM and --grace, even its daemons, and redlock says so.
 
 When the command ends by itself, its background processes run on without the lock, unless you give
---single-child. On Windows they always end with it, and the command survives a killed keeper.`
+--single-child. On Windows they always end with it, and the command survives a killed keeper.
+Processes started through WMI escape, and reportedly so do children of the MSIX build of pwsh.`

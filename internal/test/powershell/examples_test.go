@@ -111,6 +111,20 @@ func TestPowerShellExamples(t *testing.T) {
 		})
 	}
 
+	t.Run("a good deploy lets the script go on", func(t *testing.T) {
+		m := s.newMachine(t)
+		m.prepareJob()
+		assert.Contains(t, m.run(all["help acquire 1"]+"'went on'").output, "went on")
+	})
+
+	for _, place := range []string{"help acquire 1", "help renew 1"} {
+		t.Run(place+" fails without redlock", func(t *testing.T) {
+			script := exec.Command(pwsh(t), "-NoProfile", "-NonInteractive", "-Command", "$env:PATH = ''\n"+all[place])
+			output, err := script.CombinedOutput()
+			assert.Error(t, err, "%s", output)
+		})
+	}
+
 	t.Run("a failed renewal ends the script", func(t *testing.T) {
 		m := s.newMachine(t)
 		m.prepareJob()

@@ -59,13 +59,15 @@ Exit status: 0 if you have the lock, 75 if somebody else has it, 69 if too few n
 		Example: `  sh:          lock=$(redlock acquire deploy --ttl 5m) || exit; eval "$lock"
                result=0; ./deploy.sh || result=$?
                redlock release deploy --token "$REDLOCK_TOKEN" || exit
-               exit $result
-  PowerShell:  $lock = redlock acquire deploy --ttl 5m --json | ConvertFrom-Json
+               [ $result = 0 ] || exit $result
+  PowerShell:  $ErrorActionPreference = 'Stop'
+               $lock = redlock acquire deploy --ttl 5m --json | ConvertFrom-Json
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }
-               $ErrorActionPreference = 'Stop'; $result = 1    # let deploy.ps1 end with exit 0
+               $result = 1    # deploy.ps1 must exit with its result
                try { .\deploy.ps1; $result = $LASTEXITCODE } catch { Write-Warning $_ }
                redlock release deploy --token $lock.token
-               if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE } else { exit $result }`,
+               if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }
+               if ($result -ne 0) { exit $result }`,
 		Args: q.needTTL(cli.NeedKeys(1, 0)),
 		RunE: func(c *cobra.Command, keys []string) error {
 			if err := q.holders.Check(c, keys); err != nil {
@@ -100,7 +102,8 @@ permit, which stay the same.
 Exit status: 0 if it was renewed; 1 if this token does not hold the key any more; 69 if too few
 nodes answered. In that case the lock lasts at least until the time that was printed last.`,
 		Example: `  sh:          redlock renew deploy --token "$REDLOCK_TOKEN" --ttl 5m || exit
-  PowerShell:  redlock renew deploy --token $lock.token --ttl 5m
+  PowerShell:  $ErrorActionPreference = 'Stop'
+               redlock renew deploy --token $lock.token --ttl 5m
                if ($LASTEXITCODE -ne 0) { exit $LASTEXITCODE }`,
 		ValidArgsFunction: completeKey(a),
 		Args: q.needTTL(func(c *cobra.Command, args []string) error {
