@@ -33,8 +33,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -86,7 +84,6 @@ type command struct {
 	nodes          atomic.Pointer[nodes.Set] // set while there are nodes to stop
 	total          *result.Recorder          // what all callers recorded, once measured
 	sweep          sweepProgress
-	args           []string // as they were given
 	told           []string // the classes of failures that were shown while the load ran
 }
 
@@ -99,7 +96,10 @@ func (c *command) abandon() {
 
 // run is the whole command: it measures until the duration or ctx ends, prints and returns the exit status.
 func (c *command) run(ctx context.Context, args []string) int {
-	c.args = args
+	if err := settings.RefuseStrayLogins(args); err != nil {
+		c.complain(err)
+		return exitUsage
+	}
 	if len(args) > 0 && args[0] == "compare" {
 		return c.compare(args[1:])
 	}
@@ -264,16 +264,6 @@ func (c *command) complain(err error) {
 	text := err.Error()
 	if isOfConfig(err) {
 		text = settings.WithoutFlags(text)
-	}
-	for _, arg := range c.args { // a URL may have been given to the wrong flag
-		if _, value, hasValue := strings.Cut(arg, "="); hasValue && strings.HasPrefix(arg, "-") {
-			arg = value
-		}
-		for _, part := range append([]string{arg}, strings.Split(arg, ",")...) {
-			if shown := config.Shown(part); shown != part {
-				text = strings.NewReplacer(strconv.Quote(part), shown, part, shown).Replace(text)
-			}
-		}
 	}
 	_, _ = fmt.Fprintln(c.stderr, "bench:", text)
 }

@@ -325,12 +325,36 @@ func TestAWrongPasswordIsShownWithItsAdviceWhileCallersStillWait(t *testing.T) {
 	require.Regexp(t, `^bench: first failure \(no quorum, in the warm-up\): .*set REDLOCK_PASSWORD`, stderr.String())
 }
 
-func TestAURLInThePlaceOfAFileOrANumberIsNotShown(t *testing.T) {
-	const url = "redis://locks:s3cret@127.0.0.1:1"
-	for _, args := range [][]string{{"-config", url}, {"-config=" + url}, {"-spawn", url}, {"-report", url}, {"compare", url, url},
-		{"-rtt", url + "," + url}, {"-d", `redis://:s3cret"@a`}} {
-		status, _, stderr := runFor(t, t.Context(), args...)
-		require.NotZero(t, status, args)
-		require.NotContains(t, stderr, "s3cret", args)
+func TestANodeInTheWrongPlaceShowsNoPartOfItsPassword(t *testing.T) {
+	places := []string{
+		"", "-", "-nodes a:1, ", "-config ", "-config=", "-spawn ", "-d ", "-rtt ", "-sweep ", "-fault ", "-fault=",
+		"-fault kill:0@1s,", "-report ", "-hgrm ", "compare a.json ",
+	}
+	for _, node := range []string{
+		"redis://locks:s3cret@127.0.0.1:1",
+		"redis://locks:s3cret,s3cret/s3cret@127.0.0.1:1",
+		`redis://:s3cret"@127.0.0.1:1`,
+		"locks:s3cret,s3cret/s3cret@127.0.0.1:1",
+		"redis+sentinel://127.0.0.1:1?master_name=locks&password=s3cret,s3cret",
+		"127.0.0.1:1,Password=s3cret",
+	} {
+		for _, place := range places {
+			status, stdout, stderr := runFor(t, t.Context(), strings.Fields(place+node)...)
+			require.Equal(t, exitUsage, status, place+node)
+			require.NotContains(t, stdout+stderr, "s3cret", place+node)
+		}
+	}
+}
+
+func TestAFaultOrAFileIsNotTakenForALogin(t *testing.T) {
+	for args, want := range map[string]string{
+		"-fault kill:1@1s,kill:0@9s":    `"kill:0@9s": begins after the end`,
+		"--fault=hang:1@1s":             "as in hang:1@1s+2s",
+		"-fault kill:1@1s,pause:0@2s":   `"pause": not a fault`,
+		"-fault delay:0=5ms@0s -c none": "flag -c",
+		"compare 9:30@a.json b.json":    "9:30@a.json",
+	} {
+		_, _, stderr := runFor(t, t.Context(), strings.Fields(args)...)
+		require.Contains(t, stderr, want, args)
 	}
 }

@@ -66,6 +66,10 @@ func (c config) wants(name string) bool {
 }
 
 func parseFlags(args []string, out io.Writer) (config, error) {
+	if i := slices.IndexFunc(args, mayHaveLogin); i >= 0 { // any other error would quote it
+		return config{}, fmt.Errorf("argument %d looks like a node with a password, so it is not shown; "+
+			"peers starts its own servers", i+1)
+	}
 	c := config{callers: []int{1, 64, 256}}
 	var only, sections string
 	fs := c.flags(&only, &sections)
@@ -109,6 +113,11 @@ func parseFlags(args []string, out io.Writer) (config, error) {
 	}
 	c.plan = planOf(c)
 	return c, errors.Join(c.check(), c.checkWorkload(given))
+}
+
+// mayHaveLogin reports whether an argument may be a node's address with a password. No valid argument looks like one.
+func mayHaveLogin(arg string) bool {
+	return strings.Contains(arg, "@") || strings.Contains(strings.ToLower(arg), "password=")
 }
 
 // flags sets c, but for two lists of names, which parseFlags checks afterwards.

@@ -93,6 +93,18 @@ func TestBadFlagsAreNamed(t *testing.T) {
 	}
 }
 
+func TestNoFlagShowsAPassword(t *testing.T) {
+	for _, flag := range []string{"-nodes ", "-nodes=", "-rtt ", "-only ", "-pool ", "-callers ", "-", ""} {
+		for _, node := range []string{"redis://u:s3cret,s3cret@a", "u:s3cret@a", "redis+sentinel://a?password=s3cret"} {
+			var out strings.Builder
+			_, err := parseFlags(strings.Fields(flag+node), &out)
+			if err == nil || strings.Contains(err.Error()+out.String(), "s3cret") {
+				t.Errorf("%s%s: %v, after %q", flag, node, err, out.String())
+			}
+		}
+	}
+}
+
 func TestPoolIsRaisedToTheCallersAndNeverBelowTheDefault(t *testing.T) {
 	raised, byDefault := config{pool: poolRaised}, config{pool: poolDefault}
 	if got := raised.poolSize(100_000); got != 100_000 {

@@ -58,6 +58,10 @@ func (f Fault) NeedsProxy() bool { return faultRules[f.verb].proxy }
 func Parse(text string) ([]Fault, error) {
 	var faults []Fault
 	for _, part := range strings.Split(text, ",") {
+		verb, _, _ := strings.Cut(strings.TrimSpace(part), ":")
+		if _, known := faultRules[verb]; !known { // the rest is not quoted, because this may be user:password@host
+			return nil, fmt.Errorf("%q: not a fault; accepted: %s", verb, faultForms)
+		}
 		f, err := parseFault(strings.TrimSpace(part))
 		if err != nil {
 			return nil, fmt.Errorf("%q: %w", part, err)
@@ -70,8 +74,8 @@ func Parse(text string) ([]Fault, error) {
 func parseFault(text string) (f Fault, err error) {
 	f.text = text
 	verb, rest, found := strings.Cut(text, ":")
-	rule, known := faultRules[verb]
-	if !found || !known {
+	rule := faultRules[verb]
+	if !found {
 		return f, errors.New("not a fault; accepted: " + faultForms)
 	}
 	f.verb = verb
