@@ -55,6 +55,16 @@ func (p *pings) answered(begun, took time.Duration) {
 	p.overTime(begun, took, false)
 }
 
+// connected notes the answer to a ping that has also opened its connection. That takes several round trips, so it counts
+// only as the end of a stall in which pings have timed out.
+func (p *pings) connected(begun, took time.Duration) {
+	if p.unanswered > 0 {
+		p.answered(begun, took)
+		return
+	}
+	p.previous = took
+}
+
 func (p *pings) failed(begun, took time.Duration, why string) {
 	if took >= pingHangs {
 		p.unanswered += took
@@ -81,7 +91,7 @@ func (p *pings) missed(begun, took time.Duration) {
 // had not answered any ping.
 func (p *pings) cutShort(begun, took time.Duration) {
 	p.silent = p.unanswered + took
-	if took >= p.hangs || p.scheduled.TotalCount()+p.failures == 0 {
+	if took >= max(p.hangs, 2*p.previous) || p.scheduled.TotalCount()+p.failures == 0 {
 		p.failed(begun, took, "no answer within "+units.Time(units.Millis(took)))
 	}
 }

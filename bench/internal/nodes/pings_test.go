@@ -67,7 +67,7 @@ func TestAStallGoesOnThroughPingsThatTimeOut(t *testing.T) {
 	p.answer(ms, time.Second)
 	p.fail(pingLimit)
 	p.fail(pingLimit)
-	p.answer(50*ms, 0)
+	p.connected(p.now, 50*ms)
 	n := p.node()
 	require.EqualValues(t, 2050e3, n.LongestUs)
 	require.EqualValues(t, 400, n.Failures)
@@ -91,4 +91,11 @@ func TestAStallThatTheEndOfTheRunCutsShortIsNoted(t *testing.T) {
 	p.cutShort(p.now, 300*ms)
 	require.EqualValues(t, 1300e3, p.node().SilentUs)
 	require.EqualValues(t, 1e3, p.node().LongestUs, "it is not known to be a stall")
+}
+
+func TestTheLastPingToADistantNodeIsNotAFailure(t *testing.T) {
+	p := newPinger()
+	p.answer(250*ms, time.Second)
+	p.cutShort(p.now, 240*ms)
+	require.Zero(t, p.node().Failures)
 }

@@ -128,7 +128,7 @@ func (p *probe) run(ctx context.Context, connect func() connection, from time.Ti
 		client := connect()
 		// A cancelled ctx does not end a read of go-redis; a closed client does.
 		detach := context.AfterFunc(ctx, client.close)
-		for p.ping(ctx, client, from) {
+		for note := p.connected; p.ping(ctx, client, from, note); note = p.answered {
 			if p.known.Version == "" {
 				p.identify(ctx, client)
 			}
@@ -152,14 +152,14 @@ func wait(ctx context.Context, tick *time.Ticker) {
 	}
 }
 
-// ping reports whether the node answered.
-func (p *probe) ping(ctx context.Context, client connection, from time.Time) bool {
+// ping reports whether the node answered, and passes the times of an answer to note.
+func (p *probe) ping(ctx context.Context, client connection, from time.Time, note func(begun, took time.Duration)) bool {
 	start := clock.Precise()
 	err := client.ping(ctx)
 	begun, took := start.Sub(from), clock.Precise().Sub(start)
 	switch {
 	case err == nil:
-		p.answered(begun, took)
+		note(begun, took)
 	case ctx.Err() == nil:
 		p.failed(begun, took, wire.Redact(err).Error())
 	default:

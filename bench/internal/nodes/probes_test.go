@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/internal/config"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
@@ -117,5 +118,39 @@ func TestAProbeThatFailsPausesButCountsAllThePingsThatWereDue(t *testing.T) {
 		p.run(ctx, func() connection { dials++; return refusing{} }, time.Now())
 		require.Equal(t, 10, dials)
 		require.InDelta(t, 200, p.failures, 10)
+	})
+}
+
+// distant is a connection that takes three round trips for its first ping, and breaks after some more.
+type distant struct {
+	connection
+	roundTrip time.Duration
+	pings     int
+}
+
+func (d *distant) ping(context.Context) error {
+	d.pings++
+	switch d.pings {
+	case 1:
+		time.Sleep(3 * d.roundTrip)
+	case 10:
+		return errors.New("connection reset by peer")
+	default:
+		time.Sleep(d.roundTrip)
+	}
+	return nil
+}
+
+func (*distant) close() {}
+
+func TestConnectingToADistantNodeIsNotAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const length, roundTrip = 5 * time.Second, 150 * time.Millisecond
+		ctx, cancel := context.WithTimeout(t.Context(), length)
+		defer cancel()
+		p := &probe{known: result.Node{Version: unknown}, pings: newPings(length, pingHangs)}
+		p.run(ctx, func() connection { return &distant{roundTrip: roundTrip} }, time.Now())
+		require.Positive(t, p.failures, "it has also connected in the middle of the run")
+		require.Equal(t, roundTrip, p.longest)
 	})
 }
