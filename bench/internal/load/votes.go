@@ -76,7 +76,7 @@ func (v *votes) onWithheld(name, key string, reason error) {
 	if strings.Contains(key, trialInfix) {
 		w.AtEnd = true
 	} else {
-		w.Acquires++
+		w.Attempts++
 	}
 	v.withheld[s] = w
 }

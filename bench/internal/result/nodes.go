@@ -8,9 +8,9 @@ import (
 // The kind of a node.
 const Server, SentinelSet, Cluster = "server", "sentinel", "cluster"
 
-// Withheld tells of the acquires in which the restart guard did not count a server's vote.
+// Withheld tells of the attempts in which the restart guard did not count a server's vote.
 type Withheld struct {
-	Acquires int64  `json:"acquires"` // after the warm-up
+	Attempts int64  `json:"acquires"` // after the warm-up; an acquire that waits makes several
 	Reason   string `json:"reason"`   // the latest
 	AtEnd    bool   `json:"at_end"`   // it still had no vote when the run was over
 }
@@ -78,10 +78,11 @@ func ByRoundTrip(a, b Node) int { return cmp.Compare(a.Usual.P50, b.Usual.P50) }
 // Voters returns the typical server of each node that had a vote in most of so many granted acquires, fastest first.
 func Voters(nodes []Node, acquires int64) []Node {
 	var voters []Node
+	needsAll := len(nodes) <= 2 // then each has voted in every grant, however many attempts came before it
 	for _, n := range nodes {
 		share := max(acquires/int64(len(n.Servers())), 1)
 		server, ok := n.Typical(func(s Node) bool {
-			wasYoung := s.Withheld != nil && 2*s.Withheld.Acquires > share
+			wasYoung := !needsAll && s.Withheld != nil && 2*s.Withheld.Attempts > share
 			return s.Usual.Count > 0 && s.Failures <= s.Ping.Count && s.Refuses == "" && !wasYoung
 		})
 		if ok {

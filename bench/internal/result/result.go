@@ -3,6 +3,7 @@ package result
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -266,6 +267,11 @@ func (r *Result) TimedOutCalls() (n int64) {
 		n += f.TimedOut
 	}
 	return n
+}
+
+// LackedQuorum reports whether a call has failed because too few nodes voted.
+func (r *Result) LackedQuorum() bool {
+	return slices.ContainsFunc(r.Failures, func(f Failed) bool { return f.Class == noQuorum.String() && f.Count > 0 })
 }
 
 // FirstFailure is the message of a failed acquire, from the most frequent class.

@@ -43,7 +43,7 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 	longest := asDuration(r.Results[result.Renew].Max)
 	if r.IsBusy() || r.Results[result.Acquire].Count < enoughPings {
 		longest = 0 // the longest of few, or of a busy machine, says nothing of the nodes
-	} else if r.Inputs.Contend { // an acquire waits for other callers
+	} else if r.Inputs.Contend || !callsShowStalls(r) { // calls wait for other callers, or for the end of an outage
 		longest = 0
 	} else if r.Inputs.Loop != result.OpenLoop { // there, an acquire also counts the time before it was begun
 		longest = max(longest, asDuration(r.Results[result.Acquire].Max))
@@ -61,15 +61,19 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 	switch {
 	case needsCluster(r) && ttl <= clusterTTL:
 		advised = clusterTTL
-		text = "at least " + millisText(clusterTTL) + " in a Cluster, so that locks survive a failover with the default " +
-			"cluster-node-timeout of 15 s. That leaves enough time for renewals"
+		text = "at least " + millisText(clusterTTL) + " in a Cluster if held locks must survive a failover with the default " +
+			"cluster-node-timeout of 15 s, but the shard then grants no new locks for as long. That leaves enough time for renewals"
 	case ttl <= usualTTL:
 		text = "the usual 10 to 30 s leave enough time for renewals"
 	}
-	if s := longestOf(stallsOf(r)); s.isOutage() {
+	if s := longestOf(stallsOf(r)); s.isOutage() && !s.lostVote {
 		text += ", unless a quorum stands still as " + s.where + " did"
 	}
 	text += ". Without renewal, take more than your work needs. A crashed holder blocks the key for a ttl"
+	if votesWithheld(r) {
+		return advice{Subject: "ttl", Text: text + ". In this run a server had no vote after a restart or a failover, " +
+			"and a longer ttl can only prolong that"}
+	}
 	if asked := time.Duration(r.Inputs.TTLMs * 1e6); asked < ttl {
 		text += ". This run's, " + units.Time(r.Inputs.TTLMs) + ", is too short: these nodes need " + millisText(advised)
 		return advice{Subject: "ttl", Warning: true, Text: text}

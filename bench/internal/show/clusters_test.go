@@ -58,8 +58,8 @@ func TestAClusterThatRefusesLocksIsNamedItselfIfNoPrimaryShowsWhy(t *testing.T) 
 
 func TestVotesThatAFailoverCostsAreThoseOfTheShard(t *testing.T) {
 	r := sharded(1, 1, 1)
-	r.Nodes[0].Primaries[1].Withheld = &result.Withheld{Acquires: 5, Reason: "failed over", AtEnd: true}
-	require.Contains(t, words(rendered(t, r)), "the shard of b had no vote in 5 acquires: failed over")
+	r.Nodes[0].Primaries[1].Withheld = &result.Withheld{Attempts: 5, Reason: "failed over", AtEnd: true}
+	require.Contains(t, words(rendered(t, r)), "the shard of b had no vote in 5 attempts: failed over")
 }
 
 func TestTheFloorOfAClusterFollowsItsKeys(t *testing.T) {

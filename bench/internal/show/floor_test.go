@@ -28,7 +28,7 @@ func TestFloorAndAdviceCountOnlyNodesThatVote(t *testing.T) {
 	acquired := result.Latencies{Count: 100, P50: 21e3}
 	for name, change := range map[string]func(*result.Node){
 		"refusing":  func(n *result.Node) { n.Refuses = "OOM" },
-		"restarted": func(n *result.Node) { n.Withheld = &result.Withheld{Acquires: 100, AtEnd: true} },
+		"restarted": func(n *result.Node) { n.Withheld = &result.Withheld{Attempts: 100, AtEnd: true} },
 	} {
 		r := away(1, 1, 20)
 		change(&r.Nodes[0])
@@ -42,8 +42,8 @@ func TestFloorAndAdviceCountOnlyNodesThatVote(t *testing.T) {
 
 func TestANodeThatGotItsVoteEarlyInTheRunCounts(t *testing.T) {
 	r := away(1, 2, 20)
-	r.Nodes[0].Withheld = &result.Withheld{Acquires: 10, Reason: "started 9s ago"}
+	r.Nodes[0].Withheld = &result.Withheld{Attempts: 10, Reason: "started 9s ago"}
 	require.Equal(t, "b", result.FloorOf(r.Nodes, r.Quorum, result.Latencies{Count: 100, P50: 3e3}).Node)
 	require.Contains(t, advised(r, "fault tolerance"), "works with up to 1 failed node")
-	require.Contains(t, rendered(t, r), "a had no vote in 10 acquires: started 9s ago")
+	require.Contains(t, rendered(t, r), "a had no vote in 10 attempts: started 9s ago")
 }

@@ -90,7 +90,7 @@ func troubles(r *result.Result) []example {
 				voter = "the shard of " + voter // it may have another primary by now
 			}
 			if w := n.Withheld; w != nil {
-				found = append(found, example{voter + " had no vote in " + units.Counted(int(w.Acquires), "acquire"), w.Reason})
+				found = append(found, example{voter + " had no vote in " + units.Counted(int(w.Attempts), "attempt"), w.Reason})
 			}
 		}
 	}

@@ -24,12 +24,16 @@ type stall struct {
 	where  string // a server, or aCall
 	length time.Duration
 	isOpen bool // the run has ended in it
+
+	// The server has restarted or failed over. No node timeout bridges that, and the longer TTL that goes with one would
+	// prolong the time without a vote.
+	lostVote bool
 }
 
 const aCall = "a call"
 
-// isOutage reports whether a stall is too long to outlast, or may be.
-func (s stall) isOutage() bool { return s.length > longestToOutlast || s.isOpen }
+// isOutage reports whether a stall cannot be outlasted, or may be too long for that.
+func (s stall) isOutage() bool { return s.length > longestToOutlast || s.isOpen || s.lostVote }
 
 func (s stall) lengthText() string { return units.Latency(float64(s.length) / 1e3) }
 
@@ -50,7 +54,8 @@ func stallsOf(r *result.Result) (stalls []stall) {
 		longest, silent, usual := asDuration(n.LongestUs), asDuration(n.SilentUs), asDuration(n.Usual.P50)
 		longestPing = max(longestPing, longest, silent)
 		if longest > max(least, 2*usual) {
-			stalls = append(stalls, stall{where: n.Node, length: longest})
+			lostVote := n.Withheld != nil && longest >= result.LeastStall
+			stalls = append(stalls, stall{where: n.Node, length: longest, lostVote: lostVote})
 		}
 		if n.Usual.Count > 0 && silent > max(least, 2*usual, result.LeastStall, time.Duration(stallsToWait*float64(longest))) {
 			stalls = append(stalls, stall{where: n.Node, length: silent, isOpen: true})
@@ -58,10 +63,22 @@ func stallsOf(r *result.Result) (stalls []stall) {
 	}
 	// A node may answer pings while it holds up writes. Shorter calls may just have queued in this process.
 	call := asDuration(r.LongestCallUs)
-	if call > max(least, libraryNodeTimeout, 2*longestPing) && len(r.Faults) == 0 {
+	if call > max(least, libraryNodeTimeout, 2*longestPing) && callsShowStalls(r) {
 		stalls = append(stalls, stall{where: aCall, length: call})
 	}
 	return stalls
+}
+
+// callsShowStalls reports whether the longest call tells how long a stall was. It does not if calls have waited for a server
+// to come back or to vote again, nor if some gave up for lack of a quorum, because the others then saw only the end of the trouble.
+func callsShowStalls(r *result.Result) bool {
+	wasDown := slices.ContainsFunc(r.Servers(), func(n result.Node) bool { return n.Failures > 0 && n.Ping.Count > 0 })
+	return len(r.Faults) == 0 && !wasDown && !votesWithheld(r) && !r.LackedQuorum()
+}
+
+// votesWithheld reports whether the restart guard has withheld a vote during the run.
+func votesWithheld(r *result.Result) bool {
+	return slices.ContainsFunc(r.Servers(), func(n result.Node) bool { return n.Withheld != nil })
 }
 
 func longestOf(stalls []stall) (longest stall) {
@@ -118,6 +135,8 @@ func adviseStalls(r *result.Result) []advice {
 			parts = append(parts, "a call took "+s.lengthText()+", far longer than any ping")
 		case s.isOpen:
 			parts = append(parts, s.where+" gave no answer for the last "+s.lengthText()+" of the run")
+		case s.lostVote:
+			parts = append(parts, s.where+" gave no answer for up to "+s.lengthText()+", perhaps while it restarted or failed over")
 		case s.isOutage():
 			parts = append(parts, s.where+" gave no answer for "+s.lengthText()+", which no node timeout should outlast")
 		case s.sparesQuorum(r):

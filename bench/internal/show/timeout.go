@@ -26,6 +26,9 @@ func adviseNodeTimeout(r *result.Result) (time.Duration, advice) {
 		timeout = outlasting
 		a = atLeast(timeout, fmt.Sprintf(", %g times a quorum's longest stall (%s, %s)", stallsToWait, s.where, s.lengthText()))
 	}
+	if timeout > libraryNodeTimeout && timeout >= asDuration(r.Inputs.TTLMs*1e3) {
+		a.Text += ", and raise the ttl with it, or every acquire is refused"
+	}
 	own := nodeTimeout(r)
 	if own != libraryNodeTimeout {
 		a.Warning = own < timeout
@@ -62,6 +65,8 @@ func weighTimeouts(r *result.Result, timeout time.Duration, a advice) advice {
 	case len(r.Faults) > 0:
 		a.Text += ". That leaves out the faults, with which " + timedOut + " timed out"
 		return a
+	case votesWithheld(r):
+		a.Text = "unknown: " + timedOut + " timed out in a run with a restart or a failover. Measure again without one"
 	case wait == math.MaxInt64:
 		a.Text = "unknown: " + timedOut + " timed out, and too many nodes were out of service, or were silent at the end " +
 			"of the run. Measure again"
@@ -91,14 +96,13 @@ func timeoutForRoundTrips(r *result.Result) (time.Duration, advice) {
 	timeout := niceAbove(max(asked, leastNodeTimeout))
 	switch {
 	case usual.Count == 0:
-		return libraryNodeTimeout, advice{Text: "unknown: no node without a fault answered a ping. Keep the default, 200 ms"}
+		return libraryNodeTimeout, advice{Text: "unknown: no node without a fault answered a ping"}
 	case asDuration(usual.P50) >= libraryNodeTimeout: // even a busy machine does not explain that
 		return timeout, advice{Warning: true,
 			Text: fmt.Sprintf("%s answers in %s, so the default, 200 ms, is too short: set WithNodeTimeout to %s",
 				farthest.Node, units.Latency(usual.P50), millisText(timeout))}
 	case r.IsBusy():
-		return libraryNodeTimeout, advice{
-			Text: "this machine was too busy to tell. Keep the default, 200 ms, until you have measured on a quiet one"}
+		return libraryNodeTimeout, advice{Text: "this machine was too busy to tell. Measure on a quiet one"}
 	case usual.Count < enoughPings && timeout <= libraryNodeTimeout:
 		return timeout, advice{Text: "the default, 200 ms, was enough for " + units.Counted(int(usual.Count), "ping") +
 			". Measure for longer (-d) for a figure of your own"}
