@@ -18,7 +18,7 @@
 // # Kinds of lock
 //
 //   - [Locker.Do] serves callers in order of arrival, and [Locker.TryDo] returns [ErrHeld] instead of waiting.
-//   - [Scheduled] runs a job on one of the instances that start it, and [MinHold] at most once in a period.
+//   - [Scheduled] runs a job on one of the instances that start it, and [MinHold] keeps others from repeating it soon.
 //   - [Locker.Lead] elects a leader.
 //   - [Permits] admits up to n holders, each of which gets one of n numbered permits.
 //   - [Shared] admits many readers or one writer.

@@ -96,11 +96,11 @@ func (c *command) abandon() {
 
 // run is the whole command: it measures until the duration or ctx ends, prints and returns the exit status.
 func (c *command) run(ctx context.Context, args []string) int {
-	if err := settings.RefuseStrayLogins(args); err != nil {
-		c.complain(err)
-		return exitUsage
-	}
 	if len(args) > 0 && args[0] == "compare" {
+		if err := settings.RefuseStrayLogins(new(flag.FlagSet), args); err != nil {
+			c.complain(err)
+			return exitUsage
+		}
 		return c.compare(args[1:])
 	}
 	s, err := settings.Parse(args)

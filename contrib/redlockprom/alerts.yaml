@@ -30,6 +30,7 @@ groups:
         expr: >-
           sum without (result) (rate(redlock:attempts:count{result="no_quorum"}[2m]))
           > 0.01 * sum without (result) (rate(redlock:attempts:count[2m]))
+          and sum without (result) (increase(redlock:attempts:count{result="no_quorum"}[2m])) > 3
           and ignoring (key) min without (node, exported_node) (max_over_time(redlock_node_up[2m])) == 1
         for: 7m
         labels: {severity: warning}

@@ -51,6 +51,9 @@ func Parse(args []string) (Settings, error) {
 	checkLock := lockFlags(flags, &s)
 	checkSweep := sweepFlags(flags, &s)
 	s.Outputs.register(flags)
+	if err := RefuseStrayLogins(flags, args); err != nil {
+		return s, err
+	}
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		return s, err
 	} else if err != nil {

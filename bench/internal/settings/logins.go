@@ -1,6 +1,8 @@
 package settings
 
 import (
+	"cmp"
+	"flag"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -9,15 +11,20 @@ import (
 	"github.com/redlock-go/redlock/internal/config"
 )
 
-// RefuseStrayLogins returns an error if an argument other than the value of -nodes may have a node's password. Call it
-// before anything reads the arguments, because other errors quote them, whole or in parts.
-func RefuseStrayLogins(args []string) error {
+// RefuseStrayLogins returns an error if an argument may have a node's password, unless flags would take it as the value of
+// -nodes. Call it before anything reads the arguments, because other errors quote them, whole or in parts.
+func RefuseStrayLogins(flags *flag.FlagSet, args []string) error {
+	var awaiting *flag.Flag // the flag that takes the next argument as its value
 	for i, arg := range args {
-		flag, _, _ := strings.Cut(arg, "=")
-		if i > 0 && !strings.HasPrefix(arg, "-") {
-			flag = args[i-1]
+		owner := awaiting
+		awaiting = nil
+		if name, _, hasValue := strings.Cut(arg, "="); owner == nil && strings.HasPrefix(name, "-") {
+			owner = flags.Lookup(strings.TrimLeft(name, "-"))
+			if owner != nil && !hasValue && !isSwitch(owner) {
+				awaiting = owner
+			}
 		}
-		if mayHaveLogin(flag, arg) {
+		if mayHaveLogin(cmp.Or(owner, new(flag.Flag)).Name, arg) {
 			return fmt.Errorf("argument %d looks like a node with a password, so it is not shown; "+
 				"only -nodes takes nodes, as one list without spaces", i+1)
 		}
@@ -25,15 +32,20 @@ func RefuseStrayLogins(args []string) error {
 	return nil
 }
 
-func mayHaveLogin(flag, arg string) bool {
-	if flag == "-nodes" || flag == "--nodes" || config.Shown(arg) == arg {
+func isSwitch(f *flag.Flag) bool {
+	value, ok := f.Value.(interface{ IsBoolFlag() bool })
+	return ok && value.IsBoolFlag()
+}
+
+func mayHaveLogin(flagName, arg string) bool {
+	if flagName == "nodes" || config.Shown(arg) == arg {
 		return false
 	}
 	if strings.Contains(arg, "://") || strings.Contains(strings.ToLower(arg), "password=") {
 		return true
 	}
 	// What is left has the form of user:password@host, as a fault does, and as the name of a file may.
-	isFault := flag == "-fault" || flag == "--fault"
+	isFault := flagName == "fault"
 	isFile := slices.Contains([]string{".json", ".html", ".yaml", ".yml"}, filepath.Ext(arg))
 	return !isFault && !isFile
 }

@@ -54,6 +54,11 @@ func TestALongerTTLIsNotUrgedWhereItProlongsAPause(t *testing.T) {
 	require.NotRegexp(t, "WARNING|too short", advised(r, "ttl"))
 	require.Contains(t, advised(r, "ttl"), "a longer ttl can only prolong that")
 	require.Contains(t, advised(sharded(1, 1, 1), "ttl"), "the shard then grants no new locks for as long")
+
+	r = quorumOf(1_400, "a:1", "b:1", "c:1")
+	r.Inputs.TTLMs, r.Nodes[0].Withheld = 1000, &result.Withheld{Attempts: 900}
+	r.Nodes[1].LongestUs, r.Nodes[2].LongestUs = 600e3, 600e3
+	require.Contains(t, advised(r, "ttl"), "too short", "the stall of the others is real")
 }
 
 func TestRepeatedAttemptsDoNotHideTheFloorOfALoneNode(t *testing.T) {

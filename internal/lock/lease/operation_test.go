@@ -41,7 +41,7 @@ func TestOnlyTheReplyOfTheKnownServerIsAGrant(t *testing.T) {
 	InWorld(t, 3, func(t *testing.T, w *World) {
 		l, a := sentAcquire(t, w.Open())
 		a.Answer(callTo(0), node.Answer{Reply: okAnswer.Reply})
-		l.nodes.Node(1).Hooks.Met("run_id:another", nil, l.nodes.Now())
+		_, _ = l.nodes.Node(1).Hooks.Met("run_id:another", nil, l.nodes.Now())
 		a.Answer(callTo(1), okAnswer)
 		require.Equal(t, 2, a.round.Tally().Failed)
 		require.Equal(t, round.Retry, renewCmd.answerTo(&cutOffAnswer, 1).vote)

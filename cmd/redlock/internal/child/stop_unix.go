@@ -84,7 +84,9 @@ func (c *Child) stopOurselves(wantsTerminal bool) bool {
 	signal.Notify(continued, syscall.SIGCONT)
 	defer signal.Stop(continued)
 	stop := syscall.SIGSTOP
-	if wantsTerminal {
+	// Only an outer redlock needs SIGTTIN. A neighbour that ignores it, such as timeout, would run on, and bash's fg
+	// would then not continue us.
+	if isNested := os.Getenv("REDLOCK_TOKEN") != ""; wantsTerminal && isNested {
 		stop = signalThatAsks()
 		defer signal.Ignore(syscall.SIGTTIN)
 	}

@@ -75,7 +75,7 @@ func TestInAPipelineACommandGetsTheTerminalWhenItReads(t *testing.T) {
 }
 
 func TestInAPipelineTheCommandOfAnInnerRunGetsTheTerminal(t *testing.T) {
-	s := newSession(t, []string{"IN_PIPELINE=1", "ROLE_OF_COMMAND=run"}, append([]string{roletest.Program()}, script(asks)...)...)
+	s := newSession(t, []string{"IN_PIPELINE=1", "ROLE_OF_COMMAND=run", "REDLOCK_TOKEN=outer"}, append([]string{roletest.Program()}, script(asks)...)...)
 	s.tell("start")
 	s.see("ready")
 	s.press("hello\n")
