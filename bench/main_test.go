@@ -328,7 +328,7 @@ func TestAWrongPasswordIsShownWithItsAdviceWhileCallersStillWait(t *testing.T) {
 func TestANodeInTheWrongPlaceShowsNoPartOfItsPassword(t *testing.T) {
 	places := []string{
 		"", "-", "-nodes a:1, ", "-config ", "-config=", "-spawn ", "-d ", "-rtt ", "-sweep ", "-fault ", "-fault=",
-		"-fault kill:0@1s,", "-report ", "-hgrm ", "compare a.json ", "compare a.json -nodes=", "-sweep -nodes=",
+		"-fault kill:0@1s,", "-report ", "-hgrm ", "compare a.json ", "compare a.json -nodes=", "-sweep -nodes=", "---nodes=",
 	}
 	for _, node := range []string{
 		"redis://locks:s3cret@127.0.0.1:1",

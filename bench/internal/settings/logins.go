@@ -19,7 +19,7 @@ func RefuseStrayLogins(flags *flag.FlagSet, args []string) error {
 		owner := awaiting
 		awaiting = nil
 		if name, _, hasValue := strings.Cut(arg, "="); owner == nil && strings.HasPrefix(name, "-") {
-			owner = flags.Lookup(strings.TrimLeft(name, "-"))
+			owner = flags.Lookup(strings.TrimPrefix(name[1:], "-"))
 			if owner != nil && !hasValue && !isSwitch(owner) {
 				awaiting = owner
 			}

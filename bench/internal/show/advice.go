@@ -70,7 +70,7 @@ func adviseTTL(r *result.Result, timeout time.Duration) advice {
 		text += ", unless a quorum stands still as " + s.where + " did"
 	}
 	text += ". Without renewal, take more than your work needs. A crashed holder blocks the key for a ttl"
-	if votesWithheld(r) && toOutlast(r).length == 0 {
+	if votesWithheld(r) && toOutlast(r).length < result.LeastStall {
 		return advice{Subject: "ttl", Text: text + ". In this run a server had no vote after a restart or a failover, " +
 			"and a longer ttl can only prolong that"}
 	}

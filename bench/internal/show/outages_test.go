@@ -51,6 +51,7 @@ func TestTheSilenceOfAServerThatLostItsVoteIsNotOutlasted(t *testing.T) {
 func TestALongerTTLIsNotUrgedWhereItProlongsAPause(t *testing.T) {
 	r := waited()
 	r.Inputs.TTLMs, r.Nodes[0].Withheld = 1000, &result.Withheld{Attempts: 900}
+	r.Nodes[0].LongestUs = 5e3 // jitter
 	require.NotRegexp(t, "WARNING|too short", advised(r, "ttl"))
 	require.Contains(t, advised(r, "ttl"), "a longer ttl can only prolong that")
 	require.Contains(t, advised(sharded(1, 1, 1), "ttl"), "the shard then grants no new locks for as long")
