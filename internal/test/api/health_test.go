@@ -163,8 +163,12 @@ func TestStatsTraceAndTheLogAgreeOnANodesHealth(t *testing.T) {
 							require.LessOrEqual(t, n.Dials()-dials, c.idleDials)
 						}
 
+						recovery := c.recovery
+						if engine != "Open" && c.cause == "unreachable" {
+							recovery += time.Second // after PoolSize failed dials, go-redis itself dials only once a second
+						}
 						cure()
-						lockFor(w, l, c.recovery+100*time.Millisecond, pause, func() {})
+						lockFor(w, l, recovery+100*time.Millisecond, pause, func() {})
 						lockFor(w, l, time.Second, pause, tells(true, "DU", log+"U"))
 						s.locked(func() { require.Greater(t, s.downs[0], span) })
 					})
