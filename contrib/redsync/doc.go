@@ -37,7 +37,8 @@
 //     nodes. It waits for a quarter of the expiry at most, unless the process is busy. WithFailFast and
 //     WithShufflePools have no effect.
 //   - Outages: a command is not repeated after a timeout. Calls to a node that is down fail at once, for up to
-//     two seconds after it is back. It then gets the Unlock that it has missed, unless the value is your own.
+//     two seconds after it is back, or longer if dials to it have timed out. It then gets the Unlock that it
+//     has missed, unless the value is your own.
 //   - Restarts: holders restore their keys on a node that has restarted or failed over, which processes with
 //     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that ([redlock.GuardBrief]).
 //     If the server may have loaded data and has run for less than one expiry, the first call of a process also
