@@ -55,7 +55,7 @@ type config struct {
 
 const defaultFenceLife = 7 * 24 * time.Hour // see WithFenceLife
 
-const defaultNodeTimeout = 200 * time.Millisecond
+const defaultNodeTimeout = 300 * time.Millisecond
 
 func defaultConfig() config {
 	return config{

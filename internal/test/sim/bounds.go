@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-const defaultNodeTimeout = 200 * time.Millisecond
+const defaultNodeTimeout = 300 * time.Millisecond
 
 func (p plan) timeout() time.Duration {
 	if p.nodeTimeout > 0 {

@@ -18,7 +18,7 @@ import (
 )
 
 // DefaultNodeTimeout is the documented default of redlock.WithNodeTimeout.
-const DefaultNodeTimeout = 200 * time.Millisecond
+const DefaultNodeTimeout = 300 * time.Millisecond
 
 // Open is OpenNow, and then lets the Locker meet its nodes.
 func (w *World) Open(opts ...redlock.Option) *redlock.Locker {
