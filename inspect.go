@@ -72,7 +72,7 @@ type NodeState struct {
 // acquire can tell you whether you get the lock.
 //
 // It waits for every node that may still answer, up to its [time limits] or the end of ctx. A node
-// known to be down delays nobody. Close waits for the call.
+// known to be down delays nobody. A new Locker first waits until it has reached a quorum. Close waits for the call.
 //
 // Held is true only if a quorum reported the same token. If answers are missing, Held may be false
 // although somebody holds the key. A node may hold another kind of value, for instance a list. Such
@@ -111,6 +111,7 @@ func (l *Locker) InspectPermits(ctx context.Context, key string, n int) ([]*Stat
 
 	key = strings.Clone(key) // the States keep it, and so does the queue of a slow node
 	start := l.nodes.Now()
+	l.nodes.AwaitQuorumContact(ctx)
 	permits, err := l.nodes.Inspect(ctx, wire.PermitNames(l.cfg.prefix+key, n), l.cfg.nodeTimeout, nil)
 	if err != nil {
 		return nil, fmt.Errorf("redlock: inspect %s: %w", keyname.Quote(key), err)

@@ -28,7 +28,7 @@ const (
 type Node interface {
 	Name() string
 
-	// Meet waits for the first contact, two node timeouts at most. It returns false if ctx ended
+	// Meet waits for the first contact, four node timeouts at most. It returns false if ctx ended
 	// first.
 	Meet(ctx context.Context) bool
 

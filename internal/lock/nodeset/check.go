@@ -47,9 +47,12 @@ func (t checkTarget) Name() string           { return t.node.Name }
 func (t checkTarget) IsCluster() bool        { return t.node.IsCluster() }
 func (t checkTarget) DownFor() time.Duration { return t.node.Stats().DownFor }
 
+// meetTimeouts and the timeout of the first question add up to the time that a node gets for its first contact.
+const meetTimeouts = 4
+
 func (t checkTarget) Meet(ctx context.Context) bool {
 	p := t.set.Pulse
-	end := p.Now() + 2*t.node.Timeout
+	end := p.Now() + meetTimeouts*t.node.Timeout
 	for {
 		contacted := *t.set.contacted.Load()
 		if t.node.Introduced() {

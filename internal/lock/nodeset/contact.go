@@ -31,10 +31,16 @@ func (s *Set) AwaitContact(ctx context.Context, r guard.Request, begin clock.Ins
 	return Contact{deadline: by, connecting: s.awaitConnected(ctx, r, s.Quorum, by)}
 }
 
+// AwaitQuorumContact is AwaitContact for a call without a TTL. A first contact takes several round trips, so it has a
+// limit of its own, after which the node is down.
+func (s *Set) AwaitQuorumContact(ctx context.Context) {
+	s.awaitConnected(ctx, guard.Request{}, s.Quorum, s.Deadline(s.Now(), askTimeouts*s.Timeout()))
+}
+
 // AwaitAllContacts waits for the first contact with a quorum, and gives the other nodes one more node timeout. Its result
 // has an error for each node that is still connecting then.
 func (s *Set) AwaitAllContacts(ctx context.Context) (silent []error) {
-	s.awaitConnected(ctx, guard.Request{}, s.Quorum, s.Deadline(s.Now(), askTimeouts*s.Timeout()))
+	s.AwaitQuorumContact(ctx)
 	silent = make([]error, s.Len())
 	for _, i := range s.awaitConnected(ctx, guard.Request{}, s.Len(), s.Deadline(s.Now(), s.Timeout())) {
 		silent[i] = TimeoutError(s.Timeout())

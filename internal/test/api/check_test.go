@@ -114,7 +114,7 @@ func TestNodesThatTellNothingAreUnknownAndNoFailure(t *testing.T) {
 	})
 }
 
-func TestANodeThatHangsHoldsUpCheckForThreeNodeTimeoutsAtMost(t *testing.T) {
+func TestANodeThatHangsHoldsUpCheckForFiveNodeTimeoutsAtMost(t *testing.T) {
 	for name, open := range map[string]func(w *world.World) *redlock.Locker{
 		"Open": func(w *world.World) *redlock.Locker { return w.OpenNow() },
 		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() },
@@ -122,7 +122,9 @@ func TestANodeThatHangsHoldsUpCheckForThreeNodeTimeoutsAtMost(t *testing.T) {
 		for when, wait := range map[string]time.Duration{"at the first contact": -1, "later": 0, "known": time.Second} {
 			t.Run(name+" "+when, func(t *testing.T) {
 				world.Run(t, 3, func(t *testing.T, w *world.World) {
+					limit := 3 * world.DefaultNodeTimeout
 					if wait < 0 {
+						limit = 5 * world.DefaultNodeTimeout // a distant node needs as long
 						w.Nodes[1].Hang()
 					}
 					l := open(w)
@@ -134,7 +136,7 @@ func TestANodeThatHangsHoldsUpCheckForThreeNodeTimeoutsAtMost(t *testing.T) {
 					}
 					begin := time.Now()
 					r := checked(w, l)
-					require.LessOrEqual(t, time.Since(begin), 600*time.Millisecond)
+					require.LessOrEqual(t, time.Since(begin), limit)
 					require.Equal(t, []string{"warning unreachable 1"}, findings(w, r, "no-run-id"))
 					require.Error(t, r.Nodes[1].Err)
 					require.Equal(t, "unknown", r.Nodes[1].Version)

@@ -3,13 +3,11 @@ package ask
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
-	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -32,8 +30,8 @@ type permits []view
 
 // inspectPermits returns those of a key's n permits that are stored on any node, or else permit 0.
 // If too few nodes answered, the views have the error.
-func inspectPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key string, n int) (permits, error) {
-	states, err := inspectOnceConnected(ctx, s, l, key, n)
+func inspectPermits(ctx context.Context, l *redlock.Locker, key string, n int) (permits, error) {
+	states, err := l.InspectPermits(ctx, key, n)
 	if states == nil {
 		return nil, cli.Refused(err)
 	}
@@ -47,34 +45,6 @@ func inspectPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key 
 		found = permits{{state: states[0], err: err}}
 	}
 	return found, nil
-}
-
-// contactTimeouts is how many node timeouts an acquire gives a new Locker to connect.
-const contactTimeouts = 7
-
-// inspectOnceConnected is InspectPermits, and asks again if a Cluster was still being discovered. A single server that
-// hangs makes that take several node timeouts, although the other shards work.
-func inspectOnceConnected(
-	ctx context.Context, s cli.Settings, l *redlock.Locker, key string, n int,
-) ([]*redlock.State, error) {
-	for tries := 1; ; tries++ {
-		before := l.Stats().Nodes
-		states, err := l.InspectPermits(ctx, key, n)
-		if !errors.Is(err, redlock.ErrNoQuorum) || tries == contactTimeouts || !isDiscovering(s, before) {
-			return states, err
-		}
-	}
-}
-
-// isDiscovering reports whether a Cluster among the nodes has neither answered nor failed yet.
-func isDiscovering(s cli.Settings, stats []redlock.NodeStats) bool {
-	nodes, _ := address.Parse(s.Nodes, cli.DefaultNodeTimeout) // the Locker was opened with these, so they are valid
-	for i, node := range nodes {
-		if node.IsCluster() && stats[i].Up && stats[i].RoundTrip == 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // err returns the error of the first uncertain permit.

@@ -16,7 +16,7 @@ import (
 
 // findPermits is [inspectPermits] for a key whose number of permits is unknown.
 func findPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key string) (permits, error) {
-	found, err := inspectPermits(ctx, s, l, key, 1)
+	found, err := inspectPermits(ctx, l, key, 1)
 	if err != nil || errors.Is(found.err(), redlock.ErrNoQuorum) {
 		return found, err
 	}
@@ -27,7 +27,7 @@ func findPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key str
 	if n == 1 {
 		return found, nil
 	}
-	return inspectPermits(ctx, s, l, key, n)
+	return inspectPermits(ctx, l, key, n)
 }
 
 // notOneReader refuses the marker of readers as a --token.

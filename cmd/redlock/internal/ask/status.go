@@ -167,7 +167,7 @@ func listLocks(
 		return nil, false, err
 	}
 	views, err = inspectAll(slices.Sorted(maps.Keys(listed)), func(key string) (permits, error) {
-		found, err := inspectPermits(ctx, s, l, key, listed[key])
+		found, err := inspectPermits(ctx, l, key, listed[key])
 		return slices.DeleteFunc(found, isForeign), err
 	})
 	if err != nil {
