@@ -68,7 +68,7 @@ func (l *Locker) releaseValue(ctx context.Context, key, value string, ttl time.D
 	defer l.nodes.Leave()
 	// Wait for the first contact. A node that first connects during the release could seem to have restarted, and a
 	// restart would excuse a missing key.
-	l.nodes.AwaitContact(ctx, guard.Request{}, l.nodes.Now(), 4*l.cfg.nodeTimeout)
+	l.nodes.AwaitContact(ctx, guard.Request{}, l.nodes.Now(), max(ttl, 4*l.cfg.nodeTimeout))
 	k := l.newLock(ctx, &q, nil, l.nodes.Now())
 	k.lease.Adopt(value)
 	return k.Release(ctx)
