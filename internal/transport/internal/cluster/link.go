@@ -155,7 +155,7 @@ func (l *Link) send(
 	}
 	answers, hooked, err := l.cluster.sender.SendAndShow(ctx, sent)
 	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a hook's error counts if we gave up waiting
-	if isUnanswered || slices.ContainsFunc(answers, isFromRemovedServer) {
+	if isUnanswered || slices.ContainsFunc(answers, mayHaveSuccessor) {
 		// The client may map a slot to a server that is gone. The next greeting would correct that, but this Link may go on.
 		l.cluster.reload()
 	}

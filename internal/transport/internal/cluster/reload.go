@@ -108,6 +108,12 @@ func (c *Cluster) reloadDegraded(t *topology) {
 	c.sender.Go(func() { _, _ = c.sender.Send(c.cfg.Life, script) })
 }
 
+// mayHaveSuccessor reports whether a reply may come from a primary that is parted from its cluster, or has left it. Such a
+// server cannot redirect to its successor.
+func mayHaveSuccessor(reply wire.Value) bool {
+	return reply.Kind == wire.Failure && strings.HasPrefix(reply.Text, "CLUSTERDOWN")
+}
+
 // isFromRemovedServer reports whether a reply may come from a server that has left the cluster, and so cannot redirect.
 func isFromRemovedServer(reply wire.Value) bool {
 	return reply.Kind == wire.Failure && strings.HasPrefix(reply.Text, "CLUSTERDOWN Hash slot not served")
