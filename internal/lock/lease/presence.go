@@ -165,6 +165,19 @@ type listDuty struct {
 	leaves string // take this entry off the list
 }
 
+// maxRepeatedOffer is the most permits for which a rollback is repeated as long as its acquire may arrive. A silent gate is
+// owed a release for each permit that it was offered, but has taken only one.
+const maxRepeatedOffer = 16
+
+// width returns how many keys each permit of the lease has.
+func (l *Lease) width() int {
+	n := 1
+	for n < len(l.keys) && wire.KeyOf(l.storedKey(n)) != wire.KeyOf(l.storedKey(0)) {
+		n++
+	}
+	return n
+}
+
 // owe enters what node i is owed in the node's ledger: the hold, or a release for each key. It enters no release if a
 // later lease may have the same token (see value.go). The caller holds l.mu.
 func (l *Lease) owe(i int, owed debt, list listDuty) {
@@ -179,9 +192,10 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 		return
 	}
 	l.on[i].owes = true
+	isLargeOffer := len(l.keys) > maxRepeatedOffer*l.width()
 	for _, key := range l.keys {
 		d := node.Debt{
-			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late, MayStore: l.on[i].stores,
+			Key: key, Token: l.token, Expires: l.expiry(), Late: l.on[i].late, MayStore: l.on[i].stores && !isLargeOffer,
 			Listed: list.wakes, Channel: list.leaves, Intercepted: owed == releaseUntilExpiry,
 		}
 		if l.reader {

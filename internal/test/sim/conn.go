@@ -126,7 +126,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		return 0, failure
 	}
 	data := append([]byte(nil), b...)
-	c.wire.up.send(&c.flow, func(late bool) {
+	c.wire.up.send(&c.flow, func(late lateness) {
 		if !c.wasReset() {
 			c.session.receive(data, late)
 		}
@@ -173,7 +173,7 @@ func (c *conn) Close() error {
 	c.rouse()
 	if !closed {
 		c.wire.breaks.Add(1)
-		c.wire.up.finish(&c.flow, func() { c.session.receive(nil, false) })
+		c.wire.up.finish(&c.flow, func() { c.session.receive(nil, onTime) })
 	}
 	return nil
 }

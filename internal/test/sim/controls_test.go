@@ -278,7 +278,7 @@ var basicControls = []control{
 	}}},
 	{name: "no socket is reset", rule: KeysOutlast, episode: "late command", mutations: []mutation{{
 		"internal/transport/node/conn.go",
-		"c.resetIfHarmful()",
+		"c.disarm()",
 		"",
 	}}},
 	{name: "a debt is repeated only once", rule: KeysEnd, episode: "late command", mutations: []mutation{{

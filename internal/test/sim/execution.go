@@ -15,7 +15,7 @@ type execution struct {
 	args   []string
 	reply  words.Value
 	isRead func() bool // reports whether the client has read the reply
-	late   bool        // the network had kept the command for more than two node timeouts
+	late   lateness
 	wakes  []wakeUp
 
 	locks

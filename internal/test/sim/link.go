@@ -61,8 +61,18 @@ type flow struct {
 type message struct {
 	flow   *flow
 	sent   time.Time
-	arrive func(late bool)
+	resent bool // it has waited for the kernel after a partition
+	arrive func(late lateness)
 }
+
+// lateness says whether the network has kept a message for more than two node timeouts while the link was free.
+type lateness int
+
+const (
+	onTime  lateness = iota
+	resent           // the kernel has waited that long after a partition
+	strayed          // in any other way, as in a proxy
+)
 
 // fate is the end of a message.
 type fate int
@@ -93,15 +103,14 @@ func (l *link) fateLocked(on lane) fate {
 	return arrives
 }
 
-// send carries a message. It calls arrive on arrival, or broken if the connection is cut. late
-// means that the network kept the message for more than two node timeouts.
-func (l *link) send(f *flow, arrive func(late bool), broken func()) {
+// send carries a message. It calls arrive on arrival, or broken if the connection is cut.
+func (l *link) send(f *flow, arrive func(late lateness), broken func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if f.dead {
 		return
 	}
-	m := message{f, time.Now(), arrive}
+	m := message{flow: f, sent: time.Now(), arrive: arrive}
 	switch l.fateLocked(f.lane) {
 	case isLost:
 		f.dead = true
@@ -109,7 +118,7 @@ func (l *link) send(f *flow, arrive func(late bool), broken func()) {
 		return
 	case isCut:
 		l.log.add(l.nameOf(f.lane), "cuts the connection in place of a message")
-		m.arrive = func(bool) { broken() }
+		m.arrive = func(lateness) { broken() }
 	case straggles:
 		d := time.Duration(l.rngs[f.lane].Int64N(int64(l.odds.longest)))
 		l.log.add(l.nameOf(f.lane), "keeps a message for %v", d)
@@ -129,7 +138,7 @@ func (l *link) finish(f *flow, arrive func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.closed = true
-	m := message{f, time.Now(), func(bool) { arrive() }}
+	m := message{flow: f, sent: time.Now(), arrive: func(lateness) { arrive() }}
 	switch {
 	case f.dead:
 	case l.blocked > 0:
@@ -166,7 +175,14 @@ func (l *link) schedule(m message, d time.Duration) {
 	}
 	due = l.onSlot(due, m.flow)
 	m.flow.last = due
-	late := due.Sub(now) > l.patience
+	late := onTime
+	switch {
+	case due.Sub(now) <= l.patience:
+	case m.resent && due.Sub(now)-d < l.patience/2: // it is not stuck behind a straggler
+		late = resent
+	default:
+		late = strayed
+	}
 	time.AfterFunc(due.Sub(now), func() { m.arrive(late) })
 }
 
@@ -190,6 +206,7 @@ func (l *link) unblock(spread time.Duration) {
 		d := time.Duration(l.rngs[m.flow.lane].Int64N(int64(spread)))
 		if m.flow.closed && m.flow.lane == commands {
 			d += untilResent(time.Since(m.sent))
+			m.resent = true
 		}
 		l.schedule(m, d)
 	}

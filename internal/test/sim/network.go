@@ -33,20 +33,21 @@ func (e *episode) lateCommand() {
 }
 
 // partition cuts l off and makes a call. It returns when all commands have arrived. Behind wrapped clients
-// their effect may last for two node timeouts. The library's repeats must outlast them, because the partition takes
-// more than twice as long as the call, and they arrive within a minute of its end.
+// their effect may last for two node timeouts. The library's repeats must outlast them, because they arrive within
+// a minute of the partition's end.
 func (e *episode) partition(l *locker, call func()) {
-	begin, lasts := time.Now(), between(e.rng, time.Second+4*e.plan.clientTimeout(), 100*time.Second)
+	begin, lasts := time.Now(), between(e.rng, 2*e.plan.timeout(), choose(e.rng, 4*e.plan.timeout(), 100*time.Second))
 	e.log.add("episode", "client %d is cut off for %v", l.id, lasts)
 	var arrived atomic.Int64 // the latest late command, in Unix nanoseconds
 	e.observe(func(x execution) {
-		if x.late && x.keys != nil {
+		if x.late != onTime && x.keys != nil {
 			arrived.Store(time.Now().UnixNano())
 		}
 	})
 	e.eachLink(l.id, anyone, (*link).block)
 	call()
 	time.Sleep(lasts - time.Since(begin))
+	lasts = time.Since(begin)
 	e.eachLink(l.id, anyone, func(l *link) { l.unblock(e.way) })
 	if e.plan.hidden {
 		time.Sleep(e.plan.settling())

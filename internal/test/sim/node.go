@@ -60,7 +60,7 @@ type node struct {
 type parcel struct {
 	session *session
 	data    []byte // nil: the client has closed the connection
-	late    bool
+	late    lateness
 }
 
 func newNode(id int, log *eventLog, clock nodeClock, age time.Duration) *node {
@@ -99,7 +99,7 @@ func (n *node) accept(c *conn) (*session, error) {
 }
 
 // receive is called when data arrives at the node's machine.
-func (s *session) receive(data []byte, late bool) {
+func (s *session) receive(data []byte, late lateness) {
 	n := s.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -138,7 +138,7 @@ func (n *node) labours(d time.Duration) {
 }
 
 // take receives data when the node is ready for it. n.mu is held.
-func (n *node) take(s *session, data []byte, late bool) {
+func (n *node) take(s *session, data []byte, late lateness) {
 	switch {
 	case n.crashes > 0:
 	case s.dead && data != nil:
@@ -174,7 +174,7 @@ func (n *node) process(p parcel) {
 	}
 }
 
-func (n *node) execute(s *session, args []string, late bool) execution {
+func (n *node) execute(s *session, args []string, late lateness) execution {
 	n.data.SetTime(n.clock.now())
 	if strings.EqualFold(args[0], "eval") { // it leaves the script in the cache
 		args = append([]string{"evalsha", n.load(args[1]).Text}, args[2:]...)

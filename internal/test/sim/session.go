@@ -94,7 +94,7 @@ func (s *session) flush() {
 
 // send sends data or the end of the connection to the client.
 func (s *session) send(data []byte, failure error) {
-	s.conn.wire.down.send(&s.flow, func(bool) { s.conn.arrive(data, failure) }, s.conn.cut)
+	s.conn.wire.down.send(&s.flow, func(lateness) { s.conn.arrive(data, failure) }, s.conn.cut)
 }
 
 // kill ends the session after its connection was cut.

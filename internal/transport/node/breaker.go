@@ -149,11 +149,8 @@ func (w *worker) untilDial(now pulse.Moment) time.Duration {
 	if w.dialer.busy {
 		wait = probeMax - sinceDial
 	}
-	// The kernel repeats a lost SYN only after a second, which would turn a hiccup into an outage. A server that stalls
-	// answers a SYN until its backlog is full, so it gets no further connections.
-	isNewOutage := w.down() && now.Clock.Since(w.downAt) < probeMax
-	if c := w.dialer.connects; isNewOutage && w.dialer.busy && c.unanswered.Load() > 0 {
-		wait = min(wait, max(watchedProbe, 2*w.RoundTrip())-now.Clock.Since(*c.began.Load()))
+	if isNewOutage := w.down() && now.Clock.Since(w.downAt) < probeMax; isNewOutage {
+		wait = min(wait, w.dialer.untilLost(now.Clock))
 	}
 	if w.isWatched() {
 		wait = min(wait, watchedProbe-sinceDial+w.dialer.slack())

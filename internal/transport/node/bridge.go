@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,10 +39,11 @@ type bridge struct {
 	// it when it closes the connection, and never gives it back.
 	reader chan struct{}
 
-	awaited  atomic.Bool  // the worker must be woken at the end of a batch
-	doubted  atomic.Bool  // a hook has stopped a pipeline, and the server has not been asked who it is since
-	splits   atomic.Int32 // how many pipelines of several calls a hook has refused in lanes
-	carriers chan *batch  // unbuffered, so a send succeeds only if a carrier is idle
+	awaited  atomic.Bool    // the worker must be woken at the end of a batch
+	doubted  atomic.Bool    // a hook has stopped a pipeline, and the server has not been asked who it is since
+	splits   atomic.Int32   // how many pipelines of several calls a hook has refused in lanes
+	carriers chan *batch    // unbuffered, so a send succeeds only if a carrier is idle
+	running  sync.WaitGroup // the carriers
 
 	// conn.mu guards these.
 	lanes       int          // how many are running
@@ -86,6 +88,7 @@ func (br *bridge) send(b *batch) {
 	select {
 	case br.carriers <- b:
 	default:
+		br.running.Add(1)
 		br.client.Go(func() { br.runCarrier(b) })
 	}
 }
@@ -93,6 +96,7 @@ func (br *bridge) send(b *batch) {
 // runCarrier carries batches until the connection ends. A new goroutine for each would spend a tenth of a lock's CPU
 // time on growing its stack.
 func (br *bridge) runCarrier(b *batch) {
+	defer br.running.Done()
 	for {
 		br.deliver(b, br.exchange(br.ctx, b))
 		select {

@@ -14,6 +14,9 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
+// minBlocking is the size from which a write may have to wait for a healthy server. It is the smallest usual send buffer.
+const minBlocking = 16 << 10
+
 // conn is a connection to the server. The worker writes batches, and a goroutine of the connection, the
 // reader, delivers the replies. With a bridge, the goroutines of its pipelines take turns as the reader.
 type conn struct {
@@ -25,9 +28,10 @@ type conn struct {
 	likeClient bool          // it was found to lead where the client of the node does
 	exited     chan struct{} // closed by the reader of a socket as its last act
 
-	known   atomic.Bool  // Met has accepted the latest identity
-	asking  atomic.Int32 // open questions for the identity
-	probing atomic.Bool  // a probe has no answer yet
+	known    atomic.Bool  // Met has accepted the latest identity
+	asking   atomic.Int32 // open questions for the identity
+	probing  atomic.Bool  // a probe has no answer yet
+	mayBlock atomic.Bool  // the worker is in a large write
 
 	// These belong to the reader.
 	left       error  // why the replies that still arrive do not count
@@ -103,8 +107,19 @@ func (c *conn) flush(now pulse.Moment) (sent bool) {
 		c.bridge.send(b)
 		return true
 	}
-	// A write blocks when a hung server takes no more bytes. Setting a deadline costs more than a
-	// small write, so one deadline serves for many.
+	c.write(bytes)
+	return true
+}
+
+// write writes to the socket. It blocks when the server takes no more bytes, and fails the connection if no reply arrives
+// for a node timeout meanwhile. While replies do arrive, TCP may only be opening its window, which takes several round trips.
+func (c *conn) write(bytes []byte) {
+	if len(bytes) >= minBlocking {
+		c.deadlineSet = time.Time{}
+		c.mayBlock.Store(true)
+		defer c.mayBlock.Store(false)
+	}
+	// Setting a deadline costs more than a small write, so one deadline serves for many.
 	if t := time.Now(); t.Sub(c.deadlineSet) > c.node.Timeout/2 {
 		c.deadlineSet = t
 		_ = c.socket.SetWriteDeadline(t.Add(c.node.Timeout))
@@ -115,7 +130,6 @@ func (c *conn) flush(now pulse.Moment) (sent bool) {
 		c.deadlineSet = time.Time{}
 		_ = c.socket.SetWriteDeadline(time.Time{})
 	}
-	return true
 }
 
 // push adds an open batch. The pulse beats for as long as there is one.
@@ -195,6 +209,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.socket.Read(p)
 	if n > 0 {
 		c.noteArrival(true)
+		if c.mayBlock.Load() && !c.node.Stopping() {
+			_ = c.socket.SetWriteDeadline(time.Now().Add(c.node.Timeout))
+		}
 	}
 	return n, err
 }
@@ -359,7 +376,7 @@ func (c *conn) drain() {
 // close ends a connection that is in use, and fails its open calls.
 func (c *conn) close(why error) {
 	c.fail(why)
-	c.resetIfHarmful()
+	c.disarm()
 	c.hangUp()
 	if c.bridge != nil {
 		c.bridge.awaitReader()

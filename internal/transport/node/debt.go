@@ -120,19 +120,19 @@ func (w *worker) sweepDebts(now clock.Instant) {
 
 // untilDebt returns the time until the next debt is due, or never. The caller holds n.mu.
 func (n *Node) untilDebt(now clock.Instant) time.Duration {
-	stopping := n.stopping.Load()
-	return min(n.ledger.untilBatch(now, stopping), n.holds.untilBatch(now, stopping))
+	all := n.paysAll()
+	return min(n.ledger.untilBatch(now, all), n.holds.untilBatch(now, all))
 }
 
 // takeDebts fills calls up to limit with payments that are due, releases first. The caller holds n.mu.
 func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
-	stopping := n.stopping.Load()
-	for _, d := range n.ledger.takeBatch(limit-len(calls), now, stopping) {
+	all := n.paysAll()
+	for _, d := range n.ledger.takeBatch(limit-len(calls), now, all) {
 		c := newPayment(n, d)
 		c.outlives = d.Expires.Over(now) && n.isSlow() && !n.isWatched()
 		calls = append(calls, c)
 	}
-	for _, d := range n.holds.takeBatch(limit-len(calls), now, stopping) {
+	for _, d := range n.holds.takeBatch(limit-len(calls), now, all) {
 		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew, Key: d.Hold.Key(), isDebt: true})
 	}
 	return calls
@@ -181,7 +181,7 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 		n.ledger.noteSuccess()
 	}
 	switch {
-	case n.stopping.Load() && answered: // no second payment at the end
+	case n.paysAll() && answered: // no second payment at the end
 	case refused && !d.Expires.Over(n.Clock()):
 		n.ledger.postpone(d, n.afterRefusal())
 		answered = false

@@ -123,6 +123,16 @@ func (d *dialer) traceConnects() context.Context {
 	})
 }
 
+// untilLost returns the time until the SYN of the latest dial counts as lost, or never if it has none open. The kernel repeats
+// it only after a second, which would turn a hiccup into an outage, so the worker dials again early in a fault. A server that
+// stalls answers a SYN until its backlog is full, so it gets no further connections.
+func (d *dialer) untilLost(now clock.Instant) time.Duration {
+	if !d.busy || d.connects.unanswered.Load() == 0 {
+		return never
+	}
+	return max(watchedProbe, 2*d.node.RoundTrip()) - now.Since(*d.connects.began.Load())
+}
+
 // noteLoss follows the end of a connection. What has ended it may have hit the open dials too, so the next dial does
 // not wait for them, and only their success counts.
 func (d *dialer) noteLoss() {

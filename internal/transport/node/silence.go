@@ -94,6 +94,10 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
 		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
 	}
+	isOfThisSilence := w.dialer.began.Pulse >= s.silentSince.Pulse // or a working connection would dial for ever
+	if isOfThisSilence && now.Pulse-s.silentSince.Pulse < w.patience()+probeMax {
+		wait = min(wait, w.dialer.untilLost(now.Clock))
+	}
 	if w.isWatched() { // neither a long node timeout nor a starved process may hide a restart
 		silent := max(watchedProbe, slowRounds*w.RoundTrip(), extra) - now.Clock.Since(s.silentSince.Clock)
 		wait = min(wait, max(silent, watchedProbe-now.Clock.Since(w.dialer.began.Clock))+w.dialer.slack())

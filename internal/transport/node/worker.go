@@ -185,7 +185,7 @@ func (w *worker) send(c *conn, s connState, now pulse.Moment) (wait time.Duratio
 		}
 		wait = w.collect(now)
 	}
-	if sent := c.flush(now); !sent && s.open == 0 && w.stopped() && !c.state().lanes {
+	if sent := c.flush(now); !sent && s.open == 0 && w.stopped() && !c.state().lanes && !w.hasWork() {
 		return 0 // the last calls were not wanted, so no reply will wake the worker
 	}
 	return min(wait, c.untilInfo(now))

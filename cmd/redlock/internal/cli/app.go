@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 )
 
 // App is one run of the program.
@@ -82,6 +83,9 @@ const patienceAtEnd = 100 * time.Millisecond
 // Close closes a Locker at the end of the program, and does not wait for hung nodes. If they miss a
 // release, the key ends with its ttl. extra is added to the time for which it waits.
 func Close(l *redlock.Locker, extra time.Duration) {
+	if layers := seam.LayersOf(l); !layers.Dead.IsEmpty() { // an attempt may still arrive after a lost packet, and must be undone
+		extra += layers.Nodes.Timeout()
+	}
 	closed := make(chan struct{})
 	go func() { // it ends with the program
 		_ = l.Close()
