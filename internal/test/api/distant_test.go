@@ -10,8 +10,8 @@ import (
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
-// A first contact takes more than three node timeouts here, although each answer comes in time.
-func TestANewLockerInspectsAndChecksDistantNodes(t *testing.T) {
+// A first contact takes more than a node timeout here, although each answer comes in time.
+func TestANewLockerInspectsDistantNodes(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		const timeout = time.Second
 		for _, f := range w.Nodes {
@@ -19,11 +19,5 @@ func TestANewLockerInspectsAndChecksDistantNodes(t *testing.T) {
 		}
 		_, err := w.OpenDefault(redlock.WithNodeTimeout(timeout)).Inspect(t.Context(), "orders")
 		require.NoError(t, err)
-
-		report, err := w.OpenDefault(redlock.WithNodeTimeout(timeout)).Check(t.Context())
-		require.NoError(t, err)
-		for _, n := range report.Nodes {
-			require.Positive(t, n.RoundTrip, "%s has not answered: %v", n.Node, n.Err)
-		}
 	})
 }

@@ -22,6 +22,9 @@ import (
 // inside is the environment variable that marks the process which Test has started.
 const inside = "REDLOCK_TEST_KERNEL"
 
+// congestionControl is Linux's default. A machine may have chosen BBR, which paces a new connection differently.
+const congestionControl = "congctl cubic"
+
 // Network is a router with a cable to each host. Its methods fail the test after an error, so only the test's goroutine may
 // call them.
 type Network struct {
@@ -78,6 +81,9 @@ func runInside(t *testing.T) {
 	output, err := cmd.CombinedOutput()
 	t.Logf("%s", output)
 	require.NoError(t, err)
+	if strings.Contains(string(output), "--- SKIP: "+t.Name()) {
+		t.SkipNow()
+	}
 	require.Contains(t, string(output), "--- PASS: "+t.Name())
 }
 
@@ -113,7 +119,7 @@ func (n *Network) connect(h *Host) *Host {
 	n.run(h, fmt.Sprintf(`address add %s/24 dev eth0
 		link set eth0 up
 		link set lo up
-		route add 10.0.0.0/16 via 10.0.%d.1`, h.IP, n.hosts), nil, "ip", "-batch", "-")
+		route add 10.0.0.0/16 via 10.0.%d.1 %s`, h.IP, n.hosts, congestionControl), nil, "ip", "-batch", "-")
 	return h
 }
 
