@@ -225,7 +225,7 @@ func TestTheDefaultsAreThoseOfTheDocumentation(t *testing.T) {
 	c, err := newConfig(nil)
 	require.NoError(t, err)
 	require.Equal(t, drift{0.01, 2 * time.Millisecond, clock.Step}, c.drift)
-	require.Equal(t, 200*time.Millisecond, c.nodeTimeout)
+	require.Equal(t, 300*time.Millisecond, c.nodeTimeout)
 	require.False(t, c.nodeTimeoutSet)
 	require.Equal(t, 50*time.Millisecond, c.backoffBase)
 	require.Equal(t, 500*time.Millisecond, c.backoffMax)

@@ -64,7 +64,7 @@ func Open(urls []string, opts ...Option) (*Locker, error) {
 	if err != nil {
 		return nil, err
 	}
-	endpoints, err := transport.FromURLs(urls, cfg.nodeTimeout, cfg.tls, cfg.secrets)
+	endpoints, err := transport.FromURLs(urls, cfg.nodeTimeout, cfg.urgentTimeout(), cfg.tls, cfg.secrets)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,8 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 		Verify: func(key string, tokens []string) { l.leases.Verify(key, tokens) },
 	})
 	l.nodes = nodeset.New(nodeset.Config{
-		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, Patient: cfg.throughClients && len(endpoints) == 1,
+		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, UrgentTimeout: cfg.urgentTimeout(),
+		Patient: cfg.throughClients && len(endpoints) == 1,
 		Guard: guard.Settings{
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
 			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients, Memory: cfg.memory,
@@ -141,7 +142,7 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 	})
 	l.advisers = &contend.Advisers{Nodes: l.nodes, Lines: l.lines, Prefix: cfg.prefix, MaxLinger: cfg.nodeTimeout}
 	if cfg.throughClients { // the redsync adapter's node timeout is far too long to wait for a rival's rollback
-		l.advisers.MaxLinger = defaultNodeTimeout
+		l.advisers.MaxLinger = 200 * time.Millisecond
 	}
 	startWorkers(&l.nodes.Workers, l.nodes.All()) // last, because the hooks use the leases
 	return l

@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/lock/deadtoken"
 	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
@@ -55,12 +56,10 @@ type config struct {
 
 const defaultFenceLife = 7 * 24 * time.Hour // see WithFenceLife
 
-const defaultNodeTimeout = 300 * time.Millisecond
-
 func defaultConfig() config {
 	return config{
 		drift:       drift{factor: 0.01, constant: 2 * time.Millisecond, step: clock.Step},
-		nodeTimeout: defaultNodeTimeout,
+		nodeTimeout: address.DefaultNodeTimeout,
 		backoffBase: 50 * time.Millisecond,
 		backoffMax:  500 * time.Millisecond,
 		wait:        750 * time.Millisecond,
@@ -71,6 +70,15 @@ func defaultConfig() config {
 		wallClock:   time.Now,
 		chance:      chance.Runtime{},
 	}
+}
+
+// urgentTimeout returns the node timeout for the steps by which a holder learns of a loss. These do not wait for a lost
+// packet, unless the user has chosen a longer timeout.
+func (c *config) urgentTimeout() time.Duration {
+	if c.nodeTimeoutSet || c.throughClients {
+		return c.nodeTimeout
+	}
+	return nodeset.DefaultUrgentTimeout
 }
 
 func defaultOwner() string {
@@ -89,9 +97,9 @@ func WithDrift(factor float64, constant time.Duration) Option {
 }
 
 // WithNodeTimeout sets how long a round, which is one command to all nodes, waits for them after the first contact.
-// The default is 200 ms, the least 1 ms. A round for a lock gets at most a quarter of its TTL, whatever d is, and calls
-// with a TTL of d or less are refused. A busy process waits longer, because the timeout leaves out scheduling delays.
-// See the [time limits] of calls.
+// It must be at least ten round trips. The default is 300 ms, the least 1 ms. A round for a lock gets at most a quarter
+// of its TTL, whatever d is, and with this option calls with a TTL of d or less are refused. A busy process waits
+// longer, because the timeout leaves out scheduling delays. See the [time limits] of calls.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func WithNodeTimeout(d time.Duration) Option {

@@ -254,7 +254,7 @@ func TestNodesThatHangDoNotKeepALockerOpen(t *testing.T) {
 		nodes.Hang()
 		begin := time.Now()
 		_ = locker.Close()
-		require.LessOrEqual(t, time.Since(begin), 800*time.Millisecond)
+		require.LessOrEqual(t, time.Since(begin), 4*world.DefaultNodeTimeout)
 		waiters.Wait()
 	})
 }

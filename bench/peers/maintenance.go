@@ -36,7 +36,7 @@ import (
 const (
 	maintenanceTTL = 20 * time.Second
 	eventsAtOnce   = 3
-	maxLag         = 100 * time.Millisecond // half the default node timeout
+	maxLag         = 100 * time.Millisecond // a third of the default node timeout
 
 	// A measurement ends when nothing was refused for calmPeriod, or recoveryLimit after its event.
 	calmPeriod    = 5 * time.Second

@@ -108,7 +108,7 @@ groups:
           summary: "{{ $labels.instance }} would miss a failover of {{ or $labels.exported_node $labels.node }}, because no Sentinel answers. Run redlock check."
       # A distant node raises this for ever, even if it is marked with gate=last, so exclude it here.
       - alert: RedlockNodeSlow
-        expr: redlock_node_round_trip_seconds > 0.02
+        expr: redlock_node_round_trip_seconds > 0.03
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -22,7 +22,7 @@ tests:
   - name: a slow node, and one whose votes are withheld
     interval: 30s
     input_series:
-      - {series: 'redlock_node_round_trip_seconds{job="app",instance="a",node="n1"}', values: "0.03x60"}
+      - {series: 'redlock_node_round_trip_seconds{job="app",instance="a",node="n1"}', values: "0.04x60"}
       - {series: 'redlock_votes_withheld_total{job="app",instance="a",node="n2"}', values: "0+5x60"}
     alert_rule_test:
       - {eval_time: 5m, alertname: RedlockNodeSlow}

@@ -152,7 +152,7 @@ func TestEveryAlertFiresOnRealServersAndTheDashboardHasData(t *testing.T) {
 		p.eventually(alert, func(string) bool { return seen.explain(alert, locker.Stats()) })
 	}
 
-	slow.Delay(15*time.Millisecond, 15*time.Millisecond)
+	slow.Delay(25*time.Millisecond, 25*time.Millisecond)
 	p.eventually("RedlockNodeSlow", p.fires)
 	slow.Delay(0, 0)
 	require.NoError(t, nodes[0].Kill())

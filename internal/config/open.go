@@ -110,4 +110,4 @@ func ClientOptions(s Settings) ([]address.Node, error) {
 }
 
 // DefaultNodeTimeout is the library's.
-const DefaultNodeTimeout = 300 * time.Millisecond
+const DefaultNodeTimeout = address.DefaultNodeTimeout

@@ -13,6 +13,7 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
 	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
+	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/transport/internal/sentinel"
 )
 
@@ -33,8 +34,12 @@ type Endpoint struct {
 // MayFailOver reports whether another server can take the node's place unseen.
 func (e Endpoint) MayFailOver() bool { return e.Client != nil || e.sentinels != nil }
 
-// FromURLs returns an endpoint for each URL. secure may be nil, and secrets is nil or has an entry for each URL.
-func FromURLs(urls []string, timeout time.Duration, secure *tls.Config, secrets []address.Secrets) ([]Endpoint, error) {
+// TimeForPipeline returns how long a client may need for so many commands. It shows no reply before the last.
+func TimeForPipeline(commands int) time.Duration { return pipeline.TimeFor(commands) }
+
+// FromURLs returns an endpoint for each URL. secure may be nil, and secrets is nil or has an entry for each URL. urgent
+// becomes [address.Node.UrgentTimeout].
+func FromURLs(urls []string, timeout, urgent time.Duration, secure *tls.Config, secrets []address.Secrets) ([]Endpoint, error) {
 	nodes, err := address.Parse(urls, timeout)
 	if err != nil {
 		return nil, err
@@ -53,6 +58,7 @@ func FromURLs(urls []string, timeout time.Duration, secure *tls.Config, secrets 
 			n.Secrets = secrets[i]
 		}
 		if n.IsCluster() {
+			n.UrgentTimeout = urgent
 			n.LookUps = new(lookup.Watcher)
 			endpoints[i] = Endpoint{Name: n.Addr, LastGate: n.LastGate, Client: n.NewClient(), ownsClient: true, lookUps: n.LookUps}
 		} else {

@@ -19,7 +19,7 @@ const (
 	pingEvery = 5 * time.Millisecond   // often enough for a p99; every 2 ms cost 4 % of the throughput at 256 callers
 	dialEvery = 100 * time.Millisecond // at most, because a login or a TLS handshake that fails costs the server far more
 	pingLimit = time.Second
-	pingHangs = 200 * time.Millisecond // the library's node timeout: a node this slow has no say in a lock
+	pingHangs = config.DefaultNodeTimeout // a node this slow has no say in a lock
 
 	// After a timeout, a Cluster's client sends the ping to another server, whose answer would hide the rest of a stall.
 	// So it waits for longer than any stall that a node timeout should outlast.

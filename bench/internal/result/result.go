@@ -140,7 +140,7 @@ type Latencies struct {
 	Max   float64 `json:"max_us"`
 }
 
-// LeastStall is the shortest delay that counts as a stall: half the default node timeout.
+// LeastStall is the shortest delay that counts as a stall. It stays fixed, so that results remain comparable.
 const LeastStall = 100 * time.Millisecond
 
 // Node is one node, or one primary of a Cluster, and the round trip of a PING to it while the load ran. Pings count

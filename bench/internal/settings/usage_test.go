@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/bench/internal/units"
+	"github.com/redlock-go/redlock/internal/config"
 )
 
 func TestHelpNamesFlagsAndDefaultsAsTheyAre(t *testing.T) {
@@ -23,6 +24,7 @@ func TestHelpNamesFlagsAndDefaultsAsTheyAre(t *testing.T) {
 	for _, text := range []string{
 		"how long to measure (default " + units.Short(s.Duration) + ")", "ttl of each lock (default " + units.Short(s.TTL) + ")",
 		"waits for the lock (default " + units.Short(defaultWait) + ")", "one caller, 3 s",
+		"has to answer (default " + units.Short(config.DefaultNodeTimeout) + ",",
 	} {
 		require.Contains(t, Usage(), text)
 	}

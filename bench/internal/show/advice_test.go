@@ -47,14 +47,14 @@ func TestNodeTimeoutFollowsTheSlowestNode(t *testing.T) {
 		want string
 	}{
 		{0.4, "at least 10 ms: a process can be paused for as long"},
-		{1_400, "at least 15 ms, 10 times the highest p50 of the pings (a:1, 1.40 ms). The default, 200 ms, is enough"},
-		{20_000, "at least 200 ms, "},
-		{20_001, "WARNING at least 250 ms, "},
-		{900_000, "WARNING a:1 answers in 900 ms, so the default, 200 ms, is too short: set WithNodeTimeout to 10 s"},
+		{1_400, "at least 15 ms, 10 times the highest p50 of the pings (a:1, 1.40 ms). The default, 300 ms, is enough"},
+		{30_000, "at least 300 ms, "},
+		{30_001, "WARNING at least 400 ms, "},
+		{900_000, "WARNING a:1 answers in 900 ms, so the default, 300 ms, is too short: set WithNodeTimeout to 10 s"},
 	} {
 		require.Contains(t, advised(quorumOf(9*c.p50, "a:1", "b:1", "c:1"), "node timeout"), c.want)
 	}
-	require.Contains(t, advised(quorumOf(9*30_000, "a:1", "b:1"), "node timeout"), "set WithNodeTimeout to 300 ms")
+	require.Contains(t, advised(quorumOf(9*40_000, "a:1", "b:1"), "node timeout"), "set WithNodeTimeout to 400 ms")
 }
 
 func TestNodesWithAFaultOrWithoutAnAnswerSayNothingOfTheNodeTimeout(t *testing.T) {
@@ -67,9 +67,9 @@ func TestNodesWithAFaultOrWithoutAnAnswerSayNothingOfTheNodeTimeout(t *testing.T
 	require.Contains(t, advised(r, "node timeout"), "unknown")
 	r.Faults, r.Nodes[1].Usual.Count = nil, 40
 	r.Nodes[0] = result.Node{Node: "a:1"}
-	require.Contains(t, advised(r, "node timeout"), "the default, 200 ms, was enough for 40 pings")
-	r.Nodes[1].Usual.P50 = 30_000
-	require.Contains(t, advised(r, "node timeout"), "set WithNodeTimeout to 300 ms", "few pings are enough for a median")
+	require.Contains(t, advised(r, "node timeout"), "the default, 300 ms, was enough for 40 pings")
+	r.Nodes[1].Usual.P50 = 40_000
+	require.Contains(t, advised(r, "node timeout"), "set WithNodeTimeout to 400 ms", "few pings are enough for a median")
 }
 
 func TestABetterNodeNeverGetsAWorseVerdict(t *testing.T) {
@@ -182,7 +182,7 @@ func TestRoundedNumbersAreNeverBelow(t *testing.T) {
 }
 
 func TestTheTableShowsAdvice(t *testing.T) {
-	require.Contains(t, rendered(t, resulttest.Sample()), "\nadvice\n  node timeout: the default, 200 ms, was enough for 100 pings")
+	require.Contains(t, rendered(t, resulttest.Sample()), "\nadvice\n  node timeout: the default, 300 ms, was enough for 100 pings")
 }
 
 func TestNodesAreJudgedByTheNodeTimeoutOfTheRun(t *testing.T) {

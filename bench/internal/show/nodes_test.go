@@ -78,5 +78,5 @@ func TestFaultsSayWhatTheyDidToCallers(t *testing.T) {
 func TestTheDefaultTimeoutIsNotAdvisedForNodesBeyondIt(t *testing.T) {
 	r := away(1, 300, 1)
 	r.Machine = &result.Machine{StallMs: 30}
-	require.Contains(t, advised(r, "node timeout"), "WARNING b answers in 300 ms, so the default, 200 ms, is too short")
+	require.Contains(t, advised(r, "node timeout"), "WARNING b answers in 300 ms, so the default, 300 ms, is too short")
 }

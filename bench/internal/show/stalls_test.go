@@ -21,9 +21,9 @@ func stalled(millis float64, timedOut int64) *result.Result {
 }
 
 func TestTheAdvisedTimeoutOutlastsTheStalls(t *testing.T) {
-	require.Equal(t, "WARNING at least 1 s, 1.5 times a quorum's longest stall (a:1, 540 ms). The default, 200 ms, is too short: "+
+	require.Equal(t, "WARNING at least 1 s, 1.5 times a quorum's longest stall (a:1, 540 ms). The default, 300 ms, is too short: "+
 		"set WithNodeTimeout to 1 s. That would have avoided 92 of 95 failures", advised(stalled(600, 92), "node timeout"))
-	require.Equal(t, "at least 60 ms, 1.5 times a quorum's longest stall (a:1, 36.0 ms). The default, 200 ms, is enough",
+	require.Equal(t, "at least 60 ms, 1.5 times a quorum's longest stall (a:1, 36.0 ms). The default, 300 ms, is enough",
 		advised(stalled(40, 0), "node timeout"))
 	require.Contains(t, advised(stalled(6, 0), "node timeout"), "at least 10 ms: a process can be paused")
 

@@ -8,13 +8,14 @@ import (
 
 	"github.com/redlock-go/redlock/bench/internal/result"
 	"github.com/redlock-go/redlock/bench/internal/units"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 const (
-	libraryNodeTimeout = 200 * time.Millisecond // the default of redlock.WithNodeTimeout
-	leastNodeTimeout   = 10 * time.Millisecond  // shorter ones are over when a process is not scheduled for a moment
-	roundTripsToWait   = 10                     // node timeout / p50 of the slowest node
-	stallsToWait       = 1.5                    // node timeout / the longest stall
+	libraryNodeTimeout = address.DefaultNodeTimeout
+	leastNodeTimeout   = 10 * time.Millisecond // shorter ones are over when a process is not scheduled for a moment
+	roundTripsToWait   = 10                    // node timeout / p50 of the slowest node
+	stallsToWait       = 1.5                   // node timeout / the longest stall
 )
 
 // adviseNodeTimeout also returns the timeout, as a base for the other advice. The timeout allows for the usual round
@@ -99,13 +100,13 @@ func timeoutForRoundTrips(r *result.Result) (time.Duration, advice) {
 		return libraryNodeTimeout, advice{Text: "unknown: no node without a fault answered a ping"}
 	case asDuration(usual.P50) >= libraryNodeTimeout: // even a busy machine does not explain that
 		return timeout, advice{Warning: true,
-			Text: fmt.Sprintf("%s answers in %s, so the default, 200 ms, is too short: set WithNodeTimeout to %s",
-				farthest.Node, units.Latency(usual.P50), millisText(timeout))}
+			Text: fmt.Sprintf("%s answers in %s, so the default, %s, is too short: set WithNodeTimeout to %s",
+				farthest.Node, units.Latency(usual.P50), millisText(libraryNodeTimeout), millisText(timeout))}
 	case r.IsBusy():
 		return libraryNodeTimeout, advice{Text: "this machine was too busy to tell. Measure on a quiet one"}
 	case usual.Count < enoughPings && timeout <= libraryNodeTimeout:
-		return timeout, advice{Text: "the default, 200 ms, was enough for " + units.Counted(int(usual.Count), "ping") +
-			". Measure for longer (-d) for a figure of your own"}
+		return timeout, advice{Text: "the default, " + millisText(libraryNodeTimeout) + ", was enough for " +
+			units.Counted(int(usual.Count), "ping") + ". Measure for longer (-d) for a figure of your own"}
 	case asked < leastNodeTimeout:
 		return timeout, atLeast(timeout, ": a process can be paused for as long")
 	}
@@ -115,7 +116,7 @@ func timeoutForRoundTrips(r *result.Result) (time.Duration, advice) {
 
 // atLeast advises a timeout for a reason, and compares it with the default.
 func atLeast(timeout time.Duration, reason string) advice {
-	text := "at least " + millisText(timeout) + reason + ". The default, 200 ms, is "
+	text := "at least " + millisText(timeout) + reason + ". The default, " + millisText(libraryNodeTimeout) + ", is "
 	if timeout > libraryNodeTimeout {
 		return advice{Warning: true, Text: text + "too short: set WithNodeTimeout to " + millisText(timeout)}
 	}

@@ -1,3 +1,3 @@
 # The settings of the commands in the tests. On a busy machine the nodes may get no processor for longer than the
-# default of 200 ms. A node timeout must be below each --ttl, and the shortest one is 1 s.
+# default. A node timeout must be below each --ttl, and the shortest one is 1 s.
 node-timeout: 900ms

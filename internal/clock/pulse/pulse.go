@@ -5,7 +5,7 @@
 //
 // Go runs a timer's goroutine next, but puts a goroutine that the network wakes behind all others. So in a busy process,
 // a timeout would fire while the reply waits to be read. A beat therefore queues up like that reader, and the pulse gains
-// only one [Period] for each scheduling delay. A node timeout of 200 ms then lasts for 20 of them.
+// only one [Period] for each scheduling delay. A node timeout of 300 ms then lasts for 30 of them.
 //
 // Rivals, holds, the restart guard and the servers do not slow down. So a limit that any of them relies on must run in real
 // time, and may allow only for the delays that a prompt reply needs ([Pulse.Allow], [Pulse.Yield], [Timer.OverInRealTime]).

@@ -18,8 +18,8 @@ import (
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single
 //     node, any other token on the node is taken to belong to a new holder. After a crash, a holder has one try to
-//     confirm its key on the new primary, so a broken connection or a stall beyond TimeToRestore ends its locks. If the
-//     new primary refuses writes, they also end if the crashed one was back just before it.
+//     confirm its key on the new primary, so a broken connection or a stall beyond TimeForFirstRestore ends its locks.
+//     If the new primary refuses writes, they also end if the crashed one was back just before it.
 //   - A Cluster begins a new run when any of its primaries changes. If the lease's slot is known to have kept the
 //     token ([guard.Guard.HasKept]), there is nothing to restore, and no gap.
 //

@@ -53,14 +53,14 @@ func TestARestoreThatFindsTheKeyFreeIsInTimeForTwoSeconds(t *testing.T) {
 	}
 }
 
-func TestAnUnansweredRestoreFailsAfterOneNodeTimeout(t *testing.T) {
+func TestAnUnansweredRestoreFailsBeforeTheDefaultNodeTimeout(t *testing.T) {
 	InWorld(t, 1, func(t *testing.T, w *World) {
 		l, now := leaseOnNewRun(w, 0)
 		*now = now.Add(guard.Grace) // so that the failure ends the lock at once
 		leases, begun := []*Lease{l}, time.Now()
 		l.table.limitFirstTry(newBacklog(l.nodes.Node(0), 2, leases), leases, nil)
 		require.ErrorIs(t, l.Err(), ErrLost)
-		require.WithinRange(t, time.Now(), begun.Add(l.nodes.Timeout()), begun.Add(l.nodes.Timeout()+50*time.Millisecond))
+		require.WithinRange(t, time.Now(), begun.Add(200*time.Millisecond), begun.Add(250*time.Millisecond))
 	})
 }
 

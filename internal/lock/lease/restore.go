@@ -81,10 +81,7 @@ func (t *Table) restore(n *nodeset.Node, run int32) {
 // limitFirstTry counts the first try to restore these leases as failed if the node stays silent before tried is closed. The
 // node's own timeout would do that too, but rivals do not wait while a busy process stretches it. The try itself goes on.
 func (t *Table) limitFirstTry(b *backlog, leases []*Lease, tried <-chan struct{}) {
-	patience := t.nodes.Timeout()
-	if b.node.Identity().Replaced { // otherwise a failed try costs nothing until rivals may vote, and nothing may delay that
-		patience = b.node.TimeToRestore(len(leases))
-	}
+	patience := t.nodes.TimeForFirstRestore(b.node, len(leases))
 	for isSilent := false; !isSilent; {
 		t.nodes.Pulse.Yield() // as the node's worker does before it sends
 		select {

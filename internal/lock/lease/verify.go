@@ -38,7 +38,7 @@ func (t *Table) doubtful(leases []*Lease, keys []string) (indexes []int) {
 	if len(leases) == 0 {
 		return nil
 	}
-	_, _ = t.nodes.Survey(t.nodes.Context(), keys, t.nodes.Timeout(), func(v *nodeset.Survey) bool {
+	_, _ = t.nodes.Survey(t.nodes.Context(), keys, t.nodes.TimeToVerify(), func(v *nodeset.Survey) bool {
 		indexes = indexes[:0]
 		for i, l := range leases {
 			if v.Count(i, wire.HolderOf(l.Token())) < t.nodes.Quorum {

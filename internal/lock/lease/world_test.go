@@ -85,7 +85,7 @@ func deafTable(like *Table, now func() clock.Instant) *Table {
 		endpoints = append(endpoints, transport.Endpoint{Name: n.Name, Client: struct{ redis.UniversalClient }{}})
 	}
 	return NewTable(nodeset.New(nodeset.Config{
-		Quorum: like.nodes.Quorum, Timeout: time.Second, Chance: chance.Runtime{}, Now: now,
+		Quorum: like.nodes.Quorum, Timeout: time.Second, UrgentTimeout: time.Second, Chance: chance.Runtime{}, Now: now,
 		Guard:   guard.Settings{Allowance: like.cfg.Drift.Allowance},
 		HooksOf: func(*nodeset.Node) nodeset.Hooks { return nodeset.Hooks{} },
 	}, endpoints), like.cfg)

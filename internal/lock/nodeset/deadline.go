@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/transport"
 )
 
 // Deadline is the end of a timeout. All rounds that repeat a command share the same Deadline.
@@ -34,6 +35,36 @@ func (s *Set) Left(d Deadline) time.Duration {
 }
 
 func (s *Set) Timeout() time.Duration { return s.cfg.Timeout }
+
+// DefaultUrgentTimeout is short enough for a busy holder to act within the 2 s that a restart leaves it (guard.Grace).
+const DefaultUrgentTimeout = 200 * time.Millisecond
+
+// TimeToVerify returns how long a holder waits for the nodes to say whether they still have its token.
+func (s *Set) TimeToVerify() (limit time.Duration) {
+	for _, n := range s.nodes {
+		limit = max(limit, n.allowForDistance(s.cfg.UrgentTimeout))
+	}
+	return limit
+}
+
+// TimeForFirstRestore returns how long n may be silent in the first try to restore so many leases. After a restart, a
+// failed try costs nothing until rivals may vote, and nothing may delay that. If another server has replaced the node,
+// a failed try ends the leases, so it gets the time that the user has chosen, and that a client needs for its size.
+func (s *Set) TimeForFirstRestore(n *Node, leases int) time.Duration {
+	switch {
+	case !n.Identity().Replaced:
+		return n.allowForDistance(DefaultUrgentTimeout)
+	case n.Opaque():
+		return max(s.cfg.UrgentTimeout, transport.TimeForPipeline(leases))
+	default:
+		return s.cfg.UrgentTimeout
+	}
+}
+
+// allowForDistance returns limit, or two round trips if that is more, but at most the node timeout.
+func (n *Node) allowForDistance(limit time.Duration) time.Duration {
+	return min(max(limit, 2*n.RoundTrip()), n.Timeout)
+}
 
 // TimeoutFor returns how long a round for this TTL waits for the nodes: the node timeout, but at most a quarter of the
 // TTL, because otherwise a slow node could use up the validity that the fast nodes have granted. For a single node that

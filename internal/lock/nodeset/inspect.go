@@ -86,7 +86,7 @@ func (s *Set) Inspect(
 // token where other clients find the marker of all readers. A holder learns of a loss this way, so once a quorum has
 // answered, the timeout runs in real time.
 func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
-	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.Timeout(), nil, true)
+	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.TimeToVerify(), nil, true)
 	if err != nil {
 		return Readings{}, err
 	}

@@ -20,6 +20,10 @@ type Config struct {
 	Quorum  int
 	Timeout time.Duration // the node timeout
 	Patient bool          // a round may take the whole TTL of its lock, instead of a part of it
+
+	// UrgentTimeout is at most Timeout, and replaces it where a holder learns of a loss.
+	UrgentTimeout time.Duration
+
 	Guard   guard.Settings
 	Scripts wire.Scripts
 	Prefix  string               // the prefix of all keys

@@ -94,7 +94,7 @@ func TestAcquireEndsAtTheNodeTimeoutAndUndoesWhatItGot(t *testing.T) {
 		}
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.Equal(t, 200*time.Millisecond, time.Since(begin))
+		require.Equal(t, world.DefaultNodeTimeout, time.Since(begin))
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.ErrorIs(t, err, redlock.ErrNotAcquired)
 		require.NotErrorIs(t, err, redlock.ErrHeld)
@@ -103,7 +103,7 @@ func TestAcquireEndsAtTheNodeTimeoutAndUndoesWhatItGot(t *testing.T) {
 		require.ErrorAs(t, err, &q)
 		require.Equal(t, []int{3, 2, 0, 3}, []int{q.Quorum, q.Granted, q.Refused, q.Failed})
 		require.Equal(t, w.Nodes[4].Addr, q.Nodes[4].Node)
-		require.Regexp(t, "no answer within 200ms|timeout", q.Nodes[4].Err.Error())
+		require.Regexp(t, noAnswer+"|timeout", q.Nodes[4].Err.Error())
 		time.Sleep(time.Millisecond)
 		require.Empty(t, w.Nodes[0].Value("orders"))
 		require.Empty(t, w.Nodes[1].Value("orders"))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock/chance"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
 	"github.com/redlock-go/redlock/internal/test/hook"
@@ -197,7 +198,7 @@ func TestABusyProcessRenewsManyLocksInTime(t *testing.T) {
 	})
 }
 
-func TestABusyProcessGivesUpOnAHungServerAfterAbout25Waits(t *testing.T) {
+func TestABusyProcessGivesUpOnAHungServerAfterAbout35Waits(t *testing.T) {
 	const wait = 200 * time.Millisecond
 	inEachKindOfNode(t, func(t *testing.T, w *world.World, p *busyProcess, l *redlock.Locker) {
 		p.setWait(wait)
@@ -205,7 +206,7 @@ func TestABusyProcessGivesUpOnAHungServerAfterAbout25Waits(t *testing.T) {
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "order", time.Minute)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.Less(t, time.Since(begin), 25*wait)
+		require.Less(t, time.Since(begin), (world.DefaultNodeTimeout/pulse.Period+5)*wait)
 	})
 }
 

@@ -185,7 +185,7 @@ func TestClientsWithDefaultSettingsNeitherHangNorMisvote(t *testing.T) {
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		require.NotErrorIs(t, err, redlock.ErrHeld, "the client must not send SET again and read its own key as taken")
-		require.Equal(t, 200*time.Millisecond, time.Since(begin))
+		require.Equal(t, world.DefaultNodeTimeout, time.Since(begin))
 		time.Sleep(time.Millisecond)
 		begin = time.Now()
 		_, err = l.TryAcquire(t.Context(), "orders", 10*time.Second)

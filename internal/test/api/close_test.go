@@ -157,13 +157,13 @@ func TestCloseIsBoundedWhenNodesHang(t *testing.T) {
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		begin := time.Now()
 		require.NoError(t, own.Close())
-		require.LessOrEqual(t, time.Since(begin), 800*time.Millisecond)
+		require.LessOrEqual(t, time.Since(begin), 4*world.DefaultNodeTimeout)
 
 		_, err = given.TryAcquire(t.Context(), "b", time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		begin = time.Now()
 		require.ErrorContains(t, given.Close(), "node 0")
-		require.LessOrEqual(t, time.Since(begin), 800*time.Millisecond)
+		require.LessOrEqual(t, time.Since(begin), 4*world.DefaultNodeTimeout)
 	})
 }
 
@@ -276,7 +276,7 @@ func TestClosingInAFunctionOfTraceDoesNotHangAndBlamesNoNode(t *testing.T) {
 					}
 					begin := time.Now()
 					require.NoError(t, l.Close())
-					require.LessOrEqual(t, time.Since(begin), 800*time.Millisecond)
+					require.LessOrEqual(t, time.Since(begin), 4*world.DefaultNodeTimeout)
 				}
 				l = w.Open(redlock.WithTrace(&redlock.Trace{
 					AttemptDone:  func(context.Context, redlock.AttemptInfo) { closes("AttemptDone") },

@@ -61,7 +61,7 @@ func TestACallThatFailsAtOnceDoesNotClaimToHaveWaitedForTheNode(t *testing.T) {
 		require.NotContains(t, err.Error(), "earlier")
 		time.Sleep(100 * time.Millisecond)
 		_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
-		require.ErrorContains(t, err, "down since an earlier try: no answer within 200ms")
+		require.ErrorContains(t, err, "down since an earlier try: "+noAnswer)
 	})
 }
 
@@ -90,3 +90,6 @@ func TestATimeoutNamesWithNodeTimeoutIfThatCanHelpTheOnlyNode(t *testing.T) {
 		})
 	}
 }
+
+// noAnswer is the error of a silent node under the default timeout.
+var noAnswer = "no answer within " + world.DefaultNodeTimeout.String()

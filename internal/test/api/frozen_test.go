@@ -250,7 +250,7 @@ func TestNoCallBlamesTheNodesForTheSilenceOfItsOwnProcess(t *testing.T) {
 							require.True(t, n.Up)
 						}
 					} else {
-						require.ErrorContains(t, err, "no answer within 200ms")
+						require.ErrorContains(t, err, noAnswer)
 					}
 				})
 			})
@@ -268,7 +268,7 @@ func TestAnOverdueWorkerFailsFurtherCallsAtOnce(t *testing.T) {
 		begin := time.Now()
 		_, err = l.TryAcquire(t.Context(), "b", 10*time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, "no answer within 200ms")
+		require.ErrorContains(t, err, noAnswer)
 		require.Zero(t, time.Since(begin))
 	})
 }

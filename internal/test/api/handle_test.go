@@ -50,7 +50,7 @@ func TestLossIsToldAtUntilEvenIfEveryNodeHangs(t *testing.T) {
 			require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
 			_, err := l.TryAcquire(t.Context(), "orders", 2*time.Second)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-			require.LessOrEqual(t, time.Since(begin), 400*time.Millisecond)
+			require.LessOrEqual(t, time.Since(begin), 2*world.DefaultNodeTimeout)
 		})
 	}
 }

@@ -101,8 +101,9 @@ func TestStatsTraceAndTheLogAgreeOnANodesHealth(t *testing.T) {
 			spoil: func(_ *world.World, n *world.Node) func() { n.Stop(); return n.Start }},
 		"hung": {cause: "timeout", idleDials: dialsOfADeadNode, recovery: time.Second,
 			spoil: func(_ *world.World, n *world.Node) func() { n.Hang(); return n.Resume }},
-		"just too slow":  {cause: "timeout", idleDials: 15, recovery: 6 * time.Second, spoil: slowBy(240 * time.Millisecond)},
-		"twice too slow": {cause: "timeout", idleDials: 15, recovery: 6 * time.Second, spoil: slowBy(400 * time.Millisecond)},
+		"just too slow": {cause: "timeout", idleDials: 15, recovery: 6 * time.Second, spoil: slowBy(world.DefaultNodeTimeout * 6 / 5)},
+		// Its greeting outlasts the 900 ms after which a dial is repeated.
+		"twice too slow": {cause: "timeout", idleDials: 22, recovery: 6 * time.Second, spoil: slowBy(2 * world.DefaultNodeTimeout)},
 		"full": {cause: "full", idleDials: 6, recovery: 10 * time.Second,
 			spoil: func(_ *world.World, n *world.Node) func() { return full(n) }},
 		"full, and unreachable twice": {cause: "full", log: "DDD?", idleDials: 6, recovery: 10 * time.Second,

@@ -277,10 +277,10 @@ func TestInspectIsBackAtTheNodeTimeoutWhenANodeHangsAndAtOnceWhenThatIsKnown(t *
 	}{
 		"Open": {func(w *world.World) *redlock.Locker {
 			return w.Open()
-		}, "^no answer within 200ms$", "^no answer within 200ms$"},
+		}, "^" + noAnswer + "$", "^" + noAnswer + "$"},
 		"New": {func(w *world.World) *redlock.Locker {
 			return w.OpenDefault()
-		}, "^no answer within 200ms$", `^no answer within 200ms$`},
+		}, "^" + noAnswer + "$", "^" + noAnswer + "$"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -290,7 +290,7 @@ func TestInspectIsBackAtTheNodeTimeoutWhenANodeHangsAndAtOnceWhenThatIsKnown(t *
 				w.Nodes[1].Hang()
 				begin := time.Now()
 				s := inspected(w, l, "orders")
-				require.Equal(t, 200*time.Millisecond, time.Since(begin))
+				require.Equal(t, world.DefaultNodeTimeout, time.Since(begin))
 				require.True(t, s.Held)
 				require.Equal(t, k.Token(), s.Token)
 				require.Equal(t, []string{k.Token(), "", k.Token()}, []string{s.Nodes[0].Token, s.Nodes[1].Token, s.Nodes[2].Token})
@@ -428,7 +428,7 @@ func TestInspectRefusesAnEmptyKeyAndAClosedLocker(t *testing.T) {
 		})
 		begin := time.Now()
 		s = inspected(w, l, "orders")
-		require.Equal(t, 200*time.Millisecond, time.Since(begin), "Close waits for it")
+		require.Equal(t, world.DefaultNodeTimeout, time.Since(begin), "Close waits for it")
 		require.NoError(t, s.Nodes[0].Err)
 		closing.Wait()
 

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -179,6 +180,45 @@ func TestOnlyAnUnansweredConnectIsRepeatedSoon(t *testing.T) {
 				time.Sleep(9 * time.Second)
 				require.Equal(t, test.dials+10, dials.Load()-1, "later, one every 900 ms")
 			})
+		})
+	}
+}
+
+// Linux repeats the lost command after about 205 ms, and the SYN of a dial beside it only after a second.
+func TestAHiccupOnlyDelaysACallWithDefaultSettings(t *testing.T) {
+	const hiccup, repeatedAfter = 100 * time.Millisecond, 205 * time.Millisecond
+	for _, nodes := range []int{1, 3} {
+		world.Run(t, nodes, func(t *testing.T, w *world.World) {
+			var losesSYN atomic.Bool
+			endpoints := w.Endpoints()
+			for i, n := range w.Nodes {
+				endpoints[i].Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+					if losesSYN.Load() && !clock.Sleep(ctx, time.Second) {
+						return nil, ctx.Err()
+					}
+					return n.Dial(ctx, network, addr)
+				}
+			}
+			l := w.OpenAt(endpoints)
+			inHiccup := func(call func() error) {
+				time.Sleep(5 * time.Second)
+				begin := time.Now()
+				losesSYN.Store(true)
+				w.Each((*world.Node).Hang)
+				time.AfterFunc(hiccup, func() { losesSYN.Store(false) })
+				time.AfterFunc(repeatedAfter, func() { w.Each((*world.Node).Resume) })
+				require.NoError(t, call())
+				require.GreaterOrEqual(t, time.Since(begin), repeatedAfter)
+			}
+			var k *redlock.Lock
+			inHiccup(func() (err error) {
+				k, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+				return err
+			})
+			inHiccup(func() error { return k.Renew(t.Context(), time.Minute) })
+			inHiccup(func() error { return k.Release(t.Context()) })
+			time.Sleep(time.Second)
+			w.RequireNoKey("orders")
 		})
 	}
 }

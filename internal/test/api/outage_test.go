@@ -110,7 +110,7 @@ func TestAMinorityInAnyTroubleNeverMattersInAnyCall(t *testing.T) {
 					require.Less(t, time.Since(begin), 40*time.Millisecond)
 					begin = time.Now()
 					_ = l.Close() // it names the nodes that are stuck
-					require.LessOrEqual(t, time.Since(begin), 800*time.Millisecond)
+					require.LessOrEqual(t, time.Since(begin), 4*world.DefaultNodeTimeout)
 					w.Each((*world.Node).Resume)
 					time.Sleep(time.Minute) // a client must not be closed in mid-handshake: mutexes stop virtual time
 				})

@@ -25,7 +25,7 @@ func TestReleaseOfALostLockIsOneBoundedRound(t *testing.T) {
 				w.Each(fault)
 				begin := time.Now()
 				require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
-				require.LessOrEqual(t, time.Since(begin), 200*time.Millisecond)
+				require.LessOrEqual(t, time.Since(begin), world.DefaultNodeTimeout)
 				time.Sleep(time.Second)
 				require.LessOrEqual(t, len(w.Nodes[0].Commands("EVALSHA")), 1)
 			})
@@ -293,7 +293,7 @@ func TestALockEndsBeforeAnyNodeGetsItsRelease(t *testing.T) {
 }
 
 func TestReleaseComesBackAtTheNodeTimeoutWhenNoQuorumConfirms(t *testing.T) {
-	for ttl, timeout := range map[time.Duration]time.Duration{time.Minute: 200 * time.Millisecond, 400 * time.Millisecond: 100 * time.Millisecond} {
+	for ttl, timeout := range map[time.Duration]time.Duration{time.Minute: world.DefaultNodeTimeout, 400 * time.Millisecond: 100 * time.Millisecond} {
 		world.Run(t, 5, func(t *testing.T, w *world.World) {
 			k := w.Hold(w.Open(), "orders", ttl)
 			time.Sleep(time.Millisecond)

@@ -307,7 +307,7 @@ func cutOffRenewal(w *world.World, k *redlock.Lock, ttl time.Duration) {
 	for _, f := range w.Nodes[:2] {
 		f.Resume()
 	}
-	time.Sleep(2500 * time.Millisecond)
+	time.Sleep(2700*time.Millisecond - world.DefaultNodeTimeout) // two of these must fit into 6 s
 }
 
 func TestOfSeveralCutOffRenewalsTheShortestBoundsTheNextOne(t *testing.T) {

@@ -148,7 +148,7 @@ func TestYoungNodesAreWithheldWhereOthersAreOldOrMissing(t *testing.T) {
 					f.StartedAgo(5 * time.Second)
 				}
 				third(w.Nodes[2])
-				l := w.OpenNow()
+				l := w.OpenNow(redlock.WithNodeTimeout(200 * time.Millisecond)) // the ages below allow a second for the first contact
 				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 				require.ErrorIs(t, err, redlock.ErrNoQuorum)
 				time.Sleep(200*time.Millisecond - time.Since(w.Nodes[0].Started().Add(5*time.Second)))

@@ -134,7 +134,7 @@ func TestOfCallersThatAskTogetherForAFreeKeyOneGetsIt(t *testing.T) {
 					return l.TryAcquire(t.Context(), key, 10*time.Second)
 				})
 				rounds++
-				if longest >= 200*time.Millisecond {
+				if longest >= world.DefaultNodeTimeout {
 					slow++
 				}
 				if len(locks) != 1 || len(errs) > 0 {
@@ -235,8 +235,8 @@ func TestATieThatCannotBeSettledEndsAfterTheNodeTimeout(t *testing.T) {
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 		require.ErrorIs(t, err, redlock.ErrHeld)
-		require.GreaterOrEqual(t, time.Since(begin), 200*time.Millisecond)
-		require.Less(t, time.Since(begin), 250*time.Millisecond)
+		require.GreaterOrEqual(t, time.Since(begin), world.DefaultNodeTimeout)
+		require.Less(t, time.Since(begin), world.DefaultNodeTimeout+50*time.Millisecond)
 		require.Less(t, len(w.Nodes[0].Commands("orders")), 200, "it tries ever more slowly")
 		time.Sleep(time.Second)
 		require.Empty(t, w.Nodes[0].Value("orders"))
@@ -375,7 +375,7 @@ func TestOfCallersThatAskAtAboutTheSameTimeOneGetsTheKey(t *testing.T) {
 						}
 						return l.TryAcquire(t.Context(), "orders", 10*time.Second)
 					})
-					if longest < 200*time.Millisecond {
+					if longest < world.DefaultNodeTimeout {
 						require.Len(t, locks, 1, "%d nodes, %d callers, %v, round %d, %v", nodes, callers, spread, round, longest)
 					}
 					for _, k := range locks {

@@ -243,7 +243,7 @@ func TestWokenAttemptIsLostOnlyAfterTheGatesAnswer(t *testing.T) {
 }
 
 func TestWhatGoesWrongAtTheGateCostsABackoffStep(t *testing.T) {
-	const nodeTimeout = 200 * time.Millisecond
+	const nodeTimeout = world.DefaultNodeTimeout
 	for name, c := range map[string]struct {
 		fault func(w *world.World, gate *world.Node)
 		bound time.Duration
@@ -365,7 +365,7 @@ func TestAMinorityGateThatHangsHoldsUpTheLocalQueueForANodeTimeoutOnce(t *testin
 		k, err := l.Acquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
 		w.GateOf(l, "orders").Hang()
-		for _, most := range []time.Duration{200 * time.Millisecond, 0, 0} {
+		for _, most := range []time.Duration{world.DefaultNodeTimeout, 0, 0} {
 			next := w.StartWaiting(l, "orders")
 			released := time.Now()
 			require.NoError(t, k.Release(t.Context()))
@@ -381,7 +381,7 @@ func TestAMinorityGateThatHangsHoldsUpTheLocalQueueForANodeTimeoutOnce(t *testin
 func TestANodeThatAnswersTooLateIsNoGate(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
-		w.GateOf(l, "orders").Delay(210 * time.Millisecond)
+		w.GateOf(l, "orders").Delay(world.DefaultNodeTimeout + 10*time.Millisecond)
 		var late atomic.Int32
 		var callers sync.WaitGroup
 		for range 4 {

@@ -13,13 +13,14 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/redistest"
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
 // The servers are processes of their own. On a busy machine each of them may get no processor for longer than the
 // usual node timeout, and that is no finding. So lockers are patient here, unless a test is about dead nodes.
 var (
 	patient = redlock.WithNodeTimeout(2 * time.Second)        // locks must have a longer TTL, and get no more than a quarter of it
-	usual   = redlock.WithNodeTimeout(200 * time.Millisecond) // the default
+	usual   = redlock.WithNodeTimeout(address.DefaultNodeTimeout)
 )
 
 // soon is how long to wait for what must happen. Only a test that fails waits so long.

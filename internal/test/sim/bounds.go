@@ -3,9 +3,11 @@ package sim
 import (
 	"slices"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
-const defaultNodeTimeout = 300 * time.Millisecond
+const defaultNodeTimeout = address.DefaultNodeTimeout
 
 func (p plan) timeout() time.Duration {
 	if p.nodeTimeout > 0 {

@@ -17,8 +17,8 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
-// DefaultNodeTimeout is the documented default of redlock.WithNodeTimeout.
-const DefaultNodeTimeout = 300 * time.Millisecond
+// DefaultNodeTimeout is the default of redlock.WithNodeTimeout.
+const DefaultNodeTimeout = address.DefaultNodeTimeout
 
 // Open is OpenNow, and then lets the Locker meet its nodes.
 func (w *World) Open(opts ...redlock.Option) *redlock.Locker {

@@ -26,6 +26,10 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
+// DefaultNodeTimeout is the default of redlock.WithNodeTimeout. Linux repeats a lost packet after about 205 ms, and the
+// rest leaves time for the answer, also through a Cluster.
+const DefaultNodeTimeout = 300 * time.Millisecond
+
 // Parse returns nodes with client options for locks. It reads host:port as redis://host:port. It takes the parameters
 // of redis.ParseURL, ParseFailoverURL and ParseClusterURL, but only those for addresses, the login and TLS have an
 // effect. In an invalid URL, any part may be a password. So errors about it show only its position, and the name of a

@@ -1,6 +1,7 @@
 package address
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -21,7 +22,9 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 		followPassword(ofServer, n.Secrets.Password)
 		client := newStampedClient(allowSlowLookUps(ofServer))
 		client.AddHook(memberCheck{addr: ofServer.Addr, isInURL: slices.Contains(o.Addrs, ofServer.Addr), members: members})
-		client.AddHook(&slotsLimit{limit: 2 * n.WriteTimeout, hasOthers: len(o.Addrs) > 1})
+		client.AddHook(&slotsLimit{
+			firstLimit: 2 * n.WriteTimeout, limit: 2 * cmp.Or(n.UrgentTimeout, n.WriteTimeout), hasOthers: len(o.Addrs) > 1,
+		})
 		return client
 	}
 	o.DialTimeout = n.DialTimeout
@@ -41,27 +44,41 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 // in random order, so a primary that hangs would hide its successor for the whole ReadTimeout. After a timeout, the
 // next request to that server fails immediately, because go-redis may pick the same server first again.
 type slotsLimit struct {
-	limit     time.Duration
-	hasOthers bool        // the URL names several servers
-	wasSilent atomic.Bool // the latest request timed out, so ProcessHook fails the next request
+	firstLimit  time.Duration // applies until the server has answered a command, because a distant one needs time for the login
+	limit       time.Duration
+	hasAnswered atomic.Bool
+	hasOthers   bool        // the URL names several servers
+	wasSilent   atomic.Bool // the latest request timed out, so ProcessHook fails the next request
 }
 
 func (s *slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
 		if cmd.Name() != "cluster" {
-			return next(ctx, cmd)
+			return s.noteAnswer(next(ctx, cmd))
 		}
 		if s.wasSilent.Swap(false) {
 			return context.DeadlineExceeded
 		}
-		ctx, cancel := context.WithTimeout(ctx, s.limit)
+		limit := s.firstLimit
+		if s.hasAnswered.Load() {
+			limit = s.limit
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		begin := time.Now()
-		err := next(ctx, cmd)
+		err := s.noteAnswer(next(ctx, cmd))
 		// The caller's ctx may end before the limit, so any failure after half of the limit counts as a timeout.
-		s.wasSilent.Store(s.hasOthers && err != nil && time.Since(begin) > s.limit/2)
+		s.wasSilent.Store(s.hasOthers && err != nil && time.Since(begin) > limit/2)
 		return err
 	}
+}
+
+// noteAnswer records the result of a command, and returns it.
+func (s *slotsLimit) noteAnswer(err error) error {
+	if err == nil {
+		s.hasAnswered.Store(true)
+	}
+	return err
 }
 
 func (*slotsLimit) DialHook(next redis.DialHook) redis.DialHook { return next }

@@ -46,7 +46,7 @@ func TestSilentServerOfAClusterMissesOneTurnUnlessItIsTheOnlyOneInTheURL(t *test
 		false: {time.Second, time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			hook := &slotsLimit{limit: time.Second, hasOthers: hasOthers}
+			hook := &slotsLimit{firstLimit: time.Second, limit: time.Second, hasOthers: hasOthers}
 			ask := hook.ProcessHook(func(ctx context.Context, _ redis.Cmder) error {
 				<-ctx.Done()
 				return ctx.Err()
@@ -59,6 +59,22 @@ func TestSilentServerOfAClusterMissesOneTurnUnlessItIsTheOnlyOneInTheURL(t *test
 			}
 		})
 	}
+}
+
+func TestServerOfAClusterThatHasAnsweredHasTwoUrgentTimeoutsToTellTheSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var left time.Duration
+		hook := &slotsLimit{firstLimit: time.Hour, limit: time.Second}
+		ask := hook.ProcessHook(func(ctx context.Context, _ redis.Cmder) error {
+			deadline, _ := ctx.Deadline()
+			left = time.Until(deadline)
+			return nil
+		})
+		for _, want := range []time.Duration{time.Hour, time.Second} {
+			require.NoError(t, ask(t.Context(), redis.NewCmd(t.Context(), "cluster", "slots")))
+			require.Equal(t, want, left)
+		}
+	})
 }
 
 func TestMapOfSlotsMustComeFromTheURLOrListAKnownServer(t *testing.T) {

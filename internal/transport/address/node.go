@@ -3,6 +3,7 @@ package address
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -19,6 +20,9 @@ type Node struct {
 	Secrets  Secrets
 	LastGate bool            // its address has the [Mark]
 	LookUps  *lookup.Watcher // tracks the look-ups of a Cluster's client, so that a timeout can name slow DNS; may be nil
+
+	// UrgentTimeout, unless it is 0, replaces the node timeout where a Cluster's client may be looking for a successor.
+	UrgentTimeout time.Duration
 
 	hasServerName bool // WithTLS has set a ServerName, which every server's certificate must have
 

@@ -19,7 +19,7 @@ func Sample() *result.Result {
 		Tool: "redlock-bench", Format: 2, Quorum: 3, MeasuredMs: 3004.2, Nodes: nodes,
 		Inputs: result.Inputs{
 			Nodes: "given", Loop: result.ClosedLoop, Lockers: 1, Callers: 16, Keys: 1,
-			TTLMs: 10_000, DurationMs: 90_000, WarmUpMs: 300, NodeTimeoutMs: 200,
+			TTLMs: 10_000, DurationMs: 90_000, WarmUpMs: 300, NodeTimeoutMs: 300,
 		},
 		Config:      &result.Config{RestartGuard: "auto"},
 		Environment: result.Environment{Go: "go1.26", OS: "linux", Arch: "amd64", CPUs: 1, GOMAXPROCS: 1},

@@ -32,7 +32,8 @@ func (f *nodeFlags) Register(flags *pflag.FlagSet) {
 		"(default $REDLOCK_NODES)")
 	flags.StringVar(&f.config, "config", "", "the config `file` (default $REDLOCK_CONFIG)")
 	flags.StringVar(&f.given.Prefix, "prefix", "", "`text` to put before every key")
-	flags.DurationVar(&f.given.NodeTimeout, "node-timeout", 0, "how long to wait for a node's answer (default 200ms)")
+	flags.DurationVar(&f.given.NodeTimeout, "node-timeout", 0,
+		fmt.Sprintf("how long to wait for a node's answer (default %v)", DefaultNodeTimeout))
 	flags.DurationVar(&f.given.MaxTTL, "max-ttl", 0, "the longest ttl that anybody uses on these nodes, if ttls differ")
 	flags.StringVar(&f.given.Guard, "restart-guard", "", "what to do with nodes that may have lost keys in a "+
 		"restart: `mode` auto, strict, brief or off (default auto)")

@@ -26,6 +26,9 @@ type Config struct {
 	Dates   *slotdate.Book  // since when each slot has lost no key; updated only in cluster mode with the restart guard on
 	Life    context.Context // when this ctx ends, the Cluster stops reloading the client's map of slots
 
+	// UrgentTimeout, unless it is 0, replaces Timeout where holders must hear of a restart or a failover.
+	UrgentTimeout time.Duration
+
 	KnownRun func() string // the run of the latest Link that the node has put to use, or ""
 
 	CheckPeriod   time.Duration // how often all primaries are asked who they are, or are discovered again while one is down

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -209,11 +210,13 @@ func (c *Cluster) patience() time.Duration { return min(c.cfg.Timeout/2, c.cfg.M
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
 //
 // A busy process normally waits longer. But holders must hear of a restart or a failover soon, so the limit runs in real time
-// once a primary has shown a new run, and while a primary is known to be down.
+// once a primary has shown a new run, and while a primary is known to be down. It then derives from UrgentTimeout.
 func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	patience := c.patience()
+	urgentPatience := min(patience, cmp.Or(c.cfg.UrgentTimeout, c.cfg.Timeout)/2)
 	if slices.ContainsFunc(t.primaries, primary.isUnmet) {
 		patience *= 4 // a primary has never answered, so allow time for the client to connect to it
+		urgentPatience *= 4
 	}
 	asked, sent := slices.Clone(t.primaries), c.cfg.Clock()
 	for i := range t.primaries {
@@ -221,6 +224,7 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	}
 	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) { return c.identify(ctx, asked[i]) })
 	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
+	rest := patience - urgentPatience
 	isUrgent := former != nil && former.isDegraded()
 	for pending := len(asked); pending > 0; {
 		select {
@@ -238,12 +242,17 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 				p.loading = sighting{run: wire.RunOf(r.reply.Text), sent: sent}
 			}
 			if p.err == nil && limit.C == nil {
-				limit = c.cfg.Pulse.Timer(patience)
+				limit = c.cfg.Pulse.Timer(urgentPatience)
 				defer limit.Stop()
 			}
 		case <-limit.C:
-			if limit.Over() || isUrgent && limit.OverInRealTime() {
+			isOver := limit.Over() || isUrgent && limit.OverInRealTime()
+			if isOver && (isUrgent || rest == 0) {
 				return
+			}
+			if isOver {
+				limit, rest = c.cfg.Pulse.Timer(rest), 0
+				defer limit.Stop()
 			}
 		}
 	}

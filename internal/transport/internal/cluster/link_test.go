@@ -314,3 +314,21 @@ func TestADiscoveryWaitsForASlowPrimaryForHalfTheNodeTimeout(t *testing.T) {
 		})
 	}
 }
+
+func TestADiscoveryThatFindsARestartWaitsOnlyForHalfTheUrgentTimeout(t *testing.T) {
+	for restarts, want := range map[bool]time.Duration{false: 500 * time.Millisecond, true: 100 * time.Millisecond} {
+		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
+			c.cfg.MaxPatience, c.cfg.UrgentTimeout = time.Minute, 200*time.Millisecond
+			_, err := c.Greet(t.Context(), t.Context())
+			require.NoError(t, err)
+			if restarts {
+				shards[0].SetRunID("another run")
+			}
+			shards[1].Delay(800 * time.Millisecond)
+			begin := time.Now()
+			_, err = c.discoverTopology(t.Context())
+			require.NoError(t, err)
+			require.WithinRange(t, time.Now(), begin.Add(want), begin.Add(want+45*time.Millisecond), restarts)
+		})
+	}
+}
