@@ -53,7 +53,8 @@ func drawPlan(w *world.World) plan {
 	s := &story{random: rand.New(w.Dice.Split())}
 	p := plan{
 		pair: pick(s, pairKinds...), node: pick(s, 0, 1, 2), byURL: s.flip(), isGate: pick(s, true, true, true, false),
-		holder: past{s.flip(), s.flip()}, waiter: past{s.flip(), s.flip()}, work: s.between(time.Second, ttl),
+		holder: past{s.flip(), s.flip()}, waiter: past{s.flip(), s.flip()},
+		work: s.between(5*world.DefaultNodeTimeout, ttl), // a new Locker gives a silent gate that long for the first contact
 	}
 	p.fenced = pick(s, false, false, strconv.IntSize == 64) // see world.SkipOn32Bits
 	p.isTakenBefore = p.holder.isOld && s.flip()
