@@ -29,6 +29,7 @@ func TestBothFormatsAreRead(t *testing.T) {
 	require.NoError(t, err, "with a byte order mark, as some editors leave it")
 	current := resulttest.Sample()
 	current.Format = 1
+	current.Inputs.NodeTimeoutMs = 200 // the only timeout of versions without that field
 	require.Equal(t, current, r, "the loop was always closed")
 }
 

@@ -127,7 +127,7 @@ func TestTTLLeavesRoomForRenewals(t *testing.T) {
 	r.Results[result.Acquire].Max, r.Results[result.Renew].Max, r.Inputs.Loop = 4_000_000, 1, result.OpenLoop
 	require.Contains(t, advised(r, "ttl"), "the usual 10 to 30 s", "an open loop's acquires count from the schedule")
 	r.Inputs.TTLMs = 500
-	require.Contains(t, advised(r, "ttl"), "This run's, 500 ms, is too short: these nodes need 2 s", "with the default node timeout")
+	require.Contains(t, advised(r, "ttl"), "This run's, 500 ms, is too short: these nodes need 3 s", "with the default node timeout")
 	require.Contains(t, advised(r, "ttl"), "WARNING")
 }
 
