@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -40,11 +41,11 @@ const (
 // Servers hear of a failover one after the other. So it begins again if a map of slots has just become outdated,
 // or if another discovery has meanwhile found other primaries, since those may be the later ones.
 func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
-	begin := c.cfg.Pulse.Now()
+	begin := c.cfg.Pulse.Moment()
 	for looks := 1; ; looks++ {
 		former := c.topology.Load()
 		t, err := c.look(ctx, former)
-		mayRepeat := looks < maxLooks && former != nil && c.cfg.Pulse.Now()-begin < c.patience() // all shards are waiting
+		mayRepeat := looks < maxLooks && former != nil && c.cfg.Pulse.Now()-begin.Pulse < c.patience() // all shards are waiting
 		if mayRepeat && (errors.Is(err, errStaleSlots) || err == nil && t.hasJustMissed(former)) {
 			c.startReload()
 			clock.Sleep(ctx, lookPause)
@@ -52,6 +53,9 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if looks == 1 && c.isSpoiltByFreeze(t, begin) { // only once, because holders may be waiting to hear of a restart
+			continue
 		}
 		if !c.publish(t, former) && looks < maxLooks {
 			continue
@@ -61,6 +65,16 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 		}
 		return t, nil
 	}
+}
+
+// isSpoiltByFreeze reports whether a primary of t has missed a deadline of the client, and this process has stood still
+// since begin. Those deadlines run in real time, so the primary may be healthy.
+func (c *Cluster) isSpoiltByFreeze(t *topology, begin pulse.Moment) bool {
+	if !slices.ContainsFunc(t.primaries, func(p primary) bool { return handshake.IsTimeout(p.err) }) {
+		return false
+	}
+	now := c.cfg.Pulse.Moment()
+	return now.Clock.Since(begin.Clock)-(now.Pulse-begin.Pulse) >= c.patience()
 }
 
 // publish makes t the latest topology, unless one with other primaries has been found since former.
@@ -222,6 +236,8 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	for i := range t.primaries {
 		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
 	}
+	c.cfg.Pulse.Hold() // so that it shows a freeze before the first answer too
+	defer c.cfg.Pulse.LetGo()
 	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) { return c.identify(ctx, asked[i]) })
 	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
 	rest := patience - urgentPatience
