@@ -66,7 +66,7 @@ func (n *Network) Now() clock.Instant {
 
 // Dial is the dialer for a go-redis client.
 func (n *Network) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	return address.Dialer(nil)(ctx, network, addr)
+	return address.Dialer(nil, nil)(ctx, network, addr)
 }
 
 func (n *Network) count(add func(*Cost)) {

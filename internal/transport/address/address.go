@@ -23,6 +23,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/redlock-go/redlock/internal/transport/internal/lookup"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
@@ -52,6 +53,7 @@ func Parse(urls []string, nodeTimeout time.Duration) ([]Node, error) {
 			return nil, refusal(urls, i, err)
 		}
 		Tuned(n.Options, nodeTimeout)
+		n.resolver = new(lookup.Resolver)
 		nodes[i], places[i] = n, n.places()
 	}
 	return nodes, checkDistinct("urls", places)

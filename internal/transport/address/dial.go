@@ -31,14 +31,14 @@ var Connect lookup.DialFunc = new(net.Dialer).DialContext
 
 // Dialer returns the dialer for the node of a URL; settings is nil without TLS. The dialer of the
 // client library would spend seconds on a dead address, and ignore ctx with TLS.
-func Dialer(settings *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
+func Dialer(settings *tls.Config, resolver *lookup.Resolver) lookup.DialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if _, limited := ctx.Deadline(); !limited {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, ConnectLimit)
 			defer cancel()
 		}
-		addrs, err := lookUp(ctx, network, addr)
+		addrs, err := lookUp(ctx, resolver, network, addr)
 		if err != nil {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 		}
@@ -50,7 +50,7 @@ func Dialer(settings *tls.Config) func(ctx context.Context, network, addr string
 	}
 }
 
-func lookUp(ctx context.Context, network, addr string) (addrs []string, err error) {
+func lookUp(ctx context.Context, resolver *lookup.Resolver, network, addr string) (addrs []string, err error) {
 	if network == "unix" {
 		return []string{addr}, nil
 	}
@@ -58,7 +58,7 @@ func lookUp(ctx context.Context, network, addr string) (addrs []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	ips, err := resolver.LookUp(ctx, host)
 	for _, ip := range ips {
 		addrs = append(addrs, net.JoinHostPort(ip.String(), port))
 	}

@@ -24,7 +24,8 @@ type Node struct {
 	// UrgentTimeout, unless it is 0, replaces the node timeout where a Cluster's client may be looking for a successor.
 	UrgentTimeout time.Duration
 
-	hasServerName bool // WithTLS has set a ServerName, which every server's certificate must have
+	hasServerName bool             // WithTLS has set a ServerName, which every server's certificate must have
+	resolver      *lookup.Resolver // shared by all dials to the node's servers and Sentinels
 
 	// At most one of these is set.
 	sentinel *redis.FailoverOptions // nil unless it is a Sentinel set
@@ -67,7 +68,7 @@ func (n Node) Settings() (settings *redis.Options, sentinels *sentinel.Set) {
 }
 
 func (n Node) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	return Dialer(n.tlsFor(addr))(ctx, network, addr)
+	return Dialer(n.tlsFor(addr), n.resolver)(ctx, network, addr)
 }
 
 func (n Node) newSentinelSet() *sentinel.Set {
