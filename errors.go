@@ -235,13 +235,16 @@ func (e *QuorumError) outcome() string {
 		return text
 	case errors.Is(e.class, ErrHeld): // the faults are not the reason
 		return text + "; " + faults
-	case strings.Contains(faults, wire.SlowLogin): // the server is not the reason
-		return text + ": " + faults
-	case e.isTunable && wire.Cause(e.Nodes[0].Err) == "timeout": // no other node can stand in for a busy one
+	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
 		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:
 		return text + ": " + faults
 	}
+}
+
+// mayBeBusy reports whether a node's error is a timeout that its server may have caused.
+func mayBeBusy(err error) bool {
+	return wire.Cause(err) == "timeout" && !errors.Is(err, wire.ErrSlowLogin) && !wire.BlamesNameServer(err)
 }
 
 // verdict returns the class in words, or "" if the cause says it all.

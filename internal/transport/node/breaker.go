@@ -127,12 +127,15 @@ func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	return never
 }
 
-// advised adds advice to an error of a node that was never reached, or whose login is slow.
+// advised adds advice to an error of a node that was never reached, or whose login is slow. It adds none if
+// the name server is to blame, which goDown will say.
 func (w *worker) advised(err error) error {
 	switch {
 	case w.providing.Load() > 0 && handshake.IsTimeout(err):
-		return fmt.Errorf("%w; %s", err, wire.SlowLogin)
-	case w.Ended() > 0:
+		return fmt.Errorf("%w; %w", err, wire.ErrSlowLogin)
+	case wire.BlamesNameServer(err):
+		return handshake.Late(err, w.Timeout)
+	case w.Ended() > 0, w.Explain != nil && wire.BlamesNameServer(w.Explain(err)):
 		return err
 	case !w.Opaque():
 		return handshake.AdviseOnTLS(err, w.settings.TLSConfig != nil, "")

@@ -124,12 +124,15 @@ func (e LateError) Error() string {
 	return fmt.Sprintf("not connected within %v", clock.Rounded(e.After))
 }
 
-// Late returns err, or a LateError if err is the end of a time limit.
+// Late returns err, or a LateError if err is the end of a time limit. The result still blames the name server if err does.
 func Late(err error, limit time.Duration) error {
-	if IsLate(err) {
-		return LateError{limit}
+	switch {
+	case !IsLate(err):
+		return err
+	case wire.BlamesNameServer(err):
+		return fmt.Errorf("%w; the look-up has not ended (%w)", LateError{limit}, wire.ErrSlowLookUp)
 	}
-	return err
+	return LateError{limit}
 }
 
 // IsLate reports whether err is the end of a time limit.

@@ -1,9 +1,10 @@
 // Package lookup tells a slow name server from a server that does not answer. It sees the look-ups of any dialer that
-// passes its ctx on to package net.
+// passes its ctx on to package net. For the dialer of a URL, it also repeats a look-up whose query is lost.
 package lookup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http/httptrace"
@@ -71,7 +72,7 @@ func (w *Watcher) Err() error {
 			took = time.Since(q.began)
 		}
 		if took >= slow && !wire.MayHoldLogin(q.host) {
-			return fmt.Errorf("the look-up of %s has taken %v (check the name server)", q.host, clock.Rounded(took))
+			return fmt.Errorf("the look-up of %s has taken %v (%w)", q.host, clock.Rounded(took), wire.ErrSlowLookUp)
 		}
 	}
 	return nil
@@ -79,8 +80,8 @@ func (w *Watcher) Err() error {
 
 // Explain returns err, and adds a note about the name server if a dial that is under way has a slow look-up.
 func (w *Watcher) Explain(err error) error {
-	if why := w.Err(); why != nil {
-		return fmt.Errorf("%w; %v", err, why)
+	if why := w.Err(); why != nil && !errors.Is(err, wire.ErrSlowLookUp) {
+		return fmt.Errorf("%w; %w", err, why)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -23,6 +24,7 @@ import (
 
 func TestMain(m *testing.M) {
 	net.DefaultResolver = dns.Resolver(addressOf)
+	logging.Disable() // tests fail dials on purpose
 	m.Run()
 }
 
