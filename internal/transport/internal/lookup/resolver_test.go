@@ -110,16 +110,16 @@ func TestAnErrorThatBlamesTheNameServerGivesNoOtherAdvice(t *testing.T) {
 			s.toLose.Store(allQueries)
 			s.MayExhaustPool()
 			l := s.open(url)
+			report, err := l.Check(t.Context())
+			require.NoError(t, err)
+			require.Regexp(t, "look-?up", report.Findings[0].Text)
+			require.NotRegexp(t, "TLS|MTU", report.Findings[0].Text)
 			for range 30 {
 				time.Sleep(time.Second)
 				_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 				require.Regexp(t, "look-?up", err.Error())
 				require.NotRegexp(t, "TLS|WithNodeTimeout|CLUSTER SLOTS", err.Error())
 			}
-			report, err := l.Check(t.Context())
-			require.NoError(t, err)
-			require.Regexp(t, "look-?up", report.Findings[0].Text)
-			require.NotRegexp(t, "TLS|MTU", report.Findings[0].Text)
 		})
 	}
 }
