@@ -52,10 +52,11 @@ type Command struct {
 type Late uint8
 
 const (
-	Harmless Late = iota
-	Blocking      // it can lock a free key, which matters less than a release or a hold
-	Useful        // it should arrive, even after the program has exited
-	Harmful       // it must not arrive
+	Harmless  Late = iota
+	Blocking       // it can lock a free key, which matters less than a release or a hold
+	Useful         // it should arrive, even after the program has exited
+	Revocable      // it locks a free key, so it may arrive only ahead of its rollback
+	Harmful        // it must not arrive
 )
 
 // Own reports whether the command is sent by itself. A Release is not: it may share a command with

@@ -17,29 +17,36 @@ type command struct {
 	read   func(reply wire.Value, keys int) wire.Result
 }
 
-// A command can arrive a minute after we have given it up, because the kernel or a proxy goes on sending it. The node
-// resets its socket to prevent that for a command that is [wire.Harmful]. It cannot do so through a Cluster, a wrapped client
-// or a proxy, or if the process is killed, and docs/limits.md names what remains then. If it arrives:
+// A command that we have given up can still arrive: at the end of a stall, in which the node keeps its socket for 4 s, or a
+// minute later, because the kernel or a proxy goes on sending it. Its reply is never a vote. The node prevents both for a command
+// that is [wire.Harmful], by resetting its socket at the timeout. It cannot do so through a Cluster, a wrapped client or a proxy,
+// or if the process is killed before the timeout, and docs/limits.md names what remains then. If it arrives:
 //
-//   - An acquire locks a free key for a TTL, or leaves an entry in a waiting list, which delays the next waiter. Through
-//     a client, the repeats of its rollback free the key.
-//   - A confirmation or a renewal extends the key only if that has the token. It never lowers a fence.
-//   - The swap of Resume replaces the former token after the undo, so that the key is locked for nobody.
+//   - An acquire locks a free key, but never takes another's. After a stall, its rollback follows on the same socket, and the
+//     socket is reset unless that is sure to arrive too. Through a client, the repeats of its rollback free the key. If the
+//     other nodes have granted the lock, the token is the holder's, and its release is owed. The acquire may also leave an entry
+//     in a waiting list, which delays the next waiter.
+//   - A confirmation or a renewal extends the key only if that has the token. It never lowers a fence, and the validity does not
+//     count on it. After a stall, a release of the token comes behind it.
+//   - The swap of Resume replaces the former token after the undo, so that the key is locked for nobody. Even before the
+//     undo, it would make the former holder's renewal find its lock lost. So it is Harmful.
 //   - A renewal that shortens ends the key early. Its own lease allows for that (presence.cut), but another handle with
-//     KeepToken does not, and then there are two holders.
-//   - A healing or a restore locks a free key like an acquire, so it is [wire.Blocking]. It never replaces another token.
+//     KeepToken does not, and then there are two holders. So it is Harmful.
+//   - A healing or a restore locks a free key like an acquire, so it is [wire.Blocking]. It never replaces another token. A
+//     restore stays open in a stall, so gap.go judges it by the time of its reply.
 //   - A release, a rollback, the undo of a swap and a forced release compare the token, and spare a later holder.
 //   - That fails for a value that a later holder stores again: the readers' marker, which the command's forced release
 //     deletes, another library's value, or one of the redsync adapter's caller. Then there are two holders, so such a
-//     release is Harmful.
-//   - A hold replaces only its own token, but counts its time from its arrival, so it ends later. One that is sent as a
-//     healing also takes a free key.
+//     release is Harmful. So is a healing with such a value, because no release is owed for it.
+//   - A hold replaces only its own token, but counts its time from its arrival, so it ends later and could skip a job. One
+//     that is sent as a healing also takes a free key. So a stalled socket gets no further hold, and after the stall the hold is
+//     set again with the time that is left, or deleted. A reset could lose the hold instead, and repeat the job.
 //   - A command for a waiting list costs a waiter its place or its reservation, or wakes it in vain.
 //   - Greetings, questions and the write probe change nothing, and Check locks only keys of its own. The listener's
 //     connection only subscribes and pings, and the server ends that subscription with the connection.
 var (
-	setCmd     = &command{OpAcquire, node.Acquire, takes, wire.Harmful, readSet}          // SET NX PX
-	acquireCmd = &command{OpAcquire, node.Acquire, takes, wire.Harmful, wire.ReadAcquire} // for several keys, a fence, a gate or a reader
+	setCmd     = &command{OpAcquire, node.Acquire, takes, wire.Revocable, readSet}          // SET NX PX
+	acquireCmd = &command{OpAcquire, node.Acquire, takes, wire.Revocable, wire.ReadAcquire} // for several keys, a fence, a gate or a reader
 	confirmCmd = &command{OpAcquire, node.Acquire, extends, wire.Harmless, readRenewal}
 	resumeCmd  = &command{OpResume, node.Acquire, extends, wire.Harmful, readRenewal}
 	renewCmd   = &command{OpRenew, node.Renew, extends, wire.Harmless, readRenewal}

@@ -125,6 +125,9 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	left := l.until.Left(now)
 	mode, effect, ttl := wire.Heals, takes, l.table.cfg.Drift.TTLFor(left)
 	cmd.Late = wire.Blocking
+	if l.repeats {
+		cmd.Late = wire.Harmful
+	}
 	if l.stage == kept {
 		token, former = l.holdToken(), l.token
 		left = l.minHoldEnd().Left(now)

@@ -17,13 +17,21 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// resettable counts how often it is told to close with a reset.
+// resettable counts the closes that would reset a TCP connection.
 type resettable struct {
 	net.Conn
-	resets *atomic.Int32
+	resets  *atomic.Int32
+	isArmed *atomic.Bool
 }
 
-func (c resettable) SetLinger(int) error { c.resets.Add(1); return nil }
+func (c resettable) SetLinger(seconds int) error { c.isArmed.Store(seconds == 0); return nil }
+
+func (c resettable) Close() error {
+	if c.isArmed.Load() {
+		c.resets.Add(1)
+	}
+	return c.Conn.Close()
+}
 
 // shrouded is a TCP connection in a wrapper that does not show it.
 type shrouded struct{ net.Conn }
@@ -53,14 +61,15 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 		restarts bool
 		call     call
 		isReset  bool
+		stalls   bool // the reset waits for the end of a stall
 	}{
-		"an acquire":           {isReset: true, call: func(l *redlock.Locker, _, _ *redlock.Lock) { _, _ = l.TryAcquire(ctx, "free", ttl) }},
+		"an acquire":           {isReset: true, stalls: true, call: func(l *redlock.Locker, _, _ *redlock.Lock) { _, _ = l.TryAcquire(ctx, "free", ttl) }},
 		"a swap":               {isReset: true, call: func(l *redlock.Locker, k, _ *redlock.Lock) { _, _ = l.Resume(ctx, "held", k.Detach(), ttl) }},
 		"a shorter renewal":    {isReset: true, call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Renew(ctx, ttl/2) }},
 		"a renewal":            {call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Renew(ctx, ttl) }},
 		"a release":            {call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Release(ctx) }},
 		"a hold":               {call: func(_ *redlock.Locker, _, k *redlock.Lock) { _ = k.Release(ctx) }},
-		"a restore":            {isReset: true, restarts: true, lost: "SET", call: func(*redlock.Locker, *redlock.Lock, *redlock.Lock) {}},
+		"a restore":            {isReset: true, stalls: true, restarts: true, lost: "SET", call: func(*redlock.Locker, *redlock.Lock, *redlock.Lock) {}},
 		"a restore and a hold": {restarts: true, lost: "SET", call: func(_ *redlock.Locker, _, k *redlock.Lock) { _ = k.Release(ctx) }},
 		"a forced release":     {lost: "EVALSHA " + world.ReleaseScript.SHA, call: force("held")},
 		"… of a common value":  {isReset: true, lost: "EVALSHA " + world.ReleaseScript.SHA, call: force("foreign")},
@@ -75,7 +84,7 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {
 				var resets atomic.Int32
 				n := w.Nodes[0]
-				l := openWrapping(w, func(c net.Conn) net.Conn { return resettable{c, &resets} })
+				l := openWrapping(w, func(c net.Conn) net.Conn { return resettable{c, &resets, new(atomic.Bool)} })
 				held := w.Hold(l, "held", ttl)
 				job, err := l.Acquire(ctx, "job", ttl, redlock.MinHold(ttl)) // its release also leaves the waiting list
 				require.NoError(t, err)
@@ -94,6 +103,8 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 				test.call(l, held, job)
 				time.Sleep(time.Second)
 				require.False(t, l.Stats().Nodes[0].Up)
+				require.Equal(t, test.isReset && !test.stalls, resets.Load() > 0)
+				time.Sleep(longestStall)
 				require.Equal(t, test.isReset, resets.Load() > 0)
 			})
 		})
@@ -101,7 +112,7 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 }
 
 func TestARollbackIsRepeatedOnlyIfTheSocketIsHidden(t *testing.T) {
-	const partition = 4 * time.Second
+	const partition = longestStall + time.Second
 	for name, test := range map[string]struct {
 		open    func(w *world.World) *redlock.Locker
 		repeats bool

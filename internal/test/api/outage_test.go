@@ -197,7 +197,7 @@ func TestCallsToANodeThatHangsPileNothingUp(t *testing.T) {
 	}
 }
 
-// A node that answers, but later than the node timeout, costs a connection with each batch.
+// A node that answers, but later than the node timeout, stalls with each batch.
 func TestDialsOfANodeSlowerThanTheNodeTimeoutAreBounded(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open(redlock.WithNodeTimeout(20 * time.Millisecond))

@@ -27,7 +27,7 @@ func TestReleaseOfALostLockIsOneBoundedRound(t *testing.T) {
 				require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
 				require.LessOrEqual(t, time.Since(begin), world.DefaultNodeTimeout)
 				time.Sleep(time.Second)
-				require.LessOrEqual(t, len(w.Nodes[0].Commands("EVALSHA")), 1)
+				require.LessOrEqual(t, len(w.Nodes[0].Commands("EVALSHA")), 2, "a stalled socket also gets what is owed")
 			})
 		})
 	}
@@ -128,8 +128,8 @@ func TestARenewalThatArrivesAfterTheReleaseIsTakenBack(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		w.Each(func(f *world.Node) { f.Delay(600 * time.Millisecond) }) // 300 ms to get there
 		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrNoQuorum)
+		time.Sleep(10 * time.Millisecond) // the reply is on its slow way, so the connection stays silent
 		w.Each(func(f *world.Node) { f.Delay(0) })
-		time.Sleep(10 * time.Millisecond)
 		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrNoQuorum,
 			"the nodes have just said nothing for a node timeout")
 		time.Sleep(5 * time.Second)

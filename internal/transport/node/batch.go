@@ -37,6 +37,7 @@ type batch struct {
 	sent     pulse.Moment
 
 	identifies bool // it asks who the server is
+	isOfStall  bool // it was open in a stall, so its replies are neither measured nor reported
 	unsent     bool // a hook has refused it, and none of its commands has run
 
 	// These are for a bridge, and do not change once the batch is open.

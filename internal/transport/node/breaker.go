@@ -23,7 +23,7 @@ const (
 // down needs no lock, because only the worker writes fault.
 func (w *worker) down() bool { return w.fault != nil }
 
-// goDown opens the breaker: all calls fail until there is a new connection.
+// goDown opens the breaker: all calls fail until there is a new connection, or a stalled one answers.
 func (w *worker) goDown(why error, now pulse.Moment) {
 	why = wire.Explain(why)
 	if w.Explain != nil {
@@ -116,7 +116,7 @@ func (w *worker) dialFailed(why error, now pulse.Moment) {
 func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	switch {
 	case w.blamed():
-		return probeMax // for reviewFault, even if no dial can begin
+		return reviewPeriod // for reviewFault, even if no dial can begin
 	case now.Pulse < w.connectBy:
 		return w.connectBy - now.Pulse
 	case w.Introduced():
@@ -124,7 +124,7 @@ func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	default:
 		w.goDown(w.advised(handshake.LateError{After: contactTimeouts * w.Timeout}), now)
 	}
-	return never
+	return reviewPeriod
 }
 
 // advised adds advice to an error of a node that was never reached, or whose login is slow. It adds none if
@@ -186,9 +186,10 @@ func probeDelay(failures int, random float64) time.Duration {
 // The first call after the freeze would arrive before any dial could finish, so the call waits for a dial instead of
 // failing with the old fault.
 
-// staleAfter is the shortest gap between two turns of a worker that shows that the process was frozen. While a node is
-// down, its worker takes a turn at least every [probeMax].
-const staleAfter = 2 * probeMax
+const (
+	reviewPeriod = 100 * time.Millisecond // the longest pause of a worker while its node is down
+	staleAfter   = 3 * reviewPeriod       // a pause that shows that the process was frozen
+)
 
 // faultIsStale reports whether this process has stood still since the node was last known to be down. The caller holds
 // n.mu, or is the worker.

@@ -35,10 +35,6 @@ type bridge struct {
 	suspects *suspects
 	ctx      context.Context // of the link, which is closed with the connection
 
-	// reader is a lock with room for one. The carrier that holds it is the reader of the connection. The worker takes
-	// it when it closes the connection, and never gives it back.
-	reader chan struct{}
-
 	awaited  atomic.Bool    // the worker must be woken at the end of a batch
 	doubted  atomic.Bool    // a hook has stopped a pipeline, and the server has not been asked who it is since
 	splits   atomic.Int32   // how many pipelines of several calls a hook has refused in lanes
@@ -75,7 +71,7 @@ func (n *Node) connectThroughClient(ctx context.Context, isOverdue bool) (*conn,
 	c := newConn(n, link.Greeting, new(handshake.Login))
 	c.bridge = &bridge{
 		conn: c, client: n.client, link: link, suspects: &n.suspects, ctx: link.Context(),
-		reader: make(chan struct{}, 1), carriers: make(chan *batch),
+		carriers: make(chan *batch),
 	}
 	c.out.keepsArgs, c.out.divert = true, c.bridge.divert
 	c.out.single.Store(link.IsCluster())
@@ -132,8 +128,8 @@ func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 func (br *bridge) deliver(b *batch, result outcome) {
 	c := br.conn
 	select {
-	case br.reader <- struct{}{}:
-		defer func() { <-br.reader }()
+	case c.reader <- struct{}{}:
+		defer func() { <-c.reader }()
 	case <-br.ctx.Done():
 		return
 	}
@@ -163,6 +159,3 @@ func (br *bridge) deliver(b *batch, result outcome) {
 		c.node.rouse()
 	}
 }
-
-// awaitReader is called after the connection has ended. It returns when no reply is being delivered, or will be.
-func (br *bridge) awaitReader() { br.reader <- struct{}{} }

@@ -28,6 +28,10 @@ type conn struct {
 	likeClient bool          // it was found to lead where the client of the node does
 	exited     chan struct{} // closed by the reader of a socket as its last act
 
+	// reader is a lock with room for one, whose holder is the reader. The reader of a socket lets it go only while it waits for
+	// data. The worker takes it to begin a stall, and for good when it closes a bridge.
+	reader chan struct{}
+
 	known    atomic.Bool  // Met has accepted the latest identity
 	asking   atomic.Int32 // open questions for the identity
 	probing  atomic.Bool  // a probe has no answer yet
@@ -40,10 +44,11 @@ type conn struct {
 	probedAt   clock.Instant // see probeWrites
 
 	// These belong to the worker.
-	out         encoder
-	asked       pulse.Moment // for the identity, the last time
-	askedRole   clock.Instant
-	deadlineSet time.Time
+	out          encoder
+	asked        pulse.Moment // for the identity, the last time
+	askedRole    clock.Instant
+	deadlineSet  time.Time
+	stalledUntil clock.Instant // the end of the latest stall; zero if there was none
 
 	mu         sync.Mutex
 	batches    fifo[*batch] // written, and not fully answered
@@ -63,11 +68,13 @@ type connState struct {
 	answered    bool         // something has arrived since the greeting
 	rewrites    bool         // there are requests that were handed back
 	lanes       bool         // there are calls in lanes
+	isStalled   bool         // it has timed out, and nothing has arrived since; see stall.go
 }
 
 func newConn(n *Node, greeting handshake.Greeting, login *handshake.Login) *conn {
 	return &conn{
 		node: n, login: login, greeting: greeting, asked: greeting.Asked, exited: make(chan struct{}),
+		reader: make(chan struct{}, 1),
 		out: encoder{
 			node: n, batch: new(batch), spare: make(chan *batch, maxSpare),
 			scripting: greeting.Scripting, sent: map[string]bool{},
@@ -142,7 +149,7 @@ func (c *conn) push(b *batch, now pulse.Moment) {
 		c.silentSince, c.overlapped = now, b.overlaps
 		c.node.oldest.Store(int64(now.Pulse))
 	}
-	b.sent = now
+	b.sent, b.isOfStall = now, c.isStalled
 	c.open += len(b.requests)
 	c.restores += b.restores
 	c.repeats += b.repeats
@@ -170,11 +177,18 @@ func (c *conn) pop(b *batch, err error) {
 	}
 	elapsed := c.arrival.Latency(b.sent)
 	c.mu.Unlock()
+	if b.isOfStall {
+		return
+	}
 	if err != nil {
 		elapsed = n.Pulse.Moment().Latency(b.sent)
 	} else if !b.inLane() {
 		n.measured(elapsed)
 	}
+	n.reportBatch(b, elapsed, err)
+}
+
+func (n *Node) reportBatch(b *batch, elapsed time.Duration, err error) {
 	if calls := len(b.requests) - b.own; calls > 0 && n.Hooks.Sent != nil {
 		n.Hooks.Sent(calls, elapsed, err)
 	}
@@ -206,6 +220,8 @@ func (c *conn) remove(b *batch) {
 
 // Read reads from the socket, and notes when data arrived.
 func (c *conn) Read(p []byte) (int, error) {
+	<-c.reader
+	defer func() { c.reader <- struct{}{} }()
 	n, err := c.socket.Read(p)
 	if n > 0 {
 		c.noteArrival(true)
@@ -225,11 +241,17 @@ func (c *conn) noteArrival(endsSilence bool) {
 	if endsSilence {
 		c.silentSince = now
 	}
+	if c.isStalled {
+		c.isStalled = false
+		c.node.rouse()
+	}
 }
 
 // read is the reader of a socket. It delivers replies until the connection ends.
 func (c *conn) read() {
 	defer close(c.exited)
+	c.reader <- struct{}{}
+	defer func() { <-c.reader }()
 	var b *batch
 	for replies := wire.NewReader(c); ; {
 		v, err := replies.Read()
@@ -322,10 +344,7 @@ func (c *conn) handBack(requests []request, failure wire.Value) bool {
 
 // rewrite adds the requests that were handed back to the batch, in their order, after the scripts.
 func (c *conn) rewrite() {
-	c.mu.Lock()
-	requests := c.handedBack
-	c.handedBack = nil
-	c.mu.Unlock()
+	requests := c.takeHandedBack()
 	if c.out.scripting == wire.Loaded && slices.ContainsFunc(requests, func(r request) bool { return r.misses > 0 }) {
 		clear(c.out.sent) // the server has lost the others too
 		for _, s := range c.node.greeter().Scripts {
@@ -377,19 +396,37 @@ func (c *conn) drain() {
 func (c *conn) close(why error) {
 	c.fail(why)
 	c.disarm()
+	c.end(why)
+}
+
+// end is close without regard to late commands.
+func (c *conn) end(why error) {
+	c.fail(why)
 	c.hangUp()
 	if c.bridge != nil {
-		c.bridge.awaitReader()
+		c.reader <- struct{}{} // no reply is being delivered now, or will be
 		c.bridge.closeLanes(why)
 	} else {
 		<-c.exited
 	}
-	for _, r := range c.handedBack {
-		r.call.Owner.Answer(r.call, Answer{Err: why})
-	}
+	c.failHandedBack(why)
 	for b := c.first(); b != nil; b = c.first() {
 		c.abandon(b, why)
 	}
+}
+
+// failHandedBack fails the requests that wait to be rewritten. The worker calls it while there is no reader.
+func (c *conn) failHandedBack(why error) {
+	for _, r := range c.takeHandedBack() {
+		r.call.Owner.Answer(r.call, Answer{Err: why})
+	}
+}
+
+func (c *conn) takeHandedBack() (requests []request) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	requests, c.handedBack = c.handedBack, nil
+	return requests
 }
 
 // abandon fails the calls of an open batch that have no answer yet.

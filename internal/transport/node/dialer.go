@@ -34,11 +34,13 @@ type dialer struct {
 	connects *connects
 }
 
-// connects is what is known of the TCP connects of one dial. It stays zero if the application's dialer does not pass its
-// ctx on to package net.
+// connects is what is known of the TCP connects of one dial. If the application's dialer does not pass its ctx on to package
+// net, only hasSucceeded is ever set.
 type connects struct {
-	unanswered atomic.Int32
-	began      atomic.Pointer[clock.Instant] // of the latest one; it is set before unanswered grows
+	hasSucceeded atomic.Bool  // the server's kernel has answered
+	lookUps      atomic.Int32 // that are under way; their connects lead to the name server
+	unanswered   atomic.Int32
+	began        atomic.Pointer[clock.Instant] // of the latest one; it is set before unanswered grows
 }
 
 // dialed is the result of a dial.
@@ -114,13 +116,26 @@ func (d *dialer) traceConnects() context.Context {
 	n, c := d.node, new(connects)
 	d.connects = c
 	return httptrace.WithClientTrace(d.ctx, &httptrace.ClientTrace{
+		DNSStart: func(httptrace.DNSStartInfo) { c.lookUps.Add(1) },
+		DNSDone:  func(httptrace.DNSDoneInfo) { c.lookUps.Add(-1) },
+		GotConn:  func(httptrace.GotConnInfo) { c.hasSucceeded.Store(true) },
 		ConnectStart: func(string, string) {
 			c.began.Store(new(n.Clock()))
 			c.unanswered.Add(1)
 			n.rouse()
 		},
-		ConnectDone: func(string, string, error) { c.unanswered.Add(-1) },
+		ConnectDone: func(network, _ string, err error) {
+			c.unanswered.Add(-1)
+			if err == nil && c.lookUps.Load() == 0 && network != "udp" {
+				c.hasSucceeded.Store(true)
+			}
+		},
 	})
+}
+
+// hasConnectedSince reports whether the latest dial began after then, and has got a TCP connection.
+func (d *dialer) hasConnectedSince(then clock.Instant) bool {
+	return d.began.Clock.Since(then) >= 0 && d.connects.hasSucceeded.Load()
 }
 
 // untilLost returns the time until the SYN of the latest dial counts as lost, or never if it has none open. The kernel repeats

@@ -16,9 +16,9 @@
 //     first within a batch. Renewals and releases leave the queue before other calls. With Over, calls
 //     with different Keys may overtake each other.
 //   - A connection begins with the scripts to renew and release. Any other is loaded ahead of its first call.
-//   - A command runs at most once. When a connection ends, its open calls fail, with [ErrBroken]
+//   - A command runs at most once. When a connection ends or times out, its open calls fail, with [ErrBroken]
 //     unless the node has timed out or was stopped. They may still reach the server later, but a socket is reset if their
-//     [wire.Late] asks for that.
+//     [wire.Late] asks for that. Otherwise it outlasts a timeout by 4 s, and so do its restores and owed releases.
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take
 //     together) is rewritten on the same connection, unless its call was dropped. Only then can later
 //     calls overtake it.
@@ -44,8 +44,8 @@
 //
 // A call (call.go) waits in the queue (queue.go) until the worker (worker.go) puts it into a batch
 // (batch.go) and writes that to the connection, whose reader delivers the answer (conn.go).
-// dialer.go makes connections with package handshake, and silence.go and breaker.go decide when a connection or the
-// node is given up. identity.go keeps asking the server who it is, debt.go repeats releases, and late.go
+// dialer.go makes connections with package handshake, and silence.go, stall.go and breaker.go decide when a connection or
+// the node is given up. identity.go keeps asking the server who it is, debt.go repeats releases, and late.go
 // is about commands that outlive their connection. health.go says whether the node is up, and reports that.
 //
 // The rest can wait. bridge.go sends a batch through package opaque as a pipeline, and overlap.go keeps several

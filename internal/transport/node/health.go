@@ -11,7 +11,7 @@ import (
 
 // A node is not up while it is unreachable, refuses every lock, is unfit according to Hooks.Met, or has given its latest
 // answer too late. [Node.Health] is the first of these reasons, and all reports read it. Gates and wake-ups do not, because
-// Lockers would disagree about them after one late answer.
+// Lockers would disagree about them after one late answer; see [Node.Answers].
 //
 // Only the worker reports, before it sleeps and when it opens the breaker, so reports are in order, and a new connection
 // is judged only after its greeting. Hooks.Changed gets each change between up and not up at once. Hooks.Log is for

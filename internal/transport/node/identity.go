@@ -74,6 +74,9 @@ func (c *conn) needsInfo(calls []*Call, rewrites bool, now pulse.Moment) bool {
 			return true
 		}
 	}
+	if len(calls) > 0 && c.wasStalledSince(c.asked.Clock) {
+		return true
+	}
 	doubted := rewrites || len(calls) > 0 && !c.known.Load()
 	return doubted && c.asking.Load() == 0 || c.untilInfo(now) <= 0
 }

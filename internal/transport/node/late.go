@@ -19,8 +19,9 @@ const maxRepeating = time.Minute
 // disarm deals with the open commands of a connection that ends, if they had better not arrive. Others stay on their way,
 // because a program may exit right after a release or a hold.
 func (c *conn) disarm() {
-	switch weightiest, hasBlocking := c.openCommands(); {
-	case weightiest != wire.Harmful && !hasBlocking:
+	weightiest, hasBlocking := c.openCommands()
+	switch {
+	case weightiest < wire.Revocable && !hasBlocking:
 	case c.bridge != nil:
 		c.node.undoAfter(c.bridge)
 	case weightiest == wire.Useful || !c.socket.Reset():

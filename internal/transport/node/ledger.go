@@ -118,6 +118,15 @@ func (l *ledger) takeBatch(limit int, now clock.Instant, stopping bool) []Debt {
 	return batch
 }
 
+// takeOwed returns up to limit debts that have not been sent yet, even beside others. They count as on their way.
+func (l *ledger) takeOwed(limit int, now clock.Instant) []Debt {
+	unsent := ledger{owed: l.owed}
+	batch := unsent.take(limit, now, false)
+	l.owed = unsent.owed
+	l.out += len(batch)
+	return batch
+}
+
 // take removes up to limit due debts, and drops expired ones. With all it also takes debts not due
 // yet.
 func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {

@@ -88,7 +88,7 @@ type Node struct {
 	roundTrip atomic.Int64  // smoothed
 	providing atomic.Int32  // how many logins are waiting for their credentials
 	nameMoves atomic.Int32  // see minAbsences
-	ended     atomic.Uint32 // connections that have ended
+	ended     atomic.Uint32 // connections that have ended or stalled
 	abandoned atomic.Int32  // closed bridges whose pipelines may still store a token; see [Node.undoAfter]
 	stopping  atomic.Bool
 	watch     atomic.Int32           // see watchOff
@@ -217,7 +217,7 @@ func (n *Node) Submit(c *Call, now clock.Instant) error {
 		return n.fault
 	case c.Class == Acquire && n.misnamed.Load():
 		return errRenames
-	case c.Class == Acquire:
+	case c.Class == Acquire && n.fault == nil: // a stale fault says that the open calls' age is stale too
 		if age := n.age(c.at); age >= n.Timeout {
 			return fmt.Errorf("no answer for %v", age.Round(time.Millisecond))
 		}
@@ -253,7 +253,8 @@ func (n *Node) age(now time.Duration) time.Duration {
 func (n *Node) Answers(now clock.Instant) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.fault == nil && n.refusing.Load() == nil && !n.late.Load() && n.age(n.Pulse.At(now)) < n.Timeout
+	isLate := n.late.Load() || n.lateAnswers.Load() >= 2 && !n.Opaque() // each late answer ends a stall, so it is often up
+	return n.fault == nil && n.refusing.Load() == nil && !isLate && n.age(n.Pulse.At(now)) < n.Timeout
 }
 
 // Stop makes the worker send all queued calls and debts, and exit when they are answered, or after
@@ -275,7 +276,7 @@ func (n *Node) Exited() <-chan struct{} { return n.exited }
 // still does not exit, it is in one of the hooks.
 func (n *Node) InClient() bool { return n.client != nil && n.client.Busy() > 0 }
 
-// Ended returns how many connections to the server have ended. After a change the server may have
+// Ended returns how many connections to the server have ended or stalled. After a change the server may have
 // restarted.
 func (n *Node) Ended() uint32 { return n.ended.Load() }
 

@@ -15,7 +15,7 @@ import (
 const (
 	slowRounds   = 4                // a connection may be silent for this many round trips
 	besidePeriod = 2 * time.Second  // between two dials beside a connection that is not watched
-	maxExtraTime = besidePeriod     // by then a dial beside takes over anyway
+	maxExtraTime = besidePeriod     // for which a dead connection may go unnoticed anyway
 	pipelineCost = time.Millisecond // of silence for each call in a client, which shows no reply before the last
 )
 
@@ -84,14 +84,15 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	if w.Opaque() {
 		extra = time.Duration(s.open) * pipelineCost
 	}
-	due := s.silentSince.Pulse + w.patience() + extra
+	due := s.silentSince.Pulse + w.patience() + extra + w.extraTime(s, now)
 	if s.overlapped {
 		due = max(due, s.silentSince.Pulse+dialTrips*w.RoundTrip())
 	}
 	if s.lanes {
 		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
 	}
-	if !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
+	keepsStalling := w.isSlow() && !w.Opaque()
+	if !s.answered || keepsStalling || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
 		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
 	}
 	isOfThisSilence := w.dialer.began.Pulse >= s.silentSince.Pulse // or a working connection would dial for ever
@@ -117,7 +118,7 @@ func (n *Node) patience() time.Duration {
 func (w *worker) seeksAnotherServer() bool { return w.refusing.Load() != nil && !w.Opaque() }
 
 // replacement returns a connection that was made beside the present one and should take over, or nil.
-func (w *worker) replacement(s connState, now pulse.Moment) *conn {
+func (w *worker) replacement(c *conn, s connState, now pulse.Moment) *conn {
 	for {
 		switch d, ok := w.dialer.result(); {
 		case !ok:
@@ -126,6 +127,8 @@ func (w *worker) replacement(s connState, now pulse.Moment) *conn {
 		case w.isOnlyBusy(s, d.conn, now):
 			d.conn.hangUp()
 		case w.seeksAnotherServer(), s.open > 0 && d.began.Clock.Ago(s.silentSince.Clock) >= 0:
+			return d.conn
+		case c.wasStalledSince(d.began.Clock) && d.conn.runID() != w.LatestRunID(): // the stall may have hidden a failover
 			return d.conn
 		default:
 			d.conn.hangUp() // the present one was only slow

@@ -68,23 +68,31 @@ func (w *worker) open() *conn {
 			return nil
 		}
 		w.reviewFault(now)
-		if d, ok := w.dialer.result(); ok {
-			if d.err == nil {
-				return d.conn
-			}
-			w.dialFailed(d.err, now)
-			continue
-		}
-		w.track(now)
-		patience := w.checkConnectBy(now)
-		if w.untilDial(now) <= 0 {
-			w.lastDial = false
-			w.dialer.start(now, false)
+		c, wait := w.redial(now)
+		if c != nil {
+			return c
 		}
 		w.holdPulse(!w.blamed() || w.stopped()) // connectBy or exitBy is running
-		w.sleep(now, min(patience, w.untilDial(now)))
+		w.sleep(now, wait)
 		w.yield(nil)
 	}
+}
+
+// redial takes the result of a dial, or starts one if that is due. It returns a new connection, or else when to call it again.
+func (w *worker) redial(now pulse.Moment) (c *conn, wait time.Duration) {
+	if d, ok := w.dialer.result(); ok {
+		if d.err != nil {
+			w.dialFailed(d.err, now)
+		}
+		return d.conn, 0
+	}
+	w.track(now)
+	patience := w.checkConnectBy(now)
+	if w.untilDial(now) <= 0 {
+		w.lastDial = false
+		w.dialer.start(now, false)
+	}
+	return nil, min(patience, w.untilDial(now))
 }
 
 // holdPulse says whether the worker needs the pulse.
@@ -119,8 +127,9 @@ func (w *worker) begin(c *conn) {
 	}
 }
 
-// serve sends batches until the connection is of no more use, and closes it. If a second connection
-// has proved better, serve returns that one.
+// serve is the life of a connection. It is in use while replies arrive, and when it falls silent, the worker dials beside it
+// (silence.go). After a node timeout it stalls (stall.go), and is then either in use again or ends. If a dial has proved
+// better, serve returns that connection.
 func (w *worker) serve(c *conn) (next *conn) {
 	if c.socket != nil && c.socket.Origin.Host != "" {
 		ctx, cancel := context.WithCancel(w.life)
@@ -128,32 +137,49 @@ func (w *worker) serve(c *conn) (next *conn) {
 		w.lookUps.Go(func() { w.followName(ctx, c) })
 	}
 	for {
+		next, s, hasTimedOut := w.use(c)
+		switch {
+		case !hasTimedOut:
+			return next
+		case !c.mayStall():
+			c.close(w.errSlow)
+			w.goDown(w.errSlow, w.Pulse.Moment())
+			return nil
+		}
+		if next = w.stall(c, s); next != c {
+			return next
+		}
+	}
+}
+
+// use sends batches until the connection times out in state s, or until it has to close the connection. next is the
+// connection that has replaced it, or nil.
+func (w *worker) use(c *conn) (next *conn, s connState, hasTimedOut bool) {
+	for {
 		now := w.look()
 		w.track(now)
 		if w.hasMoved() {
 			c.fail(errClientMoved)
 		}
-		s := c.state()
-		switch next = w.replacement(s, now); {
+		s = c.state()
+		switch next = w.replacement(c, s, now); {
 		case next != nil:
 			c.drain() // its replies may have arrived, although the reader has not run yet
 			c.suspectOldest(true)
 			w.raiseExtraTime(s, now)
 			c.close(broken(errSilent))
-			return next
+			return next, s, false
 		case s.err != nil:
 			c.close(broken(s.err))
 			w.connectionLost(s.err, now)
-			return nil
+			return nil, s, false
 		case w.untilTimeout(s, now) <= 0:
 			c.suspectOldest(false)
 			w.raiseExtraTime(s, now)
-			c.close(w.errSlow)
-			w.goDown(w.errSlow, now)
-			return nil
+			return nil, s, true
 		case w.stopped() && (now.Pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
 			c.close(w.Closed)
-			return nil
+			return nil, s, false
 		}
 		wait := w.untilTracked(now)
 		switch {

@@ -72,26 +72,25 @@ func (c safeConn) RemoteAddr() net.Addr {
 	return peer
 }
 
-// maxWrappers limits how far reset unwraps a connection, in case a wrapper returns itself.
+// maxWrappers limits how far tcpOf unwraps a connection, in case a wrapper returns itself.
 const maxWrappers = 16
 
-// reset finds the TCP connection behind conn, and makes its close a reset. It reports whether it has found one.
-func reset(conn net.Conn) bool {
+// lingerer is a TCP connection. With a linger of 0 its close is a reset, and -1 is the default.
+type lingerer interface{ SetLinger(seconds int) error }
+
+// tcpOf returns the TCP connection behind conn, or nil.
+func tcpOf(conn net.Conn) lingerer {
 	for range maxWrappers {
 		switch c := conn.(type) {
-		case *net.TCPConn:
-			_ = c.SetLinger(0) // fails only if c is closed
-			_ = c.Close()      // before TLS, whose close would wait for room to say goodbye
-			return true
-		case interface{ SetLinger(seconds int) error }:
-			return c.SetLinger(0) == nil
+		case lingerer:
+			return c
 		case interface{ NetConn() net.Conn }:
 			conn = c.NetConn()
 		default:
-			return false
+			return nil
 		}
 	}
-	return false
+	return nil
 }
 
 // WithDeadlines adds deadlines to connections that have none, such as those through SSH. It puts a

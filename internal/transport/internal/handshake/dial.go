@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"net/http/httptrace"
 	"sync/atomic"
 	"time"
 
@@ -40,11 +41,33 @@ func (s *Socket) HangUp() {
 func (s *Socket) Reset() bool {
 	isReset := false
 	_ = pipeline.Safely("the connection", func() error {
-		isReset = reset(s.Conn)
+		switch tcp := tcpOf(s.Conn).(type) {
+		case nil:
+		case *net.TCPConn:
+			_ = tcp.SetLinger(0) // fails only if tcp is closed
+			_ = tcp.Close()      // before TLS, whose close would wait for room to say goodbye
+			isReset = true
+		default:
+			isReset = tcp.SetLinger(0) == nil
+		}
 		return nil
 	})
 	peer, _ := s.RemoteAddr().(*net.TCPAddr)
 	return isReset || !peer.AddrPort().IsValid()
+}
+
+// ResetOnClose says whether the kernel should reset the TCP connection when it is closed, also by the end of the process.
+func (s *Socket) ResetOnClose(resets bool) {
+	linger := -1
+	if resets {
+		linger = 0
+	}
+	_ = pipeline.Safely("the connection", func() error {
+		if tcp := tcpOf(s.Conn); tcp != nil {
+			return tcp.SetLinger(linger)
+		}
+		return nil
+	})
 }
 
 // Dial connects, logs in and greets. It returns a [LateError] if that takes longer than limit.
@@ -60,6 +83,9 @@ func (d *Dialer) Dial(ctx context.Context, limit time.Duration) (*Socket, error)
 	socket, err := dialSafely(traced, d.Settings.Dialer, cmp.Or(d.Settings.Network, "tcp"), d.Settings.Addr)
 	if err != nil {
 		return nil, Late(wire.Redact(err), limit) // err may quote a password if the dialer has logged in to a Sentinel
+	}
+	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.GotConn != nil { // the dialer may have ignored ctx
+		trace.GotConn(httptrace.GotConnInfo{Conn: socket})
 	}
 	s := &Socket{Conn: socket, Login: Login{rotated: d.Rotated}, Origin: originOf(socket)}
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
