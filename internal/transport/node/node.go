@@ -41,6 +41,9 @@ type Options struct {
 	Hooks   Hooks
 	Dates   *slotdate.Book // is kept up to date if the node is a Redis Cluster, and not Trusted; may be nil
 
+	// UrgentTimeout, unless it is 0, replaces Timeout where holders must hear of a restart or a failover.
+	UrgentTimeout time.Duration
+
 	// Explain adds to the reason why the node is down what only its dialer knows. It may be nil.
 	Explain func(err error) error
 }
@@ -181,7 +184,7 @@ func (n *Node) newClient(client pipeline.Client) *opaque.Client {
 	return opaque.New(opaque.Config{HasRoom: n.rouse, Renames: n.noteRenaming, Config: cluster.Config{
 		Greeter: n.greeter(), Renew: n.Renew, Timeout: n.Timeout, Clock: n.Clock, Dates: n.Dates, Life: n.life,
 		CheckPeriod: watchedProbe, RefusedPeriod: idlePeriod, MaxPatience: WatchedPeriod, MaxBusy: maxDials / 2,
-		KnownRun: n.LatestRunID,
+		KnownRun: n.LatestRunID, UrgentTimeout: n.UrgentTimeout,
 	}}, client)
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,7 +85,7 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	cfg := &l.cluster.cfg
 	begin, byScript := cfg.Clock(), identifies && !l.asksDirectly.Load()
 	votes, err := l.send(ctx, commands, replies[len(sections):], byScript)
-	if err == nil && identifies && cfg.Clock().Since(begin) > cfg.Pulse.Allow(cfg.Timeout) {
+	if err == nil && identifies && cfg.Clock().Since(begin) > cfg.Pulse.Allow(cmp.Or(cfg.UrgentTimeout, cfg.Timeout)) {
 		ofAll = l.checkForVotes() // the client may have sent the votes long after the first check
 	}
 	if err == nil && identifies {
