@@ -93,7 +93,7 @@ func (s Settings) hint(text string) string {
 
 func (s Settings) mayLackTLS(text string) bool {
 	silent := strings.Contains(text, "no answer within") || strings.Contains(text, "not connected within")
-	hasHint := strings.Contains(text, "speak TLS")
+	hasHint := strings.Contains(text, "speak TLS") || strings.Contains(text, wire.ErrSlowLookUp.Error())
 	wasReached := strings.Contains(text, "primary") // a Sentinel or the Cluster has named it
 	if !silent || hasHint || wasReached {
 		return false

@@ -170,3 +170,14 @@ func TestALockerLeavesAPrimaryThatSaysItsClusterIsDown(t *testing.T) {
 		require.NoError(t, err)
 	})
 }
+
+func TestAHolderDialsBesideADeadConnectionAfter50ms(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "order", time.Minute)
+		time.Sleep(3 * time.Second)
+		w.Nodes[0].Deafen()
+		begin := time.Now()
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		require.Less(t, time.Since(begin), 70*time.Millisecond, "a restart must be noticed sooner than calls give up")
+	})
+}

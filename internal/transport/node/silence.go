@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -109,7 +110,11 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 // patience returns how long a connection may be silent before another is made beside it. The usual
 // round trip may be out of date, so half of the node timeout is always left for the other.
 func (n *Node) patience() time.Duration {
-	return min(n.Timeout/2, max(n.Timeout/4, slowRounds*n.RoundTrip()))
+	timeout := n.Timeout
+	if n.isWatched() { // the silence may hide a restart
+		timeout = cmp.Or(n.UrgentTimeout, timeout)
+	}
+	return min(timeout/2, max(timeout/4, slowRounds*n.RoundTrip()))
 }
 
 // seeksAnotherServer reports whether the server refuses everything. It may have become a replica in a
