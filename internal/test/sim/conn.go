@@ -41,6 +41,9 @@ func (w *wire) dial(ctx context.Context, n *node, client int, on lane) (net.Conn
 		return nil, err
 	}
 	n.log.add(w.up.nameOf(on), "dials")
+	if err := w.lookUp(ctx); err != nil {
+		return nil, err
+	}
 	f := w.flow(on)
 	for _, l := range []*link{w.up, w.down} {
 		if err := l.cross(ctx, f); err != nil {

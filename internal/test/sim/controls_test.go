@@ -281,6 +281,21 @@ var basicControls = []control{
 		"c.disarm()",
 		"",
 	}}},
+	{name: "no socket stalls", rule: FreeIsGranted, episode: "no name server", mutations: []mutation{{
+		"internal/transport/node/stall.go",
+		"return c.socket != nil &&",
+		"return false &&",
+	}}},
+	{name: "a harmful command stays in a stalled socket", rule: KeysOutlast, episode: "late command", mutations: []mutation{{
+		"internal/transport/node/stall.go",
+		"weightiest != wire.Harmful",
+		"weightiest <= wire.Harmful",
+	}}},
+	{name: "no INFO after a stall", rule: OneHolder, episode: "hidden restart", mutations: []mutation{{
+		"internal/transport/node/identity.go",
+		"len(calls) > 0 && c.wasStalledSince(c.asked.Clock)",
+		"false",
+	}}},
 	{name: "a debt is repeated only once", rule: KeysEnd, episode: "late command", mutations: []mutation{{
 		"internal/transport/node/debt.go",
 		"n.planRepeats(&d, n.Clock())",

@@ -45,7 +45,7 @@
 //	brief restarts       under GuardBrief, nodes restart under a live holder and take time to load data
 //	brief absence        … while the holder is cut off
 //
-// About one seed in three also plays an extra episode, in a world of its own:
+// About two seeds in five also play an extra episode, in a world of its own:
 //
 //	faulty gate          readers of several lockers wait for a writer while a node is at fault, mostly the gate
 //	writer heals         a writer has missed a minority of the nodes, and readers ask for its key all the time
@@ -55,6 +55,8 @@
 //	refused keys         a hook of wrapped clients refuses some keys, in the pipelines of other calls (hook.go)
 //	late command         an acquire, a Resume or a shortening renewal is given up in a partition (network.go)
 //	readiness probe      all nodes restart under a live holder, and cannot be reached for their first seconds
+//	no name server       all nodes hang for up to 4 s while no dial can succeed (stall.go)
+//	hidden restart       … and restart behind proxies that keep the connections
 //
 // In "faulty gate" and "refused writes" a node may also be full, load its data or have dead tokens under the keys
 // (refusal.go).

@@ -67,6 +67,8 @@ var extraPlots = []plot{
 	{"refused keys", 60, (*plan).wrapClients, (*episode).refusedKeys},
 	{"late command", 60, func(p *plan, _ *rand.Rand) { p.ttl, p.permits = 10*time.Minute, 1 }, (*episode).lateCommand},
 	{"readiness probe", 60, (*plan).oftenAlone, (*episode).readinessProbe},
+	{"no name server", 60, (*plan).ownSockets, (*episode).noNameServer},
+	{"hidden restart", 40, (*plan).ownSockets, (*episode).hiddenRestart},
 }
 
 // drawPlots draws the plot of a seed and its extra plots, unless part names one of them.

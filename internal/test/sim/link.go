@@ -265,6 +265,7 @@ type wire struct {
 	up, down *link
 	breaks   atomic.Int64 // connections that the client has given up
 	greeted  atomic.Int64 // when the client last loaded its scripts, in Unix nanoseconds
+	names    atomic.Int32 // a nameServer
 
 	mu    sync.Mutex
 	dials [lanes]int

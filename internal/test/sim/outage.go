@@ -44,6 +44,13 @@ func (n *node) crash(silent bool) {
 	n.breakAll(silent)
 }
 
+// crashBehindProxy ends the process, but not the connections of its clients.
+func (n *node) crashBehindProxy() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.crashes++
+}
+
 // restart brings a crashed node back.
 func (n *node) restart() {
 	n.mu.Lock()
