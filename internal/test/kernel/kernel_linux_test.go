@@ -61,8 +61,8 @@ func cutOff(t *testing.T, n *Network, s *Server, during func()) {
 	await(t, "all bytes have arrived", func() bool { return !n.IsSending() })
 }
 
-// Each hiccup lasts until a call has failed and the next dial has lost its SYN. A busy machine can only lengthen an outage,
-// so the shortest one shows what the Locker does.
+// Each hiccup lasts until a call has failed and the next dial has lost its SYN. The stalled socket stays silent, so only a dial
+// can end the outage. A busy machine can only lengthen an outage, so the shortest one shows what the Locker does.
 func TestOnAKernelAHiccupIsOverBeforeALostSYNIsRepeated(t *testing.T) {
 	Test(t, func(t *testing.T, n *Network) {
 		s := n.NewServer()
@@ -70,6 +70,7 @@ func TestOnAKernelAHiccupIsOverBeforeALostSYNIsRepeated(t *testing.T) {
 		for i := range 8 {
 			l := ready(t)(redlock.Open([]string{s.Addr}))
 			call := func() error { return l.TryDo(t.Context(), fmt.Sprint("order", i), ttl, nothing) }
+			n.DropOpenConnections()
 			n.Drop(n.Local, s.Host)
 			begin := time.Now()
 			require.ErrorIs(t, call(), redlock.ErrNoQuorum)
@@ -84,18 +85,40 @@ func TestOnAKernelAHiccupIsOverBeforeALostSYNIsRepeated(t *testing.T) {
 	})
 }
 
+// The name server does not come back, so only the stalled socket can end the outage.
+func TestOnAKernelAHiccupNeedsNoNameServer(t *testing.T) {
+	Test(t, func(t *testing.T, n *Network) {
+		s := n.NewServer()
+		names := n.NewNameServer(s.Host)
+		l := ready(t)(redlock.Open([]string{"redis.test.:6379"}))
+		call := func() error { return l.TryDo(t.Context(), "order", ttl, nothing) }
+		names.Silence()
+		n.Drop(n.Local, s.Host)
+		require.ErrorIs(t, call(), redlock.ErrNoQuorum)
+		n.Heal()
+		await(t, "the key is granted", func() bool { return call() == nil })
+	})
+}
+
+// opener starts a server, and returns it with a Locker that is ready.
+type opener func(*testing.T, *Network) (*Server, *redlock.Locker)
+
+func openTCP(t *testing.T, n *Network) (*Server, *redlock.Locker) {
+	s := n.NewServer()
+	return s, ready(t)(redlock.Open([]string{s.Addr}, patient))
+}
+
+func openTLS(t *testing.T, n *Network) (*Server, *redlock.Locker) {
+	c := redistest.CertificateForTest(t, "redis")
+	s := n.NewServer("--tls-port", "6380", "--tls-cert-file", c.Cert, "--tls-key-file", c.Key, "--tls-auth-clients", "no")
+	return s, ready(t)(redlock.Open([]string{"rediss://" + s.IP + ":6380?skip_verify=true"}, patient))
+}
+
 func TestOnAKernelAFailedAcquireLeavesNoKeyAfterAPartition(t *testing.T) {
 	t.Parallel()
-	for name, open := range map[string]func(*testing.T, *Network) (*Server, *redlock.Locker){
-		"TCP": func(t *testing.T, n *Network) (*Server, *redlock.Locker) {
-			s := n.NewServer()
-			return s, ready(t)(redlock.Open([]string{s.Addr}, patient))
-		},
-		"TLS": func(t *testing.T, n *Network) (*Server, *redlock.Locker) {
-			c := redistest.CertificateForTest(t, "redis")
-			s := n.NewServer("--tls-port", "6380", "--tls-cert-file", c.Cert, "--tls-key-file", c.Key, "--tls-auth-clients", "no")
-			return s, ready(t)(redlock.Open([]string{"rediss://" + s.IP + ":6380?skip_verify=true"}, patient))
-		},
+	for name, open := range map[string]opener{
+		"TCP": openTCP,
+		"TLS": openTLS,
 		"wrapped client": func(t *testing.T, n *Network) (*Server, *redlock.Locker) {
 			s := n.NewServer()
 			wrapped := struct{ redis.UniversalClient }{redis.NewClient(&redis.Options{Addr: s.Addr})}
@@ -107,7 +130,8 @@ func TestOnAKernelAFailedAcquireLeavesNoKeyAfterAPartition(t *testing.T) {
 				s, l := open(t, n)
 				keys := []string{"first", "second", "third"}
 				cutOff(t, n, s, func() {
-					// The first call's timeout closes the socket, so the others' rollbacks cannot follow their SETs into it.
+					// A stalled socket gets the rollbacks behind the SETs, and is reset when a dial is answered. A wrapped
+					// client is given up at the first call's timeout, so there the rollbacks must be repeated.
 					var calls sync.WaitGroup
 					for _, key := range keys {
 						calls.Go(func() { assert.ErrorIs(t, l.TryDo(t.Context(), key, ttl, nothing), redlock.ErrNoQuorum) })
@@ -125,22 +149,28 @@ func TestOnAKernelAFailedAcquireLeavesNoKeyAfterAPartition(t *testing.T) {
 	}
 }
 
+// Nothing follows the renewal to undo it, so its socket must be reset.
 func TestOnAKernelALateRenewalDoesNotShortenTheNextHandlesKey(t *testing.T) {
-	Test(t, func(t *testing.T, n *Network) {
-		s := n.NewServer()
-		elsewhere := redis.NewClient(&redis.Options{Addr: s.Addr, Dialer: n.NewHost().Dial})
-		second := ready(t)(redlock.New([]redis.UniversalClient{elsewhere}, patient))
-		k, err := ready(t)(redlock.Open([]string{s.Addr}, patient)).Acquire(t.Context(), "import", ttl, redlock.Wait(soon))
-		require.NoError(t, err)
-		cutOff(t, n, s, func() {
-			require.ErrorIs(t, k.Renew(t.Context(), ttl/5), redlock.ErrNoQuorum)
-			k, err = second.Resume(t.Context(), "import", k.Detach(), ttl, redlock.KeepToken())
-			require.NoError(t, err)
+	t.Parallel()
+	for name, open := range map[string]opener{"TCP": openTCP, "TLS": openTLS} {
+		t.Run(name, func(t *testing.T) {
+			Test(t, func(t *testing.T, n *Network) {
+				s, first := open(t, n)
+				elsewhere := redis.NewClient(&redis.Options{Addr: s.Addr, Dialer: n.NewHost().Dial})
+				second := ready(t)(redlock.New([]redis.UniversalClient{elsewhere}, patient))
+				k, err := first.Acquire(t.Context(), "import", ttl, redlock.Wait(soon))
+				require.NoError(t, err)
+				cutOff(t, n, s, func() {
+					require.ErrorIs(t, k.Renew(t.Context(), ttl/5), redlock.ErrNoQuorum)
+					k, err = second.Resume(t.Context(), "import", k.Detach(), ttl, redlock.KeepToken())
+					require.NoError(t, err)
+				})
+				left := s.Client.PTTL(t.Context(), "import").Val()
+				require.NoError(t, k.Err())
+				require.Greater(t, left, k.Validity(), "the key expires while its lock is valid")
+			})
 		})
-		left := s.Client.PTTL(t.Context(), "import").Val()
-		require.NoError(t, k.Err())
-		require.Greater(t, left, k.Validity(), "the key expires while its lock is valid")
-	})
+	}
 }
 
 func TestOnAKernelAReleaseArrivesAfterClose(t *testing.T) {
@@ -158,8 +188,7 @@ func TestOnAKernelAHoldArrivesAfterClose(t *testing.T) {
 }
 
 func releaseAndCloseInAPartition(t *testing.T, n *Network, opts ...redlock.AcquireOption) *Server {
-	s := n.NewServer()
-	l := ready(t)(redlock.Open([]string{s.Addr}, patient))
+	s, l := openTCP(t, n)
 	k, err := l.Acquire(t.Context(), "job", ttl, append(opts, redlock.Wait(soon))...)
 	require.NoError(t, err)
 	cutOff(t, n, s, func() {

@@ -136,6 +136,16 @@ func (n *Network) Refuse(h *Host) {
 // Heal lets all packets pass again.
 func (n *Network) Heal() { n.nft("flush chain ip router faults") }
 
+// DropOpenConnections makes the router drop what the local host sends on the connections that it has now, even after Heal.
+func (n *Network) DropOpenConnections() {
+	n.nft("add chain ip router dead { type filter hook forward priority 0; }")
+	for _, match := range openPort.FindAllStringSubmatch(n.sockets(), -1) {
+		n.nft(fmt.Sprintf("add rule ip router dead ip saddr %s tcp sport %s drop", n.Local.IP, match[1]))
+	}
+}
+
+var openPort = regexp.MustCompile(`(?m)^ESTAB +\d+ +\d+ +\S+:(\d+)`) // in the fourth column of ss
+
 // IsDialing reports whether the local host waits for the answer to a SYN.
 func (n *Network) IsDialing() bool { return strings.Contains(n.sockets(), "SYN-SENT") }
 
