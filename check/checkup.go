@@ -101,7 +101,7 @@ var ErrSlow = errors.New("answers too slowly: not all questions were answered wi
 // examine learns as much as it can about a node. At the end it deletes its probe keys. If the node
 // no longer answers, the deletion is owed.
 func examine(ctx context.Context, n Node, s *Settings) facts {
-	c := &checkup{Node: n, ctx: ctx, settings: s, facts: factsOf(nil, nil)}
+	c := &checkup{Node: n, ctx: ctx, settings: s, facts: factsOf("", nil)}
 	c.facts.Node = n.Name()
 	var trials []transport.SentinelTrial
 	var trying sync.WaitGroup
@@ -183,7 +183,7 @@ func (c *checkup) describe() error {
 	readConfig(config, answers[2].Reply)
 	readConfig(config, answers[4].Reply)
 	before, timeErr := c.NodeReport, c.time
-	c.facts = factsOf(parseInfo(text), config)
+	c.facts = factsOf(text, config)
 	c.facts.Node, c.RoundTrip = before.Node, before.RoundTrip
 	c.ClockOffset, c.ClockError = before.ClockOffset, before.ClockError
 	c.info, c.publish, c.time = answers[0].Err, answers[3].Err, timeErr

@@ -65,45 +65,46 @@ type expiry struct {
 var products = []string{"valkey", "memurai", "dragonfly", "kvrocks", "garnet"}
 
 // factsOf reads the replies to INFO and CONFIG GET. Without them everything is unknown.
-func factsOf(info, config map[string]string) facts {
+func factsOf(text string, config map[string]string) facts {
+	info := func(name string) string { return clean(wire.InfoField(text, name)) }
 	f := facts{seen: Suspicions{Restarted: -1, RanAhead: -1}}
-	f.redisVersion, f.edition = info["redis_version"], info["memurai_edition"]
-	f.cluster = info["cluster_enabled"] == "1" || info["redis_mode"] == "cluster" || info["server_mode"] == "cluster"
-	f.loading = info["loading"] == "1"
+	f.redisVersion, f.edition = info("redis_version"), info("memurai_edition")
+	f.cluster = info("cluster_enabled") == "1" || info("redis_mode") == "cluster" || info("server_mode") == "cluster"
+	f.loading = info("loading") == "1"
 	f.pausesFsync = config[noFsyncOnRewrite] == "yes"
 	f.product, f.Version = versionOf(info)
-	f.RunID = cmp.Or(wire.RunName(info["run_id"], ""), unknown)
-	f.processID = info["process_id"]
-	f.Role = cmp.Or(info["role"], unknown)
-	f.Uptime = seconds(info["uptime_in_seconds"])
+	f.RunID = cmp.Or(wire.RunName(info("run_id"), ""), unknown)
+	f.processID = info("process_id")
+	f.Role = cmp.Or(info("role"), unknown)
+	f.Uptime = seconds(info("uptime_in_seconds"))
 	f.RoundTrip, f.ClockError = -1, -1
-	f.Persistence = persistence(info["aof_enabled"], config["appendonly"], config["appendfsync"])
-	f.Eviction = cmp.Or(info["maxmemory_policy"], config["maxmemory-policy"], unknown)
-	f.MaxMemory = number(cmp.Or(info["maxmemory"], config["maxmemory"]))
-	f.Connections = count(info["connected_clients"])
-	f.MaxConnections = count(cmp.Or(info["maxclients"], config["maxclients"]))
-	f.Replicas = count(info["connected_slaves"])
+	f.Persistence = persistence(info("aof_enabled"), config["appendonly"], config["appendfsync"])
+	f.Eviction = cmp.Or(info("maxmemory_policy"), config["maxmemory-policy"], unknown)
+	f.MaxMemory = number(cmp.Or(info("maxmemory"), config["maxmemory"]))
+	f.Connections = count(info("connected_clients"))
+	f.MaxConnections = count(cmp.Or(info("maxclients"), config["maxclients"]))
+	f.Replicas = count(info("connected_slaves"))
 	return f
 }
 
-func versionOf(info map[string]string) (product, text string) {
+func versionOf(info func(name string) string) (product, text string) {
 	for _, product := range products {
-		version := info[product+"_version"]
+		version := info(product + "_version")
 		if version == "" {
 			continue
 		}
 		text := product + " " + version
 		if product == "memurai" {
-			if redis := info["redis_version"]; redis != "" {
+			if redis := info("redis_version"); redis != "" {
 				text += " (redis " + redis + ")"
 			}
-			if edition := strings.TrimPrefix(info["memurai_edition"], "Memurai "); edition != "" {
+			if edition := strings.TrimPrefix(info("memurai_edition"), "Memurai "); edition != "" {
 				text += ", " + edition
 			}
 		}
 		return product, text
 	}
-	if version := info["redis_version"]; version != "" {
+	if version := info("redis_version"); version != "" {
 		return "redis", "redis " + version
 	}
 	return "", unknown
@@ -117,17 +118,6 @@ func persistence(enabled, appendOnly, fsync string) string {
 		return "appendfsync " + fsync
 	}
 	return unknown
-}
-
-// parseInfo reads the reply to INFO.
-func parseInfo(text string) map[string]string {
-	info := make(map[string]string)
-	for line := range strings.Lines(text) {
-		if name, value, found := strings.Cut(strings.TrimSpace(line), ":"); found {
-			info[name] = clean(value)
-		}
-	}
-	return info
 }
 
 // readConfig adds the reply to CONFIG GET, a list of names and values or a map, to a map.

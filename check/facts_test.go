@@ -21,7 +21,7 @@ func TestInfoIsReadForWhatTheNodeIs(t *testing.T) {
 		"dragonfly df-v1.23.0":                   "redis_version:7.2.0\r\ndragonfly_version:df-v1.23.0\r\n",
 		unknown:                                  "garbage\r\n\r\n:x\r\nvalkey_version:\r\n",
 	} {
-		f := factsOf(parseInfo(text), nil)
+		f := factsOf(text, nil)
 		require.Equal(t, want, f.Version)
 		require.Equal(t, want == "memurai 4.2.3 (redis 7.4.9), Developer", f.developer())
 	}
@@ -34,19 +34,19 @@ func TestInfoAndConfigAreReadForHowTheNodeIsSetUp(t *testing.T) {
 	readConfig(config, []any{"maxclients", "200", "odd"}) // INFO comes first
 	readConfig(config, map[any]any{"appendfsync": "everysec", int64(7): "x", "y": int64(8)})
 	readConfig(config, "nothing of the kind")
-	f := factsOf(parseInfo(info), config)
+	f := factsOf(info, config)
 	require.True(t, f.cluster)
 	require.Equal(t, NodeReport{
 		Version: unknown, RunID: "abc", Role: "slave", Uptime: 90 * time.Second, RoundTrip: -1, ClockError: -1,
 		Persistence: "appendfsync everysec", Eviction: "volatile-lru", MaxMemory: 1024, Connections: 12, MaxConnections: 100, Replicas: 2,
 	}, f.NodeReport)
 
-	older := factsOf(nil, map[string]string{"maxmemory-policy": "noeviction", "maxmemory": "0", "maxclients": "50", "appendonly": "no"})
+	older := factsOf("", map[string]string{"maxmemory-policy": "noeviction", "maxmemory": "0", "maxclients": "50", "appendonly": "no"})
 	require.Equal(t, "noeviction", older.Eviction)
 	require.Zero(t, older.MaxMemory)
 	require.Equal(t, 50, older.MaxConnections)
 	require.Equal(t, "no append-only file", older.Persistence)
-	require.True(t, factsOf(parseInfo("redis_mode:cluster"), nil).cluster)
+	require.True(t, factsOf("redis_mode:cluster", nil).cluster)
 }
 
 func TestWhatIsNotToldIsUnknown(t *testing.T) {
@@ -54,8 +54,8 @@ func TestWhatIsNotToldIsUnknown(t *testing.T) {
 		Version: unknown, RunID: unknown, Role: unknown, Uptime: -1, RoundTrip: -1, ClockError: -1,
 		Persistence: unknown, Eviction: unknown, MaxMemory: -1, Connections: -1, MaxConnections: -1, Replicas: -1,
 	}
-	require.Equal(t, want, factsOf(nil, nil).NodeReport)
-	require.Equal(t, want, factsOf(parseInfo("uptime_in_seconds:-3\nmaxmemory:x\naof_enabled:2\nrole:\n"), nil).NodeReport)
+	require.Equal(t, want, factsOf("", nil).NodeReport)
+	require.Equal(t, want, factsOf("uptime_in_seconds:-3\nmaxmemory:x\naof_enabled:2\nrole:\n", nil).NodeReport)
 	for told, persistent := range map[[3]string]string{
 		{"1", "", ""}: unknown, {"", "yes", ""}: unknown, {"", "", "always"}: unknown,
 		{"1", "", "always"}: "appendfsync always", {"", "yes", "always"}: "appendfsync always",
@@ -130,7 +130,7 @@ func FuzzInfo(f *testing.F) {
 		config := make(map[string]string)
 		readConfig(config, []any{name, value})
 		s := soundSurvey(3)
-		s.nodes[1] = factsOf(parseInfo(text), config)
+		s.nodes[1] = factsOf(text, config)
 		n := s.nodes[1]
 		for _, shown := range []string{n.Version, n.RunID, n.Role, n.Persistence, n.Eviction} {
 			require.NotEmpty(t, shown)

@@ -114,11 +114,4 @@ func (s *survey) isFirst(f *facts, names []string) bool {
 	return &s.nodes[first] == f
 }
 
-func (s *survey) count(match func(f *facts) bool) (n int) {
-	for i := range s.nodes {
-		if match(&s.nodes[i]) {
-			n++
-		}
-	}
-	return n
-}
+func (s *survey) count(match func(f *facts) bool) int { return len(s.others(nil, match)) }

@@ -23,8 +23,8 @@ func soundSurvey(n int) *survey {
 		Allowance: func(ttl time.Duration) time.Duration { return ttl/100 + 2*time.Millisecond },
 	}}
 	for i := range n {
-		f := factsOf(parseInfo(fmt.Sprintf("redis_version:7.0.15\nrun_id:run%d\nrole:master\nuptime_in_seconds:%d\nmaxmemory:0\n"+
-			"maxmemory_policy:noeviction\nconnected_clients:3\nmaxclients:10000\nconnected_slaves:0\naof_enabled:1\n", i, 90_000*(i+1))),
+		f := factsOf(fmt.Sprintf("redis_version:7.0.15\nrun_id:run%d\nrole:master\nuptime_in_seconds:%d\nmaxmemory:0\n"+
+			"maxmemory_policy:noeviction\nconnected_clients:3\nmaxclients:10000\nconnected_slaves:0\naof_enabled:1\n", i, 90_000*(i+1)),
 			map[string]string{"appendfsync": "always"})
 		f.Node = nodeAt(i)
 		f.RoundTrip, f.ClockOffset, f.ClockError = time.Millisecond, -time.Millisecond, time.Millisecond/2
@@ -285,7 +285,7 @@ var findingCases = map[string][]findingCase{
 	},
 	"no-run-id": {
 		{name: "persistence unknown", spoil: onNode(0, func(f *facts) { f.RunID, f.Persistence = unknown, unknown }), want: []string{"critical no-run-id 0"}},
-		{name: "told as 0", spoil: onNode(0, func(f *facts) { f.RunID = factsOf(parseInfo("run_id:0"), nil).RunID }), want: []string{"warning no-run-id 0"}},
+		{name: "told as 0", spoil: onNode(0, func(f *facts) { f.RunID = factsOf("run_id:0", nil).RunID }), want: []string{"warning no-run-id 0"}},
 		{name: "not told", spoil: onNode(0, func(f *facts) { f.RunID = unknown }), want: []string{"warning no-run-id 0"}},
 		{name: "unreachable", spoil: onNode(0, func(f *facts) { f.RunID, f.Err = unknown, errors.New("refused") }), want: []string{"warning unreachable 0"}},
 	},
@@ -453,7 +453,7 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"restarted-recently", 1, func(s *survey) { s.nodes[0].Uptime = 0 }, "it has no vote"},
 		{"restarted-recently", 1, onNode(0, func(f *facts) { f.seen.Restarted = 0 }), "it has no vote"},
 		{"restarted-recently", 1, func(s *survey) {
-			s.together, s.nodes[0] = true, factsOf(parseInfo("uptime_in_seconds:7\nloading:1"), nil)
+			s.together, s.nodes[0] = true, factsOf("uptime_in_seconds:7\nloading:1", nil)
 		}, "was started 7s ago: it is still loading its data"},
 		{"restarted-recently", 1, func(s *survey) {
 			s.GuardOff, s.nodes[0].Uptime = true, 0
