@@ -16,8 +16,4 @@ func (l *Lease) MayBeOnQuorum() bool {
 }
 
 // MinHold returns how long after its start the lease keeps its keys even if it is released.
-func (l *Lease) MinHold() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.minHold
-}
+func (l *Lease) MinHold() time.Duration { return l.minHold }

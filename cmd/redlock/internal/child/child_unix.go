@@ -30,17 +30,17 @@ type Child struct {
 	over     chan struct{}
 
 	wasKilled, hadOthers bool // see StoppedOthers; only watch writes them
+	exit                 int  // see Status; only watch writes it
 
 	mu        sync.Mutex // no signal is sent during a wait: after it, the group may be another one's
 	gone      bool       // pgid is nobody's, or no longer ours
-	free      bool       // the command has ended by itself: its background processes run on
+	free      bool       // the command has ended by itself: its background processes run on; only watch writes it
 	suspended bool       // whether the command goes on is decided when we do
 	ending    bool       // somebody wants the command to end, with all its processes
 	allAsked  bool       // all its processes have got a signal to end
 	exited    bool       // the command itself was waited for, so its id is no longer ours
 	killed    bool
 	unkept    bool // the keeper is gone
-	exit      int
 }
 
 // watch returns when the command has ended. Unless it has ended by itself, watch also waits for all
@@ -73,7 +73,7 @@ func (c *Child) watch() {
 				if key := c.witness.dismiss(); c.terminal.lent && !tookKey && !isTimeout(status) {
 					c.key = key
 				}
-				if !c.hasEndedByItself() {
+				if !c.free {
 					c.hadOthers = c.wasKilled && c.hasOthers()
 					c.awaitRest()
 				}
@@ -129,12 +129,6 @@ func showsKill(status syscall.WaitStatus) bool {
 	return s == syscall.SIGHUP || s == syscall.SIGKILL || s == syscall.SIGTERM
 }
 
-func (c *Child) hasEndedByItself() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.free
-}
-
 // lostKeeper kills the command: nobody would, if we were killed next.
 func (c *Child) lostKeeper() {
 	c.mu.Lock()
@@ -157,7 +151,7 @@ func (c *Child) Done() <-chan struct{} { return c.over }
 
 // LeftOthers reports whether the command has ended by itself, and processes that it started run on.
 // Call it after Done.
-func (c *Child) LeftOthers() bool { return c.hasEndedByItself() && c.hasOthers() }
+func (c *Child) LeftOthers() bool { return c.free && c.hasOthers() }
 
 // StoppedOthers reports whether processes were stopped only because the command was killed. Call it after Done.
 func (c *Child) StoppedOthers() bool { return c.hadOthers }
@@ -167,8 +161,4 @@ func (c *Child) hasOthers() bool {
 }
 
 // Status is the command's exit status, or 128+n if signal n ended it. Call it after Done.
-func (c *Child) Status() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.exit
-}
+func (c *Child) Status() int { return c.exit }
