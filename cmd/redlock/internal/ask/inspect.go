@@ -48,24 +48,16 @@ func inspectPermits(ctx context.Context, l *redlock.Locker, key string, n int) (
 }
 
 // err returns the error of the first uncertain permit.
-func (p permits) err() error {
-	for _, v := range p {
-		if v.err != nil {
-			return v.err
-		}
-	}
-	return nil
-}
+func (p permits) err() error { return p.summary().err }
 
 // summary returns the view that stands for the whole key: an uncertain one if there is any, or else
-// that of the holder with the longest TTL.
-func (p permits) summary() view {
-	best := p[0]
-	for _, v := range p {
+// that of the holder with the longest TTL. Without permits it is zero.
+func (p permits) summary() (best view) {
+	for i, v := range p {
 		if v.err != nil {
 			return v
 		}
-		if v.state.Held && (!best.state.Held || uint64(v.state.TTL) > uint64(best.state.TTL)) { // -1 is the longest
+		if i == 0 || v.state.Held && (!best.state.Held || uint64(v.state.TTL) > uint64(best.state.TTL)) { // -1 is the longest
 			best = v
 		}
 	}
