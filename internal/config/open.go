@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/seam"
@@ -91,7 +92,7 @@ var flagOf = map[string]string{
 // ClientOptions returns how to make a client for each node, for other commands than those of locks. An error is an
 // [*Error]. As a method, it would lead from Settings to go-redis's client, which takes seconds to compile in each package.
 func ClientOptions(s Settings) ([]address.Node, error) {
-	options, err := address.Parse(s.Nodes, cmp.Or(s.NodeTimeout, DefaultNodeTimeout))
+	options, err := address.Parse(s.Nodes, s.Timeout())
 	if err != nil {
 		return nil, &Error{errors.New(s.inWords(err))}
 	}
@@ -110,3 +111,6 @@ func ClientOptions(s Settings) ([]address.Node, error) {
 
 // DefaultNodeTimeout is the library's.
 const DefaultNodeTimeout = address.DefaultNodeTimeout
+
+// Timeout returns the node timeout that is in effect.
+func (s Settings) Timeout() time.Duration { return cmp.Or(s.NodeTimeout, DefaultNodeTimeout) }

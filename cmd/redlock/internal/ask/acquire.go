@@ -1,7 +1,6 @@
 package ask
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -173,7 +172,7 @@ func (q *acquire) acquire() error {
 // awaitAllNodes gives the nodes behind the quorum their time to store the lock. Nobody renews it,
 // so they would not get it later.
 func awaitAllNodes(ctx context.Context, lock *redlock.Lock, s cli.Settings) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.NodeTimeout, cli.DefaultNodeTimeout))
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout())
 	defer cancel()
 	for lock.Nodes() < len(s.Nodes) {
 		if !clock.Sleep(ctx, time.Millisecond) {

@@ -1,7 +1,6 @@
 package ask
 
 import (
-	"cmp"
 	"context"
 	"regexp"
 	"slices"
@@ -23,7 +22,7 @@ var plainKey = regexp.MustCompile(`^[\pL\pN_/.][\pL\pN_/.:@=+-]*$`)
 func completeKeys(a *cli.App) cobra.CompletionFunc {
 	return func(_ *cobra.Command, given []string, start string) (keys []string, _ cobra.ShellCompDirective) {
 		_ = a.WithNodes(func(ctx context.Context, s cli.Settings, l *redlock.Locker) error {
-			ctx, cancel := context.WithTimeout(ctx, completionTimeouts*cmp.Or(s.NodeTimeout, cli.DefaultNodeTimeout))
+			ctx, cancel := context.WithTimeout(ctx, completionTimeouts*s.Timeout())
 			defer cancel()
 			views, _, err := listLocks(ctx, s, l, start)
 			for _, p := range views {

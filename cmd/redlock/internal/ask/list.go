@@ -69,7 +69,7 @@ func listKeys(ctx context.Context, s cli.Settings, start string) (keys map[strin
 			keys[key] = max(keys[key], n)
 		}
 		if heard-len(failed) == len(nodes)/2+1 {
-			enough = time.After(laggardTimeouts * cmp.Or(s.NodeTimeout, cli.DefaultNodeTimeout))
+			enough = time.After(laggardTimeouts * s.Timeout())
 		}
 	}
 	if enough == nil {

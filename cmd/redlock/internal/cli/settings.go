@@ -14,9 +14,6 @@ import (
 // Settings name the nodes and say how to speak to them.
 type Settings = config.Settings
 
-// DefaultNodeTimeout is the library's.
-const DefaultNodeTimeout = config.DefaultNodeTimeout
-
 // nodeFlags are the common flags of all commands.
 type nodeFlags struct {
 	set    *pflag.FlagSet
@@ -33,7 +30,7 @@ func (f *nodeFlags) Register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config, "config", "", "the config `file` (default $REDLOCK_CONFIG)")
 	flags.StringVar(&f.given.Prefix, "prefix", "", "`text` to put before every key")
 	flags.DurationVar(&f.given.NodeTimeout, "node-timeout", 0,
-		fmt.Sprintf("how long to wait for a node's answer (default %v)", DefaultNodeTimeout))
+		fmt.Sprintf("how long to wait for a node's answer (default %v)", config.DefaultNodeTimeout))
 	flags.DurationVar(&f.given.MaxTTL, "max-ttl", 0, "the longest ttl that anybody uses on these nodes, if ttls differ")
 	flags.StringVar(&f.given.Guard, "restart-guard", "", "what to do with nodes that may have lost keys in a "+
 		"restart: `mode` auto, strict, brief or off (default auto)")

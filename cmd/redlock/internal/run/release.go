@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +39,7 @@ func (r *run) release(lock *redlock.Lock, status int, await func(step func() err
 		}
 	}
 	if !r.scheduled {
-		r.linger = cmp.Or(r.nodes.NodeTimeout, cli.DefaultNodeTimeout)
+		r.linger = r.nodes.Timeout()
 	}
 	r.note("%s: %s", r.named(r.keys...), cli.Ended(time.Until(r.keptUntil)))
 	return nil

@@ -87,7 +87,7 @@ func (r *run) noteLock(lock *redlock.Lock) *time.Timer {
 	if r.holders != 0 {
 		r.note("%s: got permit %d", keys, lock.Permit())
 	}
-	return time.AfterFunc(cmp.Or(r.nodes.NodeTimeout, cli.DefaultNodeTimeout), func() {
+	return time.AfterFunc(r.nodes.Timeout(), func() {
 		if n := lock.Nodes(); n < len(r.nodes.Nodes) && lock.Err() == nil {
 			r.note("%s: locked on %d of %d nodes so far", keys, n, len(r.nodes.Nodes))
 		}

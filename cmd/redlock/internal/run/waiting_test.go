@@ -128,7 +128,7 @@ func TestMissingNodesAreReportedAfterNodeTimeout(t *testing.T) {
 		})
 	}
 	assert.Contains(t, after(time.Second, 4), "3 of 4 nodes so far")
-	assert.NotContains(t, after(cli.DefaultNodeTimeout/2, 4), "so far")
+	assert.NotContains(t, after(cli.Settings{}.Timeout()/2, 4), "so far")
 	assert.NotContains(t, after(time.Second, 3), "so far")
 }
 
