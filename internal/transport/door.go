@@ -41,9 +41,6 @@ type Commander interface {
 	Health() error                  // why the node is not up, or nil; it is for reports, and not for choosing a gate
 	Stats() node.Stats
 
-	// TimeToRestore returns how long a working server may be silent while so many restores are under way.
-	TimeToRestore(restores int) time.Duration
-
 	Run() error              // connects, and sends until Stop
 	Stop()                   // refuses new calls, and allows two node timeouts to finish queued calls and debts
 	Stopping() bool          // Stop has been called

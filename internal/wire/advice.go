@@ -64,9 +64,6 @@ const (
 		"skip_verify=true in a URL accepts any certificate"
 )
 
-// SlowLogin explains a timeout for which the server is not to blame. Its wording leaves the [Cause] a timeout.
-const SlowLogin = "the login is waiting for the client's provider of credentials"
-
 // advice says what to do about an error. The start of the error's text decides.
 var advice = []struct{ prefix, text string }{
 	{"READONLY", "this node is a replica: give the address of its primary"},

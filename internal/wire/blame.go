@@ -5,9 +5,9 @@ import (
 	"net"
 )
 
-// These are wrapped by a timeout for which the server is not to blame.
+// These are wrapped by a timeout for which the server is not to blame. Their wording leaves the [Cause] a timeout.
 var (
-	ErrSlowLogin  = errors.New(SlowLogin)
+	ErrSlowLogin  = errors.New("the login is waiting for the client's provider of credentials")
 	ErrSlowLookUp = errors.New("check the name server")
 )
 

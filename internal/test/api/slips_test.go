@@ -103,7 +103,7 @@ func TestSlowCredentialsProviderIsNamed(t *testing.T) {
 			return "", "", ctx.Err()
 		},
 	}))
-	require.ErrorContains(t, err, wire.SlowLogin)
+	require.ErrorContains(t, err, wire.ErrSlowLogin.Error())
 	require.NotContains(t, err.Error(), "busy")
 }
 
