@@ -125,7 +125,7 @@ var basicControls = []control{
 		"s.Wake(m.Payload)",
 		"_ = m",
 	}}},
-	{name: "nothing but wake-ups", rule: KeyIsTaken, mutations: []mutation{{
+	{name: "nothing but wake-ups", rule: KeyIsTaken, from: 18, mutations: []mutation{{
 		"internal/lock/waiting/pace.go",
 		"delay = longest/2 + time.Duration(random*float64(longest/2))",
 		"delay = time.Hour + longest",
@@ -165,7 +165,7 @@ var basicControls = []control{
 		"return grants.stored >= l.nodes.Quorum",
 		"return true",
 	}}},
-	{name: "some number instead of the largest", rule: FencesGrow, mutations: []mutation{{
+	{name: "some number instead of the largest", rule: FencesGrow, from: 28, mutations: []mutation{{
 		"internal/lock/lease/operation.go",
 		"x.fences.add(a.Fence)",
 		"if x.fences.largest == 0 || a.Fence <= x.fences.largest { x.fences.add(a.Fence) }",
@@ -199,7 +199,7 @@ var basicControls = []control{
 		"for i = first, last do\n		local left",
 		"for i = first, first do\n		local left",
 	}}},
-	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 488, mutations: []mutation{{
+	{name: "renewals pass over keys that are missing", rule: RenewalHolds, from: 552, mutations: []mutation{{
 		luaDir + "renew.lua",
 		"missing = missing or not value",
 		"missing = (missing or i == 1) and not value",

@@ -2,7 +2,7 @@ package sim
 
 // permitControls break the rules for keys with several permits.
 var permitControls = []control{
-	{name: "each node chooses a permit for itself", rule: AtMostN, from: 355, mutations: []mutation{{
+	{name: "each node chooses a permit for itself", rule: AtMostN, from: 401, mutations: []mutation{{
 		"internal/lock/lease/acquire.go",
 		"	width := a.gate.listing.Width\n",
 		"	width, all := a.gate.listing.Width, l.keys\n",

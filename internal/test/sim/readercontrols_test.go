@@ -29,7 +29,7 @@ var readerControls = []control{
 		"	mark(last)\n	return found",
 		"	redis.call('DEL', key)\n	return found",
 	}}},
-	{name: "the set of readers never expires", rule: KeysEnd, mutations: []mutation{{
+	{name: "the set of readers never expires", rule: KeysEnd, from: 16, mutations: []mutation{{
 		luaDir + "share.lua",
 		"redis.call('PEXPIRE', readers, whole(last - now))",
 		"",
