@@ -48,7 +48,7 @@
 // the node is given up. identity.go keeps asking the server who it is, debt.go repeats releases, and late.go
 // is about commands that outlive their connection. health.go says whether the node is up, and reports that.
 //
-// The rest can wait. bridge.go sends a batch through package opaque as a pipeline, and overlap.go keeps several
-// pipelines open at a time. lane.go and suspects.go are about the client's hooks. track.go follows a client or a host
-// name to another server.
+// The rest can wait. rewrite.go sends a command again in another form. bridge.go sends a batch through package opaque as
+// a pipeline, and overlap.go keeps several pipelines open at a time. lane.go and suspects.go are about the client's hooks.
+// track.go follows a client or a host name to another server.
 package node
