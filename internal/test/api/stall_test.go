@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -66,6 +67,7 @@ func TestAStalledSocketIsUsedAgainOnlyWithinFourSeconds(t *testing.T) {
 			held := w.Hold(l, "held", 20*time.Second, redlock.AutoRenew())
 			r.onDial(noNameServer)
 			stallFor(w, l, stall)
+			require.NotZero(t, seam.LayersOf(l).Nodes.Node(0).Ended(), "earlier votes must not count")
 			w.Nodes[0].Resume()
 			time.Sleep(5 * time.Millisecond)
 			_, err := l.TryAcquire(t.Context(), "order", time.Minute)
@@ -154,10 +156,11 @@ func TestCloseSparesAStalledSocketItsResetOnlyIfPacketsPass(t *testing.T) {
 }
 
 func TestAHoldThatMeetsAStallEndsOnTime(t *testing.T) {
-	for name, test := range map[string]struct{ isOwed, closes bool }{
-		"sent before":            {},
-		"owed":                   {isOwed: true},
-		"owed, with an exit too": {isOwed: true, closes: true},
+	for name, test := range map[string]struct{ isOwed, closes, stallsAgain bool }{
+		"sent before":             {},
+		"owed":                    {isOwed: true},
+		"owed, in a second stall": {isOwed: true, stallsAgain: true},
+		"owed, with an exit too":  {isOwed: true, closes: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {
@@ -173,6 +176,11 @@ func TestAHoldThatMeetsAStallEndsOnTime(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				if test.closes {
 					require.NoError(t, l.Close())
+				}
+				if test.stallsAgain {
+					n.Resume()
+					n.Up.Hold()
+					time.Sleep(2 * time.Second)
 				}
 				n.Resume()
 				time.Sleep(time.Second)
@@ -202,7 +210,7 @@ func TestAHungServerGetsFewDialsAndEachReleaseOnce(t *testing.T) {
 			n.Resume()
 			time.Sleep(time.Second)
 			require.Len(t, n.Commands("GET order"), 1)
-			require.Less(t, len(n.Commands("GET held")), 5000)
+			require.GreaterOrEqual(t, len(n.Server().Keys()), locks/6, "a stalled socket gets only so many releases")
 		})
 	}
 }
