@@ -210,6 +210,24 @@ func TestABusyProcessGivesUpOnAHungServerAfterAbout35Waits(t *testing.T) {
 	})
 }
 
+func TestABusyProcessDoesNotTakeItselfForFrozenWhileAServerHangs(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		p, n := newProcess(w), w.Nodes[0]
+		l := p.openSockets()
+		p.setWait(400 * time.Millisecond)
+		n.Hang()
+		_, _ = l.TryAcquire(t.Context(), "order", time.Minute)
+		time.Sleep(10 * time.Second)
+		for range 60 {
+			begin := time.Now()
+			_, err := l.TryAcquire(t.Context(), "order", time.Minute)
+			require.ErrorIs(t, err, redlock.ErrNoQuorum)
+			require.Less(t, time.Since(begin), time.Second, "it has waited for a dial")
+			time.Sleep(500 * time.Millisecond)
+		}
+	})
+}
+
 func TestANewLockerInABusyProcessIsToldOfAMissingPassword(t *testing.T) {
 	const wait = 200 * time.Millisecond
 	world.Run(t, 1, func(t *testing.T, w *world.World) {

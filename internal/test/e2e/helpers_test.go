@@ -19,7 +19,7 @@ import (
 // The servers are processes of their own. On a busy machine each of them may get no processor for longer than the
 // usual node timeout, and that is no finding. So lockers are patient here, unless a test is about dead nodes.
 var (
-	patient = redlock.WithNodeTimeout(2 * time.Second)        // locks must have a longer TTL, and get no more than a quarter of it
+	patient = redlock.WithNodeTimeout(2 * time.Second) // locks must have a longer TTL, and get no more than a quarter of it
 	usual   = redlock.WithNodeTimeout(address.DefaultNodeTimeout)
 )
 

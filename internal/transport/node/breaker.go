@@ -193,7 +193,9 @@ const (
 
 // faultIsStale reports whether this process has stood still since the node was last known to be down. The caller holds
 // n.mu, or is the worker.
-func (n *Node) faultIsStale(now clock.Instant) bool { return now.Since(n.faultAt) >= staleAfter }
+func (n *Node) faultIsStale(now clock.Instant) bool {
+	return now.Since(n.faultAt) >= min(n.Pulse.Allow(staleAfter), 2*probeMax) // a busy worker is late, but not frozen
+}
 
 // blamed reports whether the node is down and is not being rechecked, so that calls fail instead of waiting for a dial.
 func (w *worker) blamed() bool { return w.down() && !w.rechecking }

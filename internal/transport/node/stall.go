@@ -162,7 +162,7 @@ func (w *worker) mayDeliver(s connState) bool {
 	return len(w.ledger.owed) == 0 && w.dialer.hasConnectedSince(s.silentSince.Clock)
 }
 
-// closeStalled closes a stalled socket at the exit. A reset would make the server drop the commands that it has not read yet.
+// closeStalled closes a stalled socket at the exit. A reset would make the server drop all that it has not read yet.
 func (c *conn) closeStalled(isDelivered bool) {
 	if isDelivered {
 		c.socket.ResetOnClose(false)

@@ -72,7 +72,7 @@ func (w *worker) open() *conn {
 		if c != nil {
 			return c
 		}
-		w.holdPulse(!w.blamed() || w.stopped()) // connectBy or exitBy is running
+		w.holdPulse(!w.blamed() || w.stopped() || w.Pulse.Delay() > 0) // for connectBy, exitBy or faultIsStale
 		w.sleep(now, wait)
 		w.yield(nil)
 	}
