@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http/httptrace"
 	"slices"
 	"strings"
 	"sync"
@@ -55,7 +56,11 @@ func (p *busyProcess) Yield(node int) {
 	time.Sleep(time.Duration(p.wait.Load()))
 }
 
-func (p *busyProcess) dial(_ context.Context, _, addr string) (net.Conn, error) {
+func (p *busyProcess) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.ConnectStart != nil {
+		trace.ConnectStart(network, addr)
+		defer trace.ConnectDone(network, addr, nil)
+	}
 	defer p.Yield(chance.NoNode)
 	for _, n := range p.w.Nodes {
 		if n.Addr == addr {
@@ -217,6 +222,7 @@ func TestABusyProcessDoesNotTakeItselfForFrozenWhileAServerHangs(t *testing.T) {
 		p.setWait(400 * time.Millisecond)
 		n.Hang()
 		_, _ = l.TryAcquire(t.Context(), "order", time.Minute)
+		require.Less(t, n.Dials(), 10, "a SYN is not lost while its answer waits for a processor")
 		time.Sleep(10 * time.Second)
 		for range 60 {
 			begin := time.Now()

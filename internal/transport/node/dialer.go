@@ -145,7 +145,7 @@ func (d *dialer) untilLost(now clock.Instant) time.Duration {
 	if !d.busy || d.connects.unanswered.Load() == 0 {
 		return never
 	}
-	return max(watchedProbe, 2*d.node.RoundTrip()) - now.Since(*d.connects.began.Load())
+	return d.node.Pulse.Allow(max(watchedProbe, 2*d.node.RoundTrip())) - now.Since(*d.connects.began.Load())
 }
 
 // noteLoss follows the end of a connection. What has ended it may have hit the open dials too, so the next dial does

@@ -84,8 +84,8 @@ func (c *conn) beginStall(since pulse.Moment) bool {
 	}
 	n := c.node
 	n.ended.Add(1)
-	if weightiest, _ := c.openCommands(); weightiest == wire.Revocable || weightiest == wire.Blocking { // the process may exit or be killed during the stall
-		c.socket.ResetOnClose(true)
+	if weightiest, _ := c.openCommands(); weightiest == wire.Revocable || weightiest == wire.Blocking {
+		c.socket.ResetOnClose(true) // the process may exit or be killed during the stall
 	}
 	c.failHandedBack(n.errSlow)
 	for _, b := range open {
