@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -63,7 +64,8 @@ func runInside(t *testing.T) {
 		t.Skipf("needs real servers: %v", err)
 	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
-	cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout=5m", "-test.run="+pattern)
+	soak, _ := time.ParseDuration(os.Getenv("SOAK_FOR")) // a test that uses it reports a wrong value
+	cmd := exec.Command(os.Args[0], "-test.v", "-test.timeout="+(5*time.Minute+soak).String(), "-test.run="+pattern)
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWPID, Pdeathsig: unix.SIGKILL}
 	if os.Geteuid() != 0 {
