@@ -154,6 +154,7 @@ func requireAlerts(t *testing.T, series map[string][]string, alerts []string) {
 }
 
 func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
+	const tooLate = 330 * time.Millisecond // just above the default node timeout
 	long.Test(t)
 	program(t, "promtool")
 	const oneDown = "warning:NodeDown warning:BareQuorum"
@@ -191,8 +192,8 @@ func TestAlertsPageOnlyIfCallsFailForMinutes(t *testing.T) {
 			s.nodes[2].Stop()
 			s.nodes[0].Client().Set(ctx, "key", "dead", time.Hour)
 		}, "for minutes", "critical:AcquiresFail " + oneDown},
-		{"one node is too late", 3, patient, delay(1, 230*ms), "never", oneDown},
-		{"two nodes are too late", 3, brief, delay(2, 230*ms), "for minutes", outage},
+		{"one node is too late", 3, patient, delay(1, tooLate), "never", oneDown},
+		{"two nodes are too late", 3, brief, delay(2, tooLate), "for minutes", outage},
 		{"nodes within the deadline", 3, hurried, delay(3, 50*ms), "never", ""},
 		{"nodes beyond the deadline", 3, hurried, delay(3, 120*ms), "for minutes", "critical:AcquiresFail"},
 		{"a quiet service's nodes beyond the deadline", 3, orders(time.Minute, 100*ms), delay(3, 120*ms), "for minutes", "critical:AcquiresFail"},
