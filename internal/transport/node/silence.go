@@ -110,10 +110,17 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 // patience returns how long a connection may be silent before another is made beside it. The usual
 // round trip may be out of date, so half of the node timeout is always left for the other.
 func (n *Node) patience() time.Duration {
-	timeout := n.Timeout
 	if n.isWatched() { // the silence may hide a restart
-		timeout = cmp.Or(n.UrgentTimeout, timeout)
+		return n.leastPatience()
 	}
+	return n.patienceWith(n.Timeout)
+}
+
+func (n *Node) leastPatience() time.Duration {
+	return n.patienceWith(cmp.Or(n.UrgentTimeout, n.Timeout))
+}
+
+func (n *Node) patienceWith(timeout time.Duration) time.Duration {
 	return min(timeout/2, max(timeout/4, slowRounds*n.RoundTrip()))
 }
 
@@ -144,7 +151,7 @@ func (w *worker) replacement(c *conn, s connState, now pulse.Moment) *conn {
 // isOnlyBusy reports whether this process alone explains why a dial has overtaken a pipeline, and the dial has found no
 // other run. A pipeline may have to wait for a processor more often than a greeting, but a socket's reply waits only once.
 func (w *worker) isOnlyBusy(s connState, next *conn, now pulse.Moment) bool {
-	isPrompt := now.Pulse-s.silentSince.Pulse < min(w.patience(), watchedProbe)
+	isPrompt := now.Pulse-s.silentSince.Pulse < min(w.leastPatience(), watchedProbe) // the watch may have ended during the dial
 	return w.Opaque() && isPrompt && next.runID() == w.LatestRunID()
 }
 
