@@ -110,6 +110,10 @@ type Node struct {
 	// silent, so it is no gate. Unlike lateAnswers, this ends with the last open call.
 	late atomic.Bool
 
+	// stallsAgain is true from a stall that has followed a late answer, until a prompt one. Each late answer brings such a node
+	// up, but it is no gate either.
+	stallsAgain atomic.Bool
+
 	// refusing says why the server refuses every acquire and renewal. It is nil unless refusals has reached maxErrors.
 	refusing atomic.Pointer[error]
 
@@ -256,7 +260,7 @@ func (n *Node) age(now time.Duration) time.Duration {
 func (n *Node) Answers(now clock.Instant) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	isLate := n.late.Load() || n.lateAnswers.Load() >= 2 && !n.Opaque() // each late answer ends a stall, so it is often up
+	isLate := n.late.Load() || n.stallsAgain.Load()
 	return n.fault == nil && n.refusing.Load() == nil && !isLate && n.age(n.Pulse.At(now)) < n.Timeout
 }
 

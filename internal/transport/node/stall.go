@@ -137,6 +137,7 @@ func (w *worker) sendOwed(c *conn, now pulse.Moment) (sent bool) {
 func (c *conn) endStall(now pulse.Moment) {
 	c.socket.ResetOnClose(false)
 	c.stalledUntil = now.Clock
+	c.node.stallsAgain.Store(c.node.isSlow())
 	c.node.noteAnswer(true)
 	c.mu.Lock()
 	defer c.mu.Unlock()
