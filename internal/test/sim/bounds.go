@@ -49,8 +49,8 @@ func (p plan) clientTimeout() time.Duration { return max(1, time.Duration(p.lazy
 //
 // A single message that the network kept for more than two node timeouts may store a key after
 // that. The checker excuses such a key (checker.tooLate) only behind wrapped clients, whose sockets
-// the library cannot reset, and not if the kernel has sent it again after a partition. The episode
-// "late command" checks how long that one may stay.
+// the library cannot reset, and not if the kernel has sent a failed attempt again after a partition. The
+// episode "late command" checks how long that one may stay.
 func (p plan) settling() time.Duration {
 	return stretched(2*probeMax+2*p.clientTimeout()+5*p.timeout(), p.lag())
 }

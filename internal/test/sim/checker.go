@@ -277,7 +277,8 @@ func (c *checker) meets(e execution, o *operation, token string) {
 	case has(e.before, token) == all, o.wasOffered(e.before[0]):
 		c.holdings[token] = append(c.holdings[token], holding{e.node.id, time.Now()})
 	case has(e.before, token) < has(e.after, token):
-		c.excused[excuse(e.node.id, token)] = c.plan.hidden && e.late == strayed && c.tooLate(o, token)
+		outlastsRepeats := e.late == strayed || e.late == resent && o.granted(token)
+		c.excused[excuse(e.node.id, token)] = c.plan.hidden && outlastsRepeats && c.tooLate(o, token)
 		if has(e.after, token) == all {
 			_, permit := words.SplitPermit(e.keys[slices.Index(e.after, token)])
 			c.grants(o, token, permit)
