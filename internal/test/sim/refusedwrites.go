@@ -123,7 +123,8 @@ func (a *refusedWrites) note(x execution) {
 }
 
 // checkTraffic counts the commands that the node gets after the first burst. Holds and releases each have one probe
-// in two node timeouts. A restore has one for held locks and one for holds, with up to two commands for a key.
+// in two node timeouts, or in 400 ms if that is less. A restore has one for held locks and one for holds, with up to two
+// commands for a key.
 func (a *refusedWrites) checkTraffic() {
 	period := 2 * a.plan.timeout()
 	time.Sleep(time.Second + firstBurst/fewestArrears*stretched(period+2*a.batch(), -maxLag))
@@ -133,7 +134,7 @@ func (a *refusedWrites) checkTraffic() {
 
 	window := 3 * period
 	time.Sleep(window)
-	most := 2 * probeSize * int(1+window/period)
+	most := 2 * probeSize * int(1+window/min(period, 400*time.Millisecond))
 	if a.restarts {
 		most += 2 * 2 * probeSize * int(1+window/restorePause)
 	}
