@@ -182,7 +182,7 @@ func TestRealServersCheckNamesAStoppedNodeAndTheLoserOfAQuorum(t *testing.T) {
 			watch := startWatch()
 			r, err := l.Check(t.Context())
 			require.NoError(t, err)
-			require.Less(t, watch.took(), 4*time.Second, "three node timeouts, and some more")
+			require.Less(t, watch.took(), 6*time.Second, "five node timeouts if it hangs in the first contact, and some more")
 			require.Contains(t, faults(r), fmt.Sprintf("%s unreachable %d", first, i))
 			require.Error(t, r.Nodes[i].Err)
 			require.NoError(t, r.Nodes[2].Err)
