@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -153,6 +154,39 @@ func TestAMarkIsTakenWhereverNodesAreGiven(t *testing.T) {
 			invocation{}.run(t, "check", "--config", fileWith(t, "nodes: "+list)),
 		} {
 			assert.Contains(t, got.out+got.err, want)
+		}
+	}
+}
+
+func TestATornListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
+	servers, _ := embedded(t, 3)
+	addresses := strings.NewReplacer("A", servers[0].Addr(), "B", servers[1].Addr(), "C", servers[2].Addr())
+	const torn = "the list is torn at a blank"
+	for _, c := range []struct{ variable, line, want string }{
+		{"", "--nodes A, B, C job", torn},
+		{"", "--nodes A,B, C job", torn},
+		{"", "--nodes A ,B ,C job", torn},
+		{"", "job --nodes A, redis://:s3cret@C", torn},
+		{"", "--nodes A, second, third job", torn},
+		{"", "--nodes A B C job", "a key looks like another"},
+		{"", "--nodes A --nodes B --nodes C job", "only the last --nodes counts"},
+		{"", "--nodes A, second job", "--nodes has a comma but only one node"},
+		{"A,", "job", "REDLOCK_NODES has a comma but only one node"},
+		{"A", "first, second", "counts as part of its name"},
+		{"A,B,C,", "job", "^$"},
+		{"", "--nodes A,B,C, first second", "^$"},
+		{"", "--nodes A --nodes A,B,C job", "^$"},
+		{"", "--nodes A --nodes A order:42 order:43", "^$"},
+		{"", "--nodes A B", "^$"},
+		{"", "--nodes A,B,C B C", "^$"},
+	} {
+		i := invocation{env: map[string]string{"REDLOCK_NODES": addresses.Replace(c.variable)}}
+		got := i.run(t, strings.Fields("acquire --ttl 1m "+addresses.Replace(c.line))...)
+		assert.Regexp(t, c.want, got.err, c.line)
+		assert.NotContains(t, got.err, "s3cret")
+		assert.Equal(t, c.want == torn, got.status != 0, "%s: %s", c.line, got.err)
+		for _, s := range servers {
+			s.FlushAll()
 		}
 	}
 }

@@ -56,7 +56,7 @@ Sentinel set or a Cluster is one node, with rediss+ for TLS:
 The parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
 host:port?gate=last, or gate=last in a URL, keeps waiting lists off a distant node. All clients of
 a key must mark the same nodes, and fewer than half of them.
-Separate the nodes by commas in --nodes or in REDLOCK_NODES, or list them in a config file:
+Give --nodes or REDLOCK_NODES one list, with commas and without blanks, or use a config file:
 
     nodes: [10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379]
     # All others are optional:

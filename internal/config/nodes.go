@@ -15,6 +15,12 @@ import (
 // PasswordAdvice says where the tools want a password that was given with the nodes.
 const PasswordAdvice = "put the password in REDLOCK_PASSWORD"
 
+// ListAdvice says how to write a list of nodes so that no shell tears it.
+const ListAdvice = "give all nodes in one list, with commas and without blanks"
+
+// CutListWarning follows the name of a setting that has what a shell, or Environment= in a systemd unit, leaves of "a, b, c".
+const CutListWarning = "has a comma but only one node, so the others may have been cut off at a blank; " + ListAdvice
+
 // Split takes a list apart. It may come from a file of variables: commas, spaces and line ends
 // separate elements, and some are empty. Errors give an element's number and not its text, which
 // may hold a password.

@@ -71,3 +71,14 @@ func TestTheFlagSetsTheNodeTimeoutOfAllKindsOfNodes(t *testing.T) {
 		require.NoError(t, set.Stop())
 	}
 }
+
+func TestAListThatReplacesAnotherIsWarnedOf(t *testing.T) {
+	for _, args := range [][]string{
+		{"-nodes", "a:1", "-nodes", "b:1", "-nodes", "c:1"}, {"-rtt", "1ms", "-rtt", "2ms"}, {"-fault", "cut:0@1s", "-fault", "cut:1@1s"},
+	} {
+		s, err := Parse(args)
+		require.NoError(t, err)
+		require.Len(t, s.Notices, 1)
+		require.Contains(t, s.Notices[0], "only the last "+args[0])
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -33,11 +34,11 @@ const (
 // Notices so far.
 func Parse(args []string) (Settings, error) {
 	s := Settings{Duration: defaultDuration, TTL: defaultTTL}
-	var list *string // not parsed inside package flag: its errors quote the value, and with it a password
+	var list *string
 	var file string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
-	flags.Func("nodes", "", func(text string) error { list = &text; return nil })
+	s.listFlag(flags, "nodes", &list)
 	flags.Func("config", "", fileName(&file))
 	flags.Func("spawn", "", wholeNumber(&s.spawn, minSpawn, nodes.MaxSpawn))
 	flags.BoolVar(&s.embed, "embed", false, "")
@@ -108,6 +109,19 @@ func ownNodesFlags(given map[string]bool) string {
 		return "-nodes"
 	}
 	return ""
+}
+
+// listFlag adds a flag that takes a list. The list is parsed later, because the errors of package flag quote the value, and
+// with it a password.
+func (s *Settings) listFlag(flags *flag.FlagSet, name string, target **string) {
+	flags.Func(name, "", func(text string) error {
+		warning := "warning: only the last -" + name + " counts; give it once, with commas between its parts"
+		if *target != nil && **target != text && !slices.Contains(s.Notices, warning) {
+			s.Notices = append(s.Notices, warning)
+		}
+		*target = &text
+		return nil
+	})
 }
 
 func boolean(target *bool) func(string) error {

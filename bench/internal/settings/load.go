@@ -36,8 +36,8 @@ func loadFlags(flags *flag.FlagSet, s *Settings) (check func(ownNodes string) er
 	flags.Func("rate", "", wholeNumber(&s.Rate, minRate, maxRate))
 	flags.BoolFunc("contend", "", boolean(&s.Contend))
 	flags.Func("lockers", "", wholeNumber(&s.Lockers, minLockers, maxLockers))
-	flags.Func("fault", "", func(text string) error { faults = &text; return nil })
-	flags.Func("rtt", "", func(text string) error { rtts = &text; return nil })
+	s.listFlag(flags, "fault", &faults)
+	s.listFlag(flags, "rtt", &rtts)
 	return func(ownNodes string) error {
 		switch {
 		case s.Contend && s.Rate > 0:

@@ -17,7 +17,7 @@ type Settings = config.Settings
 // nodeFlags are the common flags of all commands.
 type nodeFlags struct {
 	set    *pflag.FlagSet
-	nodes  string
+	nodes  nodeList
 	config string
 	given  Settings
 }
@@ -25,8 +25,7 @@ type nodeFlags struct {
 // Register adds the flags.
 func (f *nodeFlags) Register(flags *pflag.FlagSet) {
 	f.set = flags
-	flags.StringVar(&f.nodes, "nodes", "", "the `nodes`: host:port or URLs, separated by commas "+
-		"(default $REDLOCK_NODES)")
+	flags.Var(&f.nodes, "nodes", "the `nodes`: host:port or URLs, separated by commas without blanks (default $REDLOCK_NODES)")
 	flags.StringVar(&f.config, "config", "", "the config `file` (default $REDLOCK_CONFIG)")
 	flags.StringVar(&f.given.Prefix, "prefix", "", "`text` to put before every key")
 	flags.DurationVar(&f.given.NodeTimeout, "node-timeout", 0,
@@ -61,12 +60,15 @@ func (a *App) Settings() (Settings, error) {
 		FlagAdvice: a.placeOfFlag,
 	}
 	a.Nodes.set.VisitAll(func(f *pflag.Flag) { from.Given[f.Name] = f.Changed })
-	if a.Nodes.nodes != "" {
-		nodes, err := nodesOfFlag(a.Nodes.nodes)
+	if a.Nodes.nodes.text != "" {
+		nodes, err := a.Nodes.nodes.parse(a.keys(), warn)
 		if err != nil {
 			return Settings{}, WrongSettings(fmt.Errorf("--nodes: %w", err))
 		}
 		from.NodesFlag, from.Flags.Nodes = "--nodes", nodes
+	}
+	if keys := a.keys(); len(keys) > 1 && slices.ContainsFunc(keys, hasLooseComma) {
+		warn("a key begins or ends with a comma, which counts as part of its name; separate keys by blanks alone")
 	}
 	a.warnOfUnreadVariables(warn)
 	s, err := config.Load(from)
@@ -87,15 +89,6 @@ func (a *App) warnOfUnreadVariables(warn func(text string)) {
 			warn(fmt.Sprintf("%s is set, but redlock does not read it; give --%s, or unset it", variable, f.Name))
 		}
 	})
-}
-
-func nodesOfFlag(list string) ([]string, error) {
-	nodes, err := config.Split(list)
-	if i := slices.IndexFunc(nodes, config.HasPassword); i >= 0 {
-		return nil, fmt.Errorf("number %d: every user of this machine can read a password on the command line; "+
-			"set %s, or use a config file", i+1, config.PasswordVariable(nodes[i]))
-	}
-	return nodes, err
 }
 
 // placeOfFlag is the command's [config.FlagAdvice].
