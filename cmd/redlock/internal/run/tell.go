@@ -34,6 +34,8 @@ func (r *run) withHint(err error) error {
 		return cmp.Or(missingInterpreter(start.Path), err)
 	}
 	switch {
+	case errors.Is(err, exec.ErrDot): // only on Windows
+		return fmt.Errorf(`%s is in the current folder, which is not searched; write .\%s`, name, name)
 	case !errors.Is(err, exec.ErrNotFound):
 	case name == "":
 		return errors.New("the command after -- is empty")
