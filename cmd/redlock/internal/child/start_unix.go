@@ -97,9 +97,10 @@ func (c *Child) start(cmd *exec.Cmd) error {
 		c.terminal.lent = true
 		cmd.SysProcAttr.Foreground, cmd.SysProcAttr.Ctty = true, c.terminal.fd
 	default:
-		// The command asks for the terminal by stopping on these signals, but an interactive shell
-		// ignores them in $(…). If we catch them, the command starts with their default action.
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGTTIN, syscall.SIGTTOU)
+		// A command that reads asks for the terminal by stopping on SIGTTIN, which an interactive shell ignores in $(…).
+		// If we catch it, the command starts with the default action. SIGTTOU stays ignored there, because a command
+		// that only sets a mode must not wait for a terminal that a neighbour has.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGTTIN)
 	}
 	err := c.keeper.start(cmd)
 	if errors.Is(err, syscall.ENOEXEC) && isText(cmd.Path) { // a script without "#!" is run by sh, as shells do

@@ -96,6 +96,17 @@ func TestACommandGetsTheTerminalEvenIfOurCallerIgnoresJobControl(t *testing.T) {
 	}
 }
 
+// A command that stopped for the terminal would hang if another job of the same $(…) had it.
+func TestACommandSetsAModeWithoutTheTerminalIfOurCallerIgnoresJobControl(t *testing.T) {
+	job := append(script(`trap '' TSTP TTIN TTOU; exec "$0" "$@"`), roletest.Program())
+	s := lead(t, []string{"IN_PIPELINE=1"}, "shell", append(job, script("stty -echo || exit; "+sleeps)...)...)
+	s.tell("start")
+	s.see("ready")
+	assert.Equal(t, "job", s.tell("foreground"))
+	s.press(ctrlC)
+	s.tell("wait")
+}
+
 func TestCtrlZStopsUsWithTheCommandAndItGoesOnWithUs(t *testing.T) {
 	s := newSession(t, nil, script(asks)...)
 	s.tell("start")
