@@ -62,11 +62,11 @@ $password = Read-Host -AsSecureString
 [CmdletBinding(SupportsShouldProcess, PositionalBinding = $false, DefaultParameterSetName = 'Trial')]
 param(
     [Parameter(ParameterSetName = 'Production', Mandatory)]
-    [ValidatePattern('^[\w.-]+:[1-9]\d{0,4}$')] [string[]] $Nodes,
+    [ValidatePattern('^([\w.-]+:[1-9]\d{0,4}(, *(?!$)|$))+$')] [string[]] $Nodes,
     [Parameter(ParameterSetName = 'Production')]
     [ValidatePattern('^\d+(\.\d+){3}$')] [string] $Address,
     [Parameter(ParameterSetName = 'Production')]
-    [ValidatePattern('^\d+(\.\d+){3}(/[1-9]\d?)?$')] [string[]] $Clients,
+    [ValidatePattern('^(\d+(\.\d+){3}(/[1-9]\d?)?(, *(?!$)|$))+$')] [string[]] $Clients,
     [Parameter(ParameterSetName = 'Trial')]
     [ValidateRange(1, 65535)] [int[]] $Ports = (6379, 6380, 6381),
     [Parameter(ParameterSetName = 'Remove', Mandatory)] [switch] $Remove,
@@ -408,6 +408,9 @@ if ($Remove) {
     Remove-All
     return
 }
+# Under powershell -File, a list arrives as one string.
+if ($Nodes) { $Nodes = $Nodes -split ', *' }
+if ($Clients) { $Clients = $Clients -split ', *' }
 $trial = -not $Nodes
 if ($trial) {
     $Address = '127.0.0.1'

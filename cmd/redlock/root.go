@@ -41,7 +41,7 @@ Pages such as docs/jobs.md are at https://github.com/redlock-go/redlock/tree/mai
 	examples = `  sh:          export REDLOCK_NODES=10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379
                redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh
   PowerShell:  $env:REDLOCK_NODES = "10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379"
-               redlock run --min-hold 5m --max-hold 1h nightly -- powershell -NonInteractive -File report.ps1`
+               redlock run --min-hold 5m --max-hold 1h nightly '--' powershell -NonInteractive -File report.ps1`
 )
 
 func command(a *cli.App) *cobra.Command {

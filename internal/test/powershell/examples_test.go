@@ -21,7 +21,7 @@ var (
 	inHelp      = regexp.MustCompile(`(?m)^  PowerShell: +((?:.+\n)+)`)
 	inScript    = regexp.MustCompile(`(?m)^\.EXAMPLE\n((?:[^#\n].*\n)+)`)
 	subcommand  = regexp.MustCompile(`(?m)^  ([a-z]+)  +[A-Z]`)
-	lockedKey   = regexp.MustCompile(`\bacquire (\S+)|\brun .*?(\S+) -- `)
+	lockedKey   = regexp.MustCompile(`\bacquire (\S+)|\brun .*?(\S+) '?--'? `)
 	nodesInHelp = regexp.MustCompile(`\$env:REDLOCK_NODES = .*`)
 )
 

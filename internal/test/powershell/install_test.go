@@ -33,6 +33,7 @@ func TestPowerShellScript(t *testing.T) {
 		"sets up a production node":                setsUpAProductionNode,
 		"gives an application host its config":     givesAnApplicationHostItsConfig,
 		"admits the node machines":                 admitsTheNodeMachines,
+		"takes a list as one string":               takesAListAsOneString,
 		"has a node come back by itself":           hasANodeComeBackByItself,
 		"adds recovery to a running node":          addsRecoveryToARunningNode,
 		"starts trial nodes without a delay":       startsTrialNodesWithoutADelay,
@@ -57,6 +58,15 @@ func TestPowerShellScript(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { test(t, s.newMachine(t)) })
 	}
+}
+
+// pwsh -File passes a list in this way.
+func takesAListAsOneString(t *testing.T, m *machine) {
+	m.install(production + typed)
+	want := m.state()
+	m.install("-Nodes '10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379' -Address 10.0.0.2 -Clients '10.0.1.11, 10.0.2.0/24'")
+	assert.Equal(t, want, m.state())
+	m.refuse("-Nodes '10.0.0.1:6379,'", "Nodes")
 }
 
 func setsUpAProductionNode(t *testing.T, m *machine) {

@@ -8,7 +8,8 @@ const (
 64: wrong arguments or settings.
 
 With several keys, the lock covers all of them or none. "redlock help jobs" explains --min-hold,
---holders and --shared, and "redlock help signals" how the command is started and stopped.`
+--holders and --shared, and "redlock help signals" how the command is started and stopped. In
+PowerShell, write '--' in quotes, or it splits an argument such as -p:Mode=Release.`
 
 	examples = `  sh:          redlock run --wait 30s deploy -- sh -c './build && ./install'
                redlock run --exit-held 0 --min-hold 5m --max-hold 1h nightly -- ./report.sh --all
@@ -16,5 +17,5 @@ With several keys, the lock covers all of them or none. "redlock help jobs" expl
                redlock run --wait forever worker -- ./worker       # one works, the others stand by
                redlock run --holders 3 --wait 1h exports -- ./export.sh    # three at a time
                redlock run --shared --wait 1h db -- ./job.sh       # any number, but no writer
-  PowerShell:  redlock run --min-hold 5m --max-hold 1h nightly -- powershell -NonInteractive -File report.ps1`
+  PowerShell:  redlock run --min-hold 5m --max-hold 1h nightly '--' powershell -NonInteractive -File report.ps1`
 )
