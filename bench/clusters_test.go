@@ -58,6 +58,7 @@ func TestEachPrimaryOfAClusterIsMeasured(t *testing.T) {
 	require.Equal(t, []int{3, 3, 3}, keysByPrimary(r))
 	for i, p := range r.Nodes[0].Primaries {
 		require.Equal(t, cluster.Primary(i).Addr(), p.Node)
+		require.True(t, p.ShardAnswers || i == 2)
 		require.Equal(t, i == 2, p.Refuses != "", p.Refuses)
 	}
 

@@ -92,28 +92,27 @@ func newLoad(lockers []*redlock.Locker, votes *votes, s settings.Settings) *Load
 	if tags := votes.layout.Tags(); s.SpreadKeys && len(tags) > 0 {
 		keys = spreadKeys(stem, tags, s.Callers)
 	}
-	start := clock.Precise()
 	l := &Load{
 		lockers: lockers,
 		ttl:     s.TTL,
 		wait:    s.Wait,
 		shares:  s.Keys < s.Callers,
 		hold:    s.Hold,
-		start:   start,
-		From:    start.Add(s.WarmUp()),
-		until:   start.Add(s.WarmUp() + s.Duration),
 		votes:   votes,
 		stem:    stem,
 		keys:    keys,
 	}
-	votes.begin(lockers[0], l.From)
-	l.schedule = newSchedule(l.start, l.until, s.Rate)
 	for range min(s.Callers, maxRecorders) {
 		l.recorders = append(l.recorders, result.NewRecorder(s.Duration))
 	}
 	if s.Contend {
 		l.contend()
 	}
+	l.start = clock.Precise() // only now, or the time for these allocations would count as latency
+	l.From = l.start.Add(s.WarmUp())
+	l.until = l.From.Add(s.Duration)
+	l.schedule = newSchedule(l.start, l.until, s.Rate)
+	votes.begin(lockers[0], l.From)
 	return l
 }
 

@@ -37,10 +37,14 @@ type votes struct {
 	from     time.Time // the end of the warm-up
 	withheld map[server]result.Withheld
 	refusals map[server]string
+	answered map[server]bool // in a trial; for a primary, its successor may have answered
 }
 
 func newVotes(layout nodes.Layout, prefix string) *votes {
-	return &votes{layout: layout, prefix: prefix, withheld: map[server]result.Withheld{}, refusals: map[server]string{}}
+	return &votes{
+		layout: layout, prefix: prefix,
+		withheld: map[server]result.Withheld{}, refusals: map[server]string{}, answered: map[server]bool{},
+	}
 }
 
 // begin makes votes count from an instant on.
@@ -112,7 +116,9 @@ func (l *Load) try(stem string) {
 		calls.Go(func() { locks[i], errs[i] = locker.TryAcquire(ctx, fmt.Sprintf("%s:%d", stem, i), l.ttl) })
 	}
 	calls.Wait()
-	_, _ = locker.Inspect(ctx, stem) // unlike an acquire, it waits for the nodes beyond a quorum
+	if state, _ := locker.Inspect(ctx, stem); state != nil { // unlike an acquire, it waits for the nodes beyond a quorum
+		l.votes.noteAnswers(stem, state.Nodes)
+	}
 	l.votes.noteRefusals(stem, locker.Stats().Nodes)
 	if failed, ok := errors.AsType[*redlock.QuorumError](errs[0]); ok && !slices.Contains(errs, nil) {
 		l.votes.noteShardErrors(stem, failed.Nodes)
@@ -123,6 +129,16 @@ func (l *Load) try(stem string) {
 		}
 	}
 	calls.Wait()
+}
+
+func (v *votes) noteAnswers(key string, answers []redlock.NodeState) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for node, answer := range answers {
+		if answer.Err == nil {
+			v.answered[v.serverOf(node, v.prefix+key)] = true
+		}
+	}
 }
 
 func (v *votes) noteRefusals(key string, stats []redlock.NodeStats) {
@@ -167,6 +183,9 @@ func (v *votes) addTo(figures []result.Node, keys []string) {
 	for node, cluster := range v.layout {
 		if len(cluster.Primaries) == 0 {
 			continue
+		}
+		for i := range cluster.Primaries {
+			of(server{node, i}).ShardAnswers = v.answered[server{node, i}]
 		}
 		for _, key := range keys {
 			of(v.serverOf(node, v.prefix+key)).Keys++

@@ -172,6 +172,8 @@ type Node struct {
 	Primaries []Node `json:"primaries,omitempty"` // of a Cluster when the run began, in the order of their slots
 	Unlisted  string `json:"unlisted,omitempty"`  // why a Cluster has no Primaries
 	Keys      int    `json:"keys,omitempty"`      // how many keys of the run a primary serves
+
+	ShardAnswers bool `json:"shard_answers,omitempty"` // after the run, a primary or its successor answered for its shard
 }
 
 // Pinged is a node in a short piece of the measured time. A ping without an answer counts for as long

@@ -62,6 +62,17 @@ func TestVotesThatAFailoverCostsAreThoseOfTheShard(t *testing.T) {
 	require.Contains(t, words(rendered(t, r)), "the shard of b had no vote in 5 attempts: failed over")
 }
 
+func TestAShardIsUsableOnceItsReplicaHasTheVote(t *testing.T) {
+	r := sharded(1, 1, 1)
+	crashed := &r.Nodes[0].Primaries[1]
+	crashed.Timeline = []result.Pinged{{Failed: 5}}
+	require.NotEmpty(t, adviseShards(r))
+	crashed.ShardAnswers, crashed.Withheld = true, &result.Withheld{AtEnd: true}
+	require.NotEmpty(t, adviseShards(r))
+	crashed.Withheld.AtEnd = false
+	require.Empty(t, adviseShards(r))
+}
+
 func TestTheFloorOfAClusterFollowsItsKeys(t *testing.T) {
 	r, acquired := sharded(20, 1, 2), result.Latencies{Count: 99, P50: 30e3}
 	require.Equal(t, "c", result.FloorOf(r.Nodes, 1, acquired).Node)

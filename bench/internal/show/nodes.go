@@ -43,7 +43,7 @@ func splitAtGap(servers []result.Node) (fast, slow []result.Node) {
 	return servers, nil
 }
 
-// isUsable reports whether the server could vote within the timeout at the end of the run.
+// isUsable reports whether the server, or a replica in its place, could vote within the timeout at the end of the run.
 func isUsable(n result.Node, timeout time.Duration) bool {
 	down := n.Ping.Count == 0
 	for _, p := range n.Timeline {
@@ -51,7 +51,7 @@ func isUsable(n result.Node, timeout time.Duration) bool {
 			down = p.Answered == 0
 		}
 	}
-	return !down && hasVote(n) && asDuration(n.Usual.P50) < timeout
+	return (!down || n.ShardAnswers) && hasVote(n) && asDuration(n.Usual.P50) < timeout
 }
 
 // longestPing is in microseconds. It includes the time of pings that timed out, or that the end of the run cut short.
