@@ -265,7 +265,11 @@ func (c *checkup) tryKey() error {
 	if release.lost() != nil {
 		return release.Err
 	}
-	if c.release = releaseOutcome(release); c.release == nil || gone {
+	c.release = releaseOutcome(release)
+	if cmp.Or(c.facts.set, c.renewal, c.release) == nil {
+		c.fastestWrite = min(s.took(), renewal.took(), release.took())
+	}
+	if c.release == nil || gone {
 		gone = true
 		return nil
 	}

@@ -41,6 +41,16 @@ func TestAPTTLThatOvertakesARepeatedSetIsAskedAgain(t *testing.T) {
 	require.Equal(t, expiry{known: true, millis: 4567}, f.expiry)
 }
 
+func TestTheFastestWriteOfTheProbeIsKept(t *testing.T) {
+	after := func(d time.Duration, reply any) Answer { return Answer{Reply: reply, Heard: Instant{}.Add(d)} }
+	renewed, released := []any{int64(1), int64(4567), int64(0)}, []any{int64(1)}
+	f := triedKey(t, map[string][]Answer{
+		"set":     {after(3*time.Second, "OK")},
+		"evalsha": {{}, after(time.Second, renewed), after(2*time.Second, released)},
+	})
+	require.Equal(t, time.Second, f.fastestWrite)
+}
+
 func TestOnlyARepetitionExcusesARefusedSetOrAMissingKey(t *testing.T) {
 	f := triedKey(t, map[string][]Answer{
 		"set":     {{}},

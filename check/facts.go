@@ -43,6 +43,7 @@ type facts struct {
 	set, renewal, release          error // of the probe key
 	reader, turns                  error // of a reader's commands, and of those that tell it of a waiting writer
 	expiry                         expiry
+	fastestWrite                   time.Duration // to the probe key; 0 unless it was set, renewed and released
 }
 
 // run tells servers and their runs apart. It is "" if the node tells no run_id.

@@ -330,6 +330,8 @@ var findingCases = map[string][]findingCase{
 		{name: "above a tenth", spoil: onNode(0, func(f *facts) { f.RoundTrip = 20*time.Millisecond + 1 }), want: []string{"warning node-timeout 0", "info distant-node 0"}},
 		{name: "a tenth", spoil: onNode(0, func(f *facts) { f.RoundTrip = 20 * time.Millisecond }), want: []string{"info distant-node 0"}},
 		{name: "unknown", spoil: onNode(0, func(f *facts) { f.RoundTrip = -1 })},
+		{name: "a slow disk", spoil: slowWrites("always"), want: []string{"warning node-timeout 0"}},
+		{name: "slow writes that do not wait for the disk", spoil: slowWrites("everysec"), want: []string{"info forgets-on-restart 0"}},
 	},
 	"distant-node": {
 		{name: "beyond the limit", spoil: roundTrips(0.1, 1, 8.01), want: []string{"info distant-node 2"}},
@@ -423,13 +425,14 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"uptime-limit", 3, uptimes(dev, 2*day, 2*day, 5*day), "within 10m0s of redis1:6379,"},
 		{"uptime-limit", 3, uptimes(dev, 9*day+12*time.Hour, 2*day, 5*day), "has run for 9.5 days"},
 		{"unreachable", 3, onNode(0, func(f *facts) { f.Err = errors.New("dial\ntcp: refused") }), "dial tcp: refused; the others are a quorum"},
-		{"unreachable", 3, onNode(0, func(f *facts) { f.Err = errors.New("no answer within 200ms") }), "check the MTU"},
+		{"unreachable", 3, onNode(0, func(f *facts) { f.Err = wire.NoAnswerWithin(time.Second) }), "check the MTU"},
 		{"eviction", 3, onNode(0, func(f *facts) { f.Eviction, f.MaxMemory = "volatile-lru", 1000 }), "volatile-lru can evict lock keys before they expire once 1000 bytes"},
 		{"no-expiry-precision", 3, onNode(0, func(f *facts) { f.expiry.millis = 4000 }), "had 4000 ms left after 1ms at most"},
 		{"no-expiry-precision", 3, onNode(0, func(f *facts) { f.expiry.millis = -1 }), "has no expiry"},
 		{"clock-offset", 3, onNode(0, func(f *facts) { f.ClockOffset = -5 * time.Second }), "its clock is 5s behind this machine's, give or take 500µs"},
 		{"clock-offset", 3, offsets(5*time.Second, 5*time.Second, 5*time.Second), "all nodes are 5s ahead of this machine's clock"},
 		{"node-timeout", 3, onNode(0, func(f *facts) { f.RoundTrip = 31 * time.Millisecond }), "WithNodeTimeout(310ms)"},
+		{"node-timeout", 3, slowWrites("always"), "WithNodeTimeout(1.3s) or more, or a faster disk"},
 		{"connections-limit", 3, onNode(0, func(f *facts) { f.Connections, f.MaxConnections = 95, 100 }), "95 of at most 100 clients"},
 		{"old-version", 3, onNode(0, func(f *facts) { f.Version, f.redisVersion = "redis 2.4.0", "2.4.0" }), "redis 2.4.0 lacks commands that locks need; use 6.2 or later"},
 		{"old-version", 3, onNode(0, func(f *facts) { f.redisVersion = "4.0.14" }), "not woken and retry; use 6.2 or later"},
@@ -474,4 +477,8 @@ func TestAFindingInJSONIsMadeOfWords(t *testing.T) {
 	require.Equal(t, `[{"severity":"critical","code":"replica","node":"a:1","text":"x"},{"severity":"info","code":"","node":"","text":""},`+
 		`{"severity":"warning","code":"","node":"","text":""}]`, string(text))
 	require.Equal(t, "severity 7", Severity(7).String())
+}
+
+func slowWrites(fsync string) func(*survey) {
+	return onNode(0, func(f *facts) { f.Persistence, f.fastestWrite = "appendfsync "+fsync, 130*time.Millisecond })
 }

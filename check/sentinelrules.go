@@ -30,8 +30,7 @@ func (s *survey) givenSentinel(f *facts) remark {
 // they or the primary have failed.
 func (f *facts) whyUnreachable() string {
 	text := cleanError(f.Err)
-	isSilent := strings.Contains(text, "no answer within") || strings.Contains(text, "not connected within")
-	if isSilent && !wire.BlamesNameServer(f.Err) {
+	if wire.IsSilence(f.Err) {
 		text += " (if it answers PING, the network may lose large packets: check the MTU)"
 	}
 	named := slices.IndexFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err == nil })

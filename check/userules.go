@@ -369,12 +369,16 @@ func aheadOrBehind(f *facts) string {
 }
 
 func (s *survey) slowForTimeout(f *facts) remark {
-	if f.RoundTrip <= s.NodeTimeout/10 {
+	what, took, remedy := "round trip", f.RoundTrip, "a nearer node"
+	if f.Persistence == "appendfsync always" && f.fastestWrite > 2*f.RoundTrip { // the disk takes longer than the network
+		what, took, remedy = "fastest write", f.fastestWrite, "a faster disk, for which appendfsync always waits"
+	}
+	if took <= s.NodeTimeout/10 {
 		return remark{}
 	}
-	return warning("its round trip of %v is above a tenth of the node timeout (%v), "+
-		"so under load its vote may come too late: use WithNodeTimeout(%v) or more, or a nearer node",
-		clock.Rounded(f.RoundTrip), s.NodeTimeout, clock.Rounded(10*f.RoundTrip))
+	return warning("its %s of %v is above a tenth of the node timeout (%v), "+
+		"so under load its vote may come too late: use WithNodeTimeout(%v) or more, or %s",
+		what, clock.Rounded(took), s.NodeTimeout, clock.Rounded(10*took), remedy)
 }
 
 func (s *survey) distantNode(f *facts) remark {

@@ -2,7 +2,6 @@ package nodeset
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock/check"
@@ -84,7 +83,7 @@ func (t checkTarget) await(ctx context.Context, answered <-chan check.Answer) ch
 	if ctx.Err() != nil {
 		return check.Answer{Err: check.ErrSlow, Heard: t.set.Now()}
 	}
-	return check.Answer{Err: t.node.LookUps.Explain(fmt.Errorf("no answer within %v", t.node.Timeout)), Heard: t.set.Now()}
+	return check.Answer{Err: t.node.LookUps.Explain(wire.NoAnswerWithin(t.node.Timeout)), Heard: t.set.Now()}
 }
 
 func (t checkTarget) Connect(ctx context.Context, n int) (infos []string, subscribe error) {

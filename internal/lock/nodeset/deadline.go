@@ -2,11 +2,11 @@ package nodeset
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // Deadline is the end of a timeout. All rounds that repeat a command share the same Deadline.
@@ -18,7 +18,8 @@ type Deadline struct {
 // TimeoutError is the error for a node that has not answered. Its value is how long the node was waited for.
 type TimeoutError time.Duration
 
-func (e TimeoutError) Error() string { return fmt.Sprintf("no answer within %v", time.Duration(e)) }
+func (e TimeoutError) Error() string      { return wire.NoAnswerWithin(time.Duration(e)).Error() }
+func (TimeoutError) Is(target error) bool { return target == wire.ErrNoAnswer }
 
 // Deadline returns the end of a timeout that begins at now. The caller must keep the pulse running with Pulse.Hold for as
 // long as it uses the Deadline.

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -192,7 +191,7 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 	if result, ok := pulse.Receive(br.ctx, n.Pulse, n.Timeout-patience, done); ok {
 		return result
 	}
-	return outcome{err: pipeline.HookError{Err: fmt.Errorf("no answer within %v", n.Timeout), Silent: true}}
+	return outcome{err: pipeline.HookError{Err: wire.NoAnswerWithin(n.Timeout), Silent: true}}
 }
 
 // patienceBesideLanes returns how long a pipeline may go unanswered before it counts as stuck, while lanes are sending extra

@@ -150,7 +150,7 @@ func Open(o Options, settings *redis.Options) *Node {
 	o.Dates = cmp.Or(o.Dates, new(slotdate.Book))
 	n := &Node{Options: o, settings: settings, wake: make(chan struct{}, 1), exited: make(chan struct{})}
 	n.oldest.Store(int64(never))
-	n.errSlow = fmt.Errorf("no answer within %v", o.Timeout)
+	n.errSlow = wire.NoAnswerWithin(o.Timeout)
 	n.life, n.endLife = context.WithCancel(context.Background())
 	return n
 }

@@ -234,7 +234,7 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	}
 	asked, sent := slices.Clone(t.primaries), c.cfg.Clock()
 	for i := range t.primaries {
-		t.primaries[i].err = fmt.Errorf("no answer within %v", patience)
+		t.primaries[i].err = wire.NoAnswerWithin(patience)
 	}
 	c.cfg.Pulse.Hold() // so that it shows a freeze before the first answer too
 	defer c.cfg.Pulse.LetGo()

@@ -118,7 +118,8 @@ func IsTimeout(err error) bool {
 // LateError is the fault of a node not connected in time.
 type LateError struct{ After time.Duration }
 
-func (e LateError) Timeout() bool { return true }
+func (e LateError) Timeout() bool        { return true }
+func (e LateError) Is(target error) bool { return target == wire.ErrNoAnswer }
 
 func (e LateError) Error() string {
 	return fmt.Sprintf("not connected within %v", clock.Rounded(e.After))
