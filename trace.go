@@ -188,7 +188,7 @@ type Stats struct {
 // data, is the same server as another node, or has taken the node timeout for its latest answer. With GuardOff, INFO and
 // loading count only if a lock is refused. A node is up during the first contact, and while the restart guard withholds
 // its vote. Only a refused lock shows that a server is full, so an idle Locker calls it up. An idle Locker notices within
-// 5 s that a slow node has recovered, and within 10 s that a node is no longer full or a duplicate.
+// 5 s that a slow node has recovered, within 10 s that a node is no longer a duplicate, and within 15 s that it is not full.
 type NodeStats struct {
 	Node      string
 	Up        bool          // Err is nil

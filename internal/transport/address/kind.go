@@ -134,7 +134,7 @@ func (k kind) severalHosts(raw string) error {
 func checkSet(u *url.URL, n Node) error {
 	switch {
 	case n.cluster != nil && strings.Trim(u.Path, "/0") != "":
-		return errors.New("a Cluster has only database 0; remove the path")
+		return errors.New("in a Cluster, redlock uses only database 0; remove the path")
 	case n.sentinel != nil && n.sentinel.MasterName == "":
 		return errors.New("a Sentinel set needs the name under which the Sentinels know its primary; add ?master_name=NAME")
 	}
