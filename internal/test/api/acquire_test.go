@@ -113,9 +113,7 @@ func TestAcquireEndsAtTheNodeTimeoutAndUndoesWhatItGot(t *testing.T) {
 func TestNodeTimeoutIsAtMostAQuarterOfTheTTL(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
-		for _, f := range w.Nodes {
-			f.Hang()
-		}
+		w.Each((*world.Node).Hang)
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "orders", 100*time.Millisecond)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)

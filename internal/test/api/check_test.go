@@ -219,9 +219,7 @@ func requireNoProbeKey(w *world.World) {
 func TestCheckWritesItsKeysWithAnExpiryAndDeletesThem(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open(redlock.WithKeyPrefix("app:"), redlock.WithOwner("me"))
-		for _, f := range w.Nodes {
-			f.Record()
-		}
+		w.Each((*world.Node).Record)
 		checked(w, l)
 		requireNoProbeKey(w)
 		keys := make(map[string]bool)

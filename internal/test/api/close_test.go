@@ -150,9 +150,7 @@ func TestCloseSendsTheReleasesThatWereAskedFor(t *testing.T) {
 func TestCloseIsBoundedWhenNodesHang(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		own, given := w.Open(), w.OpenHidden()
-		for _, f := range w.Nodes {
-			f.Hang()
-		}
+		w.Each((*world.Node).Hang)
 		_, err := own.TryAcquire(t.Context(), "a", time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		begin := time.Now()

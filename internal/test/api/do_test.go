@@ -255,9 +255,7 @@ func TestDoReturnsTheErrorOfItsFunctionFirst(t *testing.T) {
 		require.Equal(t, business, err)
 
 		err = l.Do(t.Context(), "orders", time.Second, func(ctx context.Context, k *redlock.Lock) error {
-			for _, f := range w.Nodes {
-				f.Hang()
-			}
+			w.Each((*world.Node).Hang)
 			<-ctx.Done()
 			require.ErrorIs(t, context.Cause(ctx), redlock.ErrLost)
 			return business
@@ -271,9 +269,7 @@ func TestDoReturnsTheErrorOfItsFunctionFirst(t *testing.T) {
 func TestDoTellsOfALossThatItsFunctionDidNotNotice(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		err := w.Open().Do(t.Context(), "orders", time.Second, func(ctx context.Context, k *redlock.Lock) error {
-			for _, f := range w.Nodes {
-				f.Hang()
-			}
+			w.Each((*world.Node).Hang)
 			time.Sleep(2 * time.Second)
 			return nil
 		})

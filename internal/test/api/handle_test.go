@@ -33,9 +33,7 @@ func TestLossIsToldAtUntilEvenIfEveryNodeHangs(t *testing.T) {
 			k := w.Hold(l, "orders", 2*time.Second, opts...)
 			ctx, cancel := k.Context(t.Context())
 			defer cancel()
-			for _, f := range w.Nodes {
-				f.Hang()
-			}
+			w.Each((*world.Node).Hang)
 			<-k.Done()
 			require.Zero(t, time.Until(k.Until()), "at until, not before or after")
 			<-ctx.Done()

@@ -206,14 +206,10 @@ func TestSilentGatesKeepNoPermit(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		world.Run(t, nodes, func(t *testing.T, w *world.World) {
 			l := w.Open()
-			for _, f := range w.Nodes {
-				f.Hang()
-			}
+			w.Each((*world.Node).Hang)
 			_, err := l.TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(9))
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
-			for _, f := range w.Nodes {
-				f.Resume()
-			}
+			w.Each((*world.Node).Resume)
 			time.Sleep(5 * time.Second)
 			for i := range 9 {
 				w.RequireNoKey(wire.PermitName("exports", i))
@@ -258,14 +254,10 @@ func TestPermitsAreResumedRestoredAndKeptForMinHold(t *testing.T) {
 		require.ErrorIs(t, locks[2].Renew(t.Context(), time.Minute), redlock.ErrLost)
 		require.NoError(t, locks[1].Release(t.Context()))
 
-		for _, f := range w.Nodes {
-			f.Stop()
-		}
+		w.Each((*world.Node).Stop)
 		_, err = heir.Resume(t.Context(), "exports", k.Token(), time.Minute, redlock.Permits(3))
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		for _, f := range w.Nodes {
-			f.StartEmpty()
-		}
+		w.Each((*world.Node).StartEmpty)
 		_, err = w.Open().TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(3))
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))

@@ -308,9 +308,7 @@ func TestReleaseComesBackAtTheNodeTimeoutWhenNoQuorumConfirms(t *testing.T) {
 			require.Equal(t, timeout, time.Since(begin))
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.ErrorContains(t, err, w.Nodes[0].Addr)
-			for _, f := range w.Nodes {
-				f.Resume()
-			}
+			w.Each((*world.Node).Resume)
 			time.Sleep(2500 * time.Millisecond)
 			w.RequireNoKey("orders") // the debts were paid
 		})

@@ -71,13 +71,9 @@ func TestAutoRenewSurvivesAnOutageShorterThanTheValidity(t *testing.T) {
 		l := w.Open()
 		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
 		time.Sleep(4900 * time.Millisecond)
-		for _, f := range w.Nodes {
-			f.Hang()
-		}
+		w.Each((*world.Node).Hang)
 		time.Sleep(2500 * time.Millisecond)
-		for _, f := range w.Nodes {
-			f.Resume()
-		}
+		w.Each((*world.Node).Resume)
 		time.Sleep(time.Minute)
 		require.NoError(t, k.Err())
 	})
@@ -241,13 +237,9 @@ func TestAFailedRenewalIsRepeatedWithinTheValidity(t *testing.T) {
 				world.Run(t, 3, func(t *testing.T, w *world.World) {
 					k := w.Hold(w.Open(c.opts...), "orders", c.ttl, redlock.AutoRenew())
 					time.Sleep(c.ttl * 2 / 5)
-					for _, f := range w.Nodes {
-						f.Hang()
-					}
+					w.Each((*world.Node).Hang)
 					time.Sleep(c.ttl/10 + c.outage)
-					for _, f := range w.Nodes {
-						f.Resume()
-					}
+					w.Each((*world.Node).Resume)
 					time.Sleep(3 * c.ttl)
 					if k.Err() != nil {
 						lost++

@@ -60,13 +60,9 @@ func TestRenewMayBeRepeatedAfterAnOutage(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		k := w.Hold(l, "orders", 10*time.Second)
-		for _, f := range w.Nodes {
-			f.Hang()
-		}
+		w.Each((*world.Node).Hang)
 		require.ErrorIs(t, k.Renew(t.Context(), 10*time.Second), redlock.ErrNoQuorum)
-		for _, f := range w.Nodes {
-			f.Resume()
-		}
+		w.Each((*world.Node).Resume)
 		time.Sleep(2500 * time.Millisecond)
 		begin := time.Now()
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
@@ -78,9 +74,7 @@ func TestRenewEndsWithItsContextAndLeavesTheLockHeld(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		k := w.Hold(l, "orders", 10*time.Second)
-		for _, f := range w.Nodes {
-			f.Hang()
-		}
+		w.Each((*world.Node).Hang)
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		begin := time.Now()
@@ -96,14 +90,10 @@ func TestALateRenewalDoesNotTouchTheNextHoldersKey(t *testing.T) {
 		a, b := w.Open(), w.Open()
 		k := w.Hold(a, "orders", time.Second)
 		time.Sleep(time.Millisecond)
-		for _, f := range w.Nodes {
-			f.Hang()
-		}
+		w.Each((*world.Node).Hang)
 		require.ErrorIs(t, k.Renew(t.Context(), time.Second), redlock.ErrNoQuorum)
 		<-k.Done()
-		for _, f := range w.Nodes {
-			f.Resume()
-		}
+		w.Each((*world.Node).Resume)
 		time.Sleep(5 * time.Second)
 		next := w.Hold(b, "orders", 10*time.Second)
 		require.ErrorIs(t, k.Renew(t.Context(), 10*time.Second), redlock.ErrLost)

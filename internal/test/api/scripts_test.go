@@ -93,15 +93,11 @@ func TestScriptsAreLoadedAgainInTheSameTurn(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
 		k := w.Hold(l, "orders", 10*time.Second)
-		for _, f := range w.Nodes {
-			f.FlushScripts()
-		}
+		w.Each((*world.Node).FlushScripts)
 		begin := time.Now()
 		require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 		require.Less(t, time.Since(begin), time.Millisecond)
-		for _, f := range w.Nodes {
-			f.FlushScripts()
-		}
+		w.Each((*world.Node).FlushScripts)
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(time.Millisecond)
 		w.RequireNoKey("orders")
