@@ -327,12 +327,7 @@ func TestAReplyThatIsNoVoteIsAFailureWithAdvice(t *testing.T) {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
 			l := w.Open()
 			for _, f := range w.Nodes[:2] {
-				f.Fail(func(command string) string {
-					if strings.HasPrefix(command, "SET ") {
-						return reply
-					}
-					return ""
-				})
+				f.Fail(refusing(reply, "SET"))
 			}
 			_, err := l.TryAcquire(t.Context(), "orders", time.Second)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
@@ -563,12 +558,7 @@ func TestAQueuedAcquireOfALostAttemptIsNotSent(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.OpenHidden()
 		for _, f := range w.Nodes[:2] {
-			f.Fail(func(command string) string {
-				if strings.HasPrefix(command, "SET late") {
-					return "ERR no"
-				}
-				return ""
-			})
+			f.FailPrefix("SET late", "ERR no")
 		}
 		w.Nodes[2].Delay(150 * time.Millisecond)
 		first := w.Hold(l, "first", 10*time.Second) // keeps the slow node's worker busy
@@ -591,12 +581,7 @@ func TestWhatIsQueuedOfAWonFirstRoundIsNotSentAfterTheUndo(t *testing.T) {
 		l := w.OpenHidden(redlock.WithFencing()) // a pool, whose calls about one key wait for each other
 		for i, f := range w.Nodes[:2] {
 			f.SetFence(t, "orders", ahead(time.Duration(i+1)*time.Hour))
-			f.Fail(func(command string) string {
-				if strings.HasPrefix(command, "EVALSHA "+world.RenewScript.SHA) {
-					return "ERR no"
-				}
-				return ""
-			})
+			f.FailPrefix("EVALSHA "+world.RenewScript.SHA, "ERR no")
 		}
 		w.Nodes[2].Delay(150 * time.Millisecond)
 		w.Hold(l, "first", 10*time.Second) // keeps the worker of the slow node busy

@@ -48,14 +48,7 @@ func releaseTogether(t *testing.T, locks []*redlock.Lock) {
 }
 
 // refuseJobs makes a node refuse every command about a job.
-func refuseJobs(f *world.Node) {
-	f.Fail(func(command string) string {
-		if strings.Contains(command, " job") {
-			return "OOM command not allowed"
-		}
-		return ""
-	})
-}
+func refuseJobs(f *world.Node) { failContaining(f, " job", "OOM command not allowed") }
 
 // sentAboutJobs returns the commands about jobs that Lockers have sent since Record, without those of scripts.
 func sentAboutJobs(f *world.Node) []string {

@@ -261,12 +261,7 @@ func TestOverlappingPipelinesStarveNoCallAndNoDebt(t *testing.T) {
 		w.HoldAll(l, []string{"a", "b"}, time.Minute)
 		require.Less(t, time.Since(begin), 3*distantTrip)
 
-		f.Fail(func(command string) string {
-			if strings.Contains(command, " owed ") {
-				return "BUSY"
-			}
-			return ""
-		})
+		failContaining(f, " owed ", "BUSY")
 		require.ErrorIs(t, owed.Release(t.Context()), redlock.ErrNoQuorum)
 		time.Sleep(5 * distantTrip)
 		f.Fail(nil)
@@ -366,12 +361,7 @@ func TestAHookMayRenameKeysInPlace(t *testing.T) {
 func TestTheClientLibraryRecognizesTheErrorOfAServer(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		lockers := []*redlock.Locker{w.Open(), w.OpenHidden()}
-		w.Nodes[0].Fail(func(command string) string {
-			if strings.HasPrefix(command, "SET ") {
-				return "OOM command not allowed when used memory > 'maxmemory'."
-			}
-			return ""
-		})
+		w.Nodes[0].Fail(refusing("OOM command not allowed when used memory > 'maxmemory'.", "SET"))
 		for _, l := range lockers {
 			_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 			quorum, ok := errors.AsType[*redlock.QuorumError](err)

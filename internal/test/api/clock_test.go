@@ -199,12 +199,7 @@ func TestANodeThatRefusedALongerRenewalIsNotTakenForOneWhoseClockRunsAhead(t *te
 		l := w.Open()
 		k := w.Hold(l, "orders", 10*time.Second)
 		time.Sleep(time.Millisecond)
-		w.Nodes[0].Fail(func(command string) string {
-			if strings.HasPrefix(command, "EVALSHA") {
-				return "ERR busy with something else"
-			}
-			return ""
-		})
+		w.Nodes[0].Fail(refusing("ERR busy with something else", "EVALSHA"))
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		time.Sleep(time.Millisecond)
 		w.Nodes[0].Fail(nil)

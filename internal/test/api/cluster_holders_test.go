@@ -150,12 +150,7 @@ func TestRetriesOnOneShardDoNotCrowdOutTheRenewalsOfAnother(t *testing.T) {
 		time.Sleep(time.Second)
 		locks := low.holdEveryKind(w, l, 30)
 		high.Delay(300 * time.Millisecond)
-		high.Fail(func(command string) string {
-			if strings.Contains(command, "}lock") {
-				return "WRONGTYPE Operation against a key holding the wrong kind of value"
-			}
-			return ""
-		})
+		failContaining(high.Node, "}lock", "WRONGTYPE Operation against a key holding the wrong kind of value")
 		time.Sleep(holdersTTL * 4 / 5)
 		for _, k := range locks {
 			require.Greater(t, k.Validity(), holdersTTL/2)

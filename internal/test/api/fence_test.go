@@ -108,12 +108,7 @@ func TestAFenceThatCannotBeRaisedIsNoLock(t *testing.T) {
 		l := w.Open(redlock.WithFencing())
 		for i, f := range w.Nodes {
 			f.SetFence(t, "orders", ahead(time.Duration(i+1)*time.Hour))
-			f.Fail(func(command string) string {
-				if len(command) > 50 && command[:7] == "EVALSHA" && command[8:48] == world.RenewScript.SHA {
-					return "ERR no"
-				}
-				return ""
-			})
+			f.FailPrefix("EVALSHA "+world.RenewScript.SHA, "ERR no")
 		}
 		_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)

@@ -30,6 +30,16 @@ func refusing(reply string, commands ...string) func(command string) string {
 	}
 }
 
+// failContaining makes a node answer with an error to each command that contains part.
+func failContaining(f *world.Node, part, reply string) {
+	f.Fail(func(command string) string {
+		if strings.Contains(command, part) {
+			return reply
+		}
+		return ""
+	})
+}
+
 // passKey lets l wait for a key of holder, and returns how soon after the release it got it.
 func passKey(w *world.World, holder, l *redlock.Locker) time.Duration {
 	w.T.Helper()

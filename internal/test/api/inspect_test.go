@@ -237,12 +237,7 @@ func TestInspectTellsTheErrorOfANodeWithItsAdviceOnce(t *testing.T) {
 			l := w.Open()
 			w.Hold(l, "orders", 10*time.Second)
 			time.Sleep(time.Millisecond)
-			w.Nodes[1].Fail(func(command string) string {
-				if strings.HasPrefix(command, refusedCommand) {
-					return "NOPERM this user has no permissions to run the command"
-				}
-				return ""
-			})
+			w.Nodes[1].Fail(forbidding(refusedCommand))
 			for range 2 { // it answers: its breaker stays closed
 				n := inspected(w, l, "orders").Nodes[1]
 				require.Empty(t, n.Token)

@@ -191,12 +191,7 @@ func TestARenewalThatArrivesAfterTheReleaseIsTakenBackFromABusyServer(t *testing
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(350 * time.Millisecond)
 		w.Each(func(f *world.Node) {
-			f.Fail(func(command string) string {
-				if strings.HasPrefix(command, "EVALSHA") {
-					return "BUSY Redis is busy running a script"
-				}
-				return ""
-			})
+			f.Fail(refusing("BUSY Redis is busy running a script", "EVALSHA"))
 		})
 		time.Sleep(time.Second)
 		w.Each(func(f *world.Node) { f.Fail(nil) })

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -84,12 +83,7 @@ func TestAutoRenewRetriesWithJitterUntilUntil(t *testing.T) {
 		l := w.Open()
 		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
 		for _, f := range w.Nodes {
-			f.Fail(func(command string) string {
-				if strings.HasPrefix(command, "EVALSHA") {
-					return "ERR out of order"
-				}
-				return ""
-			})
+			f.Fail(refusing("ERR out of order", "EVALSHA"))
 		}
 		<-k.Done()
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)

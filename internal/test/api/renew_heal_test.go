@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -148,12 +147,7 @@ func TestRenewalDoesNotSpinOnNodesThatCannotBeHealed(t *testing.T) {
 		k := w.Hold(w.Open(), "orders", time.Minute)
 		time.Sleep(5 * time.Second)
 		w.Each(func(f *world.Node) {
-			f.Fail(func(command string) string {
-				if strings.HasPrefix(command, "SET ") {
-					return "OOM"
-				}
-				return ""
-			})
+			f.Fail(refusing("OOM", "SET"))
 			f.RestartEmpty()
 		})
 		require.ErrorContains(t, k.Renew(t.Context(), time.Minute), "had lost the key in a restart")

@@ -75,12 +75,7 @@ func TestTheTokenOfAFailedReleaseIsARunOnlyWithinItsHold(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		locker, scheduled := w.OpenDefault(), redlock.Scheduled(4*time.Second, 0)
 		lock := w.Hold(locker, "report", jobTTL, scheduled)
-		w.Nodes[0].Fail(func(command string) string {
-			if strings.Contains(command, lock.Token()) {
-				return "BUSY"
-			}
-			return ""
-		})
+		failContaining(w.Nodes[0], lock.Token(), "BUSY")
 		require.ErrorIs(t, lock.Release(t.Context()), redlock.ErrNoQuorum)
 		require.ErrorIs(t, locker.TryDo(t.Context(), "report", jobTTL, succeed, scheduled), redlock.ErrHeld)
 		time.Sleep(4 * time.Second)

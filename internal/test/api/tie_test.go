@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -249,12 +248,7 @@ func TestWithoutAQuorumOfVotesThereIsNoTie(t *testing.T) {
 		l := w.Open()
 		for _, f := range w.Nodes[2:] {
 			f.Delay(2 * time.Millisecond)
-			f.Fail(func(command string) string {
-				if strings.HasPrefix(command, "SET") {
-					return "OOM command not allowed"
-				}
-				return ""
-			})
+			f.Fail(refusing("OOM command not allowed", "SET"))
 		}
 		require.NoError(t, w.Nodes[1].Server().Set("orders", "x/1"))
 		begin := time.Now()

@@ -89,6 +89,16 @@ func (n *Node) Fail(reply func(command string) string) {
 	})
 }
 
+// FailPrefix is Fail for the commands that begin with prefix.
+func (n *Node) FailPrefix(prefix, reply string) {
+	n.Fail(func(command string) string {
+		if strings.HasPrefix(command, prefix) {
+			return reply
+		}
+		return ""
+	})
+}
+
 // Record begins to record commands anew.
 func (n *Node) Record() {
 	n.mu.Lock()

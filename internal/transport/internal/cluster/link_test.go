@@ -288,12 +288,7 @@ func TestALinkOmitsWhatAnUnknownErrorReplyQuotes(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		link, err := c.Greet(t.Context(), t.Context())
 		require.NoError(t, err)
-		shards[0].Fail(func(command string) string {
-			if strings.HasPrefix(command, "SET") {
-				return "ERR bad login 'app' 'hunter2'"
-			}
-			return ""
-		})
+		shards[0].FailPrefix("SET", "ERR bad login 'app' 'hunter2'")
 		err = vote(t.Context(), link, 0)
 		require.ErrorContains(t, err, "ERR")
 		require.NotContains(t, err.Error(), "hunter2")

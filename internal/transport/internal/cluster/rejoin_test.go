@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -43,12 +42,7 @@ func TestALoadIsEvidentOnlyIfEveryRivalFindsThatPrimaryRefusingKeys(t *testing.T
 
 func TestAPrimaryIsTriedWithAWriteInItsFirstSixMinutes(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
-		shards[0].Fail(func(command string) string {
-			if strings.HasPrefix(command, "PEXPIRE") {
-				return "ERR only reads are served"
-			}
-			return ""
-		})
+		shards[0].FailPrefix("PEXPIRE", "ERR only reads are served")
 		for uptime, want := range map[string]error{"360": errOnlyReads, "361": nil} {
 			p := primary{route: wire.KeyIn(0), info: "uptime_in_seconds:" + uptime}
 			require.ErrorIs(t, c.tryWrite(t.Context(), p), want, uptime)

@@ -2,7 +2,6 @@ package listener
 
 import (
 	"net"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -79,12 +78,7 @@ func TestAListenerHearsThroughABrokenConnectionForAsLongAsThereIsAWaiter(t *test
 func TestARefusedSubscriptionIsReportedOnceAndShowsInASample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		r.server.Fail(func(command string) string {
-			if strings.HasPrefix(command, "SUBSCRIBE") {
-				return "NOPERM"
-			}
-			return ""
-		})
+		r.server.FailPrefix("SUBSCRIBE", "NOPERM")
 		r.Join("k", spawn)
 		time.Sleep(10 * time.Second)
 		require.EqualValues(t, 1, r.polls.Load())
