@@ -359,10 +359,7 @@ func TestGoroutinesDoNotGrowWithTheNumberOfLocks(t *testing.T) {
 }
 
 func TestCancelEndsEveryCallAtOnce(t *testing.T) {
-	for name, open := range map[string]func(w *world.World) *redlock.Locker{
-		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() }, // whose clients sit out 5 s
-	} {
+	for name, open := range openAndNew { // New's clients sit out 5 s
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := open(w)
@@ -464,10 +461,7 @@ func TestALockThatIsValidStandsOnAQuorum(t *testing.T) {
 }
 
 func TestASetWhoseReplyIsCutOffIsNotSentAgain(t *testing.T) {
-	for name, open := range map[string]func(w *world.World) *redlock.Locker{
-		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() }, // with the client library's retries
-	} {
+	for name, open := range openAndNew { // New comes with the client library's retries
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := open(w)

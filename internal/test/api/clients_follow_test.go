@@ -50,14 +50,8 @@ func openWanderer(w *world.World, hooked bool, opts ...redlock.Option) *wanderer
 	if hooked {
 		v.client.AddHook(&v.signpost)
 	}
-	w.T.Cleanup(func() {
-		_ = v.client.Close()
-		time.Sleep(time.Minute) // its dials must end before the bubble does
-	})
-	var err error
-	v.Locker, err = w.New([]redis.UniversalClient{v.client}, opts...)
-	require.NoError(w.T, err)
-	w.CloseAtEnd(v.Locker)
+	closeAndDrain(w, v.client, time.Minute)
+	v.Locker = w.OpenClients([]redis.UniversalClient{v.client}, opts...)
 	return v
 }
 

@@ -46,9 +46,7 @@ func openThrough(w *world.World, clients []redis.UniversalClient, opts ...redloc
 		w.T.Cleanup(func() { _ = c.Close() })
 		clients[i] = world.HiddenClient{UniversalClient: c}
 	}
-	l, err := w.New(clients, opts...)
-	require.NoError(w.T, err)
-	w.CloseAtEnd(l)
+	l := w.OpenClients(clients, opts...)
 	time.Sleep(time.Second)
 	for range 20 {
 		require.NoError(w.T, w.Hold(l, "warm", time.Minute).Release(w.T.Context()))

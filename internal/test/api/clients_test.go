@@ -26,17 +26,11 @@ func openGiven(w *world.World, hides bool, change func(*redis.Options), opts ...
 	o := &redis.Options{Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial, PoolSize: 1000}
 	change(o)
 	var client redis.UniversalClient = redis.NewClient(o)
-	w.T.Cleanup(func() {
-		_ = client.Close()
-		time.Sleep(time.Minute) // its dials must end before the bubble does
-	})
+	closeAndDrain(w, client, time.Minute)
 	if hides {
 		client = world.HiddenClient{UniversalClient: client}
 	}
-	l, err := w.New([]redis.UniversalClient{client}, opts...)
-	require.NoError(w.T, err)
-	w.CloseAtEnd(l)
-	return l
+	return w.OpenClients([]redis.UniversalClient{client}, opts...)
 }
 
 // onBothClients runs a test with one node, for clients that show and that hide their settings.

@@ -33,15 +33,10 @@ func firstLockOfACluster(t *testing.T, w *world.World, delay func(i int32) time.
 			return w.Nodes[0].Dial(ctx, network, addr)
 		},
 	})
-	t.Cleanup(func() {
-		_ = client.Close()
-		time.Sleep(2 * time.Minute) // its dials must end before the bubble does
-	})
-	l, err := w.New([]redis.UniversalClient{client})
-	require.NoError(t, err)
-	w.CloseAtEnd(l)
+	closeAndDrain(w, client, 2*time.Minute)
+	l := w.OpenClients([]redis.UniversalClient{client})
 	begin := time.Now()
-	_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+	_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 	require.NoError(t, err)
 	return time.Since(begin)
 }
@@ -85,14 +80,9 @@ func TestAPrimaryThatTheClientsMapLacksLeavesTheOthersTheirVotes(t *testing.T) {
 				return slots, nil
 			},
 		})
-		t.Cleanup(func() {
-			_ = client.Close()
-			time.Sleep(2 * time.Minute)
-		})
-		l, err := w.New([]redis.UniversalClient{client})
-		require.NoError(t, err)
-		w.CloseAtEnd(l)
-		_, err = l.TryAcquire(t.Context(), wire.KeyIn(100), time.Minute)
+		closeAndDrain(w, client, 2*time.Minute)
+		l := w.OpenClients([]redis.UniversalClient{client})
+		_, err := l.TryAcquire(t.Context(), wire.KeyIn(100), time.Minute)
 		require.ErrorContains(t, err, "the primary of slot 100")
 		_, err = l.TryAcquire(t.Context(), wire.KeyIn(0), time.Minute)
 		require.NoError(t, err)

@@ -36,14 +36,8 @@ func openSharded(w *world.World, opts ...redlock.Option) *redlock.Locker {
 			}, nil
 		},
 	})
-	w.T.Cleanup(func() {
-		_ = client.Close()
-		time.Sleep(time.Minute) // its dials must end before the bubble does
-	})
-	l, err := w.New([]redis.UniversalClient{client}, opts...)
-	require.NoError(w.T, err)
-	w.CloseAtEnd(l)
-	return l
+	closeAndDrain(w, client, time.Minute)
+	return w.OpenClients([]redis.UniversalClient{client}, opts...)
 }
 
 // As after a redirection, no connection breaks, and the latest discovery of the topology is only a moment old.

@@ -45,11 +45,9 @@ func TestAnUnfinishedLoginGrantsNoLockAndTellsWhy(t *testing.T) {
 				if wrapped {
 					client = world.HiddenClient{UniversalClient: client}
 				}
-				l, err := w.New([]redis.UniversalClient{client})
-				require.NoError(t, err)
-				w.CloseAtEnd(l)
+				l := w.OpenClients([]redis.UniversalClient{client})
 
-				_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+				_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 				require.ErrorContains(t, err, "not connected: "+denied, step)
 				require.Empty(t, f.Commands("SET "))
 				require.Empty(t, l.Stats().Nodes[0].Unguarded)
@@ -123,10 +121,7 @@ func TestAPassingErrorDoesNotEndTheLoadingOfANode(t *testing.T) {
 }
 
 func TestAnOldServerWithoutHELLOAndCLIENTSETINFOWorks(t *testing.T) {
-	for name, open := range map[string]func(w *world.World) *redlock.Locker{
-		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() }, // whose clients do ask for them
-	} {
+	for name, open := range openAndNew { // New's clients do ask for them
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				w.Each(func(f *world.Node) { f.Fail(refusing("ERR unknown command", "HELLO", "CLIENT")) })
@@ -160,10 +155,7 @@ func TestANodeWithoutINFOIsUnknownNotWithheld(t *testing.T) {
 		"NOPERM this user has no permissions to run the 'info' command",
 		"ERR syntax error",
 	} {
-		for name, open := range map[string]func(w *world.World) *redlock.Locker{
-			"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-			"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() },
-		} {
+		for name, open := range openAndNew {
 			t.Run(name+", "+reply, func(t *testing.T) {
 				world.Run(t, 3, func(t *testing.T, w *world.World) {
 					mute := func(f *world.Node) {
@@ -308,18 +300,13 @@ func TestLoginThatFailsWithRedisNilGrantsNoLock(t *testing.T) {
 						Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial,
 						OnConnect: func(context.Context, *redis.Conn) error { return failure },
 					})
-					t.Cleanup(func() {
-						_ = client.Close()
-						time.Sleep(time.Minute) // its dials must end before the bubble does
-					})
+					closeAndDrain(w, client, time.Minute)
 					if wrapped {
 						client = world.HiddenClient{UniversalClient: client}
 					}
-					l, err := w.New([]redis.UniversalClient{client})
-					require.NoError(t, err)
-					w.CloseAtEnd(l)
+					l := w.OpenClients([]redis.UniversalClient{client})
 
-					_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+					_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 					require.ErrorIs(t, err, redlock.ErrNoQuorum)
 					require.Empty(t, l.Stats().Nodes[0].Unguarded)
 					w.RequireNoKey("orders")

@@ -74,6 +74,15 @@ func (b *logbook) count(part string) int { return strings.Count(b.String(), part
 
 func (b *logbook) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
 
+// closeAndDrain closes a client at the end of the test, and then waits for d, because its dials must end before the
+// bubble does.
+func closeAndDrain(w *world.World, client redis.UniversalClient, d time.Duration) {
+	w.T.Cleanup(func() {
+		_ = client.Close()
+		time.Sleep(d)
+	})
+}
+
 // slowDials makes each dial take as long as delay says when it begins. It counts the open dials.
 func slowDials(o *redis.Options, open *atomic.Int32, delay func() time.Duration) {
 	dial := o.Dialer
@@ -115,6 +124,12 @@ var bothEngines = map[string]func(w *world.World, opts ...redlock.Option) *redlo
 	"Open":        (*world.World).Open,
 	"New":         (*world.World).OpenDefault,
 	"New, hidden": (*world.World).OpenHidden,
+}
+
+// openAndNew is bothEngines without the hidden clients.
+var openAndNew = map[string]func(w *world.World, opts ...redlock.Option) *redlock.Locker{
+	"Open": (*world.World).Open,
+	"New":  (*world.World).OpenDefault,
 }
 
 // contest makes callers of each locker take a key again and again for so long; it returns the

@@ -167,10 +167,7 @@ func TestTheSlowestNodesSetNoLatencyOfAnyCall(t *testing.T) {
 }
 
 func TestCallsToANodeThatHangsPileNothingUp(t *testing.T) {
-	for name, open := range map[string]func(w *world.World) *redlock.Locker{
-		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() },
-	} {
+	for name, open := range openAndNew {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := open(w)
@@ -214,10 +211,7 @@ func TestDialsOfANodeSlowerThanTheNodeTimeoutAreBounded(t *testing.T) {
 }
 
 func TestDialsOfAFlappingNodeAreBounded(t *testing.T) {
-	for name, open := range map[string]func(w *world.World) *redlock.Locker{
-		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() },
-	} {
+	for name, open := range openAndNew {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := open(w)

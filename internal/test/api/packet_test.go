@@ -43,9 +43,7 @@ func TestAnAcquireThatAClientDeliversLateIsUndoneAtOnce(t *testing.T) {
 				return losesAcquire{conn, up, isLost}, err
 			}})
 			t.Cleanup(func() { _ = client.Close() })
-			l, err := w.New([]redis.UniversalClient{world.HiddenClient{UniversalClient: client}})
-			require.NoError(t, err)
-			w.CloseAtEnd(l)
+			l := w.OpenClients([]redis.UniversalClient{world.HiddenClient{UniversalClient: client}})
 			w.Hold(l, "warm-up", time.Minute).Detach()
 			time.Sleep(3 * time.Second)
 
@@ -155,18 +153,13 @@ func TestALockerLeavesAPrimaryThatSaysItsClusterIsDown(t *testing.T) {
 				return []redis.ClusterSlot{{End: wire.Slots - 1, Nodes: []redis.ClusterNode{{Addr: primary.Addr}}}}, nil
 			},
 		})
-		t.Cleanup(func() {
-			_ = client.Close()
-			time.Sleep(time.Minute) // its dials must end before the bubble does
-		})
-		l, err := w.New([]redis.UniversalClient{client})
-		require.NoError(t, err)
-		w.CloseAtEnd(l)
+		closeAndDrain(w, client, time.Minute)
+		l := w.OpenClients([]redis.UniversalClient{client})
 		w.Hold(l, "before", time.Second)
 		time.Sleep(2 * time.Second)
 		hasFailedOver.Store(true)
 		parted.Fail(func(string) string { return "CLUSTERDOWN The cluster is down" })
-		_, err = l.Acquire(t.Context(), "after", time.Second, redlock.Wait(5*time.Second))
+		_, err := l.Acquire(t.Context(), "after", time.Second, redlock.Wait(5*time.Second))
 		require.NoError(t, err)
 	})
 }

@@ -36,10 +36,7 @@ func TestALostReplyIsADebtNotARefusal(t *testing.T) {
 // The SETs wait in the sockets; their undo is refused by the overdue workers, and owed before it is
 // known that the SETs were cut off.
 func TestNodesThatHungForLongerThanTheTTLWakeUpWithNoKeyOfALostAttempt(t *testing.T) {
-	for name, open := range map[string]func(w *world.World) *redlock.Locker{
-		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() },
-	} {
+	for name, open := range openAndNew {
 		for hung := 1; hung <= 3; hung++ {
 			t.Run(fmt.Sprint(name, ", hung ", hung), func(t *testing.T) {
 				world.Run(t, 3, func(t *testing.T, w *world.World) {
@@ -108,10 +105,7 @@ func TestDebtsThatExpiredAreNotPaid(t *testing.T) {
 }
 
 func TestNodesThatHungForLongerThanTheTTLWakeUpWithNoKeyOfAReleasedLock(t *testing.T) {
-	for name, open := range map[string]func(w *world.World) *redlock.Locker{
-		"Open": func(w *world.World) *redlock.Locker { return w.Open() },
-		"New":  func(w *world.World) *redlock.Locker { return w.OpenDefault() },
-	} {
+	for name, open := range openAndNew {
 		for hung := 1; hung <= 3; hung++ {
 			t.Run(fmt.Sprint(name, ", hung ", hung), func(t *testing.T) {
 				world.Run(t, 3, func(t *testing.T, w *world.World) {

@@ -111,9 +111,7 @@ func TestGuardBriefDelaysANewLockerOnlyWhileALostKeyMayBeHeld(t *testing.T) {
 func openUnaware(w *world.World) *redlock.Locker {
 	c := redis.NewClient(&redis.Options{Addr: w.Nodes[0].Addr, Dialer: w.Nodes[0].Dial, ConnMaxIdleTime: time.Second})
 	w.T.Cleanup(func() { _ = c.Close() })
-	l, err := w.New([]redis.UniversalClient{world.HiddenClient{UniversalClient: c}}, guardBrief)
-	require.NoError(w.T, err)
-	w.CloseAtEnd(l)
+	l := w.OpenClients([]redis.UniversalClient{world.HiddenClient{UniversalClient: c}}, guardBrief)
 	time.Sleep(10 * time.Millisecond)
 	return l
 }

@@ -140,10 +140,7 @@ func openBehind(w *world.World, cut *atomic.Bool) *redlock.Locker {
 		w.T.Cleanup(func() { _ = c.Close() })
 		clients = append(clients, c)
 	}
-	l, err := w.New(clients)
-	require.NoError(w.T, err)
-	w.CloseAtEnd(l)
-	return l
+	return w.OpenClients(clients)
 }
 
 func TestLateRestoreLosesTheLockOnlyAfterACommonRestart(t *testing.T) {

@@ -68,7 +68,7 @@ func (w *World) OpenAt(endpoints []Endpoint, opts ...redlock.Option) *redlock.Lo
 		options := address.Tuned(&redis.Options{Addr: e.Addr, Dialer: e.Dial}, DefaultNodeTimeout)
 		clients = append(clients, w.newClient(options))
 	}
-	return w.newLocker(clients, append([]redlock.Option{WithClocks(Now, time.Now)}, opts...))
+	return w.OpenClients(clients, append([]redlock.Option{WithClocks(Now, time.Now)}, opts...)...)
 }
 
 // hasFencing reports whether opts include WithFencing. Without it, New refuses WithFenceLife before it misses
@@ -116,7 +116,7 @@ func (w *World) openOver(wrap func(*redis.Client) redis.UniversalClient, opts []
 	for _, f := range w.Nodes {
 		clients = append(clients, wrap(w.newClient(&redis.Options{Addr: f.Addr, Dialer: f.Dial})))
 	}
-	l := w.newLocker(clients, opts)
+	l := w.OpenClients(clients, opts...)
 	time.Sleep(10 * time.Millisecond)
 	return l
 }
@@ -134,7 +134,8 @@ func (w *World) New(clients []redis.UniversalClient, opts ...redlock.Option) (*r
 	return redlock.New(clients, append([]redlock.Option{chance}, opts...)...)
 }
 
-func (w *World) newLocker(clients []redis.UniversalClient, opts []redlock.Option) *redlock.Locker {
+// OpenClients is New for a Locker that is closed at the end of the test.
+func (w *World) OpenClients(clients []redis.UniversalClient, opts ...redlock.Option) *redlock.Locker {
 	w.T.Helper()
 	l, err := w.New(clients, opts...)
 	require.NoError(w.T, err)
