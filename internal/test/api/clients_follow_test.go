@@ -74,8 +74,7 @@ func TestTheNextAcquireGoesWhereTheClientHasGone(t *testing.T) {
 				require.Less(t, passKey(w, other.Locker, v.Locker), world.HandoverTime)
 
 				v.moveTo(t, w.Nodes[1])
-				k, err := v.TryAcquire(t.Context(), "stock", time.Minute)
-				require.NoError(t, err)
+				k := w.Hold(v.Locker, "stock", time.Minute)
 				require.Equal(t, k.Token(), w.Nodes[1].Value("stock"))
 				require.Empty(t, w.Nodes[0].Commands("SET stock"))
 				require.Equal(t, !hooked, v.hasOwnConnection())
@@ -90,8 +89,7 @@ func TestTheNextAcquireGoesWhereTheClientHasGone(t *testing.T) {
 func TestAHolderFollowsItsClientWithoutACall(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		v := openWanderer(w, false)
-		k, err := v.TryAcquire(t.Context(), "stock", time.Hour)
-		require.NoError(t, err)
+		k := w.Hold(v.Locker, "stock", time.Hour)
 		w.Nodes[1].Store("stock", k.Token(), time.Hour) // as by replication
 		v.moveTo(t, w.Nodes[1])
 		time.Sleep(time.Second)
@@ -107,8 +105,7 @@ func TestALockerFollowsAHookAwayFromAServerThatIsDown(t *testing.T) {
 		w.Nodes[0].Stop()
 		v.moveTo(t, w.Nodes[1])
 		time.Sleep(2 * time.Second)
-		_, err := v.TryAcquire(t.Context(), "stock", time.Minute)
-		require.NoError(t, err)
+		w.Hold(v.Locker, "stock", time.Minute)
 	})
 }
 
@@ -137,8 +134,7 @@ func TestAfterAChangeOfServerTheGuardWaitsAndNamesTheRemedy(t *testing.T) {
 
 		brief.moveTo(t, w.Nodes[1])
 		begin := time.Now()
-		_, err = brief.TryAcquire(t.Context(), "stock", time.Hour)
-		require.NoError(t, err)
+		w.Hold(brief.Locker, "stock", time.Hour)
 		require.InDelta(t, 2*time.Second, time.Since(begin), float64(100*time.Millisecond))
 	})
 }
@@ -179,8 +175,7 @@ func TestACallThatMeetsAReplicaGoesOnAtItsSuccessor(t *testing.T) {
 		time.Sleep(time.Second)
 		v.target.Store(w.Nodes[1])
 		demote(w.Nodes[0], false)
-		k, err := v.TryAcquire(t.Context(), "stock", time.Minute)
-		require.NoError(t, err)
+		k := w.Hold(v.Locker, "stock", time.Minute)
 		require.Equal(t, k.Token(), w.Nodes[1].Value("stock"))
 	})
 }
@@ -195,8 +190,7 @@ func TestAnIdleLockerLeavesAReplicaInTimeForItsNextJob(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Equal(t, 1, v.Stats().Nodes[0].Restarts)
 		time.Sleep(time.Hour)
-		_, err := v.TryAcquire(t.Context(), "nightly", time.Minute)
-		require.NoError(t, err)
+		w.Hold(v.Locker, "nightly", time.Minute)
 	})
 }
 
@@ -213,8 +207,7 @@ func TestAReplicaGrantsNothingAndIsNotUpUntilItIsPromoted(t *testing.T) {
 			require.ErrorContains(t, err, "this node is a replica")
 
 			w.Nodes[0].Answer(nil)
-			_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
-			require.NoError(t, err)
+			w.Hold(l, "orders", time.Minute)
 			require.True(t, l.Stats().Nodes[0].Up)
 		})
 	}
@@ -223,8 +216,7 @@ func TestAReplicaGrantsNothingAndIsNotUpUntilItIsPromoted(t *testing.T) {
 func TestAClientIsAskedAgainAfterAPassingError(t *testing.T) {
 	world.Run(t, 2, func(t *testing.T, w *world.World) {
 		v := openWanderer(w, false)
-		k, err := v.TryAcquire(t.Context(), "stock", time.Hour)
-		require.NoError(t, err)
+		k := w.Hold(v.Locker, "stock", time.Hour)
 		failOnce(w.Nodes[1], "INFO server", "BUSY")
 		v.moveTo(t, w.Nodes[1])
 		time.Sleep(6 * time.Second)

@@ -36,8 +36,7 @@ func firstLockOfACluster(t *testing.T, w *world.World, delay func(i int32) time.
 	closeAndDrain(w, client, 2*time.Minute)
 	l := w.OpenClients([]redis.UniversalClient{client})
 	begin := time.Now()
-	_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
-	require.NoError(t, err)
+	w.Hold(l, "orders", time.Minute)
 	return time.Since(begin)
 }
 
@@ -84,7 +83,6 @@ func TestAPrimaryThatTheClientsMapLacksLeavesTheOthersTheirVotes(t *testing.T) {
 		l := w.OpenClients([]redis.UniversalClient{client})
 		_, err := l.TryAcquire(t.Context(), wire.KeyIn(100), time.Minute)
 		require.ErrorContains(t, err, "the primary of slot 100")
-		_, err = l.TryAcquire(t.Context(), wire.KeyIn(0), time.Minute)
-		require.NoError(t, err)
+		w.Hold(l, wire.KeyIn(0), time.Minute)
 	})
 }

@@ -45,12 +45,11 @@ func TestTheFirstGrantOfAnotherPrimaryDoesNotCount(t *testing.T) {
 	for i, key := range []string{wire.KeyIn(0), wire.KeyIn(wire.Slots - 1)} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
 			l := openSharded(w)
-			_, err := l.TryAcquire(t.Context(), key, time.Hour)
-			require.NoError(t, err)
+			w.Hold(l, key, time.Hour)
 
 			w.Nodes[i].SetRunID("successor")
 			w.Nodes[i].Server().FlushAll()
-			_, err = l.TryAcquire(t.Context(), key, time.Hour)
+			_, err := l.TryAcquire(t.Context(), key, time.Hour)
 			require.ErrorIs(t, err, redlock.ErrNoQuorum)
 			require.ErrorContains(t, err, "vote withheld")
 		})
@@ -60,8 +59,7 @@ func TestTheFirstGrantOfAnotherPrimaryDoesNotCount(t *testing.T) {
 func TestAHolderNoticesTheRestartOfAnyPrimaryWithoutACall(t *testing.T) {
 	for i, key := range []string{wire.KeyIn(0), wire.KeyIn(wire.Slots - 1)} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
-			k, err := openSharded(w).TryAcquire(t.Context(), key, time.Hour)
-			require.NoError(t, err)
+			k := w.Hold(openSharded(w), key, time.Hour)
 			time.Sleep(time.Minute)
 			w.Nodes[i].RestartEmpty()
 			time.Sleep(time.Second)

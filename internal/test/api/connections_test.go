@@ -280,9 +280,7 @@ func TestMoreCallersNeverMeanLessWorkAndHeldLocksLive(t *testing.T) {
 			require.Greater(t, cycles, best*9/10)
 			best = max(best, cycles)
 		}
-		for _, k := range held {
-			require.NoError(t, k.Err())
-		}
+		requireAllHeld(t, held)
 		require.Zero(t, l.Stats().RenewFailed)
 	})
 }

@@ -535,8 +535,7 @@ func TestFenceLivesAtLeastAsLongAsItsLock(t *testing.T) {
 		k := w.Hold(l, "orders", time.Minute)
 		for _, after := range []string{"the grant", "a renewal"} {
 			time.Sleep(50 * time.Second)
-			state, err := l.Inspect(t.Context(), "orders")
-			require.NoError(t, err)
+			state := inspected(w, l, "orders")
 			require.Equal(t, k.Fence(), state.Fence, "after %s", after)
 			require.NoError(t, k.Renew(t.Context(), time.Minute))
 		}
@@ -556,8 +555,7 @@ func TestRenewalWithAShorterTTLDoesNotEndTheFenceBeforeItsLock(t *testing.T) {
 		require.NoError(t, l.Close())
 
 		time.Sleep(time.Minute)
-		state, err := other.Inspect(t.Context(), "orders")
-		require.NoError(t, err)
+		state := inspected(w, other, "orders")
 		require.Equal(t, k.Token(), state.Token)
 		require.Equal(t, k.Fence(), state.Fence)
 	})

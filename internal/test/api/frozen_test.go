@@ -53,8 +53,7 @@ func TestFirstCallAfterAFreezeReachesNodesThatCameBackMeanwhile(t *testing.T) {
 						n.StartEmpty()
 						n.StartedAgo(frozenFor / 2)
 					}
-					_, err := l.TryAcquire(t.Context(), "after", time.Minute, opts...)
-					require.NoError(t, err)
+					w.Hold(l, "after", time.Minute, opts...)
 				})
 			})
 		}
@@ -146,8 +145,7 @@ func TestInspectAsksAgainIfItsConnectionBrokeDuringAFreeze(t *testing.T) {
 			node.Cut()
 			node.Resume()
 		})
-		state, err := l.Inspect(t.Context(), "orders")
-		require.NoError(t, err)
+		state := inspected(w, l, "orders")
 		require.NoError(t, state.Nodes[0].Err)
 		require.Equal(t, k.Token(), state.Token)
 	})
@@ -164,8 +162,7 @@ func TestFreezeDuringADiscoveryBlamesNoPrimary(t *testing.T) {
 		w.Nodes[1].Hang()
 		time.AfterFunc(stall, w.Nodes[1].Resume)
 		l := openSharded(w, world.WithClocks(machine.Now, time.Now))
-		_, err := l.TryAcquire(t.Context(), wire.KeyIn(wire.Slots-1), time.Minute)
-		require.NoError(t, err)
+		w.Hold(l, wire.KeyIn(wire.Slots-1), time.Minute)
 	})
 }
 
@@ -176,8 +173,7 @@ func TestAReplyThatWakesAStoppedHolderDoesNotReviveItsLock(t *testing.T) {
 		k := w.Hold(l, "orders", 10*time.Second)
 		time.Sleep(5 * time.Second)
 		w.Each(func(f *world.Node) { f.Delay(50 * time.Millisecond) })
-		renewed := make(chan error, 1)
-		go func() { renewed <- k.Renew(t.Context(), 10*time.Second) }()
+		renewed := world.Go(func() error { return k.Renew(t.Context(), 10*time.Second) })
 		time.Sleep(40 * time.Millisecond)
 		machine.SetSlept(5 * time.Second) // suspended past until; the reply comes before the timer
 		require.ErrorIs(t, <-renewed, redlock.ErrLost)
@@ -280,8 +276,7 @@ func TestAfterTheMachineHasSleptTheFirstCallSucceeds(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		w.Each((*world.Node).Deafen)
 		machine.SetSlept(time.Hour)
-		_, err := l.TryAcquire(t.Context(), "orders", 20*time.Second)
-		require.NoError(t, err)
+		w.Hold(l, "orders", 20*time.Second)
 	})
 }
 
@@ -296,8 +291,7 @@ func TestNodesAreFoundAgainSoonAfterTheMachineHasSlept(t *testing.T) {
 		time.Sleep(time.Second)
 		w.Each(func(f *world.Node) { f.Refuse(nil) })
 		time.Sleep(2 * time.Second) // the longest delay between two probes
-		_, err := l.TryAcquire(t.Context(), "orders", 20*time.Second)
-		require.NoError(t, err)
+		w.Hold(l, "orders", 20*time.Second)
 	})
 }
 
@@ -369,8 +363,7 @@ func TestTheFirstContactBlamesNoNodeForTheSilenceOfItsOwnProcess(t *testing.T) {
 		l := w.OpenWithClock(machine.Now, redlock.WithNodeTimeout(time.Second))
 		time.AfterFunc(3005*time.Millisecond, func() { machine.SetSlept(time.Second) })
 		time.AfterFunc(3016*time.Millisecond, func() { machine.SetSlept(0) })
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
-		require.NoError(t, err)
+		w.Hold(l, "orders", time.Minute)
 	})
 }
 

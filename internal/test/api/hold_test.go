@@ -317,8 +317,7 @@ func TestMinHoldNeedsAQuorumOnly(t *testing.T) {
 func TestMinHoldOfSeveralKeysAndOfDo(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		a, b := w.Open(), w.Open()
-		k, err := a.TryAcquireAll(t.Context(), []string{"x", "y"}, time.Second, redlock.MinHold(5*time.Second))
-		require.NoError(t, err)
+		k := w.HoldAll(a, []string{"x", "y"}, time.Second, redlock.MinHold(5*time.Second))
 		require.NoError(t, k.Release(t.Context()))
 		require.NoError(t, a.Do(t.Context(), "z", time.Second, func(context.Context, *redlock.Lock) error {
 			return nil
@@ -353,11 +352,10 @@ func TestCallersOfThisLockerWaitForTheEndOfMinHoldToo(t *testing.T) {
 		l := w.Open()
 		begin := time.Now()
 		k := w.Hold(l, "nightly", time.Second, redlock.MinHold(3*time.Second))
-		next := make(chan error, 1)
-		go func() {
+		next := world.Go(func() error {
 			_, err := l.Acquire(t.Context(), "nightly", time.Second, redlock.Wait(time.Minute))
-			next <- err
-		}()
+			return err
+		})
 		time.Sleep(100 * time.Millisecond)
 		require.NoError(t, k.Release(t.Context()))
 		require.NoError(t, <-next)

@@ -83,8 +83,7 @@ func TestAnotherHolderOfOneOfTheKeysIsNeverTouched(t *testing.T) {
 		k := w.HoldAll(l, []string{"a", "b"}, 10*time.Second)
 		time.Sleep(time.Millisecond)
 		for _, f := range w.Nodes {
-			require.NoError(t, f.Server().Set("b", "theirs"))
-			f.Server().SetTTL("b", time.Minute)
+			f.Store("b", "theirs", time.Minute)
 		}
 		require.ErrorIs(t, k.Renew(t.Context(), 20*time.Second), redlock.ErrLost)
 		require.LessOrEqual(t, w.Nodes[0].TTL("a"), 10*time.Second, "none of the keys is renewed")

@@ -260,10 +260,9 @@ func TestLeadGoesOnAfterASuspension(t *testing.T) {
 		w.Hold(w.Open(), "leader", 10*time.Second, redlock.AutoRenew())
 		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Hour)
 		defer cancel()
-		done := make(chan error, 1)
-		go func() {
-			done <- l.Lead(ctx, "leader", 10*time.Second, func(context.Context, *redlock.Lock) error { return nil })
-		}()
+		done := world.Go(func() error {
+			return l.Lead(ctx, "leader", 10*time.Second, func(context.Context, *redlock.Lock) error { return nil })
+		})
 		time.Sleep(time.Minute)
 		machine.SetSlept(9 * time.Hour)
 		time.Sleep(time.Minute)
@@ -277,13 +276,12 @@ func TestLeadGoesOnAfterASuspension(t *testing.T) {
 func TestLeadEndsWithTheLocker(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open(redlock.WithBackoff(time.Minute, time.Minute))
-		done := make(chan error, 1)
-		go func() {
-			done <- l.Lead(t.Context(), "leader", 10*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
+		done := world.Go(func() error {
+			return l.Lead(t.Context(), "leader", 10*time.Second, func(ctx context.Context, _ *redlock.Lock) error {
 				<-ctx.Done()
 				return nil
 			})
-		}()
+		})
 		time.Sleep(time.Second)
 		begin := time.Now()
 		require.NoError(t, l.Close())

@@ -228,8 +228,7 @@ func TestReaderTakesNoFenceAndLeavesThatOfWriters(t *testing.T) {
 		require.NoError(t, reader.Renew(t.Context(), time.Minute))
 		require.Zero(t, reader.Fence())
 		w.Each(func(f *world.Node) { require.Equal(t, writer.Fence(), f.Fence("orders")) })
-		state, err := l.Inspect(t.Context(), "orders")
-		require.NoError(t, err)
+		state := inspected(w, l, "orders")
 		require.Zero(t, state.Fence)
 	})
 }
@@ -245,8 +244,7 @@ func TestInspectListsTheReadersOnAQuorum(t *testing.T) {
 			_, err := f.Server().ZRem(wire.ReadersName("app:orders"), gone.Token())
 			require.NoError(t, err)
 		}
-		state, err := l.Inspect(t.Context(), "orders")
-		require.NoError(t, err)
+		state := inspected(w, l, "orders")
 		require.True(t, state.Held && state.Shared)
 		require.Equal(t, "readers", state.Owner)
 		require.Equal(t, 59*time.Second, state.TTL.Round(time.Second))
@@ -261,8 +259,7 @@ func TestInspectListsTheReadersOnAQuorum(t *testing.T) {
 		require.Equal(t, "ann", ann.Owner())
 
 		w.Each(func(f *world.Node) { f.Fail(forbidding("ZRANGE")) })
-		state, err = l.Inspect(t.Context(), "orders")
-		require.NoError(t, err)
+		state = inspected(w, l, "orders")
 		require.True(t, state.Shared)
 		require.Empty(t, state.Readers)
 		require.ErrorContains(t, state.Nodes[0].Err, "its readers cannot be listed")

@@ -164,8 +164,7 @@ func TestConnectionsThatBreakWhileADebtIsPaidFailNoCall(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 		w.Each((*world.Node).Cut)
 		time.Sleep(5 * time.Millisecond)
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
-		require.NoError(t, err)
+		w.Hold(l, "orders", time.Minute)
 	})
 }
 

@@ -101,8 +101,7 @@ func TestAReleaseIsNeverOvertakenByARenewalUnderWay(t *testing.T) {
 						go func() { _, _ = l.TryAcquire(t.Context(), fmt.Sprint("other", after), time.Second) }()
 						time.Sleep(time.Millisecond)
 					}
-					renewed := make(chan error, 1)
-					go func() { renewed <- k.Renew(t.Context(), 2*time.Minute) }()
+					renewed := world.Go(func() error { return k.Renew(t.Context(), 2*time.Minute) })
 					time.Sleep(after)
 					for _, f := range w.Nodes[:2] {
 						fault(f)
@@ -166,8 +165,7 @@ func TestAReleaseGoesWhereARenewalIsStillOnItsWay(t *testing.T) {
 		l := w.Open()
 		f := w.Nodes[2] // not the gate of this key
 		f.Delay(150 * time.Millisecond)
-		require.NoError(t, f.Server().Set("stock", "someone"))
-		f.Server().SetTTL("stock", 80*time.Millisecond)
+		f.Store("stock", "someone", 80*time.Millisecond)
 		k := w.Hold(l, "stock", time.Minute)
 		time.Sleep(10 * time.Millisecond)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))

@@ -337,8 +337,7 @@ func TestANodeThatStopsTellingItsRunIDDoesNotCount(t *testing.T) {
 				_, err := b.TryAcquire(t.Context(), "orders", time.Minute)
 				require.ErrorContains(t, err, "restarted")
 				time.Sleep(62 * time.Second)
-				_, err = b.TryAcquire(t.Context(), "orders", time.Minute)
-				require.NoError(t, err)
+				w.Hold(b, "orders", time.Minute)
 			})
 		})
 	}

@@ -384,8 +384,7 @@ func TestRestoreIsNoRenewalAndCarriesFencesAndMinHold(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := w.Open(redlock.WithFencing())
-				k, err := l.TryAcquireAll(t.Context(), []string{"a", "b"}, time.Minute)
-				require.NoError(t, err)
+				k := w.HoldAll(l, []string{"a", "b"}, time.Minute)
 				job := w.Hold(l, "job", time.Second, redlock.MinHold(20*time.Second))
 				require.NoError(t, job.Release(t.Context()))
 				require.NoError(t, w.Hold(l, "over", time.Minute).Release(t.Context()))
@@ -495,8 +494,7 @@ func TestRestoredKeyOutlastsItsLockByTheDriftAllowance(t *testing.T) {
 		time.Sleep(time.Second)
 		w.Each((*world.Node).RestartEmpty)
 		time.Sleep(time.Second)
-		state, err := l.Inspect(t.Context(), "orders")
-		require.NoError(t, err)
+		state := inspected(w, l, "orders")
 		require.Greater(t, state.TTL, k.Validity()*101/100)
 	})
 }

@@ -369,15 +369,14 @@ func TestReleasedLockCannotBeResumedWithinMinHold(t *testing.T) {
 		k := w.Hold(w.Open(), "nightly", 10*time.Second, redlock.MinHold(time.Hour))
 		require.NoError(t, k.Release(t.Context()))
 		l := w.Open()
-		state, err := l.Inspect(t.Context(), "nightly")
-		require.NoError(t, err)
+		state := inspected(w, l, "nightly")
 		require.Equal(t, k.Owner(), state.Owner)
 		for _, token := range []string{k.Token(), state.Token} {
-			_, err = l.Resume(t.Context(), "nightly", token, 10*time.Second)
+			_, err := l.Resume(t.Context(), "nightly", token, 10*time.Second)
 			require.ErrorIs(t, err, redlock.ErrLost)
 		}
 		require.Greater(t, w.Nodes[0].TTL("nightly"), time.Hour-time.Second)
-		_, err = l.TryAcquire(t.Context(), "nightly", time.Second, redlock.KeepToken())
+		_, err := l.TryAcquire(t.Context(), "nightly", time.Second, redlock.KeepToken())
 		require.ErrorContains(t, err, "KeepToken")
 	})
 }

@@ -128,11 +128,10 @@ func TestADeadTokenAtTheGateKeepsNoWaiterFromAFreeKey(t *testing.T) {
 		time.Sleep(5 * time.Second) // all have found the gate again
 
 		k = w.Hold(a, "orders", 10*time.Second)
-		got := make(chan error, 1)
-		go func() {
+		got := world.Go(func() error {
 			_, err := b.Acquire(t.Context(), "orders", 10*time.Second, redlock.Wait(time.Minute))
-			got <- err
-		}()
+			return err
+		})
 		time.Sleep(time.Second)
 		require.NoError(t, k.Release(t.Context()))
 		released := time.Now()

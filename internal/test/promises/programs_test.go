@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
 func TestReleasedFlagsAreAccepted(t *testing.T) { forEach(t, released(t), flagsAreAccepted) }
@@ -178,7 +180,7 @@ func TestOldBenchDocumentsAreRead(t *testing.T) {
 		// With -spawn, the oldest versions would take ports that other tests have reserved for their servers.
 		o := old.run(t, "bench", "-nodes", strings.Join(startNodes(t).urls, ","), "-c", "1", "-d", "1s", "-json")
 		require.NotEmpty(t, o.stdout, o.stderr) // a run that got no lock fails, but still prints its document
-		document := write(t, o.stdout)
+		document := tempfile.With(t, o.stdout)
 		require.Contains(t, current.output(t, "bench", "compare", document, document), "p50")
 	})
 }
@@ -186,11 +188,5 @@ func TestOldBenchDocumentsAreRead(t *testing.T) {
 const settings = "nodes: [%s]\nprefix: 'app:'\nnode-timeout: 30s\nmax-ttl: 1h\n"
 
 func (n nodes) config(t *testing.T, more ...string) string {
-	return write(t, fmt.Sprintf(settings, strings.Join(n.urls, ", "))+strings.Join(more, "\n"))
-}
-
-func write(t *testing.T, text string) (file string) {
-	file = filepath.Join(t.TempDir(), "file")
-	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	return file
+	return tempfile.With(t, fmt.Sprintf(settings, strings.Join(n.urls, ", "))+strings.Join(more, "\n"))
 }
