@@ -52,6 +52,16 @@ func passKey(w *world.World, holder, l *redlock.Locker) time.Duration {
 	return next.At.Sub(released)
 }
 
+// requireHandover releases k, requires that next gets the key within world.HandoverTime, and returns its lock.
+func requireHandover(t *testing.T, k *redlock.Lock, next *world.Acquiring) *redlock.Lock {
+	t.Helper()
+	released := time.Now()
+	require.NoError(t, k.Release(t.Context()))
+	granted := next.Granted(t)
+	require.Less(t, next.At.Sub(released), world.HandoverTime)
+	return granted
+}
+
 // logbook keeps the lines of a logger.
 type logbook struct {
 	mu   sync.Mutex

@@ -18,6 +18,16 @@ import (
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
+// requireNoSecondHolder lets rival try the key of k once a second, for as long as k is valid.
+func requireNoSecondHolder(t *testing.T, k *redlock.Lock, rival *redlock.Locker) {
+	t.Helper()
+	for k.Validity() > 0 {
+		_, err := rival.TryAcquire(t.Context(), k.Key(), time.Minute)
+		require.Error(t, err, "granted while the first lock is valid for %v", k.Validity())
+		time.Sleep(time.Second)
+	}
+}
+
 // openForgetful makes a locker that does not restore its keys, so that only the guard of the others
 // protects its locks.
 func openForgetful(w *world.World) *redlock.Locker {
@@ -326,11 +336,7 @@ func TestANodeThatStopsTellingItsRunIDDoesNotCount(t *testing.T) {
 					})
 					f.StartEmpty()
 				}
-				for k.Validity() > 0 {
-					_, err := b.TryAcquire(t.Context(), "orders", time.Minute)
-					require.Error(t, err, "granted while A is valid for %v", k.Validity())
-					time.Sleep(time.Second)
-				}
+				requireNoSecondHolder(t, k, b)
 				for _, f := range w.Nodes[1:] { // they tell it again, on the same connections
 					f.Answer(nil)
 				}
@@ -385,11 +391,7 @@ func TestRestartsAreNoticedThroughClientsThatHideTheirConnections(t *testing.T) 
 			f.Stop()
 			f.StartEmpty()
 		}
-		for k.Validity() > 0 {
-			_, err := b.TryAcquire(t.Context(), "orders", time.Minute)
-			require.Error(t, err, "granted while A is valid for %v", k.Validity())
-			time.Sleep(time.Second)
-		}
+		requireNoSecondHolder(t, k, b)
 	})
 }
 
@@ -519,11 +521,7 @@ func TestAddressesThatLeadToOtherServersGrantNoHeldKey(t *testing.T) {
 				for _, f := range w.Nodes[:2] {
 					f.Move()
 				}
-				for k.Validity() > 0 {
-					_, err := other.TryAcquire(t.Context(), "orders", time.Minute)
-					require.Error(t, err, "granted while the first lock is valid for %v", k.Validity())
-					time.Sleep(time.Second)
-				}
+				requireNoSecondHolder(t, k, other)
 			})
 		})
 	}

@@ -74,10 +74,7 @@ func TestGateWithoutAVoteStillWakesWaiters(t *testing.T) {
 			k := w.Hold(w.Open(), "orders", time.Minute)
 			next := w.StartWaiting(w.Open(), "orders")
 			time.Sleep(3 * time.Second)
-			free := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			next.Granted(t)
-			require.Less(t, next.At.Sub(free), world.HandoverTime)
+			requireHandover(t, k, next)
 			require.Empty(t, w.Nodes[i].Commands("SET orders"))
 		})
 	}

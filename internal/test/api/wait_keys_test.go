@@ -81,10 +81,7 @@ func TestTheReleaseOfSeveralKeysWakesWhoWaitsForOne(t *testing.T) {
 			k := w.HoldAll(l, []string{"a", "b"}, time.Minute)
 			for i := range 2 { // the second lock has places in lines, the first has not
 				single := w.StartWaiting(w.Open(), "b")
-				released := time.Now()
-				require.NoError(t, k.Release(t.Context()))
-				one := single.Granted(t)
-				require.Less(t, single.At.Sub(released), world.HandoverTime)
+				one := requireHandover(t, k, single)
 				require.NoError(t, one.Release(t.Context()))
 				if i == 0 {
 					var err error
@@ -105,10 +102,7 @@ func TestTheReleaseOfSeveralKeysWakesACallerOfTheSameLocker(t *testing.T) {
 		for range 10 {
 			k := w.HoldAll(l, []string{"a", "b"}, time.Minute) // it has no place in the local queue
 			next := w.StartWaiting(l, "b")
-			released := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			one := next.Granted(t)
-			require.Less(t, next.At.Sub(released), world.HandoverTime)
+			one := requireHandover(t, k, next)
 			require.NoError(t, one.Release(t.Context()))
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -188,10 +182,7 @@ func TestNoNodeIsAskedForSeveralKeysWhileOneOfThemIsHeldInTheProcess(t *testing.
 		require.Equal(t, uint64(1), l.Stats().Attempts)
 		next := w.StartAcquireAll(t.Context(), l, "a", "b")
 		time.Sleep(time.Second)
-		released := time.Now()
-		require.NoError(t, k.Release(t.Context()))
-		k = next.Granted(t)
-		require.Less(t, next.At.Sub(released), world.HandoverTime)
+		k = requireHandover(t, k, next)
 
 		waiting := []*world.Acquiring{w.StartWaiting(l, "b"), w.StartWaiting(l, "a")} // the lock keeps the places of both its keys
 		require.NoError(t, k.Release(t.Context()))

@@ -24,10 +24,7 @@ func TestAReleaseHandsTheKeyToAWaitingLockerInAFewRoundTrips(t *testing.T) {
 			for range 20 {
 				next := w.StartWaiting(b, "orders")
 				time.Sleep(3 * time.Second)
-				released := time.Now()
-				require.NoError(t, k.Release(t.Context()))
-				k = next.Granted(t)
-				require.Less(t, next.At.Sub(released), world.HandoverTime)
+				k = requireHandover(t, k, next)
 				a, b = b, a
 				require.NoError(t, k.Renew(t.Context(), 10*time.Second))
 			}
@@ -43,10 +40,7 @@ func TestLockersAreServedInTheOrderInWhichTheyCame(t *testing.T) {
 			waiting = append(waiting, w.StartWaiting(w.Open(world.Patient), "orders"))
 		}
 		for i, a := range waiting {
-			released := time.Now()
-			require.NoError(t, k.Release(t.Context()))
-			k = a.Granted(t)
-			require.Less(t, a.At.Sub(released), world.HandoverTime)
+			k = requireHandover(t, k, a)
 			for _, later := range waiting[i+1:] {
 				require.False(t, later.IsOver())
 			}
@@ -72,10 +66,7 @@ func TestCallersOfALockerAreServedInTheirOrderAndAskOneAtATime(t *testing.T) {
 		require.Equal(t, 20, l.Stats().Waiting)
 		require.Equal(t, uint64(1), l.Stats().Attempts)
 		for i, a := range waiting {
-			released := time.Now()
-			require.NoError(t, first.Release(t.Context()))
-			first = a.Granted(t)
-			require.Less(t, a.At.Sub(released), world.HandoverTime)
+			first = requireHandover(t, first, a)
 			require.Equal(t, uint64(2+i), l.Stats().Attempts, "one attempt for each grant")
 		}
 		w.RequireNoWaiters("orders")
@@ -223,10 +214,7 @@ func TestAWaiterThatCrashedIsPassedOverAndForgottenWithinAMinute(t *testing.T) {
 		require.NoError(t, err)
 		gate.Server().SetTTL(listName("orders"), wire.ListTTL)
 		next := w.StartWaiting(l, "orders")
-		released := time.Now()
-		require.NoError(t, k.Release(t.Context()))
-		k = next.Granted(t)
-		require.Less(t, next.At.Sub(released), world.HandoverTime)
+		k = requireHandover(t, k, next)
 
 		_, err = gate.Server().ZAdd(listName("orders"), 1, "redlock/crashed")
 		require.NoError(t, err)

@@ -156,10 +156,7 @@ func TestAWaiterBehindOneOfOursPollsNoMoreThanItsBackOff(t *testing.T) {
 		attempts := l.Stats().Attempts
 		time.Sleep(5 * time.Minute)
 		require.InDelta(t, 105, l.Stats().Attempts-attempts, 15, "every 3 s on average, and when the list expires")
-		released := time.Now()
-		require.NoError(t, k.Release(t.Context()))
-		next.Granted(t)
-		require.Less(t, next.At.Sub(released), world.HandoverTime)
+		requireHandover(t, k, next)
 	})
 }
 
@@ -233,9 +230,6 @@ func TestADeadSubscriptionIsFoundAndMadeAnew(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Less(t, gate.Dials()-dials, 8)
 		require.True(t, seam.LayersOf(l).Nodes.Node(world.GateIndex(l, "orders")).Listener.IsHearing())
-		released := time.Now()
-		require.NoError(t, k.Release(t.Context()))
-		next.Granted(t)
-		require.Less(t, next.At.Sub(released), world.HandoverTime)
+		requireHandover(t, k, next)
 	})
 }
