@@ -20,8 +20,7 @@ func TestADiscoveryThatAFreezeHasSpoiltIsRepeated(t *testing.T) {
 			var slept atomic.Int64
 			c.cfg.Pulse = pulse.New(func() clock.Instant { return clock.At(time.Now(), time.Duration(slept.Load())) })
 			ctx, freeze := t.Context(), c.sender.Timeout
-			_, err := c.Greet(ctx, ctx)
-			require.NoError(t, err)
+			greet(t, c)
 			time.Sleep(time.Minute)
 
 			shards[0].Hang()
@@ -33,8 +32,7 @@ func TestADiscoveryThatAFreezeHasSpoiltIsRepeated(t *testing.T) {
 				time.AfterFunc(freeze+time.Millisecond, shards[1].Resume)
 			}
 			begin := time.Now()
-			link, err := c.Greet(ctx, ctx)
-			require.NoError(t, err)
+			link := greet(t, c)
 			require.LessOrEqual(t, time.Since(begin), freeze+2*c.patience())
 			if err := vote(ctx, link, 1); isHealthy {
 				require.NoError(t, err)

@@ -54,6 +54,14 @@ func withShards(t *testing.T, test func(t *testing.T, c *Cluster, shards []*fake
 	})
 }
 
+// greet returns a Link that lasts as long as the test.
+func greet(t *testing.T, c *Cluster) *Link {
+	t.Helper()
+	link, err := c.Greet(t.Context(), t.Context())
+	require.NoError(t, err)
+	return link
+}
+
 // vote stores a key in a slot, and returns the reason why that does not count.
 func vote(ctx context.Context, link *Link, slot int) error {
 	replies, err := link.Send(ctx, []string{"server"}, [][]any{{"set", wire.KeyIn(slot), "token"}})
@@ -66,16 +74,14 @@ func vote(ctx context.Context, link *Link, slot int) error {
 func TestALinkTakesNoVoteFromAnotherPrimary(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		shards[1].SetRunID("successor")
 		require.NoError(t, vote(ctx, link, 0))
 		require.ErrorIs(t, vote(ctx, link, 1), errClusterChanged)
 		time.Sleep(c.cfg.CheckPeriod)
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged, "all primaries are asked by now")
 
-		next, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		next := greet(t, c)
 		require.NotEqual(t, link.Greeting.Identity.Run(), next.Greeting.Identity.Run())
 	})
 }
@@ -88,8 +94,7 @@ func TestALinkAsksThePrimaryOfARenamedKeyIfScriptsMayNotCallINFO(t *testing.T) {
 			}
 			c.sender.Client.(*redis.ClusterClient).AddHook(hook.Pipeline(renameIntoSlot1))
 			ctx := t.Context()
-			link, err := c.Greet(ctx, ctx)
-			require.NoError(t, err)
+			link := greet(t, c)
 			for range votesBefore {
 				require.NoError(t, vote(ctx, link, 0))
 			}
@@ -110,8 +115,7 @@ func TestAVoteIsCheckedUnderItsOwnNameUnlessAHookHasChangedItsSlot(t *testing.T)
 func TestALinkRefusesTheKeysOfAPausedPrimaryUnlessAHookSendsThemElsewhere(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		link.isPaused[0].Store(true)
 		require.ErrorContains(t, vote(ctx, link, 0), errPaused.Error())
 		c.sender.Client.(*redis.ClusterClient).AddHook(hook.Pipeline(renameIntoSlot1))
@@ -125,11 +129,10 @@ func TestOnlyAKnownPrimaryCanShowAKeyButAnyCanExtendIt(t *testing.T) {
 	for reply, want := range map[string]error{"{4, 5000}": errClusterChanged, "{1, 5000, 0}": nil} {
 		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 			c.cfg.Renew = wire.ScriptOf("return " + reply)
-			link, err := c.Greet(t.Context(), t.Context())
-			require.NoError(t, err)
+			link := greet(t, c)
 			shards[1].SetRunID("former primary")
 			args := wire.RenewArgs(c.cfg.Renew, []any{wire.KeyIn(1)}, "token", time.Second, wire.Heals, "", 0)
-			_, err = link.Send(t.Context(), []string{"server"}, [][]any{c.cfg.Renew.ByEval(args)})
+			_, err := link.Send(t.Context(), []string{"server"}, [][]any{c.cfg.Renew.ByEval(args)})
 			require.ErrorIs(t, err, want, reply)
 		})
 	}
@@ -155,8 +158,7 @@ func TestALinkServesTheOtherShardsAndReportsWhenAPrimaryIsBack(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
 		shards[1].Fail(func(string) string { return "BUSY" })
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		var changed atomic.Bool
 		link.Watch(func(error) { changed.Store(true) })
 		time.Sleep(5 * time.Second)
@@ -174,11 +176,10 @@ func TestALinkChecksTheOtherPrimariesWhileOneIsDown(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
 		shards[1].Fail(func(string) string { return "BUSY" })
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		shards[0].SetRunID("successor")
 		time.Sleep(c.cfg.CheckPeriod)
-		_, err = link.Send(ctx, []string{"server"}, nil) // without a vote, only the check can show the new run
+		_, err := link.Send(ctx, []string{"server"}, nil) // without a vote, only the check can show the new run
 		require.ErrorIs(t, err, errClusterChanged)
 	})
 }
@@ -186,8 +187,7 @@ func TestALinkChecksTheOtherPrimariesWhileOneIsDown(t *testing.T) {
 func TestAVoteAwaitsTheCheckThatAnotherPipelineHasBegun(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		shards[1].SetRunID("successor")
 		time.Sleep(c.cfg.CheckPeriod)
 		shards[1].Hang()
@@ -203,8 +203,7 @@ func TestOnlyABusyLinkChecksEarly(t *testing.T) {
 	for votesPerPeriod, checksPerPeriod := range map[int]int{2: 1, 4: 1, 50: 2} {
 		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 			ctx := t.Context()
-			link, err := c.Greet(ctx, ctx)
-			require.NoError(t, err)
+			link := greet(t, c)
 			shards[1].Record()
 			for range 10 * votesPerPeriod {
 				time.Sleep(c.cfg.CheckPeriod / time.Duration(votesPerPeriod))
@@ -231,8 +230,7 @@ func TestAPrimaryThatTakesOneSectionAtATimeIsAskedTwice(t *testing.T) {
 				}
 				return true
 			})
-			link, err := c.Greet(t.Context(), t.Context())
-			require.NoError(t, err)
+			link := greet(t, c)
 			shards[1].Record()
 			for range 3 {
 				time.Sleep(c.cfg.CheckPeriod)
@@ -249,8 +247,7 @@ func TestAVoteThatTheClientHasSentLateNeedsANewCheck(t *testing.T) {
 		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 			ctx := t.Context()
 			c.cfg.CheckPeriod = c.cfg.Timeout / 2 // so the first check is too old in both cases
-			link, err := c.Greet(ctx, ctx)
-			require.NoError(t, err)
+			link := greet(t, c)
 			c.sender.Timeout = time.Minute // as in a busy process
 			shards[0].Hang()
 			time.AfterFunc(c.cfg.Timeout+late, func() {
@@ -267,8 +264,7 @@ func TestACheckCoversVotesForOnePeriodFromItsBeginning(t *testing.T) {
 		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 			ctx, began := t.Context(), time.Now()
 			shards[1].Delay(10 * time.Millisecond)
-			link, err := c.Greet(ctx, ctx)
-			require.NoError(t, err)
+			link := greet(t, c)
 			if !isGreeting {
 				time.Sleep(2 * c.cfg.CheckPeriod)
 				began = time.Now()
@@ -286,10 +282,9 @@ func TestACheckCoversVotesForOnePeriodFromItsBeginning(t *testing.T) {
 // If go-redis cannot log in after a redirection, it returns that error as if it were the reply to the command.
 func TestALinkOmitsWhatAnUnknownErrorReplyQuotes(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
-		link, err := c.Greet(t.Context(), t.Context())
-		require.NoError(t, err)
+		link := greet(t, c)
 		shards[0].FailPrefix("SET", "ERR bad login 'app' 'hunter2'")
-		err = vote(t.Context(), link, 0)
+		err := vote(t.Context(), link, 0)
 		require.ErrorContains(t, err, "ERR")
 		require.NotContains(t, err.Error(), "hunter2")
 	})
@@ -300,8 +295,7 @@ func TestADiscoveryWaitsForASlowPrimaryForHalfTheNodeTimeout(t *testing.T) {
 	for delay, isDown := range map[time.Duration]bool{450 * time.Millisecond: false, 550 * time.Millisecond: true} {
 		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 			c.cfg.MaxPatience = time.Minute
-			_, err := c.Greet(t.Context(), t.Context())
-			require.NoError(t, err)
+			greet(t, c)
 			shards[1].Delay(delay)
 			found, err := c.discoverTopology(t.Context())
 			require.NoError(t, err)
@@ -314,14 +308,13 @@ func TestADiscoveryThatFindsARestartWaitsOnlyForHalfTheUrgentTimeout(t *testing.
 	for restarts, want := range map[bool]time.Duration{false: 500 * time.Millisecond, true: 100 * time.Millisecond} {
 		withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 			c.cfg.MaxPatience, c.cfg.UrgentTimeout = time.Minute, 200*time.Millisecond
-			_, err := c.Greet(t.Context(), t.Context())
-			require.NoError(t, err)
+			greet(t, c)
 			if restarts {
 				shards[0].SetRunID("another run")
 			}
 			shards[1].Delay(800 * time.Millisecond)
 			begin := time.Now()
-			_, err = c.discoverTopology(t.Context())
+			_, err := c.discoverTopology(t.Context())
 			require.NoError(t, err)
 			require.WithinRange(t, time.Now(), begin.Add(want), begin.Add(want+45*time.Millisecond), restarts)
 		})

@@ -47,8 +47,7 @@ func scriptsForThreeVotes(t *testing.T, link *Link, slot int, owner *fakenode.No
 
 func TestALinkDropsTheScriptForEachPrimaryWhoseStampItHasConfirmed(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
-		link, err := c.Greet(t.Context(), t.Context())
-		require.NoError(t, err)
+		link := greet(t, c)
 		for slot, owner := range shards {
 			require.Equal(t, 1, scriptsForThreeVotes(t, link, slot, owner))
 		}
@@ -58,8 +57,7 @@ func TestALinkDropsTheScriptForEachPrimaryWhoseStampItHasConfirmed(t *testing.T)
 func TestALinkTakesNoVoteWithTheStampOfAnotherRunOrWithNone(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		require.NoError(t, vote(ctx, link, 1))
 		shards[1].Restart()
 		for range 5 { // a broken connection, a pipeline that meets the new run, and pipelines with its stamp
@@ -93,23 +91,20 @@ func moveSlotZeroToADistantPrimary(t *testing.T, c *Cluster, shards []*fakenode.
 func TestASlotThatMovesToAPrimaryWithoutStampsEndsOneLinkAndRefusesNoKeyOnTheNext(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx, moveTo := t.Context(), moveSlotZeroToADistantPrimary(t, c, shards)
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		require.NoError(t, vote(ctx, link, 0))
 		moveTo(1)
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
 
 		moveTo(0)
-		link, err = c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link = greet(t, c)
 		require.NoError(t, vote(ctx, link, 0))
 		moveTo(1)
 		require.Equal(t, 3, scriptsForThreeVotes(t, link, 0, shards[1]))
 
 		moveTo(0)
 		shards[1].SetRunID("successor")
-		link, err = c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link = greet(t, c)
 		require.Equal(t, 1, scriptsForThreeVotes(t, link, 0, shards[0]), "other primaries get a new chance")
 	})
 }
@@ -117,8 +112,7 @@ func TestASlotThatMovesToAPrimaryWithoutStampsEndsOneLinkAndRefusesNoKeyOnTheNex
 func TestALinkTrustsStampsAgainSomeTimeAfterAnUnknownVoter(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		c.noteDates(ctx, link.topology) // the greeting does that only in cluster mode
 		link.Watch(func(error) {})
 		link.outlivesUnknownVoter(ctx)
@@ -132,18 +126,15 @@ func TestALinkTrustsStampsAgainSomeTimeAfterAnUnknownVoter(t *testing.T) {
 func TestAnotherGreetingDoesNotMakeALinkTrustItsStampsAgain(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx, moveTo := t.Context(), moveSlotZeroToADistantPrimary(t, c, shards)
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		require.NoError(t, vote(ctx, link, 0))
 		moveTo(1)
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
 
 		moveTo(0)
-		link, err = c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link = greet(t, c)
 		require.NoError(t, vote(ctx, link, 0))
-		_, err = c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		greet(t, c)
 		moveTo(1)
 		require.Equal(t, 3, scriptsForThreeVotes(t, link, 0, shards[1]))
 	})
@@ -153,15 +144,13 @@ func TestAnotherGreetingDoesNotMakeALinkTrustItsStampsAgain(t *testing.T) {
 func TestAStaleStampLeavesALinkWithTheScript(t *testing.T) {
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		require.NoError(t, vote(ctx, link, 1))
 		shards[1].SetRunID("successor")
 		time.Sleep(c.cfg.CheckPeriod)
 		require.ErrorIs(t, vote(ctx, link, 0), errClusterChanged)
 
-		next, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		next := greet(t, c)
 		require.Equal(t, 3, scriptsForThreeVotes(t, next, 1, shards[1]))
 		shards[1].SetRunID("another successor")
 		require.ErrorIs(t, vote(ctx, next, 1), errClusterChanged)
@@ -172,8 +161,7 @@ func TestAPrimaryThatRefusesINFOInScriptsIsAskedDirectlyDespiteItsStamps(t *test
 	withURL(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
 		ctx := t.Context()
 		shards[1].Fail(forbidRunIDScript)
-		link, err := c.Greet(ctx, ctx)
-		require.NoError(t, err)
+		link := greet(t, c)
 		c.noteDates(ctx, link.topology) // the greeting does that only in cluster mode
 		require.True(t, c.cfg.Dates.HasDates())
 
@@ -187,8 +175,7 @@ func TestAPrimaryThatRefusesINFOInScriptsIsAskedDirectlyDespiteItsStamps(t *test
 
 func TestAProgramsOwnClientKeepsTheScriptAndHasNoStamps(t *testing.T) {
 	withShards(t, func(t *testing.T, c *Cluster, shards []*fakenode.Node) {
-		link, err := c.Greet(t.Context(), t.Context())
-		require.NoError(t, err)
+		link := greet(t, c)
 		require.Equal(t, 3, scriptsForThreeVotes(t, link, 1, shards[1]))
 		_, sent, err := c.sender.SendAndShow(t.Context(), [][]any{{"get", wire.KeyIn(1)}})
 		require.NoError(t, err)
