@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -94,21 +95,14 @@ func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 }
 
 // prefixHook puts "app:" before all keys, which takes them to other slots.
-type prefixHook struct{}
-
-func (prefixHook) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (prefixHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
-
-func (prefixHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, cmds []redis.Cmder) error {
-		for _, cmd := range cmds {
-			for i, key := range wire.KeysOf(cmd.Args()) {
-				cmd.Args()[wire.FirstKeyIndex(cmd.Args())+i] = "app:" + key
-			}
+var prefixHook = hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
+	for _, cmd := range cmds {
+		for i, key := range wire.KeysOf(cmd.Args()) {
+			cmd.Args()[wire.FirstKeyIndex(cmd.Args())+i] = "app:" + key
 		}
-		return next(ctx, cmds)
 	}
-}
+	return next(ctx, cmds)
+})
 
 func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove(t *testing.T) {
 	long.Test(t)
@@ -121,12 +115,12 @@ func TestClusterPausesTheSlotsOfARestartedPrimaryUnderAnyNameAndWhereverTheyMove
 	}
 	hooked := func() redis.UniversalClient {
 		client := redis.NewClusterClient(cluster.Options())
-		client.AddHook(prefixHook{})
+		client.AddHook(prefixHook)
 		return client
 	}
 	managed := func() redis.UniversalClient {
 		client := relayedCluster(cluster, "ClusterClient", redistest.RelayForTest(t, forbidsInfoInScripts))()
-		client.AddHook(prefixHook{})
+		client.AddHook(prefixHook)
 		return client
 	}
 	idle, err := redlock.New([]redis.UniversalClient{newClient(hooked).connect(t)}, patient)

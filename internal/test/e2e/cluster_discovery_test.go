@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/hook"
 	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -136,29 +137,22 @@ func TestClusterIsFollowedWhenASlotHasLeftAPrimaryThatIsGone(t *testing.T) {
 //
 // The proof that a failover has lost nothing counts the time between two replies as a lead of the successor's clock, and
 // allows 100 ms. A redirection and its back-off take longer than that on a busy machine.
-type earlyReplica struct{}
-
-func (earlyReplica) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (earlyReplica) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
-
-func (earlyReplica) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+var earlyReplica = hook.Pipeline(func(ctx context.Context, cmds []redis.Cmder, next redis.ProcessPipelineHook) error {
 	type reply interface {
 		Text() (string, error)
 		SetVal(any)
 	}
-	return func(ctx context.Context, cmds []redis.Cmder) error {
-		err := next(ctx, cmds)
-		for _, cmd := range cmds {
-			if r, ok := cmd.(reply); ok && cmd.Name() == "info" {
-				if info, _ := r.Text(); wire.IsReplicasInfo(info) {
-					later := strconv.FormatInt(time.Now().Add(time.Minute).UnixMicro(), 10)
-					r.SetVal(strings.Replace(info, "_usec:"+wire.InfoField(info, "server_time_usec"), "_usec:"+later, 1))
-				}
+	err := next(ctx, cmds)
+	for _, cmd := range cmds {
+		if r, ok := cmd.(reply); ok && cmd.Name() == "info" {
+			if info, _ := r.Text(); wire.IsReplicasInfo(info) {
+				later := strconv.FormatInt(time.Now().Add(time.Minute).UnixMicro(), 10)
+				r.SetVal(strings.Replace(info, "_usec:"+wire.InfoField(info, "server_time_usec"), "_usec:"+later, 1))
 			}
 		}
-		return err
 	}
-}
+	return err
+})
 
 func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.T) {
 	t.Parallel()
@@ -167,7 +161,7 @@ func TestClusterIsFollowedThroughARedirectionIfItsClientCannotReload(t *testing.
 	node, hook := withStuckReloads(t, cluster, "ClusterClient")
 	l := deployment{func() redis.UniversalClient {
 		client := node().(*redis.ClusterClient)
-		client.OnNewNode(func(server *redis.Client) { server.AddHook(earlyReplica{}) })
+		client.OnNewNode(func(server *redis.Client) { server.AddHook(earlyReplica) })
 		return client
 	}}.open(t)
 	hook.next.Store(1_000_000)
@@ -219,9 +213,7 @@ func TestClusterGrantsTheFirstLockAlthoughAPrimaryAndTheFirstQuestionsHang(t *te
 				server.AddHook(stuckPipelines{&stuckReload{done: hook.done}})
 			}
 		})
-		l, err := redlock.New([]redis.UniversalClient{client}, patient)
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = l.Close() })
+		l := overClients(t, []redis.UniversalClient{client})
 		group.Go(func() {
 			_, err := l.TryAcquire(t.Context(), unused(tag), time.Hour)
 			assert.NoError(t, err, kind)

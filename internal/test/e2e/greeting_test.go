@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock"
@@ -183,10 +182,7 @@ func (g greeter) recoversFromEachFault(t *testing.T) {
 func through(client func(*redistest.Relay) redis.UniversalClient) func(*testing.T, *redistest.Relay) *redlock.Locker {
 	return func(t *testing.T, relay *redistest.Relay) *redlock.Locker {
 		c := newClient(func() redis.UniversalClient { return client(relay) }).connect(t)
-		l, err := redlock.New([]redis.UniversalClient{c}, redlock.WithNodeTimeout(greetingTimeout))
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = l.Close() }) // a client may still wait for a dead server
-		return l
+		return overClients(t, []redis.UniversalClient{c}, redlock.WithNodeTimeout(greetingTimeout))
 	}
 }
 

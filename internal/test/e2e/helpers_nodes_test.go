@@ -25,9 +25,7 @@ func startReal(t *testing.T, n int, args ...string) *realNodes {
 	t.Helper()
 	r := &realNodes{t: t, servers: redistest.ForTest(t, n, args...)}
 	for _, s := range r.servers {
-		c := redis.NewClient(&redis.Options{Addr: s.Addr(), MaxRetries: -1, ContextTimeoutEnabled: true})
-		t.Cleanup(func() { _ = c.Close() })
-		r.clients = append(r.clients, c)
+		r.clients = append(r.clients, plainClient(t, s))
 	}
 	return r
 }

@@ -36,9 +36,9 @@ func openURLs(t *testing.T, urls []string, opts ...redlock.Option) *redlock.Lock
 }
 
 // overClients makes a patient locker over clients, and closes it when the test ends.
-func overClients(t *testing.T, clients []redis.UniversalClient) *redlock.Locker {
+func overClients(t *testing.T, clients []redis.UniversalClient, opts ...redlock.Option) *redlock.Locker {
 	t.Helper()
-	l, err := redlock.New(clients, patient)
+	l, err := redlock.New(clients, append([]redlock.Option{patient}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() }) // a client may still wait on a dead connection
 	return l

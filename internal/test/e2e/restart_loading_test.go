@@ -36,10 +36,7 @@ func byURL(url string) opener {
 
 func byClient(node newClient) opener {
 	return func(t *testing.T, opts ...redlock.Option) *redlock.Locker {
-		l, err := redlock.New([]redis.UniversalClient{node.connect(t)}, append(opts, patient)...)
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = l.Close() }) // a client may still wait for a dead server
-		return l
+		return overClients(t, []redis.UniversalClient{node.connect(t)}, opts...)
 	}
 }
 

@@ -125,8 +125,7 @@ func TestRealServersRestartedTogetherWithDataKeepTheirHolders(t *testing.T) {
 			r.survivesPowerCut(later, time.Minute, 0)
 			require.Contains(t, r.keys(), "data")
 			for _, k := range []*redlock.Lock{saved, later} {
-				state, err := l.Inspect(t.Context(), k.Key())
-				require.NoError(t, err)
+				state := inspected(t, l, k.Key())
 				require.Equal(t, k.Fence(), state.Fence)
 				require.NoError(t, k.Release(t.Context()))
 			}

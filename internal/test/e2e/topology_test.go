@@ -49,9 +49,7 @@ func (d deployment) open(t *testing.T, opts ...redlock.Option) *redlock.Locker {
 	for _, node := range d {
 		clients = append(clients, node.connect(t))
 	}
-	l, err := redlock.New(clients, append([]redlock.Option{patient}, opts...)...)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = l.Close() }) // a client may still wait for a dead server
+	l := overClients(t, clients, opts...)
 	require.NoError(t, take(t, l, unused("opened")).Release(t.Context()))
 	return l
 }

@@ -63,10 +63,7 @@ func lockerVia(t *testing.T, servers []*redistest.Server, routes []string, user 
 		t.Cleanup(func() { _ = c.Close() })
 		clients = append(clients, c)
 	}
-	l, err := redlock.New(clients, append(opts, veryPatient, redlock.WithKeyPrefix("app:"))...)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = l.Close() }) // a node may be dead
-	return l
+	return overClients(t, clients, append(opts, veryPatient, redlock.WithKeyPrefix("app:"))...)
 }
 
 // fleet opens n Lockers at the same distance, and returns when each has reached all servers.
