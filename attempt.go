@@ -87,10 +87,10 @@ func (l *Locker) settleTie(
 // attempt finds out whether the keys are free, and takes them if so.
 func (l *Locker) attempt(ctx context.Context, q *request, via contend.Route) (*Lock, *lease.Failure) {
 	if err := ctx.Err(); err != nil {
-		return nil, q.notAsked(err)
+		return nil, q.notAsked(lease.OpAcquire, err)
 	}
 	if !l.enter() {
-		return nil, q.notAsked(ErrClosed)
+		return nil, q.notAsked(lease.OpAcquire, ErrClosed)
 	}
 	defer l.nodes.Leave()
 	l.nodes.Pulse.Hold()

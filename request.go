@@ -104,9 +104,9 @@ func (q *request) forAdvisers() contend.Request {
 	return contend.Request{Request: q.forGuard(), Owner: q.owner, Permits: q.permits, Shared: q.shared, Outer: q.outer}
 }
 
-// notAsked returns the failure of an acquire that ended before any node was asked.
-func (q *request) notAsked(cause error) *lease.Failure {
-	return &lease.Failure{Op: lease.OpAcquire, TTL: q.ttl, Cause: cause}
+// notAsked returns the failure of an acquire or a Resume that ended before any node was asked.
+func (q *request) notAsked(op lease.Op, cause error) *lease.Failure {
+	return &lease.Failure{Op: op, TTL: q.ttl, Cause: cause}
 }
 
 // AcquireOption sets up one call that acquires or resumes a lock.

@@ -92,13 +92,13 @@ func (l *Locker) Resume(
 		return nil, err
 	}
 	if !l.enter() {
-		return nil, l.requestError(&q, q.notResumed(ErrClosed))
+		return nil, l.requestError(&q, q.notAsked(lease.OpResume, ErrClosed))
 	}
 	defer l.nodes.Leave()
 	l.nodes.Pulse.Hold()
 	defer l.nodes.Pulse.LetGo()
 	if err := ctx.Err(); err != nil {
-		return nil, l.requestError(&q, q.notResumed(err))
+		return nil, l.requestError(&q, q.notAsked(lease.OpResume, err))
 	}
 	token = strings.Clone(token)
 	q.owner = cmp.Or(wire.OwnerOf(token), q.owner)
@@ -116,11 +116,6 @@ func (l *Locker) Resume(
 		return nil, l.requestError(&q, failure.After(l.nodes.Now().Since(begin)))
 	}
 	return k, nil
-}
-
-// notResumed returns the failure of a Resume that ended before any node was asked.
-func (q *request) notResumed(cause error) *lease.Failure {
-	return &lease.Failure{Op: lease.OpResume, TTL: q.ttl, Cause: cause}
 }
 
 // takeOver swaps the token, with a fresh one for each round. It goes on for a node timeout while
@@ -182,7 +177,7 @@ func (l *Locker) findPermit(ctx context.Context, q *request, token string) (int,
 	permits, err := l.nodes.Inspect(ctx, names, l.nodes.TimeoutFor(q.ttl),
 		func(permits []nodeset.Readings, latest int) bool { return hasToken(permits[latest]) })
 	if err != nil {
-		return 0, q.notResumed(err)
+		return 0, q.notAsked(lease.OpResume, err)
 	}
 	if i := slices.IndexFunc(permits, hasToken); i >= 0 {
 		return i, nil

@@ -57,7 +57,7 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 		return nil, errScheduledWaits
 	}
 	if !l.enter() {
-		return nil, l.requestError(q, q.notAsked(ErrClosed))
+		return nil, l.requestError(q, q.notAsked(lease.OpAcquire, ErrClosed))
 	}
 	defer l.nodes.Leave()
 	q.outer = l.outerReader(ctx, q)
