@@ -75,9 +75,6 @@ type Identity struct {
 	opens    clock.Instant // if Together: the Grace after the last node's start, or later while one is missing
 }
 
-// Is reports whether a reply to INFO comes from the run that is known.
-func (n *Identity) Is(s Info) bool { return n.runID == s.RunID }
-
 // RunID returns the latest run_id, or "" if the node has never told one.
 func (n *Identity) RunID() string { return n.runID }
 

@@ -133,8 +133,7 @@ func (l *Lease) Init(ctx context.Context, t *Table, terms Terms, permits []int, 
 		}
 	}
 	if !slices.IsSorted(terms.Keys) {
-		given := slices.Clone(terms.Keys)
-		l.given = &given
+		l.given = new(slices.Clone(terms.Keys))
 	}
 }
 
@@ -177,6 +176,22 @@ func (l *Lease) Fence() int64 { return l.fence }
 
 // Start returns the instant that was given to Init.
 func (l *Lease) Start() clock.Instant { return l.start }
+
+// MinHold returns how long after its start the lease keeps its keys even if it is released.
+func (l *Lease) MinHold() time.Duration { return l.minHold }
+
+// MayBeOnQuorum reports whether a quorum of the nodes may have the token, now or later.
+func (l *Lease) MayBeOnQuorum() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n := 0
+	for _, p := range l.on {
+		if p.mayHold() {
+			n++
+		}
+	}
+	return n >= l.nodes.Quorum
+}
 
 // Until returns the last instant at which the holder may act.
 func (l *Lease) Until() clock.Instant {

@@ -106,7 +106,7 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 		return false, fmt.Errorf("its votes do not count until it answers INFO again: %w", wire.Explain(err))
 	}
 	info := guard.ParseInfo(reply)
-	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && !n.Identity().Is(info) {
+	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && n.Identity().RunID() != info.RunID {
 		// The server's start is computed from its uptime, which is too imprecise in a reply this late, as after a process pause.
 		return false, nil
 	}

@@ -50,8 +50,7 @@ func (n *Node) countRefusal(err error) {
 		return
 	}
 	if n.refusals.Load() < maxErrors && n.refusals.Add(1) == maxErrors {
-		why := wire.Explain(err)
-		n.refusing.Store(&why)
+		n.refusing.Store(new(wire.Explain(err)))
 		n.rouse()
 	}
 }

@@ -112,10 +112,5 @@ func isForeign(v view) bool {
 	if v.err == nil {
 		return v.state.Owner == ""
 	}
-	for _, n := range v.state.Nodes {
-		if n.TTL != 0 && !isOurs(n.Token) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.state.Nodes, func(n redlock.NodeState) bool { return n.TTL != 0 && !isOurs(n.Token) })
 }

@@ -32,9 +32,7 @@ func writeViews(w io.Writer, views []view, allNodes bool) error {
 	for _, v := range views {
 		line(cli.Printable(v.state.Key), strconv.Itoa(v.permit), v.row())
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	_ = t.Flush() // a Buffer takes every write
 	lines := slices.Collect(strings.Lines(text.String()))
 	var out strings.Builder
 	out.WriteString(lines[0])
