@@ -258,7 +258,7 @@ func (c *conn) suspectOldest(serverAnswers bool) {
 	}
 }
 
-// closeLanes fails the calls in all lanes. It must be called after [bridge.awaitReader].
+// closeLanes fails the calls in all lanes. It must be called with [conn.reader] held.
 func (br *bridge) closeLanes(why error) {
 	c := br.conn
 	c.mu.Lock()
