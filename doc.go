@@ -1,4 +1,5 @@
-// Package redlock holds distributed locks on Redis or Valkey: on one server, or on a majority of several.
+// Package redlock holds distributed locks on Redis or Valkey with the Redlock algorithm: on one server, or on a majority of
+// several.
 //
 // Make one [Locker] with [Open], or with [New] if you have a go-redis client. [Locker.Do] then waits for a lock, renews
 // it while your function runs, and releases it:
@@ -32,10 +33,11 @@
 //
 // # Promise
 //
-// A node is one independent server, and a quorum is more than half of the configured nodes. An acquire asks all nodes
-// at once to store a random value, the holder's token, under the key. Each node that does so votes for the caller, who
-// holds the lock if a quorum has voted in time. The lock's validity is the time for which the holder may still act: the
-// TTL, less the elapsed time and an allowance for clock drift.
+// A node is one independent server, and a quorum is more than half of the configured nodes. An acquire sends
+// "SET key token NX PX ttl" to all nodes at once, where the token is a random value. Each node that stores it votes for
+// the caller, who holds the lock if a quorum has voted in time. The lock's validity is the time for which the holder may
+// still act: the TTL, less the elapsed time and an allowance for clock drift. Lua scripts renew and release the key only
+// while it holds the token.
 //
 // At most one client holds a lock, or each of its permits, at a time, even while a minority of the nodes is down, hung,
 // slow or unreachable. A holder learns of its loss before anyone else can get the key. When nodes restart without their

@@ -53,9 +53,32 @@ func (l *Locker) TryAcquire(ctx context.Context, key string, ttl time.Duration, 
 	return l.TryAcquireAll(ctx, []string{key}, ttl, opts...)
 }
 
+// Acquire locks key for ttl like [Locker.TryAcquire], but waits while another client holds it.
+//
+// It waits until ctx's deadline. If ctx has none, it waits for the limit of [WithWait], so a missing deadline does not
+// block forever. The option [Wait] sets the limit for one call; if ctx has a deadline too, the earlier of the two counts.
+// An attempt that is under way at the limit is finished; see the [time limits]. If ctx is cancelled, the call returns
+// immediately.
+//
+// Callers get the key in order of arrival, within and across processes and however far they are from the nodes, about
+// one round trip after it is free. A waiter can be [overtaken], mainly by a first attempt in the moment of a release.
+// If a wake-up gets lost, waiters find the free key by polling. Other libraries send no wake-ups, so their locks are
+// polled every 10 to 100 ms. A caller that waits for a lock of its own Locker has that lock verified, so it gets a key
+// that was deleted meanwhile.
+//
+// The errors are those of TryAcquire, with the reason of the last attempt and the Elapsed of the whole call. If ctx ended
+// the waiting, the error also wraps ctx's error. If other callers of this Locker came first, or only the node with the
+// waiting list has refused, the error is [ErrHeld] too, unless too few nodes are known to work.
+//
+// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
+// [overtaken]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#waiting
+func (l *Locker) Acquire(ctx context.Context, key string, ttl time.Duration, opts ...AcquireOption) (*Lock, error) {
+	return l.AcquireAll(ctx, []string{key}, ttl, opts...)
+}
+
 // runRound takes the four steps of an acquire. start was read before anything is sent, so no node can have
 // started the TTL earlier. by is the time that the nodes have to answer. For a plain acquire, via is the zero value;
-// waiters ask one node before the others. attempt.go leads here from TryAcquire.
+// waiters ask one node before the others. attempt.go leads here from TryAcquire, and wait.go from Acquire.
 func (l *Locker) runRound(
 	ctx context.Context, q *request, via lease.Route, start clock.Instant, by *nodeset.Deadline,
 ) (*Lock, *lease.Failure) {
