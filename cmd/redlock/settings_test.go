@@ -158,20 +158,26 @@ func TestAMarkIsTakenWhereverNodesAreGiven(t *testing.T) {
 	}
 }
 
-func TestATornListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
+func TestASplitListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
 	servers, _ := embedded(t, 3)
 	addresses := strings.NewReplacer("A", servers[0].Addr(), "B", servers[1].Addr(), "C", servers[2].Addr())
-	const torn = "the list is torn at a blank"
+	const split, part = "the list is split at a blank", "a key looks like a part of --nodes"
 	for _, c := range []struct{ variable, line, want string }{
-		{"", "--nodes A, B, C job", torn},
-		{"", "--nodes A,B, C job", torn},
-		{"", "--nodes A ,B ,C job", torn},
-		{"", "job --nodes A, redis://:s3cret@C", torn},
-		{"", "--nodes A, second, third job", torn},
-		{"", "--nodes A B C job", "a key looks like another"},
+		{"", "--nodes A, B, C job", split},
+		{"", "--nodes A, B,C job", split},
+		{"", "--nodes A,B, C,A job", split},
+		{"", "--nodes A,B, C job", part},
+		{"", "--nodes A B,C job", part},
+		{"", "--nodes A,B,C A,B job", part},
+		{"", "--nodes A,B,C, 192.0.2.1 192.0.2.2", part},
+		{"", "--nodes A --nodes B,C job", "only the last --nodes counts"},
+		{"", "--nodes A ,B ,C job", split},
+		{"", "job --nodes A, redis://:s3cret@C", split},
+		{"", "--nodes A, second, third job", split},
+		{"", "--nodes A B C job", part},
 		{"", "--nodes A --nodes B --nodes C job", "only the last --nodes counts"},
-		{"", "--nodes A, second job", "--nodes has a comma but only one node"},
-		{"A,", "job", "REDLOCK_NODES has a comma but only one node"},
+		{"", "--nodes A, second job", "--nodes ends in a comma"},
+		{"A,B,", "job", "REDLOCK_NODES ends in a comma"},
 		{"A", "first, second", "counts as part of its name"},
 		{"A,B,C,", "job", "^$"},
 		{"", "--nodes A,B,C, first second", "^$"},
@@ -184,7 +190,7 @@ func TestATornListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
 		got := i.run(t, strings.Fields("acquire --ttl 1m "+addresses.Replace(c.line))...)
 		assert.Regexp(t, c.want, got.err, c.line)
 		assert.NotContains(t, got.err, "s3cret")
-		assert.Equal(t, c.want == torn, got.status != 0, "%s: %s", c.line, got.err)
+		assert.Equal(t, c.want == split, got.status != 0, "%s: %s", c.line, got.err)
 		for _, s := range servers {
 			s.FlushAll()
 		}

@@ -15,11 +15,14 @@ import (
 // PasswordAdvice says where the tools want a password that was given with the nodes.
 const PasswordAdvice = "put the password in REDLOCK_PASSWORD"
 
-// ListAdvice says how to write a list of nodes so that no shell tears it.
-const ListAdvice = "give all nodes in one list, with commas and without blanks"
+// ListAdvice says how to write a list of nodes so that no shell splits it.
+const ListAdvice = "give all nodes in one list, without blanks or a final comma"
+
+// UsualNodes is the least number of nodes that survives a failure. A shorter list is more likely to be a part of one.
+const UsualNodes = 3
 
 // CutListWarning follows the name of a setting that has what a shell, or Environment= in a systemd unit, leaves of "a, b, c".
-const CutListWarning = "has a comma but only one node, so the others may have been cut off at a blank; " + ListAdvice
+const CutListWarning = "ends in a comma, so further nodes may have been cut off at a blank; " + ListAdvice
 
 // Split takes a list apart. It may come from a file of variables: commas, spaces and line ends
 // separate elements, and some are empty. Errors give an element's number and not its text, which

@@ -86,7 +86,7 @@ func (from Sources) load() (Settings, error) {
 			return s, fmt.Errorf("%s: REDLOCK_NODES names other nodes; unset it to use those of the file",
 				s.Where("nodes"))
 		}
-		if len(elementsOf(text)) == 1 && strings.HasSuffix(text, ",") {
+		if len(elementsOf(text)) < UsualNodes && strings.HasSuffix(text, ",") {
 			from.Warn("REDLOCK_NODES " + CutListWarning)
 		}
 		list = text

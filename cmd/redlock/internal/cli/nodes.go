@@ -26,9 +26,9 @@ func (l *nodeList) Set(text string) error {
 	return nil
 }
 
-// parse returns the nodes. A shell tears a list at its blanks, and all parts but the first then arrive as keys. A lock on
-// that first part would not exclude clients with the whole list, so parse refuses a torn list, and warns if it may be one.
-// It quotes no key, because a part may have a password.
+// parse returns the nodes. A shell splits a list at its blanks, and all parts but the first then arrive as keys. A lock on
+// that first part may not exclude clients with the whole list. So parse refuses a list that was clearly split, and warns
+// if the line may also be meant as it is. It quotes no key, because a part may have a password.
 func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error) {
 	nodes, err := config.Split(l.text)
 	if err != nil || len(nodes) == 0 {
@@ -38,20 +38,30 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 		return nil, fmt.Errorf("number %d: every user of this machine can read a password on the command line; "+
 			"set %s, or use a config file", i+1, config.PasswordVariable(nodes[i]))
 	}
-	isPart := func(key string) bool { return hasLooseComma(key) || looksLikeNode(key, nodes[0]) }
-	hasPart := len(keys) > 1 && slices.ContainsFunc(keys, isPart)
+	parts := partsAmong(keys, nodes[0])
+	endsInComma, areFew := strings.HasSuffix(l.text, ","), len(nodes) < config.UsualNodes
 	switch {
-	case hasPart && (strings.HasSuffix(l.text, ",") || strings.HasPrefix(keys[0], ",")):
-		return nil, errors.New("the list is torn at a blank, so its other nodes would be taken for keys; " + config.ListAdvice)
-	case len(nodes) > 1:
-	case l.replaced:
-		warn("only the last --nodes counts, so one node is used; " + config.ListAdvice)
-	case hasPart:
-		warn("--nodes has only one node, and a key looks like another; " + config.ListAdvice)
-	case strings.HasSuffix(l.text, ","):
+	case parts != "" && endsInComma && (len(nodes) == 1 || strings.Contains(parts, ",")), strings.HasPrefix(parts, ","):
+		return nil, errors.New("the list is split at a blank, so its other nodes would be taken for keys; " + config.ListAdvice)
+	case parts != "" && (areFew || endsInComma || strings.Contains(parts, ",")):
+		warn("a key looks like a part of --nodes; " + config.ListAdvice)
+	case areFew && l.replaced:
+		warn("only the last --nodes counts; " + config.ListAdvice)
+	case areFew && endsInComma:
 		warn("--nodes " + config.CutListWarning)
 	}
 	return nodes, nil
+}
+
+// partsAmong joins the keys that look like parts of a list with this node. A lone key is never one.
+func partsAmong(keys []string, node string) (parts string) {
+	for _, key := range keys {
+		first, _, _ := strings.Cut(key, ",")
+		if len(keys) > 1 && (hasLooseComma(key) || looksLikeNode(first, node)) {
+			parts += key
+		}
+	}
+	return parts
 }
 
 func hasLooseComma(text string) bool { return strings.Trim(text, ",") != text }
