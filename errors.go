@@ -235,11 +235,17 @@ func (e *QuorumError) outcome() string {
 		return text
 	case errors.Is(e.class, ErrHeld): // the faults are not the reason
 		return text + "; " + faults
-	case e.isTunable && wire.IsSilence(e.Nodes[0].Err): // no other node can stand in for a busy one
+	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
 		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:
 		return text + ": " + faults
 	}
+}
+
+// mayBeBusy reports whether a node's error is a timeout that its server may have caused. It needs wire.Cause, because the
+// timeout of a Cluster's primary or of a Sentinel arrives without its type.
+func mayBeBusy(err error) bool {
+	return wire.Cause(err) == "timeout" && !errors.Is(err, wire.ErrSlowLogin) && !wire.BlamesNameServer(err)
 }
 
 // verdict returns the class in words, or "" if the cause says it all.

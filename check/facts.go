@@ -18,6 +18,7 @@ import (
 
 const (
 	unknown          = "unknown"
+	fsyncAlways      = "appendfsync always"
 	noFsyncOnRewrite = "no-appendfsync-on-rewrite"
 )
 

@@ -30,7 +30,11 @@ func (s *survey) givenSentinel(f *facts) remark {
 // they or the primary have failed.
 func (f *facts) whyUnreachable() string {
 	text := cleanError(f.Err)
-	if wire.IsSilence(f.Err) {
+	switch {
+	case !errors.Is(f.Err, wire.ErrNoAnswer), errors.Is(f.Err, wire.ErrSlowLogin), wire.BlamesNameServer(f.Err):
+	case f.Persistence == fsyncAlways: // so it has answered the questions before the first write
+		text += " (check how long its disk takes for an fsync, and the network's MTU)"
+	default:
 		text += " (if it answers PING, the network may lose large packets: check the MTU)"
 	}
 	named := slices.IndexFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err == nil })

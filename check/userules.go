@@ -236,7 +236,7 @@ func (s *survey) noRunID(f *facts) remark {
 func (f *facts) hidesRun() bool { return f.RunID == unknown || f.seen.Unguarded != "" }
 
 // isDurable reports whether a node is known to keep every write through a power cut.
-func (f *facts) isDurable() bool { return f.Persistence == "appendfsync always" && !f.pausesFsync }
+func (f *facts) isDurable() bool { return f.Persistence == fsyncAlways && !f.pausesFsync }
 
 func (s *survey) forgetsOnRestart(f *facts) remark {
 	fact := "loses keys in a restart because it does not fsync every write"
@@ -370,7 +370,7 @@ func aheadOrBehind(f *facts) string {
 
 func (s *survey) slowForTimeout(f *facts) remark {
 	what, took, remedy := "round trip", f.RoundTrip, "a nearer node"
-	if f.Persistence == "appendfsync always" && f.fastestWrite > 2*f.RoundTrip { // the disk takes longer than the network
+	if f.Persistence == fsyncAlways && f.fastestWrite > 2*f.RoundTrip { // the disk takes longer than the network
 		what, took, remedy = "fastest write", f.fastestWrite, "a faster disk, for which appendfsync always waits"
 	}
 	if took <= s.NodeTimeout/10 {

@@ -104,7 +104,7 @@ var advice = []struct{ prefix, text string }{
 // "timed out" without the original error, because the deadline is not the caller's.
 func Explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return errTimedOut
+		return errors.New("timed out")
 	}
 	if _, told := errors.AsType[*Unfit](err); told {
 		return err

@@ -10,8 +10,6 @@ import (
 // ErrNoAnswer is matched by the error of a node that was waited for in vain.
 var ErrNoAnswer = errors.New("no answer")
 
-var errTimedOut = errors.New("timed out") // a client's own time limit has ended
-
 // These are wrapped by a timeout for which the server is not to blame. Their wording leaves the [Cause] a timeout.
 var (
 	ErrSlowLogin  = errors.New("the login is waiting for the client's provider of credentials")
@@ -25,10 +23,4 @@ func NoAnswerWithin(limit time.Duration) error { return fmt.Errorf("%w within %v
 func BlamesNameServer(err error) bool {
 	_, failed := errors.AsType[*net.DNSError](err)
 	return failed || errors.Is(err, ErrSlowLookUp)
-}
-
-// IsSilence reports whether err is a timeout that the server, or the network on the way to it, may have caused.
-func IsSilence(err error) bool {
-	isTimeout := errors.Is(err, ErrNoAnswer) || errors.Is(err, errTimedOut)
-	return isTimeout && !errors.Is(err, ErrSlowLogin) && !BlamesNameServer(err)
 }
