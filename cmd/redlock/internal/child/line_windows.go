@@ -14,7 +14,8 @@ import (
 // and others read its quotes by rules of their own, so arguments that os/exec has quoted anew can mean something else.
 func keepLine(cmd *exec.Cmd) (err error) {
 	line := writtenAs(cmd.Args)
-	extension := strings.ToLower(filepath.Ext(cmd.Path))
+	file, _ := exec.LookPath(cmd.Path) // which adds a missing extension; Start reports an error
+	extension := strings.ToLower(filepath.Ext(file))
 	if line != "" && (extension == ".bat" || extension == ".cmd") {
 		// Windows would start cmd.exe itself, but without the outer quotes, so that a quoted name would lose its own.
 		var system string
