@@ -37,7 +37,7 @@ type votes struct {
 	from     time.Time // the end of the warm-up
 	withheld map[server]result.Withheld
 	refusals map[server]string
-	answered map[server]bool // in a trial; for a primary, its successor may have answered
+	answered map[server]bool // see askShard
 }
 
 func newVotes(layout nodes.Layout, prefix string) *votes {
@@ -98,6 +98,13 @@ func (l *Load) TryVotes() {
 	for _, tag := range tags {
 		l.try(l.stem + trialInfix + tag)
 	}
+	var asking sync.WaitGroup
+	for node, cluster := range l.votes.layout {
+		for i, p := range cluster.Primaries {
+			asking.Go(func() { l.askShard(server{node, i}, p.Tags()) })
+		}
+	}
+	asking.Wait()
 }
 
 // try acquires keys that begin with stem, and notes which servers refuse them.
@@ -116,9 +123,7 @@ func (l *Load) try(stem string) {
 		calls.Go(func() { locks[i], errs[i] = locker.TryAcquire(ctx, fmt.Sprintf("%s:%d", stem, i), l.ttl) })
 	}
 	calls.Wait()
-	if state, _ := locker.Inspect(ctx, stem); state != nil { // unlike an acquire, it waits for the nodes beyond a quorum
-		l.votes.noteAnswers(stem, state.Nodes)
-	}
+	_, _ = locker.Inspect(ctx, stem) // unlike an acquire, it waits for the nodes beyond a quorum
 	l.votes.noteRefusals(stem, locker.Stats().Nodes)
 	if failed, ok := errors.AsType[*redlock.QuorumError](errs[0]); ok && !slices.Contains(errs, nil) {
 		l.votes.noteShardErrors(stem, failed.Nodes)
@@ -131,14 +136,20 @@ func (l *Load) try(stem string) {
 	calls.Wait()
 }
 
-func (v *votes) noteAnswers(key string, answers []redlock.NodeState) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for node, answer := range answers {
-		if answer.Err == nil {
-			v.answered[v.serverOf(node, v.prefix+key)] = true
+// askShard notes whether a primary, or its successor, answers for its slots. One slot alone may have moved to another shard.
+func (l *Load) askShard(s server, tags []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), trialLimit)
+	defer cancel()
+	for _, tag := range tags {
+		key := l.stem + trialInfix + tag
+		state, _ := l.lockers[0].Inspect(ctx, key)
+		if state == nil || state.Nodes[s.node].Err != nil {
+			return
 		}
 	}
+	l.votes.mu.Lock()
+	defer l.votes.mu.Unlock()
+	l.votes.answered[s] = true
 }
 
 func (v *votes) noteRefusals(key string, stats []redlock.NodeStats) {

@@ -32,6 +32,14 @@ type Primary struct {
 	connect func() connection
 }
 
+// Tags returns hash tags, with their braces, for the first, the middle and the last of the primary's slots.
+func (p Primary) Tags() (tags []string) {
+	for _, i := range []int{0, len(p.slots) / 2, len(p.slots) - 1} {
+		tags = append(tags, "{"+wire.KeyIn(p.slots[i])+"}")
+	}
+	return tags
+}
+
 // Owner returns the position of the primary that serves a key, which includes its prefix. The Cluster must have Primaries.
 func (c Cluster) Owner(key string) int { return c.owners[wire.Slot(key)] }
 
