@@ -33,7 +33,7 @@
 //
 // # Promise
 //
-// A node is one independent server, and a quorum is more than half of the configured nodes. An acquire sends
+// A node is one independent server, and a quorum is more than half of the configured nodes. A plain acquire sends
 // "SET key token NX PX ttl" to all nodes at once, where the token is a random value. Each node that stores it votes for
 // the caller, who holds the lock if a quorum has voted in time. The lock's validity is the time for which the holder may
 // still act: the TTL, less the elapsed time and an allowance for clock drift. Lua scripts renew and release the key only
