@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/round"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 var allClasses = []error{ErrNotAcquired, ErrHeld, ErrNoQuorum, ErrLost, ErrReleased, ErrClosed}
@@ -126,4 +127,8 @@ func TestTheUnwrappedErrorsOfAQuorumErrorAreNeverNil(t *testing.T) {
 	require.Equal(t, []error{ErrHeld}, (&QuorumError{class: ErrHeld}).Unwrap())
 	require.Equal(t, []error{io.EOF}, (&QuorumError{cause: io.EOF}).Unwrap())
 	require.Equal(t, []error{ErrHeld, io.EOF}, (&QuorumError{class: ErrHeld, cause: io.EOF}).Unwrap())
+}
+
+func TestASilentPrimaryOfAClusterMayBeBusy(t *testing.T) {
+	require.True(t, mayBeBusy(wire.Error("CLUSTERDOWN the primary of slot 1: no answer within 150ms")))
 }

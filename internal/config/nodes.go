@@ -18,7 +18,7 @@ const PasswordAdvice = "put the password in REDLOCK_PASSWORD"
 // ListAdvice says how to write a list of nodes so that no shell splits it.
 const ListAdvice = "give all nodes in one list, without blanks or a final comma"
 
-// UsualNodes is the least number of nodes that survives a failure. A shorter list is more likely to be a part of one.
+// UsualNodes is the smallest number of nodes that survives a failure. A shorter list is more likely to be a part of one.
 const UsualNodes = 3
 
 // CutListWarning follows the name of a setting that has what a shell, or Environment= in a systemd unit, leaves of "a, b, c".

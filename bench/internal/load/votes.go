@@ -86,7 +86,7 @@ func (v *votes) onWithheld(name, key string, reason error) {
 }
 
 // TryVotes finds out which servers have a vote now, by taking a few more locks on each. Call it after Run. A silent
-// server delays it by a node timeout or two, and by trialLimit at most for each shard.
+// server delays it by a node timeout or two. At most, that is trialLimit for each shard, and once more for askShard.
 //
 // The load cannot show a server that is full: it accepts the renewal in each cycle, and so never refuses several calls
 // in a row.

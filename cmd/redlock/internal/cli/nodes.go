@@ -28,7 +28,7 @@ func (l *nodeList) Set(text string) error {
 
 // parse returns the nodes. A shell splits a list at its blanks, and all parts but the first then arrive as keys. A lock on
 // that first part may not exclude clients with the whole list. So parse refuses a list that was clearly split, and warns
-// if the line may also be meant as it is. It quotes no key, because a part may have a password.
+// if the line may be intended. It quotes no key, because a part may have a password.
 func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error) {
 	nodes, err := config.Split(l.text)
 	if err != nil || len(nodes) == 0 {
@@ -40,10 +40,12 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 	}
 	parts := partsAmong(keys, nodes[0])
 	endsInComma, areFew := strings.HasSuffix(l.text, ","), len(nodes) < config.UsualNodes
+	hasCommaAtCut := parts != nil && (endsInComma || strings.HasPrefix(keys[0], ","))
+	hasListAsKey := slices.ContainsFunc(parts, func(key string) bool { return strings.Contains(key, ",") })
 	switch {
-	case parts != "" && endsInComma && (len(nodes) == 1 || strings.Contains(parts, ",")), strings.HasPrefix(parts, ","):
+	case hasCommaAtCut && (areFew || slices.ContainsFunc(parts, hasLooseComma)):
 		return nil, errors.New("the list is split at a blank, so its other nodes would be taken for keys; " + config.ListAdvice)
-	case parts != "" && (areFew || endsInComma || strings.Contains(parts, ",")):
+	case hasCommaAtCut, hasListAsKey, parts != nil && areFew:
 		warn("a key looks like a part of --nodes; " + config.ListAdvice)
 	case areFew && l.replaced:
 		warn("only the last --nodes counts; " + config.ListAdvice)
@@ -53,12 +55,12 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 	return nodes, nil
 }
 
-// partsAmong joins the keys that look like parts of a list with this node. A lone key is never one.
-func partsAmong(keys []string, node string) (parts string) {
+// partsAmong returns the keys that look like parts of a list with this node. A lone key is never one.
+func partsAmong(keys []string, node string) (parts []string) {
 	for _, key := range keys {
 		first, _, _ := strings.Cut(key, ",")
 		if len(keys) > 1 && (hasLooseComma(key) || looksLikeNode(first, node)) {
-			parts += key
+			parts = append(parts, key)
 		}
 	}
 	return parts
