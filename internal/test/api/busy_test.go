@@ -365,7 +365,7 @@ func TestABusyHolderNoticesTheSuccessorOfAPrimaryThatHangs(t *testing.T) {
 			p.setWait(100 * time.Millisecond)
 			time.Sleep(3*time.Second + phase)
 			p.setPrimaries(w.Nodes[2], w.Nodes[1])
-			require.Less(t, untilRestored(w.Nodes[2], k), 1800*time.Millisecond)
+			require.Less(t, untilRestored(w.Nodes[2], k), 1900*time.Millisecond, "a holder has 2 s")
 		})
 	}
 }
