@@ -173,6 +173,8 @@ func TestASplitListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
 		{"", "--nodes A,B,C, 192.0.2.1 192.0.2.2", part},
 		{"", "--nodes A --nodes B,C job", "only the last --nodes counts"},
 		{"", "--nodes A ,B ,C job", split},
+		{"", "job --nodes A ,B ,C", split},
+		{"", "--nodes A,B,C, 127.0.0.1:1,127.0.0.1:2 job", split},
 		{"", "job --nodes A, redis://:s3cret@C", split},
 		{"", "--nodes A, second, third job", split},
 		{"", "--nodes A B C job", part},

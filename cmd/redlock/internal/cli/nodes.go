@@ -40,10 +40,14 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 	}
 	parts := partsAmong(keys, nodes[0])
 	endsInComma, areFew := strings.HasSuffix(l.text, ","), len(nodes) < config.UsualNodes
-	hasCommaAtCut := parts != nil && (endsInComma || strings.HasPrefix(keys[0], ","))
+	hasCommaAtCut := parts != nil && (endsInComma || strings.HasPrefix(parts[0], ","))
 	hasListAsKey := slices.ContainsFunc(parts, func(key string) bool { return strings.Contains(key, ",") })
+	continuesList := slices.ContainsFunc(parts, func(key string) bool {
+		_, rest, _ := strings.Cut(key, ",")
+		return hasLooseComma(key) || beginsWithNode(rest, nodes[0])
+	})
 	switch {
-	case hasCommaAtCut && (areFew || slices.ContainsFunc(parts, hasLooseComma)):
+	case hasCommaAtCut && (areFew || continuesList):
 		return nil, errors.New("the list is split at a blank, so its other nodes would be taken for keys; " + config.ListAdvice)
 	case hasCommaAtCut, hasListAsKey, parts != nil && areFew:
 		warn("a key looks like a part of --nodes; " + config.ListAdvice)
@@ -58,8 +62,7 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 // partsAmong returns the keys that look like parts of a list with this node. A lone key is never one.
 func partsAmong(keys []string, node string) (parts []string) {
 	for _, key := range keys {
-		first, _, _ := strings.Cut(key, ",")
-		if len(keys) > 1 && (hasLooseComma(key) || looksLikeNode(first, node)) {
+		if len(keys) > 1 && (hasLooseComma(key) || beginsWithNode(key, node)) {
 			parts = append(parts, key)
 		}
 	}
@@ -70,13 +73,14 @@ func hasLooseComma(text string) bool { return strings.Trim(text, ",") != text }
 
 var nodeURL = regexp.MustCompile(`^(redis|valkey|unix)[a-z+]*:/`)
 
-// looksLikeNode reports whether a key is a node's URL or an IP address, or has the host or the port of this node. Keys such
-// as order:42 have the form host:port too.
-func looksLikeNode(key, node string) bool {
-	host, port, err := net.SplitHostPort(strings.TrimSuffix(key, "?gate=last"))
+// beginsWithNode reports whether a list's first entry is a node's URL or an IP address, or has the host or the port of this
+// node. Keys such as order:42 have the form host:port too.
+func beginsWithNode(list, node string) bool {
+	first, _, _ := strings.Cut(list, ",")
+	host, port, err := net.SplitHostPort(strings.TrimSuffix(first, "?gate=last"))
 	if err != nil {
-		return nodeURL.MatchString(key) || net.ParseIP(key) != nil
+		return nodeURL.MatchString(first) || net.ParseIP(first) != nil
 	}
-	return nodeURL.MatchString(key) || net.ParseIP(host) != nil ||
+	return nodeURL.MatchString(first) || net.ParseIP(host) != nil ||
 		strings.HasPrefix(node, host+":") || strings.HasSuffix(node, ":"+port)
 }
