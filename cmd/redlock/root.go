@@ -63,7 +63,7 @@ func command(a *cli.App) *cobra.Command {
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	root.Flags().Bool("version", false, "print the version") // cobra's own would take -v, which is verbose to others
-	a.Nodes.Register(root.PersistentFlags())
+	a.Nodes.Register(root)
 	root.AddCommand(run.Command(a), ask.StatusCommand(a), ask.TTLCommand(a), ask.CheckCommand(a), ask.AcquireCommand(a),
 		ask.RenewCommand(a), ask.ReleaseCommand(a), run.KeeperCommand(), versionCommand())
 	completeWords(root)

@@ -8,13 +8,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/redlock-go/redlock/internal/config"
 )
 
 // nodeList is the value of --nodes. The last one that is given counts.
 type nodeList struct {
-	text     string
-	replaced bool // an earlier --nodes had another value
+	root       *cobra.Command
+	text       string
+	replaced   bool // an earlier --nodes had another value
+	keysBefore int  // how many keys precede the flag
 }
 
 func (l *nodeList) String() string { return l.text }
@@ -22,7 +26,10 @@ func (l *nodeList) Type() string   { return "string" }
 
 func (l *nodeList) Set(text string) error {
 	l.replaced = l.replaced || l.text != "" && l.text != text
-	l.text = text
+	l.text, l.keysBefore = text, 0
+	for _, c := range l.root.Commands() { // only the command that is being parsed has arguments
+		l.keysBefore += c.Flags().NArg()
+	}
 	return nil
 }
 
@@ -38,18 +45,19 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 		return nil, fmt.Errorf("number %d: every user of this machine can read a password on the command line; "+
 			"set %s, or use a config file", i+1, config.PasswordVariable(nodes[i]))
 	}
+	var next string // the key at the place where a shell may have cut the list
+	if len(keys) > 1 && l.keysBefore < len(keys) {
+		next = keys[l.keysBefore]
+	}
 	parts := partsAmong(keys, nodes[0])
 	endsInComma, areFew := strings.HasSuffix(l.text, ","), len(nodes) < config.UsualNodes
-	hasCommaAtCut := parts != nil && (endsInComma || strings.HasPrefix(parts[0], ","))
+	_, rest, isNextAList := strings.Cut(next, ",")
+	isCut := slices.Contains(parts, next) && (endsInComma || strings.HasPrefix(next, ","))
 	hasListAsKey := slices.ContainsFunc(parts, func(key string) bool { return strings.Contains(key, ",") })
-	continuesList := slices.ContainsFunc(parts, func(key string) bool {
-		_, rest, _ := strings.Cut(key, ",")
-		return hasLooseComma(key) || beginsWithNode(rest, nodes[0])
-	})
 	switch {
-	case hasCommaAtCut && (areFew || continuesList):
+	case isCut && (areFew || hasLooseComma(next) || beginsWithNode(rest, nodes[0])):
 		return nil, errors.New("the list is split at a blank, so its other nodes would be taken for keys; " + config.ListAdvice)
-	case hasCommaAtCut, hasListAsKey, parts != nil && areFew:
+	case isCut, endsInComma && isNextAList, hasListAsKey, parts != nil && areFew:
 		warn("a key looks like a part of --nodes; " + config.ListAdvice)
 	case areFew && l.replaced:
 		warn("only the last --nodes counts; " + config.ListAdvice)

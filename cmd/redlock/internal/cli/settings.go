@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/redlock-go/redlock/internal/config"
@@ -22,9 +23,10 @@ type nodeFlags struct {
 	given  Settings
 }
 
-// Register adds the flags.
-func (f *nodeFlags) Register(flags *pflag.FlagSet) {
-	f.set = flags
+// Register adds the flags to root and its subcommands.
+func (f *nodeFlags) Register(root *cobra.Command) {
+	flags := root.PersistentFlags()
+	f.set, f.nodes.root = flags, root
 	flags.Var(&f.nodes, "nodes", "the `nodes`: host:port or URLs, separated by commas without blanks (default $REDLOCK_NODES)")
 	flags.StringVar(&f.config, "config", "", "the config `file` (default $REDLOCK_CONFIG)")
 	flags.StringVar(&f.given.Prefix, "prefix", "", "`text` to put before every key")
