@@ -18,7 +18,7 @@ type nodeList struct {
 	root       *cobra.Command
 	text       string
 	replaced   bool // an earlier --nodes had another value
-	keysBefore int  // how many keys precede the flag
+	keysBefore int  // how many keys precede the last --nodes
 }
 
 func (l *nodeList) String() string { return l.text }
