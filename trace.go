@@ -15,7 +15,8 @@ import (
 // Trace is a set of functions. The Locker calls them when things happen. Any of them may be nil.
 // Several may run at the same time, and no lock is held during a call.
 //
-// Most functions run on the goroutine of the event, so a slow function delays a caller or a node.
+// Most functions run on the goroutine of the event, so a slow function delays a caller or a node. A node that is
+// blocked cannot restore its keys after a restart, which allows a second holder.
 // Lost runs on its own goroutine. The other functions must not wait for nodes: call Release, Renew
 // and the like on a new goroutine. Any function may call Locker.Close. Close then waits for at most
 // four node timeouts. If a function panics, the call goes on. The first panic of each function is
@@ -195,7 +196,7 @@ type NodeStats struct {
 	Err       error         // why it is not up
 	RoundTrip time.Duration // smoothed over the latest batches; 0 before the first
 	Queued    int           // calls that wait for the worker
-	Debts     int           // releases owed to it
+	Debts     int           // releases owed to it, including repeats for up to a minute after an outage
 	Restarts  int           // seen since the Locker was made
 	Polling   string        // why the latest callers that waited at this node could not be woken; "" if they could
 	LostTime  time.Duration // by how much a key was last found to expire too early on this node alone

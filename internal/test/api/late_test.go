@@ -33,11 +33,6 @@ func (c resettable) Close() error {
 	return c.Conn.Close()
 }
 
-// shrouded is a TCP connection in a wrapper that does not show it.
-type shrouded struct{ net.Conn }
-
-func (shrouded) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 6379} }
-
 func openWrapping(w *world.World, wrap func(net.Conn) net.Conn) *redlock.Locker {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := w.Nodes[0].Dial(ctx, network, addr)
@@ -111,21 +106,15 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 	}
 }
 
-func TestARollbackIsRepeatedOnlyIfTheSocketIsHidden(t *testing.T) {
+// Even a socket that was reset may have led to a proxy, whose kernel goes on sending the acquire.
+func TestARollbackIsRepeatedWhileItsAcquireMayArrive(t *testing.T) {
 	const partition = longestStall + time.Second
-	for name, test := range map[string]struct {
-		open    func(w *world.World) *redlock.Locker
-		repeats bool
-	}{
-		"own socket":     {func(w *world.World) *redlock.Locker { return w.Open() }, false},
-		"wrapped client": {func(w *world.World) *redlock.Locker { return w.OpenHidden() }, true},
-		"wrapped socket": {func(w *world.World) *redlock.Locker {
-			return openWrapping(w, func(c net.Conn) net.Conn { return shrouded{c} })
-		}, true},
+	for name, open := range map[string]func(w *world.World, opts ...redlock.Option) *redlock.Locker{
+		"own socket": (*world.World).Open, "wrapped client": (*world.World).OpenHidden,
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {
-				l, n := test.open(w), w.Nodes[0]
+				l, n := open(w), w.Nodes[0]
 				renewed := w.Hold(l, "renewed", time.Minute)
 				n.Mute()
 				renewal := world.Go(func() error { return renewed.Renew(t.Context(), time.Minute) })
@@ -142,7 +131,7 @@ func TestARollbackIsRepeatedOnlyIfTheSocketIsHidden(t *testing.T) {
 				n.Record()
 				n.Store("order", token, time.Minute) // the kernel's next try
 				time.Sleep(2*world.DefaultNodeTimeout + 10*time.Millisecond)
-				require.Equal(t, test.repeats, n.Value("order") == "")
+				require.Empty(t, n.Value("order"))
 				require.Empty(t, n.Commands("renewed"), "a late renewal cannot store its token")
 				for range partition / time.Second { // further stalls must not prolong the repeats
 					n.Mute()

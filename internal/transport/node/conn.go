@@ -34,7 +34,7 @@ type conn struct {
 	known    atomic.Bool  // Met has accepted the latest identity
 	asking   atomic.Int32 // open questions for the identity
 	probing  atomic.Bool  // a probe has no answer yet
-	mayBlock atomic.Bool  // the worker is in a large write
+	mayBlock atomic.Bool  // the worker is in a write whose deadline moves with each reply
 
 	// These belong to the reader.
 	left       error  // why the replies that still arrive do not count
@@ -46,7 +46,7 @@ type conn struct {
 	out          encoder
 	asked        pulse.Moment // for the identity, the last time
 	askedRole    clock.Instant
-	deadlineSet  time.Time
+	deadline     time.Time     // for writes, as the worker has last set it
 	stalledUntil clock.Instant // the end of the latest stall; zero if there was none
 
 	mu         sync.Mutex
@@ -108,38 +108,52 @@ func (c *conn) flush(now pulse.Moment) (sent bool) {
 		return false
 	}
 	b, bytes := c.out.take()
-	c.push(b, now)
+	inStall := c.push(b, now)
 	if c.bridge != nil {
 		c.bridge.send(b)
 		return true
 	}
-	c.write(bytes)
+	c.write(bytes, inStall)
 	return true
 }
 
 // write writes to the socket. It blocks when the server takes no more bytes, and fails the connection if no reply arrives
-// for a node timeout meanwhile. While replies do arrive, TCP may only be opening its window, which takes several round trips.
-func (c *conn) write(bytes []byte) {
-	if len(bytes) >= minBlocking {
-		c.deadlineSet = time.Time{}
+// for [conn.writeLimit] meanwhile. While replies do arrive, TCP may only be opening its window, which takes several round trips.
+func (c *conn) write(bytes []byte, inStall bool) {
+	limit, isLarge := c.writeLimit(), len(bytes) >= minBlocking
+	if inStall {
+		limit = min(limit, maxStalledWrite)
+	}
+	if isLarge || limit < c.node.Timeout {
 		c.mayBlock.Store(true)
 		defer c.mayBlock.Store(false)
 	}
 	// Setting a deadline costs more than a small write, so one deadline serves for many.
-	if t := time.Now(); t.Sub(c.deadlineSet) > c.node.Timeout/2 {
-		c.deadlineSet = t
-		_ = c.socket.SetWriteDeadline(t.Add(c.node.Timeout))
+	t := time.Now()
+	if left := c.deadline.Sub(t); isLarge || inStall || left < limit/2 || left > limit {
+		c.deadline = t.Add(limit)
+		_ = c.socket.SetWriteDeadline(c.deadline)
 	}
 	if _, err := c.socket.Write(bytes); err != nil {
 		c.drain() // the server may have said why
 	} else if c.node.Pulse.HasJustBegun() { // after a lone call, the deadline would wake an idle process
-		c.deadlineSet = time.Time{}
-		_ = c.socket.SetWriteDeadline(time.Time{})
+		c.deadline = time.Time{}
+		_ = c.socket.SetWriteDeadline(c.deadline)
 	}
 }
 
-// push adds an open batch. The pulse beats for as long as there is one.
-func (c *conn) push(b *batch, now pulse.Moment) {
+// writeLimit returns how long a write may block without a reply, in real time. The worker cannot dial meanwhile. If the
+// machine has crashed and is back, holders have only 2 s to restore their keys, however long the node timeout is.
+func (c *conn) writeLimit() time.Duration {
+	n := c.node
+	if n.isWatched() {
+		return min(n.Timeout, max(WatchedPeriod, slowRounds*n.RoundTrip()))
+	}
+	return n.Timeout
+}
+
+// push adds an open batch, and reports whether the socket is stalled. The pulse beats for as long as there is an open batch.
+func (c *conn) push(b *batch, now pulse.Moment) (isStalled bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == 0 {
@@ -153,6 +167,7 @@ func (c *conn) push(b *batch, now pulse.Moment) {
 	c.restores += b.restores
 	c.repeats += b.repeats
 	c.batches.push(b)
+	return c.isStalled
 }
 
 // first returns the oldest open batch, or nil.
@@ -225,7 +240,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if n > 0 {
 		c.noteArrival(true)
 		if c.mayBlock.Load() && !c.node.Stopping() {
-			_ = c.socket.SetWriteDeadline(time.Now().Add(c.node.Timeout))
+			_ = c.socket.SetWriteDeadline(time.Now().Add(c.writeLimit()))
 		}
 	}
 	return n, err
@@ -340,7 +355,7 @@ func (c *conn) drain() {
 		return
 	}
 	if c.socket.SetReadDeadline(time.Now().Add(pulse.Period)) != nil {
-		_ = c.socket.Close()
+		c.hangUp()
 	}
 	<-c.exited
 }

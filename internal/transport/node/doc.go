@@ -30,8 +30,8 @@
 //   - A server is blamed only for its own silence: timeouts count by a [pulse.Pulse], which stands still
 //     while this process is stopped or busy. Ages and pauses blame no server, and count in real time.
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed
-//     command can set it again. It is sent once more two node timeouts later, and for up to a minute if the socket was
-//     not reset. A SET that arrives after that blocks the node for a TTL. A server that refuses debts gets only a few at a
+//     command can set it again. It is sent once more two node timeouts later, and for up to a minute if a SET
+//     was given up. A SET that arrives after that blocks the node for a TTL. A server that refuses debts gets only a few at a
 //     time, however many there are.
 //   - A panic in a dialer, connection or provider is an error of the node.
 //   - If a hook of the client refuses a call, panics on it or holds it up, only calls for that key fail for good. The

@@ -10,8 +10,8 @@ import (
 
 // The kernel goes on sending what was written to a closed socket, with pauses that double, for about two minutes. So a
 // command that was given up in a partition arrives after the partition, and after the release that should have undone
-// it. Where that would do harm, the node resets the socket, which discards those bytes. Otherwise the node
-// repeats the release instead.
+// it. Where that would do harm, the node resets the socket, which discards those bytes. But a reset ends at a proxy such as
+// nginx, whose own kernel goes on sending, and the node cannot tell whether there is a proxy. So it also repeats the release.
 
 // maxRepeating is about the longest pause that the kernel makes before it sends a closed socket's bytes again.
 const maxRepeating = time.Minute
@@ -24,8 +24,8 @@ func (c *conn) disarm() {
 	case weightiest < wire.Revocable && !hasBlocking:
 	case c.bridge != nil:
 		c.node.undoAfter(c.bridge)
-	case weightiest == wire.Useful || !c.socket.Reset():
-		c.node.wasNotReset.Store(true)
+	case weightiest != wire.Useful:
+		c.socket.Reset()
 	}
 }
 
@@ -73,7 +73,7 @@ func (c *conn) openCommands() (weightiest wire.Late, hasBlocking bool) {
 // that the command has waited, and may be lost too. The command is up to two node timeouts older than its debt: its own,
 // and that of a rollback which has waited for a connection.
 func (n *Node) planRepeats(d *Debt, now clock.Instant) {
-	if d.MayStore && d.repeatUntil == (clock.Instant{}) && (n.Opaque() || n.wasNotReset.Load()) {
+	if d.MayStore && d.repeatUntil == (clock.Instant{}) {
 		d.repeatUntil = now.Add(min(2*(now.Since(d.owedAt)+2*n.Timeout), maxRepeating))
 	}
 }

@@ -120,10 +120,6 @@ type Node struct {
 	// misnamed is true for good once a hook has named a key by the ctx, because no acquire through that client is safe.
 	misnamed atomic.Bool
 
-	// wasNotReset is true for good once a socket with a command that may do harm has ended without a reset, because a
-	// wrapper of the dialer hid it, or because it also carried a release or a hold.
-	wasNotReset atomic.Bool
-
 	// These belong to the reader of the connection.
 	leftReplica bool  // since the last write, a new connection has been tried to get away from a replica
 	writeProbe  []any // for the latest command that was refused, or nil

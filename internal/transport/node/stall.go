@@ -23,6 +23,10 @@ import (
 // 5 s, and the socket would lead back to that server.
 const maxStall = 4 * time.Second
 
+// maxStalledWrite is how long a write to a stalled socket may block, in real time. About 500 releases fill the socket, which is
+// then given up, so that the worker can go on dialing.
+const maxStalledWrite = 100 * time.Millisecond
+
 // mayStall reports whether the connection may outlast a timeout.
 func (c *conn) mayStall() bool {
 	weightiest, _ := c.openCommands()
@@ -58,13 +62,14 @@ func (w *worker) stall(c *conn, s connState) (next *conn) {
 		case left <= 0, w.stopped() && !w.hasWork() && !w.awaitsPayment():
 			c.closeStalled(w.mayDeliver(s))
 			return nil
-		case state.open < maxBatch && w.sendOwed(c, now):
-			continue
 		}
-		next, wait := w.redial(now)
+		next, wait := w.redial(now) // first, because releases may keep coming, and each write may block
 		if next != nil {
 			c.close(w.errSlow)
 			return next
+		}
+		if c.state().open < maxBatch && w.sendOwed(c, now) {
+			continue
 		}
 		w.sleep(now, min(wait, left))
 		w.yield(nil)

@@ -28,32 +28,43 @@ type Socket struct {
 	Greeting Greeting
 	Login    Login
 	Origin   lookup.Origin
+
+	hasHungUp atomic.Bool
 }
 
-// HangUp closes the connection, and unsubscribes from the streaming credentials provider, if there is one.
+// maxGoodbye is how long HangUp waits, in real time.
+const maxGoodbye = 100 * time.Millisecond
+
+// HangUp closes the connection, and unsubscribes from the streaming credentials provider, if there is one. When it returns,
+// reads and writes fail. It waits for maxGoodbye at most, because its caller may have to dial: on a full socket, TLS waits
+// 5 s for room to say goodbye. A wrapper's Close or a provider that blocks for longer keeps a goroutine until it returns.
 func (s *Socket) HangUp() {
-	_ = s.Close()
-	s.Login.end()
+	if s.hasHungUp.Swap(true) {
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = s.Close()
+		s.Login.end()
+	}()
+	select {
+	case <-done:
+	case <-time.After(maxGoodbye):
+	}
+	_ = s.SetDeadline(time.Now()) // also if Close has returned, because a Sentinel set's own close may be the one that waits
 }
 
-// Reset ends the TCP connection so that the kernel discards what it has not delivered yet. It returns false if a wrapper
-// without a method NetConn hides a TCP connection. The caller must still hang up.
-func (s *Socket) Reset() bool {
-	isReset := false
+// Reset ends the TCP connection so that the kernel discards what it has not delivered yet. It does nothing if a wrapper
+// without a method NetConn hides the TCP connection. The caller must still hang up.
+func (s *Socket) Reset() {
+	s.ResetOnClose(true)
 	_ = pipeline.Safely("the connection", func() error {
-		switch tcp := tcpOf(s.Conn).(type) {
-		case nil:
-		case *net.TCPConn:
-			_ = tcp.SetLinger(0) // fails only if tcp is closed
-			_ = tcp.Close()      // before TLS, whose close would wait for room to say goodbye
-			isReset = true
-		default:
-			isReset = tcp.SetLinger(0) == nil
+		if tcp, ok := tcpOf(s.Conn).(*net.TCPConn); ok {
+			return tcp.Close() // before TLS, whose close would wait for room to say goodbye
 		}
 		return nil
 	})
-	peer, _ := s.RemoteAddr().(*net.TCPAddr)
-	return isReset || !peer.AddrPort().IsValid()
 }
 
 // ResetOnClose says whether the kernel should reset the TCP connection when it is closed, also by the end of the process.
