@@ -43,6 +43,7 @@ func (k *Lock) Detach() string {
 // callers with one token only one gets the lock, and the next Resume needs the new Lock.Token. With
 // WithFencing the new handle has the next fence. KeepToken leaves token and fence as they are.
 // The example of [Lock.Detach] shows a queue's worker, which must also cope with a token that is used up.
+// Resume cannot tell whether the former holder has restored the token too late after a restart; only that handle knows.
 //
 // Like TryAcquire, Resume waits for the nodes and not for a holder; see the [time limits]. It takes
 // the same arguments and options, except Wait, OnWait, Owner and Scheduled. If the lock has several keys, call

@@ -41,6 +41,7 @@ func init() {
 	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
 	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }
+	dropin.HadGap = func(lock any) bool { return !lock.(*Lock).isZero() && lock.(*Lock).lease.HadGap() }
 	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
 		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
 	}

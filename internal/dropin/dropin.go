@@ -34,6 +34,10 @@ var (
 
 	// LeaveLine stops the callers of a Locker from queueing behind its *redlock.Lock, which stays held.
 	LeaveLine func(lock any)
+
+	// HadGap reports whether a *redlock.Lock that has ended was restored too late after a restart. The nodes may then
+	// have its value, although another client has had the lock meanwhile. It returns false for a nil Lock.
+	HadGap func(lock any) bool
 )
 
 // IsToken reports whether a value has the shape of a token that a Locker has drawn.

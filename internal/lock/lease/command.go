@@ -98,8 +98,6 @@ func (c *command) vote(outcome wire.Outcome) (round.Vote, error) {
 	switch {
 	case outcome == wire.Done:
 		return round.Granted, nil
-	case c == recheckCmd: // the token is gone, perhaps through our first release, so the repeated release succeeds
-		return round.Granted, nil
 	case outcome == wire.OtherToken:
 		return round.Refused, ErrOtherToken
 	case c == confirmCmd: // the key has vanished during the acquire; Refused would wrongly report another holder

@@ -121,16 +121,18 @@ func (t *Table) exposedAt(i int) clock.Instant {
 	return t.nodes.Guard.Identity(i).Exposed.Add(-2 * t.cfg.Drift.Allowance(guard.Grace))
 }
 
-// noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the token.
+// noteGap records what a restore, a healing or a release has found on a node that has restarted since it had the token. The
+// holder has relied on the key until needed. A restore that was cut off has the outcome Unknown, and is judged as if it had
+// stored the token, because its retry could not tell that token from one that the node has loaded from its disk.
 // Another token that is found before the node's vote counts is recorded as inTime. That is safe, because [Lease.noteRestore]
 // records the restore as failed, so the node counts against the lease unless a retry succeeds in time.
-func (l *Lease) noteGap(i int, outcome wire.Outcome) {
+func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	id := l.nodes.Guard.Identity(i)
-	isLate := id.RestoreBy.Over(l.nodes.Now())
+	isLate := id.RestoreBy.Over(needed)
 	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
 	switch p := &l.on[i]; {
-	case outcome == wire.Done: // the token was there already, because the node has loaded it from its disk
-		p.found = inTime
+	case outcome == wire.Done: // the token was there already, from the node's disk or from a restore that has been judged
+	case outcome == wire.Unknown && p.found == overtaken:
 	case outcome == wire.OtherToken && votedAtOnce:
 		p.found = overtaken
 	case !isLate:
@@ -157,10 +159,20 @@ func (l *Lease) checkGaps(caller urgency) {
 	}
 	switch {
 	case gaps >= l.nodes.Quorum:
+		l.hadGap = true
 		l.lose("the nodes restarted, and its key was not restored in time")
 	case caller == mustDecide && sound >= l.nodes.Quorum:
 		for i := range l.on {
 			l.on[i].found = inTime
 		}
 	}
+}
+
+// HadGap reports whether a lease that has ended may have had a gap on a quorum. A late restore may have stored its token again,
+// so the token on the nodes does not show that no other client has had the lock.
+func (l *Lease) HadGap() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.checkGaps(mustDecide)
+	return l.hadGap
 }

@@ -171,9 +171,7 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		e.ttl = wire.ReadRenewal(from.Reply).Left
 		e.outcome = h.judgeShown(e.ttl)
 	}
-	if e.outcome != wire.Unknown && l.forgot(h.node) {
-		l.noteGap(h.node, e.outcome)
-	}
+	h.judge(&e)
 	if e.outcome == wire.Healed && l.stage == freed && !h.plain {
 		// A script that was resent after NOSCRIPT may have stored the token after the release.
 		// Treat the healing as unanswered, so that the node is sent another release.
@@ -205,6 +203,20 @@ func (h *healing) Answer(_ *node.Call, from node.Answer) {
 		return
 	}
 	h.end()
+}
+
+// judge records what the healing has shown about the time in which the node lacked the token. The caller holds lease.mu.
+func (h *healing) judge(e *event) {
+	l, now := h.lease, h.lease.nodes.Now()
+	switch p := &l.on[h.node]; {
+	case l.forgot(h.node):
+		if e.outcome != wire.Unknown || e.delivery == cutOff {
+			l.noteGap(h.node, e.outcome, now)
+		}
+	case e.effect == keeps && e.outcome == wire.Healed && !l.until.Over(now) && !l.holdMayBeOver(now):
+		// The release was cut off, and its owed hold has found the key free. The repeated release will find that hold.
+		p.lacked = true
+	}
 }
 
 // judgeShown returns Done if a key that the node has refused to extend may last as long as was asked, and otherwise Unknown.

@@ -50,10 +50,12 @@ type Lease struct {
 	keepsToken bool  // the token was not generated for this lease, so other leases may have it at the same time
 	repeats    bool  // the caller has chosen the token, so later leases may have it too (value.go)
 	resumed    bool  // a former holder may have given the keys any TTL
+	adopted    bool  // no node has confirmed the token, so it may have expired long ago (value.go)
 	reader     bool  // the lease shares its key with other readers (reader.go)
 	fenced     bool  // fencing is enabled, and the lease does not belong to a reader
 
 	stage   stage // guarded by mu, like all fields below
+	hadGap  bool  // a quorum has had gaps (gap.go)
 	mu      sync.Mutex
 	until   clock.Instant
 	longest time.Duration // the longest TTL that the keys may have been given; see also UnknownTTL

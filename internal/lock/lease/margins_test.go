@@ -47,7 +47,7 @@ func TestARestoreThatFindsTheKeyFreeIsInTimeForTwoSeconds(t *testing.T) {
 		InWorld(t, 1, func(t *testing.T, w *World) {
 			l, now := leaseOnNewRun(w, 0)
 			*now = now.Add(after)
-			l.noteGap(0, wire.Healed)
+			l.noteGap(0, wire.Healed, l.nodes.Now())
 			require.Equal(t, want, l.on[0].found, after)
 		})
 	}

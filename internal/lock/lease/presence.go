@@ -17,6 +17,7 @@ type presence struct {
 	kept   bool        // the node has confirmed the hold
 	owes   bool        // a release was entered in the node's ledger, and may overtake the release round
 	failed bool        // at some time, the node has failed to store the token, has lost it, or has restarted
+	lacked bool        // a release round has counted the node as a refusal, which no later round may undo
 	found  restoration // what a command has found on the node after a restart; never overdue
 	open   int32       // how many commands were sent and are not answered yet, not counting releases
 	run    int32       // the latest run of the node in which it had the token

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 // awaitRelease waits until a quorum has confirmed a release, and repeats the round while connections break.
 func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 	d.runWithChecks(by)
-	for d.shouldRepeat(by) && !l.repeats {
+	for d.shouldRepeat(by) && !l.repeats && !l.adopted {
 		l.mu.Lock()
 		// If the first round's hold may have expired, repeating it would mistake the missing key for a lost lock.
 		if l.holdMayBeOver(l.nodes.Now()) {
@@ -122,7 +123,9 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 			cmd = keepCmd
 		}
 		// A repeat need not wake the next waiter: if the gate has missed the release, its ledger resends it with the wake-up.
+		released := d.released
 		d = l.newDeletion(cmd, NoGate, l.nodes.Now())
+		d.released = released
 		l.mu.Unlock()
 		d.round.Run(context.Background(), by)
 	}
@@ -141,7 +144,8 @@ type deletion struct {
 	wake     wire.Wake // WakeAlways if the lease was still valid at its release, and otherwise WakeIfFree
 	handover *handover // holds back this Locker's next caller for the key until the gate has answered; may be nil
 
-	checks []*runCheck // the checks for a restart that delay votes of this round; guarded by lease.mu
+	released clock.Instant // when Release was called, which is before the start of a repeated round
+	checks   []*runCheck   // the checks for a restart that delay votes of this round; guarded by lease.mu
 }
 
 // newDeletion makes a round that goes to the gate, to the nodes that may have the token, and to the nodes that have
@@ -151,7 +155,7 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 	if d == nil {
 		d = new(deletion)
 	}
-	*d = deletion{operation: operation{round: d.round, pool: &l.table.deletions}, gate: gate} // reuses the round's buffers
+	*d = deletion{operation: operation{round: d.round, pool: &l.table.deletions}, gate: gate, released: now} // reuses the buffers
 	d.begin(l, d, cmd, now, 0)
 	switch {
 	case cmd == keepCmd:
@@ -161,10 +165,13 @@ func (l *Lease) newDeletion(cmd *command, gate int, now clock.Instant) *deletion
 		d.args = wire.ReleaseAllArgs(l.table.cfg.Scripts.Release, l.keys, l.token)
 	}
 	for i, p := range l.on {
-		needsRelease := p.mayHold() || i == gate || l.forgot(i)
-		if !needsRelease {
-			vote, reason := cmd.vote(wire.Missing)
-			d.round.Skip(i, vote, reason)
+		switch needsRelease := p.mayHold() || i == gate || l.forgot(i); {
+		case needsRelease:
+		case cmd == recheckCmd && !p.lacked: // it has confirmed the first round
+			d.round.Skip(i, round.Granted, nil)
+		default:
+			l.on[i].lacked = true
+			d.round.Skip(i, round.Refused, ErrMissing)
 		}
 	}
 	return d
@@ -217,8 +224,13 @@ func (d *deletion) Answer(c *node.Call, from node.Answer) {
 func (d *deletion) count(i int, reply answer) {
 	l, isGate, h := d.lease, i == d.gate, d.handover
 	l.mu.Lock()
-	if d.isHarmless(i, &reply) {
+	switch {
+	case reply.Outcome == wire.Unknown:
+	case d.confirms(i, reply.Outcome):
 		reply.vote, reply.err = round.Granted, nil
+	default:
+		reply.vote, reply.err = round.Refused, cmp.Or(reply.err, ErrMissing)
+		l.on[i].lacked = true
 	}
 	loss := d.noteLostTime(i, &reply)
 	d.record(i, &reply, listDuty{wakes: isGate, leaves: d.leaves})
@@ -232,22 +244,28 @@ func (d *deletion) count(i int, reply answer) {
 	l.table.judgeLostTime(loss, complete)
 }
 
-// isHarmless reports whether node i lacked the token for a reason other than the loss of the lease. There are three
-// such reasons: the node has restarted without giving the key to another client, the key may have expired since
-// Release was called, or an earlier copy of the release may have removed the key. The caller holds lease.mu.
-func (d *deletion) isHarmless(i int, reply *answer) bool {
-	l := d.lease
-	if reply.Outcome == wire.Missing && l.forgot(i) {
-		l.noteGap(i, wire.Missing)
-		if !l.hasGapOn(i, mustDecide) {
-			return true
-		}
+// confirms reports whether the reply of node i agrees with a lease that was held until Release was called. A node with a gap
+// does not confirm, even if a late restore has stored the token again. Otherwise a node may lack the token for three harmless
+// reasons: it has restarted, the key may have expired since Release was called, or an earlier copy of the release may have
+// removed the key. The caller holds lease.mu.
+func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
+	l, p := d.lease, &d.lease.on[i]
+	forgot := l.forgot(i) && !l.noteIntact(i)
+	if forgot {
+		l.noteGap(i, outcome, d.released)
 	}
-	if reply.vote != round.Refused {
+	switch {
+	case p.lacked:
 		return false
+	case outcome == wire.Done:
+		return p.found == inTime || !hasGap(p.found, l.restartOf(i), mustDecide)
+	case l.adopted, l.hasGapOn(i, mustDecide):
+		return false
+	case forgot && outcome == wire.Missing:
+		return true
 	}
-	now, p := l.nodes.Now(), &l.on[i]
+	now := l.nodes.Now()
 	mayHaveHadHold := p.kept || p.late
 	holdExpired := d.cmd == keepCmd && mayHaveHadHold && l.holdMayBeOver(now)
-	return l.until.Over(now) || p.owes || holdExpired
+	return l.until.Over(now) || holdExpired || p.owes || d.cmd == recheckCmd
 }

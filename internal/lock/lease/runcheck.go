@@ -35,7 +35,7 @@ func (d *deletion) newRunCheck(i int, reply *answer, identified bool) *runCheck 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if d.caller == nil || d.round.IsClosed() || d.isHarmless(i, reply) {
+	if d.caller == nil || d.round.IsClosed() || d.confirms(i, reply.Outcome) {
 		return nil
 	}
 	r := &runCheck{lease: l, deletion: d, node: i, reply: *reply}

@@ -45,11 +45,13 @@ func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, 
 func (l *Lease) isReplacement() bool { return l.former != nil && l.keepsToken }
 
 // Adopt makes the lease a handle for a token that any node may have, without asking the nodes. Only Release may be
-// called afterwards.
+// called afterwards. It succeeds only if a quorum still had the token, so it is not repeated after a broken connection: the
+// repeat could not tell a key that the first try has deleted from one that had expired.
 func (l *Lease) Adopt(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.keepToken(token)
+	l.adopted = true
 	l.table.hasCopies.Store(true)
 	l.longest = max(l.ttl, UnknownTTL)
 	l.stage, l.until = held, l.start.Add(l.longest)
