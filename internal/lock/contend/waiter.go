@@ -169,8 +169,9 @@ func (w *Waiter) Progress() (attempts int, woken bool) { return w.attempts, w.wo
 // ShouldSettle reports whether a call whose wait has ended in this failure should make further attempts to settle a tie.
 func (w *Waiter) ShouldSettle(final *lease.Failure) bool {
 	// Settling a tie may take four node timeouts, or six for a reader. So it begins only if the wait limit is less than
-	// two in the past, which gives the overrun in docs/use.md#time-limits.
-	inTime := !w.pace.IsOver(w.now().Add(-2 * w.advisers.Nodes.TimeoutFor(w.request.TTL)))
+	// two in the past, which gives the overrun in docs/use.md#time-limits. A first attempt may have spent five on its first
+	// contact with a silent node, and its tie is settled all the same, as for a call that does not wait.
+	inTime := w.attempts == 1 || !w.pace.IsOver(w.now().Add(-2*w.advisers.Nodes.TimeoutFor(w.request.TTL)))
 	return w.mayBeTied(final) && w.ended() == nil && inTime
 }
 

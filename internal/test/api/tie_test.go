@@ -189,6 +189,17 @@ func TestATieIsSettledThoughTheGateHangsDuringTheFirstContact(t *testing.T) {
 	})
 }
 
+// The first contact with the silent node outlasts the default Wait by more than two node timeouts.
+func TestAWaitersFirstTieIsSettledHoweverLongItsFirstContactTakes(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Hang()
+		w.Nodes[1].Store("job", "rival", 5*world.DefaultNodeTimeout+20*time.Millisecond)
+		w.Nodes[1].Delay(time.Millisecond)
+		_, err := w.OpenNow().Acquire(t.Context(), "job", 20*time.Second)
+		require.NoError(t, err)
+	})
+}
+
 // Each direction takes 5 ms.
 func TestAHeldKeyIsRefusedAtOnceAndAfterAVoteOneRoundTripLater(t *testing.T) {
 	for name, c := range map[string]struct {
