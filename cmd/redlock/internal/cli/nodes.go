@@ -46,10 +46,11 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 			"set %s, or use a config file", i+1, config.PasswordVariable(nodes[i]))
 	}
 	var next string // the key at the place where a shell may have cut the list
-	if len(keys) > 1 && l.keysBefore < len(keys) {
-		next = keys[l.keysBefore]
+	following := l.following(keys)
+	if len(following) > 0 {
+		next = following[0]
 	}
-	parts := partsAmong(keys, nodes[0])
+	parts := partsAmong(following, nodes[0])
 	endsInComma, areFew := strings.HasSuffix(l.text, ","), len(nodes) < config.UsualNodes
 	_, rest, isNextAList := strings.Cut(next, ",")
 	isCut := slices.Contains(parts, next) && (endsInComma || strings.HasPrefix(next, ","))
@@ -67,11 +68,23 @@ func (l *nodeList) parse(keys []string, warn func(text string)) ([]string, error
 	return nodes, nil
 }
 
-// partsAmong returns the keys that look like parts of a list with this node. A lone key is never one.
+// following returns the keys after --nodes, but not the last one if the line would then have no key.
+func (l *nodeList) following(keys []string) []string {
+	if l.keysBefore == 0 && len(keys) > 0 {
+		return keys[:len(keys)-1]
+	}
+	return keys[min(l.keysBefore, len(keys)):]
+}
+
+// partsAmong returns the keys that look like parts of a list with this node. The parts of a split list follow each other, so
+// the search ends at the first key that cannot be one, such as "deploy" in "--nodes a:6379 deploy 10.0.0.5 10.0.0.6".
 func partsAmong(keys []string, node string) (parts []string) {
 	for _, key := range keys {
-		if len(keys) > 1 && (hasLooseComma(key) || beginsWithNode(key, node)) {
+		switch {
+		case hasLooseComma(key) || beginsWithNode(key, node):
 			parts = append(parts, key)
+		case !hostAndPort.MatchString(key) && !strings.Contains(key, ",") && strings.Contains(node, ":"):
+			return parts
 		}
 	}
 	return parts
@@ -79,14 +92,17 @@ func partsAmong(keys []string, node string) (parts []string) {
 
 func hasLooseComma(text string) bool { return strings.Trim(text, ",") != text }
 
-var nodeURL = regexp.MustCompile(`^(redis|valkey|unix)[a-z+]*:/`)
+var (
+	nodeURL     = regexp.MustCompile(`^(redis|valkey|unix)[a-z+]*:/`)
+	hostAndPort = regexp.MustCompile(`:[0-9]+([/?]|$)`)
+)
 
 // beginsWithNode reports whether a list's first entry is a node's URL or an IP address, or has the host or the port of this
 // node. Keys such as order:42 have the form host:port too.
 func beginsWithNode(list, node string) bool {
 	first, _, _ := strings.Cut(list, ",")
 	host, port, err := net.SplitHostPort(strings.TrimSuffix(first, "?gate=last"))
-	if err != nil {
+	if err != nil || !hostAndPort.MatchString(first) {
 		return nodeURL.MatchString(first) || net.ParseIP(first) != nil
 	}
 	return nodeURL.MatchString(first) || net.ParseIP(host) != nil ||
