@@ -61,6 +61,9 @@ func (c *calls) release(o *operation) {
 	var err error
 	c.bounded(o.name, "release", c.check.plan.timeout(), func() { err = o.lock.Release(context.Background()) })
 	c.check.log.add(o.name, "released: %v", err)
+	if err == nil {
+		c.check.confirms(o)
+	}
 }
 
 // close closes a locker's Locker.

@@ -25,7 +25,7 @@ const (
 	RenewalHolds Rule = "RenewalHolds" // a renewal succeeds only if a quorum still held the token
 	HeldIsKept   Rule = "HeldIsKept"   // nobody deletes the token of a lock that is held
 	FencesGrow   Rule = "FencesGrow"   // a fence is larger than those of earlier locks
-	ResultIsTrue Rule = "ResultIsTrue" // Do, TryDo and Lead tell whether the function ran, and whether the lock was lost
+	ResultIsTrue Rule = "ResultIsTrue" // Release, Do, TryDo and Lead tell whether the function ran, and whether the lock was lost
 	WaitersLeave Rule = "WaitersLeave" // who has left a line is not woken, and a minute after the end no node has a list or a promise
 	TieIsSettled Rule = "TieIsSettled" // without faults, one of several callers that ask together gets a free key
 	LocksLive    Rule = "LocksLive"    // … a lock that renews itself is not lost
@@ -84,6 +84,7 @@ type checker struct {
 	mu         sync.Mutex
 	operations map[string]*operation
 	holders    map[string][]*operation // by key: granted, and not known to have ended
+	overlooked []*operation            // holders that may get a rival because of a documented limit
 	stored     map[string]int          // by token: how many nodes have granted it
 	early      map[string]string       // by token: who still held the key when a quorum had granted it
 	holdings   map[string][]holding    // by token
@@ -154,6 +155,7 @@ func (c *checker) gets(o *operation, lock *redlock.Lock) {
 func (c *checker) isGranted(o *operation) {
 	c.permitted(o)
 	c.alone(o)
+	c.overtakes(o)
 	for _, key := range o.keys {
 		if left := time.Until(c.reserved[key]); left > 0 {
 			c.violate(MinHoldLasts, "%s was granted %q %v before the end of its MinHold", o.name, key, left)

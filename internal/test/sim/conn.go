@@ -32,6 +32,7 @@ type conn struct {
 	closed   bool
 	deadline time.Time
 	news     chan struct{} // 1 place
+	buffer   sendBuffer
 }
 
 // dial connects a client to a node. It takes a round trip. It hangs while the link is blocked or
@@ -52,6 +53,7 @@ func (w *wire) dial(ctx context.Context, n *node, client int, on lane) (net.Conn
 		}
 	}
 	c := &conn{wire: w, client: client, flow: f, news: make(chan struct{}, 1)}
+	c.buffer.size = w.sendBuffer
 	session, err := n.accept(c)
 	switch {
 	case errors.Is(err, errSilent):
@@ -118,8 +120,12 @@ func (c *conn) take(b []byte) (n int, wait time.Duration, err error) {
 }
 
 func (c *conn) Write(b []byte) (int, error) {
+	if !c.awaitRoom() {
+		return 0, os.ErrDeadlineExceeded
+	}
 	c.mu.Lock()
 	closed, failure := c.closed, c.failure
+	c.buffer.used += len(b)
 	c.mu.Unlock()
 	switch {
 	case closed:
@@ -144,6 +150,8 @@ func (c *conn) arrive(data []byte, failure error) {
 	if c.failure == nil {
 		c.failure = failure
 	}
+	c.buffer.used = 0
+	c.buffer.changed()
 	c.mu.Unlock()
 	c.rouse()
 }
@@ -169,9 +177,12 @@ func (c *conn) wasReset() bool {
 
 // Close ends the connection on this side. Data written before still arrives, unless the connection is reset.
 func (c *conn) Close() error {
+	_ = c.SetWriteDeadline(time.Now().Add(goodbye))
+	c.awaitRoom()
 	c.mu.Lock()
 	closed := c.closed
 	c.closed = true
+	c.buffer.changed()
 	c.mu.Unlock()
 	c.rouse()
 	if !closed {
@@ -200,10 +211,12 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-func (c *conn) SetDeadline(t time.Time) error    { return c.SetReadDeadline(t) }
-func (c *conn) SetWriteDeadline(time.Time) error { return nil } // a write never blocks
-func (c *conn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
-func (c *conn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
+func (c *conn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+func (c *conn) LocalAddr() net.Addr  { return &net.TCPAddr{} }
+func (c *conn) RemoteAddr() net.Addr { return &net.TCPAddr{} }
 
 // SyscallConn fails if the end of the connection has arrived. go-redis looks at an idle connection in this way, and
 // then dials again without a word, so that a restart passes unseen.

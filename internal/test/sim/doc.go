@@ -45,7 +45,7 @@
 //	brief restarts       under GuardBrief, nodes restart under a live holder and take time to load data
 //	brief absence        … while the holder is cut off
 //
-// About two seeds in five also play an extra episode, in a world of its own:
+// About half of the seeds also play an extra episode, in a world of its own:
 //
 //	faulty gate          readers of several lockers wait for a writer while a node is at fault, mostly the gate
 //	writer heals         a writer has missed a minority of the nodes, and readers ask for its key all the time
@@ -57,6 +57,8 @@
 //	readiness probe      all nodes restart under a live holder, and cannot be reached for their first seconds
 //	no name server       all nodes hang for up to 4 s while no dial can succeed (stall.go)
 //	hidden restart       … and restart behind proxies that keep the connections
+//	full socket          all nodes crash and restart while the holder's releases fill its sockets (fullsocket.go)
+//	stopped holder       the holder stands still through a restart and a rival's lock, and releases as it wakes
 //
 // In "faulty gate" and "refused writes" a node may also be full, load its data or have dead tokens under the keys
 // (refusal.go).
@@ -74,7 +76,7 @@
 // runs its scripts. Clients are go-redis clients over in-memory connections. A link delays, loses,
 // cuts or keeps messages. So a command that the library sends twice may arrive twice, in any order.
 // After a partition, the commands of a closed connection arrive when a kernel would send them again,
-// up to two minutes later, unless the connection was reset.
+// up to two minutes later, unless the connection was reset. In some runs the sockets have a small send buffer.
 //
 // The clocks of a locker and a node differ by up to 1 %. No locker's clock is faster than true
 // time, because timers follow true time.

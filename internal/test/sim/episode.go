@@ -69,6 +69,8 @@ var extraPlots = []plot{
 	{"readiness probe", 60, (*plan).oftenAlone, (*episode).readinessProbe},
 	{"no name server", 60, (*plan).ownSockets, (*episode).noNameServer},
 	{"hidden restart", 40, (*plan).ownSockets, (*episode).hiddenRestart},
+	{"full socket", 60, (*plan).smallSockets, (*episode).fullSocket},
+	{"stopped holder", 100, (*plan).onePermit, (*episode).stoppedHolder},
 }
 
 // drawPlots draws the plot of a seed and its extra plots, unless part names one of them.

@@ -59,6 +59,26 @@ var episodeControls = []control{
 		"gaps >= l.nodes.Quorum",
 		"gaps > len(l.on)",
 	}}},
+	{name: "a close waits for a full socket", rule: OneHolder, episode: "full socket", mutations: []mutation{{
+		"internal/transport/internal/handshake/dial.go",
+		"time.After(maxGoodbye)",
+		"time.After(time.Hour)",
+	}}},
+	{name: "a holder's write blocks for the node timeout", rule: OneHolder, episode: "full socket", mutations: []mutation{{
+		"internal/transport/node/conn.go",
+		"if n.isWatched() {",
+		"if false {",
+	}}},
+	{name: "a repeated release ignores a gap", rule: ResultIsTrue, episode: "stopped holder", mutations: []mutation{{
+		"internal/lock/lease/release.go",
+		"l.hasGapOn(i, mustDecide):",
+		"l.hasGapOn(i, mustDecide) && !p.owes:",
+	}}},
+	{name: "a release counts a token that was restored late", rule: ResultIsTrue, episode: "stopped holder", mutations: []mutation{{
+		"internal/lock/lease/release.go",
+		"return p.found == inTime ||",
+		"return true ||",
+	}}},
 	{name: "GuardStrict cuts MinHold short", rule: MinHoldLasts, episode: "absent holder", mutations: []mutation{{
 		"internal/lock/guard/age.go",
 		"longest = max(longest, r.MinHold)",

@@ -83,6 +83,29 @@ func (c *checker) overlooks(o *operation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unlist(o)
+	c.overlooked = append(c.overlooked, o)
+}
+
+// overtakes notes the grant of o for each overlooked holder of its keys that has not begun to release. c.mu is held.
+func (c *checker) overtakes(o *operation) {
+	for _, h := range c.overlooked {
+		sharesKey := slices.ContainsFunc(h.keys, func(key string) bool { return slices.Contains(o.keys, key) })
+		if sharesKey && h.excludes(o) && h.released.IsZero() {
+			h.rival = o.name
+		}
+	}
+}
+
+// confirms checks a release that a quorum has confirmed, without an error. No restart or broken connection excuses a rival.
+func (c *checker) confirms(o *operation) {
+	rival := c.rivalOf(o)
+	c.expect(rival == "", ResultIsTrue, "%s was told that all went well, but %s has had %q", o.name, rival, o.keys)
+}
+
+func (c *checker) rivalOf(o *operation) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return o.rival
 }
 
 // unlist takes o off the holders of its keys. c.mu is held.

@@ -267,6 +267,8 @@ type wire struct {
 	greeted  atomic.Int64 // when the client last loaded its scripts, in Unix nanoseconds
 	names    atomic.Int32 // a nameServer
 
+	sendBuffer int // see plan
+
 	mu    sync.Mutex
 	dials [lanes]int
 }
@@ -296,5 +298,5 @@ func newWire(p plan, log *eventLog, client, node int, distance time.Duration) *w
 		return l
 	}
 	number := (client%maxLockers*maxNodes + node) * 2 // a µs has no slots for more lockers, so a crowd shares them
-	return &wire{up: make(">", number), down: make("<", number+1)}
+	return &wire{up: make(">", number), down: make("<", number+1), sendBuffer: p.sendBuffer}
 }

@@ -26,7 +26,8 @@ type operation struct {
 	renewals []time.Time   // when those that succeeded began
 	patience time.Duration // after which all nodes have answered a renewal, or are not counted
 	receipts [maxNodes]receipt
-	surplus  bool // mistakes of operators made it a second holder
+	surplus  bool   // mistakes of operators made it a second holder
+	rival    string // the operation that got its key before its release, because of a restart; "" for none
 
 	// The actor's own.
 	renewed bool // automatically

@@ -65,6 +65,8 @@ type plan struct {
 	hidden  bool // the clients hide their settings, so the library cannot see their connections
 	service bool // the run begins with rolling maintenance
 
+	sendBuffer int // the bytes after which a socket without replies is full; 0: a write never blocks
+
 	careless bool    // operators delete keys
 	lists    [][]int // by locker: its list of nodes
 	stray    int     // the locker with a wrong list; nobody: -1
@@ -161,6 +163,9 @@ func newPlan(seed uint64) plan {
 	p.modern = chance(stream(seed, "version"), 0.7)
 	p.drift(stream(seed, "drift"))
 	p.hidden = chance(stream(seed, "clients"), 0.25)
+	if !p.hidden {
+		p.sendBuffer = choose(stream(seed, "buffers"), 0, 0, 0, 0, 512)
+	}
 	p.maintain(stream(seed, "service"))
 	p.err(stream(seed, "operators"))
 	p.share(stream(seed, "permits"))

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -55,6 +56,53 @@ func (e *episode) pauseMachine(d time.Duration) {
 			l.machine.skip(d)
 		}
 	}
+}
+
+// onePermit makes a rival get the holder's own key, often on a single node.
+func (p *plan) onePermit(rng *rand.Rand) {
+	p.permits = 1
+	p.oftenAlone(rng)
+}
+
+// stoppedHolder stops the holder's process while all nodes restart and a rival gets its key, which is a documented limit. The
+// holder's work ends as it wakes, so its release races with the end of its connections and with its restores. The release must
+// not tell it that all went well.
+func (e *episode) stoppedHolder() {
+	var options []redlock.AcquireOption
+	if e.plan.readers == 0 && chance(e.rng, 0.3) {
+		options = append(options, redlock.MinHold(e.ttl))
+	}
+	if chance(e.rng, 0.5) {
+		w := e.calls.newWork(e.holder, e.holder.name()+"-work", e.plan.permits, "plain")
+		w.op.reads = e.plan.readers > 0
+		w.do(context.Background(), e.holder.current.TryDo, 2*e.ttl, func(context.Context) error {
+			e.sleepThroughRestart(w.op)
+			return nil
+		}, options...)
+	} else if o := e.hold("plain", 2*e.ttl, options...); o != nil {
+		e.sleepThroughRestart(o)
+		e.calls.release(o)
+	}
+}
+
+func (e *episode) sleepThroughRestart(o *operation) {
+	e.breathe()
+	e.check.overlooks(o)
+	e.eachLink(e.holder.id, anyone, (*link).block)
+	e.stopAll(0)
+	for _, n := range e.nodes {
+		e.restart(n.id, false)
+	}
+	stop := grace + 2*uptimeGrain + upTo(e.rng, time.Second)
+	e.pauseMachine(stop)
+	e.holder.machine.skip(stop) // unlike the clock of a paused machine, that of a stopped process goes on
+	e.restartProcess(e.newcomer)
+	if rival := e.take(e.newcomer, o.asked, e.ttl); rival != nil && chance(e.rng, 0.5) {
+		e.calls.release(rival)
+	}
+	e.log.add("episode", "the holder wakes")
+	e.eachLink(e.holder.id, anyone, func(l *link) { l.unblock(e.way) })
+	time.Sleep(upTo(e.rng, choose(e.rng, time.Microsecond, 10*e.way)))
 }
 
 // pausedMachine pauses a holder, which finds that out by its time of day or by a renewal. From then

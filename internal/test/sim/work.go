@@ -19,11 +19,12 @@ type work struct {
 	begin history // before the call
 
 	// When the function last returned:
-	end      history
-	result   error
-	known    error // of Lock.Err
-	validity time.Duration
-	backed   bool // a quorum had the token for all that time
+	end         history
+	result      error
+	known       error // of Lock.Err
+	validity    time.Duration
+	backed      bool   // a quorum had the token for all that time
+	unconfirmed uint64 // releases of the Locker so far
 }
 
 // history counts the events that may cost a lock, or hide its loss.
@@ -121,6 +122,7 @@ func (w *work) begins(lock *redlock.Lock) {
 func (w *work) ends() {
 	o := w.op
 	w.end, w.known, w.validity = w.history(), o.lock.Err(), o.lock.Validity()
+	w.unconfirmed = w.unconfirmedReleases()
 	keepers := 0
 	for _, i := range o.nodes {
 		if w.nodes[i].keeps(o.keys[0], o.lock.Token()) >= stretched(w.validity, w.machine.ppm) {
@@ -148,16 +150,27 @@ func (w *work) judge(err error) {
 	w.expect(!refused, err, "its function ran")
 	w.expect(w.result == nil || errors.Is(err, w.result), err, "its function failed")
 	if errors.Is(err, redlock.ErrLost) {
-		w.expect(w.known != nil || !w.backed || !w.history().keptKeys(w.end), err, "a quorum had its token to the end")
+		isExplained := w.known != nil || !w.backed || !w.history().keptKeys(w.end) || w.check.rivalOf(w.op) != ""
+		w.expect(isExplained, err, "a quorum had its token to the end")
 		return
 	}
 	w.expect(w.known == nil, err, "its lock was lost")
 	w.expect(!w.hasProof(), err, "its release proved a loss")
 	w.expect(errors.Is(err, w.result), err, "that is not the result of its function")
+	if w.unconfirmedReleases() == w.unconfirmed {
+		w.check.confirms(w.op)
+	}
+}
+
+func (l *locker) unconfirmedReleases() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.current.Stats().ReleaseFailed
 }
 
 // hasProof reports whether the locker has read from too many nodes that they lacked the token. That proves
-// nothing after Until, after a restart, or if a broken connection may have carried the release before.
+// nothing after Until, after a restart, or if a broken connection may have carried the release before. A restart that has
+// let a rival in is left to [checker.confirms].
 func (w *work) hasProof() bool {
 	now := w.history()
 	if w.mayHaveExpired() || now.restarts > w.begin.restarts || now.breaks > w.end.breaks || w.leftPipeline() {
