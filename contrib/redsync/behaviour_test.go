@@ -3,6 +3,7 @@ package redsync_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"runtime"
 	"slices"
 	"strings"
@@ -240,6 +241,41 @@ func TestARestartOfTheOnlyNodePausesLocksForTwoSecondsAndKeepsTheHeldOnes(t *tes
 }
 
 // The server does not tell whether it has loaded data, and each rest ends the Locker that has met it.
+// The holder's late restore stores its value again after the rival has unlocked.
+func TestUnlockAndExtendFailIfARivalHadTheLockAfterARestart(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+		var link cable
+		m := over(t, link.to(node)).NewMutex("job", redsync.WithExpiry(time.Minute))
+		require.NoError(t, m.Lock())
+		link.set(true)
+		node.RestartEmpty()
+		time.Sleep(5 * time.Second)
+		require.NoError(t, cycle(over(t, node.Client()).NewMutex("job")))
+		link.set(false)
+		time.Sleep(3 * time.Second)
+		require.Equal(t, m.Value(), node.Value("job"))
+
+		_, err := m.Extend()
+		require.IsType(t, &redsync.ErrTaken{}, err)
+		_, err = m.Unlock()
+		require.Equal(t, redsync.ErrLockAlreadyExpired, err)
+		require.Empty(t, node.Value("job"))
+	})
+}
+
+func TestAnExpiredLockIsNotReportedAsUnlockedAfterABrokenConnection(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+		client := node.Client()
+		rs := over(t, client)
+		m := rs.NewMutex("job", redsync.WithExpiry(time.Second))
+		require.NoError(t, m.Lock())
+		time.Sleep(2 * time.Second)
+		client.AddHook(afterFirst("job", func() error { return io.EOF }))
+		ok, err := m.Unlock()
+		require.False(t, ok, err)
+	})
+}
+
 func TestAProcessWaitsOnlyOnceForEachRunOfTheServer(t *testing.T) {
 	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
 		client := node.Client()

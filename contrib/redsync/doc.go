@@ -45,6 +45,9 @@
 //     waits. With several pools, the node has no vote for one expiry, unless all start together. From uses the
 //     guard of your Locker. For tests that start their own server, the environment variable
 //     REDSYNC_RESTART_GUARD=off turns all this off; after a restart, a held lock can then be granted again.
+//   - Late restores: if a holder restores its key after those two seconds, somebody else may have had the lock, so
+//     its Unlock and Extend fail. The value is on the nodes again, so Valid still finds it, and so does another
+//     Mutex with WithValue.
 //   - Unlock by another process: the process that has locked does not learn of it, so a restart within the
 //     expiry can [bring the key back].
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts

@@ -231,6 +231,9 @@ func (m *Mutex) UnlockContext(ctx context.Context) (bool, error) {
 			err = h.lock.Release(ctx)
 		} else {
 			err = dropin.Release(ctx, locker, m.name, h.value, m.expiry, h.mayRepeat)
+			if err == nil && dropin.HadGap(h.lock) {
+				return ErrLockAlreadyExpired
+			}
 		}
 		if err == nil {
 			return nil
@@ -274,7 +277,7 @@ func (m *Mutex) ExtendContext(ctx context.Context) (bool, error) {
 		if ctx.Err() != nil {
 			return outageError(ctx, ctx.Err())
 		}
-		if h.value == "" {
+		if h.value == "" || dropin.HadGap(h.lock) {
 			return takenOnAll(locker)
 		}
 		// The handle has ended, or there was none, but the nodes may still have the value.
