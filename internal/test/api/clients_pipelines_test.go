@@ -227,7 +227,27 @@ func exclusionHook(t *testing.T, w *world.World, keys []string, most *atomic.Int
 	}
 }
 
-// A lock of several keys and an owed release wait until no pipeline is open, which the other callers must allow.
+// Its greeting was quick, but a further pipeline would now time out if the client had to connect for it.
+func TestALoneServerThatBecomesDistantGetsOnePipelineAtATime(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var most atomic.Int32
+		keys := []string{"key0", "key1", "key2", "key3"}
+		l := openHooked(w, exclusionHook(t, w, keys, &most))
+		w.Nodes[0].Delay(world.DefaultNodeTimeout / 6)
+		for range 20 {
+			require.NoError(t, w.Hold(l, "warm", time.Minute).Release(t.Context()))
+		}
+		var group sync.WaitGroup
+		for _, key := range keys {
+			group.Go(func() { assert.NoError(t, l.TryDo(t.Context(), key, time.Minute, noWork)) })
+			time.Sleep(10 * time.Millisecond)
+		}
+		group.Wait()
+		require.EqualValues(t, 1, most.Load())
+	})
+}
+
+// A lock of several keys waits until no pipeline is open, which the other callers must allow.
 func TestOverlappingPipelinesStarveNoCallAndNoDebt(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		f := w.Nodes[0]

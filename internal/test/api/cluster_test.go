@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,21 +21,28 @@ import (
 
 // openSharded makes a Locker whose only node is a ClusterClient over two servers. The second has the upper slots.
 func openSharded(w *world.World, opts ...redlock.Option) *redlock.Locker {
-	low, high := w.Nodes[0], w.Nodes[1]
+	return openShards(w, w.Nodes[:2], func(c net.Conn) net.Conn { return c }, opts...)
+}
+
+// openShards is openSharded for any number of servers, whose connections are wrapped.
+func openShards(w *world.World, shards []*world.Node, wrap func(net.Conn) net.Conn, opts ...redlock.Option) *redlock.Locker {
+	var slots []redis.ClusterSlot
+	byAddr := make(map[string]*world.Node)
+	for i, n := range shards {
+		start, end := i*wire.Slots/len(shards), (i+1)*wire.Slots/len(shards)-1
+		slots = append(slots, redis.ClusterSlot{Start: start, End: end, Nodes: []redis.ClusterNode{{Addr: n.Addr}}})
+		byAddr[n.Addr] = n
+	}
 	client := redis.NewClusterClient(&redis.ClusterOptions{
 		PoolSize: 1000, Protocol: 2,
 		Dialer: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr == low.Addr {
-				return low.Dial(ctx, network, addr)
+			conn, err := byAddr[addr].Dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
 			}
-			return high.Dial(ctx, network, addr)
+			return wrap(conn), nil
 		},
-		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
-			return []redis.ClusterSlot{
-				{End: wire.Slots/2 - 1, Nodes: []redis.ClusterNode{{Addr: low.Addr}}},
-				{Start: wire.Slots / 2, End: wire.Slots - 1, Nodes: []redis.ClusterNode{{Addr: high.Addr}}},
-			}, nil
-		},
+		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return slices.Clone(slots), nil },
 	})
 	closeAndDrain(w, client, time.Minute)
 	return w.OpenClients([]redis.UniversalClient{client}, opts...)

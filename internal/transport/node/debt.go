@@ -133,7 +133,7 @@ func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
 		calls = append(calls, c)
 	}
 	for _, d := range n.holds.takeBatch(limit-len(calls), now, all) {
-		calls = append(calls, &Call{Owner: holdPayment{n, d.Hold}, Class: Renew, Key: d.Hold.Key(), isDebt: true})
+		calls = append(calls, &Call{Owner: &holdPayment{node: n, debt: d}, Class: Renew, Key: d.Hold.Key(), isDebt: true})
 	}
 	return calls
 }
@@ -200,31 +200,37 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 
 // holdPayment is a hold being sent.
 type holdPayment struct {
-	node *Node
-	hold Hold
+	node    *Node
+	debt    Debt
+	isTaken bool // from then on, the Hold itself decides whether it is owed again
 }
 
-func (p holdPayment) Take(c *Call) (wire.Command, bool) {
-	cmd, wanted := p.hold.Take(c)
+func (p *holdPayment) Take(c *Call) (wire.Command, bool) {
+	p.isTaken = true
+	cmd, wanted := p.debt.Hold.Take(c)
 	if !wanted {
 		p.end(false)
 	}
 	return cmd, wanted
 }
 
-func (p holdPayment) Answer(c *Call, a Answer) {
-	p.hold.Answer(c, a)
+func (p *holdPayment) Answer(c *Call, a Answer) {
+	if p.isTaken {
+		p.debt.Hold.Answer(c, a)
+	}
 	p.end(a.Err == nil || a.Intercepted)
 }
 
-func (p holdPayment) end(answered bool) {
+func (p *holdPayment) end(answered bool) {
 	n := p.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.holds.out--
 	switch {
+	case !p.isTaken: // the node has gone down while the hold was queued, and without the hold a job could run twice
+		n.holds.owe(p.debt)
 	case !answered:
-	case p.hold.IsStored():
+	case p.debt.Hold.IsStored():
 		n.holds.noteSuccess()
 	default:
 		n.holds.noteRefusal(n.afterRefusal())

@@ -7,13 +7,22 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 )
 
-// A call should not wait a whole round trip for the previous pipeline, so a bridge to a distant server keeps several
-// pipelines open at a time. These pipelines may overtake each other, so a call stays in the queue while an open
-// pipeline has a call for the same key. A call for [AnyKey] is sent only when no pipeline is open, and no other
-// pipeline is sent until that call is answered.
+// A bridge normally has one pipeline open, and the calls that queue up meanwhile share the next. It sends a pipeline beside the
+// open ones in two cases:
 //
-// A Cluster answers a pipeline only when its slowest shard has. So while the oldest pipeline is late, further ones are sent
-// at any distance, each for a single shard. A shard gets only one of those at a time, so a stalled one leaves room for the others.
+//   - The server is over nearTrip away, so that a call would wait a whole round trip. Up to maxOverlap are open then.
+//   - A Cluster's oldest pipeline is late. A Cluster answers a pipeline only when its slowest shard has, so further pipelines are
+//     each for a single shard. A shard gets maxPerShard of them at a time, so a stalled shard leaves room for the others.
+//
+// Neither applies to a server so distant that a further pipeline, for which the client may have to connect, would time out.
+// Pipelines may overtake each other, so a call stays in the queue while an open pipeline has a call for the same key. A call
+// for [AnyKey] is sent only when no pipeline is open, and nothing is sent beside it. Debts that are due queue like other calls.
+//
+// Suppose that a pipeline has keys of shards A and B, and that its packet to A is lost, which Linux repeats after 205 ms. After
+// 5 ms the pipeline is late, so new calls for A and for B leave in pipelines of their own, on other connections of the client.
+// If that for A loses a packet too, A's next calls take its second one. After 75 ms the worker dials (silence.go). If the new
+// bridge is ready before the repeated packet is answered, the calls of the late pipelines fail with [ErrBroken], and their
+// owners send them again. Their rollbacks are debts now, which hold up only the calls for their own keys.
 
 const (
 	maxOverlap = 6                // the most pipelines open at a time; each takes a connection from the client's pool
@@ -23,13 +32,14 @@ const (
 	lateTrips      = 2                    // a pipeline is late after this many round trips,
 	minLate        = 5 * time.Millisecond // but no sooner than this
 	maxLateOverlap = 12                   // takes the place of maxOverlap while a pipeline is late
+	maxPerShard    = 2                    // so that a shard's calls can pass one of its pipelines that has lost a packet
 )
 
 // openBatches describes the batches that have been sent but not yet answered.
 type openBatches struct {
 	keys   map[string]bool
-	shards []string      // see batch.shard
-	latest time.Duration // when the latest was sent, by the pulse
+	shards map[string]int // how many have each batch.shard
+	latest time.Duration  // when the latest was sent, by the pulse
 }
 
 // overlap sends another batch while a bridge still awaits replies, if the rules at the top of this file allow it. It returns
@@ -39,10 +49,16 @@ func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	if c.first() == nil { // all batches have ended, perhaps before the line above asked for a wake-up, so do not sleep
 		return 0
 	}
-	trip := w.RoundTrip()
-	if dialWouldTimeOut := (dialTrips+1)*trip > w.Timeout; dialWouldTimeOut {
+	if w.isDistant(c) {
 		return never
 	}
+	untilDebt := w.queueDebts(now)
+	return min(untilDebt, w.overlapQueued(c, now))
+}
+
+// overlapQueued sends queued calls beside the open batches, if that is due. It returns the time until it may be due again.
+func (w *worker) overlapQueued(c *conn, now pulse.Moment) (wait time.Duration) {
+	trip := w.RoundTrip()
 	untilLate := w.untilLate(now)
 	if untilLate <= 0 {
 		if shardOf := w.client.Shards(); shardOf != nil {
@@ -60,12 +76,34 @@ func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	if wait := open.latest + trip/maxOverlap - now.Pulse; wait > 0 { // space batches evenly, so that no call waits long
 		return wait
 	}
-	w.collectBeside(open.keys, func(string) bool { return true }, now)
+	w.collectBeside(open.keys, func(string) bool { return true })
 	if len(w.calls) == 0 {
 		return never
 	}
 	w.sendBeside(c, "", now)
 	return trip / maxOverlap
+}
+
+// isDistant reports whether a pipeline would time out if the client had to connect for it. Two lost packets raise the smoothed
+// round trip of a nearby Cluster that far, so its greeting must have been slow too. That does not suit a lone server: if it
+// became distant after its greeting, its further pipelines would time out.
+func (w *worker) isDistant(c *conn) bool {
+	trip := w.RoundTrip()
+	if w.IsCluster() {
+		trip = min(trip, c.greeting.RoundTrip)
+	}
+	return (dialTrips+1)*trip > w.Timeout
+}
+
+// queueDebts moves the debts that are due to the queue, and returns the time until more are due.
+func (w *worker) queueDebts(now pulse.Moment) (wait time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.takeDebts(nil, maxChunk/2, now.Clock) {
+		c.at = now.Pulse
+		w.queue.push(c)
+	}
+	return w.untilDebt(now.Clock)
 }
 
 // untilLate returns the time until a Cluster's oldest pipeline is late. It returns never if no call is waiting for that.
@@ -82,7 +120,7 @@ func (w *worker) untilLate(now pulse.Moment) time.Duration {
 	return sent + max(minLate, lateTrips*w.RoundTrip()) - now.Pulse
 }
 
-// overlapByShard sends the calls for one shard: the first in the queue that has no pipeline of its own open.
+// overlapByShard sends the calls for one shard: the first in the queue that has room for another pipeline.
 func (w *worker) overlapByShard(c *conn, shardOf func(key string) string, now pulse.Moment) (wait time.Duration) {
 	open, hasRoom := c.roomBeside(maxLateOverlap)
 	if !hasRoom {
@@ -91,11 +129,11 @@ func (w *worker) overlapByShard(c *conn, shardOf func(key string) string, now pu
 	var chosen string
 	w.collectBeside(open.keys, func(key string) bool {
 		shard := shardOf(key)
-		if chosen == "" && !slices.Contains(open.shards, shard) {
+		if chosen == "" && open.shards[shard] < maxPerShard {
 			chosen = shard
 		}
 		return shard == chosen
-	}, now)
+	})
 	if len(w.calls) == 0 {
 		return never
 	}
@@ -121,21 +159,20 @@ func (c *conn) roomBeside(limit int) (open openBatches, hasRoom bool) {
 	if c.batches.len() >= limit || len(c.handedBack) > 0 {
 		return open, false
 	}
-	open.keys = make(map[string]bool)
+	open.keys, open.shards = make(map[string]bool), make(map[string]int)
 	for _, b := range c.batches.all() {
 		for _, key := range b.keys {
 			open.keys[key] = true
 		}
-		open.shards = append(open.shards, b.shard)
+		open.shards[b.shard]++
 		open.latest = b.sent.Pulse
 	}
 	return open, !open.keys[AnyKey]
 }
 
-// collectBeside moves the queued calls whose keys are not busy, and fit the batch, to w.calls. It takes no calls while a debt is
-// due or a call for [AnyKey] is queued: both are sent only when the bridge is idle, and further batches could keep the bridge
-// busy forever.
-func (w *worker) collectBeside(busy map[string]bool, fits func(key string) bool, now pulse.Moment) {
+// collectBeside moves the queued calls whose keys are not busy, and fit the batch, to w.calls. It takes no calls while a call
+// for [AnyKey] is queued, because that call needs an idle bridge, and further batches could keep the bridge busy forever.
+func (w *worker) collectBeside(busy map[string]bool, fits func(key string) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.calls = w.calls[:0]
@@ -145,9 +182,6 @@ func (w *worker) collectBeside(busy map[string]bool, fits func(key string) bool,
 		if slices.ContainsFunc(list.all(), needsIdleBridge) {
 			return
 		}
-	}
-	if w.untilDebt(now.Clock) <= 0 {
-		return
 	}
 	for _, list := range lists {
 		list.remove(func(c *Call) bool {

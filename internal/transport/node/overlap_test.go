@@ -51,6 +51,73 @@ func TestAStalledShardDelaysNoOtherShard(t *testing.T) {
 	}
 }
 
+// lose makes the next count trips to shard 0 as slow as a lost packet does.
+func (c *fakeCluster) lose(count int) {
+	c.locked(func() {
+		c.delay = func(shard int) time.Duration {
+			if shard > 0 || count == 0 {
+				return 0
+			}
+			count--
+			return 205 * time.Millisecond
+		}
+	})
+}
+
+func TestACallPassesAPipelineThatHasLostAPacket(t *testing.T) {
+	for name, test := range map[string]struct {
+		lost   int // pipelines in a row
+		before func(n *Node)
+	}{
+		"beside another that has":                 {2, func(*Node) {}},
+		"after others have raised the round trip": {1, func(n *Node) { n.roundTrip.Store(int64(nodeTimeout / 7)) }},
+		"while a debt is due": {1, func(n *Node) {
+			n.Owe(Debt{Key: keyIn(0, 0), Args: lockArgs(keyIn(0, 0), 0), Expires: clock.Now().Add(time.Minute)})
+		}},
+	} {
+		withCluster(t, 3, wrappedClient, func(t *testing.T, c *fakeCluster, _ *seeded.Dice) {
+			c.lose(test.lost)
+			for n := range test.lost {
+				c.acquire(keyIn(0, n), keyIn(0, n), n, func(Answer) {})
+				time.Sleep(2 * minLate)
+			}
+			test.before(c.node)
+			ended := make(chan uint32, 1)
+			c.acquire(keyIn(0, 9), keyIn(0, 9), 9, func(a Answer) {
+				assert.NoError(t, a.Err, name)
+				ended <- c.node.Ended()
+			})
+			require.Zero(t, <-ended, "%s: the call has waited for a new connection", name)
+		})
+	}
+}
+
+// owedHold is a Hold that, like that of a lease, cannot owe itself again before it has been taken.
+type owedHold struct {
+	*question
+	key string
+}
+
+func (h owedHold) Key() string  { return h.key }
+func (owedHold) IsStored() bool { return true }
+
+func TestAHoldIsOwedAgainIfTheNodeGoesDownWhileItIsQueued(t *testing.T) {
+	withCluster(t, 3, wrappedClient, func(t *testing.T, c *fakeCluster, _ *seeded.Dice) {
+		key, stored := keyIn(0, 0), make(chan error, 2)
+		c.locked(func() { c.delay = func(int) time.Duration { return nodeTimeout } })
+		c.acquire(key, key, 0, func(Answer) {})
+		time.Sleep(time.Millisecond)
+		hold := owedHold{newQuestion(lockArgs(key, 1), func(a Answer) { stored <- a.Err }), key}
+		c.node.Owe(Debt{Hold: hold, Expires: clock.Now().Add(time.Minute)})
+		time.Sleep(nodeTimeout + 10*time.Millisecond)
+		require.Error(t, c.node.Stats().Fault)
+		c.lose(0)
+		time.Sleep(2 * time.Second)
+		require.Len(t, stored, 1)
+		require.NoError(t, <-stored)
+	})
+}
+
 // submission is what became of a call or a debt.
 type submission struct {
 	key    string

@@ -25,11 +25,26 @@ var errSilent = errors.New("the connection died without a word")
 // watchSilence dials beside the connection if that is due. It returns when to look again.
 func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration) {
 	if wait = w.untilBeside(s, now); wait <= 0 {
-		w.besideAt = now.Clock.Add(besidePeriod)
+		w.besideAt = now.Clock.Add(w.pauseAfterDial(s, now))
 		w.dialer.start(now, s.open > 0 && now.Clock.Since(s.silentSince.Clock) >= w.Timeout+w.Pulse.Delay())
 		wait = w.untilBeside(s, now)
 	}
 	return min(wait, w.untilTimeout(s, now))
+}
+
+// pauseAfterDial returns how long to wait for the next dial if the one that begins now does not help. A Cluster gets one spare
+// dial before the long pause, because its greeting has so many packets that it often loses one itself.
+func (w *worker) pauseAfterDial(s connState, now pulse.Moment) time.Duration {
+	isSpare := w.hasDialedInVain(s) && now.Clock.Since(w.dialer.began.Clock) < besidePeriod
+	if w.IsCluster() && !isSpare {
+		return w.patience()
+	}
+	return besidePeriod
+}
+
+// hasDialedInVain reports whether the latest dial has not replaced the connection, or has made one that has never answered.
+func (w *worker) hasDialedInVain(s connState) bool {
+	return !s.answered || w.dialer.began.Pulse >= w.upSince.Pulse
 }
 
 // untilTimeout returns how much more silence takes the node down.
@@ -93,7 +108,7 @@ func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
 	}
 	keepsStalling := w.isSlow() && !w.Opaque()
-	if !s.answered || keepsStalling || w.dialer.began.Pulse >= w.upSince.Pulse { // the last dial has not helped
+	if keepsStalling || w.hasDialedInVain(s) {
 		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
 	}
 	isOfThisSilence := w.dialer.began.Pulse >= s.silentSince.Pulse // or a working connection would dial for ever

@@ -177,14 +177,16 @@ func (l *Link) tryPrimaries(ctx context.Context, g *handshake.Greeting) (refusal
 	}
 	key := l.topology.primaryToTry(int(c.unanswered.Add(1))).route
 	var others <-chan struct{}
+	again := make(chan struct{})
 	if runOf(l.topology.primaries) == c.cfg.KnownRun() && !c.movesKeys.Load() {
-		others = l.findPauses(key)
+		others = l.findPauses(key, again)
 	}
 	if refusal, err = c.tryScripts(ctx, g, key); err != nil {
 		return nil, err
 	}
 	c.unanswered.Add(-1)
 	if others != nil {
+		defer time.AfterFunc(c.secondQuestionDelay(), func() { close(again) }).Stop()
 		pulse.Receive(ctx, c.cfg.Pulse, c.patience(), others)
 	}
 	return refusal, nil

@@ -220,6 +220,12 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 // patience returns how long a discovery waits for a known primary, once another server has answered.
 func (c *Cluster) patience() time.Duration { return min(c.cfg.Timeout/2, c.cfg.MaxPatience) }
 
+// secondQuestionDelay returns how long after the first primary has answered a silent one is asked again. Linux repeats a lost
+// packet only after 205 ms, and with the default patience a healthy primary would count as down or paused by then.
+func (c *Cluster) secondQuestionDelay() time.Duration {
+	return c.cfg.Pulse.Allow(c.patience() / 3)
+}
+
 // describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
 //
@@ -238,7 +244,10 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	}
 	c.cfg.Pulse.Hold() // so that it shows a freeze before the first answer too
 	defer c.cfg.Pulse.LetGo()
-	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) { return c.identify(ctx, asked[i]) })
+	again := make(chan struct{})
+	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) {
+		return askTwice(c.sender.Go, again, func() (wire.Value, error) { return c.identify(ctx, asked[i]) })
+	})
 	limit := new(pulse.Timer) // runs by the pulse, so that a pause of this process does not make a primary look down
 	rest := patience - urgentPatience
 	isUrgent := former != nil && former.isDegraded()
@@ -260,6 +269,9 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 			if p.err == nil && limit.C == nil {
 				limit = c.cfg.Pulse.Timer(urgentPatience)
 				defer limit.Stop()
+				if former != nil && !former.isDegraded() {
+					defer time.AfterFunc(c.secondQuestionDelay(), func() { close(again) }).Stop()
+				}
 			}
 		case <-limit.C:
 			isOver := limit.Over() || isUrgent && limit.OverInRealTime()
@@ -270,6 +282,27 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 				limit, rest = c.cfg.Pulse.Timer(rest), 0
 				defer limit.Stop()
 			}
+		}
+	}
+}
+
+// askTwice returns the result of ask, which it runs by spawn. If there is none when again is closed, it runs ask once more
+// beside the first call. Only a success of that second call counts, because the client may have failed to connect for it.
+func askTwice(spawn func(func()), again <-chan struct{}, ask func() (wire.Value, error)) (wire.Value, error) {
+	results := make(chan result, 2)
+	question := func(isFirst bool) {
+		if reply, err := ask(); isFirst || err == nil {
+			results <- result{reply: reply, err: err}
+		}
+	}
+	spawn(func() { question(true) })
+	for {
+		select {
+		case r := <-results:
+			return r.reply, r.err
+		case <-again:
+			again = nil
+			spawn(func() { question(false) })
 		}
 	}
 }

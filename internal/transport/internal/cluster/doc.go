@@ -34,7 +34,8 @@
 // to eight times a second, and sends about ten requests a second to each while another primary is down. Every 30 s it
 // asks for the slots and for each primary's statistics. INFO goes straight to the servers of a ClusterClient, so its
 // hooks do not see that. To find the successor of a dead primary, the client's map of slots is reloaded, which opens up to
-// five connections a second, and at most 128 at a time.
+// five connections a second, and at most 128 at a time. A greeting asks a primary a second time if the others have answered
+// and it has not.
 //
 // # Reading order
 //

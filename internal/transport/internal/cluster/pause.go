@@ -26,16 +26,21 @@ func (t *topology) primaryToTry(unanswered int) primary {
 
 // findPauses tries a script on each primary that is up, except on the one with the route tried. Each counts as paused until
 // it answers. The returned channel is closed when all have. As in [Cluster.askAny], the node's Close does not wait for them.
-func (l *Link) findPauses(tried string) <-chan struct{} {
+// A primary whose first try is still open when again is closed gets a second one beside it.
+func (l *Link) findPauses(tried string, again <-chan struct{}) <-chan struct{} {
 	var trials sync.WaitGroup
 	for i, p := range l.topology.primaries {
 		if p.err == nil && p.route != tried {
 			l.isPaused[i].Store(true)
 			trials.Go(func() {
 				defer l.isPaused[i].Store(false)
-				for isLate := true; isLate; {
+				try := func() (wire.Value, error) {
 					_, err := l.cluster.sender.Send(l.life, l.cluster.cfg.Release.Trial(p.route))
-					isLate = handshake.IsLate(err) && clock.Sleep(l.life, lookPause)
+					return wire.Value{}, err
+				}
+				_, err := askTwice(func(f func()) { go f() }, again, try)
+				for handshake.IsLate(err) && clock.Sleep(l.life, lookPause) {
+					_, err = try()
 				}
 			})
 		}

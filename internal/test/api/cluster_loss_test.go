@@ -1,0 +1,145 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
+)
+
+// lostPacket is the time after which Linux repeats a lost packet. It waits twice as long for the next try.
+const lostPacket = 205 * time.Millisecond
+
+func noWork(context.Context, *redlock.Lock) error { return nil }
+
+// lossyCluster is a Locker over a Cluster whose round trip takes 1 ms, unless a write is delayed.
+type lossyCluster struct {
+	*redlock.Locker
+	mu    sync.Mutex
+	delay func(written string) time.Duration // is called with mu held
+}
+
+type lossyConn struct {
+	net.Conn
+	cluster *lossyCluster
+}
+
+func (c lossyConn) Write(p []byte) (int, error) {
+	c.cluster.mu.Lock()
+	late := c.cluster.delay(string(p))
+	c.cluster.mu.Unlock()
+	time.Sleep(late)
+	return c.Conn.Write(p)
+}
+
+func openLossyCluster(w *world.World) *lossyCluster {
+	c := &lossyCluster{delay: func(string) time.Duration { return 0 }}
+	w.Each(func(n *world.Node) { n.Delay(time.Millisecond) })
+	c.Locker = openShards(w, w.Nodes, func(conn net.Conn) net.Conn { return lossyConn{conn, c} })
+	require.NoError(w.T, c.try("first"))
+	time.Sleep(3 * time.Second)
+	return c
+}
+
+func (c *lossyCluster) try(key string) error {
+	return c.TryDo(context.Background(), key, 8*time.Second, noWork)
+}
+
+func (c *lossyCluster) delayBy(delay func(written string) time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.delay = delay
+}
+
+// loseTwice makes the next write with each of these texts arrive as late as after two lost packets.
+func (c *lossyCluster) loseTwice(texts ...string) {
+	c.delayBy(func(written string) time.Duration {
+		for i, text := range texts {
+			if text != "" && strings.Contains(written, text) {
+				texts[i] = ""
+				return 3 * lostPacket
+			}
+		}
+		return 0
+	})
+}
+
+func TestAClusterGetsASpareDialAfterOneInVain(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		c, end := openLossyCluster(w), time.Now().Add(100*time.Millisecond)
+		c.delayBy(func(string) time.Duration { return time.Until(end) })
+		require.NoError(t, c.try("earlier"))
+		time.Sleep(time.Second)
+		c.loseTwice("order")
+		require.NoError(t, c.try("order"))
+	})
+}
+
+// A lost acquire leads to a greeting, which loses its question or its trial of a script for one primary.
+func TestAGreetingAsksASilentPrimaryAgain(t *testing.T) {
+	for _, lost := range []string{"commandstats", wire.GreetingKey} {
+		for shard := range 3 {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				c := openLossyCluster(w)
+				c.loseTwice("order", lost)
+				_ = c.try("order") // it fails if the lost trial is the one that the greeting needs
+				time.Sleep(10 * time.Millisecond)
+				require.NoError(t, c.try(wire.KeyIn((2*shard+1)*wire.Slots/6)), lost)
+			})
+		}
+	}
+}
+
+// 64 callers make five calls a second each. A request or its reply is lost in 2 % of the round trips, so 4 % of the calls
+// are delayed by a packet of their own. Calls that wait behind the pipelines of other callers would raise that to about 20 %.
+//
+// Calls fail in rare bursts of about 50, when a pipeline loses a packet and the greetings beside it lose several. One burst is
+// over 1 % of a short run, so only the long run can judge the share that fails.
+func TestABusyClusterRidesOutOnePercentLoss(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		c, random := openLossyCluster(w), rand.New(w.Dice.Split())
+		held := w.Hold(c.Locker, "held", 8*time.Second, redlock.AutoRenew())
+		c.delayBy(func(string) (late time.Duration) {
+			for random.IntN(50) == 0 {
+				late = 2*late + lostPacket
+			}
+			return late
+		})
+		var calls, delayed, failed atomic.Int32
+		var callers sync.WaitGroup
+		end := time.Now().Add(long.Size(15*time.Second, 2*time.Minute))
+		for range 64 {
+			random := rand.New(w.Dice.Split())
+			callers.Go(func() {
+				for time.Now().Before(end) {
+					time.Sleep(time.Duration(100+random.IntN(200)) * time.Millisecond)
+					begin := time.Now()
+					if c.try(fmt.Sprint("order", calls.Add(1))) != nil {
+						failed.Add(1)
+					} else if time.Since(begin) > 50*time.Millisecond {
+						delayed.Add(1)
+					}
+				}
+			})
+		}
+		callers.Wait()
+		t.Logf("of %d calls, %d were delayed and %d have failed", calls.Load(), delayed.Load(), failed.Load())
+		require.NoError(t, held.Err())
+		require.LessOrEqual(t, delayed.Load()+failed.Load(), calls.Load()/10)
+		if long.Enabled() {
+			require.LessOrEqual(t, failed.Load(), calls.Load()/100)
+		}
+	})
+}
