@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -63,12 +64,12 @@ func (c *lossyCluster) delayBy(delay func(written string) time.Duration) {
 	c.delay = delay
 }
 
-// loseTwice makes the next write with each of these texts arrive as late as after two lost packets.
-func (c *lossyCluster) loseTwice(texts ...string) {
+// loseTwice makes the next write that fits each of these tests arrive as late as after two lost packets.
+func (c *lossyCluster) loseTwice(tests ...func(written string) bool) {
 	c.delayBy(func(written string) time.Duration {
-		for i, text := range texts {
-			if text != "" && strings.Contains(written, text) {
-				texts[i] = ""
+		for i, fits := range tests {
+			if fits(written) {
+				tests = slices.Delete(tests, i, i+1)
 				return 3 * lostPacket
 			}
 		}
@@ -76,29 +77,51 @@ func (c *lossyCluster) loseTwice(texts ...string) {
 	})
 }
 
+func contains(text string) func(written string) bool {
+	return func(written string) bool { return strings.Contains(written, text) }
+}
+
+// isTrialOn recognizes the script that a greeting tries on one shard of three.
+func isTrialOn(shard int) func(written string) bool {
+	return func(written string) bool {
+		words := strings.Fields(written)
+		key := words[len(words)-1]
+		return strings.HasPrefix(key, wire.GreetingKey) && 3*wire.Slot(key)/wire.Slots == shard
+	}
+}
+
+// dialInVain makes a call in a hiccup, which ends before the dial beside that call does. It returns a second later.
+func (c *lossyCluster) dialInVain(t *testing.T) {
+	end := time.Now().Add(100 * time.Millisecond)
+	c.delayBy(func(string) time.Duration { return time.Until(end) })
+	require.NoError(t, c.try("earlier"))
+	time.Sleep(time.Second)
+}
+
 func TestAClusterGetsASpareDialAfterOneInVain(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		c, end := openLossyCluster(w), time.Now().Add(100*time.Millisecond)
-		c.delayBy(func(string) time.Duration { return time.Until(end) })
-		require.NoError(t, c.try("earlier"))
-		time.Sleep(time.Second)
-		c.loseTwice("order")
+		c := openLossyCluster(w)
+		c.dialInVain(t)
+		c.loseTwice(contains("order"))
 		require.NoError(t, c.try("order"))
 	})
 }
 
-// A lost acquire leads to a greeting, which loses its question or its trial of a script for one primary.
+// A lost acquire leads to a greeting, which loses its question for one primary, or its trial of a script. The trial on shard 1
+// is left out, because the greeting waits for that one however long it takes.
 func TestAGreetingAsksASilentPrimaryAgain(t *testing.T) {
-	for _, lost := range []string{"commandstats", wire.GreetingKey} {
-		for shard := range 3 {
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				c := openLossyCluster(w)
-				c.loseTwice("order", lost)
-				_ = c.try("order") // it fails if the lost trial is the one that the greeting needs
-				time.Sleep(10 * time.Millisecond)
-				require.NoError(t, c.try(wire.KeyIn((2*shard+1)*wire.Slots/6)), lost)
-			})
-		}
+	for name, isLost := range map[string]func(written string) bool{
+		"question": contains("commandstats"), "trial on shard 0": isTrialOn(0), "trial on shard 2": isTrialOn(2),
+	} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			c := openLossyCluster(w)
+			c.dialInVain(t) // or the spare dial would make up for the loss
+			c.loseTwice(contains("order"), isLost)
+			require.NoError(t, c.try("order"), name)
+			for shard := range 3 {
+				require.NoError(t, c.try(wire.KeyIn((2*shard+1)*wire.Slots/6)), name)
+			}
+		})
 	}
 }
 

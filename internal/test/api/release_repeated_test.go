@@ -33,6 +33,23 @@ func TestARepeatedReleaseReportsOnlyAGapThatWasOpenAtItsCall(t *testing.T) {
 	}
 }
 
+// The holder has finished its work in time, so it is no loss if the process is stopped while the release is on its way.
+func TestAGapThatOpensAfterTheCallOfReleaseIsNoLoss(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var stopped atomic.Int64
+		l := w.OpenWithClock(func() clock.Instant { return world.Now().Add(time.Duration(stopped.Load())) })
+		k := w.Hold(l, "job", time.Minute)
+		time.Sleep(10 * time.Millisecond)
+		w.Nodes[0].Delay(10 * time.Millisecond)
+		w.Nodes[0].Move()
+		time.AfterFunc(time.Millisecond, func() {
+			w.Nodes[0].StartedAgo(4 * time.Second)
+			stopped.Store(int64(4 * time.Second))
+		})
+		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
 // The lock is on two nodes of three, and one of the two loses it.
 func TestARepeatedReleaseKeepsTheRefusalsOfItsFirstRound(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
