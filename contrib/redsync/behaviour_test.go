@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -273,6 +274,29 @@ func TestAnExpiredLockIsNotReportedAsUnlockedAfterABrokenConnection(t *testing.T
 		client.AddHook(afterFirst("job", func() error { return io.EOF }))
 		ok, err := m.Unlock()
 		require.False(t, ok, err)
+	})
+}
+
+// The release of a Mutex that has only the value meets a dead connection, as after a long idle time behind a NAT.
+func TestUnlockByValueOutlastsABrokenConnection(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+		client := node.Client()
+		rs := over(t, client)
+		m := rs.NewMutex("job")
+		require.NoError(t, m.Lock())
+		var hasFailed atomic.Bool
+		client.AddHook(pipelineHook(func(cmds []goredislib.Cmder, send func() error) error {
+			if !slices.Contains(cmds[0].Args(), any(m.Value())) || hasFailed.Swap(true) {
+				return send()
+			}
+			for _, c := range cmds {
+				c.SetErr(io.EOF)
+			}
+			return io.EOF
+		}))
+		ok, err := rs.NewMutex("job", redsync.WithValue(m.Value())).Unlock()
+		require.True(t, hasFailed.Load())
+		require.True(t, ok, err)
 	})
 }
 

@@ -37,7 +37,7 @@ var allowed = map[string]func(s step, theirs, ours outcome) bool{
 		return len(ours.Keys) > 1 && ours.hasResultOf(theirs) && ours.hasKeysOf(theirs)
 	},
 	"Waiting": nil, "Cost": nil, "Outages": nil, "Restarts": nil, "Hooks": nil, "Limits": nil, "Goroutines": nil,
-	"Unlock by another process": nil, "Pooled contexts": nil, "Pipes": nil, "Rights": nil, "Traces": nil,
+	"Unlock by another process": nil, "Pooled contexts": nil, "Pipes": nil, "Rights": nil, "Traces": nil, "Late restores": nil,
 }
 
 func TestTheAllowedDifferencesAreThoseOfTheDocs(t *testing.T) {

@@ -202,7 +202,7 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 		if l.reader {
 			d.Args = l.share().ReleaseArgs(list.wakes)
 		}
-		if owed == releaseAgain {
+		if owed == releaseAgain || owed == releaseNow && l.adopted { // the repeated round of an adopted lease must find the token
 			l.nodes.Node(i).OweAgain(d)
 		} else {
 			l.nodes.Node(i).Owe(d)

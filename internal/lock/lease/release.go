@@ -112,7 +112,7 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 // awaitRelease waits until a quorum has confirmed a release, and repeats the round while connections break.
 func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 	d.runWithChecks(by)
-	for d.shouldRepeat(by) && !l.repeats && !l.adopted {
+	for d.shouldRepeat(by) && !l.repeats {
 		l.mu.Lock()
 		// If the first round's hold may have expired, repeating it would mistake the missing key for a lost lock.
 		if l.holdMayBeOver(l.nodes.Now()) {
@@ -123,9 +123,12 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 			cmd = keepCmd
 		}
 		// A repeat need not wake the next waiter: if the gate has missed the release, its ledger resends it with the wake-up.
-		released := d.released
+		released, gate, wake := d.released, d.gate, d.wake
 		d = l.newDeletion(cmd, NoGate, l.nodes.Now())
 		d.released = released
+		if l.adopted { // its owed release comes later, and wakes no waiter
+			d.gate, d.wake = gate, wake
+		}
 		l.mu.Unlock()
 		d.round.Run(context.Background(), by)
 	}

@@ -45,8 +45,8 @@ func (l *Lease) Replace(ctx context.Context, won *Lease, value string) (Grants, 
 func (l *Lease) isReplacement() bool { return l.former != nil && l.keepsToken }
 
 // Adopt makes the lease a handle for a token that any node may have, without asking the nodes. Only Release may be
-// called afterwards. It succeeds only if a quorum still had the token, so it is not repeated after a broken connection: the
-// repeat could not tell a key that the first try has deleted from one that had expired.
+// called afterwards. It succeeds only if a quorum answers that it had the token. If a connection breaks after the node has deleted
+// the token, the repeat cannot tell that from a key that had expired, and the node counts as a refusal.
 func (l *Lease) Adopt(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
