@@ -15,8 +15,8 @@ type check struct {
 	err   error         // nil if the check has passed
 }
 
-// A Link that has sent busyPipelines since its latest check began starts the next one after half of CheckPeriod. A primary
-// that is slow to answer then delays no vote of the others, and a quiet Link sends no more checks than it needs.
+// A Link that has sent busyPipelines since its latest check began starts the next check after half of CheckPeriod. The old check
+// still covers the votes meanwhile, so a slow primary does not delay other shards. A quiet Link checks only when a vote needs it.
 const busyPipelines = 5
 
 // checks is what a Link knows of its checks. Its greeting counts as the first.
@@ -24,10 +24,10 @@ type checks struct {
 	mu        sync.Mutex
 	covered   clock.Instant // a check that has passed covers the votes that are sent before this instant
 	pending   *check        // the latest check, until it ends
-	pipelines int           // how many have needed a check since the latest one began
+	pipelines int           // how many pipelines have needed a check since the latest check began
 }
 
-// checkForVotes returns the check that votes must await if they are sent now, or nil if one that has passed covers them.
+// checkForVotes returns the check that votes must await if they are sent now, or nil if a check that has passed covers them.
 func (l *Link) checkForVotes() *check {
 	s, period := &l.checks, l.cluster.cfg.CheckPeriod
 	s.mu.Lock()
@@ -64,7 +64,7 @@ func (l *Link) runCheck(c *check) {
 		return
 	}
 	s.pending = nil
-	s.covered = c.began // after a failure, the next vote needs a new check, since the Link outlives a hook's error
+	s.covered = c.began // if a hook has failed c, the Link goes on, and its next vote must wait for a new check
 	if c.err == nil {
 		s.covered = c.began.Add(l.cluster.cfg.CheckPeriod)
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Config has the settings of a Cluster.
 type Config struct {
 	handshake.Greeter
 	Renew   wire.Script   // the script that renews a lock; it is also in Greeter.Scripts
@@ -26,7 +25,7 @@ type Config struct {
 	Dates   *slotdate.Book  // since when each slot has lost no key; updated only in cluster mode with the restart guard on
 	Life    context.Context // when this ctx ends, the Cluster stops reloading the client's map of slots
 
-	// UrgentTimeout, unless it is 0, replaces Timeout where holders must hear of a restart or a failover.
+	// UrgentTimeout, unless it is 0, replaces Timeout in the waits that delay a holder's news of a restart or a failover.
 	UrgentTimeout time.Duration
 
 	KnownRun func() string // the run of the latest Link that the node has put to use, or ""
@@ -34,7 +33,7 @@ type Config struct {
 	CheckPeriod   time.Duration // how often all primaries are asked who they are, or are discovered again while one is down
 	RefusedPeriod time.Duration // how often a discovery is tried again while the servers refuse it
 	MaxBusy       int           // the repeated discoveries pause while this many pipelines are open
-	MaxPatience   time.Duration // how long a discovery waits for a known primary, once another has answered
+	MaxPatience   time.Duration // how long a discovery waits for a known primary, once another primary has answered
 }
 
 // Cluster is what is known of the servers behind one client. It is safe for concurrent use: any goroutine may update its state.
@@ -51,10 +50,10 @@ type Cluster struct {
 	witnesses   witnesses                // clients of single servers, kept to ask a former primary after a failover
 	reloads     reloader
 
-	publishing sync.Mutex // is held to change topology, and to update the dates from it, so that they never go back in time
+	publishing sync.Mutex // guards changes of topology and of the dates, so that a slow discovery cannot undo a newer one
 
-	movesKeys       atomic.Bool // a hook has once renamed a key into another slot, so no key is refused for a paused primary
-	takesOneSection atomic.Bool // a primary has once refused an INFO with two sections; that costs a command, but no key
+	movesKeys       atomic.Bool // a hook has renamed a key into another slot, so a key's name no longer shows if its primary pauses
+	takesOneSection atomic.Bool // a primary has refused an INFO with two sections, so each check sends two commands from then on
 }
 
 // New returns a Cluster for the sender's client, which may turn out to lead to a single server. It sends nothing.
@@ -62,7 +61,6 @@ func New(cfg Config, sender *pipeline.Sender) *Cluster {
 	return &Cluster{cfg: cfg, sender: sender, witnesses: witnesses{byRun: make(map[string]*redis.Client)}}
 }
 
-// WasGreeted reports whether Greet has been called.
 func (c *Cluster) WasGreeted() bool { return c.wasGreeted.Load() }
 
 // IsDiscovered reports whether the primaries have ever been found.
@@ -156,7 +154,7 @@ func (c *Cluster) Greet(ctx, life context.Context) (*Link, error) {
 	if greeting.Identity.InClusterMode() && !c.cfg.Trusted && ctx.Err() == nil {
 		c.cfg.Dates.LatestLoad.Store(found.latestLoad(refusal, c.cfg.Clock()))
 		if !c.noteDates(life, found) {
-			return c.Greet(ctx, life) // a primary that pauses its writes has held up this greeting, and was replaced
+			return c.Greet(ctx, life) // while this greeting waited, as for a paused primary, another discovery found other primaries
 		}
 	} else if !c.cfg.Dates.HasDates() {
 		c.witnesses.keepOnly(nil)
@@ -168,8 +166,9 @@ func refusing(why wire.Error) wire.Identity {
 	return wire.Identity{Server: wire.Value{Kind: wire.Failure, Text: why.Error()}}
 }
 
-// tryPrimaries calls tryScripts for one primary. If the node already knows all their runs, its former Link may have ended
-// because one of them pauses its writes, so the others are tried too. A first lock and the news of a restart do not wait for that.
+// tryPrimaries calls tryScripts for one primary. If all runs are the same as the former Link's, that Link may have ended because a
+// primary pauses its writes, so the other primaries are tried too. A first greeting, or a greeting that has found a new run, skips
+// this step, because a first lock or a restore is waiting for it.
 func (l *Link) tryPrimaries(ctx context.Context, g *handshake.Greeting) (refusal, err error) {
 	c := l.cluster
 	if l.topology == nil {

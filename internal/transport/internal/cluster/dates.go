@@ -16,12 +16,11 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// This file gathers the facts from which package slotdate computes each slot's date: the time since which it has lost no key.
-// A failure here only makes a date later. At worst, a failover then pauses new locks on all shards instead of one.
+// If a fact for package slotdate is missed, a date only gets later. At worst, a failover then pauses all shards instead of one.
 
 const (
-	// refreshPeriod is how often a healthy cluster is discovered again. Slots move between shards unannounced, and a move
-	// counts from when it is seen. If only the next failover revealed an old move, locks on that slot would pause needlessly.
+	// refreshPeriod is how often a healthy cluster is discovered again. Slots move between shards unannounced, and a move is dated
+	// when a discovery sees it. If only the next failover revealed an old move, the move would look new and pause the slot.
 	refreshPeriod = 30 * time.Second
 
 	// [Cluster.seekProof] repeats its questions after pauses that grow from minProofPause, until proofLimit has passed.
@@ -30,8 +29,8 @@ const (
 	proofLimit    = 5 * time.Second
 )
 
-// witnesses holds the clients of the servers that have been asked directly, by run. A cluster client hands out only
-// the clients of the present primaries, but only a former primary can prove that a failover has lost no key.
+// witnesses holds the clients of the servers that have been asked directly, by run. After a failover from A to B, only A can prove
+// that no key was lost. But by then the cluster client hands out only B's client, so A's client must be kept beforehand.
 type witnesses struct {
 	mu    sync.Mutex
 	byRun map[string]*redis.Client
@@ -94,8 +93,8 @@ func (c *Cluster) noteVote(v *keyedCommand) {
 	c.cfg.Dates.Voted(slot, v.voter)
 }
 
-// seekProof asks a former primary, and then its successor, which serves the key route, whether their failover has lost keys.
-// The replies also bound the difference of their clocks, so it keeps asking after a proof: faster replies tighten the bound.
+// seekProof asks a former primary, and then its successor, which serves the key route, whether their failover has lost keys. The
+// replies also bound the difference of the two clocks. A faster pair tightens that bound, so seekProof goes on after a proof.
 func (c *Cluster) seekProof(ctx context.Context, former pipeline.Client, route string, by clock.Instant) {
 	for pause := minProofPause; !by.Over(c.cfg.Clock()); pause += pause / 2 {
 		if before, err := c.infoFrom(ctx, former, withCounts); err == nil {

@@ -38,8 +38,9 @@ const (
 // servers, and otherwise with a script whose key belongs to that primary (route.go). The discovery succeeds even if some
 // primaries are down. When it returns, goroutines of c.sender may still be waiting for these primaries.
 //
-// Servers hear of a failover one after the other. So it begins again if a map of slots has just become outdated,
-// or if another discovery has meanwhile found other primaries, since those may be the later ones.
+// During a failover, server A may still name the old primary while B names the new one. So the discovery begins again if a map of
+// slots has led to the wrong server. It also begins again if a concurrent discovery has stored different primaries, because we
+// cannot tell which result is newer.
 func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 	begin := c.cfg.Pulse.Moment()
 	for looks := 1; ; looks++ {
@@ -67,8 +68,8 @@ func (c *Cluster) discoverTopology(ctx context.Context) (*topology, error) {
 	}
 }
 
-// isSpoiltByFreeze reports whether a primary of t has missed a deadline of the client, and this process has stood still
-// since begin. Those deadlines run in real time, so the primary may be healthy.
+// isSpoiltByFreeze reports whether a primary of t has timed out, and this process has stood still since begin. The client's
+// deadlines keep running while the process is stopped, so a deadline may have expired while a healthy primary's reply lay unread.
 func (c *Cluster) isSpoiltByFreeze(t *topology, begin pulse.Moment) bool {
 	if !slices.ContainsFunc(t.primaries, func(p primary) bool { return handshake.IsTimeout(p.err) }) {
 		return false
@@ -77,7 +78,7 @@ func (c *Cluster) isSpoiltByFreeze(t *topology, begin pulse.Moment) bool {
 	return now.Clock.Since(begin.Clock)-(now.Pulse-begin.Pulse) >= c.patience()
 }
 
-// publish makes t the latest topology, unless one with other primaries has been found since former.
+// publish makes t the latest topology, unless a concurrent discovery has replaced former with other primaries than those of t.
 func (c *Cluster) publish(t, former *topology) bool {
 	c.publishing.Lock()
 	defer c.publishing.Unlock()
@@ -220,8 +221,8 @@ func readSlots(v wire.Value) (slots []redis.ClusterSlot) {
 // patience returns how long a discovery waits for a known primary, once another server has answered.
 func (c *Cluster) patience() time.Duration { return min(c.cfg.Timeout/2, c.cfg.MaxPatience) }
 
-// secondQuestionDelay returns how long after the first primary has answered a silent one is asked again. Linux repeats a lost
-// packet only after 205 ms, and with the default patience a healthy primary would count as down or paused by then.
+// secondQuestionDelay returns the time from the first primary's answer until a silent primary is asked again. Linux resends a lost
+// question after 205 ms, but the default patience ends sooner, so a healthy primary would count as down or paused.
 func (c *Cluster) secondQuestionDelay() time.Duration {
 	return c.cfg.Pulse.Allow(c.patience() / 3)
 }
@@ -229,8 +230,9 @@ func (c *Cluster) secondQuestionDelay() time.Duration {
 // describeAll asks each primary who it is, and stores the answers in t. Once the first working primary has answered,
 // describeAll waits only briefly for the others, and counts a primary that stays silent as down.
 //
-// A busy process normally waits longer. But holders must hear of a restart or a failover soon, so the limit runs in real time
-// once a primary has shown a new run, and while a primary is known to be down. It then derives from UrgentTimeout.
+// The wait normally runs by the pulse, so it lasts longer in a busy process. But once a primary has shown a new run, or while a
+// primary is known to be down, holders may have keys to restore, and rivals will not wait for them. The wait then runs in real
+// time, and derives from UrgentTimeout.
 func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	patience := c.patience()
 	urgentPatience := min(patience, cmp.Or(c.cfg.UrgentTimeout, c.cfg.Timeout)/2)
@@ -242,7 +244,7 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	for i := range t.primaries {
 		t.primaries[i].err = wire.NoAnswerWithin(patience)
 	}
-	c.cfg.Pulse.Hold() // so that it shows a freeze before the first answer too
+	c.cfg.Pulse.Hold() // start the pulse now, so that isSpoiltByFreeze also sees a freeze that comes before the first answer
 	defer c.cfg.Pulse.LetGo()
 	again := make(chan struct{})
 	results := askEach(c.sender, len(asked), func(i int) (wire.Value, error) {
@@ -286,8 +288,8 @@ func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	}
 }
 
-// askTwice returns the result of ask, which it runs by spawn. If there is none when again is closed, it runs ask once more
-// beside the first call. Only a success of that second call counts, because the client may have failed to connect for it.
+// askTwice runs ask by spawn, and returns its result. If ask has not returned when again is closed, a second call runs beside the
+// first. An error of the second call is ignored: the client may have failed to connect for it, while the first can still succeed.
 func askTwice(spawn func(func()), again <-chan struct{}, ask func() (wire.Value, error)) (wire.Value, error) {
 	results := make(chan result, 2)
 	question := func(isFirst bool) {

@@ -18,9 +18,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A Link to a cluster belongs to one topology, as a connection belongs to one run of a server. Any sign of a
-// different primary ends the Link, and the next greeting finds out what has changed.
-
 // runIDScript returns the run of the server that executes it. It is sent after a command, with the same key, so that it
 // follows the same redirections as the command. The script also returns the server's role, because a former primary
 // does not redirect the script if the client reads from replicas. The key comes last, as a hook may have renamed it.
@@ -34,7 +31,8 @@ return line('run_id') .. line('process_id') .. line('role') .. 'key:' .. KEYS[1]
 
 var errFoundRoute = errors.New("the cluster can be asked who it is now")
 
-// Link sends pipelines to a cluster. Several pipelines may be under way at a time.
+// Link sends pipelines to a cluster, several at a time. It belongs to one topology, as a connection belongs to one run of a
+// server. Any sign of a different primary ends the Link, and the next greeting finds out what has changed.
 type Link struct {
 	// These are set by the greeting, and do not change afterwards.
 	Greeting handshake.Greeting // Send answers INFO with Greeting.Identity
@@ -46,7 +44,7 @@ type Link struct {
 	isRedirected bool // the client follows MOVED and ASK
 
 	// asksDirectly means that votes are checked with a separate INFO to each primary. It is set permanently once a primary has
-	// refused runIDScript, provided that the cluster client gives access to its client for each primary. It refuses no key.
+	// refused runIDScript, provided that the cluster client gives access to its client for each primary. All keys are still served.
 	asksDirectly atomic.Bool
 
 	// These have an entry for each primary of the topology.
@@ -86,7 +84,7 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	begin, byScript := cfg.Clock(), identifies && !l.asksDirectly.Load()
 	votes, err := l.send(ctx, commands, replies[len(sections):], byScript)
 	if err == nil && identifies && cfg.Clock().Since(begin) > cfg.Pulse.Allow(cmp.Or(cfg.UrgentTimeout, cfg.Timeout)) {
-		ofAll = l.checkForVotes() // the client may have sent the votes long after the first check
+		ofAll = l.checkForVotes() // the client may have held the votes back until the first check no longer covered them
 	}
 	if err == nil && identifies {
 		err = pipeline.MayHaveRun(l.checkVotes(ctx, votes))
@@ -104,8 +102,8 @@ func (l *Link) Send(ctx context.Context, sections []string, commands [][]any) ([
 	return replies, pipeline.MayHaveRun(ofAll.await(ctx))
 }
 
-// IsLeftOver reports whether a reply is a redirection that the client should have followed. go-redis leaves it on a command
-// if the next try gets no reply, so the command may have run.
+// IsLeftOver reports whether a reply is a redirection that the client should have followed. If server A redirects a command to B,
+// and B does not reply, go-redis returns A's MOVED or ASK as the result, although the command may have run on B.
 func (l *Link) IsLeftOver(reply wire.Value) bool {
 	isRedirection := strings.HasPrefix(reply.Text, "MOVED ") || strings.HasPrefix(reply.Text, "ASK ")
 	return l.isRedirected && reply.Kind == wire.Failure && isRedirection
@@ -124,7 +122,7 @@ func (l *Link) takeTurn() bool {
 }
 
 // send sends the commands as one pipeline, and stores their replies in replies. It returns the commands whose replies
-// may be votes. If byScript is true, [runIDScript] is sent after each of those whose stamp cannot be trusted.
+// may be votes. If byScript is true, [runIDScript] follows each such command, unless its stamp can be trusted.
 func (l *Link) send(
 	ctx context.Context, commands [][]any, replies []wire.Value, byScript bool,
 ) (votes []*keyedCommand, err error) {
@@ -157,7 +155,7 @@ func (l *Link) send(
 	answers, hooked, err := l.cluster.sender.SendAndShow(ctx, sent)
 	isUnanswered := err != nil && (ctx.Err() != nil || !pipeline.IsHookError(err)) // a hook's error counts if we gave up waiting
 	if isUnanswered || slices.ContainsFunc(answers, mayHaveSuccessor) {
-		// The client may map a slot to a server that is gone. The next greeting would correct that, but this Link may go on.
+		// The client may map a slot to a server that is gone. A greeting would reload the map, but none comes if this Link survives.
 		l.cluster.reload()
 	}
 	if err != nil {
@@ -178,15 +176,16 @@ func (l *Link) send(
 	return votes, nil
 }
 
-// trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run. The Link
-// knows only who had the key's slot at the greeting, and the slot may have moved to a primary without stamps. So after a
-// vote from an unknown voter, it trusts no stamp until the primaries change or [Link.refreshDates] ends the doubt.
+// trustsStamp reports whether the client is known to stamp the replies of a key's primary with the right run. Suppose a slot moves
+// after the greeting from A, which has stamps, to B, which has none. The Link still expects A and omits the script, so B's vote
+// has an unknown voter. After such a vote, no stamp is trusted until the primaries change or [Link.refreshDates] clears
+// Cluster.doubted.
 func (l *Link) trustsStamp(key string) bool {
 	i := l.topology.indexOfOwner(wire.Slot(key))
 	return i >= 0 && l.isStamped[i].Load() && l.cluster.doubted.Load() == nil
 }
 
-// readScript sets the voter of v from the reply to [runIDScript]. stamp is that of the script itself.
+// readScript sets the voter of v from the reply to [runIDScript]. stamp is the client's stamp on that reply.
 func (l *Link) readScript(v *keyedCommand, stamp string) {
 	v.voter = ""
 	if info, _ := v.servedBy(); v.script.Kind == wire.Text && !wire.IsReplicasInfo(info) {
@@ -236,7 +235,7 @@ func (l *Link) checkVotes(ctx context.Context, votes []*keyedCommand) error {
 var unknownVoter = wire.Value{Kind: wire.Failure, Text: "TRYAGAIN the server that has answered does not own the slot yet"}
 
 // outlivesUnknownVoter reports whether the Link can go on after a vote from a server outside its topology. Such a vote may mean
-// a failover, so the first one ends the Link at once. But it may also come from a new primary that is importing its first slot.
+// a failover, so the first such vote ends the Link. But a vote may also come from a new primary that is importing its first slot.
 // So after further such votes, the Link goes on for as long as discoveries find the same primaries.
 func (l *Link) outlivesUnknownVoter(ctx context.Context) bool {
 	if doubted := l.cluster.doubted.Swap(l.topology); doubted == nil || !doubted.isLike(l.topology) {
@@ -375,7 +374,7 @@ func (l *Link) refreshDates(changed func(error)) {
 		switch found, err := c.discoverTopology(l.life); {
 		case err != nil || found.isDegraded(): // a primary may only be slow, so leave it to Send, whose check waits longer
 		case found.isLike(was):
-			c.doubted.Store(nil) // if the cause remains, the next unknown voter ends this Link, and with it the outdated slots
+			c.doubted.Store(nil) // if a slot has moved, the next unknown voter ends this Link, and the next Link knows the move
 			c.noteDates(l.life, found)
 		default:
 			changed(errClusterChanged)

@@ -11,12 +11,13 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A discovery has a primary's name from the map of any one server, and its INFO from wherever the client's own map leads.
-// Servers hear of a failover one after the other, so these may be two different servers, and the mixture would look like a
-// restart. So a primary with a new run gets the name that it gives itself.
+// A discovery takes a primary's name from any server's map of slots, and its INFO from wherever the client's own map leads. During
+// a failover from A to B, the first map may still name A while the client already reaches B. A's name with B's run_id would look
+// like a restart of A. So a primary that shows a new run is asked for its own name.
 
-// completed returns slots, or the map of a primary of former that they lack. A server has such a gap if it has heard that the
-// primary has stepped down, but not who has taken over.
+// completed returns slots, unless that map lacks a primary of former. During a failover, a server may hear that A has stepped down
+// before it hears that B has taken over, and its map then omits the shard. completed asks A, and returns A's map if that map has
+// the shard.
 func (c *Cluster) completed(ctx context.Context, slots []redis.ClusterSlot, former *topology) []redis.ClusterSlot {
 	if former == nil {
 		return slots
@@ -30,7 +31,7 @@ func (c *Cluster) completed(ctx context.Context, slots []redis.ClusterSlot, form
 		return slots
 	}
 	answer := askEach(c.sender, 1, func(int) (wire.Value, error) { return c.sender.Ask(ctx, server, clusterSlots) })
-	r, _ := pulse.Receive(ctx, c.cfg.Pulse, c.patience()/2, answer) // briefly, because it may hang and have been removed
+	r, _ := pulse.Receive(ctx, c.cfg.Pulse, c.patience()/2, answer) // only briefly: a primary that was removed may never answer
 	if own := readSlots(r.reply); missing[0].isCoveredBy(own) {
 		return own
 	}
@@ -44,9 +45,9 @@ func (p primary) isCoveredBy(slots []redis.ClusterSlot) bool {
 	})
 }
 
-// confirmNames replaces each primary of t that has a new run by the result of [Cluster.confirm], or counts it as down. before
-// has the primaries of t as they were before they answered. A first discovery trusts the announced addresses, and has no
-// reason to take a server for a stranger.
+// confirmNames calls [Cluster.confirm] for each primary of t that has a new run, and counts the primary as down if that fails.
+// before has the primaries of t as they were before they answered. A first discovery (former is nil) knows no members yet. So it
+// confirms only a primary that has answered from another address than the announced one, and ignores a failure.
 func (c *Cluster) confirmNames(ctx context.Context, t *topology, before []primary, former *topology) {
 	confirmed := slices.Clone(t.primaries)
 	results := askEach(c.sender, len(before), func(i int) (_ wire.Value, err error) {
@@ -82,13 +83,13 @@ func (t *topology) keepNames(former *topology) {
 	}
 }
 
-// confirm asks the server that has answered for p for its own map of slots, and returns p with the name that it finds there.
-// That must be a known member of the shard: a Cluster goes on announcing a dead primary's address, and a stranger there
-// would otherwise pass for a restart.
+// confirm asks the server that has answered for p for its own map of slots, and returns p with the name that it finds there. The
+// name must belong to a known member of the shard. When a primary dies, the Cluster goes on announcing its address. If an
+// unrelated server then takes that address, its new run_id would otherwise pass for a restart of the primary.
 func (c *Cluster) confirm(ctx context.Context, p primary, former *topology) (_ primary, err error) {
 	server := c.witnesses.of(p.runID)
 	isDirect := server != nil
-	if !isDirect { // a replica has redirected the question, so its map names the server that has answered
+	if !isDirect { // the client reached a replica, which redirected the question; so ask that replica for the primary's name
 		if server, err = c.primaryOf(ctx, p.route); err != nil {
 			return p, err
 		}
@@ -111,7 +112,7 @@ func (c *Cluster) confirm(ctx context.Context, p primary, former *topology) (_ p
 	if !isDirect {
 		return p, nil
 	}
-	info, err := c.infoFrom(ctx, server, runAndRoleApart) // a server that has stepped down meanwhile has named its successor
+	info, err := c.infoFrom(ctx, server, runAndRoleApart) // if the server has stepped down since INFO, its map named its successor
 	if err == nil && !p.isStill(info.Text) {
 		err = errStaleSlots
 	}
@@ -128,7 +129,7 @@ func (p primary) mayBeCalled(name string, former *topology) bool {
 	return slices.ContainsFunc(p.slots[0].Nodes, func(n redis.ClusterNode) bool { return n.ID == name })
 }
 
-// otherServerFor returns the server that has given this reply to INFO, if it is known and not at the address of p.
+// otherServerFor returns the server that has given this reply to INFO, if that server is known and is not at the address of p.
 func (c *Cluster) otherServerFor(p primary, info string) *redis.Client {
 	server := c.witnesses.of(wire.RunOf(info))
 	if server == nil || p.addr() == server.Options().Addr || p.addr() == server.Options().NodeAddress {
@@ -137,8 +138,9 @@ func (c *Cluster) otherServerFor(p primary, info string) *redis.Client {
 	return server
 }
 
-// successorOf returns the present primary of a key, if this reply to INFO comes from the server that it has replaced, and that
-// server has not heard of it yet. Going back to that server would look like a failover that has lost keys.
+// successorOf returns the present primary of a key, if this reply to INFO comes from its predecessor, and otherwise nil. Suppose a
+// discovery has seen B replace A, but the client's map still leads to A, which has not heard of the failover and answers as a
+// primary. Going back from B to A would look like a second failover, and one that has lost keys.
 func (c *Cluster) successorOf(info, key string) *redis.Client {
 	t := c.topology.Load()
 	if t == nil {

@@ -9,13 +9,13 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A primary that pauses its writes answers INFO, but no script. It must not count as down, because it still shows that it
-// has kept its keys. But neither a greeting nor a pipeline may wait for it, or the other shards would wait too.
+// A primary that pauses its writes answers INFO, but no script. Its INFO shows that it has kept its keys, so it must not count as
+// down. But a greeting or a pipeline serves all shards, so it must not wait for that primary's scripts.
 
 var errPaused = errors.New("TRYAGAIN the key's primary does not answer writes")
 
-// primaryToTry returns the primary on which a greeting tries the scripts, after so many tries without an answer. Only a
-// young primary can refuse keys because of a restart, so if there is none, any primary will do.
+// primaryToTry returns the primary on which a greeting tries the scripts: the youngest, if it may still refuse keys after a
+// restart. Otherwise each unanswered greeting moves on to the next primary, because the previous one may be pausing its writes.
 func (t *topology) primaryToTry(unanswered int) primary {
 	if p := t.youngest(); p.uptime() <= youngSeconds {
 		return p
@@ -24,9 +24,9 @@ func (t *topology) primaryToTry(unanswered int) primary {
 	return up[unanswered%len(up)]
 }
 
-// findPauses tries a script on each primary that is up, except on the one with the route tried. Each counts as paused until
-// it answers. The returned channel is closed when all have. As in [Cluster.askAny], the node's Close does not wait for them.
-// A primary whose first try is still open when again is closed gets a second one beside it.
+// findPauses tries a script on each primary that is up, except the primary whose route equals tried. A primary counts as paused
+// until it answers, and gets a second try if it is still silent when again is closed. The returned channel is closed once all have
+// answered. As in [Cluster.askAny], the node's Close does not wait for these goroutines.
 func (l *Link) findPauses(tried string, again <-chan struct{}) <-chan struct{} {
 	var trials sync.WaitGroup
 	for i, p := range l.topology.primaries {

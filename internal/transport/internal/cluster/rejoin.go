@@ -49,14 +49,14 @@ func (p primary) state(refusal error) string {
 		// With "fail", holders would be allowed longer to restore their keys, trusting rivals to wait until p has rejoined.
 		// But rivals with redlock before 0.1.0 do not wait for a primary that serves reads.
 		return "reads"
-	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // an ACL error, for example, would hide CLUSTERDOWN
+	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // the ACL, for example, refuses before p could say CLUSTERDOWN
 		return "unknown"
 	}
 	return "fail"
 }
 
 // latestLoad describes a primary that was seen loading its data in the last rejoinSeconds, and so must still refuse keys. Of
-// several, it picks the one that may have finished first. Package guard uses the result to decide how long holders have to
+// several, it picks the primary that may have finished first. Package guard uses the result to decide how long holders have to
 // restore their keys. refusal is the error that the most recently started primary gave for a key, or nil.
 //
 // The result is nil if there is no such primary. It is also nil if that primary clearly started last, and refuses only writes

@@ -39,7 +39,8 @@ var (
 		`return redis.call('INFO', 'replication') .. redis.call('INFO', 'server')`,
 	}
 
-	// runAndRoleApart takes two commands for that. The run comes last, so that no reply has it without the role.
+	// runAndRoleApart asks for each section separately. Only the first command must succeed, so the role comes first. Otherwise a
+	// replica could report its run without its role, and pass for a primary.
 	runAndRoleApart = infoQuestion{[][]any{wire.InfoReplication, wire.InfoServer}, runAndRole.script}
 
 	// withCounts asks for the default sections, and for commandstats, from which package slotdate learns that keys have moved.

@@ -13,10 +13,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// The primaries of a [topology] pose as one server. The run_id of this server is the list of the primaries' runs, and
-// its uptime is the uptime of the youngest primary. So when any primary restarts or fails over, it looks as if a single
-// server had restarted, whereas nothing changes when a slot moves between primaries together with its keys.
-
 var (
 	errClusterChanged = errors.New("the primaries of the cluster have changed")
 	errStaleSlots     = errors.New("the client's map of slots is out of date")
@@ -62,7 +58,7 @@ func (p *primary) describe(info string) error {
 // isUnmet reports whether p has never reported its run_id.
 func (p primary) isUnmet() bool { return p.run == wire.PrimaryRun(p.name, "") }
 
-// isUnreachedSuccessor reports whether p has replaced another primary but has not answered yet, so p.run is still the old one.
+// isUnreachedSuccessor reports whether p has replaced another primary but has not answered yet, so p.run is its predecessor's.
 func (p primary) isUnreachedSuccessor() bool {
 	return !strings.HasPrefix(p.run, wire.PrimaryRun(p.name, ""))
 }
@@ -197,7 +193,7 @@ func (t *topology) hasRunsOf(other *topology) bool {
 	return runOf(t.primaries) == runOf(other.primaries)
 }
 
-// hasJustMissed reports whether a primary that was up in former has not been found where the maps of slots lead.
+// hasJustMissed reports whether the question for a shard that was up in former has reached a replica or another wrong server.
 func (t *topology) hasJustMissed(former *topology) bool {
 	return slices.ContainsFunc(t.primaries, func(p primary) bool {
 		was := former.ownerOf(wire.Slot(p.route))
@@ -209,8 +205,9 @@ func (t *topology) youngest() primary {
 	return slices.MinFunc(t.up(), func(a, b primary) int { return cmp.Compare(a.uptime(), b.uptime()) })
 }
 
-// identity returns the identity of the single server that the cluster poses as. refusal is the error with which the
-// youngest primary has answered a command with a key, or nil.
+// identity returns the identity of the single server that the cluster poses as. Its run_id lists the primaries' runs, and its
+// uptime is that of the youngest primary. So a restart or a failover of any primary looks like a restart of that server, but a
+// slot that moves with its keys changes nothing. refusal is the youngest primary's error for a command with a key, or nil.
 func (t *topology) identity(refusal error) wire.Identity {
 	id := wire.Identity{
 		Server:      sectionsOf(t.youngest().info, "Server", "Persistence"), // no more, because it is parsed with each vote
