@@ -7,7 +7,7 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// askTimeouts limits [Ask], in node timeouts. A node that falls silent fails after one, but many answers may take longer.
+// askTimeouts limits [Ask], in node timeouts. A silent node fails after one timeout, but many commands may take a node longer.
 const askTimeouts = 10
 
 // Answers is what the nodes have said to one command. Both slices have an element for each node.
@@ -26,9 +26,8 @@ func (a Answers[T]) Count() (n int) {
 	return n
 }
 
-// Ask sends so many commands to each node, outside any lock. A node whose element of silent is not nil is not asked, and
-// has that error. read runs on the node's goroutine. A command may run twice, or after Ask has returned. Ask fails only if
-// ctx ends.
+// Ask sends count commands to each node, outside any lock. If silent[i] is not nil, node i is not asked, and its answers have that
+// error. read runs on the node's goroutine. A command may run twice, or after Ask has returned. Ask fails only if ctx ends.
 func Ask[T any](
 	ctx context.Context, s *Set, silent []error,
 	count int, command func(i, node int) []any, read func(reply wire.Value, err error) (T, error),
@@ -51,7 +50,7 @@ func Ask[T any](
 // do not store n, so it looks for all permits below most. It treats silent like [Ask].
 func (s *Set) CountPermits(ctx context.Context, key string, most int, silent []error) (Answers[int], error) {
 	read := func(reply wire.Value, err error) (int, error) {
-		if wire.DeniesKey(err) || wire.CrossesSlots(err) { // this user could not have locked those names either
+		if wire.DeniesKey(err) || wire.CrossesSlots(err) { // a user who cannot read the permits' names cannot lock them either
 			return 1, nil
 		}
 		if err != nil || reply.Kind == wire.Int {
@@ -67,7 +66,7 @@ func (s *Set) CountPermits(ctx context.Context, key string, most int, silent []e
 	args := []any{"evalsha", s.cfg.Scripts.Permits.SHA, 2, wire.PermitName(key, 1), wire.PermitName(key, most-1), most - 1}
 	command := func(int, int) []any { return args }
 	all, err := Ask(ctx, s, silent, 1, command, read)
-	if err == nil && slices.ContainsFunc(all[0].Errs, wire.IsReply) { // the server may want each name declared
+	if err == nil && slices.ContainsFunc(all[0].Errs, wire.IsReply) { // the script makes up names, which some servers forbid
 		args = s.cfg.Scripts.Survey.OnKeys(wire.PermitNames(key, most))
 		all, err = Ask(ctx, s, silent, 1, command, read)
 	}

@@ -46,7 +46,7 @@ func (t checkTarget) Name() string           { return t.node.Name }
 func (t checkTarget) IsCluster() bool        { return t.node.IsCluster() }
 func (t checkTarget) DownFor() time.Duration { return t.node.Stats().DownFor }
 
-// meetTimeouts and the timeout of the first question add up to the time that a node gets for its first contact.
+// meetTimeouts limits Meet, in node timeouts. With the timeout of the first question, a node has five for its first contact.
 const meetTimeouts = 4
 
 func (t checkTarget) Meet(ctx context.Context) bool {

@@ -31,8 +31,8 @@ func (s *Set) AwaitContact(ctx context.Context, r guard.Request, begin clock.Ins
 	return Contact{deadline: by, connecting: s.awaitConnected(ctx, r, s.Quorum, by)}
 }
 
-// AwaitQuorumContact is AwaitContact for a call without a TTL. A first contact takes several round trips, so it has a
-// limit of its own, after which the node is down.
+// AwaitQuorumContact is AwaitContact for a call without a TTL. It waits for up to askTimeouts node timeouts, because a first
+// contact takes several round trips. A node whose contact exceeds the node's own limit counts as down, and is not awaited further.
 func (s *Set) AwaitQuorumContact(ctx context.Context) {
 	s.awaitConnected(ctx, guard.Request{}, s.Quorum, s.Deadline(s.Now(), askTimeouts*s.Timeout()))
 }

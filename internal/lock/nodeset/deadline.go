@@ -48,9 +48,10 @@ func (s *Set) TimeToVerify() (limit time.Duration) {
 	return limit
 }
 
-// TimeForFirstRestore returns how long n may be silent in the first try to restore so many leases. After a restart, a
-// failed try costs nothing until rivals may vote, and nothing may delay that. If another server has replaced the node,
-// a failed try ends the leases, so it gets the time that the user has chosen, and that a client needs for its size.
+// TimeForFirstRestore returns how long n may stay silent before the first try to restore so many leases counts as failed. If n has
+// restarted, a failure ends no lease until rivals count n's vote, but it must be known by then, so the limit is short. If another
+// server has replaced n, a failure can end the leases at once. The limit is then UrgentTimeout, which the user can raise. An
+// opaque node gets at least the time for a pipeline with all the restores, because its client shows no reply before the last.
 func (s *Set) TimeForFirstRestore(n *Node, leases int) time.Duration {
 	switch {
 	case !n.Identity().Replaced:

@@ -9,9 +9,10 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Gate returns the node that keeps the waiting list of a key: the first working node in the key's order. If
-// Lockers disagree about the gate, waiting is slower but locks stay safe. Old and new Lockers disagree, and lose
-// wake-ups, while a node keeps its connections but refuses or delays new ones, as at maxclients or after a new password.
+// Gate returns the node that keeps the waiting list of a key: the first working node in the key's order. If Lockers disagree about
+// the gate, they lose wake-ups, but locks stay safe. For example, a node at maxclients or with a new password keeps its
+// connections but refuses or delays new ones. A Locker that is connected then keeps that gate, while a Locker that starts later
+// picks the next.
 func (s *Set) Gate(key string, now clock.Instant) int {
 	return s.GateAmong(key, func(n *Node) bool { return n.Answers(now) })
 }

@@ -48,7 +48,7 @@ func (r Readings) holders() (most []wire.Reading) {
 	return most
 }
 
-// As returns the readings as the reader with this token sees them: where it holds the key, its token replaces the marker.
+// As returns the readings as the given reader sees them: on each node that has the reader, its token replaces the marker.
 func (r Readings) As(reader string) Readings {
 	own := make([]wire.Reading, len(r.ByNode))
 	for i, reading := range r.ByNode {
@@ -82,9 +82,9 @@ func (s *Set) Inspect(
 	return s.inspect(ctx, commands, timeout, enough, false)
 }
 
-// InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own
-// token where other clients find the marker of all readers. A holder learns of a loss this way, so once a quorum has
-// answered, the timeout runs in real time.
+// InspectAs is like Inspect for one key, and returns the key as the holder of token sees it: a reader finds its own token where
+// other clients find the marker of all readers. The holder may still be working under a lost lock until InspectAs returns. So once
+// a quorum has answered, the timeout runs in real time, and a busy process does not stretch the wait for the remaining nodes.
 func (s *Set) InspectAs(ctx context.Context, key, token string) (Readings, error) {
 	all, err := s.inspect(ctx, [][]any{wire.InspectArgs(s.cfg.Scripts.Inspect, key, token)}, s.TimeToVerify(), nil, true)
 	if err != nil {

@@ -15,7 +15,6 @@ var ErrClosed = errors.New("locker closed")
 // Context returns a context that ends with Shutdown.
 func (s *Set) Context() context.Context { return s.ctx }
 
-// IsClosed reports whether Shutdown has been called.
 func (s *Set) IsClosed() bool { return s.ctx.Err() != nil }
 
 // Err returns why a call with this ctx must end: ErrClosed, or the error of ctx. It returns nil if the
@@ -38,7 +37,6 @@ func (s *Set) Enter() bool {
 	return true
 }
 
-// Leave ends a call begun with Enter.
 func (s *Set) Leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,8 +72,8 @@ func (s *Set) Shutdown() (first bool) {
 	return true
 }
 
-// AwaitCalls waits until every call of Enter has had its Leave, but for limit at most. Call it after Shutdown. The limit
-// is needed because those calls run the application's functions, and one of these may be the caller of Close.
+// AwaitCalls waits until every call of Enter has had its Leave, but for limit at most. Call it after Shutdown. Without the limit,
+// Close would wait for itself if the application called it from a function that runs between Enter and Leave.
 func (s *Set) AwaitCalls(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

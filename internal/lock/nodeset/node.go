@@ -99,7 +99,7 @@ func newNode(s *Set, i int, e transport.Endpoint) *Node {
 func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (told bool, unfit error) {
 	known := n.Identity().Runs > 0
 	hidesForGood := !known && wire.IsLasting(err)
-	if wire.IsAboutKey(err) && !hidesForGood { // a Cluster is asked with a key, and may be waiting for that of the first lock
+	if wire.IsAboutKey(err) && !hidesForGood { // INFO needs a key in a Cluster, and only the first lock may show an allowed key
 		return false, nil
 	}
 	if err != nil && !hidesForGood {
@@ -107,7 +107,7 @@ func (s *Set) identify(n *Node, reply string, err error, sent clock.Instant) (to
 	}
 	info := guard.ParseInfo(reply)
 	if s.Now().Since(sent) > max(time.Second, s.cfg.Timeout) && n.Identity().RunID() != info.RunID {
-		// The server's start is computed from its uptime, which is too imprecise in a reply this late, as after a process pause.
+		// The server read its uptime at some time between sent and now. After so long a wait, that dates its start too vaguely.
 		return false, nil
 	}
 	if n.Sentinels != nil {

@@ -21,7 +21,7 @@ type Config struct {
 	Timeout time.Duration // the node timeout
 	Patient bool          // a round may take the whole TTL of its lock, instead of a part of it
 
-	// UrgentTimeout is at most Timeout, and replaces it where a holder learns of a loss.
+	// UrgentTimeout is at most Timeout, and replaces Timeout in the waits that delay a holder's news of a lost lock.
 	UrgentTimeout time.Duration
 
 	Guard   guard.Settings
@@ -38,7 +38,7 @@ type Config struct {
 type Hooks struct {
 	transport.Hooks // the Set overwrites the hooks Met and Introduced with its own functions
 
-	Started   func(run int32) // the node has reported its first run_id, or a new one; run is how many it has had
+	Started   func(run int32) // the node has reported its first run_id, or a new run_id; run counts its runs
 	Unguarded func(why error) // the node hides its run_id, but still votes; called once
 }
 
@@ -96,7 +96,6 @@ func newGuard(cfg Config, endpoints []transport.Endpoint) *guard.Guard {
 	return guard.New(cfg.Guard, names, cfg.Now(), opaque...)
 }
 
-// Len returns the number of nodes.
 func (s *Set) Len() int { return len(s.nodes) }
 
 func (s *Set) Node(i int) *Node { return s.nodes[i] }

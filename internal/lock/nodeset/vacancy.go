@@ -12,12 +12,12 @@ import (
 // Vacancies tells which permits of some keys are free on a quorum, not counting nodes whose vote is withheld.
 type Vacancies struct {
 	*Survey
-	permits  []int       // those that the survey asks about
+	permits  []int       // the permits that the survey asks about
 	width    int         // how many keys the lock has; the survey asks about each of them once per permit
 	first    map[int]int // for each permit, the index of its first key in the survey
 	withheld []error     // why each node has no vote; nil for a node that has a vote
 	free     []int       // the permits that are free on a quorum; [Vacancies.count] rewrites the list
-	isOutage bool        // fewer than a quorum have voted or may still do so
+	isOutage bool        // the nodes that have voted or may still vote are fewer than a quorum
 }
 
 // FindVacancies surveys the given permits of the keys. It returns once a permit is known to be free or the pending
@@ -101,7 +101,7 @@ func (v *Vacancies) HasVoted(n *Node) bool { return v.Holders[n.Index] != nil &&
 // AreMostlyFree reports whether more than half of the surveyed permits are free on a quorum.
 func (v *Vacancies) AreMostlyFree() bool { return 2*len(v.free) > len(v.permits) }
 
-// IsBlockedByOutage reports whether a node has a free permit, but too many others have failed for any quorum.
+// IsBlockedByOutage reports whether a node has a free permit, but too many other nodes have failed for any quorum.
 func (v *Vacancies) IsBlockedByOutage(node int) bool {
 	return v.isOutage && slices.ContainsFunc(v.permits, func(permit int) bool { return v.isFree(node, permit) })
 }

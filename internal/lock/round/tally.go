@@ -11,7 +11,8 @@ const (
 	Retry  // a failure that is unlikely to recur in another round, such as a broken connection
 )
 
-// Tally is the count of a round's votes. Its methods are pure.
+// Tally is the count of a round's votes. Its methods are pure. In a release, Granted also counts nodes that deleted nothing:
+// a node grants if it lacks the token for a harmless reason, such as a restart or an earlier copy of the release.
 type Tally struct {
 	Nodes, Quorum            int
 	Granted, Refused, Failed int
