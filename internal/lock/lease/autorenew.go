@@ -77,7 +77,7 @@ func (t *Table) mayFailByShard() bool {
 }
 
 // rank returns the lease's sort key in the queue of due renewals, normally the end of its validity. In a Cluster, each failed
-// renewal moves the lease further back. Otherwise the leases on a sick primary, which expire first and keep retrying,
+// renewal moves the lease further back. Otherwise the leases on a failing primary, which expire first and keep retrying,
 // would keep those on other shards from being renewed. That also holds if the Cluster seems to refuse everything, since one
 // shard's refusals can make it look so. The caller holds l.mu.
 func (l *Lease) rank() clock.Instant {

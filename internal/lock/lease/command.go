@@ -13,7 +13,7 @@ type command struct {
 	op     Op
 	class  node.Class // the priority in a node's queue; votes of class Acquire may be withheld after a restart
 	effect effect
-	late   wire.Late
+	late   wire.Late // what the command does if it arrives after it was cut off
 	read   func(reply wire.Value, keys int) wire.Result
 }
 

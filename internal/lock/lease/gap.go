@@ -12,8 +12,8 @@ import (
 //   - If the node has restarted alone, other clients ignore its vote for their own TTL or WithMaxTTL. All clients of
 //     a key must agree on that duration, so the restore cannot be too late, unless the restore finds that another
 //     client has the key all the same.
-//   - If all nodes have restarted together, other clients count the nodes' votes after [guard.Grace]. Under
-//     GuardBrief they do so after every restart. A node that is restored after the Grace has a gap, in which it may
+//   - If all nodes have restarted together, other clients count the nodes' votes after 2 s ([guard.Grace]). Under
+//     GuardBrief they do so after every restart. A node that is restored after those 2 s has a gap, in which it may
 //     have granted the key to another client.
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single

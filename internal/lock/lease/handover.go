@@ -92,8 +92,8 @@ func (t *Table) wakeNext(keys []any, h *handover, wake wire.Wake) {
 	}
 }
 
-// wakeAtOtherGates wakes the waiters of Lockers that judge a sick node differently, and so have another gate. That may be
-// any node in a key's order of gates, up to the first that is beyond doubt. It must follow the release of the keys.
+// wakeAtOtherGates follows a release, and wakes the waiters of Lockers that disagree on whether a node works, and so have another
+// gate. It goes through each key's order of gates, up to the first node that has not failed this lease and does not refuse writes.
 func (l *Lease) wakeAtOtherGates(wake wire.Wake) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

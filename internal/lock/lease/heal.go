@@ -151,7 +151,7 @@ func (h *healing) Take(*node.Call) (cmd wire.Command, wanted bool) {
 	return cmd, true
 }
 
-// Answer records the node's answer. If SET NX has found an existing key, or a successor refuses writes, Answer submits the
+// Answer records the node's answer. If SET NX has found an existing key, or a new primary refuses writes, Answer submits the
 // healing again with the script, because only the script tells whose token the key holds.
 func (h *healing) Answer(_ *node.Call, from node.Answer) {
 	l, e := h.lease, h.event

@@ -230,7 +230,7 @@ func (l *Lease) IsStoredOn(i int) bool {
 }
 
 // Err returns nil while the lease is held, and then an error that wraps ErrLost or ErrReleased. It reads the
-// clock, so it does not depend on a timer that may be late.
+// clock, so it does not depend on a timer, which a busy process may delay.
 func (l *Lease) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

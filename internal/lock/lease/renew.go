@@ -20,7 +20,7 @@ import (
 type Renewal struct {
 	Key     string
 	Elapsed time.Duration
-	Late    time.Duration
+	Late    time.Duration // how long after it was due an automatic renewal began
 	Until   time.Time
 	Nodes   int
 	Err     error
@@ -189,7 +189,6 @@ func (l *Lease) extendValidity(start clock.Instant, ttl time.Duration) {
 	l.planRenewal(start, min(l.ttl, ttl))
 }
 
-// extension is a round of the renew script: a renewal, the confirmation of an acquire, or the swap of Resume.
 type extension struct {
 	operation
 	outlasts bool // a key had more time left than the round's TTL; guarded by lease.mu
