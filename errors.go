@@ -25,6 +25,7 @@ import (
 var (
 	// ErrNotAcquired is the class of every acquire that ended without the lock. That is ErrHeld,
 	// ErrNoQuorum, or an end before any node was asked: ctx had ended, or the Locker was closed.
+	// So it also matches an outage. To skip work because somebody else is doing it, test for ErrHeld.
 	ErrNotAcquired = errors.New("not acquired")
 
 	// ErrHeld means that somebody else holds the lock. Too many nodes have another token, so no
@@ -33,12 +34,16 @@ var (
 
 	// ErrNoQuorum means that too many nodes failed or answered too late. The error names the nodes
 	// and their causes. It is an ErrNotAcquired, unless it comes from Renew, Inspect or a release.
+	//
+	// It does not prove that Redis is down: after a failover or restart, the Locker can refuse free keys for a TTL,
+	// although Redis answers. A service that goes on without the lock after an error has no exclusion for that long.
 	ErrNoQuorum error = &kind{"no quorum", ErrNotAcquired}
 
 	// ErrLost means that the lock is no longer held, or may no longer be held. Its validity ran
 	// out, a quorum no longer holds the token, or the Locker was closed. Your work may overlap with
 	// the work of another holder. If an outage caused the loss, the error is not an ErrNoQuorum, but
-	// the *QuorumError in it is.
+	// the *QuorumError in it is. A lock that you leave to expire is counted and logged as lost too,
+	// unless you call [Lock.Detach].
 	ErrLost = lease.ErrLost
 
 	// ErrReleased means that Release or Detach was called before. A Lock that was never acquired

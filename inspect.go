@@ -21,8 +21,11 @@ import (
 // State is the answer of Inspect: who holds a key. The nodes answered at about the same moment. By
 // the time you read it, the holder may have changed.
 type State struct {
-	Key   string // as it was given to Inspect
-	Held  bool   // a quorum of the configured nodes holds one token; false: the key is not known to be held
+	Key string // as it was given to Inspect
+
+	// Held means that a quorum of the configured nodes holds one token. If it is false, the key is not known to be held.
+	// It does not prove that a job is running, because it includes the hold that a finished job leaves with MinHold.
+	Held  bool
 	Token string // the value on this quorum; other clients may have written it
 
 	// Owner is the owner part of the token. It is empty for values not written by this library.

@@ -135,6 +135,9 @@ func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
 // commands for the token. It returns when a quorum has confirmed, or at its [time limits]. Unreachable nodes get the
 // deletion later, or let the key expire. With [MinHold] the keys stay for the rest of that time.
 //
+// The next holder can start before Release returns. So first finish whatever needs the lock: commit the
+// transaction, and delete this handle from any map in which the next holder stores its own.
+//
 // Release ignores the end of ctx, because a cancelled caller must not leave its keys behind. So "defer
 // lock.Release(ctx)" is always safe.
 //
