@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// kept has the names that stay. A final * stands for any text.
+// kept has the names that stay. A final * stands for any text. If a new variable switches a test on, list it here.
+// Otherwise it is removed before the test reads it, and the test is skipped without a warning.
 var kept = strings.Fields(`
 	PATH HOME USER LOGNAME TMPDIR PWD
 	LD_LIBRARY_PATH DYLD_* NIX_* SDKROOT DEVELOPER_DIR DOTNET_ROOT ASDF_* MISE_* WINE*

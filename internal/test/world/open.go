@@ -20,7 +20,8 @@ import (
 // DefaultNodeTimeout is the default of redlock.WithNodeTimeout.
 const DefaultNodeTimeout = address.DefaultNodeTimeout
 
-// Open is OpenNow, and then lets the Locker meet its nodes.
+// Open is OpenNow, and then lets the Locker meet its nodes. It calls redlock.New and not redlock.Open, so it parses no URL.
+// A test of a URL or its parameters must call redlock.Open itself, or belong to package address.
 func (w *World) Open(opts ...redlock.Option) *redlock.Locker {
 	w.T.Helper()
 	l := w.OpenNow(opts...)

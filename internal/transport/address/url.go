@@ -118,6 +118,9 @@ func parametersOf(query string) (parameters []parameter) {
 
 // effective lists the parameters that apply to the connections of locks, if the kind of URL has them. The others tune
 // pools, timeouts, retries, the protocol and the use of replicas for an application's own client.
+//
+// It is not the list of valid parameters, because go-redis decides that ([kind.knows]). A new form of address must also
+// pass internal/config/nodes.go and cmd/redlock/internal/cli/nodes.go, which parse addresses again.
 var effective = []string{
 	"master_name", "addr", "username", "password", "db", "client_name", "skip_verify",
 	"auth_empty_password", "sentinel_auth_empty_password", "tls_verify_node_host",
