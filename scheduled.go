@@ -127,7 +127,7 @@ type jobStart struct {
 
 // refuseLateStart fails a won round if the job may have run on another instance whose hold is over by now. Like a retry,
 // a first attempt gets a quarter of the hold. It may take longer only while it waits for the nodes, as it then does on
-// every instance, but not because this process is busy.
+// every instance, but not because this process is busy. After a wait for nodes that have just started, the hold ends later too.
 func (l *Locker) refuseLateStart(q *request, grants lease.Grants) *lease.Failure {
 	took, delayed := l.nodes.Now().Since(q.began.at), l.nodes.Pulse.TotalDelay()-q.began.delayed
 	if took <= q.minHold/4 || delayed <= l.nodes.Pulse.Allow(l.nodes.Timeout()) {

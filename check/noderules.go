@@ -36,6 +36,7 @@ func (s *survey) duplicateServer(f *facts) remark {
 		"use the address of another server", same[0])
 }
 
+// severalServers may take a node that restarts during the check for two servers.
 func (s *survey) severalServers(f *facts) remark {
 	if f.servers < 2 {
 		return remark{}

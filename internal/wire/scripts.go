@@ -12,7 +12,8 @@ import (
 //
 // While a cluster moves a slot, a script with several KEYS runs only on a server that has them all. The slot's source
 // refuses every command for a key that it lacks, even one that the script has just deleted or emptied, so scripts read
-// first. At the slot's target, a side key that is not in KEYS may not have arrived yet.
+// first. At the slot's target, a side key that is not in KEYS may not have arrived yet. While a new primary receives its
+// first slot, no lock in that slot can be acquired, and readers cannot be renewed. During any move, waiters may lose their order.
 //
 //go:embed lua/*.lua
 var luaFiles embed.FS

@@ -5,7 +5,8 @@
 //
 // Go runs a timer's goroutine next, but puts a goroutine that the network wakes behind all others. So in a busy process,
 // a timeout would fire while the reply waits to be read. A beat therefore queues up like that reader, and the pulse gains
-// only one [Period] for each scheduling delay. A node timeout of 300 ms then lasts for 30 of them.
+// only one [Period] for each scheduling delay. A node timeout of 300 ms then lasts for 30 of them. In all, giving up
+// on a hung server takes about 35 delays, and 165 in a first call, whose first contact gets five node timeouts.
 //
 // Rivals, holds, the restart guard and the servers do not slow down. So a limit that any of them relies on must run in real
 // time, and may allow only for the delays that a prompt reply needs ([Pulse.Allow], [Pulse.Yield], [Timer.OverInRealTime]).

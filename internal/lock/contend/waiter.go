@@ -223,6 +223,7 @@ func (w *Waiter) findsWaiters(now clock.Instant) bool {
 
 // throughGate listens for the gate's wake-ups, and plans an attempt that joins the gate's waiting list if it is refused. If
 // the place has a pending [waiting.Notice], such as a wake-up, the attempt asks first for the permit that the Notice names.
+// If the gate hangs as the Locker is opened, the first waiters can be late by the five node timeouts of its first contact.
 func (w *Waiter) throughGate(now clock.Instant) Route {
 	place := w.caller.List
 	via := lease.Route{Way: lease.GateFirst, Gate: w.advisers.Nodes.Gate(place.Key, now), Places: w.caller.Places, List: place}

@@ -123,7 +123,8 @@ func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Durat
 	if !n.Together || !s.mayExcept(n) {
 		return left
 	}
-	// Holders have restored their keys by then.
+	// Holders have restored their keys by then. A new Locker waits its own Grace if it cannot tell when a node began to take
+	// commands: the node is missing, has loaded data, uses an append-only file, predates Redis 7 or is a Cluster.
 	return min(left, max(n.opens.Ago(now), Grace-now.Ago(n.ready)))
 }
 

@@ -122,7 +122,9 @@ const (
 	// deafPoll leaves a round trip of 100 ms within a reservation.
 	deafPoll = wire.ReservationTTL - 100*time.Millisecond
 
-	// standbyFactor is how much longer than the longest back-off a caller may sleep that hears wake-ups.
+	// standbyFactor is how much longer than the longest back-off a caller may sleep that hears wake-ups. It notices a
+	// free key that late if the release misses the gate, the gate stalls as the caller enters its list, the key is deleted by
+	// hand, several earlier waiters are frozen, or several permits reach the end of their TTL or MinHold in turn.
 	standbyFactor = 8
 )
 

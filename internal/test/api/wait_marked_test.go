@@ -130,7 +130,7 @@ func TestLocksStayExclusiveAmongClientsThatDisagreeAboutTheMark(t *testing.T) {
 	}
 }
 
-// The calls that wait are those which docs/nodes.md names.
+// The calls that wait are those which the comment of address.Mark names.
 func TestWhichCallsWaitForAMarkedNode(t *testing.T) {
 	ctx, nothing := context.Background(), func(context.Context, *redlock.Lock) error { return nil }
 	for name, c := range map[string]struct {

@@ -71,7 +71,8 @@ func grantsEveryKind(t *testing.T, l *redlock.Locker, tag string) {
 	require.NoError(t, err)
 }
 
-// A failover pauses the shard unless one round trip takes less than 100 ms (docs/limits.md), so the machine must allow that.
+// A failover pauses the shard unless one round trip takes less than 100 ms (docs/sentinel-cluster.md#cluster), so the machine
+// must allow that.
 func TestClusterGrantsEveryKindOfLockThroughoutARollingRestart(t *testing.T) {
 	t.Parallel()
 	redistest.NeedOldServers(t)

@@ -104,9 +104,9 @@ func (s sickness) compareWithDead(t *testing.T, w *world.World) {
 
 func (s sickness) isOneOf(kinds ...sickness) bool { return slices.Contains(kinds, s) }
 
-// The following exceptions are those of docs/limits.md, under "Waiting" and "A sick node". The comments quote their beginnings.
+// In the following cases, a sick node may cost more than a dead one.
 
-// "A slow or distant gate sets the pace of its keys"
+// A slow gate sets the pace of its keys (docs/limits.md#waiting).
 func (s sickness) delayOfAFreeKey() time.Duration {
 	if s.isOneOf(hung, pausing, slowToDial) {
 		return world.DefaultNodeTimeout
@@ -119,17 +119,18 @@ func (s sickness) delayOfAHandover(p plan) time.Duration {
 	switch {
 	case !p.isGate:
 		return 0
-	case p.isTakenBefore && s.isOneOf(full, unableToSave, withoutReplicas, demoted, pausing): // "One wake-up can be lost"
+	case p.isTakenBefore && s.isOneOf(full, unableToSave, withoutReplicas, demoted, pausing): // writes stop while the key is held
 		return lostWakeUp
-	case s == slowToDial, s == refusingLogins && (p.holder.isOld || p.waiter.isOld): // "While a node keeps its connections"
+	case s == slowToDial, s == refusingLogins && (p.holder.isOld || p.waiter.isOld): // old and new Lockers have different gates
 		return lostWakeUp
-	case s == full && (p.pair == fromAReader || p.pair == permits): // "A full gate keeps no waiting list"
+	case s == full && (p.pair == fromAReader || p.pair == permits): // a full gate keeps no waiting list, so waiters poll
 		return poll
 	}
 	return 0
 }
 
-// "A Locker reports only a node that fails it"
+// A Locker reports only a node that fails it. A node that refuses or delays new connections still serves the open ones, and a
+// full server still extends the keys that it has.
 func (s sickness) stillServes(locker past, onlyExtends bool) bool {
 	return s == slowToDial || s == refusingLogins && locker.isOld || s == full && onlyExtends
 }

@@ -42,7 +42,8 @@ func (n Node) newClusterClient() *redis.ClusterClient {
 
 // slotsLimit is a hook that limits the wait for one server's map of slots. go-redis asks one server after the other,
 // in random order, so a primary that hangs would hide its successor for the whole ReadTimeout. After a timeout, the
-// next request to that server fails immediately, because go-redis may pick the same server first again.
+// next request to that server fails immediately, because go-redis may pick the same server first again. So a dead server
+// delays a search for the primaries by up to two node timeouts.
 type slotsLimit struct {
 	firstLimit  time.Duration // applies until the server has answered a command, because a distant one needs time for the login
 	limit       time.Duration

@@ -7,7 +7,9 @@ import (
 	"strings"
 )
 
-// Mark is the parameter that puts a node last in every key's order of gates.
+// Mark is the parameter that puts a node last in every key's order of gates. Inspect, Close, a forced release and the skip
+// of a scheduled job still wait for the node, so "redlock status" and "run --min-hold" take about five round trips. A vote waits
+// for it if the near nodes are not a quorum, or if they disagree, as usually happens once to a writer behind busy readers.
 const Mark = "gate=last"
 
 // strayMark matches what was meant as a mark, unless it is part of a login.

@@ -3,7 +3,12 @@
 -- A reader may join unless a writer has arrived before it. In that case the script probes whether the writer is alive:
 -- it wakes the writer, and reserves the key for the writer as if the key were free. A writer that is alive enters the
 -- list again, and the reservation keeps readers out meanwhile. So a dead writer delays the readers for one reservation,
--- and not for the TTL of the list.
+-- and not for the TTL of the list. In all, a writer that freezes or crashes keeps readers out for about 2.3 s, and each
+-- further one adds a second. A writer whose connection has closed is skipped, unless it polls, as all do in a Cluster.
+--
+-- A writer loses its turn if it stalls for longer than probeTTL, or if the gate restarts or does not answer a reader in
+-- time. If readers and a writer are woken within one round trip, either may win. A reader also loses its turn if it
+-- reaches a node before the holder's release does.
 -- include: turns
 -- include: moving
 -- include: listing

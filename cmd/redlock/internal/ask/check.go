@@ -21,7 +21,7 @@ func CheckCommand(a *cli.App) *cobra.Command {
 		Short: "Check whether the nodes are fit for locks",
 		Long: `It looks at the nodes' version, settings and clocks, the rights of the user, and whether the nodes
 are independent of each other. Each finding says what it means and what to do; docs/check.md
-explains them all. The check takes two locks under --prefix, and releases them.
+lists their codes. The check takes two locks under --prefix, and releases them.
 
 Exit status, as monitoring systems expect it: 0 if all is well, 1 for warnings, 2 for critical
 findings.`,

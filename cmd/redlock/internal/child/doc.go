@@ -4,5 +4,6 @@
 // The command can be asked to stop and can be killed with the processes that it started, unless
 // they escape (docs/limits.md#the-command). On Linux, FreeBSD and Windows it also ends if
 // this process is killed. The package does not know why a command has to end: there is no lock in
-// it.
+// it. This process's threads count towards the command's limit on processes, so a command that uses
+// up that limit can crash this process.
 package child

@@ -82,7 +82,8 @@ func ourGroup() int {
 
 // isForeground reports whether a command gets the terminal from the beginning. It must be able to
 // read from it, and be no part of a pipeline: another part may want the terminal too. Otherwise it
-// gets the terminal when it asks.
+// gets the terminal when it asks. Under two nested runs that write to a pipe, a command that prompts can
+// then hang, on macOS and BSD or under timeout.
 func isForeground(stdin, stdout *os.File) bool {
 	return term.IsTerminal(int(stdin.Fd())) && !isPipe(stdout)
 }

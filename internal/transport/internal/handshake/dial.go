@@ -56,7 +56,8 @@ func (s *Socket) HangUp() {
 }
 
 // Reset ends the TCP connection so that the kernel discards what it has not delivered yet. It does nothing if a wrapper
-// without a method NetConn hides the TCP connection. The caller must still hang up.
+// without a method NetConn hides the TCP connection. The caller must still hang up. The kernel sends a reset only
+// once, so if it is lost, the server keeps the connection until its tcp-keepalive ends it.
 func (s *Socket) Reset() {
 	s.ResetOnClose(true)
 	_ = pipeline.Safely("the connection", func() error {

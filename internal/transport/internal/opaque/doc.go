@@ -11,4 +11,8 @@
 //   - Hooks see the values of a caller's ctx only in a pipeline for that caller alone, and never its deadline or cancellation.
 //   - A hook that names keys by a value in the ctx is reported before the replies count. docs/limits.md lists the hooks
 //     that cannot be noticed.
+//
+// A fault lingers in the client's pool. A hung server can fill it, and after connections die, calls can fail for about 6 s,
+// or in a Cluster until ReadTimeout has passed. After PoolSize refused dials, go-redis dials only once a second, so a server
+// can stay down for 2 s after its return.
 package opaque
