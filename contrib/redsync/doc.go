@@ -20,6 +20,9 @@
 //     waits that long, and then queues again for the time that their round trips would take. LockContext stays in
 //     the queue for half of the time up to its deadline, and then tries at its delays, so that a busy key does
 //     not go to callers whose time is nearly over.
+//   - Quick hand-over: the next holder can start before Unlock returns, whereas redsync's waiters usually come much
+//     later. So commit your transaction, and delete the Mutex from any map, before you call Unlock. A wrapper that
+//     does so afterwards can lose an update, or delete the next holder's Mutex, whose key then stays locked.
 //   - Cost: each Lock and Extend sends an INFO too, and the first call after ten idle seconds loads 10 kB of
 //     scripts. With several pools, a Lock that takes over 10 ms takes a second round trip. The [benchmark] has
 //     the figures.
@@ -48,6 +51,9 @@
 //   - Late restores: if a holder restores its key after those two seconds, somebody else may have had the lock, so
 //     its Unlock and Extend fail. The value is on the nodes again, so Valid still finds it, and so does another
 //     Mutex with WithValue.
+//   - Errors while Redis answers: with From, or if a majority of several pools has restarted or failed over, Lock can
+//     fail for one expiry because of the restart guard. A service that goes on without the lock after an error has
+//     no exclusion for that long, so make it retry or fail instead.
 //   - Unlock by another process: the process that has locked does not learn of it, so a restart within the
 //     expiry can [bring the key back].
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
