@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -45,6 +46,7 @@ type fakeCluster struct {
 	redirected  func(to int)     // a call; only the client of a URL sees that
 	restarts    [][]time.Time    // by shard, when each former run ends; until then, it keeps its connections
 	owners      [spans]int
+	open        int // pipelines with calls
 
 	troubled      time.Time // when a discovery's question last failed or went astray
 	connection    uint32    // the node's, counted from 1
@@ -129,6 +131,10 @@ func (c *fakeCluster) shardOf(args []any) int {
 func (c *fakeCluster) serve(_ context.Context, cmds []redis.Cmder, _ redis.ProcessPipelineHook) error {
 	first := fmt.Sprint(cmds[0].Args())
 	discovers := cmds[0].Name() == "cluster" || strings.Contains(first, "commandstats")
+	if slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return len(cmd.Args()) == 5 }) { // lockScript
+		c.locked(func() { c.open++ })
+		defer c.locked(func() { c.open-- })
+	}
 	var group sync.WaitGroup
 	defer group.Wait()
 	c.mu.Lock()

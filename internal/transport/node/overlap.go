@@ -7,20 +7,22 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 )
 
-// A bridge normally has one pipeline open, and the calls that queue up meanwhile share the next. It sends a pipeline beside the
-// open ones in two cases:
+// A bridge normally has one pipeline open, and the calls that queue up meanwhile share the next pipeline. It sends a further
+// pipeline beside the open pipelines in two cases:
 //
 //   - The server is over nearTrip away, so that a call would wait a whole round trip. Up to maxOverlap are open then.
 //   - A Cluster's oldest pipeline is late. A Cluster answers a pipeline only when its slowest shard has, so further pipelines are
 //     each for a single shard. A shard gets maxPerShard of them at a time, so a stalled shard leaves room for the others.
 //
 // Neither applies to a server so distant that a further pipeline, for which the client may have to connect, would time out.
+// If a Cluster was near at its greeting and has become that slow since, only the second case applies.
+//
 // Pipelines may overtake each other, so a call stays in the queue while an open pipeline has a call for the same key. A call
 // for [AnyKey] is sent only when no pipeline is open, and nothing is sent beside it. Debts that are due queue like other calls.
 //
 // Suppose that a pipeline has keys of shards A and B, and that its packet to A is lost, which Linux repeats after 205 ms. After
 // 5 ms the pipeline is late, so new calls for A and for B leave in pipelines of their own, on other connections of the client.
-// If that for A loses a packet too, A's next calls take its second one. After 75 ms the worker dials (silence.go). If the new
+// If the pipeline for A loses a packet too, A's next calls take a second pipeline. After 75 ms the worker dials. If the new
 // bridge is ready before the repeated packet is answered, the calls of the late pipelines fail with [ErrBroken], and their
 // owners send them again. Their rollbacks are debts now, which hold up only the calls for their own keys.
 
@@ -49,7 +51,11 @@ func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	if c.first() == nil { // all batches have ended, perhaps before the line above asked for a wake-up, so do not sleep
 		return 0
 	}
-	if w.isDistant(c) {
+	trip := w.RoundTrip()
+	if w.IsCluster() { // two lost packets make a nearby Cluster look distant, but calls must still pass a third
+		trip = min(trip, c.greeting.RoundTrip)
+	}
+	if w.isDistant(trip) {
 		return never
 	}
 	untilDebt := w.queueDebts(now)
@@ -66,7 +72,7 @@ func (w *worker) overlapQueued(c *conn, now pulse.Moment) (wait time.Duration) {
 		}
 		untilLate = never
 	}
-	if trip < nearTrip {
+	if trip < nearTrip || w.isDistant(trip) {
 		return untilLate
 	}
 	open, hasRoom := c.roomBeside(maxOverlap)
@@ -84,16 +90,8 @@ func (w *worker) overlapQueued(c *conn, now pulse.Moment) (wait time.Duration) {
 	return trip / maxOverlap
 }
 
-// isDistant reports whether a pipeline would time out if the client had to connect for it. Two lost packets raise the smoothed
-// round trip of a nearby Cluster that far, so its greeting must have been slow too. That does not suit a lone server: if it
-// became distant after its greeting, its further pipelines would time out.
-func (w *worker) isDistant(c *conn) bool {
-	trip := w.RoundTrip()
-	if w.IsCluster() {
-		trip = min(trip, c.greeting.RoundTrip)
-	}
-	return (dialTrips+1)*trip > w.Timeout
-}
+// isDistant reports whether, at this round trip, a pipeline would time out if the client had to connect for it.
+func (w *worker) isDistant(trip time.Duration) bool { return (dialTrips+1)*trip > w.Timeout }
 
 // queueDebts moves the debts that are due to the queue, and returns the time until more are due.
 func (w *worker) queueDebts(now pulse.Moment) (wait time.Duration) {

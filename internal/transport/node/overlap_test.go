@@ -92,6 +92,21 @@ func TestACallPassesAPipelineThatHasLostAPacket(t *testing.T) {
 	}
 }
 
+// The client would have to connect for a further pipeline, which would time out and fail the calls for all shards.
+func TestAClusterThatHasBecomeDistantGetsOnePipelineAtATime(t *testing.T) {
+	withCluster(t, 3, wrappedClient, func(t *testing.T, c *fakeCluster, _ *seeded.Dice) {
+		c.locked(func() { c.delay = func(int) time.Duration { return nodeTimeout / 10 } })
+		for n := range 5000 {
+			c.acquire(keyIn(0, n), keyIn(0, n), n, func(a Answer) { assert.NoError(t, a.Err) })
+			time.Sleep(time.Millisecond)
+			if n > 4000 { // the smoothed round trip has caught up
+				c.locked(func() { require.LessOrEqual(t, c.open, 1) })
+			}
+		}
+		time.Sleep(time.Second)
+	})
+}
+
 // owedHold is a Hold that, like that of a lease, cannot owe itself again before it has been taken.
 type owedHold struct {
 	*question
