@@ -40,7 +40,7 @@ func (w *worker) goDown(why error, now pulse.Moment) {
 	}
 	w.faultAt = now.Clock
 	w.mu.Unlock()
-	w.rechecking = false
+	w.connectBy = never
 	w.wasExcused = false
 	w.introduce()
 	w.rejectQueued(why)
@@ -106,7 +106,7 @@ func (w *worker) dialFailed(why error, now pulse.Moment) {
 	stoodStill := took-(now.Pulse-w.dialer.began.Pulse) >= w.Timeout
 	isExcused := stoodStill && (handshake.IsTimeout(why) || !w.wasExcused)
 	w.wasExcused = true
-	if w.blamed() || !w.dialer.busy && !isExcused {
+	if w.rejectsCalls() || !w.dialer.busy && !isExcused {
 		w.goDown(w.advised(why), now)
 		w.dialAt = w.dialAt.Add(-took)
 	}
@@ -115,7 +115,7 @@ func (w *worker) dialFailed(why error, now pulse.Moment) {
 // checkConnectBy takes the node down if connecting takes too long, or else returns the time left.
 func (w *worker) checkConnectBy(now pulse.Moment) (left time.Duration) {
 	switch {
-	case w.blamed():
+	case w.rejectsCalls():
 		return reviewPeriod // for reviewFault, even if no dial can begin
 	case now.Pulse < w.connectBy:
 		return w.connectBy - now.Pulse
@@ -197,20 +197,19 @@ func (n *Node) faultIsStale(now clock.Instant) bool {
 	return now.Since(n.faultAt) >= min(n.Pulse.Allow(staleAfter), 2*probeMax) // a busy worker is late, but not frozen
 }
 
-// blamed reports whether the node is down and is not being rechecked, so that calls fail instead of waiting for a dial.
-func (w *worker) blamed() bool { return w.down() && !w.rechecking }
+// rejectsCalls reports whether calls fail at once instead of waiting for a dial. That is so from goDown until the fault is stale.
+func (w *worker) rejectsCalls() bool { return w.down() && w.connectBy == never }
 
 // reviewFault updates faultAt while the node is down, so that the fault does not become stale. If the fault is already
-// stale, reviewFault starts a recheck instead: the node gets one node timeout to connect, and calls wait meanwhile.
+// stale, reviewFault gives the node one node timeout to connect instead, and calls wait meanwhile.
 func (w *worker) reviewFault(now pulse.Moment) {
 	switch {
-	case !w.blamed():
+	case !w.rejectsCalls():
 	case !w.faultIsStale(now.Clock):
 		w.mu.Lock()
 		w.faultAt = now.Clock
 		w.mu.Unlock()
 	default:
-		w.rechecking = true
 		w.dialAt = now.Clock
 		w.connectBy = now.Pulse + w.Timeout
 		if !w.dialer.full() {

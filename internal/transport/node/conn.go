@@ -229,7 +229,6 @@ func (c *conn) remove(b *batch) {
 		n.oldest.Store(int64(never))
 		n.Pulse.LetGo()
 	}
-	n.late.Store(c.open > 0 && c.arrival.Latency(b.sent) >= n.Timeout)
 }
 
 // Read reads from the socket, and notes when data arrived.
@@ -261,9 +260,10 @@ func (c *conn) noteArrival(endsSilence bool) {
 	}
 }
 
-// read is the reader of a socket. It delivers replies until the connection ends.
-func (c *conn) read() {
+// read is the reader of a socket. It delivers replies until the connection ends, and then calls done.
+func (c *conn) read(done func()) {
 	defer close(c.exited)
+	defer done()
 	c.reader <- struct{}{}
 	defer func() { <-c.reader }()
 	var b *batch

@@ -63,7 +63,6 @@ func (n *Node) noteAnswer(isLate bool) {
 		n.rouse()
 	case n.isSlow():
 		n.lateAnswers.Store(0)
-		n.stallsAgain.Store(false)
 		n.rouse()
 	}
 }

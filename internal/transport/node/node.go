@@ -106,14 +106,6 @@ type Node struct {
 	lateAnswers atomic.Int64
 	errSlow     error
 
-	// late is true if the latest answer has taken a node timeout and further calls are open. Such a node may never fall
-	// silent, so it is no gate. Unlike lateAnswers, this ends with the last open call.
-	late atomic.Bool
-
-	// stallsAgain is true from a stall that has followed a late answer, until a prompt one. Each late answer brings such a node
-	// up, but it is no gate either.
-	stallsAgain atomic.Bool
-
 	// refusing says why the server refuses every acquire and renewal. It is nil unless refusals has reached maxErrors.
 	refusing atomic.Pointer[error]
 
@@ -252,12 +244,13 @@ func (n *Node) age(now time.Duration) time.Duration {
 	return max(0, now-max(oldest, contact))
 }
 
-// Answers reports whether the node takes acquires, does not refuse them all, and is not answering too late.
+// Answers reports whether the node can be a gate: it takes acquires, does not refuse them all, and has not answered late twice
+// in a row on a socket. A socket that always answers late brings the node up with each answer, and a bridge does not.
 func (n *Node) Answers(now clock.Instant) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	isLate := n.late.Load() || n.stallsAgain.Load()
-	return n.fault == nil && n.refusing.Load() == nil && !isLate && n.age(n.Pulse.At(now)) < n.Timeout
+	staysLate := n.lateAnswers.Load() >= 2 && !n.Opaque()
+	return n.fault == nil && n.refusing.Load() == nil && !staysLate && n.age(n.Pulse.At(now)) < n.Timeout
 }
 
 // Stop makes the worker send all queued calls and debts, and exit when they are answered, or after

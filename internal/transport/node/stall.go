@@ -33,49 +33,6 @@ func (c *conn) mayStall() bool {
 	return c.socket != nil && weightiest != wire.Harmful
 }
 
-// stall takes the node down, and waits for a reply on c, which has timed out in state s. It returns c if that is in use again.
-// Otherwise it closes c, and returns the connection that a dial has made, or nil.
-func (w *worker) stall(c *conn, s connState) (next *conn) {
-	if !c.beginStall(s.silentSince) {
-		return c
-	}
-	begin := w.Pulse.Moment()
-	w.goDown(w.errSlow, begin)
-	for {
-		now := w.look()
-		w.reviewFault(now)
-		left := maxStall - now.Clock.Since(begin.Clock)
-		if w.stopped() {
-			left = w.exitBy - now.Pulse
-		}
-		switch state := c.state(); {
-		case state.err != nil:
-			c.close(broken(state.err))
-			return nil
-		case left <= 0 && !w.stopped():
-			c.close(w.errSlow)
-			return nil
-		case !state.isStalled:
-			c.endStall(now)
-			w.goUp()
-			return c
-		case left <= 0, w.stopped() && !w.hasWork() && !w.awaitsPayment():
-			c.closeStalled(w.mayDeliver(s))
-			return nil
-		}
-		next, wait := w.redial(now) // first, because releases may keep coming, and each write may block
-		if next != nil {
-			c.close(w.errSlow)
-			return next
-		}
-		if c.state().open < maxBatch && w.sendOwed(c, now) {
-			continue
-		}
-		w.sleep(now, min(wait, left))
-		w.yield(nil)
-	}
-}
-
 // beginStall fails the open calls of a socket that has been silent since then. It returns false if a reply has just arrived.
 func (c *conn) beginStall(since pulse.Moment) bool {
 	c.reader <- struct{}{}
@@ -142,7 +99,6 @@ func (w *worker) sendOwed(c *conn, now pulse.Moment) (sent bool) {
 func (c *conn) endStall(now pulse.Moment) {
 	c.socket.ResetOnClose(false)
 	c.stalledUntil = now.Clock
-	c.node.stallsAgain.Store(c.node.isSlow())
 	c.node.noteAnswer(true)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,7 +106,6 @@ func (c *conn) endStall(now pulse.Moment) {
 		b.sent = now
 		c.node.oldest.Store(int64(now.Pulse))
 	}
-	c.node.late.Store(false)
 }
 
 // awaitsPayment reports whether a release has been written and not answered.

@@ -14,6 +14,7 @@ import (
 // pauses in real time.
 type worker struct {
 	*Node
+	conn    *conn // while serving or stalled
 	dialer  dialer
 	calls   []*Call        // on their way from the queue into a batch
 	lookUps sync.WaitGroup // the goroutines of followName
@@ -21,7 +22,7 @@ type worker struct {
 	failures  int           // dials and connections in a row that failed soon
 	upSince   pulse.Moment  // when the latest connection was made
 	dialAt    clock.Instant // without a connection: when to dial next …
-	connectBy time.Duration // … and when the node is down
+	connectBy time.Duration // … and when the node goes down; never while it rejects calls
 	besideAt  clock.Instant // with a connection: the earliest time to dial beside it
 	sweptAt   clock.Instant // see sweepDebts
 	exitBy    time.Duration // never until the worker has noticed Stop
@@ -29,7 +30,6 @@ type worker struct {
 	extra     time.Duration // see extraTime …
 	extraEnd  clock.Instant // … and when that ends
 
-	rechecking bool // the node is down, but its fault is stale, so calls wait for a dial
 	wasExcused bool // a dial has failed since the node last went up or down; see dialFailed
 	holdsPulse bool
 
@@ -41,6 +41,19 @@ type worker struct {
 	timerSet atomic.Bool
 }
 
+// A state runs until the worker must change to another state, which it returns. After Stop, each state leads to dialing, which
+// returns nil.
+//
+//	state    event                                       next state
+//	dialing  a dial is answered                          serving
+//	serving  a dial beside the connection takes over     serving, on the new connection
+//	serving  the connection breaks                       dialing; the node is still up
+//	serving  a socket times out                          stalled; the node is down
+//	serving  a bridge or a harmful command times out     dialing; the node is down
+//	stalled  the socket or a dial is answered            serving; the node is up
+//	stalled  the socket breaks, or maxStall has passed   dialing
+type state func() state
+
 // Run is the worker. It connects before the first call, and returns nil after Stop.
 func (n *Node) Run() error {
 	defer close(n.exited)
@@ -48,18 +61,16 @@ func (n *Node) Run() error {
 	w := &worker{Node: n, dialer: newDialer(n), connectBy: contactTimeouts * n.Timeout, exitBy: never}
 	w.timer = time.AfterFunc(never, w.onTimer)
 	defer w.timer.Stop()
-	for c := w.open(); c != nil; {
-		w.begin(c)
-		if c = w.serve(c); c == nil {
-			c = w.open()
-		}
+	for next := w.dialing(); next != nil; {
+		next = next()
 	}
 	w.end()
 	return nil
 }
 
-// open dials until it has a connection. It returns nil if the worker should exit.
-func (w *worker) open() *conn {
+// dialing dials until it has a connection.
+func (w *worker) dialing() state {
+	w.conn = nil
 	w.holdPulse(true)
 	defer w.holdPulse(false)
 	for {
@@ -70,12 +81,105 @@ func (w *worker) open() *conn {
 		w.reviewFault(now)
 		c, wait := w.redial(now)
 		if c != nil {
-			return c
+			return w.begin(c)
 		}
-		w.holdPulse(!w.blamed() || w.stopped() || w.Pulse.Delay() > 0) // for connectBy, exitBy or faultIsStale
+		w.holdPulse(!w.rejectsCalls() || w.stopped() || w.Pulse.Delay() > 0) // for connectBy, exitBy or faultIsStale
 		w.sleep(now, wait)
 		w.yield(nil)
 	}
+}
+
+// serving sends batches on w.conn, and dials beside that connection when it falls silent (silence.go).
+func (w *worker) serving() state {
+	for c := w.conn; ; {
+		now := w.look()
+		w.track(now)
+		if w.hasMoved() {
+			c.fail(errClientMoved)
+		}
+		s := c.state()
+		switch next := w.replacement(c, s, now); {
+		case next != nil:
+			c.drain() // its replies may have arrived, although the reader has not run yet
+			c.suspectOldest(true)
+			w.raiseExtraTime(s, now)
+			c.close(broken(errSilent))
+			return w.begin(next)
+		case s.err != nil:
+			c.close(broken(s.err))
+			w.connectionLost(s.err, now)
+			return w.dialing
+		case w.untilTimeout(s, now) <= 0:
+			return w.timeOut(c, s, now)
+		case w.stopped() && (now.Pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
+			c.close(w.Closed)
+			return w.dialing
+		}
+		wait := w.untilTracked(now)
+		switch {
+		case wait > 0:
+		case s.open > 0 && c.bridge != nil:
+			wait = w.overlap(c, now)
+		default:
+			wait = w.send(c, s, now)
+		}
+		w.sleep(now, min(wait, w.watchSilence(c.state(), now)))
+		w.yield(c)
+	}
+}
+
+// stalled waits for a reply on w.conn, which has timed out. Meanwhile it dials, and writes owed releases to the socket (stall.go).
+func (w *worker) stalled() state {
+	c, begin := w.conn, w.Pulse.Moment()
+	w.goDown(w.errSlow, begin)
+	for {
+		now := w.look()
+		w.reviewFault(now)
+		left := maxStall - now.Clock.Since(begin.Clock)
+		if w.stopped() {
+			left = w.exitBy - now.Pulse
+		}
+		switch s := c.state(); {
+		case s.err != nil:
+			c.close(broken(s.err))
+			return w.dialing
+		case left <= 0 && !w.stopped():
+			c.close(w.errSlow)
+			return w.dialing
+		case !s.isStalled:
+			c.endStall(now)
+			w.goUp()
+			return w.serving
+		case left <= 0, w.stopped() && !w.hasWork() && !w.awaitsPayment():
+			c.closeStalled(w.mayDeliver(s))
+			return w.dialing
+		}
+		next, wait := w.redial(now) // first, because releases may keep coming, and each write may block
+		if next != nil {
+			c.close(w.errSlow)
+			return w.begin(next)
+		}
+		if c.state().open < maxBatch && w.sendOwed(c, now) {
+			continue
+		}
+		w.sleep(now, min(wait, left))
+		w.yield(nil)
+	}
+}
+
+// timeOut fails the open calls of c, which has been silent for too long, unless a reply has just arrived.
+func (w *worker) timeOut(c *conn, s connState, now pulse.Moment) state {
+	c.suspectOldest(false)
+	w.raiseExtraTime(s, now)
+	switch {
+	case !c.mayStall():
+		c.close(w.errSlow)
+		w.goDown(w.errSlow, w.Pulse.Moment())
+		return w.dialing
+	case c.beginStall(s.silentSince):
+		return w.stalled
+	}
+	return w.serving
 }
 
 // redial takes the result of a dial, or starts one if that is due. It returns a new connection, or else when to call it again.
@@ -108,7 +212,8 @@ func (w *worker) holdPulse(holds bool) {
 }
 
 // begin puts a new connection to use.
-func (w *worker) begin(c *conn) {
+func (w *worker) begin(c *conn) state {
+	w.conn = c
 	w.bridged.Store(c.bridge != nil)
 	if c.likeClient {
 		w.tracker.reached = ""
@@ -123,75 +228,13 @@ func (w *worker) begin(c *conn) {
 	c.meet(c.greeting.Identity, c.asked.Clock, true)
 	w.introduce()
 	if c.bridge == nil {
-		go c.read()
-	}
-}
-
-// serve is the life of a connection. It is in use while replies arrive, and when it falls silent, the worker dials beside it
-// (silence.go). After a node timeout it stalls (stall.go), and is then either in use again or ends. If a dial has proved
-// better, serve returns that connection.
-func (w *worker) serve(c *conn) (next *conn) {
-	if c.socket != nil && c.socket.Origin.Host != "" {
 		ctx, cancel := context.WithCancel(w.life)
-		defer cancel()
-		w.lookUps.Go(func() { w.followName(ctx, c) })
-	}
-	for {
-		next, s, hasTimedOut := w.use(c)
-		switch {
-		case !hasTimedOut:
-			return next
-		case !c.mayStall():
-			c.close(w.errSlow)
-			w.goDown(w.errSlow, w.Pulse.Moment())
-			return nil
-		}
-		if next = w.stall(c, s); next != c {
-			return next
+		go c.read(cancel)
+		if c.socket.Origin.Host != "" {
+			w.lookUps.Go(func() { w.followName(ctx, c) })
 		}
 	}
-}
-
-// use sends batches until the connection times out in state s, or until it has to close the connection. next is the
-// connection that has replaced it, or nil.
-func (w *worker) use(c *conn) (next *conn, s connState, hasTimedOut bool) {
-	for {
-		now := w.look()
-		w.track(now)
-		if w.hasMoved() {
-			c.fail(errClientMoved)
-		}
-		s = c.state()
-		switch next = w.replacement(c, s, now); {
-		case next != nil:
-			c.drain() // its replies may have arrived, although the reader has not run yet
-			c.suspectOldest(true)
-			w.raiseExtraTime(s, now)
-			c.close(broken(errSilent))
-			return next, s, false
-		case s.err != nil:
-			c.close(broken(s.err))
-			w.connectionLost(s.err, now)
-			return nil, s, false
-		case w.untilTimeout(s, now) <= 0:
-			c.suspectOldest(false)
-			w.raiseExtraTime(s, now)
-			return nil, s, true
-		case w.stopped() && (now.Pulse >= w.exitBy || s.open == 0 && !s.rewrites && !s.lanes && !w.hasWork()):
-			c.close(w.Closed)
-			return nil, s, false
-		}
-		wait := w.untilTracked(now)
-		switch {
-		case wait > 0:
-		case s.open > 0 && c.bridge != nil:
-			wait = w.overlap(c, now)
-		default:
-			wait = w.send(c, s, now)
-		}
-		w.sleep(now, min(wait, w.watchSilence(c.state(), now)))
-		w.yield(c)
-	}
+	return w.serving
 }
 
 // send writes what is due as one batch, and returns the time until more is due.
