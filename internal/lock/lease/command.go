@@ -25,7 +25,8 @@ type command struct {
 //   - An acquire locks a free key, but never takes another's. After a stall, its rollback follows on the same socket, and through
 //     a client, the repeats of its rollback free the key. If the other nodes have granted the lock, the token is the holder's,
 //     and its release or hold is owed. If the program has exited, the key can stay for a TTL, because a server drops what it has
-//     not read when it finds the socket closed. The acquire may also leave an entry in a waiting list, which delays the next waiter.
+//     not read when it finds the socket closed: it runs the first few hundred releases, but with TLS perhaps none. The acquire
+//     may also leave an entry in a waiting list, which delays the next waiter.
 //   - A confirmation or a renewal extends the key only if that has the token. It never lowers a fence, and the validity does not
 //     count on it. After a stall, a release of the token comes behind it.
 //   - The swap of Resume replaces the former token after the undo, so that the key is locked for nobody. Even before the

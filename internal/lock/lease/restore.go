@@ -9,7 +9,8 @@ import (
 )
 
 // While the table has leases, each node is asked for its run_id twice a second. A new run_id starts a restore, which
-// heals every lease on that node (heal.go). gap.go decides whether the restore came in time.
+// heals every lease on that node (heal.go). gap.go decides whether the restore came in time. A snapshot can bring back the key of a
+// former holder. A later holder cannot restore its key there until that key expires, and loses its lock if this happens on a quorum.
 
 const (
 	restorePauseMin = 5 * time.Millisecond

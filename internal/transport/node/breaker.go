@@ -15,9 +15,7 @@ const (
 	probeMax     = 900 * time.Millisecond
 	steadyPeriod = 200 * time.Millisecond // a node that fails again within this time was not really up
 
-	// contactTimeouts limits the first contact, in node timeouts. A dial, a greeting and a first answer
-	// take five round trips.
-	contactTimeouts = 5
+	contactTimeouts = 5 // for the first contact, because a dial, a greeting and a first answer take five round trips
 )
 
 // down needs no lock, because only the worker writes fault.
@@ -66,7 +64,6 @@ func (w *worker) goUp() {
 	}
 }
 
-// introduce ends the first contact, once.
 func (w *worker) introduce() {
 	if w.contact.CompareAndSwap(0, int64(max(1, w.Pulse.Now()))) {
 		w.Hooks.Introduced()
@@ -171,9 +168,8 @@ func (n *Node) RetryDelay(failures int) time.Duration {
 	return probeDelay(failures, n.Chance.Float64(""))
 }
 
-// probeDelay returns how long to wait before the next probe. The first probe comes at once: one cut
-// connection does not make a node bad. Then the delay doubles from 50 ms to 0.9 s. Jitter takes off
-// up to half of it, so that several lockers do not probe in step.
+// probeDelay returns how long to wait before the next probe. Jitter takes off up to half of that delay, so that several
+// lockers do not probe in step.
 func probeDelay(failures int, random float64) time.Duration {
 	if failures == 0 {
 		return 0
@@ -182,17 +178,13 @@ func probeDelay(failures int, random float64) time.Duration {
 	return delay/2 + time.Duration(random*float64(delay)/2)
 }
 
-// A node that is down may come back while this process is frozen; cloud platforms freeze a function between requests.
-// The first call after the freeze would arrive before any dial could finish, so the call waits for a dial instead of
-// failing with the old fault.
-
 const (
 	reviewPeriod = 100 * time.Millisecond // the longest pause of a worker while its node is down
 	staleAfter   = 3 * reviewPeriod       // a pause that shows that the process was frozen
 )
 
-// faultIsStale reports whether this process has stood still since the node was last known to be down. The caller holds
-// n.mu, or is the worker.
+// faultIsStale reports whether this process has stood still since the node was last known to be down. The node may have come back
+// meanwhile, and the first call would arrive before any dial could show that. The caller holds n.mu, or is the worker.
 func (n *Node) faultIsStale(now clock.Instant) bool {
 	return now.Since(n.faultAt) >= min(n.Pulse.Allow(staleAfter), 2*probeMax) // a busy worker is late, but not frozen
 }

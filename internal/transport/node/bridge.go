@@ -22,9 +22,6 @@ import (
 //     token, its owner asks who the server is before the lock counts as lost.
 //   - Pipelines take different connections, and may overtake each other. So those that are open together have no
 //     key in common (overlap.go).
-//
-// The client's hooks see each pipeline. lane.go keeps what they do to one call from the others, and package opaque
-// notices if they name keys by the ctx.
 
 // bridge takes the place of a connection's socket. The worker hands each batch to a carrier: a goroutine that sends
 // the batch, delivers its replies, and then waits for another. Carriers belong to the client, and end with ctx.

@@ -67,9 +67,7 @@ type Answer struct {
 	Unsent bool       // the command has not run, and never will
 	Known  bool       // Met has accepted the server's reply to INFO, or the node is Trusted
 
-	// Intercepted means that Err is about this call and not about the node: a hook of the client has refused it or held
-	// it up, and is likely to do so again.
-	Intercepted bool
+	Intercepted bool // Err is about this call and not about the node, and the hook is likely to stop the call again
 }
 
 // ErrBroken is in the error of a call whose connection ended while the node stayed up. It says nothing

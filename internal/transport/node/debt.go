@@ -138,7 +138,6 @@ func (n *Node) takeDebts(calls []*Call, limit int, now clock.Instant) []*Call {
 	return calls
 }
 
-// payment is a debt being paid.
 type payment struct {
 	Call
 	node *Node
@@ -198,7 +197,6 @@ func (n *Node) settle(d Debt, answered, refused bool) {
 	}
 }
 
-// holdPayment is a hold being sent.
 type holdPayment struct {
 	node    *Node
 	debt    Debt

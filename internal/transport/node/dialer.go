@@ -43,7 +43,6 @@ type connects struct {
 	began        atomic.Pointer[clock.Instant] // of the latest one; it is set before unanswered grows
 }
 
-// dialed is the result of a dial.
 type dialed struct {
 	conn   *conn
 	err    error

@@ -9,19 +9,15 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A node is not up while it is unreachable, refuses every lock, is unfit according to Hooks.Met, or has given its latest
-// answer too late. [Node.Health] is the first of these reasons, and all reports read it. Gates and wake-ups do not, because
-// Lockers would disagree about them after one late answer; see [Node.Answers].
-//
-// Only the worker reports, before it sleeps and when it opens the breaker, so reports are in order, and a new connection
-// is judged only after its greeting. Hooks.Changed gets each change between up and not up at once. Hooks.Log is for
-// people, and gets each cause once in an outage. The end of an outage is held back until logPause after the one before,
-// and if the node fails again meanwhile, the outage goes on.
+// Only the worker reports the node's health, so reports are in order. Hooks.Changed gets each change between up and not up at once.
+// Hooks.Log is for people, so a node that fails and recovers every second must not flood it: the log gets each cause once in an
+// outage, and a recovery no sooner than logPause after the previous recovery. If the node fails again before, the outage goes on.
 
-// logPause is the least time between two recoveries in the log.
 const logPause = 5 * time.Second
 
-// Health returns why the node is not up, or nil if it is. It allocates nothing and reads no clock.
+// Health returns nil if the node is up. Otherwise it returns the first reason that applies: the node is unreachable, refuses every
+// lock, cannot vote, or took a node timeout for its latest answer. Gates use [Node.Answers] instead, because only one Locker may
+// have met that late answer, and Lockers must agree on the gate. Health allocates nothing and reads no clock.
 func (n *Node) Health() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -32,7 +28,7 @@ func (n *Node) Health() error {
 	return err
 }
 
-// refusal returns the error in answer to every acquire and renewal, or nil.
+// refusal returns the error that every acquire and renewal currently gets, as from a full server, or nil.
 func (n *Node) refusal() error {
 	if n.misnamed.Load() {
 		return errRenames
@@ -43,7 +39,7 @@ func (n *Node) refusal() error {
 	return nil
 }
 
-// setUnfit records what Hooks.Met holds against the server, or nil.
+// setUnfit records why the server cannot vote, according to Hooks.Met. why is nil if the server can vote.
 func (n *Node) setUnfit(why error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -55,7 +51,7 @@ func (n *Node) setUnfit(why error) {
 
 func (n *Node) isSlow() bool { return n.lateAnswers.Load() > 0 }
 
-// noteAnswer counts an answer as late, or ends the count.
+// noteAnswer counts the answers in a row that have taken a node timeout. A prompt answer resets the count.
 func (n *Node) noteAnswer(isLate bool) {
 	switch {
 	case isLate:
@@ -67,14 +63,14 @@ func (n *Node) noteAnswer(isLate bool) {
 	}
 }
 
-// reports is what the worker has told of the node's health. Its zero value is a node that has always been up.
+// reports is what the worker has told the hooks about the node's health. Its zero value is a node that has always been up.
 type reports struct {
 	// isDown is true if the latest call of Hooks.Changed had an error, and changedAt is when that call was made.
 	isDown    bool
 	changedAt clock.Instant
 
-	// causes has the [wire.Cause] of each error that was logged since outageAt. It is empty if the log's last word is
-	// that the node is up.
+	// causes has the [wire.Cause] of each error that was logged since outageAt. It is empty if the log's latest entry
+	// says that the node is up.
 	causes   []string
 	outageAt clock.Instant
 
@@ -82,7 +78,7 @@ type reports struct {
 	recoveredAt clock.Instant
 }
 
-// report tells the hooks what has changed, and returns the time until a recovery that is held back is due.
+// report tells the hooks if the node's health has changed. If logPause delays a recovery's log entry, it returns that delay.
 func (w *worker) report(now clock.Instant) (wait time.Duration) {
 	r, err := &w.reported, w.Health()
 	hasChanged, since := r.isDown != (err != nil), r.changedAt

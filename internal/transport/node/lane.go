@@ -43,8 +43,8 @@ type diverted struct {
 	since time.Duration // when the request began to wait, by Node.Pulse
 }
 
-// divert queues a request for a lane (a separate pipeline) if a hook is suspected of stopping its key, or if earlier calls
-// for that key are queued or in a lane. It returns the other requests. The node's worker goroutine calls it.
+// divert queues a request for a lane if a hook is suspected of stopping its key, or if it would otherwise overtake an earlier call
+// for that key that is queued for a lane or in a lane. It returns the other requests. The worker calls it.
 func (br *bridge) divert(requests []request) (others []request) {
 	c, suspects := br.conn, br.suspects
 	c.mu.Lock()
@@ -148,9 +148,9 @@ func (br *bridge) nextBatch() (b *batch, stale []*Call) {
 	return b, stale
 }
 
-// confirmRun handles the answer to the INFO in b. It records in b whether the run_id is unchanged, and ends the connection if
-// the server reports another. It does not update the node's record of the server, which must not depend on pipelines
-// that a hook is likely to stop.
+// confirmRun handles the answer to the INFO in a lane's pipeline b. If the run_id is unchanged, the replies in b count. If the
+// server has restarted, confirmRun ends the connection, and the next greeting tells Hooks.Met. The node's periodic INFO is sent
+// regardless, because a hook may well stop a lane's pipeline.
 func (c *conn) confirmRun(b *batch, a Answer) {
 	runID := wire.RunOf(a.Reply.Text)
 	b.identifies = a.Err == nil && runID == c.node.LatestRunID()
@@ -159,8 +159,8 @@ func (c *conn) confirmRun(b *batch, a Answer) {
 	}
 }
 
-// exchangeInLane sends b and waits up to a node timeout for the replies. If other pipelines are answered meanwhile, it gives up
-// early, so that there is time to ask again: the client may merely have sent b on a dead connection.
+// exchangeInLane sends b and waits up to a node timeout for the replies. If the server answers other pipelines meanwhile, the
+// client may have sent b on a dead connection. exchangeInLane then gives up early, so that the callers have time to ask again.
 func (br *bridge) exchangeInLane(b *batch) outcome {
 	c, n, suspects := br.conn, br.conn.node, br.suspects
 	var only keyID
@@ -195,7 +195,7 @@ func (br *bridge) exchangeInLane(b *batch) outcome {
 }
 
 // patienceBesideLanes returns how long a pipeline may go unanswered before it counts as stuck, while lanes are sending extra
-// pipelines. It exceeds [Node.patience], because each may need a new connection, and the client serves them in any order.
+// pipelines. It is longer than the usual [Node.patience], because the client may have to connect for each of these pipelines.
 func (n *Node) patienceBesideLanes() time.Duration { return n.Timeout * 3 / 4 }
 
 // intercepted ends a batch that a hook has stopped, and marks its keys as possible causes. If all its calls have the same key
@@ -234,8 +234,8 @@ func (br *bridge) putBack(requests []request) {
 }
 
 // suspect marks the keys of a stopped pipeline to be sent in smaller groups, and reports whether all calls have the same key and
-// Class. With singly, each key is sent alone if that takes at most a quarter of the node timeout in all. This needs more
-// pipelines, but a harmless key is not stopped a second time.
+// Class. With singly, each key gets a pipeline of its own, provided that the lanes can send them all in a quarter of the node
+// timeout. An innocent key then shares no second pipeline with the key that the hook stops.
 func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
 	n, few := br.conn.node, 1
 	if singly {
@@ -244,8 +244,8 @@ func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
 	return br.suspects.add(calls, few, n.Clock())
 }
 
-// suspectOldest marks the keys of the oldest unanswered batch, which is overdue, as possibly blocked by a hook. Unless the server
-// has answered a greeting meanwhile, a stalled server is the likelier cause, so the keys still share a pipeline at first.
+// suspectOldest is called when the worker gives up a silent bridge. A hook may be blocking on a key of the oldest batch, so these
+// keys become suspects. If the server has answered no new greeting either, it has probably stalled, so they still share a pipeline.
 func (c *conn) suspectOldest(serverAnswers bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

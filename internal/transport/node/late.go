@@ -12,12 +12,14 @@ import (
 // command that was given up in a partition arrives after the partition, and after the release that should have undone
 // it. Where that would do harm, the node resets the socket, which discards those bytes. But a reset ends at a proxy such as
 // nginx, whose own kernel goes on sending, and the node cannot tell whether there is a proxy. So it also repeats the release.
+// A late acquire thus locks a free key for two node timeouts, but for a TTL with over 16 permits, or if the partition returns.
 
-// maxRepeating is about the longest pause that the kernel makes before it sends a closed socket's bytes again.
+// maxRepeating limits how long a release is repeated. It is about the longest pause before a kernel resends a closed socket's bytes.
 const maxRepeating = time.Minute
 
-// disarm deals with the open commands of a connection that ends, if they had better not arrive. Others stay on their way,
-// because a program may exit right after a release or a hold.
+// disarm is called when a connection ends with unanswered commands. If one of them could lock a key later, as an acquire can,
+// disarm resets the socket, or for a bridge plans another rollback. It leaves releases and holds on their way, because the
+// program may exit before it can send them again.
 func (c *conn) disarm() {
 	weightiest, hasBlocking := c.openCommands()
 	switch {
@@ -29,9 +31,9 @@ func (c *conn) disarm() {
 	}
 }
 
-// undoAfter waits in the background until the client has returned the pipelines of a closed bridge. After one lost packet
-// their commands have run by then, and after their rollbacks. So it sends the rollbacks again at once, instead of leaving a
-// free key locked until they are due. It sends copies, because the client may only have given up.
+// undoAfter repeats the rollbacks for a closed bridge as soon as the client has returned that bridge's pipelines. Suppose that an
+// acquire loses a packet, and its rollback is answered on a new bridge. The acquire arrives after 205 ms, and would lock a free key
+// until the rollback's next repeat. The planned repeats stay, because the client may have given up before the acquire arrived.
 func (n *Node) undoAfter(br *bridge) {
 	closedAt := n.Clock()
 	n.abandoned.Add(1)
@@ -51,11 +53,11 @@ func (n *Node) undoAfter(br *bridge) {
 	})
 }
 
-// paysAll reports whether debts are sent before they are due, and only once, because the node is stopping. That waits
-// for [Node.undoAfter].
+// paysAll reports whether the node is stopping, and therefore sends every debt now and for the last time. While a closed bridge
+// still has pipelines in the client, paysAll is false, because an acquire in them could arrive after the last rollback.
 func (n *Node) paysAll() bool { return n.Stopping() && n.abandoned.Load() == 0 }
 
-// openCommands returns the largest [wire.Late] in the open batches, and whether any of them is Blocking.
+// openCommands returns the largest [wire.Late] among the unanswered commands, and whether any of these commands is Blocking.
 func (c *conn) openCommands() (weightiest wire.Late, hasBlocking bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,9 +71,9 @@ func (c *conn) openCommands() (weightiest wire.Late, hasBlocking bool) {
 	return weightiest, hasBlocking
 }
 
-// planRepeats decides at the first answer to a debt for how long it is repeated. The kernel's next try comes within the time
-// that the command has waited, and may be lost too. The command is up to two node timeouts older than its debt: its own,
-// and that of a rollback which has waited for a connection.
+// planRepeats decides how long a rollback is repeated after its first answer. A kernel doubles its pauses, so an acquire that has
+// been stuck for 5 s is resent within 5 s more. We allow twice that, in case this packet is lost too. The acquire was sent up to
+// two node timeouts before the debt arose: first the acquire timed out, and then its rollback waited for a connection.
 func (n *Node) planRepeats(d *Debt, now clock.Instant) {
 	if d.MayStore && d.repeatUntil == (clock.Instant{}) {
 		d.repeatUntil = now.Add(min(2*(now.Since(d.owedAt)+2*n.Timeout), maxRepeating))

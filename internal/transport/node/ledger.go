@@ -14,9 +14,7 @@ const maxDebts = 1 << 16
 // probeSize is how many debts a node gets after each pause while it refuses them all.
 const probeSize = 8
 
-// ledger keeps the debts of a node. Debts are paid before anything else, and once more two node
-// timeouts later: a hung node may execute commands from an old connection after those from the new
-// one.
+// ledger keeps the debts of a node, which are paid before anything else.
 //
 // All debts back off as one. Each refusal takes one from the room of the next batches, and each success gives
 // three back. When no room is left, the ledger pauses and then sends a probe, which makes about 20 requests a second.
@@ -145,7 +143,6 @@ func (l *ledger) take(limit int, now clock.Instant, all bool) (taken []Debt) {
 	return taken
 }
 
-// settle records the result of a payment.
 func (l *ledger) settle(d Debt, answered bool, due clock.Instant) {
 	switch {
 	case !answered && d.again:

@@ -100,6 +100,7 @@ type Node struct {
 	bridged   atomic.Bool            // the latest connection is a bridge
 	clustered atomic.Bool            // … to a cluster
 	replica   atomic.Bool            // the server has told that it is one
+	misnamed  atomic.Bool            // once true, it stays true
 
 	// lateAnswers counts the answers in a row that have taken a node timeout, on any connection. The first greeting does
 	// not count. While the count is above 0, the node is slow, and its health is errSlow, which never changes.
@@ -108,9 +109,6 @@ type Node struct {
 
 	// refusing says why the server refuses every acquire and renewal. It is nil unless refusals has reached maxErrors.
 	refusing atomic.Pointer[error]
-
-	// misnamed is true for good once a hook has named a key by the ctx, because no acquire through that client is safe.
-	misnamed atomic.Bool
 
 	// These belong to the reader of the connection.
 	leftReplica bool  // since the last write, a new connection has been tried to get away from a replica
@@ -127,12 +125,10 @@ type Node struct {
 	fault           error
 	downAt, faultAt clock.Instant
 
-	// unfit is what Hooks.Met has held against the server in its latest call, or nil. It outlasts the connection.
-	unfit error
+	unfit error // from the latest call of Hooks.Met; it outlasts the connection
 }
 
-// Open makes a node that dials and greets as a client with these settings would, and then writes and
-// reads the connection directly. It does nothing before Run.
+// Open makes a node that dials and greets as a client with these settings would. It does nothing before Run.
 func Open(o Options, settings *redis.Options) *Node {
 	o.Scripts = append(slices.Clip(o.Scripts), wire.WakingProbe, wire.WriteProbe)
 	o.Dates = cmp.Or(o.Dates, new(slotdate.Book))
@@ -199,8 +195,7 @@ func (n *Node) Opaque() bool { return n.bridged.Load() }
 // IsCluster reports whether the node sends through a client that spreads its commands over several servers.
 func (n *Node) IsCluster() bool { return n.clustered.Load() }
 
-// Submit queues a call, or returns why the node cannot take it. A node takes no calls while it is
-// down, unless that is stale, and no acquires while it is overdue.
+// Submit queues a call, or returns why it cannot: the node is down and its fault not stale, or it is overdue and c is an acquire.
 func (n *Node) Submit(c *Call, now clock.Instant) error {
 	c.at = n.Pulse.Touch(now)
 	n.mu.Lock()

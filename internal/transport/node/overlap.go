@@ -33,26 +33,26 @@ const (
 
 	lateTrips      = 2                    // a pipeline is late after this many round trips,
 	minLate        = 5 * time.Millisecond // but no sooner than this
-	maxLateOverlap = 12                   // takes the place of maxOverlap while a pipeline is late
+	maxLateOverlap = 12                   // the most pipelines open at a time while the oldest is late
 	maxPerShard    = 2                    // so that a shard's calls can pass one of its pipelines that has lost a packet
 )
 
 // openBatches describes the batches that have been sent but not yet answered.
 type openBatches struct {
 	keys   map[string]bool
-	shards map[string]int // how many have each batch.shard
-	latest time.Duration  // when the latest was sent, by the pulse
+	shards map[string]int // for each shard, the number of batches that are only for that shard
+	latest time.Duration  // when the latest batch was sent, by the pulse
 }
 
 // overlap sends another batch while a bridge still awaits replies, if the rules at the top of this file allow it. It returns
 // the time until the worker should try again. Whatever that time is, the worker is also woken when the next batch ends.
 func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	c.bridge.awaited.Store(true)
-	if c.first() == nil { // all batches have ended, perhaps before the line above asked for a wake-up, so do not sleep
+	if c.first() == nil { // the last batch may have ended before awaited was set, and then nothing would wake the worker
 		return 0
 	}
 	trip := w.RoundTrip()
-	if w.IsCluster() { // two lost packets make a nearby Cluster look distant, but calls must still pass a third
+	if w.IsCluster() { // two lost packets raise the smoothed round trip, but the quick greeting shows that the Cluster is near
 		trip = min(trip, c.greeting.RoundTrip)
 	}
 	if w.isDistant(trip) {
@@ -62,7 +62,7 @@ func (w *worker) overlap(c *conn, now pulse.Moment) (wait time.Duration) {
 	return min(untilDebt, w.overlapQueued(c, now))
 }
 
-// overlapQueued sends queued calls beside the open batches, if that is due. It returns the time until it may be due again.
+// overlapQueued sends queued calls in a further pipeline, if the rules allow that now. It returns the time until the next try.
 func (w *worker) overlapQueued(c *conn, now pulse.Moment) (wait time.Duration) {
 	trip := w.RoundTrip()
 	untilLate := w.untilLate(now)
@@ -93,7 +93,7 @@ func (w *worker) overlapQueued(c *conn, now pulse.Moment) (wait time.Duration) {
 // isDistant reports whether, at this round trip, a pipeline would time out if the client had to connect for it.
 func (w *worker) isDistant(trip time.Duration) bool { return (dialTrips+1)*trip > w.Timeout }
 
-// queueDebts moves the debts that are due to the queue, and returns the time until more are due.
+// queueDebts queues the debts whose time has come, so that they overlap like other calls. It returns the time until the next debt.
 func (w *worker) queueDebts(now pulse.Moment) (wait time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -104,7 +104,7 @@ func (w *worker) queueDebts(now pulse.Moment) (wait time.Duration) {
 	return w.untilDebt(now.Clock)
 }
 
-// untilLate returns the time until a Cluster's oldest pipeline is late. It returns never if no call is waiting for that.
+// untilLate returns the time until a Cluster's oldest pipeline is late. It returns never if no call is queued.
 func (w *worker) untilLate(now pulse.Moment) time.Duration {
 	if !w.IsCluster() {
 		return never
@@ -118,7 +118,7 @@ func (w *worker) untilLate(now pulse.Moment) time.Duration {
 	return sent + max(minLate, lateTrips*w.RoundTrip()) - now.Pulse
 }
 
-// overlapByShard sends the calls for one shard: the first in the queue that has room for another pipeline.
+// overlapByShard finds the first queued call whose shard has fewer than maxPerShard pipelines, and sends all calls for that shard.
 func (w *worker) overlapByShard(c *conn, shardOf func(key string) string, now pulse.Moment) (wait time.Duration) {
 	open, hasRoom := c.roomBeside(maxLateOverlap)
 	if !hasRoom {
@@ -150,7 +150,7 @@ func (w *worker) sendBeside(c *conn, shard string, now pulse.Moment) {
 	}
 }
 
-// roomBeside describes the open batches, if they are fewer than limit and a further one may be sent beside them.
+// roomBeside describes the unanswered batches, and reports whether a further batch may be sent. At most limit batches may be open.
 func (c *conn) roomBeside(limit int) (open openBatches, hasRoom bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,8 +168,8 @@ func (c *conn) roomBeside(limit int) (open openBatches, hasRoom bool) {
 	return open, !open.keys[AnyKey]
 }
 
-// collectBeside moves the queued calls whose keys are not busy, and fit the batch, to w.calls. It takes no calls while a call
-// for [AnyKey] is queued, because that call needs an idle bridge, and further batches could keep the bridge busy forever.
+// collectBeside moves to w.calls each queued call whose key is not in an open pipeline (busy), and passes fits. It takes no calls
+// while a call for [AnyKey] is queued, because that call needs an idle bridge, and further batches could keep the bridge busy.
 func (w *worker) collectBeside(busy map[string]bool, fits func(key string) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

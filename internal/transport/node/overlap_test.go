@@ -107,6 +107,15 @@ func TestAClusterThatHasBecomeDistantGetsOnePipelineAtATime(t *testing.T) {
 	})
 }
 
+// Through a client, the greeting after any pause is late, although the server answers promptly again.
+func TestLateAnswersThroughAClientBarNoGate(t *testing.T) {
+	withCluster(t, 3, wrappedClient, func(t *testing.T, c *fakeCluster, _ *seeded.Dice) {
+		c.node.noteAnswer(true)
+		c.node.noteAnswer(true)
+		require.True(t, c.node.Answers(clock.Now()))
+	})
+}
+
 // owedHold is a Hold that, like that of a lease, cannot owe itself again before it has been taken.
 type owedHold struct {
 	*question

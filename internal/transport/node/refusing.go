@@ -6,19 +6,19 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A server may answer and yet refuse every lock, for example because it is full. That state ends with the next SET
-// that it accepts, or with a probe. A script's success proves nothing: a renewal that finds no key writes nothing, and a
-// full server still extends keys. But in a Cluster any success counts, so that one sick shard does not take the node down.
+// A server may answer and yet refuse every lock, for example because it is full. It counts as refusing until it accepts a SET or a
+// probe, which is a write that changes nothing. A successful script proves nothing, because a full server still extends keys. But
+// in a Cluster any success ends the refusal, so that one full shard does not take the whole node down.
 //
-// Among three nodes, such a server costs no more than a dead one, with these limits. A refusing node may still grant
-// readers and permits. As a gate, it can lose one wake-up when it begins to refuse or pause, and while full it keeps no
-// list, so waiters poll up to 500 ms late and out of order, and readers can starve a writer.
+// Among three nodes, a refusing server costs no more than a dead server, unless it is a key's gate. It can then lose one wake-up
+// when it begins to refuse or pause. While full it may still grant readers and permits, but keeps no waiting list, so waiters
+// poll up to 500 ms late and out of order, and readers can starve a writer.
 
 // maxErrors is the number of errors in a row after which a node counts as refusing everything.
 const maxErrors = 3
 
-// countAnswer is countRefusal for the reply to a call. An error about its key says nothing of the server if that has
-// lately accepted another key.
+// countAnswer passes the reply to an acquire or renewal to countRefusal. It ignores an error about the key, such as WRONGTYPE, if
+// the server has lately accepted another key. Otherwise a caller that retries one bad key would make the node count as refusing.
 func (c *conn) countAnswer(r *request, err error) {
 	call, now := r.call, c.arrival.Clock
 	isAnotherKey := call.Key != c.accepted || call.Key == AnyKey
@@ -38,8 +38,7 @@ func (c *conn) countAnswer(r *request, err error) {
 	c.node.countRefusal(err)
 }
 
-// countRefusal notes whether the server answers every acquire and renewal with an error. err is that
-// of the latest reply to one of them, or nil.
+// countRefusal counts the errors in a row with which the server has answered acquires and renewals. A nil err resets the count.
 func (n *Node) countRefusal(err error) {
 	if err == nil {
 		n.leftReplica = false
@@ -58,11 +57,12 @@ func (n *Node) countRefusal(err error) {
 // HasRefused reports whether the server has refused an acquire or a renewal, and has taken no write since.
 func (n *Node) HasRefused() bool { return n.refusals.Load() > 0 }
 
-// writeProbePause is the least time from a refusal or a probe to the next of probeWrites. A busy Locker thus sends none.
+// writeProbePause is how long probeWrites waits after a refusal or a probe. A busy Locker's own acquires keep testing the server,
+// so only an idle Locker sends probes.
 const writeProbePause = 4 * time.Second
 
-// probeWrites asks a refusing server whether it would accept the command that it has refused last. It is called whenever
-// the server has told who it is.
+// probeWrites asks a refusing server whether it would accept the command that it has refused last. It is called after each
+// INFO, so that an idle Locker notices when the server has recovered.
 func (c *conn) probeWrites() {
 	n := c.node
 	if n.refusing.Load() == nil || n.writeProbe == nil || n.replica.Load() {
@@ -73,17 +73,17 @@ func (c *conn) probeWrites() {
 	}
 }
 
-// probe sends a write that changes nothing, unless one is under way, and forgets the refusals if the server allows it.
-// Without a reply, or after another refusal, the state stays.
+// probe sends a write that changes nothing, unless an earlier probe is unanswered. If the server accepts the write, the node no
+// longer counts as refusing.
 func (c *conn) probe(args []any) {
 	if c.probing.Swap(true) {
 		return
 	}
 	n := c.node
 	c.probedAt = n.Clock()
-	_ = n.Ask(args, c.probedAt, func(reply wire.Value, err error) { // fails only if this connection is ending
+	_ = n.Ask(args, c.probedAt, func(reply wire.Value, err error) { // Ask fails only if this connection is ending
 		c.probing.Store(false)
-		if err == nil && wire.PassesWriteProbe(reply) && !n.replica.Load() { // with a reply, this is the reader
+		if err == nil && wire.PassesWriteProbe(reply) && !n.replica.Load() { // a reply comes on the reader, which owns the count
 			n.countRefusal(nil)
 		}
 	})

@@ -9,8 +9,8 @@ import (
 
 var errDropped = errors.New("withdrawn before it could be sent")
 
-// handBack gives the requests of a failed command back to the worker, if the server may accept them in
-// another form. It reports whether it did.
+// handBack asks the worker to send a failed command again in another form, and reports whether it did. After NOSCRIPT the script
+// is sent too, and releases that the server has refused as one command are sent one by one.
 func (c *conn) handBack(requests []request, failure wire.Value) bool {
 	switch misses := requests[0].misses; {
 	case wire.UnknownScript(failure) && misses < maxMisses && requests[0].callsScript():
@@ -20,7 +20,7 @@ func (c *conn) handBack(requests []request, failure wire.Value) bool {
 	case len(requests) > 1 && wire.RefusedTogether(failure):
 		c.out.single.Store(true)
 	case misses > 0 && wire.Barred(failure.Err()):
-		c.fail(failure.Err()) // the next greeting finds out whether any way to call scripts is left
+		c.fail(failure.Err()) // the user may not load scripts this way; a new greeting looks for another way
 		return false
 	default:
 		return false
@@ -32,11 +32,11 @@ func (c *conn) handBack(requests []request, failure wire.Value) bool {
 	return true
 }
 
-// rewrite adds the requests that were handed back to the batch, in their order, after the scripts.
+// rewrite adds the requests from handBack to the next batch, in their original order, behind the scripts that they need.
 func (c *conn) rewrite() {
 	requests := c.takeHandedBack()
 	if c.out.scripting == wire.Loaded && slices.ContainsFunc(requests, func(r request) bool { return r.misses > 0 }) {
-		clear(c.out.sent) // the server has lost the others too
+		clear(c.out.sent) // a server that has lost one script has lost them all
 		for _, s := range c.node.greeter().Scripts {
 			c.out.load(s)
 		}
@@ -53,7 +53,7 @@ func (c *conn) rewrite() {
 	c.out.add(wanted)
 }
 
-// failHandedBack fails the requests that wait to be rewritten. The worker calls it while there is no reader.
+// failHandedBack fails the requests that wait for rewrite. The reader must be stopped or paused, so that it adds no more.
 func (c *conn) failHandedBack(why error) {
 	for _, r := range c.takeHandedBack() {
 		r.call.Owner.Answer(r.call, Answer{Err: why})

@@ -10,9 +10,6 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 )
 
-// A connection may die without a word, and the node timeout is too late to find that out. So the
-// worker dials beside a silent connection, and changes over if the new one answers first.
-
 const (
 	slowRounds   = 4                // a connection may be silent for this many round trips
 	besidePeriod = 2 * time.Second  // between two dials beside a connection that is not watched
@@ -32,8 +29,7 @@ func (w *worker) watchSilence(s connState, now pulse.Moment) (wait time.Duration
 	return min(wait, w.untilTimeout(s, now))
 }
 
-// pauseAfterDial returns how long to wait for the next dial if the one that begins now does not help. A Cluster gets one spare
-// dial before the long pause, because its greeting has so many packets that it often loses one itself.
+// pauseAfterDial returns how long to wait for the next dial if the dial that begins now does not help.
 func (w *worker) pauseAfterDial(s connState, now pulse.Moment) time.Duration {
 	isSpare := w.hasDialedInVain(s) && now.Clock.Since(w.dialer.began.Clock) < besidePeriod
 	if w.IsCluster() && !isSpare {
@@ -57,7 +53,8 @@ func (w *worker) untilTimeout(s connState, now pulse.Moment) time.Duration {
 
 // extraTime returns how much longer than usual a connection may be silent. Over a narrow link, large debts or restores may
 // outlast the node timeout, and would do so on every new connection. So each connection that they cost gives them more time.
-// The same goes for a small debt that only an answer can end, or a slow node would be dialed for as long as it is slow.
+// The same goes for a small debt that only an answer can end, or a slow node would be dialed for as long as it is slow. A restore
+// or hold that needs over 2 s is repeated until its lock ends; through a client, or up to 1 kB, that limit is the node timeout.
 func (w *worker) extraTime(s connState, now pulse.Moment) time.Duration {
 	if s.repeats == 0 || w.extraEnd.Over(now.Clock) {
 		return 0

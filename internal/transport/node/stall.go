@@ -9,31 +9,26 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// A timeout fails calls, but not the socket, because a new one needs a name server, a descriptor and processor time.
-//
-//   - What fails: the open calls, whose replies will be dropped, and the votes so far. The node is down, and dials.
-//   - What stays: the socket, with its open restores and owed releases. Further releases are written to it, so a late
-//     acquire is followed by its rollback. Holds wait, because they count their time from their arrival.
-//   - What ends it: the next reply puts the socket back in use, and INFO precedes the next call, because a proxy may have
-//     hidden a restart. The socket is closed if a dial is answered first, if it fails, or after maxStall.
-//
-// A bridge never stalls, and neither does a socket with an open command that is [wire.Harmful].
+// A timeout fails calls and votes, but the worker keeps the socket, because a new socket needs a name server, a descriptor and
+// processor time, which may all be scarce just then. The package comment follows an acquire through such a stall.
 
-// maxStall is how long a socket outlasts its timeout, in real time. Sentinel is often set to replace a silent primary after
-// 5 s, and the socket would lead back to that server.
+// maxStall is how long the worker keeps a socket after its timeout, in real time. Sentinel is often set to replace a primary that
+// has been silent for 5 s. If that primary woke up later, a socket that we had kept would put it back in use.
 const maxStall = 4 * time.Second
 
-// maxStalledWrite is how long a write to a stalled socket may block, in real time. About 500 releases fill the socket, which is
-// then given up, so that the worker can go on dialing.
+// maxStalledWrite is how long a write to a stalled socket may block, in real time. About 500 releases fill the socket. The
+// worker then closes it, because a worker that is blocked in a write cannot dial, and would miss a restart of the server.
 const maxStalledWrite = 100 * time.Millisecond
 
-// mayStall reports whether the connection may outlast a timeout.
+// mayStall reports whether the worker may keep c after a timeout. It keeps no bridge, and no socket with an unanswered command that
+// could break another client's lock if the server ran it later ([wire.Harmful]).
 func (c *conn) mayStall() bool {
 	weightiest, _ := c.openCommands()
 	return c.socket != nil && weightiest != wire.Harmful
 }
 
-// beginStall fails the open calls of a socket that has been silent since then. It returns false if a reply has just arrived.
+// beginStall fails the unanswered calls of a socket that has timed out. If a reply has arrived after the silence that began at
+// since, the timeout is out of date, so beginStall does nothing and returns false.
 func (c *conn) beginStall(since pulse.Moment) bool {
 	c.reader <- struct{}{}
 	defer func() { <-c.reader }()
@@ -47,7 +42,7 @@ func (c *conn) beginStall(since pulse.Moment) bool {
 	n := c.node
 	n.ended.Add(1)
 	if weightiest, _ := c.openCommands(); weightiest == wire.Revocable || weightiest == wire.Blocking {
-		c.socket.ResetOnClose(true) // the process may exit or be killed during the stall
+		c.socket.ResetOnClose(true) // if the process is killed now, its kernel must discard the acquire, which no rollback follows
 	}
 	c.failHandedBack(n.errSlow)
 	for _, b := range open {
@@ -65,21 +60,22 @@ func (c *conn) beginStall(since pulse.Moment) bool {
 	return true
 }
 
-// givenUp takes the place of each call that has failed in a stall. It drops the reply, and is never sent again.
+// givenUp replaces each call that beginStall has failed. The server may still answer that call, and givenUp discards the reply.
 var givenUp = func() *Call {
 	q := newQuestion(nil, func(Answer) {})
 	q.Drop()
 	return &q.Call
 }()
 
-// staysOpen reports whether a request is an owed release or the restore of a lock. No caller waits for those, and they would only
-// be sent again. A hold must be sent again, because a late one ends too late.
+// staysOpen reports whether a request goes on waiting for its reply during a stall. Owed releases and restores do, because no caller
+// waits for them. A hold fails and is sent again with the time that is left, because its time counts from when the server runs it.
 func (r *request) staysOpen() bool {
 	isHold := r.call.Class == Renew && r.cmd.Late == wire.Useful
 	return (r.call.isDebt || r.call.Restores) && !isHold
 }
 
-// sendOwed writes releases that are owed to a stalled socket, and reports whether there were any. Each is written once.
+// sendOwed writes owed releases to a stalled socket, and reports whether there were any. A server that wakes up then runs each
+// timed-out acquire and its rollback in a row, even if this program has exited meanwhile.
 func (w *worker) sendOwed(c *conn, now pulse.Moment) (sent bool) {
 	w.mu.Lock()
 	w.calls = w.calls[:0]
@@ -89,13 +85,15 @@ func (w *worker) sendOwed(c *conn, now pulse.Moment) (sent bool) {
 	w.mu.Unlock()
 	c.out.addCalls(w.calls)
 	clear(w.calls)
-	for i := range c.out.batch.requests { // they must not spare a restore its reset, and are owed again then
+	// A Useful release would keep disarm from resetting the socket, and an unanswered restore could then lock a free key later.
+	for i := range c.out.batch.requests {
 		c.out.batch.requests[i].cmd.Late = wire.Harmless
 	}
 	return c.flush(now)
 }
 
-// endStall puts a socket back in use. The stall counts as one late answer, and its batches as if they were sent now.
+// endStall puts a socket back in use. The stall counts as one late answer. The batches that are still unanswered count as sent
+// now, or their age would make the node refuse acquires although the server is answering again.
 func (c *conn) endStall(now pulse.Moment) {
 	c.socket.ResetOnClose(false)
 	c.stalledUntil = now.Clock
@@ -108,22 +106,23 @@ func (c *conn) endStall(now pulse.Moment) {
 	}
 }
 
-// awaitsPayment reports whether a release has been written and not answered.
+// awaitsPayment reports whether an owed release has been written to the server, and has no reply yet.
 func (w *worker) awaitsPayment() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.ledger.out > 0
 }
 
-// mayDeliver reports whether the server's kernel has all releases, as far as can be known: they are written, and packets have
-// passed since the socket fell silent. Otherwise an acquire could arrive without its rollback.
+// mayDeliver reports whether the stalled server has probably received all releases. That is so if we have written them all, and a
+// dial has got a TCP connection since the socket fell silent, which shows that the server hangs but the network works.
 func (w *worker) mayDeliver(s connState) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.ledger.owed) == 0 && w.dialer.hasConnectedSince(s.silentSince.Clock)
 }
 
-// closeStalled closes a stalled socket at the exit. A reset would make the server drop all that it has not read yet.
+// closeStalled closes a stalled socket after Stop. If the server has received all releases, a reset would make it drop them unread,
+// so the socket is closed gracefully. Otherwise an acquire could arrive without its rollback, so the socket is reset.
 func (c *conn) closeStalled(isDelivered bool) {
 	if isDelivered {
 		c.socket.ResetOnClose(false)
@@ -133,7 +132,6 @@ func (c *conn) closeStalled(isDelivered bool) {
 	}
 }
 
-// wasStalledSince reports whether a stall has ended after then.
 func (c *conn) wasStalledSince(then clock.Instant) bool {
 	return c.stalledUntil != (clock.Instant{}) && c.stalledUntil.Since(then) > 0
 }

@@ -52,15 +52,14 @@ func (r *request) keys() []string {
 	return []string{r.cmd.Release.Key.(string)}
 }
 
-// suspects holds the keys that a hook of the go-redis client may refuse or hold up. A key becomes a suspect when a hook stops a
-// pipeline with that key, and stays one across reconnections. Extra goroutines, the lanes of lane.go, send the calls of suspects
-// in ever smaller pipelines to find the key at fault, the culprit. The type is safe for concurrent use.
+// suspects holds the keys that a hook of the client may refuse or hold up. A key becomes a suspect when a hook stops a pipeline with
+// that key, and stays a suspect across reconnections. lane.go searches them for the culprit. The type is safe for concurrent use.
 type suspects struct {
 	mu     sync.Mutex // guards all other fields
 	byKey  map[keyID]suspect
 	until  clock.Instant // when the last suspicion expires, so that byKey can be dropped
-	budget int           // how many more pipelines may succeed before suspects are no longer split up to find the key at fault
-	open   []keyID       // an entry for each pipeline of suspects that has not returned: its only key, or 0 if it has several
+	budget int           // the search for a culprit ends once this many more pipelines of suspects have succeeded
+	open   []keyID       // the pipelines of suspects that are still in the client: for each, its only key, or 0 if it has several
 }
 
 type suspect struct {
@@ -107,7 +106,7 @@ func (s *suspects) add(calls []request, maxAlone int, now clock.Instant) (areAli
 		s.byKey[id] = suspect{group{width, was.isCulprit || width == oneClass}, s.until, was.classes | stopped}
 	}
 	if !areAlike {
-		s.budget = 2 * maxSingles // a rollback and a new acquire for each key that may get a pipeline of its own
+		s.budget = 2 * maxSingles // enough for up to maxSingles keys to send a rollback and a new acquire, each alone
 	}
 	return areAlike
 }
@@ -136,8 +135,8 @@ func (s *suspects) merge() {
 	s.budget = 0
 }
 
-// groupOf returns the group of a key, or [cleared] if its calls may go in ordinary pipelines. While [maxAllHeldUp] pipelines
-// are stuck in the client, every key is cleared unless it is the only key of a stuck pipeline.
+// groupOf returns the group of a key, or [cleared] if its calls may go in ordinary pipelines. Once [maxAllHeldUp] pipelines are
+// stuck in the client, lanes can send no more. A key then stays a suspect only if it is alone in one of these stuck pipelines.
 func (s *suspects) groupOf(id keyID, now clock.Instant) group {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,7 +152,7 @@ func (s *suspects) groupOf(id keyID, now clock.Instant) group {
 	}
 }
 
-// count returns the number of suspects, some of which may have expired, and of their pipelines that have not returned.
+// count returns how many keys are suspects, including expired suspects, and how many pipelines of suspects are still in the client.
 func (s *suspects) count(now func() clock.Instant) (keys, open int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

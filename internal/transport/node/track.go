@@ -28,10 +28,9 @@ type tracker struct {
 	client *redis.Client                 // never changes
 	answer atomic.Pointer[clientsAnswer] // the answer to the open question, until the worker takes it
 
-	// Only the worker, the goroutine that sends the node's commands, uses the other fields.
+	// Only the worker uses the other fields.
 
-	// reached is the run of the server that the client has last reached. It is reset to "" once the node's own
-	// connection has met the same run, or was found to lead to the same server as the client.
+	// reached is the run_id that the client has last reported, or "" once the node's own connection leads to the same server.
 	reached string
 
 	open           bool               // a question was asked, and its answer has not been taken
@@ -45,7 +44,6 @@ type tracker struct {
 	lookedAt clock.Instant // when the pool's statistics were last checked for a change
 }
 
-// clientsAnswer tells which server a client has reached.
 type clientsAnswer struct {
 	runID string // the server's run; "" if no server has reported its run_id
 	err   error
@@ -190,14 +188,14 @@ const (
 	lookUpPeriod = 5 * time.Second
 
 	// minAbsences is how many look-ups in a row must lack the connection's IP address before a trial connection checks where
-	// the host name leads. A name may alternate between servers, and each move pauses locks like a failover, so the number
-	// doubles with each move, until a connection has lasted for settledAfter.
+	// the host name leads. A name may alternate between two servers, and each move of the node pauses locks like a failover. So
+	// the number doubles with each move, until a connection has lasted for settledAfter.
 	minAbsences  = 2
 	settledAfter = time.Hour
 
-	// An alias is a new IP address that turns out to lead to the same server. Finding that out costs a login, so each alias
-	// doubles the number of look-ups before the next trial connection, up to maxAliases times. The doubling is undone if
-	// the host name still resolves to the latest alias after aliasSettledAfter.
+	// An alias is a new IP address that leads to the same server. Behind a tunnel every look-up may show an alias, and each trial
+	// connection costs a login. So each alias doubles the look-ups before the next trial, up to maxAliases times. The doubling is
+	// undone if the host name still resolves to the latest alias after aliasSettledAfter.
 	maxAliases        = 5
 	aliasSettledAfter = 5 * time.Minute
 )

@@ -10,8 +10,7 @@ import (
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 )
 
-// worker is the state of the goroutine that connects and sends. Its time limits are by the pulse, but ages and
-// pauses in real time.
+// worker is the state of the goroutine that connects and sends.
 type worker struct {
 	*Node
 	conn    *conn // while serving or stalled
@@ -199,7 +198,6 @@ func (w *worker) redial(now pulse.Moment) (c *conn, wait time.Duration) {
 	return nil, min(patience, w.untilDial(now))
 }
 
-// holdPulse says whether the worker needs the pulse.
 func (w *worker) holdPulse(holds bool) {
 	switch {
 	case holds == w.holdsPulse:

@@ -17,6 +17,7 @@ type check struct {
 
 // A Link that has sent busyPipelines since its latest check began starts the next check after half of CheckPeriod. The old check
 // still covers the votes meanwhile, so a slow primary does not delay other shards. A quiet Link checks only when a vote needs it.
+// So a shard's stall delays other shards if it outlasts about 125 ms, or if the Locker takes fewer than about 40 locks a second.
 const busyPipelines = 5
 
 // checks is what a Link knows of its checks. Its greeting counts as the first.

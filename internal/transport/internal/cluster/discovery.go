@@ -232,7 +232,7 @@ func (c *Cluster) secondQuestionDelay() time.Duration {
 //
 // The wait normally runs by the pulse, so it lasts longer in a busy process. But once a primary has shown a new run, or while a
 // primary is known to be down, holders may have keys to restore, and rivals will not wait for them. The wait then runs in real
-// time, and derives from UrgentTimeout.
+// time, and derives from UrgentTimeout. A new client waits two node timeouts for a hung primary, at most 2 s.
 func (c *Cluster) describeAll(ctx context.Context, t, former *topology) {
 	patience := c.patience()
 	urgentPatience := min(patience, cmp.Or(c.cfg.UrgentTimeout, c.cfg.Timeout)/2)
