@@ -19,7 +19,7 @@
 //
 // One packet is lost. At 75 ms the worker dials beside the silent socket. The new connection is answered first, so the worker
 // resets the old socket, which discards the acquire's bytes. The acquire fails with [ErrBroken], but the node stays up, and the owner
-// rolls back and can ask again at once. If the worker may not dial yet, Linux repeats the packet at 205 ms, and the acquire succeeds.
+// rolls back and can ask again at once. If a recent dial in vain forbids this dial, Linux repeats the packet at 205 ms, in time.
 //
 // The server stalls for 1 s. The dial at 75 ms gets no answer either. At 300 ms the acquire fails with a timeout, and the node goes
 // down, so new calls fail at once. The worker is stalled: it goes on dialing, but keeps the socket, and writes the acquire's rollback
@@ -27,9 +27,9 @@
 // the node up on the same socket. INFO precedes the next call, because a proxy may have hidden a restart. A bridge does not stall:
 // it is closed at 300 ms, and the rollback waits for a new bridge.
 //
-// The server stalls for 10 s. All goes as above until 4.3 s, when the worker resets the socket and only dials. Calls still fail at
-// once. At 10 s a dial is answered, and the node is up. The server may have run the acquire, so its rollback, which is a [Debt], goes
-// first. The rollback is sent again every 600 ms for about 20 s, in case a proxy still has the acquire.
+// The server stalls for 10 s. All goes as above until 4 s after the timeout, when the worker resets the socket and only dials. Calls
+// still fail at once. At 10 s a dial is answered, and the node is up. The server may have run the acquire, so its rollback, which is
+// a [Debt], goes first. In case a proxy still has the acquire, the rollback is repeated every 600 ms for twice the outage, 20 s.
 //
 // The server restarts. The socket breaks, the acquire fails with ErrBroken, and the worker dials at once. New calls wait for that
 // dial. If it is refused, the node goes down until a later dial succeeds. Hooks.Met gets the new run_id before any call is sent, so
@@ -37,18 +37,18 @@
 //
 // # When the worker dials
 //
-//	rule                                                            without it
+//	the worker dials                                                without that rule
 //	beside a connection that has been silent for 75 ms              a connection that a middlebox has forgotten fails a call
-//	not again for 2 s if that dial was in vain or the node is slow  a slow node gets 26 dials a second instead of under 5
-//	a Cluster gets one spare dial before those 2 s                  its long greeting loses a packet too, and all shards' calls fail
-//	if watched: after 50 ms, and every 250 ms in real time          a busy holder restores its keys after more than 2 s
-//	if not watched: by Timeout, not by the shorter UrgentTimeout    a shard's pauses of 250 ms fail three times as many calls
-//	later while large debts or restores are under way               a narrow link costs 46 connections in 15 s instead of 5
-//	through a client, later while many restores are under way       800 locks do not outlast a failover to a slow primary
-//	a dial does not take over if only this process was busy         a busy holder's pipeline is given up and sent again
-//	early in a fault, again if a SYN has no answer for 250 ms       a hiccup of 700 ms fails a call under a timeout of 1 s
-//	in a stall too, and an answered dial takes over                 the Locker stays on a server that has been replaced
-//	at once when a connection breaks, whatever dials are open       a reset of the connection and the dial takes the node down
+//	not for 2 s after such a dial in vain, or if the node is slow   a slow node gets 26 dials a second instead of under 5
+//	for a Cluster, a second time before that pause of 2 s           the long greeting loses a packet too, and all shards' calls fail
+//	if watched, after 50 ms of silence, and then every 250 ms       a busy holder restores its keys after more than 2 s
+//	that early only if watched                                      a shard's pauses of 250 ms fail three times as many calls
+//	after a longer silence if large debts or restores time out      a narrow link costs 46 connections in 15 s instead of 5
+//	after a longer silence if a pipeline has many restores          800 locks do not outlast a failover to a slow primary
+//	but keeps the old bridge if this busy process caused the delay  a busy process keeps giving up pipelines that were about to end
+//	again if a SYN early in an outage is unanswered for 250 ms      a hiccup of 700 ms fails a call under a timeout of 1 s
+//	while stalled too, and an answered dial replaces the socket     the Locker stays on a server that has been replaced
+//	at once when a connection breaks, even if a dial is open        a reset of the connection and that dial takes the node down
 //	while down, after pauses that double from 50 ms to 0.9 s        a dead server's address is flooded with dials
 //	after this process was frozen, and calls wait for that dial     a cloud function's first call fails with an old fault
 //
@@ -58,7 +58,7 @@
 //     Over, calls with different Keys may overtake each other.
 //   - A connection begins with the scripts to renew and release. Any other is loaded ahead of its first call.
 //   - A command runs at most once. When a connection ends or times out, its open calls fail. They may still reach the server
-//     later, unless their [wire.Late] asks for a reset.
+//     later, unless their [wire.Late] makes the node reset the socket.
 //   - A command that the server turns away for its form (NOSCRIPT, or releases that it does not take together) is rewritten on
 //     the same connection, unless its call was dropped. Only then can later calls overtake it.
 //   - A connection ends when it turns out to lead to another run of the server.
@@ -66,7 +66,7 @@
 //   - Timeouts count by a [pulse.Pulse], which stands still while this process is stopped or busy, so that only the server's own
 //     silence takes a node down. Ages and pauses count in real time.
 //   - A [Debt] is sent until the server has confirmed it, or until the key has expired and no delayed command can set it again.
-//     It is sent once more two node timeouts later, and for up to a minute if a SET was given up. A SET that arrives after that
+//     It is repeated two node timeouts later, and at that pace for up to a minute after a failed SET. A SET that arrives after that
 //     blocks the node for a TTL. A server that refuses debts gets only a few at a time, however many there are.
 //   - If a hook of the client refuses a call, panics on it or holds it up, only calls for that key fail for good. The
 //     others in its pipeline are sent again, or fail with [ErrBroken] if they may have run. That takes at most
@@ -85,16 +85,16 @@
 //	beside       a dial or pipeline that begins while the connection, or another pipeline, still awaits a reply
 //	overdue      a call has had no answer for a node timeout, so the node refuses further acquires
 //	late         an answer that took a node timeout, which makes the node slow; a command that arrives after its call has failed,
-//	             which disarm prevents; a Debt for such a command; in overlap.go, a pipeline that has taken two round trips
+//	             or the Debt for it (to disarm a connection is to stop such commands); in overlap.go, a pipeline after two round trips
 //	Known        said of a reply once Hooks.Met has accepted its server; a bridge checks that in each batch that does not only delete
 //	unfit        Hooks.Met has found that the server cannot vote
 //	refusing     the server answers every acquire and renewal with an error, as when it is full
 //	probe        a dial, an INFO or a harmless write that only finds out whether the server has recovered or restarted
-//	payment      the call that sends a debt; a courtesy is a command for a waiting list, or a copy, that is sent only once
+//	payment      the call that sends a debt; a courtesy is sent only once and may get lost, as a command for a waiting list is
 //	room         how many debts the next batch may have, or in overlap.go, whether another pipeline may be opened
 //	urgent       renewals and releases, which leave the queue first; UrgentTimeout is the shorter timeout that watched nodes dial by
 //	intercepted  a hook of the client has refused a call or held it up
-//	misnamed     a hook names keys by a value in the ctx, so no acquire through that client is safe
+//	misnamed     a hook of the client renames keys by the ctx, which a shared pipeline lacks, so no acquire is safe
 //	tracker      asks the application's client which server it reaches
 //
 // # Reading order

@@ -245,7 +245,7 @@ func (br *bridge) suspect(calls []request, singly bool) (areAlike bool) {
 }
 
 // suspectOldest is called when the worker gives up a silent bridge. A hook may be blocking on a key of the oldest batch, so these
-// keys become suspects. If the server has answered no new greeting either, it has probably stalled, so they still share a pipeline.
+// keys become suspects. If no new greeting was answered either, the server is the likelier cause, so the keys are not split up yet.
 func (c *conn) suspectOldest(serverAnswers bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

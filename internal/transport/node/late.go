@@ -57,7 +57,7 @@ func (n *Node) undoAfter(br *bridge) {
 // still has pipelines in the client, paysAll is false, because an acquire in them could arrive after the last rollback.
 func (n *Node) paysAll() bool { return n.Stopping() && n.abandoned.Load() == 0 }
 
-// openCommands returns the largest [wire.Late] among the unanswered commands, and whether any of these commands is Blocking.
+// openCommands returns the [wire.Late] that decides for all unanswered commands, and whether one of them is [wire.Blocking].
 func (c *conn) openCommands() (weightiest wire.Late, hasBlocking bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -188,8 +188,8 @@ const (
 	lookUpPeriod = 5 * time.Second
 
 	// minAbsences is how many look-ups in a row must lack the connection's IP address before a trial connection checks where
-	// the host name leads. A name may alternate between two servers, and each move of the node pauses locks like a failover. So
-	// the number doubles with each move, until a connection has lasted for settledAfter.
+	// the host name leads. A name may alternate between two servers, and each change of server pauses locks like a failover. So
+	// followName requires twice as many look-ups after each change, until a connection has lasted for settledAfter.
 	minAbsences  = 2
 	settledAfter = time.Hour
 
