@@ -12,7 +12,6 @@ import (
 
 // This file exists only for contrib/redsync. Package dropin says what it needs, and seam.go hands that over.
 
-// timeoutOf returns how long a round of an acquire waits for the nodes.
 func (l *Locker) timeoutOf(q *request) time.Duration {
 	if q.limit > 0 {
 		return min(q.limit, l.nodes.TimeoutFor(q.ttl))

@@ -51,7 +51,6 @@ func (l *Locker) ForceRelease(ctx context.Context, key string, only func(token s
 	return freed, cmp.Or(err, f.leftBehind)
 }
 
-// forcedRelease is one call of ForceRelease.
 type forcedRelease struct {
 	locker     *Locker
 	key        string
@@ -64,7 +63,6 @@ type forcedRelease struct {
 	leftBehind error // why the key may not be free even if all of those are released
 }
 
-// storedToken is a token under the name of a permit.
 type storedToken struct {
 	name, token string
 	left        time.Duration // the longest on any node
@@ -98,7 +96,6 @@ func (f *forcedRelease) findHolders(ctx context.Context) error {
 	return f.wrap(l.nodes.Err(ctx))
 }
 
-// choose adds the wanted tokens of one permit to f.chosen.
 func (f *forcedRelease) choose(name string, readings []wire.Reading) {
 	left := make(map[string]time.Duration)
 	for i, r := range readings {
@@ -172,7 +169,6 @@ func (f *forcedRelease) releaseArgs(t storedToken) []any {
 	return wire.ReleaseArgs(scripts.Release, []wire.Release{{Key: t.name, Token: t.token, Listed: true}})
 }
 
-// shortfall returns an error if fewer than a quorum of the nodes have answered.
 func (f *forcedRelease) shortfall(answered int, reasons []error) error {
 	nodes := f.locker.nodes
 	if answered >= nodes.Quorum {

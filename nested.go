@@ -49,7 +49,6 @@ func (k *Lock) enclose(ctx context.Context, c *acquireConfig) context.Context {
 	return context.WithValue(ctx, scopeKey{}, s)
 }
 
-// holds reports whether the scope's lock is still held, and is a lock on key under the same prefix as l uses.
 func (s *scope) holds(l *Locker, key string) bool {
 	return s.lock.Key() == key && s.lock.locker.cfg.prefix == l.cfg.prefix && s.lock.Err() == nil
 }

@@ -168,7 +168,6 @@ func (o *observer) awaitReports(limit time.Time) {
 	}
 }
 
-// hooksOf returns what the Locker does about the events of a node.
 func (l *Locker) hooksOf(n *nodeset.Node) (h nodeset.Hooks) {
 	o := l.observer
 	h.Started = func(run int32) {

@@ -72,7 +72,6 @@ func (c *acquireConfig) checkScheduled(keys int, ttl, longest time.Duration) err
 	return nil
 }
 
-// tryScheduled acquires the lock of a job, and reports the outcome.
 func (l *Locker) tryScheduled(ctx context.Context, q *request) (*Lock, error) {
 	if q.job != nil {
 		q.retriedAfter = q.job.Late
@@ -137,7 +136,6 @@ func (l *Locker) refuseLateStart(q *request, grants lease.Grants) *lease.Failure
 		clock.Rounded(took), q.minHold))
 }
 
-// pauseBeforeRetry returns how long a job should pause if it has so much time left.
 func (l *Locker) pauseBeforeRetry(ctx context.Context, q *request, left time.Duration) time.Duration {
 	spare := left - lastRetries
 	if deadline, ok := ctx.Deadline(); ok {

@@ -124,7 +124,6 @@ func (l *Locker) isDead(ctx context.Context, q *request, holder *State, end cloc
 	return true
 }
 
-// nodesWithout counts the nodes that are known not to have token.
 func (s *State) nodesWithout(token string) (count int) {
 	for _, n := range s.Nodes {
 		if n.Err == nil && n.Token != token {

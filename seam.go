@@ -14,9 +14,7 @@ import (
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
-// The module's tools, tests and adapters need a few unexported things of this package, which users should
-// not get. They find them in the packages seam and dropin, whose variables are set here because those packages cannot
-// import this one. The library never reads these variables.
+// The packages seam and dropin say why their variables are set here. The library never reads these variables.
 
 func init() {
 	seam.WithSecrets = func(secrets []address.Secrets) any { return Option(func(c *config) { c.secrets = secrets }) }

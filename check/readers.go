@@ -38,7 +38,6 @@ func (c *checkup) tryReader(key string) *readerTrial {
 	return r
 }
 
-// await waits for the answers, and returns an error if the node stops answering.
 func (r *readerTrial) await() error {
 	if len(r.asked) == 0 {
 		return nil

@@ -13,7 +13,6 @@ import (
 
 // These rules are about the Sentinels of a node.
 
-// isSentinel reports whether a Sentinel was given in place of a server.
 func (f *facts) isSentinel() bool {
 	unfit, ok := errors.AsType[*wire.Unfit](f.Err)
 	return ok && unfit.IsSentinel
@@ -44,7 +43,6 @@ func (f *facts) whyUnreachable() string {
 	return "primary " + clean(f.sentinels[named].Primary) + ": " + text
 }
 
-// lacksSentinel reports whether the node has Sentinels, and all have failed.
 func (f *facts) lacksSentinel() bool {
 	return len(f.sentinels) > 0 && !slices.ContainsFunc(f.sentinels, func(t transport.SentinelTrial) bool { return t.Err == nil })
 }

@@ -41,7 +41,6 @@ var (
 		`ASK|CLUSTERDOWN|MASTERDOWN|MISCONF|MOVED|NOPERM|NOPROTO|NOREPLICAS|NOSCRIPT|OOM|READONLY|TRYAGAIN`,
 	}, "|") + `)?\.?`)
 
-	// aboutLogin matches an error that speaks of a login.
 	aboutLogin = regexp.MustCompile("WRONGPASS|NOAUTH|(?i)[ '`\"[](auth|hello)[ '`\"]|" +
 		` (password|credentials?|authentication)[ :=]`)
 
@@ -123,7 +122,6 @@ func RedactUnknown(v Value) Value {
 	return v
 }
 
-// cutAfter omits whatever follows the first match of keep.
 func cutAfter(keep *regexp.Regexp, text string) string {
 	match := keep.FindStringIndex(text)
 	if match == nil || match[1] == len(text) {

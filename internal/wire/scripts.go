@@ -39,7 +39,6 @@ func (s Scripts) All() []Script {
 	return []Script{s.Renew, s.Release, s.Acquire, s.Share, s.Inspect, s.Survey, s.Permits}
 }
 
-// section returns the text from the line "-- script: name" to the next such line.
 func section(source, name string) string {
 	_, text, found := strings.Cut(source, "-- script: "+name+"\n")
 	if !found {

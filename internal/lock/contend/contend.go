@@ -56,7 +56,6 @@ func FirstTry() Route { return Route{doubtsGate: always} }
 
 func always(*lease.Failure) bool { return true }
 
-// lingerFor returns how long an acquire gives its rivals to roll back their attempts.
 func (a *Advisers) lingerFor(ttl time.Duration) time.Duration {
 	return min(a.Nodes.TimeoutFor(ttl), a.MaxLinger)
 }

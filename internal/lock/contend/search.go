@@ -64,8 +64,7 @@ func withFirst(permits, first []int) []int {
 	return permits
 }
 
-// offer makes permits the candidates, and lets the gate choose among them in the next round. Unless offersAll is set,
-// the gate is offered only the first sampleSize candidates.
+// offer makes permits the candidates, and lets the gate choose among them in the next round.
 func (t *Attempt) offer(permits []int) {
 	t.candidates = permits
 	t.via.Permits = permits

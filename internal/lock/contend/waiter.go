@@ -188,7 +188,6 @@ func (w *Waiter) mayBeTied(last *lease.Failure) bool {
 // the waiter knows about the nodes may be out of date.
 func (w *Waiter) waitsForOwnLocker() bool { return w.state == queued || w.state == following }
 
-// ask begins an attempt, and returns how it should ask the nodes.
 func (w *Waiter) ask() Route {
 	now := w.now()
 	if w.waitsForOwnLocker() {
@@ -266,6 +265,5 @@ func (w *Waiter) doubtsGate(refusal *lease.Failure) bool {
 
 func (w *Waiter) now() clock.Instant { return w.advisers.Nodes.Now() }
 
-// ended returns ErrClosed if the Locker is closed, ctx's error if ctx has ended, and otherwise nil. It does not
-// consider the wait limit.
+// ended does not consider the wait limit.
 func (w *Waiter) ended() error { return w.advisers.Nodes.Err(w.ctx) }

@@ -97,7 +97,6 @@ func (l *Lease) Rollback(via Route) {
 	}
 }
 
-// acquisition is the round that stores a fresh token.
 type acquisition struct {
 	operation
 	gate     *gateRequest // nil without a gate
@@ -157,7 +156,6 @@ func (l *Lease) newAcquisition(via Route) *acquisition {
 	return a
 }
 
-// listing returns the part of the gate's request that concerns the waiting list.
 func (l *Lease) listing(via *Route) wire.Listing {
 	at := wire.Listing{Polls: via.Deaf, Claim: via.Way.claim(), Width: len(l.keys) / max(1, len(via.Permits))}
 	if via.List != nil {
@@ -176,7 +174,6 @@ func (l *Lease) listing(via *Route) wire.Listing {
 	return at
 }
 
-// chooseCommand makes the round use the script, unless SET NX is enough for its keys.
 func (a *acquisition) chooseCommand(proposal string) {
 	if len(a.lease.keys) > 1 || proposal != "" || a.lease.reader {
 		a.cmd = acquireCmd
@@ -263,7 +260,6 @@ func (a *acquisition) grantDueIn() time.Duration {
 	return 0
 }
 
-// failure describes an acquisition that is closed and not won.
 func (a *acquisition) failure() *Failure {
 	f := a.operation.failure()
 	f.Key = a.lease.storedKey(a.takenKey)

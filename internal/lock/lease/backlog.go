@@ -52,7 +52,6 @@ func (b *backlog) noteAnswer() {
 	}
 }
 
-// tryAll tries each lease once, and returns the leases that were not restored.
 func (b *backlog) tryAll() (missed []*Lease) {
 	for left := len(b.queue); left > 0; left -= restoreBatch {
 		b.try(min(left, restoreBatch))
@@ -63,7 +62,6 @@ func (b *backlog) tryAll() (missed []*Lease) {
 	return missed
 }
 
-// trySome tries to restore the next batch of leases, and reports whether any was restored or newly found to be taken.
 func (b *backlog) trySome() bool { return b.try(min(len(b.queue), b.size)) > 0 }
 
 // try restores the first n leases, and moves the leases that fail to the end of the queue. progress counts the leases that were

@@ -8,7 +8,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// command describes one kind of request to the nodes, and how to parse its reply.
 type command struct {
 	op     Op
 	class  node.Class // the priority in a node's queue; votes of class Acquire may be withheld after a restart
@@ -68,7 +67,6 @@ type answer struct {
 	err         error // nil only for a grant
 }
 
-// answerTo interprets a node's answer to the command. keys is the number of keys in the command.
 func (c *command) answerTo(from *node.Answer, keys int) answer {
 	switch {
 	case from.Err != nil:

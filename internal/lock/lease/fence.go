@@ -8,7 +8,6 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// fenceTally finds the largest fence among the grants of a round, and how many nodes have stored it.
 type fenceTally struct {
 	largest  int64
 	stored   int   // how many nodes have stored the largest fence

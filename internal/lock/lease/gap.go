@@ -144,10 +144,9 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	}
 }
 
-// checkGaps ends the lease if a quorum of the nodes has a gap: a time between restart and restore in which the node may have
-// granted the key to another client. It is called after each try to restore, when a failed restore becomes overdue, and after
-// each renewal. A won renewal passes mustDecide. If a quorum then has the token and no gap even in the worst case, no other
-// client can have had the lock, so checkGaps forgets the gaps on the other nodes.
+// checkGaps ends the lease if a quorum of the nodes has a gap. It is called after each try to restore, when a failed restore
+// becomes overdue, and after each renewal. A won renewal passes mustDecide. If a quorum then has the token and no gap even in
+// the worst case, no other client can have had the lock, so checkGaps forgets the gaps on the other nodes.
 func (l *Lease) checkGaps(caller urgency) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {

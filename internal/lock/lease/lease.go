@@ -280,5 +280,4 @@ func (l *Lease) renewArgs(token, former any, ttl time.Duration, mode wire.Mode) 
 	return args
 }
 
-// wholeMillis rounds ttl down to the unit on the wire.
 func wholeMillis(ttl time.Duration) time.Duration { return ttl.Truncate(time.Millisecond) }

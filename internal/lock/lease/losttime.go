@@ -132,7 +132,6 @@ func (t *Table) doubtClock(since clock.Instant, lost time.Duration) {
 	})
 }
 
-// renewNow makes the automatic renewal of the lease due.
 func (l *Lease) renewNow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

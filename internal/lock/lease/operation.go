@@ -113,7 +113,6 @@ func (x *operation) withheld(i int) (why error) {
 	return why
 }
 
-// read interprets what node i has answered to cmd.
 func (x *operation) read(i int, cmd *command, from *node.Answer) answer {
 	if from.Known {
 		x.lease.nodes.Guard.Heard(i, x.round.Start())
@@ -186,7 +185,6 @@ func (x *operation) stands(now clock.Instant) bool {
 	return x.round.Stands(trustOpaque)
 }
 
-// shouldRepeat reports whether a closed round is worth repeating, and there is time left for another round.
 func (x *operation) shouldRepeat(by nodeset.Deadline) bool {
 	return x.round.IsWorthRepeating() && x.lease.nodes.Left(by) > 0
 }

@@ -139,7 +139,6 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 	return nil
 }
 
-// deletion is a round that deletes the token, or replaces it by a hold for the rest of MinHold.
 type deletion struct {
 	operation
 	gate     int       // the node on which the release also wakes the next waiter, or NoGate

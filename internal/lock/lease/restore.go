@@ -40,7 +40,6 @@ func (t *Table) spawn(f func()) {
 	})
 }
 
-// sleep waits for d, and returns false if the shutdown of the nodes has ended the wait.
 func (t *Table) sleep(d time.Duration) bool { return t.nodes.Sleep(t.nodes.Context(), d) == nil }
 
 func (t *Table) restore(n *nodeset.Node, run int32) {

@@ -113,7 +113,6 @@ func (t *Table) endHandles(keys []any, token, why string, except *Lease) {
 	}
 }
 
-// handlesOf returns the leases that may have this token under one of these keys.
 func (t *Table) handlesOf(token string, keys []any) (handles []*Lease) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -83,7 +83,6 @@ type Table struct {
 	watchesClock bool // the next check for a pause of this machine is scheduled; a check that finds no lease clears this field
 }
 
-// entry is a key on the nodes and its token.
 type entry struct{ key, token string }
 
 func NewTable(nodes *nodeset.Set, cfg Config) *Table {
@@ -215,7 +214,6 @@ func (t *Table) Close(limit time.Duration) {
 	spreadHolds(leases, min(t.nodes.Timeout(), time.Until(end)))
 }
 
-// clear empties the table, and returns what it held.
 func (t *Table) clear() []*Lease {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -63,7 +63,6 @@ func (s *Set) TimeForFirstRestore(n *Node, leases int) time.Duration {
 	}
 }
 
-// allowForDistance returns limit, or two round trips if that is more, but at most the node timeout.
 func (n *Node) allowForDistance(limit time.Duration) time.Duration {
 	return min(max(limit, 2*n.RoundTrip()), n.Timeout)
 }

@@ -145,7 +145,6 @@ func (s *Set) awaitWorkers(ctx context.Context) (exited bool, stuck []string) {
 	return exited, stuck
 }
 
-// awaitClosed waits until c is closed or ctx ends. It reports whether c is closed.
 func awaitClosed(ctx context.Context, c <-chan struct{}) bool {
 	select {
 	case <-c:

@@ -143,7 +143,6 @@ func (r *Round) sleep(ctx context.Context, w *waiter) (cause error) {
 	return nil
 }
 
-// wake wakes the waiting caller if the round has reached the caller's goal.
 func (r *Round) wake() {
 	w := r.waiter
 	if w == nil || !r.reached(w.goal) {

@@ -140,7 +140,6 @@ func (r *Round) Record(i int, v Vote, reason error) (counted bool) {
 	return true
 }
 
-// count adds the vote of node i, and closes the round once a quorum has granted.
 func (r *Round) count(i int, v Vote, reason error) {
 	r.calls[i].vote = v
 	r.tally.add(v)

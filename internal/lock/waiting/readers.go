@@ -34,7 +34,6 @@ func HasOuterReader(ctx context.Context) bool { return ctx.Value(outerReaderKey{
 
 func readersOf(key string) lineID { return lineID{Key: key, permits: 1, reads: true} }
 
-// size returns how many places the line may have.
 func (id lineID) size() int {
 	if id.reads {
 		return readerPlaces

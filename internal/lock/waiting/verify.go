@@ -12,8 +12,7 @@ const (
 	verifyDelayMax = 4 * time.Second
 )
 
-// verifySoon verifies the line's locks within verifyDelayMin, and resets the interval between verifications. It is
-// called when a caller joins the queue. Lines.mu is held.
+// verifySoon verifies the line's locks within verifyDelayMin, and resets the interval between verifications. Lines.mu is held.
 func (ln *line) verifySoon() {
 	ln.verifyDelay = verifyDelayMin
 	now := ln.lines.cfg.Now()

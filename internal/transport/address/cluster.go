@@ -74,7 +74,6 @@ func (s *slotsLimit) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	}
 }
 
-// noteAnswer records the result of a command, and returns it.
 func (s *slotsLimit) noteAnswer(err error) error {
 	if err == nil {
 		s.hasAnswered.Store(true)

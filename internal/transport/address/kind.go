@@ -81,7 +81,6 @@ func readCluster(raw string) (Node, error) {
 	return Node{Options: &redis.Options{Addr: o.Addrs[0], ClientName: o.ClientName, TLSConfig: o.TLSConfig}, cluster: o}, nil
 }
 
-// malformed returns the error for a URL of this kind that cannot be read.
 func (k kind) malformed() error {
 	const encode = " (special characters in user and password must be percent-encoded)"
 	switch k {

@@ -84,7 +84,6 @@ func isOpenEnded(raw string) bool {
 	return isSentinelURL(raw) && (endsWithPassword || !strings.Contains(raw, "?"))
 }
 
-// trimLastElement returns a list without its last element, and without the separators before that.
 func trimLastElement(list string, isSeparator func(rune) bool) string {
 	list = strings.TrimRightFunc(list, func(r rune) bool { return !isSeparator(r) })
 	return strings.TrimRightFunc(list, isSeparator)

@@ -43,7 +43,6 @@ type era struct {
 	isFirst bool
 }
 
-// newStampedClient returns a client with a stamper.
 func newStampedClient(o *redis.Options) *redis.Client {
 	s, dial, nodeTimeout := new(stamper), o.Dialer, o.WriteTimeout // see Tuned
 	o.OnConnect = s.greet

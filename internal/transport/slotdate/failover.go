@@ -74,7 +74,6 @@ func (o owner) lastLossyFailover(tolerance time.Duration) moment {
 	return longAgo
 }
 
-// latestFailover returns nil if o has not got its slots in a failover.
 func (o owner) latestFailover() *failover {
 	if len(o.failovers) == 0 {
 		return nil

@@ -37,7 +37,6 @@ func completeKeys(a *cli.App) cobra.CompletionFunc {
 	}
 }
 
-// completeKey is [completeKeys] for a command that takes one key.
 func completeKey(a *cli.App) cobra.CompletionFunc {
 	return func(c *cobra.Command, given []string, start string) ([]string, cobra.ShellCompDirective) {
 		if len(given) > 0 {

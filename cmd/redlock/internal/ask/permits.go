@@ -30,7 +30,6 @@ func findPermits(ctx context.Context, s cli.Settings, l *redlock.Locker, key str
 	return inspectPermits(ctx, l, key, n)
 }
 
-// notOneReader refuses the marker of readers as a --token.
 const notOneReader = "this --token stands for all readers of a key; redlock status shows the token of each"
 
 // resume adopts the lock, the permit or the reader's part that a token holds, and keeps the token.

@@ -129,7 +129,6 @@ func (s *scanner) askValues(ctx context.Context, pipeline redis.Pipeliner, names
 	}
 }
 
-// keepLocks adds the names whose values are our tokens to s.keys.
 func (s *scanner) keepLocks(names []string, values valueFunc) error {
 	for i := range names {
 		value, err := values(i)

@@ -28,7 +28,6 @@ type descendants struct {
 	asked     []int // see askOrphans
 }
 
-// process is what /proc tells of one.
 type process struct {
 	parent, group, session int
 	start                  string // tells it from a later process with its number

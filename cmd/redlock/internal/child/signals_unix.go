@@ -10,7 +10,6 @@ import (
 	"syscall"
 )
 
-// notForwarded are the signals that [Forwarded] leaves out.
 var notForwarded = []syscall.Signal{
 	syscall.SIGKILL, syscall.SIGSTOP, // they cannot be caught
 	syscall.SIGCHLD, syscall.SIGPIPE, // they are about our own children and output

@@ -134,7 +134,6 @@ func isText(path string) bool {
 	return bytes.IndexByte(begin[:n], 0) < 0
 }
 
-// through returns another program with the environment, files and attributes of cmd.
 func through(cmd *exec.Cmd, path string, argv []string) *exec.Cmd {
 	return &exec.Cmd{
 		Path: path, Args: argv, Env: cmd.Env,

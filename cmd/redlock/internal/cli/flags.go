@@ -156,7 +156,6 @@ func flagNames(c *cobra.Command) (names []string) {
 	return names
 }
 
-// takenBy describes the values of flags by type.
 var takenBy = map[string]string{
 	"duration": "a time like 30s or 5m", "wait": "a time like 30s, or forever",
 	"int": "a number", "bool": "true or false",

@@ -42,7 +42,6 @@ func (o Outer) holds(s *redlock.State) bool {
 		slices.ContainsFunc(s.Readers, func(r redlock.Reader) bool { return slices.Contains(o, r.Token) })
 }
 
-// explain returns an [outerLockError] if the outer locks hold all permits of a key, and otherwise nil.
 func (o Outer) explain(found [][]*redlock.State, refusal error) error {
 	for _, permits := range found {
 		if permits != nil && !slices.ContainsFunc(permits, func(s *redlock.State) bool { return !o.holds(s) }) {

@@ -98,7 +98,6 @@ var (
 	hostAndPort = regexp.MustCompile(`:[0-9]+([/?;\s]|$)`)
 )
 
-// beginsWithNode reports whether a list's first entry is an IP address, or resembles this node.
 func beginsWithNode(list, node string) bool {
 	host, _ := firstAddress(list)
 	return net.ParseIP(host) != nil || resembles(list, node)

@@ -74,7 +74,6 @@ func (o Occupants) withTTL() string {
 	return fmt.Sprintf("%s for another %v, longer if it is renewed", o, Rounded(o.running[0].TTL))
 }
 
-// maxNamed is how many holders a message names.
 const maxNamed = 5
 
 func owners(held []*redlock.State) string {
@@ -89,7 +88,6 @@ func owners(held []*redlock.State) string {
 	})
 }
 
-// firstNames lists up to maxNamed holders, and counts the rest.
 func firstNames[H any](holders []H, name func(H) string) string {
 	var names []string
 	for _, h := range holders[:min(len(holders), maxNamed)] {

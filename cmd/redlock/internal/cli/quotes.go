@@ -18,7 +18,6 @@ func Unquoted(key, token string) (plainKey, plainToken string) {
 	return key, token
 }
 
-// unquote undoes Quoted, and returns any other text as it is.
 func unquote(text string) string {
 	inner := strings.TrimSuffix(strings.TrimPrefix(text, "'"), "'")
 	if plain := strings.ReplaceAll(inner, `'\''`, "'"); Quoted(plain) == text {

@@ -15,7 +15,6 @@ func IsSameJob(err error) bool {
 	return same
 }
 
-// sameJobError marks a refusal for [IsSameJob].
 type sameJobError struct{ error }
 
 func (e sameJobError) Unwrap() error { return e.error }

@@ -60,7 +60,6 @@ func (r *run) showWaiting(ctx context.Context, look func(context.Context) obstac
 	}
 }
 
-// obstacle asks the nodes why the lock is not granted.
 func (r *run) obstacle(ctx context.Context) obstacle {
 	const outage = "no quorum, still trying"
 	found := obstacle{key: r.keys[0]}
@@ -94,10 +93,8 @@ func (r *run) obstacle(ctx context.Context) obstacle {
 	return found
 }
 
-// lastOutage returns the error of the last attempt if it found no quorum.
 func (r *run) lastOutage() error { return r.lastFailure(redlock.ErrNoQuorum) }
 
-// lastFailure returns the error of the last attempt if it is of this class.
 func (r *run) lastFailure(class error) error {
 	if last := r.attempt.Load(); last != nil && errors.Is(last.Err, class) {
 		return last.Err

@@ -71,7 +71,6 @@ func (l *Link) runCheck(c *check) {
 	}
 }
 
-// await returns nil once c has passed, or if c is nil.
 func (c *check) await(ctx context.Context) error {
 	if c == nil {
 		return nil

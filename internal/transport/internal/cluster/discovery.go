@@ -34,8 +34,7 @@ const (
 	lookPause = 5 * time.Millisecond // for the client to read its map of slots again
 )
 
-// discoverTopology finds the current primaries, and asks each for its run_id: directly if the client gives access to single
-// servers, and otherwise with a script whose key belongs to that primary (route.go). The discovery succeeds even if some
+// discoverTopology finds the current primaries, and asks each for its run_id (route.go). The discovery succeeds even if some
 // primaries are down. When it returns, goroutines of c.sender may still be waiting for these primaries.
 //
 // During a failover, server A may still name the old primary while B names the new one. So the discovery begins again if a map of

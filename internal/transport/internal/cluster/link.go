@@ -57,7 +57,6 @@ type Link struct {
 	rediscovered clock.Instant // when a vote from an unknown server has last led to a discovery
 }
 
-// keyedCommand is a command with keys that was sent to a cluster.
 type keyedCommand struct {
 	args   []any
 	key    string      // the command's first key

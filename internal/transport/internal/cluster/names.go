@@ -38,7 +38,6 @@ func (c *Cluster) completed(ctx context.Context, slots []redis.ClusterSlot, form
 	return slots
 }
 
-// isCoveredBy reports whether a map gives any slot of p to a server.
 func (p primary) isCoveredBy(slots []redis.ClusterSlot) bool {
 	return slices.ContainsFunc(slots, func(s redis.ClusterSlot) bool {
 		return slices.ContainsFunc(p.slots, func(own redis.ClusterSlot) bool { return s.Start <= own.End && own.Start <= s.End })
@@ -119,7 +118,6 @@ func (c *Cluster) confirm(ctx context.Context, p primary, former *topology) (_ p
 	return p, wire.Redact(err)
 }
 
-// mayBeCalled reports whether name is that of p, of one of its replicas, or of the former primary of its slots.
 func (p primary) mayBeCalled(name string, former *topology) bool {
 	if former != nil {
 		if was := former.ownerOf(wire.Slot(p.route)); was != nil && was.name == name {

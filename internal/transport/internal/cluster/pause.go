@@ -55,7 +55,6 @@ func (l *Link) findPauses(tried string, again <-chan struct{}) <-chan struct{} {
 	return answered
 }
 
-// outageOf returns the error for a command whose primary is down or pauses its writes, and otherwise nil.
 func (l *Link) outageOf(keys []string) error {
 	if l.topology == nil || len(keys) == 0 {
 		return nil

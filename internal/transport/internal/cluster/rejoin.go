@@ -33,7 +33,6 @@ func (c *Cluster) tryWrite(ctx context.Context, p primary) error {
 	return nil
 }
 
-// sighting records which run of a server has answered a question, and when that question was sent.
 type sighting struct {
 	run  string
 	sent clock.Instant

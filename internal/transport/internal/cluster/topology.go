@@ -132,7 +132,6 @@ func (t *topology) ownerOf(slot int) *primary {
 	return nil
 }
 
-// indexOfOwner returns the index of the primary that serves a slot, or -1.
 func (t *topology) indexOfOwner(slot int) int {
 	for i := range t.primaries { // slices.IndexFunc would copy each primary for every command
 		if t.primaries[i].serves(slot) {
@@ -142,7 +141,6 @@ func (t *topology) indexOfOwner(slot int) int {
 	return -1
 }
 
-// indexOfRun returns the index of the primary that is up and has this run, or -1.
 func (t *topology) indexOfRun(runID string) int {
 	return slices.IndexFunc(t.primaries, func(p primary) bool { return p.err == nil && p.runID == runID })
 }
@@ -236,7 +234,6 @@ func sectionsOf(info string, names ...string) wire.Value {
 	return wire.Value{Kind: wire.Text, Text: text.String()}
 }
 
-// has reports whether a reply to INFO comes from one of the primaries that are up in t.
 func (t *topology) has(info string) bool {
 	return !wire.IsReplicasInfo(info) && t.indexOfRun(wire.RunOf(info)) >= 0
 }

@@ -81,7 +81,6 @@ func (s *Set) majority() (addr string) {
 	return addr
 }
 
-// support returns how many Sentinels name addr as the primary, and how well informed they are together.
 func (s *Set) support(addr string) (votes int, best view) {
 	best = noView
 	for _, m := range s.members {

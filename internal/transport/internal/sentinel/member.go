@@ -55,7 +55,6 @@ func (m *member) owes(asked clock.Instant) bool { return !asked.Over(m.asked) }
 
 func (m *member) askSoon() { notify(m.wake) }
 
-// awaitWake waits for a request to ask the Sentinel. It returns false if the member is stopped instead.
 func (m *member) awaitWake() bool {
 	select {
 	case <-m.wake:

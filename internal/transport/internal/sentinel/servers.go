@@ -42,7 +42,6 @@ func (s servers) role(addr string) Role {
 
 func (s servers) wasProbed(addr string) bool { return s[addr] != nil && !s[addr].open }
 
-// same reports whether two addresses are known to lead to one server.
 func (s servers) same(a, b string) bool {
 	p, q := s[a], s[b]
 	return a == b || p != nil && q != nil && p.RunID != "" && p.RunID == q.RunID
