@@ -300,6 +300,29 @@ func TestUnlockByValueOutlastsABrokenConnection(t *testing.T) {
 	})
 }
 
+func TestANodeGetsAMissedUnlockByValueAsSoonAsItIsBack(t *testing.T) {
+	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
+		client := node.Client()
+		rs := over(t, client)
+		m := rs.NewMutex("job", redsync.WithExpiry(time.Minute))
+		require.NoError(t, m.Lock())
+		back := time.Now().Add(time.Second)
+		client.AddHook(pipelineHook(func(cmds []goredislib.Cmder, send func() error) error {
+			if time.Now().After(back) {
+				return send()
+			}
+			for _, c := range cmds {
+				c.SetErr(io.EOF)
+			}
+			return io.EOF
+		}))
+		ok, _ := rs.NewMutex("job", redsync.WithValue(m.Value())).Unlock()
+		require.False(t, ok)
+		time.Sleep(3 * time.Second)
+		require.Empty(t, node.Value("job"))
+	})
+}
+
 func TestAProcessWaitsOnlyOnceForEachRunOfTheServer(t *testing.T) {
 	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
 		client := node.Client()

@@ -55,7 +55,7 @@
 //     fail for one expiry because of the restart guard. A service that goes on without the lock after an error has
 //     no exclusion for that long, so make it retry or fail instead.
 //   - Unlock by another process: the process that has locked does not learn of it, so a restart within the
-//     expiry can [bring the key back].
+//     expiry can [bring the key back]. If the reply to such an Unlock is lost, it reports that the lock had expired.
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
 //     than redsync's. So ProcessPipelineHook sees them and ProcessHook does not, a hook that renames keys must
 //     also rename those of EVALSHA, and a mock that expects redsync's commands fails. Calls at the same moment may

@@ -55,6 +55,7 @@ type Lease struct {
 	fenced     bool  // fencing is enabled, and the lease does not belong to a reader
 
 	stage   stage // guarded by mu, like all fields below
+	defers  bool  // the lease is adopted, and its release may still be repeated; see oweDeferred
 	hadGap  bool  // a quorum has had gaps (gap.go)
 	mu      sync.Mutex
 	until   clock.Instant

@@ -193,6 +193,9 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 		return
 	}
 	l.on[i].owes = true
+	if owed == releaseNow && l.defers {
+		return
+	}
 	isLargeOffer := len(l.keys) > maxRepeatedOffer*l.width()
 	for _, key := range l.keys {
 		d := node.Debt{
@@ -202,7 +205,7 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 		if l.reader {
 			d.Args = l.share().ReleaseArgs(list.wakes)
 		}
-		if owed == releaseAgain || owed == releaseNow && l.adopted { // the repeated round of an adopted lease must find the token
+		if owed == releaseAgain {
 			l.nodes.Node(i).OweAgain(d)
 		} else {
 			l.nodes.Node(i).Owe(d)

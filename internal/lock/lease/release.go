@@ -111,6 +111,9 @@ func (l *Lease) endByRelease(now clock.Instant) (d *deletion, h *handover) {
 
 // awaitRelease waits until a quorum has confirmed a release, and repeats the round while connections break.
 func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
+	if l.adopted {
+		defer l.oweDeferred(d.gate)
+	}
 	d.runWithChecks(by)
 	for d.shouldRepeat(by) && !l.repeats {
 		l.mu.Lock()
@@ -126,7 +129,7 @@ func (l *Lease) awaitRelease(d *deletion, by nodeset.Deadline) error {
 		released, gate, wake := d.released, d.gate, d.wake
 		d = l.newDeletion(cmd, NoGate, l.nodes.Now())
 		d.released = released
-		if l.adopted { // its owed release comes later, and wakes no waiter
+		if l.adopted { // the ledger has no debt yet
 			d.gate, d.wake = gate, wake
 		}
 		l.mu.Unlock()

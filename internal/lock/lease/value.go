@@ -51,11 +51,24 @@ func (l *Lease) Adopt(token string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.keepToken(token)
-	l.adopted = true
+	l.adopted, l.defers = true, true
 	l.table.hasCopies.Store(true)
 	l.longest = max(l.ttl, UnknownTTL)
 	l.stage, l.until = held, l.start.Add(l.longest)
 	l.startTimer(l.start)
+}
+
+// oweDeferred enters the debts that the release of an adopted lease has held back. Entered earlier, a debt would be the first
+// command on the next connection and delete the token, and the repeated round would report a lock that had expired.
+func (l *Lease) oweDeferred(gate int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.defers = false
+	for i, p := range l.on {
+		if p.owes && p.mayHold() {
+			l.owe(i, releaseNow, listDuty{wakes: i == gate})
+		}
+	}
 }
 
 // tooLate returns why a release that began at start must not be sent any more, or nil if it may still be sent.
