@@ -77,12 +77,13 @@ func (l *nodeList) following(keys []string) []string {
 }
 
 // partsAmong returns the keys that look like parts of a list with this node. After a plain word, such as "deploy" in
-// "--nodes a:6379 deploy 10.0.0.5 10.0.0.6", an IP address is an ordinary key, and only a key that resembles the node counts.
+// "--nodes a:6379 deploy 10.0.0.5 10.0.0.6", an IP address without a port is an ordinary key.
 func partsAmong(keys []string, node string) (parts []string) {
 	isAfterWord := false
 	for _, key := range keys {
 		switch {
-		case resembles(key, node), !isAfterWord && (hasLooseComma(key) || beginsWithNode(key, node)):
+		case isAfterWord && net.ParseIP(key) != nil:
+		case hasLooseComma(key) || beginsWithNode(key, node):
 			parts = append(parts, key)
 		case !hostAndPort.MatchString(key) && !strings.Contains(key, ",") && strings.Contains(node, ":"):
 			isAfterWord = true
@@ -98,24 +99,14 @@ var (
 	hostAndPort = regexp.MustCompile(`:[0-9]+([/?;\s]|$)`)
 )
 
+// beginsWithNode reports whether a list's first entry is a node's URL or an IP address, or has the host or the port of this
+// node. Keys such as order:42 have the form host:port too.
 func beginsWithNode(list, node string) bool {
-	host, _ := firstAddress(list)
-	return net.ParseIP(host) != nil || resembles(list, node)
-}
-
-// resembles reports whether a list's first entry is a node's URL, or has the host or the port of this node. Keys such as
-// order:42 have the form host:port too.
-func resembles(list, node string) bool {
-	host, port := firstAddress(list)
-	return nodeURL.MatchString(list) || port != "" && (strings.HasPrefix(node, host+":") || strings.HasSuffix(node, ":"+port))
-}
-
-// firstAddress splits a list's first entry. If that has no numeric port, all of it is the host.
-func firstAddress(list string) (host, port string) {
 	first, _, _ := strings.Cut(list, ",")
 	host, port, err := net.SplitHostPort(strings.TrimSuffix(first, "?gate=last"))
 	if err != nil || !hostAndPort.MatchString(first) {
-		return first, ""
+		return nodeURL.MatchString(first) || net.ParseIP(first) != nil
 	}
-	return host, port
+	return nodeURL.MatchString(first) || net.ParseIP(host) != nil ||
+		strings.HasPrefix(node, host+":") || strings.HasSuffix(node, ":"+port)
 }
