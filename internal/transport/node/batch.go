@@ -36,9 +36,10 @@ type batch struct {
 	answered int
 	sent     pulse.Moment
 
-	identifies bool // it asks who the server is
-	isOfStall  bool // it was open in a stall, so its replies are neither measured nor reported
-	unsent     bool // a hook has refused it, and none of its commands has run
+	identifies  bool // it asks who the server is
+	isOfStall   bool // it was open in a stall, so its replies are neither measured nor reported
+	isOvertaken bool // a later batch was answered promptly while this batch was the oldest; conn.mu guards it
+	unsent      bool // a hook has refused it, and none of its commands has run
 
 	// These are for a bridge, and do not change once the batch is open.
 	commands   [][]any

@@ -216,6 +216,9 @@ func (c *conn) remove(b *batch) {
 		c.batches.pop()
 	} else {
 		c.batches.remove(func(open *batch) bool { return open == b })
+		if !n.isDistant(c.arrival.Latency(b.sent)) {
+			c.batches.first().isOvertaken = true
+		}
 	}
 	c.restores -= b.restores
 	c.repeats -= b.repeats

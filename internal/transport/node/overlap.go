@@ -12,7 +12,7 @@ import (
 //
 //   - The server is over nearTrip away, so that a call would wait a whole round trip. Up to maxOverlap are open then.
 //   - A Cluster's oldest pipeline is late. A Cluster answers a pipeline only when its slowest shard has, so further pipelines are
-//     each for a single shard. A shard gets maxPerShard of them at a time, so a stalled shard leaves room for the others.
+//     each for a single shard. A shard gets up to maxPerShard of them, so a stalled shard leaves room for the others.
 //
 // Neither applies to a server so distant that a further pipeline, for which the client may have to connect, would time out.
 // If a Cluster was near at its greeting and has become that slow since, only the second case applies.
@@ -22,9 +22,9 @@ import (
 //
 // Suppose that a pipeline has keys of shards A and B, and that its packet to A is lost, which Linux repeats after 205 ms. After
 // 5 ms the pipeline is late, so new calls for A and for B leave in pipelines of their own, on other connections of the client.
-// If the pipeline for A loses a packet too, A's next calls take a second pipeline. After 75 ms the worker dials. If the new
-// bridge is ready before the repeated packet is answered, the calls of the late pipelines fail with [ErrBroken], and their
-// owners send them again. Their rollbacks are debts now, which hold up only the calls for their own keys.
+// B answers promptly, so the network is not slow. If the pipeline for A loses a packet too, A's next calls therefore take a second
+// pipeline. After 75 ms the worker dials. If the new bridge is ready before the repeated packet is answered, the calls of the late
+// pipelines fail with [ErrBroken], and their owners send them again. Their rollbacks are debts now, which hold up only their own keys.
 
 const (
 	maxOverlap = 6                // the most pipelines open at a time; each takes a connection from the client's pool
@@ -39,9 +39,10 @@ const (
 
 // openBatches describes the batches that have been sent but not yet answered.
 type openBatches struct {
-	keys   map[string]bool
-	shards map[string]int // for each shard, the number of batches that are only for that shard
-	latest time.Duration  // when the latest batch was sent, by the pulse
+	keys        map[string]bool
+	shards      map[string]int // for each shard, the number of batches that are only for that shard
+	latest      time.Duration  // when the latest batch was sent, by the pulse
+	isOvertaken bool           // a later batch has promptly overtaken an open batch
 }
 
 // overlap sends another batch while a bridge still awaits replies, if the rules at the top of this file allow it. It returns
@@ -91,7 +92,7 @@ func (w *worker) overlapQueued(c *conn, now pulse.Moment) (wait time.Duration) {
 }
 
 // isDistant reports whether, at this round trip, a pipeline would time out if the client had to connect for it.
-func (w *worker) isDistant(trip time.Duration) bool { return (dialTrips+1)*trip > w.Timeout }
+func (n *Node) isDistant(trip time.Duration) bool { return (dialTrips+1)*trip > n.Timeout }
 
 // queueDebts queues the debts whose time has come, so that they overlap like other calls. It returns the time until the next debt.
 func (w *worker) queueDebts(now pulse.Moment) (wait time.Duration) {
@@ -118,16 +119,20 @@ func (w *worker) untilLate(now pulse.Moment) time.Duration {
 	return sent + max(minLate, lateTrips*w.RoundTrip()) - now.Pulse
 }
 
-// overlapByShard finds the first queued call whose shard has fewer than maxPerShard pipelines, and sends all calls for that shard.
+// overlapByShard finds the first queued call whose shard has room for another pipeline, and sends all calls for that shard.
 func (w *worker) overlapByShard(c *conn, shardOf func(key string) string, now pulse.Moment) (wait time.Duration) {
 	open, hasRoom := c.roomBeside(maxLateOverlap)
 	if !hasRoom {
 		return never
 	}
+	limit := maxPerShard
+	if !open.isOvertaken { // the whole network may have become slow, and then connecting for more pipelines would time out
+		limit = 1
+	}
 	var chosen string
 	w.collectBeside(open.keys, func(key string) bool {
 		shard := shardOf(key)
-		if chosen == "" && open.shards[shard] < maxPerShard {
+		if chosen == "" && open.shards[shard] < limit {
 			chosen = shard
 		}
 		return shard == chosen
@@ -163,6 +168,7 @@ func (c *conn) roomBeside(limit int) (open openBatches, hasRoom bool) {
 			open.keys[key] = true
 		}
 		open.shards[b.shard]++
+		open.isOvertaken = open.isOvertaken || b.isOvertaken
 		open.latest = b.sent.Pulse
 	}
 	return open, !open.keys[AnyKey]

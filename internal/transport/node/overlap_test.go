@@ -81,6 +81,8 @@ func TestACallPassesAPipelineThatHasLostAPacket(t *testing.T) {
 				c.acquire(keyIn(0, n), keyIn(0, n), n, func(Answer) {})
 				time.Sleep(2 * minLate)
 			}
+			c.acquire(keyIn(1, 0), keyIn(1, 0), 8, func(Answer) {}) // shows that the network is not slow
+			time.Sleep(time.Millisecond)
 			test.before(c.node)
 			ended := make(chan uint32, 1)
 			c.acquire(keyIn(0, 9), keyIn(0, 9), 9, func(a Answer) {
@@ -99,7 +101,10 @@ func TestAClusterThatHasBecomeDistantGetsOnePipelineAtATime(t *testing.T) {
 		for n := range 5000 {
 			c.acquire(keyIn(0, n), keyIn(0, n), n, func(a Answer) { assert.NoError(t, a.Err) })
 			time.Sleep(time.Millisecond)
-			if n > 4000 { // the smoothed round trip has caught up
+			switch {
+			case n < 35: // nothing has been answered yet
+				c.locked(func() { require.LessOrEqual(t, c.open, 2) })
+			case n > 4000: // the smoothed round trip has caught up
 				c.locked(func() { require.LessOrEqual(t, c.open, 1) })
 			}
 		}

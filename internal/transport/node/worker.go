@@ -46,7 +46,7 @@ type worker struct {
 //	state    event                                       next state
 //	dialing  a dial is answered                          serving
 //	serving  a dial beside the connection takes over     serving, on the new connection
-//	serving  the connection breaks                       dialing; the node is still up
+//	serving  the connection breaks                       dialing; the node stays up, unless connections keep breaking
 //	serving  a socket times out                          stalled; the node is down
 //	serving  a bridge or a harmful command times out     dialing; the node is down
 //	stalled  the socket or a dial is answered            serving; the node is up
