@@ -306,21 +306,44 @@ func TestANodeGetsAMissedUnlockByValueAsSoonAsItIsBack(t *testing.T) {
 		rs := over(t, client)
 		m := rs.NewMutex("job", redsync.WithExpiry(time.Minute))
 		require.NoError(t, m.Lock())
-		back := time.Now().Add(time.Second)
-		client.AddHook(pipelineHook(func(cmds []goredislib.Cmder, send func() error) error {
-			if time.Now().After(back) {
-				return send()
-			}
-			for _, c := range cmds {
-				c.SetErr(io.EOF)
-			}
-			return io.EOF
-		}))
+		client.AddHook(breakUntil(time.Now().Add(time.Second)))
 		ok, _ := rs.NewMutex("job", redsync.WithValue(m.Value())).Unlock()
 		require.False(t, ok)
 		time.Sleep(3 * time.Second)
 		require.Empty(t, node.Value("job"))
 	})
+}
+
+// The broken node makes the Unlock repeat its round while the slow node is still deleting the key for the first round.
+func TestUnlockByValueSucceedsBesideABrokenAndASlowNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clients := redlocktest.Nodes(t, 3).Clients()
+		rs := over(t, clients...)
+		m := rs.NewMutex("job", redsync.WithExpiry(time.Minute))
+		require.NoError(t, m.Lock())
+		time.Sleep(10 * time.Millisecond)
+		back := time.Now().Add(time.Second)
+		clients[0].AddHook(breakUntil(back))
+		clients[1].AddHook(pipelineHook(func(_ []goredislib.Cmder, send func() error) error {
+			time.Sleep(time.Until(back))
+			return send()
+		}))
+		ok, err := rs.NewMutex("job", redsync.WithValue(m.Value())).Unlock()
+		require.True(t, ok, err)
+	})
+}
+
+// breakUntil fails each pipeline like a broken connection.
+func breakUntil(end time.Time) pipelineHook {
+	return func(cmds []goredislib.Cmder, send func() error) error {
+		if time.Now().After(end) {
+			return send()
+		}
+		for _, c := range cmds {
+			c.SetErr(io.EOF)
+		}
+		return io.EOF
+	}
 }
 
 func TestAProcessWaitsOnlyOnceForEachRunOfTheServer(t *testing.T) {

@@ -18,6 +18,8 @@ type presence struct {
 	owes   bool        // a release was entered in the node's ledger, and may overtake the release round
 	failed bool        // at some time, the node has failed to store the token, has lost it, or has restarted
 	lacked bool        // a release round has counted the node as a refusal, which no later round may undo
+	agreed bool        // a release round has counted the node as a grant
+	defers bool        // an owed release is held back; see [Lease.oweDeferred]
 	found  restoration // what a command has found on the node after a restart; never overdue
 	open   int32       // how many commands were sent and are not answered yet, not counting releases
 	run    int32       // the latest run of the node in which it had the token
@@ -192,10 +194,11 @@ func (l *Lease) owe(i int, owed debt, list listDuty) {
 	if l.repeats {
 		return
 	}
-	l.on[i].owes = true
 	if owed == releaseNow && l.defers {
+		l.on[i].defers = true
 		return
 	}
+	l.on[i].owes = true
 	isLargeOffer := len(l.keys) > maxRepeatedOffer*l.width()
 	for _, key := range l.keys {
 		d := node.Debt{

@@ -233,6 +233,7 @@ func (d *deletion) count(i int, reply answer) {
 	case reply.Outcome == wire.Unknown:
 	case d.confirms(i, reply.Outcome):
 		reply.vote, reply.err = round.Granted, nil
+		l.on[i].agreed = true
 	default:
 		reply.vote, reply.err = round.Refused, cmp.Or(reply.err, ErrMissing)
 		l.on[i].lacked = true
@@ -264,7 +265,9 @@ func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 		return false
 	case outcome == wire.Done:
 		return p.found == inTime || !hasGap(p.found, l.restartOf(i), mustDecide)
-	case l.adopted, l.hasGapOn(i, mustDecide):
+	case l.adopted: // a slow node may have deleted the token for the first round after the repeat had begun
+		return p.agreed
+	case l.hasGapOn(i, mustDecide):
 		return false
 	case forgot && outcome == wire.Missing:
 		return true

@@ -65,7 +65,7 @@ func (l *Lease) oweDeferred(gate int) {
 	defer l.mu.Unlock()
 	l.defers = false
 	for i, p := range l.on {
-		if p.owes && p.mayHold() {
+		if p.defers && p.mayHold() {
 			l.owe(i, releaseNow, listDuty{wakes: i == gate})
 		}
 	}
