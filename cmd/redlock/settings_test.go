@@ -184,6 +184,7 @@ func TestASplitListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
 		{"", "--nodes A 192.0.2.1:1; job", part},
 		{"", "--nodes A localhost 192.0.2.1:80 job", part},
 		{"", "--nodes A localhost ,C job", part},
+		{"", "--nodes A 192.0.2.1: 192.0.2.2: job", part},
 		{"", "--nodes redis://A, redis:backup db:backup", "--nodes ends in a comma"},
 		{"", "--nodes redis://A redis:backup db:backup", "^$"},
 		{"", "--nodes A deploy 192.0.2.1 192.0.2.2", "^$"},

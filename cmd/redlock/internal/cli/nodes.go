@@ -104,9 +104,9 @@ var (
 func beginsWithNode(list, node string) bool {
 	first, _, _ := strings.Cut(list, ",")
 	host, port, err := net.SplitHostPort(strings.TrimSuffix(first, "?gate=last"))
-	if err != nil || !hostAndPort.MatchString(first) {
+	if err != nil {
 		return nodeURL.MatchString(first) || net.ParseIP(first) != nil
 	}
 	return nodeURL.MatchString(first) || net.ParseIP(host) != nil ||
-		strings.HasPrefix(node, host+":") || strings.HasSuffix(node, ":"+port)
+		hostAndPort.MatchString(first) && (strings.HasPrefix(node, host+":") || strings.HasSuffix(node, ":"+port))
 }
