@@ -289,18 +289,21 @@ func TestASlowNodeCostsABoundedQueue(t *testing.T) {
 		})
 	})
 	t.Run("of wake-ups", func(t *testing.T) {
-		world.Run(t, 3, func(t *testing.T, w *world.World) {
-			l := w.Open(redlock.WithNodeTimeout(timeout))
-			w.Each(func(f *world.Node) { f.Delay(roundTrip) })
-			slow := w.GateOf(l, "orders")
-			slow.Up.Limit(5000) // less than half of what one wake-up for each release would take
-			for end := time.Now().Add(5 * lasts); time.Now().Before(end); {
-				require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))
-			}
-			slow.Record()
-			time.Sleep(time.Minute)
-			require.LessOrEqual(t, len(slow.Commands("orders")), int(timeout/roundTrip)+2, "the commands of one node timeout")
-		})
+		for phase := range 6 { // the backlog grows and drains about every six node timeouts
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				l := w.Open(redlock.WithNodeTimeout(timeout))
+				w.Each(func(f *world.Node) { f.Delay(roundTrip) })
+				slow := w.GateOf(l, "orders")
+				slow.Up.Limit(5000) // less than half of what one wake-up for each release would take
+				for end := time.Now().Add(5*lasts + time.Duration(phase)*timeout); time.Now().Before(end); {
+					require.NoError(t, w.Hold(l, "orders", time.Minute).Release(t.Context()))
+				}
+				slow.Record()
+				time.Sleep(time.Minute)
+				sent := len(slow.Commands("SET orders")) + len(slow.Commands("EVALSHA")) // the record also has what scripts call
+				require.LessOrEqual(t, sent, int(timeout/roundTrip)+2, "the commands of one node timeout")
+			})
+		}
 	})
 	t.Run("in the queue", func(t *testing.T) {
 		world.Run(t, 3, func(t *testing.T, w *world.World) {
