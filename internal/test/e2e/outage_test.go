@@ -25,12 +25,19 @@ func TestAStoppedNodeCostsItsCallersNeitherErrorsNorGoroutines(t *testing.T) {
 	})
 }
 
+// liveGoroutines stops the world to count. runtime.NumGoroutine also counts goroutines that have ended, for as long as
+// the garbage collector is freeing their stacks.
+func liveGoroutines() int {
+	n, _ := runtime.GoroutineProfile(make([]runtime.StackRecord, 1))
+	return n
+}
+
 // cycleBesideAStoppedNode lets each caller go on until it has made a number of cycles in which the
 // stopped node counts as up, or as down.
 func cycleBesideAStoppedNode(t *testing.T, timeout time.Duration, up bool) {
 	const callers, cycles = 64, 50
 	r := startReal(t, 3)
-	base := runtime.NumGoroutine()
+	base := liveGoroutines()
 	l := r.open(redlock.WithNodeTimeout(timeout))
 	require.NoError(t, r.hold(l, "warm", longTTL, false).Release(t.Context()))
 
@@ -58,7 +65,7 @@ func cycleBesideAStoppedNode(t *testing.T, timeout time.Duration, up bool) {
 		})
 	}
 	for begin := time.Now(); finished.Load() < callers; time.Sleep(5 * time.Millisecond) {
-		require.LessOrEqual(t, runtime.NumGoroutine()-base-callers, 60)
+		require.LessOrEqual(t, liveGoroutines()-base-callers, 60)
 		require.Less(t, time.Since(begin), soon, "callers wait for the stopped node")
 	}
 }
