@@ -142,10 +142,12 @@ func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
 // lock.Release(ctx)" is always safe.
 //
 // Errors: [ErrLost] if the lock was lost before, or if its token was gone on a quorum before Until; your work may have
-// overlapped with that of another holder. If a connection breaks during the call, Release still reports a loss by a restart,
-// but may take a key that was evicted or deleted by hand for its own deletion. [ErrNoQuorum] if too few nodes confirmed; the lock
-// is released all the same, and on the other nodes the key stays for its TTL at most, or for the rest of MinHold.
-// [ErrReleased] from the second call on.
+// overlapped with that of another holder. [ErrNoQuorum] if too few nodes confirmed; the lock is released all the same, and on
+// the other nodes the key stays for its TTL at most, or for the rest of MinHold. [ErrReleased] from the second call on.
+//
+// Release cannot see every loss, so use fences if you must know. If a connection breaks during the call, Release still reports
+// a loss by a restart, but may take a key that was evicted or deleted by hand for its own deletion. After a failover, it returns
+// nil if a rival has taken the lost key and has finished before the restore.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (k *Lock) Release(ctx context.Context) error {

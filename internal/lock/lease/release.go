@@ -250,10 +250,24 @@ func (d *deletion) count(i int, reply answer) {
 	l.table.judgeLostTime(loss, complete)
 }
 
-// confirms reports whether the reply of node i agrees with a lease that was held until Release was called. A node with a gap
-// does not confirm, even if a late restore has stored the token again. Otherwise a node may lack the token for three harmless
-// reasons: it has restarted, the key may have expired since Release was called, or an earlier copy of the release may have
-// removed the key. The caller holds lease.mu.
+// confirms reports whether the reply of node i agrees with a lease that was held until Release was called. The first row that
+// fits decides. The caller holds lease.mu.
+//
+//	the node                                     confirms   because
+//	has refused an earlier round                 no         a repeat must not undo what that round has found
+//	has the token, but from a late restore       no         another client may have had the key in the gap
+//	has the token                                yes
+//	is asked for an adopted token                if agreed  only a deletion, even by an earlier round, shows that the token was there
+//	has a gap                                    no         another client may have had the key
+//	has restarted, and the key is free           yes        the restart has removed the key, and no rival could use that
+//	was replaced, and has another token          no         a new Locker does not see a failover, so it takes a lost key at once
+//	may have let the key or the hold expire      yes        that has happened only after Release was called
+//	may have got an earlier copy of the release  yes        that copy has removed the key, and the next holder may have taken it
+//	any other                                    no         the token was gone too early
+//
+// The row for a replaced server leaves out restarts and Clusters. After a restart, the next holder has waited for the guard, and
+// the work may have ended long before. A Cluster counts as replaced after any planned failover, in which the first copy of the
+// release often arrives and frees the key for the next holder.
 func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 	l, p := d.lease, &d.lease.on[i]
 	forgot := l.forgot(i) && !l.noteIntact(i)
@@ -265,12 +279,14 @@ func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 		return false
 	case outcome == wire.Done:
 		return p.found == inTime || !hasGap(p.found, l.restartOf(i), mustDecide)
-	case l.adopted: // a slow node may have deleted the token for the first round after the repeat had begun
+	case l.adopted:
 		return p.agreed
 	case l.hasGapOn(i, mustDecide):
 		return false
 	case forgot && outcome == wire.Missing:
 		return true
+	case forgot && l.nodes.Guard.Identity(i).Replaced && !l.nodes.Node(i).IsCluster():
+		return false
 	}
 	now := l.nodes.Now()
 	mayHaveHadHold := p.kept || p.late

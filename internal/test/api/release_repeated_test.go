@@ -11,6 +11,7 @@ import (
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 // The process is stopped while its node restarts, and its release meets the dead socket.
@@ -102,4 +103,47 @@ func TestRepeatedRollbacksSpareLaterLocksOfTheirKey(t *testing.T) {
 			require.Equal(t, value, n.Value("job"), name)
 		})
 	}
+}
+
+// The release meets a dead server, the process is stopped for 3 s, and the repeat finds the token of a rival with a new Locker.
+// A restarted server has made that rival wait until the work was over, but a successor with a long uptime has not.
+func TestARepeatedReleaseReportsARivalAfterAFailoverButNotAfterARestart(t *testing.T) {
+	const stop = 3 * time.Second
+	for name, opts := range map[string][]redlock.AcquireOption{"plain": nil, "reader": {redlock.Shared()}} {
+		for uptime, want := range map[time.Duration]error{time.Hour: redlock.ErrLost, stop: nil} {
+			world.Run(t, 1, func(t *testing.T, w *world.World) {
+				var stopped atomic.Int64
+				l := w.OpenWithClock(func() clock.Instant { return world.Now().Add(time.Duration(stopped.Load())) })
+				n, k := w.Nodes[0], w.Hold(l, "job", time.Minute, opts...)
+				time.Sleep(10 * time.Millisecond)
+				n.Hang()
+				release := world.Go(func() error { return k.Release(t.Context()) })
+				time.Sleep(10 * time.Millisecond)
+				stopped.Store(int64(stop))
+				n.RestartEmpty()
+				n.StartedAgo(uptime)
+				n.Store("job", "rival", time.Minute)
+				require.ErrorIs(t, <-release, want, "%s with an uptime of %v", name, uptime)
+				require.Equal(t, "rival", n.Value("job"))
+			})
+		}
+	}
+}
+
+// The release frees the key, but its reply is lost in a failover that loses nothing, and the next holder is quicker than the repeat.
+func TestARepeatedReleaseInAPlannedClusterFailoverIsNoLoss(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		n, key := w.Nodes[0], wire.KeyIn(0)
+		k := w.Hold(openSharded(w), key, time.Minute)
+		time.Sleep(10 * time.Millisecond)
+		n.Mute()
+		release := world.Go(func() error { return k.Release(t.Context()) })
+		time.Sleep(10 * time.Millisecond)
+		require.Empty(t, n.Value(key))
+		n.Store(key, "next", time.Minute)
+		n.SetRunID("successor")
+		n.Cut()
+		n.Resume()
+		require.NoError(t, <-release)
+	})
 }
