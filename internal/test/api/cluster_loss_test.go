@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -123,6 +124,36 @@ func TestAGreetingAsksASilentPrimaryAgain(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Two acquires in different pipelines lose one packet and two. Both calls are repeated on a new bridge and end well, and then
+// the first acquire locks its free key.
+func TestALateAcquireIsUndoneWhenItsOwnPipelineIsBack(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		c, begin := openLossyCluster(w), time.Now()
+		lateBy := map[string]time.Duration{"order": lostPacket, "invoice": 3 * lostPacket}
+		c.delayBy(func(written string) time.Duration {
+			for key, late := range lateBy {
+				if strings.Contains(written, key) {
+					delete(lateBy, key)
+					return late
+				}
+			}
+			return 0
+		})
+		order := world.Go(func() error { return c.try("order") })
+		time.Sleep(10 * time.Millisecond)
+		require.NoError(t, c.try("invoice"))
+		require.NoError(t, <-order)
+		time.Sleep(time.Until(begin.Add(lostPacket - 10*time.Millisecond)))
+		c.delayBy(func(written string) time.Duration {
+			assert.NotContains(t, written, "invoice", "a rollback is repeated before its own pipeline is back")
+			return 0
+		})
+		time.Sleep(40 * time.Millisecond)
+		require.NoError(t, c.try("order"))
+		c.delayBy(func(string) time.Duration { return 0 })
+	})
 }
 
 // 64 callers make five calls a second each. A request or its reply is lost in 2 % of the round trips, so 4 % of the calls

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/transport/internal/handshake"
 	"github.com/redlock-go/redlock/internal/transport/internal/opaque"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
@@ -37,6 +38,8 @@ type bridge struct {
 	splits   atomic.Int32   // how many pipelines of several calls a hook has refused in lanes
 	carriers chan *batch    // unbuffered, so a send succeeds only if a carrier is idle
 	running  sync.WaitGroup // the carriers
+
+	abandonedAt atomic.Pointer[clock.Instant] // nil unless it was closed with an unanswered acquire; see late.go
 
 	// conn.mu guards these.
 	lanes       int          // how many are running
@@ -108,6 +111,9 @@ func (br *bridge) exchange(ctx context.Context, b *batch) outcome {
 		b.callers[0].IsLender = true
 	}
 	replies, err := br.link.Send(ctx, b.commands, b.callers)
+	if at := br.abandonedAt.Load(); at != nil {
+		br.conn.node.undo(b.keys, *at)
+	}
 	if replies != nil {
 		return outcome{replies: replies, err: err}
 	}

@@ -143,7 +143,8 @@ func (c *conn) write(bytes []byte, inStall bool) {
 }
 
 // writeLimit returns how long a write may block without a reply, in real time. The worker cannot dial meanwhile. If the
-// machine has crashed and is back, holders have only 2 s to restore their keys, however long the node timeout is.
+// machine has crashed and is back, holders have only 2 s to restore their keys, however long the node timeout is. The price is
+// that a holder's very large command fails on a link of about 1 Mbit/s, which looks the same until its first reply.
 func (c *conn) writeLimit() time.Duration {
 	n := c.node
 	if n.isWatched() {

@@ -13,6 +13,7 @@ import (
 // it. Where that would do harm, the node resets the socket, which discards those bytes. But a reset ends at a proxy such as
 // nginx, whose own kernel goes on sending, and the node cannot tell whether there is a proxy. So it also repeats the release.
 // A late acquire thus locks a free key for two node timeouts, but for a TTL with over 16 permits, or if the partition returns.
+// The node cannot tell which acquires are still on their way, so on a narrow link, hundreds of repeats can fill it for a minute.
 
 // maxRepeating limits how long a release is repeated. It is about the longest pause before a kernel resends a closed socket's bytes.
 const maxRepeating = time.Minute
@@ -25,32 +26,44 @@ func (c *conn) disarm() {
 	switch {
 	case weightiest < wire.Revocable && !hasBlocking:
 	case c.bridge != nil:
-		c.node.undoAfter(c.bridge)
+		c.bridge.abandon()
 	case weightiest != wire.Useful:
 		c.socket.Reset()
 	}
 }
 
-// undoAfter repeats the rollbacks for a closed bridge as soon as the client has returned that bridge's pipelines. Suppose that an
-// acquire loses a packet, and its rollback is answered on a new bridge. The acquire arrives after 205 ms, and would lock a free key
-// until the rollback's next repeat. The planned repeats stay, because the client may have given up before the acquire arrived.
-func (n *Node) undoAfter(br *bridge) {
-	closedAt := n.Clock()
+// abandon notes that a bridge is being closed while its pipelines may still store a token.
+func (br *bridge) abandon() {
+	n := br.conn.node
+	br.abandonedAt.Store(new(n.Clock()))
 	n.abandoned.Add(1)
 	n.client.Go(func() {
 		br.running.Wait()
-		n.mu.Lock()
-		repeats := slices.Clone(n.ledger.repeats)
-		n.mu.Unlock()
-		for _, d := range repeats {
-			if d.MayStore && d.owedAt.Since(closedAt) >= 0 {
-				d.courtesy = true
-				_ = n.Submit(newPayment(n, d), n.Clock())
-			}
-		}
 		n.abandoned.Add(-1)
 		n.rouse()
 	})
+}
+
+// undo repeats the rollbacks for the keys of a pipeline that the client has returned after its bridge was abandoned. Suppose that
+// an acquire loses a packet, and its rollback is answered on a new bridge. The acquire arrives after 205 ms, and would lock a free
+// key until the rollback's next repeat. The planned repeats stay, because the client may have given up before the acquire arrived.
+func (n *Node) undo(keys []string, abandonedAt clock.Instant) {
+	n.mu.Lock()
+	repeats := slices.Clone(n.ledger.repeats)
+	n.mu.Unlock()
+	sent := make(map[string]bool, len(keys))
+	for _, key := range keys {
+		sent[key] = true
+	}
+	for _, d := range repeats {
+		if !d.MayStore || d.owedAt.Since(abandonedAt) < 0 {
+			continue
+		}
+		d.courtesy = true
+		if payment := newPayment(n, d); sent[payment.Key] || sent[AnyKey] {
+			_ = n.Submit(payment, n.Clock())
+		}
+	}
 }
 
 // paysAll reports whether the node is stopping, and therefore sends every debt now and for the last time. While a closed bridge

@@ -92,7 +92,7 @@ type Node struct {
 	providing atomic.Int32  // how many logins are waiting for their credentials
 	nameMoves atomic.Int32  // see minAbsences
 	ended     atomic.Uint32 // connections that have ended or stalled
-	abandoned atomic.Int32  // closed bridges whose pipelines may still store a token; see [Node.undoAfter]
+	abandoned atomic.Int32  // closed bridges whose pipelines may still store a token; see [bridge.abandon]
 	stopping  atomic.Bool
 	watch     atomic.Int32           // see watchOff
 	refusals  atomic.Int32           // of acquires and renewals since the last write, up to maxErrors; set by the reader
