@@ -216,3 +216,15 @@ func TestASplitListOfNodesIsRefusedOrWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+func TestADatabaseAtTheEndOfAListIsWarnedOfWhereverNodesAreGiven(t *testing.T) {
+	servers, _ := embedded(t, 3)
+	list := "redis://" + servers[0].Addr() + "," + servers[1].Addr() + "," + servers[2].Addr() + "/2"
+	for place, got := range map[string]outcome{
+		"--nodes":       invocation{}.run(t, "status", "job", "--nodes", list),
+		"REDLOCK_NODES": invocation{env: map[string]string{"REDLOCK_NODES": list}}.run(t, "status", "job"),
+		"line 1: nodes": invocation{}.run(t, "status", "job", "--config", fileWith(t, "nodes: ["+list+"]")),
+	} {
+		assert.Contains(t, got.err, place+": only the last node has a database")
+	}
+}

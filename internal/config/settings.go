@@ -34,6 +34,7 @@ type Settings struct {
 	source       string         // where the nodes were set
 	prefixSource string         // where the prefix was set
 	lines        map[string]int // the line of each setting that comes from file; an override removes its entry
+	hasOneURL    bool           // only the first of the nodes was written with TLS or a login
 
 	passwordFrom, sentinelPasswordFrom passwordOrigin
 	secrets                            map[string]address.Secrets // the passwords that can change, by the URL of their node
@@ -114,6 +115,10 @@ func (from Sources) load() (Settings, error) {
 		return s, errors.New(from.noNodes(s.file, skipped))
 	}
 	from.warnOfSkipped(skipped)
+	if endsInItsOnlyDatabase(s.Nodes) {
+		from.Warn(s.Where("nodes") + ": " + lastDatabaseWarning)
+	}
+	s.hasOneURL = beginsWithItsOnlyURL(s.Nodes)
 	s.secrets, s.warnLater = make(map[string]address.Secrets), from.WarnLater
 	for i, node := range s.Nodes {
 		url, secrets := s.url(node)

@@ -74,6 +74,9 @@ func (s Settings) ExplainText(text string) string {
 }
 
 func (s Settings) hint(text string) string {
+	if s.hasOneURL && (strings.Contains(text, "NOAUTH") || strings.Contains(text, "speaks TLS")) {
+		return firstURLHint
+	}
 	if strings.Contains(text, wire.CheckPassword) || strings.Contains(text, CheckPassword) {
 		return s.passwordFrom.hint(s.Password)
 	}

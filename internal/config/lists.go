@@ -1,0 +1,63 @@
+package config
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/redlock-go/redlock/internal/transport/address"
+)
+
+// Many programs read rediss://:password@a,b,c/2 as three hosts with TLS, one password and database 2. Here it is three nodes, of
+// which only the first has the scheme and the login, and only the last has the database. Applying them to all nodes would change
+// the quorum of lists that are in use. A missing scheme or login makes a node fail, so its error gets a hint. A missing database
+// goes unnoticed, so it gets a warning.
+
+const (
+	lastDatabaseWarning = "only the last node has a database, so the others use database 0; " +
+		"write /0 after each of them, or stop all clients and give every node the database"
+	firstURLHint = "a URL's scheme and login apply only to its own node, so write a whole URL for each node"
+)
+
+// headOf returns the scheme and the login with which the name of a node begins, as they are written.
+func headOf(node string) string {
+	if at := strings.LastIndex(node, "@"); at >= 0 || !address.HasScheme(node) {
+		return node[:at+1]
+	}
+	scheme, _, _ := strings.Cut(node, ":")
+	return scheme
+}
+
+// databaseOf returns the number of the database that the name of a node gives, or "".
+func databaseOf(node string) string {
+	if !address.HasScheme(node) {
+		node = "redis://" + node
+	}
+	u, err := url.Parse(node)
+	switch {
+	case err != nil:
+		return ""
+	case u.Scheme == "unix":
+		return u.Query().Get("db")
+	}
+	return cmp.Or(u.Query().Get("db"), strings.Trim(u.Path, "/"))
+}
+
+// endsInItsOnlyDatabase reports whether a database at the end of a list seems to be meant for all nodes. That is not so if the
+// last node has a scheme or login of its own, as when a shared server has joined the list.
+func endsInItsOnlyDatabase(nodes []string) bool {
+	others, last := nodes[:len(nodes)-1], nodes[len(nodes)-1]
+	if len(others) == 0 || slices.ContainsFunc(others, func(node string) bool { return databaseOf(node) != "" }) {
+		return false
+	}
+	standsApart := headOf(last) != "" && headOf(last) != headOf(others[len(others)-1])
+	return strings.Trim(databaseOf(last), "0") != "" && !standsApart
+}
+
+// beginsWithItsOnlyURL reports whether the first node of a list has TLS or a login, and all others are bare addresses.
+func beginsWithItsOnlyURL(nodes []string) bool {
+	hasHead := func(node string) bool { return headOf(node) != "" }
+	isPlain := slices.Contains([]string{"", "redis", "valkey", "unix"}, headOf(nodes[0]))
+	return len(nodes) > 1 && !isPlain && !slices.ContainsFunc(nodes[1:], hasHead)
+}
