@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/redlock-go/redlock"
@@ -22,6 +23,9 @@ import (
 func (r *run) tell(format string, args ...any) {
 	r.messages.print(cli.ErrorLine(fmt.Errorf(format, args...)))
 }
+
+// errBadExeFormat is the error of Windows for a file that is not a program. No other system uses its number.
+const errBadExeFormat = syscall.Errno(193)
 
 // withHint adds a hint if a command cannot be started. consul, etcdctl and
 // flock -c take a line of shell.
@@ -36,6 +40,8 @@ func (r *run) withHint(err error) error {
 	switch {
 	case errors.Is(err, exec.ErrDot): // only on Windows
 		return fmt.Errorf(`%s is in the current folder, which is not searched; write .\%s`, name, name)
+	case errors.Is(err, errBadExeFormat):
+		return fmt.Errorf("%w; a script needs its interpreter, as in: -- powershell.exe -NoProfile -File job.ps1", err)
 	case !errors.Is(err, exec.ErrNotFound):
 	case name == "":
 		return errors.New("the command after -- is empty")

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"io/fs"
 	"os/exec"
 	"testing"
 
@@ -22,4 +23,9 @@ func TestACommandThatIsNotFoundGetsAHintAtTheLikelyMistake(t *testing.T) {
 		r := run{command: test.command}
 		assert.EqualError(t, r.withHint(exec.ErrNotFound), test.want, "%q", test.command)
 	}
+}
+
+func TestAScriptThatWindowsCannotStartGetsAHint(t *testing.T) {
+	r := run{command: []string{"report.ps1"}}
+	assert.ErrorContains(t, r.withHint(&fs.PathError{Op: "fork/exec", Err: errBadExeFormat}), "needs its interpreter")
 }
