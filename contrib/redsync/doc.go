@@ -30,6 +30,8 @@
 //   - Traces: while a lock is held, each client gets two INFOs a second, which redisotel exports as traces of
 //     their own. From makes none, if its Locker has URLs or plain clients.
 //   - Cancelled Unlock: it frees the lock even if its ctx has ended.
+//   - Simultaneous Unlocks: if one process unlocks the same value twice at once, both calls can return true, whereas
+//     redsync returns true only once. So do not let the result choose which goroutine cleans up.
 //   - Same value: Lock leaves a key alone that already has the value of your WithGenValueFunc. redsync deletes
 //     it after a failed try, so that its next try takes the lock from the holder.
 //   - Longer expiry: Extend may leave a longer expiry that another Mutex with the same value has set.

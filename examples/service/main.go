@@ -4,7 +4,8 @@
 // is stopped or the machine shuts down, so a standby takes over at once.
 //
 // Its argument is a file with one node on each line, like redis://:password@10.0.0.1:6379, because other users
-// can read a service's command line. To try it in a console, where Ctrl-C stops it:
+// can read a service's command line. Write the file with Set-Content, because the > of Windows PowerShell writes
+// UTF-16, which the service refuses. To try it in a console, where Ctrl-C stops it:
 //
 //	go run ./examples/service nodes.txt
 //
