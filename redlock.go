@@ -147,7 +147,8 @@ func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
 //
 // Release cannot see every loss, so use fences if you must know. If a connection breaks during the call, Release still reports
 // a loss by a restart, but may take a key that was evicted or deleted by hand for its own deletion. After a failover, it returns
-// nil if a rival has taken the lost key and has finished before the restore.
+// nil if a rival has taken the lost key and has finished before the restore, and in a Cluster also if it has to repeat its
+// command. Outside a Cluster, a failover that cuts off the reply can make Release take the next holder for a rival, and report a loss.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (k *Lock) Release(ctx context.Context) error {

@@ -16,7 +16,7 @@ import (
 
 const (
 	lastDatabaseWarning = "only the last node has a database, so the others use database 0; " +
-		"write /0 after each of them, or stop all clients and give every node the database"
+		"write that out (host:port/0, or ?db=0 for a socket), or stop all clients and give every node the database"
 	firstURLHint = "a URL's scheme and login apply only to its own node, so write a whole URL for each node"
 )
 
@@ -45,13 +45,13 @@ func databaseOf(node string) string {
 }
 
 // endsInItsOnlyDatabase reports whether a database at the end of a list seems to be meant for all nodes. That is not so if the
-// last node has a scheme or login of its own, as when a shared server has joined the list.
+// last node is a URL whose scheme or login differs from another node's, as when a shared server has joined the list.
 func endsInItsOnlyDatabase(nodes []string) bool {
 	others, last := nodes[:len(nodes)-1], nodes[len(nodes)-1]
 	if len(others) == 0 || slices.ContainsFunc(others, func(node string) bool { return databaseOf(node) != "" }) {
 		return false
 	}
-	standsApart := headOf(last) != "" && headOf(last) != headOf(others[len(others)-1])
+	standsApart := headOf(last) != "" && slices.ContainsFunc(others, func(node string) bool { return headOf(node) != headOf(last) })
 	return strings.Trim(databaseOf(last), "0") != "" && !standsApart
 }
 

@@ -27,6 +27,7 @@ func TestOnlyADatabaseThatSeemsMeantForAllNodesIsWarnedOf(t *testing.T) {
 		"redis://a/2": false, "a,b,c/0": false, "a,b,c/": false, "a/0,b,c/2": false, "a/2,b/2,c/2": false,
 		"redis://a?db=2,b,c/2": false, "redis://shared/2,a,b": false, "a,b,redis://shared/2": false,
 		"rediss://:x@a,rediss://:y@b/2": false, "unix:///a/1,unix:///a/2": false, "a,b,c?gate=last": false,
+		"unix:///a?db=0,unix:///b?db=2": false, "redis://a,redis://:x@b,redis://:x@c/2": false,
 	} {
 		_, warnings := loadList(t, list)
 		assert.Equal(t, warns, warnings != "", "%s: %s", list, warnings)

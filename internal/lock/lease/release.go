@@ -253,21 +253,21 @@ func (d *deletion) count(i int, reply answer) {
 // confirms reports whether the reply of node i agrees with a lease that was held until Release was called. The first row that
 // fits decides. The caller holds lease.mu.
 //
-//	the node                                     confirms   because
-//	has refused an earlier round                 no         a repeat must not undo what that round has found
-//	has the token, but from a late restore       no         another client may have had the key in the gap
-//	has the token                                yes
-//	is asked for an adopted token                if agreed  only a deletion, even by an earlier round, shows that the token was there
-//	has a gap                                    no         another client may have had the key
-//	has restarted, and the key is free           yes        the restart has removed the key, and no rival could use that
-//	was replaced, and has another token          no         a new Locker does not see a failover, so it takes a lost key at once
-//	may have let the key or the hold expire      yes        that has happened only after Release was called
-//	may have got an earlier copy of the release  yes        that copy has removed the key, and the next holder may have taken it
-//	any other                                    no         the token was gone too early
+//	the node                                        confirms   because
+//	has refused an earlier round                    no         a repeat must not undo what that round has found
+//	has the token, but after a gap                  no         another client may have had the key before the restore
+//	has the token                                   yes
+//	lacks an adopted token                          if agreed  only a deletion, even by an earlier round, shows that the token was there
+//	has a gap                                       no         another client may have had the key
+//	forgot the token, and the key is free           yes        the restart or failover explains that, and there is no sign of a rival
+//	forgot it in a failover, and has another token  no         a new Locker does not see a failover, so it takes a lost key at once
+//	may have let the key or the hold expire         yes        that has happened only after Release was called
+//	may have got an earlier copy of the release     yes        that copy has removed the key, and the next holder may have taken it
+//	any other                                       no         the token was gone too early
 //
-// The row for a replaced server leaves out restarts and Clusters. After a restart, the next holder has waited for the guard, and
-// the work may have ended long before. A Cluster counts as replaced after any planned failover, in which the first copy of the
-// release often arrives and frees the key for the next holder.
+// The row for another token errs if a failover loses nothing but the reply to a release, because the token then belongs to the next
+// holder. That is common in a Cluster's planned failover, so the row leaves Clusters out. It also leaves out restarts, after which
+// a rival must wait for the guard, and so comes when the work is over.
 func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 	l, p := d.lease, &d.lease.on[i]
 	forgot := l.forgot(i) && !l.noteIntact(i)
