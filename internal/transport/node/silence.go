@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/transport/internal/pipeline"
 )
@@ -79,44 +78,97 @@ func (n *Node) TimeToRestore(restores int) time.Duration {
 
 // untilBeside returns the time until a second connection should be made.
 func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
-	if w.dialer.full() {
+	d := &w.dialer
+	facts := dialFacts{
+		open: s.open, isOpaque: w.Opaque(), isWatched: w.isWatched(), isSlow: w.isSlow(),
+		seeksAnother: w.seeksAnotherServer(), isReplica: w.replica.Load(), overlapped: s.overlapped, hasLanes: s.lanes,
+		age: now.Clock.Since(w.upSince.Clock), roundTrip: w.RoundTrip(),
+
+		silence: now.Pulse - s.silentSince.Pulse, realSilence: now.Clock.Since(s.silentSince.Clock),
+		patience: w.patience(), lanePatience: w.patienceBesideLanes(), extraTime: w.extraTime(s, now),
+
+		isFull: d.full(), dialedInVain: w.hasDialedInVain(s), dialedInSilence: d.began.Pulse >= s.silentSince.Pulse,
+		sinceDial: now.Clock.Since(d.began.Clock), pause: w.besideAt.Left(now.Clock),
+		untilLost: d.untilLost(now.Clock), slack: d.slack(),
+	}
+	return facts.untilDial()
+}
+
+// dialFacts is all that decides when the worker dials beside its connection. The package comment lists the rules.
+type dialFacts struct {
+	open                        int // unanswered requests
+	isOpaque, isWatched, isSlow bool
+	seeksAnother, isReplica     bool
+	overlapped, hasLanes        bool
+	age, roundTrip              time.Duration // of the connection
+
+	silence, realSilence              time.Duration // by the pulse, and in real time
+	patience, lanePatience, extraTime time.Duration
+
+	// These are about the dials so far. pause is the rest of [worker.pauseAfterDial].
+	isFull, dialedInVain, dialedInSilence bool
+	sinceDial, pause, untilLost, slack    time.Duration
+}
+
+// untilDial returns the time until the first of four reasons for a dial applies.
+func (f *dialFacts) untilDial() time.Duration {
+	switch {
+	case f.isFull:
+		return never
+	case f.open == 0:
+		return f.untilSeeking()
+	}
+	return min(f.untilSeeking(), f.untilImpatient(), f.untilNextSYN(), f.untilProbe())
+}
+
+// untilSeeking is for a server that answers, but refuses everything.
+func (f *dialFacts) untilSeeking() time.Duration {
+	switch {
+	case !f.seeksAnother:
+		return never
+	case f.isReplica:
+		return max(f.pause, besidePeriod-f.age)
+	}
+	return max(f.pause, idlePeriod-f.age)
+}
+
+// untilImpatient is for a connection that may be dead.
+func (f *dialFacts) untilImpatient() time.Duration {
+	limit := f.patience + f.pipelineTime() + f.extraTime
+	if f.overlapped {
+		limit = max(limit, dialTrips*f.roundTrip)
+	}
+	if f.hasLanes {
+		limit = max(limit, f.lanePatience)
+	}
+	if keepsStalling := f.isSlow && !f.isOpaque; keepsStalling || f.dialedInVain {
+		return max(limit-f.silence, f.pause, 0)
+	}
+	return limit - f.silence
+}
+
+// untilNextSYN repeats a dial that was lost early in this silence. Repeating an older one would make a working connection dial for ever.
+func (f *dialFacts) untilNextSYN() time.Duration {
+	if f.dialedInSilence && f.silence < f.patience+probeMax {
+		return f.untilLost
+	}
+	return never
+}
+
+// untilProbe is for holders, from whom neither a long node timeout nor a starved process may hide a restart.
+func (f *dialFacts) untilProbe() time.Duration {
+	if !f.isWatched {
 		return never
 	}
-	wait := never
-	if w.seeksAnotherServer() {
-		period := idlePeriod
-		if w.replica.Load() {
-			period = besidePeriod
-		}
-		wait = clock.Later(w.besideAt, w.upSince.Clock.Add(period)).Left(now.Clock)
+	limit := max(watchedProbe, slowRounds*f.roundTrip, f.pipelineTime())
+	return max(limit-f.realSilence, watchedProbe-f.sinceDial) + f.slack
+}
+
+func (f *dialFacts) pipelineTime() time.Duration {
+	if f.isOpaque {
+		return time.Duration(f.open) * pipelineCost
 	}
-	if s.open == 0 {
-		return wait
-	}
-	var extra time.Duration
-	if w.Opaque() {
-		extra = time.Duration(s.open) * pipelineCost
-	}
-	due := s.silentSince.Pulse + w.patience() + extra + w.extraTime(s, now)
-	if s.overlapped {
-		due = max(due, s.silentSince.Pulse+dialTrips*w.RoundTrip())
-	}
-	if s.lanes {
-		due = max(due, s.silentSince.Pulse+w.patienceBesideLanes())
-	}
-	keepsStalling := w.isSlow() && !w.Opaque()
-	if keepsStalling || w.hasDialedInVain(s) {
-		due = max(due, now.Pulse+max(0, w.besideAt.Left(now.Clock)))
-	}
-	isOfThisSilence := w.dialer.began.Pulse >= s.silentSince.Pulse // or a working connection would dial for ever
-	if isOfThisSilence && now.Pulse-s.silentSince.Pulse < w.patience()+probeMax {
-		wait = min(wait, w.dialer.untilLost(now.Clock))
-	}
-	if w.isWatched() { // neither a long node timeout nor a starved process may hide a restart
-		silent := max(watchedProbe, slowRounds*w.RoundTrip(), extra) - now.Clock.Since(s.silentSince.Clock)
-		wait = min(wait, max(silent, watchedProbe-now.Clock.Since(w.dialer.began.Clock))+w.dialer.slack())
-	}
-	return min(wait, due-now.Pulse)
+	return 0
 }
 
 // patience returns how long a connection may be silent before another is made beside it. The usual
