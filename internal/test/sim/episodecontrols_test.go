@@ -65,7 +65,7 @@ var episodeControls = []control{
 		"time.After(time.Hour)",
 	}}},
 	{name: "a holder's write blocks for the node timeout", rule: OneHolder, episode: "full socket", mutations: []mutation{{
-		"internal/transport/node/conn.go",
+		"internal/transport/node/write.go",
 		"if n.isWatched() {",
 		"if false {",
 	}}},

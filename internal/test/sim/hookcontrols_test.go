@@ -7,7 +7,7 @@ var hookControls = []control{
 		"if c.node.Opaque() && !c.node.Trusted {",
 		"if false {",
 	}, {
-		"internal/transport/node/conn.go",
+		"internal/transport/node/read.go",
 		"identified := c.bridge == nil || b.identifies || c.node.Trusted",
 		"identified := true",
 	}}},

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -13,11 +12,8 @@ import (
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// minBlocking is the size from which a write may have to wait for a healthy server. It is the smallest usual send buffer.
-const minBlocking = 16 << 10
-
-// conn is a connection to the server. The worker writes batches, and a goroutine of the connection, the
-// reader, delivers the replies. With a bridge, the goroutines of its pipelines take turns as the reader.
+// conn is a connection to the server. The worker writes batches (write.go), and a goroutine of the connection, the
+// reader, delivers the replies (read.go). With a bridge, the goroutines of its pipelines take turns as the reader.
 type conn struct {
 	node       *Node
 	socket     *handshake.Socket // nil with a bridge
@@ -87,70 +83,6 @@ func (c *conn) state() connState {
 	c.rewrites = len(c.handedBack) > 0
 	c.lanes = c.bridge != nil && c.bridge.lanes > 0
 	return c.connState
-}
-
-// prepare begins a batch with what must come before these calls.
-func (c *conn) prepare(calls []*Call, rewrites bool, now pulse.Moment) {
-	if auth := c.login.TakeAuth(); auth != nil {
-		c.out.addOwn(auth, func(Answer) {}) // if it fails, so do the calls that need it
-	}
-	if c.needsInfo(calls, rewrites, now) {
-		c.askInfo(now)
-	}
-	if rewrites {
-		c.rewrite()
-	}
-}
-
-// flush writes the batch, unless it is empty.
-func (c *conn) flush(now pulse.Moment) (sent bool) {
-	if len(c.out.batch.requests) == 0 {
-		return false
-	}
-	b, bytes := c.out.take()
-	inStall := c.push(b, now)
-	if c.bridge != nil {
-		c.bridge.send(b)
-		return true
-	}
-	c.write(bytes, inStall)
-	return true
-}
-
-// write writes to the socket. It blocks when the server takes no more bytes, and fails the connection if no reply arrives
-// for [conn.writeLimit] meanwhile. While replies do arrive, TCP may only be opening its window, which takes several round trips.
-func (c *conn) write(bytes []byte, inStall bool) {
-	limit, isLarge := c.writeLimit(), len(bytes) >= minBlocking
-	if inStall {
-		limit = min(limit, maxStalledWrite)
-	}
-	if isLarge || limit < c.node.Timeout {
-		c.mayBlock.Store(true)
-		defer c.mayBlock.Store(false)
-	}
-	// Setting a deadline costs more than a small write, so one deadline serves for many.
-	t := time.Now()
-	if left := c.deadline.Sub(t); isLarge || inStall || left < limit/2 || left > limit {
-		c.deadline = t.Add(limit)
-		_ = c.socket.SetWriteDeadline(c.deadline)
-	}
-	if _, err := c.socket.Write(bytes); err != nil {
-		c.drain() // the server may have said why
-	} else if c.node.Pulse.HasJustBegun() { // after a lone call, the deadline would wake an idle process
-		c.deadline = time.Time{}
-		_ = c.socket.SetWriteDeadline(c.deadline)
-	}
-}
-
-// writeLimit returns how long a write may block without a reply, in real time. The worker cannot dial meanwhile. If the
-// machine has crashed and is back, holders have only 2 s to restore their keys, however long the node timeout is. The price is
-// that a holder's very large command fails on a link of about 1 Mbit/s, which looks the same until its first reply.
-func (c *conn) writeLimit() time.Duration {
-	n := c.node
-	if n.isWatched() {
-		return min(n.Timeout, max(WatchedPeriod, slowRounds*n.RoundTrip()))
-	}
-	return n.Timeout
 }
 
 // push adds an open batch, and reports whether the socket is stalled. The pulse beats for as long as there is an open batch.
@@ -235,106 +167,6 @@ func (c *conn) remove(b *batch) {
 	}
 }
 
-// Read reads from the socket, and notes when data arrived.
-func (c *conn) Read(p []byte) (int, error) {
-	<-c.reader
-	defer func() { c.reader <- struct{}{} }()
-	n, err := c.socket.Read(p)
-	if n > 0 {
-		c.noteArrival(true)
-		if c.mayBlock.Load() && !c.node.Stopping() {
-			_ = c.socket.SetWriteDeadline(time.Now().Add(c.writeLimit()))
-		}
-	}
-	return n, err
-}
-
-// noteArrival notes that replies have arrived. With a bridge, only those of the oldest open batch end the silence.
-func (c *conn) noteArrival(endsSilence bool) {
-	now := c.node.Pulse.Moment()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.arrival, c.answered = now, true
-	if endsSilence {
-		c.silentSince = now
-	}
-	if c.isStalled {
-		c.isStalled = false
-		c.node.rouse()
-	}
-}
-
-// read is the reader of a socket. It delivers replies until the connection ends, and then calls done.
-func (c *conn) read(done func()) {
-	defer close(c.exited)
-	defer done()
-	c.reader <- struct{}{}
-	defer func() { <-c.reader }()
-	var b *batch
-	for replies := wire.NewReader(c); ; {
-		v, err := replies.Read()
-		if err == nil && b == nil {
-			if b = c.first(); b == nil {
-				err = unasked(v)
-			}
-		}
-		if err != nil {
-			if c.login.HasPassword() {
-				err = wire.Redact(err)
-			}
-			c.fail(err)
-			return
-		}
-		c.login.Redact(&v)
-		if last := c.hear(b, v); last {
-			c.out.recycle(b)
-			if b = nil; c.node.stopping.Load() {
-				c.node.rouse() // only then does the worker wait for replies
-			}
-		}
-	}
-}
-
-// unasked returns the error for a reply to no command. A server may send one to explain why it
-// closes the connection.
-func unasked(v wire.Value) error {
-	if err := v.Err(); err != nil {
-		return &wire.Unreached{Err: err}
-	}
-	return errors.New("a reply to no command")
-}
-
-// hear gives the calls of the next command in a batch their parts of its reply.
-func (c *conn) hear(b *batch, v wire.Value) (last bool) {
-	requests := b.requests[b.answered:][:1+b.requests[b.answered].shared]
-	b.answered += len(requests)
-	handedBack := v.Kind == wire.Failure && c.handBack(requests, v)
-	if last = b.answered == len(b.requests); last {
-		c.pop(b, nil) // before the answers, so that the time their owners take is not the server's silence
-	}
-	if handedBack {
-		return last
-	}
-	identified := c.bridge == nil || b.identifies || c.node.Trusted
-	for i := range requests {
-		call, a := requests[i].call, Answer{Reply: v, Known: identified && c.known.Load()}
-		if v.Kind == wire.Failure || c.left != nil || c.node.replica.Load() || c.node.misnamed.Load() {
-			a = c.vet(call.Class, a)
-		}
-		switch {
-		case a.Err != nil:
-		case call.Class == Acquire || call.Class == Renew:
-			c.countAnswer(&requests[i], a.Reply.Err())
-		case !requests[i].cmd.Own():
-			if part, ok := wire.ReplyToRelease(v, i, len(requests)); ok {
-				a.Reply = part
-			}
-		}
-		call.Owner.Answer(call, a)
-	}
-	return last
-}
-
 // fail marks the connection as ended. Only the first reason counts.
 func (c *conn) fail(why error) {
 	c.mu.Lock()
@@ -350,18 +182,6 @@ func (c *conn) fail(why error) {
 func (c *conn) leave(why error) {
 	c.left = why
 	c.fail(why)
-}
-
-// drain gives the reader a last moment for data that has arrived. The reader of a socket has failed after that.
-func (c *conn) drain() {
-	if c.bridge != nil {
-		time.Sleep(pulse.Period)
-		return
-	}
-	if c.socket.SetReadDeadline(time.Now().Add(pulse.Period)) != nil {
-		c.hangUp()
-	}
-	<-c.exited
 }
 
 // close ends a connection that is in use, and fails its open calls.

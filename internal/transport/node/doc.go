@@ -99,9 +99,9 @@
 //
 // # Reading order
 //
-// Follow a call through call.go, queue.go, worker.go, batch.go and conn.go. dialer.go makes connections, and silence.go, stall.go
-// and breaker.go decide when a connection or the node is given up. identity.go keeps asking the server who it is, debt.go repeats
-// releases, late.go is about commands that outlive their connection, and health.go reports whether the node is up.
+// Follow a call through call.go, queue.go, worker.go, batch.go, write.go and read.go. dialer.go makes connections, conn.go has their
+// state, and silence.go, stall.go and breaker.go decide when a connection or the node is given up. identity.go keeps asking the server
+// who it is, debt.go repeats releases, late.go is about commands that outlive their connection, and health.go says if the node is up.
 //
 // The rest can wait. rewrite.go sends a command again in another form. bridge.go and overlap.go send pipelines, lane.go and
 // suspects.go are about the client's hooks, and track.go follows a client or a host name to another server.
