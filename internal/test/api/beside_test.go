@@ -14,14 +14,15 @@ import (
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
-// openAtMovingAddress makes a Locker whose only address leads to the node in target. While that is nil, dials fail.
+// openAtMovingAddress makes a Locker whose only address leads to the node in target. While that is nil, dials fail after 500 ms.
 func openAtMovingAddress(w *world.World, target *atomic.Pointer[world.Node]) *redlock.Locker {
 	target.Store(w.Nodes[0])
 	return w.OpenAt([]world.Endpoint{{Addr: "10.0.1.1:6379", Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if n := target.Load(); n != nil {
 			return n.Dial(ctx, network, addr)
 		}
-		return nil, errors.New("too many open files")
+		time.Sleep(500 * time.Millisecond)
+		return nil, errors.New("no route to host")
 	}}})
 }
 
@@ -32,7 +33,10 @@ func TestADialThatFailsBesideASlowReplyCostsNoCall(t *testing.T) {
 		time.Sleep(time.Second)
 		target.Store(nil)
 		w.Nodes[0].Delay(200 * time.Millisecond)
-		w.Hold(l, "job", time.Minute)
+		k := w.Hold(l, "job", time.Minute)
+		w.Nodes[0].Delay(0)
+		time.Sleep(time.Second)
+		require.NoError(t, k.Release(t.Context()))
 	})
 }
 
