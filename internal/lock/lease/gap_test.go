@@ -1,9 +1,16 @@
 package lease
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/transport/node"
+	"github.com/redlock-go/redlock/internal/transport/slotdate"
 )
 
 func TestANodeHasAGapIfItCouldVoteBeforeItWasRestored(t *testing.T) {
@@ -29,4 +36,166 @@ func TestANodeHasAGapIfItCouldVoteBeforeItWasRestored(t *testing.T) {
 		require.Equal(t, c.mayWait, hasGap(c.token, c.node, mayWait), c.name)
 		require.Equal(t, c.mustDecide, hasGap(c.token, c.node, mustDecide), c.name)
 	}
+}
+
+// The answers of the renew script, and that of a node which was never sent the command.
+var (
+	foundOurs  = answerWith([]any{int64(1), int64(time.Hour / time.Millisecond), int64(0)})
+	foundFree  = answerWith([]any{int64(2)})
+	foundRival = answerWith([]any{int64(0)})
+	neverSent  = node.Answer{Err: node.ErrBroken, Unsent: true}
+)
+
+// restartStory is a lock on a hand-set clock, whose nodes are an hour old and have its token. A test tells what happens next.
+type restartStory struct {
+	*Lease
+	now *clock.Instant
+}
+
+func newRestartStory(w *World) restartStory {
+	l, now := leaseOnHandSetClock(w.Open(), time.Minute)
+	s := restartStory{l, now}
+	for i := range l.on {
+		s.meet(i, time.Hour)
+		l.on[i] = presence{token: present, run: 1}
+	}
+	return s
+}
+
+func (s restartStory) pass(d time.Duration) { *s.now = s.now.Add(d) }
+
+// meet lets node i tell a new run_id and an exact age.
+func (s restartStory) meet(i int, age time.Duration) {
+	runID := fmt.Sprint(i, "/", s.nodes.Guard.Identity(i).Runs)
+	s.nodes.Guard.Met(i, guard.Info{RunID: runID, AtLeast: age, AtMost: age}, *s.now, *s.now)
+}
+
+// restartedAlone and failedOver let the holder reach node i again when it is too late, and try to restore the lock there.
+func (s restartStory) restartedAlone(i int, answers ...node.Answer) {
+	s.meetLate(i, 5*time.Second, answers)
+}
+func (s restartStory) failedOver(i int, answers ...node.Answer) { s.meetLate(i, time.Hour, answers) }
+
+func (s restartStory) meetLate(i int, age time.Duration, answers []node.Answer) {
+	s.pass(10 * time.Second)
+	s.meet(i, age)
+	s.restore(i, answers...)
+}
+
+// restore makes a try to restore the lock on node i for each answer.
+func (s restartStory) restore(i int, answers ...node.Answer) {
+	for _, a := range answers {
+		h := &healing{lease: s.Lease, node: i}
+		if _, wanted := h.Take(nil); wanted {
+			h.Answer(nil, a)
+		}
+		s.noteRestore(i, s.nodes.Guard.Identity(i).Runs, h.stored)
+	}
+}
+
+// renewOn makes a renewal that these nodes grant. The others stay silent.
+func (s restartStory) renewOn(nodes ...int) {
+	e := s.newRenewal(s.ttl)
+	for _, i := range nodes {
+		e.depart(i)
+		e.answer(i, foundOurs)
+	}
+	s.applyRenewal(e)
+}
+
+func TestALockIsLostOnlyIfARivalMayHaveHadAQuorumOfItsRestartedNodes(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		tell func(s restartStory)
+		want error
+	}{
+		{"two failovers, after which a new Locker does not wait", func(s restartStory) {
+			s.failedOver(0, foundFree)
+			s.failedOver(1, foundFree)
+		}, ErrLost},
+		{"two failovers, with a renewal by the two other nodes between them", func(s restartStory) {
+			s.failedOver(0, foundFree)
+			s.renewOn(1, 2)
+			s.failedOver(1, foundFree)
+		}, nil},
+		{"a renewal between the restores, which the second new primary has missed", func(s restartStory) {
+			s.failedOver(0)
+			s.failedOver(1)
+			s.restore(0, foundFree)
+			s.renewOn(0, 2)
+			s.restore(1, foundFree)
+		}, ErrLost},
+		{"a renewal before the holder has learned of the second failover", func(s restartStory) {
+			s.on[1].token = maybe // it has been out of reach
+			s.failedOver(0, foundFree)
+			s.renewOn(0, 2)
+			s.failedOver(1, foundFree)
+		}, ErrLost},
+		{"two single restarts, after which the nodes have no vote", func(s restartStory) {
+			s.restartedAlone(0, foundFree)
+			s.restartedAlone(1, foundFree)
+			s.renewOn(0, 1)
+		}, nil},
+		{"a rival has got the key on both all the same", func(s restartStory) {
+			s.restartedAlone(0, foundRival)
+			s.restartedAlone(1, foundRival)
+		}, ErrLost},
+		{"a broken connection does not show that the rival has left", func(s restartStory) {
+			s.restartedAlone(0, foundRival, cutOffAnswer)
+			s.restartedAlone(1, foundRival)
+		}, ErrLost},
+		{"a former holder's token has expired on one node before the next restarts", func(s restartStory) {
+			s.restartedAlone(0, foundRival, foundFree)
+			s.restartedAlone(1, foundRival)
+		}, nil},
+		{"the token that a retry finds may be that of a late restore which was cut off", func(s restartStory) {
+			s.failedOver(0, cutOffAnswer, foundOurs)
+			s.failedOver(1, foundFree)
+		}, ErrLost},
+		{"the token was never gone if the first restore was not even sent", func(s restartStory) {
+			s.failedOver(0, neverSent, foundOurs)
+			s.failedOver(1, foundFree)
+		}, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			InWorld(t, 3, func(t *testing.T, w *World) {
+				s := newRestartStory(w)
+				c.tell(s)
+				require.ErrorIs(t, s.Err(), c.want)
+			})
+		})
+	}
+}
+
+// Holders get more time after a Cluster's primary has loaded its data, but clients of older versions do not wait that long.
+func TestAnotherTokenEndsALockAtOnceOnlyIfRivalsMayCountTheVoteAlready(t *testing.T) {
+	for hasLoaded, want := range map[bool]error{false: nil, true: ErrLost} {
+		InWorld(t, 1, func(t *testing.T, w *World) {
+			s := newRestartStory(w)
+			s.nodes.Guard.Brief = true // which takes another token for a new holder's only after a failover
+			s.pass(time.Second)
+			if hasLoaded {
+				s.nodes.Guard.Slots(0).LatestLoad.Store(&slotdate.Load{EndedAfter: *s.now, IsEvident: true})
+			}
+			s.meet(0, 0)
+			s.restore(0, foundRival)
+			require.ErrorIs(t, s.Err(), want)
+		})
+	}
+}
+
+// The restore of one lock fails, and that of the other stays unanswered while rivals can take its key.
+func TestAFailedRestoreDoesNotProlongTheWaitForAnUnansweredOne(t *testing.T) {
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		s := newRestartStory(w)
+		s.failedOver(0)
+		b, begun := newBacklog(s.nodes.Node(0), 2, nil), time.Now()
+		patience := s.nodes.TimeForFirstRestore(b.node, 1)
+		b.open.Add(1)
+		other := &healing{lease: newLease(s.table, "stock", time.Minute), of: b}
+		time.AfterFunc(patience/2, func() { other.Answer(nil, neverSent) })
+		s.table.limitFirstTry(b, []*Lease{s.Lease}, nil)
+		require.ErrorIs(t, s.Err(), ErrLost)
+		require.Less(t, time.Since(begun), patience*3/2)
+	})
 }

@@ -75,6 +75,7 @@ func TestAClusterThatMayHaveTheTokenNeedsARestoreUnlessItIsTheOnlyNode(t *testin
 		{3, presence{token: maybe, run: 1}, false},
 		{1, presence{token: maybe, run: 1}, true},
 		{1, presence{token: maybe}, false},
+		{1, presence{token: absent, run: 1}, false},
 	} {
 		InWorld(t, c.nodes, func(t *testing.T, w *World) {
 			l, now := leaseOnHandSetClock(w.Open(), time.Minute)
