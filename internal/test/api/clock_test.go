@@ -238,3 +238,18 @@ func TestTimeLostOnABareQuorumEndsALock(t *testing.T) {
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 	})
 }
+
+// The node comes back from a snapshot that has one key with an old TTL, and lacks the other. The renewal precedes the restores.
+func TestAnOldTTLFromASnapshotIsNotTakenForLostTime(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		n, l := w.Nodes[0], w.Open()
+		witness, other := w.Hold(l, "witness", time.Minute), w.Hold(l, "other", 10*time.Second)
+		time.Sleep(100 * time.Millisecond)
+		n.FailPrefix("SET other", "OOM command not allowed")
+		n.RestartEmpty()
+		n.Store("witness", witness.Token(), 30*time.Second)
+		require.NoError(t, witness.Renew(t.Context(), time.Minute))
+		time.Sleep(10 * time.Millisecond)
+		require.NoError(t, other.Err())
+	})
+}

@@ -201,3 +201,67 @@ func TestHealingByAnOlderHandleLeavesTheLongerTTL(t *testing.T) {
 		})
 	}
 }
+
+// Two nodes have lost the key, so a rival may have had the lock. The first renewal cannot tell, because it does not hear the last
+// node. If it healed either of the two, the second renewal would succeed.
+func TestAFailedRenewalHealsNothingThatWouldHideALoss(t *testing.T) {
+	const ttl = 600 * time.Millisecond // so a renewal waits for 150 ms
+	for name, c := range map[string]struct {
+		upset   func(nodes []*world.Node)
+		timeout time.Duration
+	}{
+		"only a node without the key answers": {timeout: ttl, upset: func(nodes []*world.Node) {
+			nodes[0].FailPrefix("EVALSHA", "ERR busy with something else")
+			nodes[2].FailPrefix("EVALSHA", "ERR busy with something else")
+		}},
+		"the caller gives up": {timeout: 10 * time.Millisecond, upset: func(nodes []*world.Node) {
+			nodes[2].Delay(20 * time.Millisecond)
+		}},
+		"a rival has one node, and the other answers too late": {timeout: ttl, upset: func(nodes []*world.Node) {
+			nodes[1].Store("orders", newToken("rival"), time.Minute)
+			nodes[2].Down.Delay(160 * time.Millisecond)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				k := w.Hold(w.Open(), "orders", ttl)
+				time.Sleep(time.Millisecond)
+				w.Nodes[1].Server().Del("orders")
+				w.Nodes[2].Server().Del("orders")
+				c.upset(w.Nodes)
+				ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+				defer cancel()
+				require.Error(t, k.Renew(ctx, ttl))
+				w.Each(func(f *world.Node) { f.Fail(nil); f.Delay(0) })
+				time.Sleep(200 * time.Millisecond)
+				require.NoError(t, k.Err())
+				require.ErrorIs(t, k.Renew(t.Context(), ttl), redlock.ErrLost)
+			})
+		})
+	}
+}
+
+func TestAHealedNodeCountsForTheReleaseOfAJob(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute, redlock.MinHold(time.Minute))
+		time.Sleep(time.Millisecond)
+		w.Nodes[1].Server().Del("orders")
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+		time.Sleep(time.Millisecond)
+		w.Nodes[2].Stop()
+		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
+// The restore has been refused for a while, so its next try is up to 100 ms away.
+func TestARenewalDoesNotWaitForTheNextTryOfARestore(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		n, k := w.Nodes[0], w.Hold(w.Open(), "orders", time.Minute)
+		n.FailPrefix("SET orders", "OOM command not allowed")
+		n.RestartEmpty()
+		time.Sleep(500 * time.Millisecond)
+		awaitRestore(n)
+		n.Fail(nil)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+	})
+}

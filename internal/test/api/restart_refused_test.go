@@ -191,3 +191,25 @@ func TestAFormerPrimaryCannotShowAKeyThatItsSuccessorLacks(t *testing.T) {
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 	})
 }
+
+// Its uptime is less than the age of the lock, but it has run beside the former server.
+func TestASuccessorThatWasStartedAfterTheAcquireCanShowTheKey(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k := lockKinds["plain"](w)
+		time.Sleep(10 * time.Second)
+		comeBackRefusing(w.Nodes[0], 10*time.Second, noReplicas)
+		time.Sleep(5 * time.Second)
+		require.NoError(t, k.Err())
+	})
+}
+
+func TestAHolderEndsIfASuccessorRefusesEvenToRunTheScript(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		n, k := w.Nodes[0], lockKinds["plain"](w)
+		comeBackRefusing(n, asSuccessor, noReplicas)
+		failContaining(n, "orders", noReplicas)
+		awaitRestore(n)
+		time.Sleep(10 * time.Millisecond)
+		require.ErrorIs(t, k.Err(), redlock.ErrLost)
+	})
+}

@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/dropin"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+func TestEveryKeyOfALockIsRestored(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.HoldAll(w.Open(), []string{"invoices", "orders"}, time.Minute)
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(3 * time.Second)
+		_, err := w.Open().TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+	})
+}
+
+// A node that refuses restores gets only a few of them every 100 ms. At that pace, rivals would get the remaining keys.
+func TestAllKeysAreRestoredSoonAfterANodeStopsRefusingThem(t *testing.T) {
+	const keys = 30
+	for _, areHolds := range []bool{false, true} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			n, l := w.Nodes[0], w.Open()
+			for i := range keys {
+				k := w.Hold(l, fmt.Sprint("job", i), time.Minute, redlock.MinHold(time.Minute))
+				if areHolds {
+					require.NoError(t, k.Release(t.Context()))
+				}
+			}
+			failContaining(n, "job", "OOM command not allowed")
+			n.RestartEmpty()
+			time.Sleep(200 * time.Millisecond)
+			n.Fail(nil)
+			time.Sleep(110 * time.Millisecond)
+			require.Len(t, n.Server().Keys(), keys, "holds: %v", areHolds)
+		})
+	}
+}
+
+func TestARestoreDoesNotCountAServerWithTwoNamesTwice(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		dialLater := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			time.Sleep(10 * time.Millisecond) // the name that is met first has the vote
+			return w.Nodes[0].Dial(ctx, network, addr)
+		}
+		l := w.OpenAt(append(w.Endpoints(), world.Endpoint{Addr: "alias:6379", Dial: dialLater}))
+		time.Sleep(time.Second)
+		k := w.Hold(l, "orders", time.Minute)
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(500 * time.Millisecond)
+		require.Equal(t, 2, k.Nodes())
+	})
+}
+
+// Timers do not count the time for which a machine was suspended, so the lock has not been ended yet.
+func TestALockThatHasExpiredInASuspensionIsNotRestored(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		machine, n := &world.Machine{}, w.Nodes[0]
+		k := w.Hold(w.Open(world.WithClocks(machine.Now, time.Now)), "orders", time.Minute)
+		machine.SetSlept(k.Validity())
+		n.RestartEmpty()
+		n.Record()
+		time.Sleep(500 * time.Millisecond)
+		require.Empty(t, n.Commands("SET orders"))
+	})
+}
+
+// No release is owed for a value that the caller has chosen, so a restore that arrived after a stall could lock the key for nobody.
+func TestTheRestoreOfAChosenValueIsCutOffAtItsTimeout(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		var resets atomic.Int32
+		n := w.Nodes[0]
+		l := openWrapping(w, func(c net.Conn) net.Conn { return resettable{c, &resets, new(atomic.Bool)} })
+		w.Hold(l, "orders", time.Minute, dropin.Value("chosen").(redlock.AcquireOption))
+		time.Sleep(time.Millisecond)
+		n.Fail(func(command string) string {
+			if strings.HasPrefix(command, "SET orders") {
+				n.Mute()
+			}
+			return ""
+		})
+		n.RestartEmpty()
+		time.Sleep(time.Second)
+		require.Positive(t, resets.Load())
+	})
+}
+
+// The run_id is the only sign of the restart, because other clients have loaded the scripts again. A server that no longer
+// tells its run_id is not asked until the timeout.
+func TestAReleaseThroughAWrappedClientAsksWhetherARestartExplainsItsMissingKey(t *testing.T) {
+	for runID, want := range map[string]error{"restarted": nil, "": redlock.ErrLost} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			n, k := w.Nodes[0], w.Hold(w.OpenHidden(), "job", time.Minute)
+			time.Sleep(100 * time.Millisecond)
+			n.Server().FlushAll()
+			n.SetRunID(runID)
+			n.StartedAgo(0)
+			begun := time.Now()
+			require.ErrorIs(t, k.Release(t.Context()), want)
+			require.Less(t, time.Since(begun), 50*time.Millisecond)
+		})
+	}
+}
