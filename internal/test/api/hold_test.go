@@ -399,3 +399,83 @@ func TestRepeatedReleaseWithinMinHoldNeedsAQuorumThatKeepsTheKey(t *testing.T) {
 		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrNoQuorum)
 	})
 }
+
+func TestAHoldIsStillRestoredAfterASecondRelease(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Minute, redlock.MinHold(time.Hour))
+		require.NoError(t, k.Release(t.Context()))
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrReleased)
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(time.Second)
+		require.Equal(t, released(k), w.Nodes[0].Value("job"))
+	})
+}
+
+// Close begins while the restore is on its way, and that restore finds the token of a rival's attempt.
+func TestCloseSendsTheHoldToANodeThatHasForgottenIt(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		k := w.Hold(l, "job", time.Minute, redlock.MinHold(time.Hour))
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(time.Second)
+		w.Nodes[0].Delay(20 * time.Millisecond)
+		w.Nodes[0].RestartEmpty()
+		w.Nodes[0].Store("job", "a rival's attempt", time.Minute)
+		w.Nodes[0].Record()
+		for len(w.Nodes[0].Commands(released(k))) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		time.AfterFunc(50*time.Millisecond, func() { w.Nodes[0].Server().Del("job") })
+		require.NoError(t, l.Close())
+		require.Equal(t, 3, w.Count("job", released(k)))
+	})
+}
+
+// A hold counts its time from its arrival. The first copy is given up and its repeat is confirmed, and then the first arrives.
+func TestAHoldThatArrivesLateEndsWithMinHold(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k, n := w.Hold(w.Open(), "job", time.Minute, redlock.MinHold(10*time.Second)), w.Nodes[0]
+		n.Up.Delay(5 * time.Second)
+		time.AfterFunc(time.Millisecond, func() { n.Up.Delay(0) })
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(11 * time.Second)
+		w.RequireNoKey("job")
+	})
+}
+
+// The node has confirmed the hold and restarts. The restore is sent with 20 ms left, and runs when MinHold is over.
+func TestAHoldWhoseRestoreIsUnderWayAtTheEndOfMinHoldIsDeleted(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, n := w.Open(), w.Nodes[0]
+		k := w.Hold(l, "job", time.Minute, redlock.MinHold(time.Second))
+		require.NoError(t, k.Release(t.Context()))
+		time.Sleep(980 * time.Millisecond)
+		n.Answer(func(_ *server.Peer, command string) bool {
+			if strings.HasPrefix(command, "SET job ") {
+				time.Sleep(30 * time.Millisecond)
+			}
+			return false
+		})
+		n.RestartEmpty()
+		time.Sleep(40 * time.Millisecond)
+		w.RequireNoKey("job")
+	})
+}
+
+// Node 2 stores the hold, and is cut off for longer than the TTL before the other nodes report the next holder's token.
+func TestTheHoldOfALostLockIsDeletedOnANodeThatComesBackAfterTheTTL(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Second, redlock.MinHold(time.Hour))
+		time.Sleep(time.Millisecond)
+		for _, n := range w.Nodes[:2] {
+			n.Store("job", "next", time.Second)
+			n.Delay(20 * time.Millisecond)
+		}
+		time.AfterFunc(10*time.Millisecond, func() { w.Nodes[2].Refuse(errors.New("no route")) })
+		require.ErrorIs(t, k.Release(t.Context()), redlock.ErrLost)
+		time.Sleep(5 * time.Second)
+		w.Nodes[2].Refuse(nil)
+		time.Sleep(5 * time.Second)
+		w.RequireNoKey("job")
+	})
+}
