@@ -83,8 +83,10 @@ func TestDetachEndsARenewalThatIsUnderWay(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		k := w.Hold(w.Open(), "a", time.Minute)
 		w.Each(func(n *world.Node) { n.Hang() })
+		begin := time.Now()
 		time.AfterFunc(time.Millisecond, func() { k.Detach() })
 		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrReleased)
+		require.Equal(t, time.Millisecond, time.Since(begin))
 	})
 }
 

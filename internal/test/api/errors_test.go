@@ -118,6 +118,7 @@ func TestALossNamesTheCauseOfTheLastFailedRenewals(t *testing.T) {
 			q, ok := errors.AsType[*redlock.QuorumError](err)
 			require.True(t, ok)
 			require.Equal(t, "renew", q.Op)
+			require.NotErrorAs(t, err, new(interface{ Timeout() bool }))
 		}
 	})
 }

@@ -560,3 +560,51 @@ func TestRenewalWithAShorterTTLDoesNotEndTheFenceBeforeItsLock(t *testing.T) {
 		require.Equal(t, k.Fence(), state.Fence)
 	})
 }
+
+// openForConfirmation returns a Locker whose next acquire of "orders" finds different fences, and confirms the larger
+// one from 600 ms until 1.2 s after its start. Both rounds need nodes 0 and 2, and node 0 answers at once.
+func openForConfirmation(t *testing.T, w *world.World) *redlock.Locker {
+	l := w.Open(redlock.WithFencing(), redlock.WithNodeTimeout(time.Second))
+	w.Nodes[0].SetFence(t, "orders", ahead(time.Hour))
+	w.Nodes[1].Stop()
+	w.Nodes[2].Delay(600 * time.Millisecond)
+	return l
+}
+
+func TestAVoteForAConfirmationEndsWithTheNodeThatGaveIt(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := openForConfirmation(t, w)
+		time.AfterFunc(1100*time.Millisecond, w.Nodes[0].RestartEmpty)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
+// By then it is too late for another attempt.
+func TestAConfirmationIsRepeatedIfItsConnectionBreaks(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := openForConfirmation(t, w)
+		time.AfterFunc(1100*time.Millisecond, func() {
+			w.Nodes[2].Delay(0)
+			w.Nodes[0].Cut()
+		})
+		k, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.NoError(t, err)
+		require.Equal(t, 2, w.Count("orders", k.Token()))
+	})
+}
+
+// Two nodes have restarted with their keys, so they have no vote on an acquire, but do on a Resume.
+func TestYoungNodesConfirmTheFenceOfAResumedLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		former := w.Hold(w.Open(redlock.WithFencing()), "orders", time.Minute)
+		token := former.Detach()
+		time.Sleep(time.Second)
+		w.Nodes[0].Restart()
+		w.Nodes[1].Restart()
+		time.Sleep(5 * time.Second)
+		k, err := w.Open(redlock.WithFencing()).Resume(t.Context(), "orders", token, time.Minute)
+		require.NoError(t, err)
+		require.Greater(t, k.Fence(), former.Fence())
+	})
+}

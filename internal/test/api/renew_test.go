@@ -320,3 +320,50 @@ func TestOfSeveralCutOffRenewalsTheShortestBoundsTheNextOne(t *testing.T) {
 		})
 	}
 }
+
+func TestARenewalWhoseContextHasEndedShortensNothing(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Minute)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.ErrorIs(t, k.Renew(ctx, time.Second), context.Canceled)
+		time.Sleep(2 * time.Second)
+		require.NoError(t, k.Err())
+	})
+}
+
+// A restart excuses only a missing key.
+func TestARenewalThatFindsARivalOnRestartedNodesEndsTheLock(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "job", time.Minute)
+		time.Sleep(time.Second)
+		for _, n := range w.Nodes[:2] {
+			n.RestartEmpty()
+			n.Store("job", "rival", time.Minute)
+		}
+		require.ErrorIs(t, k.Renew(t.Context(), time.Minute), redlock.ErrLost)
+	})
+}
+
+// Otherwise the key would stay for a day if the holder crashed.
+func TestARenewalResetsATTLThatAnotherHandleHasRaised(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		first := w.Hold(w.Open(), "job", time.Hour)
+		second, err := w.Open().Resume(t.Context(), "job", first.Token(), 2*time.Hour, redlock.KeepToken())
+		require.NoError(t, err)
+		require.NoError(t, first.Renew(t.Context(), 24*time.Hour))
+		first.Detach()
+		require.NoError(t, second.Renew(t.Context(), 2*time.Hour))
+		require.LessOrEqual(t, w.Nodes[0].TTL("job"), 2*time.Hour)
+	})
+}
+
+// An acquire must know whether the server has restarted, but a server that has the token has not lost it.
+func TestARenewalCountsWhileTheServerCannotTellWhoItIs(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.OpenHidden(), "job", time.Minute)
+		w.Nodes[0].SetRunID("")
+		w.Nodes[0].FailPrefix("INFO", "BUSY")
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
+	})
+}
