@@ -34,12 +34,15 @@ func TestTransitionsOfPresence(t *testing.T) {
 		"one of several is gone": {held, event{effect: extends, outcome: wire.Missing, several: true}, false, p{token: maybe, run: 1, set: 2, failed: true}, noDebt},
 		"extension cut off":      {p{}, event{effect: extends, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, failed: true}, noDebt},
 		"shorter TTL cut off":    {p{cut: 9}, event{effect: shortens, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, cut: 5, failed: true}, noDebt},
+		"a late SET stays late":  {p{late: true, stores: true}, event{effect: extends, delivery: cutOff}, false, p{token: maybe, late: true, stores: true, failed: true}, noDebt},
 		"the shortest one stays": {p{cut: 3}, event{effect: shortens, delivery: cutOff, ttl: 5}, false, p{token: maybe, late: true, cut: 3, failed: true}, noDebt},
 
 		"released":                   {p{token: present}, event{effect: deletes, outcome: wire.Done}, true, p{}, noDebt},
 		"released before a late SET": {p{late: true}, event{effect: deletes, outcome: wire.Missing}, true, p{late: true}, releaseAgain},
 		"release not sent":           {p{token: present}, event{effect: deletes, delivery: unsent}, true, p{token: maybe}, releaseNow},
 		"release cut off":            {p{token: present}, event{effect: deletes, delivery: cutOff}, true, p{token: maybe}, releaseNow},
+		"a hook stops the release":   {p{token: present}, event{effect: deletes, delivery: unsent, intercepted: true}, true, p{token: maybe}, releaseUntilExpiry},
+		"a gate misses its wake-up":  {p{}, event{effect: deletes, delivery: unsent}, true, p{}, releaseNow},
 		"release meets an error":     {p{token: present}, event{effect: deletes}, true, p{token: maybe}, releaseNow},
 
 		"kept":                  {p{}, event{effect: keeps, outcome: wire.Done}, false, p{token: present, kept: true}, noDebt},
@@ -48,6 +51,7 @@ func TestTransitionsOfPresence(t *testing.T) {
 		"nothing there to keep": {p{token: maybe}, event{effect: keeps, outcome: wire.Missing}, false, p{failed: true}, holdNow},
 		"hold meets a rival":    {p{}, event{effect: keeps, outcome: wire.OtherToken}, false, p{}, holdAgain},
 		"hold meets an error":   {p{token: present}, event{effect: keeps}, false, p{token: maybe, failed: true}, holdAgain},
+		"a hook stops the hold": {p{token: present}, event{effect: keeps, delivery: unsent, intercepted: true}, false, p{token: maybe, failed: true}, holdAgain},
 		"hold is over":          {p{}, event{effect: keeps, outcome: wire.Missing}, true, p{failed: true}, noDebt},
 	} {
 		after := c.before.after(&c.event)

@@ -122,3 +122,20 @@ func TestTheVotesOfARoundStandForTwoSeconds(t *testing.T) {
 		require.False(t, e.stands(e.round.Start().Add(2*time.Second+time.Millisecond)))
 	})
 }
+
+// Close has left the holder a second to stop, because a closed Locker restores no key. Then a won renewal is applied.
+func TestARenewalDoesNotLengthenTheValidityThatCloseHasCut(t *testing.T) {
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l, _ := leaseOnHandSetClock(w.Open(), time.Minute)
+		shutdown := make(chan struct{})
+		close(shutdown)
+		l.Supervise(shutdown, func(error) {})
+		e := queuedRenewal(l)
+		require.True(t, e.depart(0))
+		e.answer(0, answerWith([]any{int64(1), int64(60_000), int64(0)}))
+		l.nodes.Shutdown()
+		l.beginClose()
+		l.applyRenewal(e)
+		require.LessOrEqual(t, l.Validity(), time.Second)
+	})
+}
