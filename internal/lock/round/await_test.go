@@ -75,6 +75,7 @@ func TestAwaitVerdictLeavesTimeForAnotherRoundOnlyIfOneMayHelp(t *testing.T) {
 		"lost":                          {[]Vote{Refused, Refused}, NoNode, 200 * ms},
 		"lost, but a vote is wanted":    {[]Vote{Refused, Refused}, 2, 1000 * ms},
 		"undecided":                     {[]Vote{Granted, Failed}, NoNode, 1000 * ms},
+		"a slow node has the last word": {[]Vote{Granted, Refused}, NoNode, 1000 * ms},
 		"too few replies for a retry":   {[]Vote{Retry}, NoNode, 1000 * ms},
 		"a retry may complete a quorum": {[]Vote{Granted, Retry}, NoNode, 200*ms + 800*ms/4},
 	} {

@@ -504,3 +504,25 @@ func TestTieIsSettledWhicheverNodeKeepsADeadToken(t *testing.T) {
 		})
 	}
 }
+
+// The first node refuses because of a rival's attempt, which is then rolled back. That refusal already loses the round.
+func TestTieOnTwoNodesIsSettledThoughTheGrantComesLate(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Nodes[0].Store("orders", "rival/1", 10*time.Millisecond)
+		w.Nodes[1].Delay(30 * time.Millisecond)
+		w.Hold(l, "orders", time.Minute)
+	})
+}
+
+func TestHalfOfFourNodesRefuseAHeldKeyWithoutWaitingForTheOthers(t *testing.T) {
+	world.Run(t, 4, func(t *testing.T, w *world.World) {
+		w.Hold(w.Open(), "orders", time.Minute)
+		l := w.Open()
+		w.Nodes[2].Hang()
+		w.Nodes[3].Hang()
+		begin := time.Now()
+		requireRefused(t, l)
+		require.Less(t, time.Since(begin), world.HandoverTime)
+	})
+}

@@ -440,3 +440,31 @@ func TestWaiterDoesNotPassTheGateDuringASlowHandOver(t *testing.T) {
 		second.Granted(t)
 	})
 }
+
+// A survey has shown a writer, so the gate stores nothing for the caller. Then the writer's token goes from one node.
+func TestGateThatWasToldOfAHolderGivesNoVote(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, via := w.Open(), lease.Route{Way: lease.GateFirst, Gate: 1, KnownHeld: true}
+		w.Nodes[2].Store("orders", "writer", time.Minute)
+		require.NotNil(t, attemptVia(t.Context(), l, via), "a lock on one node of three")
+
+		w.Each((*world.Node).Stop)
+		require.False(t, attemptVia(t.Context(), l, via).Denied, "an outage is not a refusal")
+	})
+}
+
+// One node grants, and the connections of three others break one after another. The reader must not spend the time for
+// its second round on waiting for the gate's veto of a round that is lost.
+func TestReaderRepeatsALostRoundThoughItsGateHangs(t *testing.T) {
+	world.Run(t, 5, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		gate := world.GateIndex(l, "orders")
+		w.Nodes[gate].Hang()
+		for i := 1; i <= 3; i++ {
+			f := w.Nodes[(gate+i)%5]
+			f.Delay(10 * time.Millisecond)
+			time.AfterFunc(time.Duration(i)*time.Millisecond, f.Cut)
+		}
+		w.Hold(l, "orders", time.Minute, shared)
+	})
+}
