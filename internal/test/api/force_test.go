@@ -189,3 +189,13 @@ func TestForceReleaseFreesNothingIfItCannotGoOn(t *testing.T) {
 		require.Equal(t, wire.Readers, w.Nodes[0].Value("orders"))
 	})
 }
+
+func TestForceReleaseOfAnOldHoldSparesThePresentHolder(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Nodes[2].Store("orders", wire.Released("former", "former/1"), time.Hour)
+		k := w.Hold(l, "orders", time.Minute, redlock.MinHold(time.Minute))
+		require.Equal(t, 1, forceRelease(w, l, wire.IsReleased))
+		require.NoError(t, k.Err())
+	})
+}
