@@ -324,3 +324,25 @@ func TestCancelledWaitersForSeveralKeysLeaveNothingInAnyLine(t *testing.T) {
 		}
 	})
 }
+
+// An attempt stores both keys, but is cancelled when only the gate has answered. Meanwhile the gate refuses a waiter.
+func TestRollbackOfSeveralKeysWakesTheWaiterThatItKeptOut(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		waiter := w.Open(world.Patient)
+		l := openAway(w, func(node int) (up, down time.Duration) {
+			if node != world.GateIndex(waiter, "a") {
+				down = 50 * time.Millisecond
+			}
+			return 100 * time.Microsecond, down
+		})
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
+		defer cancel()
+		failed := world.Go(func() error { return errorOf(l.TryAcquireAll(ctx, []string{"a", "b"}, time.Minute)) })
+		time.Sleep(time.Millisecond)
+		next := w.StartWaiting(waiter, "a")
+		require.Error(t, <-failed)
+		time.Sleep(time.Second)
+		require.True(t, next.IsOver() && next.Err == nil, "the waiter has the key")
+	})
+}
