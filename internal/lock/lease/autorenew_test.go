@@ -170,3 +170,23 @@ func TestATurnThatIsNotNeededAnyMoreGivesItsPlaceBack(t *testing.T) {
 		turn()
 	})
 }
+
+// The renewals of one lock have failed for a while. Then the nodes are slow, and there is room for only one renewal.
+func TestLockThatEndsFirstIsRenewedFirstDespiteItsFailures(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		urgent := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+		w.Nodes[0].FailPrefix("EVALSHA", "ERR not now")
+		time.Sleep(5500 * time.Millisecond)
+		crowd(l)
+		w.Nodes[0].Fail(nil)
+		time.Sleep(3 * time.Second)
+		w.Hold(l, "stock", 2*time.Second, redlock.AutoRenew())
+		time.Sleep(1100 * time.Millisecond)
+		require.Equal(t, 2, queued(l))
+		w.Nodes[0].Delay(200 * time.Millisecond)
+		tableOf(l).Renewals().Done(pacer.Ending{})
+		time.Sleep(time.Second)
+		require.NoError(t, urgent.Err())
+	})
+}

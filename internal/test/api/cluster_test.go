@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -26,6 +27,10 @@ func openSharded(w *world.World, opts ...redlock.Option) *redlock.Locker {
 
 // openShards is openSharded for any number of servers, whose connections are wrapped.
 func openShards(w *world.World, shards []*world.Node, wrap func(net.Conn) net.Conn, opts ...redlock.Option) *redlock.Locker {
+	return w.OpenClients([]redis.UniversalClient{clientOfShards(w, shards, wrap)}, opts...)
+}
+
+func clientOfShards(w *world.World, shards []*world.Node, wrap func(net.Conn) net.Conn) *redis.ClusterClient {
 	var slots []redis.ClusterSlot
 	byAddr := make(map[string]*world.Node)
 	for i, n := range shards {
@@ -45,7 +50,7 @@ func openShards(w *world.World, shards []*world.Node, wrap func(net.Conn) net.Co
 		ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) { return slices.Clone(slots), nil },
 	})
 	closeAndDrain(w, client, time.Minute)
-	return w.OpenClients([]redis.UniversalClient{client}, opts...)
+	return client
 }
 
 // As after a redirection, no connection breaks, and the latest discovery of the topology is only a moment old.
@@ -194,6 +199,33 @@ func TestAReleaseIsRepeatedIfItsConnectionBreaksAfterARedirection(t *testing.T) 
 			})
 			require.NoError(t, k.Release(t.Context()))
 			w.RequireNoKey(k.Key())
+		})
+	}
+}
+
+// The nodes are a Cluster and a plain server. All renewals on one shard fail just before a lock on the other is due.
+func TestFailuresOnOneShardAreNotPacedLikeAnOutage(t *testing.T) {
+	long.Test(t)
+	for name, fault := range map[string]func(*primary){
+		"dead":     (*primary).Stop,
+		"refusing": func(p *primary) { failContaining(p.Node, "}lock", "NOPERM No permissions to access a key") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			world.Run(t, 3, func(t *testing.T, w *world.World) {
+				healthy, sick := primariesOf(w)
+				cluster := clientOfShards(w, w.Nodes[:2], func(c net.Conn) net.Conn { return c })
+				plain := redis.NewClient(&redis.Options{Addr: w.Nodes[2].Addr, Dialer: w.Nodes[2].Dial})
+				closeAndDrain(w, plain, 0)
+				l := w.OpenClients([]redis.UniversalClient{cluster, plain})
+				for i := range 80 {
+					w.Hold(l, sick.key(i), time.Second, redlock.AutoRenew())
+				}
+				time.Sleep(100 * time.Millisecond)
+				k := w.Hold(l, healthy.key(0), time.Second, redlock.AutoRenew())
+				fault(sick)
+				time.Sleep(600 * time.Millisecond)
+				require.Greater(t, k.Validity(), 500*time.Millisecond, "it was renewed on time")
+			})
 		})
 	}
 }
