@@ -58,3 +58,71 @@ func TestTimeToRestoreCountsFromTheLastQuestionThatFoundTheNodeLoading(t *testin
 	require.Equal(t, sent.Add(Grace), g.Identity(0).RestoreBy)
 	require.Equal(t, sent.Add(Grace), g.Identity(0).Exposed)
 }
+
+// In each scenario, a holder may not have restored its key on node 0 yet, so a vote of that node could make a second holder.
+func TestNodeGetsNoEarlyVoteWhileAHolderMayStillLackItsKey(t *testing.T) {
+	start, later := after(0), after(10*time.Second)
+	for name, happens := range map[string]func(g *Guard){
+		"with GuardBrief, the node is still loading": func(g *Guard) {
+			g.Brief = true
+			g.Met(0, Info{RunID: "a", Loading: true, Loaded: true}, start, start)
+		},
+		"two nodes restart while the third fails over": func(g *Guard) {
+			g.Met(2, old("c"), start, start)
+			g.Met(2, old("c2"), after(time.Second), after(time.Second))
+			g.Met(0, young("a"), after(time.Second), after(time.Second))
+			g.Met(1, young("b"), after(time.Second), after(time.Second))
+		},
+		"an old server takes over from one that has just answered INFO": func(g *Guard) {
+			g.Met(0, old("a"), start, start)
+			g.Met(0, old("a"), later, later)
+			g.Met(0, Info{RunID: "a2", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
+			g.Met(1, Info{RunID: "b", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
+			g.Met(2, Info{RunID: "c", AtLeast: 5 * time.Second, AtMost: 6 * time.Second}, later, later)
+		},
+		"a node starts late in a new deployment that still waits for it": func(g *Guard) {
+			g.Met(0, young("a"), start, start)
+			g.Met(1, young("b"), start, start)
+			g.Met(2, young("c"), later, later)
+		},
+	} {
+		g := newGuard(3, start)
+		happens(g)
+		require.Error(t, g.Withheld(0, Request{TTL: time.Hour}, after(time.Minute)), name)
+	}
+}
+
+func TestNewDeploymentKeepsVotingWhenAMissingNodeOfTheSameAgeAnswers(t *testing.T) {
+	g, later := newGuard(5, after(0)), after(time.Minute)
+	for i, id := range []string{"a", "b", "c"} {
+		g.Met(i, young(id), after(0), after(0))
+	}
+	g.Met(3, Info{RunID: "d", AtLeast: time.Minute, AtMost: time.Minute}, later, later)
+	require.NoError(t, g.Withheld(0, Request{TTL: time.Hour}, later))
+}
+
+// Calls wait for the vote of node 0, which is young, only if the vote may come within the Grace.
+func TestCallsWaitForAYoungNodeOnlyIfItMayVoteSoon(t *testing.T) {
+	now, later, r := after(0), after(1950*ms), Request{TTL: time.Hour}
+	for name, c := range map[string]struct {
+		then  func(g *Guard)
+		waits bool
+	}{
+		"the others have not answered yet": {func(*Guard) {}, true},
+		"another node hides its age":       {func(g *Guard) { g.Met(1, Info{}, now, now) }, false},
+		"another node has started later": {func(g *Guard) {
+			g.Heard(0, later)
+			g.Met(1, young("b"), later, later)
+		}, false},
+		"the guard is off": {func(g *Guard) { g.Off = true }, false},
+		"with GuardBrief, it is loading": {func(g *Guard) {
+			g.Brief = true
+			g.Met(0, Info{RunID: "a2", Loading: true}, now, now)
+		}, false},
+	} {
+		g := newGuard(3, now)
+		g.Met(0, young("a"), now, now)
+		c.then(g)
+		require.Equal(t, c.waits, !g.Opens(r, later).Over(later), name)
+	}
+}

@@ -13,6 +13,12 @@ func TestGraceOfAClusterBeginsWhenItsYoungestPrimaryServesKeys(t *testing.T) {
 	for info, wait := range map[string]time.Duration{
 		empty + "cluster_state:fail": rejoinDelay + Grace,
 		empty + "cluster_state:ok":   Grace,
+
+		empty + "cluster_state:reads":                                rejoinDelay + Grace,
+		empty + "cluster_state:unknown":                              Grace, // it had no data to load
+		empty + "rdb_last_load_keys_loaded:7\ncluster_state:unknown": rejoinDelay + Grace,
+		empty + "rdb_last_load_keys_loaded:7\ncluster_state:ok":      Grace,
+		empty + "rdb_last_load_keys_loaded:7\nserver_mode:cluster":   rejoinDelay + Grace, // Valkey behind a plain URL
 	} {
 		g := newGuard(1, after(0))
 		g.Met(0, ParseInfo("run_id:a=1\n"+info), after(0), after(0))
@@ -34,6 +40,14 @@ func TestASlowPrimaryMakesItsClusterNoOlder(t *testing.T) {
 	g.Met(0, Info{RunID: "a=1,b=", AtLeast: time.Second, AtMost: 2 * time.Second}, after(0), after(0))
 	g.Met(0, old("a=1,b=2"), after(time.Second), after(time.Second)) // a is silent
 	require.Equal(t, after(-time.Second), g.Identity(0).Started)
+}
+
+func TestASlowPrimaryDoesNotEndThePauseAfterAFailover(t *testing.T) {
+	g, now := newGuard(1, after(0)), after(time.Second)
+	g.Met(0, old("a=1,b=2"), after(0), after(0))
+	g.Met(0, old("c=1,b="), now, now)
+	g.Met(0, old("c=1,b=2"), now, now)
+	require.Error(t, g.Withheld(0, Request{TTL: time.Minute}, now.Add(time.Minute)))
 }
 
 // primaryAt returns what a Cluster says at a time after its youngest primary has started. That primary's uptime has its

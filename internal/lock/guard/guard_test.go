@@ -95,6 +95,7 @@ func TestServerInfoIsReadForRunIDAndAge(t *testing.T) {
 		"# Server\r\nredis_version:7.0.15\r\nrun_id:abc\r\nuptime_in_seconds:42\r\n": "abc 41s 43s",
 		"run_id:abc\nuptime_in_seconds:7":                                            "abc 6s 8s",
 		"run_id:abc\nserver_time_usec:1700000000250000\nuptime_in_seconds:7":         "abc 6.25s 7.35s",
+		"run_id:abc\nuptime_in_seconds:7\nlru_clock:999999":                          "abc 6s 8s",
 		"run_id:abc\r\nuptime_in_seconds:-3598\r\n":                                  "abc 0s 1s",
 		"run_id:abc\r\nuptime_in_seconds:99999999999999999999\r\n":                   "abc 0s 1s",
 		"run_id:abc\r\nuptime_in_seconds:9999999999\r\n":                             "abc 8783h59m59s 8784h0m1s",
@@ -272,6 +273,17 @@ func TestOpaqueClientWaitsTheWholeWindowAfterARestartThatItHasSeen(t *testing.T)
 	require.NoError(t, g.Withheld(0, Request{TTL: time.Minute}, after(Grace)))
 	g.Met(0, young("b"), after(time.Hour), after(time.Hour))
 	require.Error(t, g.Withheld(0, Request{TTL: time.Minute}, after(time.Hour+time.Minute)))
+	require.False(t, g.StartedTogether(), "Check must not promise an early vote")
+	g.OpaqueToo = true
+	require.NoError(t, g.Withheld(0, Request{TTL: time.Minute}, after(time.Hour+Grace)))
+}
+
+// A scheduled job would otherwise prolong its retries, and take a hold on a single node for a run.
+func TestGuardThatIsOffAnnouncesNoPause(t *testing.T) {
+	g := newGuard(1, after(0))
+	g.Off = true
+	g.Met(0, young("a"), after(0), after(0))
+	require.Zero(t, g.VotesIn(0, Request{TTL: time.Minute}, after(0)))
 }
 
 // A readiness probe hides a restarted server from holders and rivals alike.

@@ -93,6 +93,12 @@ func TestHoldersGetNoTimeForALoadThatRivalsMayOverlook(t *testing.T) {
 	usual, endless := loader(4*time.Second), loader(2*longestLoad)
 	require.LessOrEqual(t, usual.holder(behindOther).Exposed.Since(after(0)), usual.firstVote(t, behindOther))
 	require.LessOrEqual(t, endless.holder(asCluster).Exposed.Since(after(0)), endless.firstVote(t, asPlain))
+	// The holder finds the primary refusing keys, but a rival may test another primary that looks younger.
+	met := time.Duration(usual) + 250*time.Millisecond
+	g := runningGuard(met)
+	g.Slots(0).LatestLoad.Store(&slotdate.Load{EndedAfter: after(time.Duration(usual))})
+	g.Met(0, usual.infoAt(met, asCluster), after(met), after(met))
+	require.LessOrEqual(t, g.Identity(0).Exposed.Since(after(0)), usual.firstVote(t, behindOther))
 }
 
 func TestAPrimaryThatTheSentinelsHaveJustNamedVotesAfterTheGrace(t *testing.T) {
