@@ -167,7 +167,7 @@ func TestACancelledContextSendsNothing(t *testing.T) {
 		cancel()
 		_, err := l.TryAcquire(ctx, "orders", time.Second)
 		require.ErrorIs(t, err, context.Canceled)
-		require.ErrorIs(t, err, redlock.ErrNotAcquired)
+		requireClasses(t, err, redlock.ErrNotAcquired)
 		_, err = l.Acquire(ctx, "orders", time.Second)
 		require.ErrorIs(t, err, context.Canceled)
 		time.Sleep(time.Second)
@@ -676,5 +676,18 @@ func TestLateGrantsDoNotCountForTheNextLock(t *testing.T) {
 			_, err := l.TryAcquire(t.Context(), "taken", time.Minute)
 			require.ErrorIs(t, err, redlock.ErrHeld)
 		}
+	})
+}
+
+func TestElapsedOfARefusalIncludesTheWaitForNodesThatHaveJustStarted(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].RestartEmpty()
+		l := w.Open()
+		time.AfterFunc(time.Second, func() { w.Nodes[0].Store("orders", newToken("holder"), time.Minute) })
+		begin := time.Now()
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		var refusal *redlock.QuorumError
+		require.ErrorAs(t, err, &refusal)
+		require.Equal(t, time.Since(begin), refusal.Elapsed)
 	})
 }

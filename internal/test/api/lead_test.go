@@ -317,3 +317,27 @@ func TestLeadersThatStopInTimeRotateWithoutOverlapOrLoss(t *testing.T) {
 		})
 	}
 }
+
+func TestLeadReturnsNilAfterAShutdownEvenIfItsLockIsGone(t *testing.T) {
+	for name, c := range map[string]struct {
+		lose   func(w *world.World, l *redlock.Locker)
+		result error
+	}{
+		"the release finds a loss": {func(w *world.World, _ *redlock.Locker) {
+			w.Each(func(f *world.Node) { f.Server().Del("leader") })
+		}, nil},
+		"Close interrupts the function": {func(_ *world.World, l *redlock.Locker) { world.Go(l.Close) }, errors.New("cut short")},
+	} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			require.NoError(t, l.Lead(ctx, "leader", 10*time.Second, func(context.Context, *redlock.Lock) error {
+				c.lose(w, l)
+				time.Sleep(time.Millisecond)
+				cancel()
+				return c.result
+			}), name)
+		})
+	}
+}

@@ -158,3 +158,14 @@ func TestUnderGuardBriefAnotherTokenAfterAFailoverEndsTheLock(t *testing.T) {
 		require.NoError(t, kept.Renew(t.Context(), time.Minute))
 	})
 }
+
+func TestARefusalDoesNotWaitForTheVoteOfARestartedNode(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Hold(w.Open(), "orders", time.Minute)
+		w.Nodes[2].RestartEmpty()
+		l, begin := w.Open(guardBrief), time.Now()
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrHeld)
+		require.Less(t, time.Since(begin), world.DefaultNodeTimeout)
+	})
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/world"
+	"github.com/redlock-go/redlock/internal/wire"
 )
 
 func TestResumeAdoptsALockThatIsHeld(t *testing.T) {
@@ -427,4 +428,45 @@ func TestFailedResumeWithAShorterTTLLeavesTheHolderProtected(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Node 1 has lost the key, so the Resume needs node 2, which a new Locker reaches later than the others.
+func TestResumeWaitsForANodeThatIsStillConnecting(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		time.Sleep(time.Millisecond)
+		w.Nodes[1].Server().Del("orders")
+		w.Nodes[2].Delay(world.DefaultNodeTimeout * 2 / 3)
+		_, err := w.OpenNow().Resume(t.Context(), "orders", k.Token(), time.Minute)
+		require.NoError(t, err)
+	})
+}
+
+// The nodes are busy when Resume asks which permit has the token. Permit 0 does not have it, but that is not a loss.
+func TestResumeOfAPermitDuringAnOutageReportsNoLoss(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, token := w.Open(), newToken("former")
+		w.Each(func(f *world.Node) {
+			f.Store(wire.PermitNames("orders", 2)[1], token, time.Minute)
+			failContaining(f, world.InspectScript.SHA, "BUSY")
+		})
+		_, err := l.Resume(t.Context(), "orders", token, time.Minute, redlock.Permits(2))
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
+// Two rivals have swapped the token on one node each, and put it back. They refuse before the third node has answered.
+func TestResumeOutlastsRivalsThatHaveSplitTheVotes(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		l, token := w.Open(), newToken("former")
+		gate := world.GateIndex(l, "orders")
+		for _, f := range []*world.Node{w.Nodes[gate], w.Nodes[(gate+1)%3]} {
+			f.Store("orders", newToken("rival"), time.Minute)
+			time.AfterFunc(20*time.Millisecond, func() { f.Store("orders", token, time.Minute) })
+		}
+		w.Nodes[(gate+2)%3].Store("orders", token, time.Minute)
+		w.Nodes[(gate+2)%3].Delay(50 * time.Millisecond)
+		_, err := l.Resume(t.Context(), "orders", token, time.Minute)
+		require.NoError(t, err)
+	})
 }

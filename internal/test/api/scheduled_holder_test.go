@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/lock/jobretry"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/redlocktest"
@@ -147,6 +149,13 @@ func TestASkipStaysSilentIfTheWatchIsCutShort(t *testing.T) {
 		failFirstAttempt(nodes)
 		time.AfterFunc(350*time.Millisecond, nodes.Hang)
 		require.Zero(t, tick(t.Context(), instances, "report", time.Hour, succeed), "by an outage")
+		nodes.Resume()
+		time.Sleep(5 * time.Second)
+		ctx, cancel = context.WithTimeout(t.Context(), 550*time.Millisecond)
+		defer cancel()
+		failFirstAttempt(nodes)
+		time.AfterFunc(350*time.Millisecond, nodes.Hang)
+		require.Zero(t, tick(ctx, instances, "report", time.Hour, succeed), "by ctx, while it waits for an answer")
 	})
 }
 
@@ -176,6 +185,142 @@ func TestTheLockOfAnotherLibraryIsNotWaitedOut(t *testing.T) {
 			got := tick(t.Context(), instances, "report", time.Hour, succeed)
 			require.Zero(t, got.runs, name)
 			require.ErrorIs(t, got.reported, redlock.ErrNotAcquired, name)
+		})
+	}
+}
+
+// afterEachAttempt calls do between an attempt and whatever the call does next.
+func afterEachAttempt(do func()) redlock.Option {
+	return redlock.WithTrace(&redlock.Trace{AttemptDone: func(context.Context, redlock.AttemptInfo) { do() }})
+}
+
+func busyForTwoSeconds(f *world.Node) {
+	f.Fail(func(string) string { return "BUSY" })
+	time.AfterFunc(2*time.Second, func() { f.Fail(nil) })
+}
+
+// restartAllButFirst leaves value on node 0, and lets the other nodes restart without their keys.
+func restartAllButFirst(w *world.World, value string) {
+	w.Nodes[0].Store("report", value, time.Minute)
+	for _, f := range w.Nodes[1:] {
+		f.RestartEmpty()
+	}
+	time.Sleep(5 * time.Second)
+}
+
+func formerHold() string { return wire.Released("web1", wire.NewToken("web1")) }
+
+func TestALeftoverOnTheOnlyNodeThatCanVoteSkipsNoJob(t *testing.T) {
+	for name, happens := range map[string]func(w *world.World){
+		"a hold, in an outage without a restart": func(w *world.World) {
+			w.Nodes[0].Store("report", formerHold(), time.Minute)
+			busyForTwoSeconds(w.Nodes[1])
+			busyForTwoSeconds(w.Nodes[2])
+		},
+		"a list, in an outage": func(w *world.World) {
+			_, _ = w.Nodes[0].Server().Push("report", "data")
+			w.Nodes[0].Server().SetTTL("report", time.Minute)
+			busyForTwoSeconds(w.Nodes[1])
+			busyForTwoSeconds(w.Nodes[2])
+		},
+		"a dead token, after a restart": func(w *world.World) { restartAllButFirst(w, wire.NewToken("web1")) },
+	} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			instances := connect(t, 1, w.Open)
+			happens(w)
+			require.Equal(t, ranOnce, tick(t.Context(), instances, "report", time.Hour, succeed), name)
+		})
+	}
+}
+
+// The holder is gone when the job asks who has refused it. Another library's value on one node cannot be a lock.
+func TestAForeignValueOnAMinorityDoesNotEndTheRetries(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("report", "redsync's value", time.Minute)
+		w.Nodes[1].Store("report", wire.Readers, time.Minute)
+		w.Nodes[2].Store("report", wire.Readers, time.Minute)
+		l := w.Open(afterEachAttempt(func() {
+			w.Each(func(f *world.Node) {
+				if f.Value("report") == wire.Readers {
+					f.Server().Del("report")
+				}
+			})
+		}))
+		require.Equal(t, ranOnce, tick(t.Context(), []*redlock.Locker{l}, "report", time.Hour, succeed))
+	})
+}
+
+// Otherwise every later run would be skipped in silence.
+func TestATokenThatHasLostItsExpiryDoesNotPassForARun(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		w.Nodes[0].Store("report", wire.NewToken("web1"), 0)
+		requireClasses(t, w.Open().TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(time.Second, 0)),
+			redlock.ErrNotAcquired)
+	})
+}
+
+func TestAJobWhoseContextEndsBeforeItFindsTheHolderIsReported(t *testing.T) {
+	for name, happens := range map[string]func(w *world.World){
+		"a refusal": func(w *world.World) { w.Hold(w.Open(), "report", jobTTL) },
+		"a restart": func(w *world.World) { restartAllButFirst(w, formerHold()) },
+	} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			l := w.Open(afterEachAttempt(cancel))
+			happens(w)
+			got := tick(ctx, []*redlock.Locker{l}, "report", time.Hour, succeed)
+			require.ErrorIs(t, got.reported, context.Canceled, name)
+		})
+	}
+}
+
+// Otherwise the key would stay locked by a lock that no caller has.
+func TestARetryThatWinsAsItsContextEndsReturnsTheLock(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		l := w.Open(afterEachAttempt(func() {
+			if w.Nodes[0].Value("report") != "" {
+				cancel()
+			}
+		}))
+		busyForTwoSeconds(w.Nodes[0])
+		_, err := l.TryAcquire(ctx, "report", jobTTL, redlock.Scheduled(hold, 0))
+		require.NoError(t, err)
+	})
+}
+
+// asCommandJob returns the option by which "redlock run" starts a job that is already late.
+func asCommandJob(late time.Duration, isOutage bool) redlock.AcquireOption {
+	return seam.AsJob(&jobretry.Call{Late: late, IsOutage: func(error) bool { return isOutage }}).(redlock.AcquireOption)
+}
+
+func TestAJobOfTheCommandRetriesADoubtfulRefusalAndCountsItsHoldFromItsStart(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l := w.Open()
+		w.Nodes[0].Store("report", wire.NewToken("web1"), 5*time.Second)
+		due := time.Now().Add(-3 * time.Second)
+		k := w.Hold(l, "report", jobTTL, redlock.MinHold(hold), asCommandJob(3*time.Second, true))
+		require.NoError(t, k.Release(t.Context()))
+		require.WithinDuration(t, due.Add(hold), time.Now().Add(w.Nodes[0].TTL("report")), 100*time.Millisecond)
+	})
+}
+
+func TestAHoldOnTheRemainingNodeSkipsOnlyAJobThatItStandsFor(t *testing.T) {
+	for name, c := range map[string]struct {
+		keys []string
+		opts optionList
+	}{
+		"another permit is free": {[]string{"report"}, optionList{redlock.MinHold(hold), redlock.Permits(2)}},
+		"the job has more keys":  {[]string{"report", "orders"}, optionList{redlock.MinHold(hold)}},
+		"the job has no hold":    {[]string{"report"}, nil},
+	} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			l := w.Open()
+			restartAllButFirst(w, formerHold())
+			_, err := l.TryAcquireAll(t.Context(), c.keys, jobTTL, append(c.opts, asCommandJob(0, false))...)
+			require.NotErrorIs(t, err, jobretry.ErrHasRun, name)
 		})
 	}
 }
