@@ -519,7 +519,7 @@ func TestAddressesThatLeadToOtherServersGrantNoHeldKey(t *testing.T) {
 				k := w.Hold(holder, "orders", time.Minute)
 				time.Sleep(4 * time.Second)
 				for _, f := range w.Nodes[:2] {
-					f.Move()
+					f.MoveSilently()
 				}
 				requireNoSecondHolder(t, k, other)
 			})

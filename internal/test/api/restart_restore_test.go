@@ -380,7 +380,9 @@ func TestALockWhoseRestoreWasRefusedEndsWithoutAnotherAnswer(t *testing.T) {
 }
 
 func TestRestoreIsNoRenewalAndCarriesFencesAndMinHold(t *testing.T) {
-	for name, restart := range map[string]func(*world.Node){"closed": (*world.Node).RestartEmpty, "silent": (*world.Node).Move} {
+	for name, restart := range map[string]func(*world.Node){
+		"closed": (*world.Node).RestartEmpty, "silent": (*world.Node).MoveSilently,
+	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := w.Open(redlock.WithFencing())
@@ -477,7 +479,7 @@ func TestPowerCutThatSwallowsDialsGrantsNoLockTwice(t *testing.T) {
 				dialTime.Store(int64(time.Hour))
 				w.Nodes[0].Deafen()
 				time.Sleep(outage)
-				w.Nodes[0].Move()
+				w.Nodes[0].MoveSilently()
 				dialTime.Store(0)
 				_, err := w.Open().TryAcquire(t.Context(), "orders", time.Minute)
 				require.ErrorIs(t, err, redlock.ErrHeld, "timeout %v, outage %v", timeout, outage)

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Hang makes the node silent: connections stay, new ones are accepted, nothing is answered.
+// Hang makes the node silent: connections stay, new ones are accepted, nothing is answered. Messages that are already under way
+// still arrive. Like every other fault, it blocks no client's write, unless thousands of writes are waiting.
 func (n *Node) Hang() {
 	n.Up.Hold()
 	n.Down.Hold()
@@ -34,7 +35,8 @@ func (n *Node) Stop() {
 	n.Resume() // messages kept back meet closed connections
 }
 
-// Start starts a stopped process, with the rest of its keys. It does nothing to a running one.
+// Start starts a stopped process, with the rest of its keys. It does nothing to a running one, but takes a node that refuses
+// connections for stopped.
 func (n *Node) Start() {
 	if !n.isStopped() {
 		return
@@ -67,11 +69,17 @@ func (n *Node) RestartEmpty() {
 	old.Close()
 }
 
-// Move makes the address lead to another, empty server. Connections stay but carry nothing any
-// more.
+// Move makes the address lead to another, empty server. The old server closes its connections, which their clients see at once.
 func (n *Node) Move() {
 	n.Deafen()
 	n.replace()
+}
+
+// MoveSilently is like Move, but the old connections stay open and carry nothing, as after a crash of the machine.
+func (n *Node) MoveSilently() {
+	n.Deafen()
+	n.t.Cleanup(n.Server().Close)
+	n.begin(n.newServer())
 }
 
 func (n *Node) replace() {
@@ -86,7 +94,8 @@ func (n *Node) isStopped() bool {
 	return n.refuses != nil
 }
 
-// Refuse breaks all connections and refuses new ones with err. The process goes on. Nil ends that.
+// Refuse breaks all connections and refuses new ones with err. The process goes on. Nil ends the refusal, even that of Stop,
+// and also breaks the connections that are open.
 func (n *Node) Refuse(err error) {
 	n.mu.Lock()
 	n.refuses = err
@@ -106,7 +115,7 @@ func (n *Node) Cut() {
 }
 
 // Deafen silently stops all traffic on the present connections, as a middlebox does. New
-// connections work.
+// connections work. Messages that are already under way still arrive, and so does a close by either end.
 func (n *Node) Deafen() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -115,14 +124,14 @@ func (n *Node) Deafen() {
 	}
 }
 
-// FlushScripts empties the cache of scripts. No server keeps it on its disk.
+// FlushScripts empties the cache of scripts. No server keeps it on its disk. Fail, Answer and Record do not see the command.
 func (n *Node) FlushScripts() {
 	conn, err := n.Server().Dial()
 	if err != nil {
 		return // the test is over
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, "*2\r\n$6\r\nSCRIPT\r\n$5\r\nFLUSH\r\n"); err == nil {
+	if _, err := io.WriteString(conn, "*2\r\n$6\r\nSCRIPT\r\n$5\r\n"+ownFlush+"\r\n"); err == nil {
 		_, _ = io.ReadFull(conn, make([]byte, len("+OK\r\n")))
 	}
 }
@@ -134,7 +143,8 @@ func (n *Node) StartedAgo(age time.Duration) {
 	n.started = time.Now().Add(-age)
 }
 
-// SetRunID sets the run_id in the answer to INFO. With "" INFO is an unknown command.
+// SetRunID sets the run_id in the answer to INFO. With "" the node answers INFO server with an error, and a bare INFO
+// without a run_id. Each start sets a new run_id.
 func (n *Node) SetRunID(id string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -42,7 +42,7 @@ type Node struct {
 	conns   map[net.Conn]bool
 	dials   int
 
-	runID   string // "": INFO is an unknown command
+	runID   string // "": INFO server gets an error
 	started time.Time
 
 	intercept func(c *server.Peer, args []string) bool
@@ -87,8 +87,8 @@ func (n *Node) newServer() *miniredis.Miniredis {
 	s := m.Server()
 	quick := &quickScripts{server: m, commands: s, compiled: n.quick}
 	s.SetPreHook(func(c *server.Peer, cmd string, args ...string) bool {
-		if cmd == "SCRIPT" && len(args) > 0 && (args[0] == ownExists || args[0] == ownLoad) {
-			return false
+		if cmd == "SCRIPT" && len(args) > 0 && (args[0] == ownExists || args[0] == ownLoad || args[0] == ownFlush) {
+			return quick.answer(c, cmd, args)
 		}
 		return n.hook(c, cmd, args...) || quick.answer(c, cmd, args)
 	})

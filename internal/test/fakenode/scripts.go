@@ -67,10 +67,11 @@ func newNestedState() any {
 	return state.Interface()
 }
 
-// Subcommands of SCRIPT as only quickScripts spells them. The hook does not see these.
+// Subcommands of SCRIPT as only this package spells them. The hook does not see these.
 const (
 	ownExists = "Exists"
 	ownLoad   = "Load"
+	ownFlush  = "Flush"
 )
 
 // quickScripts loads and runs the quick scripts of one server for its plain clients. miniredis would parse each script
