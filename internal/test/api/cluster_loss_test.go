@@ -156,6 +156,44 @@ func TestALateAcquireIsUndoneWhenItsOwnPipelineIsBack(t *testing.T) {
 	})
 }
 
+// The same happens to an acquire of several keys, whose pipeline does not name them.
+func TestALateAcquireOfSeveralKeysIsUndoneWhenItsPipelineIsBack(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		c, begin := openLossyCluster(w), time.Now()
+		keys, late := []string{"{order}1", "{order}2"}, lostPacket
+		c.delayBy(func(written string) (delay time.Duration) {
+			if strings.Contains(written, "order") {
+				delay, late = late, 0
+			}
+			return delay
+		})
+		require.NoError(t, w.HoldAll(c.Locker, keys, 8*time.Second).Release(t.Context()))
+		require.Less(t, time.Since(begin), lostPacket)
+		time.Sleep(time.Until(begin.Add(lostPacket + 30*time.Millisecond)))
+		w.HoldAll(c.Locker, keys, 8*time.Second)
+	})
+}
+
+// An acquire arrives after its timeout, and the greetings beside it take longer still. If the rollback were sent on the old bridge,
+// it would overtake the acquire, which would then lock the key until the rollback's next repeat.
+func TestARollbackDoesNotOvertakeItsAcquireOnABridgeThatHasTimedOut(t *testing.T) {
+	world.Run(t, 3, func(t *testing.T, w *world.World) {
+		c := openLossyCluster(w)
+		late, end := 2*lostPacket, time.Now().Add(500*time.Millisecond)
+		c.delayBy(func(written string) (delay time.Duration) {
+			if strings.Contains(written, "commandstats") {
+				delay = time.Until(end)
+			} else if strings.Contains(written, "order") {
+				delay, late = late, 0
+			}
+			return delay
+		})
+		require.ErrorIs(t, c.try("order"), redlock.ErrNoQuorum)
+		time.Sleep(time.Until(end) + 100*time.Millisecond)
+		w.RequireNoKey("order")
+	})
+}
+
 // 64 callers make five calls a second each. A request or its reply is lost in 2 % of the round trips, so 4 % of the calls
 // are delayed by a packet of their own. Calls that wait behind the pipelines of other callers would raise that to about 20 %.
 //

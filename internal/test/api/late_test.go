@@ -63,6 +63,7 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 		"a shorter renewal":    {isReset: true, call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Renew(ctx, ttl/2) }},
 		"a renewal":            {call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Renew(ctx, ttl) }},
 		"a release":            {call: func(_ *redlock.Locker, k, _ *redlock.Lock) { _ = k.Release(ctx) }},
+		"an owed release":      {call: func(l *redlock.Locker, k, _ *redlock.Lock) { _, _ = l.Inspect(ctx, "a"); _ = k.Release(ctx) }},
 		"a hold":               {call: func(_ *redlock.Locker, _, k *redlock.Lock) { _ = k.Release(ctx) }},
 		"a restore":            {isReset: true, stalls: true, restarts: true, lost: "SET", call: func(*redlock.Locker, *redlock.Lock, *redlock.Lock) {}},
 		"a restore and a hold": {restarts: true, lost: "SET", call: func(_ *redlock.Locker, _, k *redlock.Lock) { _ = k.Release(ctx) }},
@@ -104,6 +105,91 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A restore gets stuck on its way. If the kernel delivered it after the release, it would lock a free key for a TTL.
+func TestAnUnansweredRestoreEndsWithItsSocket(t *testing.T) {
+	for name, fault := range map[string]func(*world.Node){
+		"another socket takes over": (*world.Node).Deafen, "the process may be killed in a stall": (*world.Node).Mute,
+	} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			var dials atomic.Int32
+			var isArmed atomic.Bool
+			n := w.Nodes[0]
+			l := openWrapping(w, func(c net.Conn) net.Conn {
+				if dials.Add(1) == 2 {
+					return resettable{c, new(atomic.Int32), &isArmed}
+				}
+				return c
+			})
+			w.Hold(l, "held", time.Minute)
+			n.Fail(func(command string) string {
+				if strings.HasPrefix(command, "SET") && dials.Load() == 2 {
+					fault(n)
+				}
+				return ""
+			})
+			n.RestartEmpty()
+			time.Sleep(10 * time.Millisecond)
+			_, _ = l.Inspect(t.Context(), "held") // the restore is not the last command
+			time.Sleep(time.Second)
+			require.True(t, isArmed.Load(), name)
+		})
+	}
+}
+
+// The server restarts behind a proxy during a stall, and the INFO that precedes the next acquire fails.
+func TestAGrantAfterAStallDoesNotCountIfTheServerFailsToSayWhoItIs(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, r := openOverRoute(w)
+		n := w.Nodes[0]
+		w.Hold(l, "held", time.Minute) // a holder does not check a late answer at once
+		w.Hold(openForgetful(w), "orders", time.Minute)
+		r.onDial(noNameServer)
+		stallFor(w, l, time.Millisecond)
+		n.Server().FlushAll()
+		n.SetRunID("")
+		n.Resume()
+		time.Sleep(5 * time.Millisecond)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+	})
+}
+
+// The reply to a restore arrives just before the grace period ends, and no other connection can be made. If the timeout had failed
+// the restore, its next try would come too late.
+func TestARestoreThatIsAnsweredAfterAStallKeepsTheLock(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		l, r := openOverRoute(w)
+		n, k := w.Nodes[0], w.Hold(l, "held", time.Minute)
+		n.Fail(func(command string) string {
+			if strings.HasPrefix(command, "SET") {
+				r.onDial(noNameServer)
+				n.Mute()
+			}
+			return ""
+		})
+		n.RestartEmpty()
+		time.Sleep(1920 * time.Millisecond)
+		n.Fail(nil)
+		n.Resume()
+		time.Sleep(3 * time.Second)
+		require.NoError(t, k.Err())
+		require.NoError(t, k.Release(t.Context()))
+	})
+}
+
+// The client hides a restart, so the release is the first to find the token gone. No rival can have had the key yet.
+func TestAReleaseRightAfterAHiddenRestartIsNoLoss(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.OpenHidden(), "orders", time.Minute)
+		time.Sleep(10 * time.Millisecond)
+		n := w.Nodes[0]
+		n.Server().FlushAll()
+		n.SetRunID("restarted")
+		n.StartedAgo(0)
+		require.NoError(t, k.Release(t.Context()))
+	})
 }
 
 // Even a socket that was reset may have led to a proxy, whose kernel goes on sending the acquire.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -36,4 +37,46 @@ func TestAReplicaCountsAsAFailoverOnlyOnceItIsPromoted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The address leads to a replica that accepts writes, and the user then loses the right to ask for the role.
+func TestAReplicaThatStopsTellingItsRoleGrantsNothingUntilAPrimaryIsMet(t *testing.T) {
+	world.Run(t, 2, func(t *testing.T, w *world.World) {
+		primary, replica := w.Nodes[0], w.Nodes[1]
+		demote(replica, true)
+		l, r := openOverRoute(w)
+		held := w.Hold(l, "leader", time.Hour)
+		r.to.Store(replica)
+		primary.Cut()
+		time.Sleep(100 * time.Millisecond)
+		w.Each(func(n *world.Node) {
+			n.Answer(func(c *server.Peer, command string) bool {
+				if command == "INFO replication" {
+					c.WriteError("NOPERM this user has no permissions to run the 'info' command")
+				}
+				return command == "INFO replication"
+			})
+		})
+		time.Sleep(time.Second)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		require.ErrorContains(t, err, "this node is a replica")
+
+		r.to.Store(primary)
+		replica.Cut()
+		time.Sleep(time.Second)
+		w.Hold(l, "orders", time.Minute) // there was no failover, so the primary's vote is not withheld
+		require.NoError(t, held.Err())
+	})
+}
+
+func TestAnIdleLockerReportsAPromotedReplicaAsUp(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		demote(w.Nodes[0], false)
+		l := w.Open()
+		time.Sleep(time.Second)
+		require.False(t, l.Stats().Nodes[0].Up)
+		w.Nodes[0].Answer(nil)
+		time.Sleep(3 * time.Second)
+		require.True(t, l.Stats().Nodes[0].Up)
+	})
 }
