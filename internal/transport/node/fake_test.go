@@ -31,7 +31,8 @@ type fakeServer struct {
 	seen  []string                   // without the greeting
 	conns []net.Conn
 	dials int
-	off   bool // dials fail
+	off   bool                    // dials fail
+	wrap  func(net.Conn) net.Conn // for the client's end of new connections; may be nil
 }
 
 func (f *fakeServer) dial(context.Context, string, string) (net.Conn, error) {
@@ -43,6 +44,9 @@ func (f *fakeServer) dial(context.Context, string, string) (net.Conn, error) {
 	near, far := net.Pipe()
 	f.conns = append(f.conns, far)
 	go f.serve(far)
+	if f.wrap != nil {
+		return f.wrap(near), nil
+	}
 	return near, nil
 }
 
