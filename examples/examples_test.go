@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -31,9 +32,7 @@ func TestMain(m *testing.M) {
 func needGo(t *testing.T) {
 	t.Helper()
 	long.Test(t)
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("needs the go command")
-	}
+	need.Program(t, "go")
 }
 
 // build compiles a package, and returns the path of the program.

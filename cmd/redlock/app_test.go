@@ -53,6 +53,7 @@ func (i invocation) run(t *testing.T, args ...string) outcome {
 	var out, err bytes.Buffer
 	a := &cli.App{In: strings.NewReader(i.input), Out: &out, Err: &err, Asks: i.asks, Getenv: func(name string) string { return env[name] }}
 	status := execute(a, args)
+	t.Logf("redlock said: %s", &err)
 	return outcome{status, out.String(), err.String()}
 }
 

@@ -82,7 +82,7 @@ func TestTheFirstProcessOfAContainerWaitsForOrphansWhileItWaitsForTheLock(t *tes
 	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--wait", "forever", "job", "--", "true")
 	c.Args = append([]string{"sh", "-c", `(sleep 100 &); exec "$0" "$@"`}, c.Args...)
 	c = isolated(t, c, "--pid", "--fork", "--mount-proc")
-	require.NoError(t, c.Start())
+	require.NoError(t, withMessages(t, c).Start())
 	require.Eventually(t, func() bool { return servers[0].CommandCount() > 0 }, roletest.Patience, time.Millisecond)
 	redlock := childOf(t, c.Process.Pid)
 	orphan := childOf(t, redlock)
@@ -141,10 +141,10 @@ func TestADaemonEndsWithItsJob(t *testing.T) {
 	t.Parallel()
 	_, i := embedded(t, 3)
 	job := `setsid sh -c 'trap "" TERM; echo $$; while :; do sleep 1; done' & sleep 100`
-	for name, end := range map[string]func(c *exec.Cmd){
-		"redlock is killed":    func(c *exec.Cmd) { require.NoError(t, c.Process.Kill()) },
-		"the keeper is killed": func(c *exec.Cmd) { require.NoError(t, syscall.Kill(keeperOf(t, c), syscall.SIGKILL)) },
-		"the time is over":     func(*exec.Cmd) {},
+	for name, end := range map[string]func(t *testing.T, c *exec.Cmd){
+		"redlock is killed":    func(t *testing.T, c *exec.Cmd) { require.NoError(t, c.Process.Kill()) },
+		"the keeper is killed": func(t *testing.T, c *exec.Cmd) { require.NoError(t, syscall.Kill(keeperOf(t, c), syscall.SIGKILL)) },
+		"the time is over":     func(*testing.T, *exec.Cmd) {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			maxHold := "1h" // a limit that ended the job first would hide the effect of a kill
@@ -153,7 +153,7 @@ func TestADaemonEndsWithItsJob(t *testing.T) {
 			}
 			c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "--max-hold", maxHold, "job"+strconv.Itoa(len(name)), "--", "sh", "-c", job)
 			daemon := readPID(t, startWithOutput(t, c))
-			end(c)
+			end(t, c)
 			awaitEnd(t, daemon)
 			_ = c.Wait()
 		})

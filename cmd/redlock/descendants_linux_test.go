@@ -10,10 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 // hidden runs a program as "su -" does, with a session and an environment of its own. It needs no root.
 const hidden = `env -i "$(command -v setsid)" `
+
+// needSetsid asks for that of util-linux, because the one of BusyBox has no flags.
+func needSetsid(t *testing.T) { need.Program(t, "setsid", "-fw", "true") }
 
 // sleeper prints its process id.
 const sleeper = `/bin/sh -c 'echo $$; exec /bin/sleep 100'`
@@ -25,6 +29,7 @@ func afterExec(c *exec.Cmd) {
 }
 
 func TestAProcessWithItsOwnSessionAndEnvironmentEndsWithTheJob(t *testing.T) {
+	needSetsid(t)
 	for name, test := range map[string]struct {
 		flag, job   string
 		signal      syscall.Signal
@@ -74,6 +79,7 @@ func TestAProcessWithItsOwnSessionAndEnvironmentEndsWithTheJob(t *testing.T) {
 
 // Many workers drop their task at a second TERM.
 func TestAHiddenProcessGetsOneTERMIfItsWrapperPassesThatOn(t *testing.T) {
+	needSetsid(t)
 	t.Parallel()
 	const worker = `n=1000; trap "echo TERM; n=5" TERM; echo ready; while [ $n -gt 0 ]; do n=$((n-1)); /bin/sleep 0.1; done`
 	const wrapper = `trap 'kill $!; wait $!; exit' TERM; ` + hidden + `/bin/sh -c "$0" & wait`
@@ -89,6 +95,7 @@ func TestAHiddenProcessGetsOneTERMIfItsWrapperPassesThatOn(t *testing.T) {
 }
 
 func TestAHiddenProcessIsAskedToEndBeforeItIsKilled(t *testing.T) {
+	needSetsid(t)
 	t.Parallel()
 	const worker = `trap "echo TERM; exit" TERM; echo ready; /bin/sleep 100 & wait`
 	_, i := embedded(t, 1)

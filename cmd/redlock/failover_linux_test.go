@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
+	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -24,9 +25,7 @@ func failoverScript(t *testing.T) string { return readPage(t, "scripts/sentinel-
 func plannedFailover(t *testing.T) (*redistest.SentinelSet, *exec.Cmd) {
 	longtests.Test(t)
 	t.Parallel()
-	if _, err := exec.LookPath("redis-cli"); err != nil && os.Getenv("REDLOCK_REQUIRE_SERVERS") != "1" {
-		t.Skip(err)
-	}
+	need.Program(t, "redis-cli")
 	set, script := redistest.SentinelSetForTest(t), exec.CommandContext(t.Context(), "../../scripts/sentinel-failover")
 	script.Env = append(os.Environ(), "NAME="+set.Options().MasterName, "PRIMARY="+set.Primary().URL(),
 		"REPLICAS="+set.Servers()[1].URL(), "SENTINELS="+strings.Join(redistest.URLs(set.Sentinels()), " "))
@@ -100,6 +99,7 @@ esac
 
 // upsetFailover runs the manual's script with fakeCLI, and returns its calls. upset finds the script's process in $SCRIPT.
 func upsetFailover(t *testing.T, shell, step, upset string) (calls string, err error) {
+	need.Program(t, "env", "--default-signal", shell, "-c", "true")
 	dir := t.TempDir()
 	// The shell writes the program, because a file that this process has open may be busy in a child of another test.
 	const prelude = `printf %s "$FAKE" >redis-cli; chmod +x redis-cli; export SCRIPT=$$` + "\n"

@@ -17,6 +17,7 @@ import (
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 // tree is a shell line for three processes, one below the other, that ignore TERM; each writes its
@@ -39,7 +40,7 @@ func keeperOf(t *testing.T, c *exec.Cmd) int {
 	t.Helper()
 	out, err := exec.Command("ps", "-A", "-o", "pid=,ppid=,args=").Output()
 	if err != nil {
-		t.Skip("needs ps: ", err)
+		need.Missing(t, "ps", err)
 	}
 	for line := range strings.Lines(string(out)) {
 		f := strings.Fields(line)

@@ -15,6 +15,7 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
+	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -62,6 +63,7 @@ func TestAKeyAtTheTerminalStopsTheCallingScriptAfterTheRelease(t *testing.T) {
 // goesOnAfterKey runs a line at a terminal, presses a key once the line has written to $READY, and reports whether the
 // shell has come to its next command. $JOB writes there when redlock has forwarded a signal, and so has finished its start.
 func goesOnAfterKey(t *testing.T, nodes, shell, line, key string) bool {
+	need.Program(t, shell)
 	dir := t.TempDir()
 	ready, wentOn := filepath.Join(dir, "ready"), filepath.Join(dir, "next")
 	require.NoError(t, os.Symlink(roletest.Program(), filepath.Join(dir, "redlock")))

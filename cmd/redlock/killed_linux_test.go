@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 const stoppedToo = "the processes that it started were stopped too"
@@ -29,6 +30,7 @@ func eachWaitingScript(t *testing.T, test func(t *testing.T, run *exec.Cmd)) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			need.Program(t, command[0])
 			_, i := embedded(t, 1)
 			test(t, redlockCommand(i.env["REDLOCK_NODES"], "", append([]string{"run", "job", "--"}, command...)...))
 		})

@@ -85,7 +85,25 @@ func runRedlock(t *testing.T, nodes, innerRole string, args ...string) outcome {
 	c.Stdout, c.Stderr = &out, &err
 	_ = c.Run() // the status tells
 	require.NotNil(t, c.ProcessState, "not started")
+	t.Logf("redlock said: %s", &err)
 	return outcome{c.ProcessState.ExitCode(), out.String(), err.String()}
+}
+
+// withMessages makes a failed test show the messages of c, unless the test reads them itself. They go to a file, because Wait
+// would wait for all processes that have inherited a pipe.
+func withMessages(t *testing.T, c *exec.Cmd) *exec.Cmd {
+	if c.Stderr != nil {
+		return c
+	}
+	file, err := os.CreateTemp("", "messages")
+	require.NoError(t, err)
+	c.Stderr = file
+	t.Cleanup(func() {
+		said, _ := os.ReadFile(file.Name())
+		t.Logf("redlock said: %s", said)
+		_, _ = file.Close(), os.Remove(file.Name())
+	})
+	return c
 }
 
 // startWithOutput starts it, and returns what it and its command print. Reading ends when both have
@@ -97,7 +115,7 @@ func startWithOutput(t *testing.T, c *exec.Cmd) *bufio.Reader {
 	t.Cleanup(func() { _ = r.Close() })
 	_ = r.SetReadDeadline(time.Now().Add(roletest.Patience)) // where pipes cannot have one, the test's own limit is left
 	c.Stdout = w
-	err = c.Start()
+	err = withMessages(t, c).Start()
 	require.NoError(t, w.Close())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Process.Kill() })
@@ -350,7 +368,7 @@ func TestRealServersRunOneCommandAtATime(t *testing.T) {
 	for range 4 {
 		c := redlockCommand(nodeList(servers), "critical", "run", "--wait", "forever", "job", "--", roletest.Program(), log)
 		c.Stderr = os.Stderr
-		require.NoError(t, c.Start())
+		require.NoError(t, withMessages(t, c).Start())
 		all = append(all, c)
 	}
 	for _, c := range all {

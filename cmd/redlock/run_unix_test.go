@@ -163,7 +163,7 @@ func TestASignalEndsTheWaitingForTheLock(t *testing.T) {
 		c := redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "--wait", "forever", "job", "--", roletest.Program(), "0")
 		c.Stderr = &errText
 		c.SysProcAttr = withoutTerminal
-		require.NoError(t, c.Start())
+		require.NoError(t, withMessages(t, c).Start())
 		// Wait until it asks for the lock.
 		require.Eventually(t, func() bool { return servers[0].CommandCount() > before+2 }, roletest.Patience, time.Millisecond)
 		require.NoError(t, c.Process.Signal(s))
@@ -205,7 +205,7 @@ func TestAnInterruptDoesNotWaitForNodesThatHang(t *testing.T) {
 		for command, status := range map[string]int{"ttl": cli.ExitInterrupted, "status": cli.ExitInterrupted, "status --watch": 0} {
 			c := redlockCommand(hung.Addr().String(), "", append(strings.Fields(command), "--node-timeout", "1h", "job")...)
 			c.SysProcAttr = withoutTerminal
-			require.NoError(t, c.Start())
+			require.NoError(t, withMessages(t, c).Start())
 			conn, err := hung.Accept() // so it listens to signals, or is about to
 			require.NoError(t, err)
 			greeting := make([]byte, 1)
@@ -337,7 +337,7 @@ func TestRunStartsTheCommandThoughNobodyReadsItsMessages(t *testing.T) {
 	_, i := embedded(t, 3)
 	c := redlockCommand(i.env["REDLOCK_NODES"], "exit", "run", "-v", "--ttl", "2s", "job", "--", roletest.Program(), "3")
 	c.Stderr = fullPipe(t)
-	require.NoError(t, c.Start())
+	require.NoError(t, withMessages(t, c).Start())
 	awaitExit(t, c)
 	assert.Equal(t, 3, c.ProcessState.ExitCode())
 }
@@ -363,7 +363,7 @@ func TestCommandInheritsOpenDescriptors(t *testing.T) {
 	defer func() { _ = r.Close() }()
 	c := redlockCommand(i.env["REDLOCK_NODES"], "", "run", "job", "--", "sh", "-c", "echo three >&3")
 	c.ExtraFiles = []*os.File{w}
-	require.NoError(t, c.Run())
+	require.NoError(t, withMessages(t, c).Run())
 	require.NoError(t, w.Close())
 	assert.Equal(t, "three\n", roletest.ReadLine(t, bufio.NewReader(r)))
 }

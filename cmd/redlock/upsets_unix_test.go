@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
+	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -75,9 +76,7 @@ func TestRealScheduledJobsRunOnceAroundAFailover(t *testing.T) {
 
 func TestRealProbeOfTheNodesPassesWithAnyPasswordButNotWithoutAServer(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("redis-cli"); err != nil {
-		t.Skip(err)
-	}
+	need.Program(t, "redis-cli")
 	server := redistest.ForTest(t, 1)[0]
 	_, port, _ := strings.Cut(server.Addr(), ":")
 	line := regexp.MustCompile(`\[sh, -c, "(.*)"\]`).FindStringSubmatch(readPage(t, "docs/kubernetes/nodes.yaml"))[1]

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 const (
@@ -28,11 +30,8 @@ func TestTheirSuite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}
-	for _, program := range []string{"go", "redis-server"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip("needs ", program)
-		}
-	}
+	need.Program(t, "go")
+	need.Program(t, "redis-server")
 	results := run(t, overlay(t, download(t)))
 	require.Len(t, results, 14)
 	for name, passed := range results {

@@ -17,6 +17,7 @@
 //	printing        prints a value while it is in use
 //	borrow          strings whose bytes are reused
 //	seeded, long    seeds for virtual time; the switch for long tests
+//	need            skips a test without the program that it needs
 //	cleanenv        keeps the user's variables and locale from tests and servers
 //
 // # Environment
@@ -26,7 +27,7 @@
 //
 //	REDLOCK_LONG_TESTS=1       adds the long tests and gives the others their full size, as in CI
 //	REDLOCK_SEED=n             the seed for those tests
-//	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or on Linux TLS or a C compiler
+//	REDLOCK_REQUIRE_SERVERS=1  fails tests instead of skipping them if redis-server is missing, or on Linux TLS or another program
 //	REDIS_SERVER=PATH:PATH     the server binaries to use, even unsupported ones; several mix versions; they get cleanenv's variables
 //	SOAK_FOR=10m               the length of the soak test, and of other tests that keep real servers busy
 //	LIMITS=1                   adds the tests that need a quiet machine and minutes (.ci/run limits)

@@ -7,14 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	_ "github.com/redlock-go/redlock/internal/test/cleanenv"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 const cleanenv = "github.com/redlock-go/redlock/internal/test/cleanenv"
 
 func TestNoPublicPackageCleansTheEnvironmentOfUsersTests(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("needs the go command")
-	}
+	need.Program(t, "go")
 	dependencies, err := exec.CommandContext(t.Context(), "go", "list", "-deps", root, root+"/check", root+"/redlocktest").Output()
 	require.NoError(t, err)
 	require.Contains(t, string(dependencies), "/fakenode")

@@ -6,13 +6,14 @@ import (
 	"go/token"
 	"go/types"
 	"iter"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 func TestLayersKeepTheirWalls(t *testing.T) {
@@ -37,9 +38,7 @@ func TestLayersKeepTheirWalls(t *testing.T) {
 
 // The compiler makes over a thousand wrappers for the client of go-redis in every package that can reach its type.
 func TestOnlyNewLeadsToATypeOfGoRedis(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("needs the go command")
-	}
+	need.Program(t, "go")
 	const library = "github.com/redlock-go/redlock"
 	api, err := importer.ForCompiler(token.NewFileSet(), "gc", exportData(t, []string{library})).Import(library)
 	require.NoError(t, err)
@@ -52,9 +51,7 @@ func TestOnlyNewLeadsToATypeOfGoRedis(t *testing.T) {
 }
 
 func TestSettingsLeadToNoTypeOfGoRedis(t *testing.T) {
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("needs the go command")
-	}
+	need.Program(t, "go")
 	const path = "github.com/redlock-go/redlock/internal/config"
 	config, err := importer.ForCompiler(token.NewFileSet(), "gc", exportData(t, []string{path})).Import(path)
 	require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 // docsStubs are what the examples of the docs take for given.
@@ -51,9 +52,7 @@ var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 // on go-redis.
 func TestTheExamplesOfTheDocsCompile(t *testing.T) {
 	long.Test(t)
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("needs the go command")
-	}
+	need.Program(t, "go")
 	pages, err := filepath.Glob(root + "/docs/*.md")
 	if err != nil {
 		t.Fatal(err)

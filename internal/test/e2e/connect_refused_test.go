@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -47,7 +48,7 @@ func TestRealServersASentinelIsCalledASentinel(t *testing.T) {
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 	binary, err := redistest.Binary()
 	if err != nil {
-		t.Skip("starts a server by itself: ", err)
+		need.Missing(t, "real servers", err)
 	}
 	sentinel := exec.CommandContext(t.Context(), binary, config, "--sentinel")
 	require.NoError(t, sentinel.Start())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 // FreshForTest is ForTest for a new deployment: the servers tell their true age, and it returns as
@@ -25,9 +26,8 @@ func NeedOldServers(tb testing.TB) {
 	probe := ForTest(tb, 1)[0]
 	info, err := ask(probe.addr, "INFO server")
 	must(tb, errors.Join(err, probe.Stop()))
-	const why = "needs servers that look old, which takes Linux and a C compiler (Debian, Ubuntu: apt-get install gcc libc6-dev)"
 	if guard.ParseInfo(info).AtLeast < 5*time.Minute {
-		skipOrFail(tb, why)
+		need.Missing(tb, "servers that look old", ErrNoCompiler)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 // ErrNoCompiler means that no C compiler was found, so servers' clocks cannot be skewed.
@@ -35,7 +37,7 @@ func SkewableForTest(tb testing.TB, n int, args ...string) []*Server {
 	tb.Helper()
 	servers, err := StartSkewable(n, args...)
 	if errors.Is(err, ErrNoCompiler) {
-		tb.Skipf("needs skewed clocks: %v", err)
+		need.Missing(tb, "skewed clocks", err)
 	}
 	return forTest(tb, servers, err)
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 // clockProbe reads all clocks in turn until its input ends. It prints by how much, in nanoseconds, a reading ever
@@ -71,7 +73,7 @@ int main(void) {
 func TestClocksOfAProcessAgreeAndNeverGoBackWhateverTheRate(t *testing.T) {
 	binary, err := compile([]byte(clockProbe))
 	if errors.Is(err, ErrNoCompiler) {
-		t.Skip(err)
+		need.Missing(t, "a C compiler", err)
 	}
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "probe")
@@ -128,7 +130,7 @@ func TestNoCompilerIsNamed(t *testing.T) {
 func TestCompilerThatFailsIsQuoted(t *testing.T) {
 	_, err := compile([]byte("no C at all"))
 	if errors.Is(err, ErrNoCompiler) {
-		t.Skip(err)
+		need.Missing(t, "a C compiler", err)
 	}
 	require.ErrorContains(t, err, "error:")
 }

@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -25,15 +24,6 @@ import (
 // requireServers is an environment variable. If it is set, a missing redis-server fails a test
 // instead of skipping it.
 const requireServers = "REDLOCK_REQUIRE_SERVERS"
-
-// skipOrFail skips a test for what its servers lack. On Linux with REDLOCK_REQUIRE_SERVERS=1, it fails the test instead.
-func skipOrFail(tb testing.TB, why string) {
-	tb.Helper()
-	if runtime.GOOS == "linux" && os.Getenv(requireServers) == "1" {
-		tb.Fatal(why)
-	}
-	tb.Skip(why)
-}
 
 // Start starts n servers in parallel, and returns when all answer. After a few seconds it returns
 // an error with the output of the server. After an error no server is left running. args follow the

@@ -17,6 +17,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 func TestMain(m *testing.M) {
@@ -105,7 +107,7 @@ func TestKilledServerComesBackEmptyOnItsPort(t *testing.T) {
 func TestStartReportsWhatTheServerSaid(t *testing.T) {
 	servers, err := Start(2, "--no-such-setting", "1")
 	if errors.Is(err, ErrNoServer) {
-		t.Skip(err)
+		need.Missing(t, "real servers", err)
 	}
 	require.Nil(t, servers)
 	require.ErrorContains(t, err, "127.0.0.1:")

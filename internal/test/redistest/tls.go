@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 // Certificate is the PEM files of a certificate and its key.
@@ -72,7 +74,7 @@ func TLSForTest(tb testing.TB, c Certificate, args ...string) (server *Server, a
 	}
 	servers, err := Start(1, append(tls, args...)...)
 	if err != nil && strings.Contains(strings.ToLower(err.Error()), "tls") {
-		skipOrFail(tb, "needs a server that was built with TLS: "+err.Error())
+		need.Missing(tb, "a server that was built with TLS", err)
 	}
 	return forTest(tb, servers, err)[0], net.JoinHostPort("127.0.0.1", port)
 }
