@@ -57,7 +57,7 @@ func TestTheFirstLockOfAClusterDoesNotWaitForQuestionsThatHang(t *testing.T) {
 
 func TestTheFirstLockOfAClusterOutlastsALookUpOfFourNodeTimeouts(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		answered := time.Now().Add(800 * time.Millisecond)
+		answered := time.Now().Add(4 * world.DefaultNodeTimeout)
 		firstLockOfACluster(t, w, func(int32) time.Duration { return time.Until(answered) })
 	})
 }

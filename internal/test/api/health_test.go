@@ -18,6 +18,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
+	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -135,7 +136,7 @@ func TestStatsTraceAndTheLogAgreeOnANodesHealth(t *testing.T) {
 			}},
 	} {
 		for _, engine := range []string{"Open", "New, hidden"} {
-			for _, pause := range []time.Duration{0, 20 * time.Millisecond, time.Second} {
+			for _, pause := range []time.Duration{0, long.Size(200*time.Millisecond, 20*time.Millisecond), time.Second} {
 				t.Run(fmt.Sprint(name, "/", engine, "/", pause), func(t *testing.T) {
 					world.Run(t, 3, func(t *testing.T, w *world.World) {
 						t.Cleanup(func() { time.Sleep(2 * time.Second) }) // for the last dials of a closed client

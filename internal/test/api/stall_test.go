@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/seam"
@@ -195,10 +196,16 @@ func TestAHungServerGetsFewDialsAndEachReleaseOnce(t *testing.T) {
 	for locks, mostDials := range map[int]int{0: 34, 6000: 120} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			l, n := w.Open(), w.Nodes[0]
-			var held []*redlock.Lock
-			for i := range locks {
-				held = append(held, w.Hold(l, fmt.Sprint("held", i), time.Minute))
+			held := make([]*redlock.Lock, locks)
+			var callers errgroup.Group
+			callers.SetLimit(100)
+			for i := range held {
+				callers.Go(func() (err error) {
+					held[i], err = l.TryAcquire(t.Context(), fmt.Sprint("held", i), time.Minute)
+					return err
+				})
 			}
+			require.NoError(t, callers.Wait())
 			dials, end := n.Dials(), time.Now().Add(30*time.Second)
 			stallFor(w, l, time.Millisecond)
 			for i := 1; i < locks; i++ {
