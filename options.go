@@ -164,7 +164,7 @@ type GuardMode uint8
 
 const (
 	// GuardAuto is the default. A node has no vote until it has run for the guard window. Only nodes that have all
-	// started together vote sooner, so that a new deployment need not wait.
+	// started together vote sooner, after 2 s, so that a new deployment need not wait.
 	GuardAuto GuardMode = iota
 
 	// GuardStrict makes no exception for nodes that were started together. Its guard window also
@@ -176,9 +176,9 @@ const (
 	// keep every write.
 	GuardOff
 
-	// GuardBrief treats every restart and failover like that of nodes that have started together, and so does not protect
-	// a holder that is paused or cut off meanwhile. It is for a single Sentinel set, Cluster or managed server, where
-	// GuardAuto would refuse locks for a TTL.
+	// GuardBrief treats every restart and failover like that of nodes that have started together: the node votes after 2 s.
+	// So it does not protect a holder that is paused or cut off meanwhile. It is for a single Sentinel set, Cluster or managed
+	// server, where GuardAuto would refuse locks for a TTL.
 	GuardBrief
 )
 

@@ -166,11 +166,11 @@ func both[A, B any](a, b func(A, B)) func(A, B) {
 // Stats is a snapshot of a Locker. In JSON, for example for expvar, errors are texts and durations
 // are nanoseconds. It counts the attempts that a Trace gets as [AttemptInfo].
 type Stats struct {
-	Holding     int           // locks held now
+	Holding     int           // locks held now; the metric redlock_held
 	Waiting     int           // callers of Acquire that have to wait now
 	Attempts    uint64        // attempts to acquire; Attempts/Acquired is the mean per grant
 	Acquired    uint64        // locks granted
-	Held        uint64        // attempts lost to another holder
+	Held        uint64        // attempts refused because of another holder; not the metric redlock_held
 	NoQuorum    uint64        // other failed attempts, also those that ctx or Close cut short
 	Renewed     uint64        // renewals that succeeded
 	RenewFailed uint64        // renewals that failed; a lock may survive some

@@ -265,5 +265,5 @@ func (w *Waiter) doubtsGate(refusal *lease.Failure) bool {
 
 func (w *Waiter) now() clock.Instant { return w.advisers.Nodes.Now() }
 
-// ended does not consider the wait limit.
+// ended returns ErrClosed if the Locker is closed, ctx's error if ctx has ended, and otherwise nil. It ignores the wait limit.
 func (w *Waiter) ended() error { return w.advisers.Nodes.Err(w.ctx) }

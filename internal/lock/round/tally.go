@@ -63,6 +63,7 @@ func (t Tally) MayTie() bool {
 	return mayBeSplit && voted < t.Quorum && voted+t.pending() >= t.Quorum
 }
 
+// stuck reports whether transient failures (Retry votes) exist, and make up a quorum together with the grants and refusals.
 func (t Tally) stuck() bool { return t.Retry > 0 && t.Granted+t.Refused+t.Retry >= t.Quorum }
 
 func (t Tally) pending() int { return t.Nodes - t.Granted - t.Refused - t.Failed }

@@ -25,17 +25,8 @@ var server = Costs{
 	OneASecond: Cost{0, 186, 16_900, 12, 72},
 }
 
-// table has the costs by set-up. "Traffic" in docs/nodes.md repeats its commands.
-//
-// A holder's questions for the run do not grow with its locks, and it renews each lock about twice per TTL. A look-up makes two
-// queries, and about eight with Kubernetes' search domains. The table leaves out these costs:
-//
-//   - Each shard sends a holder about 2 kB a second. A distant Cluster gets more commands, and one of Redis 6.2 up to twice
-//     as many.
-//   - The waiters for one key in one Locker add two to ten requests a second on three nodes.
-//   - A Locker opens more connections if one falls silent.
-//   - If all nodes refuse everything, as when a quota is spent, a leader and its standby send each node about 7,700 requests
-//     a minute.
+// table has the costs by set-up. "Traffic" in docs/nodes.md repeats its commands, and has the costs that it leaves out. Each shard
+// also sends a holder about 2 kB a second. A look-up makes two queries, and about eight with Kubernetes' search domains.
 var table = map[string]Costs{
 	"one server":          server,
 	"TLS and an ACL user": server,

@@ -52,7 +52,7 @@ func isDash(r rune) bool {
 	return '\u2010' <= r && r <= '\u2015' || strings.ContainsRune("-\u2212\uFE63\uFF0D", r)
 }
 
-// hasTypographicDash finds a flag that would be taken for a key. Older versions took it so, and may have run a job too often.
+// hasTypographicDash finds a flag that would be taken for a key.
 func hasTypographicDash(key string) bool { return key[0] != '-' && strings.IndexFunc(key, isDash) == 0 }
 
 // asFlag returns the flag that a key with a typographic dash was probably meant to be.

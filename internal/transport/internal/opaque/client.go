@@ -192,6 +192,7 @@ func (c *Client) greetServer(ctx context.Context) (*Link, error) {
 	return &Link{Greeting: greeting, client: c, pipeline: c.pipelineToServer, life: life, end: end}, nil
 }
 
+// pipelineToServer sends the commands to a single server, followed by INFO for each section. It returns the INFO replies first.
 func (c *Client) pipelineToServer(ctx context.Context, sections []string, commands [][]any) ([]wire.Value, error) {
 	all := slices.Clip(commands)
 	for _, section := range sections {
