@@ -158,4 +158,4 @@ func (e *endError) Unwrap() error { return e.class }
 
 // As looks for target in the error of the last renewal. Unwrap leaves that error out, because the renewal's error
 // class and ctx error do not describe how the lease has ended.
-func (e *endError) As(target any) bool { return e.renewal != nil && errors.As(e.renewal, target) }
+func (e *endError) As(target any) bool { return errors.As(e.renewal, target) }

@@ -14,7 +14,7 @@ import (
 func (x *operation) healMissing() {
 	x.heals = true
 	for i := range x.lease.on {
-		if reason := x.round.Reason(i); reason != nil && x.shouldHeal(reason) {
+		if x.shouldHeal(x.round.Reason(i)) {
 			x.lease.heal(i)
 		}
 	}
@@ -28,9 +28,6 @@ func (x *operation) healMissing() {
 // healLate handles an answer of node i that came after the round was decided. If the node needs healing, healLate heals the
 // node, or notes it for healMissing. The caller holds lease.mu.
 func (x *operation) healLate(i int, reason error) {
-	if reason == nil {
-		return
-	}
 	lacksWonToken := x.round.Won() && x.shouldHeal(reason)
 	switch {
 	case !x.heals: // healMissing has not run yet, so leave the healing to it

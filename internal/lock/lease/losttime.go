@@ -135,8 +135,6 @@ func (t *Table) doubtClock(since clock.Instant, lost time.Duration) {
 func (l *Lease) renewNow() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := l.nodes.Now(); l.stage == held {
-		l.renewal.next = now
-		l.setTimer(now)
-	}
+	l.renewal.next = l.nodes.Now()
+	l.setTimer(l.renewal.next)
 }

@@ -30,7 +30,7 @@ type runCheck struct {
 // still waiting for the round. Otherwise it returns nil.
 func (d *deletion) newRunCheck(i int, reply *answer, identified bool) *runCheck {
 	l := d.lease
-	if identified || reply.Outcome != wire.Missing || reply.vote != round.Refused || !l.nodes.Node(i).Opaque() {
+	if identified || reply.Outcome != wire.Missing || !l.nodes.Node(i).Opaque() {
 		return nil
 	}
 	l.mu.Lock()
