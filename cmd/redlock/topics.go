@@ -55,7 +55,6 @@ Sentinel set or a Cluster is one node, with rediss+ for TLS:
 
 A URL's scheme, login and database apply only to its own node, so repeat them for each node. In
 redis://a,b,c/2 only c uses database 2. Stop all clients before you change a node's database.
-
 The parameters of go-redis for pools, timeouts, retries and the protocol are accepted and ignored.
 host:port?gate=last, or gate=last in a URL, keeps waiting lists off a distant node. All clients of
 a key must mark the same nodes, and fewer than half of them.

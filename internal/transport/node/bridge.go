@@ -33,13 +33,12 @@ type bridge struct {
 	suspects *suspects
 	ctx      context.Context // of the link, which is closed with the connection
 
-	awaited  atomic.Bool    // the worker must be woken at the end of a batch
-	doubted  atomic.Bool    // a hook has stopped a pipeline, and the server has not been asked who it is since
-	splits   atomic.Int32   // how many pipelines of several calls a hook has refused in lanes
-	carriers chan *batch    // unbuffered, so a send succeeds only if a carrier is idle
-	running  sync.WaitGroup // the carriers
-
+	awaited     atomic.Bool                   // the worker must be woken at the end of a batch
+	doubted     atomic.Bool                   // a hook has stopped a pipeline, and the server has not been asked who it is since
+	splits      atomic.Int32                  // how many pipelines of several calls a hook has refused in lanes
 	abandonedAt atomic.Pointer[clock.Instant] // nil unless it was closed with an unanswered acquire; see late.go
+	carriers    chan *batch                   // unbuffered, so a send succeeds only if a carrier is idle
+	running     sync.WaitGroup                // the carriers
 
 	// conn.mu guards these.
 	lanes       int          // how many are running

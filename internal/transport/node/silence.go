@@ -79,19 +79,16 @@ func (n *Node) TimeToRestore(restores int) time.Duration {
 // untilBeside returns the time until a second connection should be made.
 func (w *worker) untilBeside(s connState, now pulse.Moment) time.Duration {
 	d := &w.dialer
-	facts := dialFacts{
+	return dialFacts{
 		open: s.open, isOpaque: w.Opaque(), isWatched: w.isWatched(), isSlow: w.isSlow(),
 		seeksAnother: w.seeksAnotherServer(), isReplica: w.replica.Load(), overlapped: s.overlapped, hasLanes: s.lanes,
 		age: now.Clock.Since(w.upSince.Clock), roundTrip: w.RoundTrip(),
-
 		silence: now.Pulse - s.silentSince.Pulse, realSilence: now.Clock.Since(s.silentSince.Clock),
 		patience: w.patience(), lanePatience: w.patienceBesideLanes(), extraTime: w.extraTime(s, now),
-
 		isFull: d.full(), dialedInVain: w.hasDialedInVain(s), dialedInSilence: d.began.Pulse >= s.silentSince.Pulse,
 		sinceDial: now.Clock.Since(d.began.Clock), pause: w.besideAt.Left(now.Clock),
 		untilLost: d.untilLost(now.Clock), slack: d.slack(),
-	}
-	return facts.untilDial()
+	}.untilDial()
 }
 
 // dialFacts is all that decides when the worker dials beside its connection. The package comment lists the rules.
@@ -111,18 +108,22 @@ type dialFacts struct {
 }
 
 // untilDial returns the time until the first of four reasons for a dial applies.
-func (f *dialFacts) untilDial() time.Duration {
+func (f dialFacts) untilDial() time.Duration {
 	switch {
 	case f.isFull:
 		return never
 	case f.open == 0:
 		return f.untilSeeking()
 	}
-	return min(f.untilSeeking(), f.untilImpatient(), f.untilNextSYN(), f.untilProbe())
+	var pipelineTime time.Duration
+	if f.isOpaque {
+		pipelineTime = time.Duration(f.open) * pipelineCost
+	}
+	return min(f.untilSeeking(), f.untilImpatient(pipelineTime), f.untilNextSYN(), f.untilProbe(pipelineTime))
 }
 
 // untilSeeking is for a server that answers, but refuses everything.
-func (f *dialFacts) untilSeeking() time.Duration {
+func (f dialFacts) untilSeeking() time.Duration {
 	switch {
 	case !f.seeksAnother:
 		return never
@@ -133,8 +134,8 @@ func (f *dialFacts) untilSeeking() time.Duration {
 }
 
 // untilImpatient is for a connection that may be dead.
-func (f *dialFacts) untilImpatient() time.Duration {
-	limit := f.patience + f.pipelineTime() + f.extraTime
+func (f dialFacts) untilImpatient(pipelineTime time.Duration) time.Duration {
+	limit := f.patience + pipelineTime + f.extraTime
 	if f.overlapped {
 		limit = max(limit, dialTrips*f.roundTrip)
 	}
@@ -148,7 +149,7 @@ func (f *dialFacts) untilImpatient() time.Duration {
 }
 
 // untilNextSYN repeats a dial that was lost early in this silence. Repeating an older one would make a working connection dial for ever.
-func (f *dialFacts) untilNextSYN() time.Duration {
+func (f dialFacts) untilNextSYN() time.Duration {
 	if f.dialedInSilence && f.silence < f.patience+probeMax {
 		return f.untilLost
 	}
@@ -156,19 +157,12 @@ func (f *dialFacts) untilNextSYN() time.Duration {
 }
 
 // untilProbe is for holders, from whom neither a long node timeout nor a starved process may hide a restart.
-func (f *dialFacts) untilProbe() time.Duration {
+func (f dialFacts) untilProbe(pipelineTime time.Duration) time.Duration {
 	if !f.isWatched {
 		return never
 	}
-	limit := max(watchedProbe, slowRounds*f.roundTrip, f.pipelineTime())
+	limit := max(watchedProbe, slowRounds*f.roundTrip, pipelineTime)
 	return max(limit-f.realSilence, watchedProbe-f.sinceDial) + f.slack
-}
-
-func (f *dialFacts) pipelineTime() time.Duration {
-	if f.isOpaque {
-		return time.Duration(f.open) * pipelineCost
-	}
-	return 0
 }
 
 // patience returns how long a connection may be silent before another is made beside it. The usual
