@@ -16,7 +16,7 @@ import (
 
 const (
 	lastDatabaseWarning = "only the last node has a database, so the others use database 0; " +
-		"write that out (host:port/0, or ?db=0 for a socket), or stop all clients and give every node the database"
+		"stop all clients and give every node the database, or if 0 is intended, add /0 to the other nodes (?db=0 to a socket)"
 	firstURLHint = "a URL's scheme and login apply only to its own node, so write a whole URL for each node"
 )
 

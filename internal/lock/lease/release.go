@@ -260,14 +260,14 @@ func (d *deletion) count(i int, reply answer) {
 //	lacks an adopted token                          if agreed  only a deletion, even by an earlier round, shows that the token was there
 //	has a gap                                       no         another client may have had the key
 //	forgot the token, and the key is free           yes        the restart or failover explains that, and there is no sign of a rival
-//	forgot it in a failover, and has another token  no         a new Locker does not see a failover, so it takes a lost key at once
+//	forgot it in a failover, and has another token  no         a new Locker may not see a failover, and then takes a lost key at once
 //	may have let the key or the hold expire         yes        that has happened only after Release was called
-//	may have got an earlier copy of the release     yes        that copy has removed the key, and the next holder may have taken it
+//	may have got an earlier copy of the release     yes        that copy may have freed the key for the next holder
 //	any other                                       no         the token was gone too early
 //
 // The row for another token errs if a failover loses nothing but the reply to a release, because the token then belongs to the next
-// holder. That is common in a Cluster's planned failover, so the row leaves Clusters out. It also leaves out restarts, after which
-// a rival must wait for the guard, and so comes when the work is over.
+// holder. That is common in a Cluster's planned failover, so the row leaves Clusters out. It also leaves out restarts: a rival must
+// wait for the guard, so if it has come before the release, the node has a gap.
 func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 	l, p := d.lease, &d.lease.on[i]
 	forgot := l.forgot(i) && !l.noteIntact(i)
