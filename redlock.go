@@ -145,10 +145,10 @@ func (k *Lock) Renew(ctx context.Context, ttl time.Duration) error {
 // overlapped with that of another holder. [ErrNoQuorum] if too few nodes confirmed; the lock is released all the same, and on
 // the other nodes the key stays for its TTL at most, or for the rest of MinHold. [ErrReleased] from the second call on.
 //
-// Release cannot see every loss, so use fences if a late write would do harm. If a connection breaks during the call, Release still
-// reports a loss by a restart, but may take a key that was evicted or deleted by hand for its own deletion. After a failover, it can
-// return nil although a rival has taken the lost key: if the rival has finished before the restore, or in a Cluster if the release had
-// to be repeated. Outside a Cluster, a failover that cuts off the reply can make Release take the next holder for a rival, and fail.
+// Release cannot see every loss, so use fences if a late write would do harm. A connection that breaks during the call, or a restart of
+// any of a node's servers, can hide that the key was evicted or deleted by hand. After a failover, Release can return nil although a
+// rival has taken the lost key: if the rival has finished before the restore, or in a Cluster if the release had to be repeated.
+// Outside a Cluster, a failover that cuts off the reply can make Release take the next holder for a rival, and return ErrLost.
 //
 // [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
 func (k *Lock) Release(ctx context.Context) error {
