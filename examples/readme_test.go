@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/long"
+	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
@@ -84,6 +85,7 @@ func TestTheCommandLinesOfTheReadmeRunTheNightlyJobOnce(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the lines are for a Unix shell")
 	}
+	need.Program(t, "sh")
 	t.Parallel()
 	dir := t.TempDir()
 	for _, job := range []string{"report", "post"} {

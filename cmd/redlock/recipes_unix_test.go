@@ -20,6 +20,7 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
 	longtests "github.com/redlock-go/redlock/internal/test/long" // the package has a constant named long
+	"github.com/redlock-go/redlock/internal/test/need"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
@@ -236,6 +237,7 @@ func TestRealServersTheAdvisedBackupSurvivesASkipAndFailsWithItsDump(t *testing.
 	s := newSite(t, cronRecipe)
 	job := regexp.MustCompile(`-- \w*sh [^']*'dump .*'`).FindString(readPage(t, cronRecipe.page))
 	require.NotEmpty(t, job)
+	need.Program(t, strings.Fields(job)[1])
 	assert.Contains(t, jobsTopic, job)
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "dump"), []byte("#!/bin/sh\necho rows; exit 3"), 0o700))
 	lock, _, _ := strings.Cut(s.line, "-- ")

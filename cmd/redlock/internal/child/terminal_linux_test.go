@@ -204,7 +204,7 @@ func TestInTheBackgroundTheTerminalIsLeftAlone(t *testing.T) {
 }
 
 func TestACommandThatReadsInTheBackgroundStopsUsUntilWeAreBroughtForward(t *testing.T) {
-	s := newSession(t, nil, script(asks)...)
+	s := newSession(t, nil, script(`echo "<$(head -n 1)>"`)...) // the read of BusyBox polls first, and so is not stopped
 	s.tell("start &")
 	require.Equal(t, "stopped, foreground: shell", s.tell("wait"))
 	s.tell("bg")
