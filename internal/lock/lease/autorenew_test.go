@@ -2,10 +2,12 @@ package lease_test
 
 import (
 	"context"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -78,19 +80,6 @@ func TestARenewalThatWaitsForItsTurnSaysHowLateItIs(t *testing.T) {
 	})
 }
 
-func TestARenewalThatWaitsUntilTheValidityIsOverIsALoss(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		begin := time.Now()
-		k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
-		crowd(l)
-		<-k.Done()
-		require.Equal(t, 9898*time.Millisecond, time.Since(begin))
-		require.ErrorIs(t, k.Err(), redlock.ErrLost)
-		require.Zero(t, queued(l))
-	})
-}
-
 func TestARenewalByHandIsNotQueued(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open()
@@ -110,19 +99,25 @@ func TestARenewalByHandIsNotQueued(t *testing.T) {
 }
 
 func TestALockThatEndsLeavesTheQueueOfRenewals(t *testing.T) {
-	for name, end := range map[string]func(l *redlock.Locker, k *redlock.Lock){
-		"released": func(_ *redlock.Locker, k *redlock.Lock) { _ = k.Release(context.Background()) },
-		"closed":   func(l *redlock.Locker, _ *redlock.Lock) { _ = l.Close() },
-		"lost":     func(*redlock.Locker, *redlock.Lock) { time.Sleep(5 * time.Second) },
+	var begin time.Time
+	for name, end := range map[string]func(t *testing.T, l *redlock.Locker, k *redlock.Lock){
+		"released": func(t *testing.T, _ *redlock.Locker, k *redlock.Lock) { _ = k.Release(t.Context()) },
+		"closed":   func(_ *testing.T, l *redlock.Locker, _ *redlock.Lock) { _ = l.Close() },
+		"lost while its renewal waits": func(t *testing.T, _ *redlock.Locker, k *redlock.Lock) {
+			<-k.Done()
+			require.Equal(t, 9898*time.Millisecond, time.Since(begin))
+			require.ErrorIs(t, k.Err(), redlock.ErrLost)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
 				l := w.Open()
+				begin = time.Now()
 				k := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
 				crowd(l)
 				time.Sleep(6 * time.Second)
 				require.Equal(t, 1, queued(l))
-				end(l, k)
+				end(t, l, k)
 				require.Zero(t, queued(l))
 			})
 		})
@@ -173,20 +168,33 @@ func TestATurnThatIsNotNeededAnyMoreGivesItsPlaceBack(t *testing.T) {
 
 // The renewals of one lock have failed for a while. Then the nodes are slow, and there is room for only one renewal.
 func TestLockThatEndsFirstIsRenewedFirstDespiteItsFailures(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		urgent := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
-		w.Nodes[0].FailPrefix("EVALSHA", "ERR not now")
-		time.Sleep(5500 * time.Millisecond)
-		crowd(l)
-		w.Nodes[0].Fail(nil)
-		time.Sleep(3 * time.Second)
-		w.Hold(l, "stock", 2*time.Second, redlock.AutoRenew())
-		time.Sleep(1100 * time.Millisecond)
-		require.Equal(t, 2, queued(l))
-		w.Nodes[0].Delay(200 * time.Millisecond)
-		tableOf(l).Renewals().Done(pacer.Ending{})
-		time.Sleep(time.Second)
-		require.NoError(t, urgent.Err())
-	})
+	for _, isCluster := range []bool{false, true} {
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			l, n := w.Open(), w.Nodes[0]
+			if isCluster { // without the guard, its renewal takes one round trip too
+				client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{n.Addr}, Dialer: n.Dial, PoolSize: 1000})
+				t.Cleanup(func() { _ = client.Close(); time.Sleep(time.Minute) }) // until go-redis has stopped its reloads
+				l = w.OpenClients([]redis.UniversalClient{client}, redlock.WithRestartGuard(redlock.GuardOff))
+			}
+			urgent := w.Hold(l, "orders", 10*time.Second, redlock.AutoRenew())
+			n.FailPrefix("EVAL", "ERR not now")
+			time.Sleep(5500 * time.Millisecond)
+			if isCluster { // the whole Cluster is down when the renewal joins the queue, so no shard is to blame
+				n.Refuse(io.EOF)
+				time.Sleep(time.Second)
+			}
+			crowd(l)
+			n.Fail(nil)
+			time.Sleep(time.Second)
+			n.Refuse(nil)
+			time.Sleep(time.Until(urgent.Until()) - 1400*time.Millisecond)
+			w.Hold(l, "stock", 2*time.Second, redlock.AutoRenew())
+			time.Sleep(1100 * time.Millisecond)
+			require.Equal(t, 2, queued(l))
+			n.Delay(200 * time.Millisecond)
+			tableOf(l).Renewals().Done(pacer.Ending{})
+			time.Sleep(time.Second)
+			require.NoError(t, urgent.Err())
+		})
+	}
 }

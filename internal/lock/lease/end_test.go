@@ -10,12 +10,14 @@ import (
 )
 
 // A node may take a call out of its queue just before the call is withdrawn.
-func TestWithdrawnCallIsNotSent(t *testing.T) {
+func TestNoRenewalOrHealingIsSentAfterARelease(t *testing.T) {
 	InWorld(t, 3, func(t *testing.T, w *World) {
 		l := w.Hold("orders", time.Minute)
 		e := queuedRenewal(l)
 		require.NoError(t, l.Release(t.Context(), l.nodes.Now()))
 		_, wanted := e.Take(callTo(0))
+		require.False(t, wanted)
+		_, wanted = (&healing{lease: l}).Take(nil)
 		require.False(t, wanted)
 	})
 }

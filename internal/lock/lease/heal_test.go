@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -8,15 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 )
-
-func TestReleasedLockIsNotHealed(t *testing.T) {
-	InWorld(t, 3, func(t *testing.T, w *World) {
-		l := w.Hold("orders", time.Minute)
-		require.NoError(t, l.Release(t.Context(), l.nodes.Now()))
-		_, wanted := (&healing{lease: l}).Take(nil)
-		require.False(t, wanted)
-	})
-}
 
 func TestNodeThatAnswersBetweenVerdictAndConclusionIsHealed(t *testing.T) {
 	InWorld(t, 3, func(t *testing.T, w *World) {
@@ -79,4 +71,20 @@ func TestAnOwedHoldThatFindsTheKeyFreeShowsALossUnlessTheKeyHasExpired(t *testin
 			require.Equal(t, c.isConfirmed, repeated.round.Won(), c.name)
 		})
 	}
+}
+
+// A hold is under way when MinHold ends, and a partition delays it for longer than the TTL.
+func TestAHoldThatArrivesLongAfterMinHoldIsDeleted(t *testing.T) {
+	InWorld(t, 1, func(t *testing.T, w *World) {
+		l := w.Hold("job", 100*time.Millisecond)
+		l.minHold = time.Second
+		require.NoError(t, l.Release(t.Context(), l.nodes.Now()))
+		(&healing{lease: l}).Take(nil)
+		w.Nodes[0].Refuse(io.EOF)
+		time.Sleep(5 * time.Second)
+		w.Nodes[0].Store("job", l.holdToken(), time.Second)
+		w.Nodes[0].Refuse(nil)
+		time.Sleep(900 * time.Millisecond)
+		w.RequireNoKey("job")
+	})
 }

@@ -48,6 +48,18 @@ func TestOnlyTheReplyOfTheKnownServerIsAGrant(t *testing.T) {
 	})
 }
 
+// Only node 0 is known to have the fence 9, so the next holder could get a smaller one from nodes 1 and 2.
+func TestAFenceIsNotFinalByTheReplyOfAnUnknownServer(t *testing.T) {
+	InWorld(t, 3, func(t *testing.T, w *World) {
+		l, a := sentAcquire(t, w.Open())
+		l.fenced, a.cmd = true, acquireCmd
+		a.Answer(callTo(0), answerWith(int64(9)))
+		a.Answer(callTo(1), node.Answer{Reply: answerWith(int64(9)).Reply})
+		a.Answer(callTo(2), answerWith(int64(5)))
+		require.False(t, l.chooseFence(t.Context(), a.fences))
+	})
+}
+
 func TestVoteThroughAnOpaqueClientCountsOnlyForAMoment(t *testing.T) {
 	for nodes, moment := range map[int]time.Duration{1: 500 * time.Millisecond, 2: 10 * time.Millisecond} {
 		InWorld(t, nodes, func(t *testing.T, w *World) {

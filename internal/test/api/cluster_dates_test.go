@@ -39,13 +39,14 @@ func clusterPrimarysInfo(f *world.Node, hidesCounts bool, migrations *atomic.Int
 
 func TestARestartPausesAnotherPrimaryOnlyIfThatMayHaveExportedKeysLately(t *testing.T) {
 	for name, test := range map[string]struct {
-		exportedAgo         time.Duration
-		hidesCounts, pauses bool
+		exportedAgo                time.Duration
+		hidesCounts, moves, pauses bool
 	}{
 		"just before":  {exportedAgo: time.Second, pauses: true},
 		"within a TTL": {exportedAgo: 50 * time.Second, pauses: true},
 		"long before":  {exportedAgo: 2 * time.Minute},
 		"unknown":      {exportedAgo: 2 * time.Minute, hidesCounts: true, pauses: true},
+		"a whole slot": {exportedAgo: 2 * time.Minute, moves: true, pauses: true},
 	} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
 			migrations := poseAsClusterPrimary(w.Nodes[0], test.hidesCounts)
@@ -59,6 +60,9 @@ func TestARestartPausesAnotherPrimaryOnlyIfThatMayHaveExportedKeysLately(t *test
 
 			_, err := l.TryAcquire(t.Context(), wire.KeyIn(wire.Slots-1), time.Minute)
 			require.ErrorContains(t, err, "vote withheld", name)
+			if test.moves { // only the vote itself shows that the slot now belongs to the restarted primary
+				failContaining(w.Nodes[0], " "+wire.KeyIn(0), "MOVED 0 "+w.Nodes[1].Addr)
+			}
 			_, err = l.TryAcquire(t.Context(), wire.KeyIn(0), time.Minute)
 			if test.pauses {
 				require.ErrorContains(t, err, "vote withheld", name)

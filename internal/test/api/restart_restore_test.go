@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -96,6 +97,21 @@ func TestRollingRestartCostsNoLockAndTellsWhenFreeKeysAreGranted(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Some services bill by the request, and docs/nodes.md tells what an idle Locker sends.
+func TestALockerRestsOnceItsLockIsRestoredAndReleased(t *testing.T) {
+	world.Run(t, 1, func(t *testing.T, w *world.World) {
+		k := w.Hold(w.Open(), "orders", time.Minute)
+		w.Nodes[0].RestartEmpty()
+		time.Sleep(time.Second)
+		require.NoError(t, k.Release(t.Context()))
+		w.Nodes[0].Record()
+		time.Sleep(time.Minute)
+		require.InDelta(t, 12, len(w.Nodes[0].Commands("INFO")), 3)
+		stacks := make([]byte, 1<<20)
+		require.NotContains(t, string(stacks[:runtime.Stack(stacks, true)]), "/lock/lease.", "a goroutine is left")
+	})
 }
 
 func TestCallsRightAfterARestartSucceed(t *testing.T) {
