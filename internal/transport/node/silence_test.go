@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 )
 
 // Unless a row says otherwise, one call has just been written to a socket that is a minute old, and the node timeout is 300 ms.
@@ -52,4 +55,37 @@ func TestWhenTheWorkerDialsBesideItsConnection(t *testing.T) {
 		test.change(&facts)
 		assert.Equal(t, test.want, facts.untilDial(), name)
 	}
+}
+
+// The worker dials beside its connection at 10 s. madeAt is when it got that connection, and dialedAt when it last dialed.
+func TestOnlyAClusterGetsASecondDialBeforeThePause(t *testing.T) {
+	const s, soon = time.Second, 75 * time.Millisecond
+	for name, test := range map[string]struct {
+		isCluster, answered    bool
+		madeAt, dialedAt, want time.Duration
+	}{
+		"a single server":                      {false, true, s, 0, besidePeriod},
+		"a Cluster, long after a dial in vain": {true, true, s, 5 * s, soon},
+		"right after a dial that has helped":   {true, true, 9500 * time.Millisecond, 9 * s, soon},
+		"but no third dial":                    {true, true, s, 9 * s, besidePeriod},
+		"nor if only greetings are answered":   {true, false, 9500 * time.Millisecond, 9 * s, besidePeriod},
+	} {
+		w := &worker{Node: &Node{Options: Options{Timeout: 4 * soon}}, upSince: momentAt(test.madeAt)}
+		w.dialer.began = momentAt(test.dialedAt)
+		w.clustered.Store(test.isCluster)
+		assert.Equal(t, test.want, w.pauseAfterDial(connState{answered: test.answered}, momentAt(10*s)), name)
+	}
+}
+
+// Large debts have cost a connection. If others got the extra time too, a dead connection would fail their calls.
+func TestExtraTimeIsOnlyForLargeDebtsAndOnlyForAWhile(t *testing.T) {
+	w, debts := &worker{Node: &Node{Options: Options{Timeout: nodeTimeout}}}, connState{open: 1, repeats: 1}
+	w.raiseExtraTime(debts, momentAt(0))
+	assert.Equal(t, nodeTimeout, w.extraTime(debts, momentAt(time.Second)))
+	assert.Zero(t, w.extraTime(connState{open: 1}, momentAt(time.Second)), "another call")
+	assert.Zero(t, w.extraTime(debts, momentAt(time.Minute)), "later debts")
+}
+
+func momentAt(d time.Duration) pulse.Moment {
+	return pulse.Moment{Clock: clock.At(time.Unix(0, 0).Add(d), 0), Pulse: d}
 }
