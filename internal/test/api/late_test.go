@@ -157,26 +157,28 @@ func TestAGrantAfterAStallDoesNotCountIfTheServerFailsToSayWhoItIs(t *testing.T)
 }
 
 // The reply to a restore arrives just before the grace period ends, and no other connection can be made. If the timeout had failed
-// the restore, its next try would come too late.
+// the restore, its next try would usually come too late.
 func TestARestoreThatIsAnsweredAfterAStallKeepsTheLock(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		l, r := openOverRoute(w)
-		n, k := w.Nodes[0], w.Hold(l, "held", time.Minute)
-		n.Fail(func(command string) string {
-			if strings.HasPrefix(command, "SET") {
-				r.onDial(noNameServer)
-				n.Mute()
-			}
-			return ""
+	for range 6 { // when that try comes is left to chance
+		world.Run(t, 1, func(t *testing.T, w *world.World) {
+			l, r := openOverRoute(w)
+			n, k := w.Nodes[0], w.Hold(l, "held", time.Minute)
+			n.Fail(func(command string) string {
+				if strings.HasPrefix(command, "SET") {
+					r.onDial(noNameServer)
+					n.Mute()
+				}
+				return ""
+			})
+			n.RestartEmpty()
+			time.Sleep(1920 * time.Millisecond)
+			n.Fail(nil)
+			n.Resume()
+			time.Sleep(3 * time.Second)
+			require.NoError(t, k.Err())
+			require.NoError(t, k.Release(t.Context()))
 		})
-		n.RestartEmpty()
-		time.Sleep(1920 * time.Millisecond)
-		n.Fail(nil)
-		n.Resume()
-		time.Sleep(3 * time.Second)
-		require.NoError(t, k.Err())
-		require.NoError(t, k.Release(t.Context()))
-	})
+	}
 }
 
 // The client hides a restart, so the release is the first to find the token gone. No rival can have had the key yet.

@@ -108,6 +108,7 @@ func TestADialFromAStallTakesOverIfItHasMetAnotherServer(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		k := w.Hold(l, "next", time.Second)
 		require.Equal(t, k.Token(), w.Nodes[1].Value("next"))
+		require.Less(t, len(w.Nodes[0].Commands("INFO")), 10, "a server that has only just recovered must not be flooded")
 	})
 }
 
