@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -28,4 +29,12 @@ func TestNewGuardSkipsTheGraceOnlyIfAFormerGuardFoundTheRunReady(t *testing.T) {
 		}
 		require.Equal(t, c.wait, g.VotesIn(0, Request{TTL: time.Minute}, now), name)
 	}
+}
+
+func TestMemoryDoesNotGrowWithEveryRestart(t *testing.T) {
+	var m Memory
+	for run := range 2 * maxRemembered {
+		m.earliest(strconv.Itoa(run), after(0))
+	}
+	require.LessOrEqual(t, len(m.ready), maxRemembered)
 }
