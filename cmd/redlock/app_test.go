@@ -19,6 +19,7 @@ import (
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 func TestMain(m *testing.M) {
@@ -28,6 +29,9 @@ func TestMain(m *testing.M) {
 		_ = flag.Set("test.parallel", "12") // the parallel tests mostly wait
 	}
 	debug.SetGCPercent(400) // the nodes in memory make much garbage with each script
+	if os.Getenv(roletest.Variable) == "" {
+		need.Shell()
+	}
 	roletest.Main(m)
 }
 

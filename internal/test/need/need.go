@@ -2,16 +2,19 @@
 package need
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
 	"testing"
 )
 
+var isRequired = runtime.GOOS == "linux" && os.Getenv("REDLOCK_REQUIRE_SERVERS") == "1"
+
 // Missing skips a test for what the machine lacks. On Linux with REDLOCK_REQUIRE_SERVERS=1, it fails the test instead.
 func Missing(tb testing.TB, what string, why error) {
 	tb.Helper()
-	if runtime.GOOS == "linux" && os.Getenv("REDLOCK_REQUIRE_SERVERS") == "1" {
+	if isRequired {
 		tb.Fatalf("needs %s: %v", what, why)
 	}
 	tb.Skipf("needs %s: %v", what, why)
@@ -27,5 +30,13 @@ func Program(tb testing.TB, name string, args ...string) {
 	}
 	if err != nil {
 		Missing(tb, probe.String(), err)
+	}
+}
+
+// Shell is for the TestMain of a package whose tests run jobs. It skips them all on a Unix system without a shell.
+func Shell() {
+	if _, err := exec.LookPath("sh"); err != nil && runtime.GOOS != "windows" && !isRequired {
+		fmt.Println("skipped: needs a shell and its usual programs:", err)
+		os.Exit(0)
 	}
 }

@@ -12,9 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
-func TestMain(m *testing.M) { roletest.Main(m) }
+func TestMain(m *testing.M) {
+	if os.Getenv(roletest.Variable) == "" {
+		need.Shell()
+	}
+	roletest.Main(m)
+}
 
 // start starts a child whose output can be read; reading ends when all that have it have ended.
 func start(t *testing.T, config Config) (*Child, *bufio.Reader) {

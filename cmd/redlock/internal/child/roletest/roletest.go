@@ -2,12 +2,10 @@ package roletest
 
 import (
 	"bufio"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"strconv"
 	"syscall"
 	"testing"
@@ -52,10 +50,6 @@ func Main(m *testing.M) {
 	if role := os.Getenv(Variable); role != "" {
 		Roles[role](os.Args[1:])
 		os.Exit(0)
-	}
-	if _, err := exec.LookPath("sh"); err != nil && runtime.GOOS != "windows" && os.Getenv("REDLOCK_REQUIRE_SERVERS") != "1" {
-		fmt.Println("skipped, because the jobs of these tests need a shell and its usual programs:", err)
-		return
 	}
 	heedSignals()
 	goleak.VerifyTestMain(m)
