@@ -92,31 +92,22 @@ func TestAnswersAfterTheVerdictChangePlacesButNoVotes(t *testing.T) {
 	})
 }
 
-// Rounds are reused. The race detector makes a pool drop some of them, so this test and the next try several times.
-func TestARefusedCallerDoesNotReadTheGrantOfTheNextAcquire(t *testing.T) {
+// Rounds are reused. The race detector makes a pool drop some of them, so the test tries several times.
+func TestAnAcquireSharesNoRoundWithTheNextOne(t *testing.T) {
 	InWorld(t, 1, func(t *testing.T, w *World) {
 		table := w.Open()
 		for range 10 {
 			_, refused := sentAcquire(t, table)
 			refused.Answer(callTo(0), takenAnswer)
-			_, next := sentAcquire(t, table)
-			next.Answer(callTo(0), okAnswer)
-			require.False(t, refused.round.Won())
-		}
-	})
-}
+			l, granted := sentAcquire(t, table)
+			granted.Answer(callTo(0), okAnswer)
+			require.False(t, refused.round.Won(), "a refused caller reads the grant of the next acquire")
 
-func TestTheEndOfALockDoesNotCancelTheAcquireThatReusesItsRound(t *testing.T) {
-	InWorld(t, 1, func(t *testing.T, w *World) {
-		table := w.Open()
-		for range 10 {
-			l, first := sentAcquire(t, table)
-			first.Answer(callTo(0), okAnswer)
-			require.Nil(t, l.Begin(t.Context(), Grants{operation: &first.operation}, l.start.Add(time.Minute)))
+			require.Nil(t, l.Begin(t.Context(), Grants{operation: &granted.operation}, l.start.Add(time.Minute)))
 			_, next := sentAcquire(t, table)
 			_ = l.Release(t.Context(), l.nodes.Now()) // the node never had the token
 			next.Answer(callTo(0), okAnswer)
-			require.True(t, next.round.Won())
+			require.True(t, next.round.Won(), "the end of a lock cancels the next acquire")
 		}
 	})
 }

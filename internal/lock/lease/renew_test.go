@@ -132,7 +132,7 @@ func TestARenewalDoesNotLengthenTheValidityThatCloseHasCut(t *testing.T) {
 		l.Supervise(shutdown, func(error) {})
 		e := queuedRenewal(l)
 		require.True(t, e.depart(0))
-		e.answer(0, answerWith([]any{int64(1), int64(60_000), int64(0)}))
+		e.answer(0, foundOurs)
 		l.nodes.Shutdown()
 		l.beginClose()
 		l.applyRenewal(e)

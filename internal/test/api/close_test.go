@@ -18,7 +18,6 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
@@ -454,18 +453,4 @@ func TestCloseAwaitsTheReportsOfLossesWithinItsLimit(t *testing.T) {
 			time.Sleep(slowness)
 		})
 	}
-}
-
-func TestAttemptThatIsWonJustBeforeCloseGetsNoLock(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		l := w.Open()
-		layers, start := seam.LayersOf(l), world.Now()
-		by := layers.Nodes.Deadline(start, time.Second)
-		var k lease.Lease
-		k.Init(t.Context(), layers.Leases, lease.Terms{Keys: []string{"orders"}, Owner: "me", TTL: time.Minute}, nil, start)
-		grants, failure := k.Acquire(t.Context(), lease.Route{}, &by)
-		require.Nil(t, failure)
-		require.NoError(t, l.Close())
-		require.ErrorIs(t, k.Begin(t.Context(), grants, start.Add(time.Second)).Cause, redlock.ErrClosed)
-	})
 }

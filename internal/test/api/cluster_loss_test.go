@@ -127,51 +127,37 @@ func TestAGreetingAsksASilentPrimaryAgain(t *testing.T) {
 }
 
 // Two acquires in different pipelines lose one packet and two. Both calls are repeated on a new bridge and end well, and then
-// the first acquire locks its free key.
+// the first acquire locks its free keys. If it has several, its pipeline does not name them, so it may be taken for the other.
 func TestALateAcquireIsUndoneWhenItsOwnPipelineIsBack(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		c, begin := openLossyCluster(w), time.Now()
-		lateBy := map[string]time.Duration{"order": lostPacket, "invoice": 3 * lostPacket}
-		c.delayBy(func(written string) time.Duration {
-			for key, late := range lateBy {
-				if strings.Contains(written, key) {
-					delete(lateBy, key)
-					return late
+	for _, keys := range [][]string{{"order"}, {"{order}1", "{order}2"}} {
+		world.Run(t, 3, func(t *testing.T, w *world.World) {
+			c, begin := openLossyCluster(w), time.Now()
+			lateBy := map[string]time.Duration{"order": lostPacket, "invoice": 3 * lostPacket}
+			c.delayBy(func(written string) time.Duration {
+				for key, late := range lateBy {
+					if strings.Contains(written, key) {
+						delete(lateBy, key)
+						return late
+					}
 				}
-			}
-			return 0
+				return 0
+			})
+			invoice := world.Go(func() error { time.Sleep(10 * time.Millisecond); return c.try("invoice") })
+			require.NoError(t, w.HoldAll(c.Locker, keys, 8*time.Second).Release(t.Context()))
+			require.NoError(t, <-invoice)
+			require.Less(t, time.Since(begin), lostPacket)
+			time.Sleep(time.Until(begin.Add(lostPacket - 10*time.Millisecond)))
+			c.delayBy(func(written string) time.Duration {
+				if len(keys) == 1 {
+					assert.NotContains(t, written, "invoice", "a rollback is repeated before its own pipeline is back")
+				}
+				return 0
+			})
+			time.Sleep(40 * time.Millisecond)
+			require.NoError(t, w.HoldAll(c.Locker, keys, 8*time.Second).Release(t.Context()))
+			c.delayBy(func(string) time.Duration { return 0 })
 		})
-		order := world.Go(func() error { return c.try("order") })
-		time.Sleep(10 * time.Millisecond)
-		require.NoError(t, c.try("invoice"))
-		require.NoError(t, <-order)
-		time.Sleep(time.Until(begin.Add(lostPacket - 10*time.Millisecond)))
-		c.delayBy(func(written string) time.Duration {
-			assert.NotContains(t, written, "invoice", "a rollback is repeated before its own pipeline is back")
-			return 0
-		})
-		time.Sleep(40 * time.Millisecond)
-		require.NoError(t, c.try("order"))
-		c.delayBy(func(string) time.Duration { return 0 })
-	})
-}
-
-// The same happens to an acquire of several keys, whose pipeline does not name them.
-func TestALateAcquireOfSeveralKeysIsUndoneWhenItsPipelineIsBack(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		c, begin := openLossyCluster(w), time.Now()
-		keys, late := []string{"{order}1", "{order}2"}, lostPacket
-		c.delayBy(func(written string) (delay time.Duration) {
-			if strings.Contains(written, "order") {
-				delay, late = late, 0
-			}
-			return delay
-		})
-		require.NoError(t, w.HoldAll(c.Locker, keys, 8*time.Second).Release(t.Context()))
-		require.Less(t, time.Since(begin), lostPacket)
-		time.Sleep(time.Until(begin.Add(lostPacket + 30*time.Millisecond)))
-		w.HoldAll(c.Locker, keys, 8*time.Second)
-	})
+	}
 }
 
 // An acquire arrives after its timeout, and the greetings beside it take longer still. If the rollback were sent on the old bridge,

@@ -30,10 +30,8 @@ func TestGateMayAnswerAReleaseAfterItsDeadline(t *testing.T) {
 // The lock has left its Locker's line, as in the redsync adapter, so the next caller waits at the gate.
 func TestReleaseWakesACallerOfItsLockerIfTheGateCannot(t *testing.T) {
 	for name, fault := range map[string]func(f *world.Node){
-		"no right to publish": func(f *world.Node) { f.Fail(forbidding("PUBLISH")) },
-		"the subscription hangs": func(f *world.Node) {
-			f.Intercept(func(_ *server.Peer, args []string) bool { return args[0] == "SUBSCRIBE" })
-		},
+		"no right to publish":    func(f *world.Node) { forbid(f, "PUBLISH") },
+		"the subscription hangs": func(f *world.Node) { answering(f, "SUBSCRIBE", func(*server.Peer) {}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			world.Run(t, 1, func(t *testing.T, w *world.World) {

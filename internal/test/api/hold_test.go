@@ -450,12 +450,7 @@ func TestAHoldWhoseRestoreIsUnderWayAtTheEndOfMinHoldIsDeleted(t *testing.T) {
 		k := w.Hold(l, "job", time.Minute, redlock.MinHold(time.Second))
 		require.NoError(t, k.Release(t.Context()))
 		time.Sleep(980 * time.Millisecond)
-		n.Answer(func(_ *server.Peer, command string) bool {
-			if strings.HasPrefix(command, "SET job ") {
-				time.Sleep(30 * time.Millisecond)
-			}
-			return false
-		})
+		beforeEachSET(n, func() { time.Sleep(30 * time.Millisecond) })
 		n.RestartEmpty()
 		time.Sleep(40 * time.Millisecond)
 		w.RequireNoKey("job")

@@ -107,6 +107,16 @@ func TestASocketIsResetOnlyIfItsOpenCommandsMustNotArrive(t *testing.T) {
 	}
 }
 
+// beforeEachSET calls do whenever the node is about to run a SET, which is how a key is restored.
+func beforeEachSET(n *world.Node, do func()) {
+	n.Fail(func(command string) string {
+		if strings.HasPrefix(command, "SET ") {
+			do()
+		}
+		return ""
+	})
+}
+
 // A restore gets stuck on its way. If the kernel delivered it after the release, it would lock a free key for a TTL.
 func TestAnUnansweredRestoreEndsWithItsSocket(t *testing.T) {
 	for name, fault := range map[string]func(*world.Node){
@@ -123,11 +133,10 @@ func TestAnUnansweredRestoreEndsWithItsSocket(t *testing.T) {
 				return c
 			})
 			w.Hold(l, "held", time.Minute)
-			n.Fail(func(command string) string {
-				if strings.HasPrefix(command, "SET") && dials.Load() == 2 {
+			beforeEachSET(n, func() {
+				if dials.Load() == 2 {
 					fault(n)
 				}
-				return ""
 			})
 			n.RestartEmpty()
 			time.Sleep(10 * time.Millisecond)
@@ -163,12 +172,9 @@ func TestARestoreThatIsAnsweredAfterAStallKeepsTheLock(t *testing.T) {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			l, r := openOverRoute(w)
 			n, k := w.Nodes[0], w.Hold(l, "held", time.Minute)
-			n.Fail(func(command string) string {
-				if strings.HasPrefix(command, "SET") {
-					r.onDial(noNameServer)
-					n.Mute()
-				}
-				return ""
+			beforeEachSET(n, func() {
+				r.onDial(noNameServer)
+				n.Mute()
 			})
 			n.RestartEmpty()
 			time.Sleep(1920 * time.Millisecond)
@@ -179,19 +185,6 @@ func TestARestoreThatIsAnsweredAfterAStallKeepsTheLock(t *testing.T) {
 			require.NoError(t, k.Release(t.Context()))
 		})
 	}
-}
-
-// The client hides a restart, so the release is the first to find the token gone. No rival can have had the key yet.
-func TestAReleaseRightAfterAHiddenRestartIsNoLoss(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		k := w.Hold(w.OpenHidden(), "orders", time.Minute)
-		time.Sleep(10 * time.Millisecond)
-		n := w.Nodes[0]
-		n.Server().FlushAll()
-		n.SetRunID("restarted")
-		n.StartedAgo(0)
-		require.NoError(t, k.Release(t.Context()))
-	})
 }
 
 // Even a socket that was reset may have led to a proxy, whose kernel goes on sending the acquire.

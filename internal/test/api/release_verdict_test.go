@@ -49,8 +49,7 @@ func TestAFailoverBeforeTheLockDoesNotMakeARepeatedReleaseALoss(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		l, n := w.Open(), w.Nodes[0]
 		w.Hold(l, "watched", 5*time.Second)
-		n.RestartEmpty()
-		n.StartedAgo(time.Hour)
+		failOverToEmpty(n)
 		time.Sleep(10 * time.Second)
 		k := w.Hold(l, "job", 5*time.Second)
 		require.NoError(t, releaseWithLostReply(t, k, n, func() { n.Store("job", "next", time.Minute) }))
@@ -105,21 +104,16 @@ func TestTheRestartOfAnotherShardDoesNotExcuseAMissingKey(t *testing.T) {
 	})
 }
 
-// The hold is stored, but its reply is lost, and the next connection takes longer than the rest of MinHold.
+// The hold is stored, but the reply of the last node is lost, and the repeat reaches node 0 after MinHold. Of two nodes, node 0
+// has confirmed the hold already.
 func TestAHoldThatExpiresBeforeTheRepeatOfItsReleaseArrivesIsNoLoss(t *testing.T) {
-	world.Run(t, 1, func(t *testing.T, w *world.World) {
-		n := w.Nodes[0]
-		k := w.Hold(w.Open(redlock.WithNodeTimeout(time.Second)), "job", time.Minute, redlock.MinHold(50*time.Millisecond))
-		require.NoError(t, releaseWithLostReply(t, k, n, func() { n.Delay(100 * time.Millisecond) }))
-	})
-}
-
-// Node 0 confirms the hold, but node 1 makes the release repeat its round, and the repeat reaches node 0 after MinHold.
-func TestANodeWhoseConfirmedHoldHasExpiredConfirmsTheRepeatToo(t *testing.T) {
-	world.Run(t, 2, func(t *testing.T, w *world.World) {
-		k := w.Hold(w.Open(redlock.WithNodeTimeout(time.Second)), "job", time.Minute, redlock.MinHold(50*time.Millisecond))
-		require.NoError(t, releaseWithLostReply(t, k, w.Nodes[1], func() { w.Nodes[0].Delay(100 * time.Millisecond) }))
-	})
+	for _, nodes := range []int{1, 2} {
+		world.Run(t, nodes, func(t *testing.T, w *world.World) {
+			k := w.Hold(w.Open(redlock.WithNodeTimeout(time.Second)), "job", time.Minute, redlock.MinHold(50*time.Millisecond))
+			err := releaseWithLostReply(t, k, w.Nodes[nodes-1], func() { w.Nodes[0].Delay(100 * time.Millisecond) })
+			require.NoError(t, err, "%d nodes", nodes)
+		})
+	}
 }
 
 func TestALockThatARenewalFoundLostLeavesNoHold(t *testing.T) {

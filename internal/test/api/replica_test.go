@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alicebob/miniredis/v2/server"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
@@ -49,14 +48,7 @@ func TestAReplicaThatStopsTellingItsRoleGrantsNothingUntilAPrimaryIsMet(t *testi
 		r.to.Store(replica)
 		primary.Cut()
 		time.Sleep(100 * time.Millisecond)
-		w.Each(func(n *world.Node) {
-			n.Answer(func(c *server.Peer, command string) bool {
-				if command == "INFO replication" {
-					c.WriteError("NOPERM this user has no permissions to run the 'info' command")
-				}
-				return command == "INFO replication"
-			})
-		})
+		w.Each(func(n *world.Node) { refuse(n, "INFO replication", "NOPERM no right to INFO") })
 		time.Sleep(time.Second)
 		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.ErrorContains(t, err, "this node is a replica")

@@ -164,8 +164,7 @@ func TestARefusalDoesNotWaitForTheVoteOfARestartedNode(t *testing.T) {
 		w.Hold(w.Open(), "orders", time.Minute)
 		w.Nodes[2].RestartEmpty()
 		l, begin := w.Open(guardBrief), time.Now()
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
-		require.ErrorIs(t, err, redlock.ErrHeld)
+		requireRefused(t, l)
 		require.Less(t, time.Since(begin), world.DefaultNodeTimeout)
 	})
 }

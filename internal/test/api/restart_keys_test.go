@@ -2,9 +2,7 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,8 +19,7 @@ func TestEveryKeyOfALockIsRestored(t *testing.T) {
 		w.HoldAll(w.Open(), []string{"invoices", "orders"}, time.Minute)
 		w.Nodes[0].RestartEmpty()
 		time.Sleep(3 * time.Second)
-		_, err := w.Open().TryAcquire(t.Context(), "orders", time.Minute)
-		require.ErrorIs(t, err, redlock.ErrHeld)
+		requireRefused(t, w.Open())
 	})
 }
 
@@ -31,14 +28,11 @@ func TestAllKeysAreRestoredSoonAfterANodeStopsRefusingThem(t *testing.T) {
 	const keys = 30
 	for _, areHolds := range []bool{false, true} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
-			n, l := w.Nodes[0], w.Open()
-			for i := range keys {
-				k := w.Hold(l, fmt.Sprint("job", i), time.Minute, redlock.MinHold(time.Minute))
-				if areHolds {
-					require.NoError(t, k.Release(t.Context()))
-				}
+			n, locks := w.Nodes[0], holdJobs(w, w.Open(), keys, redlock.MinHold(time.Minute))
+			if areHolds {
+				releaseTogether(t, locks)
 			}
-			failContaining(n, "job", "OOM command not allowed")
+			refuseJobs(n)
 			n.RestartEmpty()
 			time.Sleep(200 * time.Millisecond)
 			n.Fail(nil)
@@ -84,20 +78,15 @@ func TestTheRestoreOfAChosenValueIsCutOffAtItsTimeout(t *testing.T) {
 		l := openWrapping(w, func(c net.Conn) net.Conn { return resettable{c, &resets, new(atomic.Bool)} })
 		w.Hold(l, "orders", time.Minute, dropin.Value("chosen").(redlock.AcquireOption))
 		time.Sleep(time.Millisecond)
-		n.Fail(func(command string) string {
-			if strings.HasPrefix(command, "SET orders") {
-				n.Mute()
-			}
-			return ""
-		})
+		beforeEachSET(n, n.Mute)
 		n.RestartEmpty()
 		time.Sleep(time.Second)
 		require.Positive(t, resets.Load())
 	})
 }
 
-// The run_id is the only sign of the restart, because other clients have loaded the scripts again. A server that no longer
-// tells its run_id is not asked until the timeout.
+// The client hides a restart, so the release is the first to find the token gone. No rival can have had the key yet. The run_id
+// is the only sign, because other clients have loaded the scripts again. If the server no longer tells it, the release soon gives up.
 func TestAReleaseThroughAWrappedClientAsksWhetherARestartExplainsItsMissingKey(t *testing.T) {
 	for runID, want := range map[string]error{"restarted": nil, "": redlock.ErrLost} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
