@@ -422,7 +422,8 @@ func TestCloseSendsTheHoldToANodeThatHasForgottenIt(t *testing.T) {
 		w.Nodes[0].RestartEmpty()
 		w.Nodes[0].Store("job", "a rival's attempt", time.Minute)
 		w.Nodes[0].Record()
-		for len(w.Nodes[0].Commands(released(k))) == 0 {
+		for begin := time.Now(); len(w.Nodes[0].Commands(released(k))) == 0; {
+			require.Less(t, time.Since(begin), time.Second, "the restore is not sent")
 			time.Sleep(time.Millisecond)
 		}
 		time.AfterFunc(50*time.Millisecond, func() { w.Nodes[0].Server().Del("job") })
