@@ -55,9 +55,15 @@ func endsInItsOnlyDatabase(nodes []string) bool {
 	return strings.Trim(databaseOf(last), "0") != "" && !standsApart
 }
 
-// beginsWithItsOnlyURL reports whether the first node of a list has TLS or a login, and all others are bare addresses.
-func beginsWithItsOnlyURL(nodes []string) bool {
-	hasHead := func(node string) bool { return headOf(node) != "" }
-	isPlain := slices.Contains([]string{"", "redis", "valkey", "unix"}, headOf(nodes[0]))
-	return len(nodes) > 1 && !isPlain && !slices.ContainsFunc(nodes[1:], hasHead)
+// onlyHead returns the scheme and login of a list's first node if all other nodes are bare addresses, and otherwise "".
+func onlyHead(nodes []string) string {
+	if len(nodes) == 1 || slices.ContainsFunc(nodes[1:], func(node string) bool { return headOf(node) != "" }) {
+		return ""
+	}
+	return headOf(nodes[0])
+}
+
+// lacksHead reports whether the text of an error says that a node lacks the login or the TLS that only the first node was given.
+func (s Settings) lacksHead(text string) bool {
+	return s.onlyFirstHasLogin && strings.Contains(text, "NOAUTH") || s.onlyFirstHasTLS && strings.Contains(text, "speaks TLS")
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -36,15 +35,15 @@ func TestOnlyADatabaseThatSeemsMeantForAllNodesIsWarnedOf(t *testing.T) {
 }
 
 func TestANodeThatLacksTheSchemeOrLoginOfTheFirstGetsAHintWhenItFails(t *testing.T) {
-	for list, hints := range map[string]bool{
-		"rediss://a,b,c": true, "redis://:s3cret@a,b,c": true, ":s3cret@a,b": true,
-		"redis://a,b,c": false, "rediss://a": false, "rediss://a,redis://b,c": false,
+	const noLogin, noTLS = "b: NOAUTH Authentication required", "b: EOF (if the node speaks TLS, use rediss://)"
+	for list, hinted := range map[string]string{
+		"rediss://a,b,c": noTLS, "redis://:s3cret@a,b,c": noLogin, ":s3cret@a,b": noLogin, "rediss://:s3cret@a,b": noLogin + noTLS,
+		"redis://a,b,c": "", "rediss://a": "", "rediss://a,redis://b,c": "",
 	} {
 		s, warnings := loadList(t, list)
 		assert.Empty(t, warnings, "the list may be right")
-		for _, text := range []string{"b: NOAUTH Authentication required", "b: EOF (if the node speaks TLS, use rediss://)"} {
-			assert.Equal(t, hints, strings.HasSuffix(s.Explain(errors.New(text)).Error(), firstURLHint), "%s: %s", list, text)
+		for _, text := range []string{noLogin, noTLS, "held by b"} {
+			assert.Equal(t, strings.Contains(hinted, text), strings.HasSuffix(s.ExplainText(text), firstURLHint), "%s: %s", list, text)
 		}
-		assert.Equal(t, "held by b", s.ExplainText("held by b"))
 	}
 }

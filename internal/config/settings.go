@@ -34,7 +34,8 @@ type Settings struct {
 	source       string         // where the nodes were set
 	prefixSource string         // where the prefix was set
 	lines        map[string]int // the line of each setting that comes from file; an override removes its entry
-	hasOneURL    bool           // only the first of the nodes was written with TLS or a login
+
+	onlyFirstHasLogin, onlyFirstHasTLS bool // as the nodes were written; see lists.go
 
 	passwordFrom, sentinelPasswordFrom passwordOrigin
 	secrets                            map[string]address.Secrets // the passwords that can change, by the URL of their node
@@ -118,7 +119,8 @@ func (from Sources) load() (Settings, error) {
 	if endsInItsOnlyDatabase(s.Nodes) {
 		from.Warn(s.Where("nodes") + ": " + lastDatabaseWarning)
 	}
-	s.hasOneURL = beginsWithItsOnlyURL(s.Nodes)
+	head := onlyHead(s.Nodes)
+	s.onlyFirstHasLogin, s.onlyFirstHasTLS = strings.HasSuffix(head, "@"), asksForTLS(head)
 	s.secrets, s.warnLater = make(map[string]address.Secrets), from.WarnLater
 	for i, node := range s.Nodes {
 		url, secrets := s.url(node)

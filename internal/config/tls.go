@@ -74,7 +74,7 @@ func (s Settings) ExplainText(text string) string {
 }
 
 func (s Settings) hint(text string) string {
-	if s.hasOneURL && (strings.Contains(text, "NOAUTH") || strings.Contains(text, "speaks TLS")) {
+	if s.lacksHead(text) {
 		return firstURLHint
 	}
 	if strings.Contains(text, wire.CheckPassword) || strings.Contains(text, CheckPassword) {
