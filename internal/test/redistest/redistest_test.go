@@ -23,7 +23,8 @@ import (
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(&logging.VoidLogger{}) // tests fail dials on purpose
-	goleak.VerifyTestMain(m)
+	// After many failed dials, a client probes for up to a second beyond its Close. Without servers, the last tests end sooner.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
 }
 
 func client(t *testing.T, s *Server) *redis.Client { return dial(t, s.URL()) }
