@@ -15,7 +15,6 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/test/fakenode"
-	"github.com/redlock-go/redlock/internal/test/long"
 	"github.com/redlock-go/redlock/internal/test/world"
 	"github.com/redlock-go/redlock/internal/wire"
 )
@@ -205,7 +204,6 @@ func TestAReleaseIsRepeatedIfItsConnectionBreaksAfterARedirection(t *testing.T) 
 
 // The nodes are a Cluster and a plain server. All renewals on one shard fail just before a lock on the other is due.
 func TestFailuresOnOneShardAreNotPacedLikeAnOutage(t *testing.T) {
-	long.Test(t)
 	for name, fault := range map[string]func(*primary){
 		"dead":     (*primary).Stop,
 		"refusing": func(p *primary) { failContaining(p.Node, "}lock", "NOPERM No permissions to access a key") },
