@@ -38,7 +38,7 @@ func TestANodeThatLacksTheSchemeOrLoginOfTheFirstGetsAHintWhenItFails(t *testing
 	const noLogin, noTLS = "b: NOAUTH Authentication required", "b: EOF (if the node speaks TLS, use rediss://)"
 	for list, hinted := range map[string]string{
 		"rediss://a,b,c": noTLS, "redis://:s3cret@a,b,c": noLogin, ":s3cret@a,b": noLogin, "rediss://:s3cret@a,b": noLogin + noTLS,
-		"redis://a,b,c": "", "rediss://a": "", "rediss://a,redis://b,c": "",
+		"redis://a,b,c": "", "rediss://a": "", "rediss://a,redis://b,c": "", "REDISS://a,b": noTLS, "redissvc:x@a,b": noLogin,
 	} {
 		s, warnings := loadList(t, list)
 		assert.Empty(t, warnings, "the list may be right")

@@ -120,7 +120,8 @@ func (from Sources) load() (Settings, error) {
 		from.Warn(s.Where("nodes") + ": " + lastDatabaseWarning)
 	}
 	head := onlyHead(s.Nodes)
-	s.onlyFirstHasLogin, s.onlyFirstHasTLS = strings.HasSuffix(head, "@"), asksForTLS(head)
+	s.onlyFirstHasLogin = strings.HasSuffix(head, "@")
+	s.onlyFirstHasTLS = address.HasScheme(s.Nodes[0]) && asksForTLS(strings.ToLower(head))
 	s.secrets, s.warnLater = make(map[string]address.Secrets), from.WarnLater
 	for i, node := range s.Nodes {
 		url, secrets := s.url(node)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlock-go/redlock/cmd/redlock/internal/child/roletest"
 	"github.com/redlock-go/redlock/cmd/redlock/internal/cli"
+	"github.com/redlock-go/redlock/internal/test/need"
 )
 
 func init() {
@@ -23,6 +24,7 @@ func init() {
 }
 
 func TestTheLineOfAWaitFitsTheTerminalAndIsNotDrawnFromTheBackground(t *testing.T) {
+	need.Program(t, "/bin/sh")
 	for name, test := range map[string]struct {
 		width      uint16
 		line, want string
