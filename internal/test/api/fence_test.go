@@ -474,17 +474,20 @@ func TestANumberThatIsTooLargeEndsNoLockThatIsHeld(t *testing.T) {
 	}
 }
 
-func TestFenceOfTheFirstFormatIsContinued(t *testing.T) {
+func TestFenceOfTheFirstFormatIsContinuedAndLeftUnchanged(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		l := w.Open(redlock.WithFencing())
 		for key, first := range map[string]string{"orders": "{orders}:fence", "{a}b": "{a}b:fence"} {
-			for _, number := range []int64{1 << 52, 1<<52 + 9} { // a client of that format goes on counting
-				w.Each(func(f *world.Node) { f.Store(first, fmt.Sprint(number), time.Hour) })
+			const number int64 = 1 << 52
+			w.Each(func(f *world.Node) { f.Store(first, fmt.Sprint(number), time.Hour) })
+			for grant := range int64(2) {
 				k := w.Hold(l, key, time.Minute)
-				require.Equal(t, number+1, k.Fence())
+				require.Equal(t, number+1+grant, k.Fence())
+				require.NoError(t, k.Renew(t.Context(), time.Minute))
 				require.NoError(t, k.Release(t.Context()))
-				require.Equal(t, 3, w.Count(first, fmt.Sprint(number+1)))
 			}
+			require.Equal(t, 3, w.Count(first, fmt.Sprint(number)), "the key may be the application's own")
+			w.Each(func(f *world.Node) { require.LessOrEqual(t, f.TTL(first), time.Hour) })
 		}
 		w.Nodes[0].Store("{garden}:fence", "wooden", time.Hour)
 		w.Hold(l, "garden", time.Minute)

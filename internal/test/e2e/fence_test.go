@@ -63,24 +63,26 @@ func TestRealServersFencesGrowWhileTwoOfFiveForgetAgainAndAgain(t *testing.T) {
 	}
 }
 
-func TestRealServersContinueAFenceOfTheFirstFormat(t *testing.T) {
+func TestRealServersContinueAFenceOfTheFirstFormatAndLeaveItUnchanged(t *testing.T) {
 	t.Parallel()
 	r := startReal(t, 3)
 	l := r.open(redlock.WithFencing())
-	last := time.Now().Add(time.Hour).UnixMicro() // beyond what the clock proposes
-	for range 2 {
-		last += 10 // grants of clients that know only this format
+	ahead := time.Now().Add(time.Hour).UnixMicro() // beyond what the clock proposes
+	// The number 42 may be the application's own.
+	for _, stored := range []int64{42, ahead} {
 		for _, c := range r.clients {
-			require.NoError(t, c.Set(t.Context(), "{orders}:fence", last, 0).Err())
+			require.NoError(t, c.Set(t.Context(), "{orders}:fence", stored, 0).Err())
 		}
 		k, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 		require.NoError(t, err)
-		require.Equal(t, last+1, k.Fence())
-		for _, c := range r.clients {
-			eventually(t, func() bool { return c.Get(t.Context(), "{orders}:fence").Val() == fmt.Sprint(k.Fence()) })
-		}
+		require.Greater(t, k.Fence(), stored)
+		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		require.NoError(t, k.Release(t.Context()))
 		eventually(t, func() bool { return r.storing(k) == 0 })
+		for _, c := range r.clients {
+			require.Equal(t, fmt.Sprint(stored), c.Get(t.Context(), "{orders}:fence").Val())
+			require.Negative(t, c.PTTL(t.Context(), "{orders}:fence").Val(), "it has no TTL")
+		}
 	}
 	_, err := l.TryAcquire(t.Context(), "invoices", time.Minute)
 	require.NoError(t, err)

@@ -25,11 +25,10 @@ local count = proposal and #KEYS / 2 or #KEYS
 local needsTime = proposal or list
 local writesAfterTime = needsTime and redis.replicate_commands and redis.replicate_commands() -- see dateFences
 
--- This is the usual case: one free key, a proposal above the stored number, and no number under the old name (see
--- fences.lua).
+-- This is the usual case: one free key, and a proposal above the stored number.
 if count == 1 and proposal and writesAfterTime and not list then
 	local key, fenceKey = KEYS[1], KEYS[2]
-	local grows = readFence(fenceKey) < proposal and proposal < fenceLimit and not oldNames[fenceKey]
+	local grows = readFence(fenceKey) < proposal and proposal < fenceLimit
 	if grows and redis.call('SET', key, token, 'NX', 'PX', ttl) then
 		redis.call('SET', fenceKey, proposalText, 'PX', ttlOfFence(proposal, try('TIME'), fenceTTL, ttl))
 		return proposal

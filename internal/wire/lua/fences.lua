@@ -2,12 +2,10 @@
 -- A vote fails at the limit, because starting over would make the guarded resource reject every holder.
 local fenceLimit = 2 ^ 53 -- Lua cannot count exactly from here on
 
--- The first released version stores the number under the old name {key}:fence. While a number exists under the old name
--- too, the larger of the two numbers counts, and both keys are written. The old name is not in KEYS, because the Redis
--- user may have no permission for it.
-local oldNames = {} -- maps a fence key to its old name, if readFence has found a number there
-
 -- readFence returns the number stored under a fence key, capped at fenceLimit, or 0 if no number is stored.
+--
+-- An earlier format has the number under {key}:fence, so the larger of the two numbers counts. That key is never
+-- written, because it may be the application's own. It is not in KEYS, because the Redis user may have no right to it.
 local function readFence(key)
 	local number = tonumber(redis.call('GET', key) or '') or 0
 	number = number > 0 and math.min(math.floor(number), fenceLimit) or 0 -- Lua reads 'nan' as a number
@@ -15,7 +13,6 @@ local function readFence(key)
 	local text = redis.pcall('GET', name)
 	local isNumber = type(text) == 'string' and #text < 17 and string.find(text, '^%d+$')
 	if isNumber and tonumber(text) < fenceLimit then
-		oldNames[key] = name
 		number = math.max(number, tonumber(text))
 	end
 	return number
@@ -41,9 +38,6 @@ local function writeFence(key, number, now, fenceTTL, ttl)
 		return redis.call('PEXPIRE', key, fenceTTL)
 	end
 	redis.call('SET', key, string.format('%.0f', number), 'PX', fenceTTL)
-	if oldNames[key] then
-		redis.pcall('SET', oldNames[key], string.format('%.0f', number), 'PX', fenceTTL)
-	end
 end
 
 -- dateFences corrects the TTLs of the fence numbers under KEYS[from] to KEYS[to], which were written without knowing
@@ -60,8 +54,5 @@ local function dateFences(from, to, fenceTTL, ttl)
 	for i = from, to do
 		local left = ttlOfFence(readFence(KEYS[i]), now, fenceTTL, ttl)
 		redis.pcall('PEXPIRE', KEYS[i], left)
-		if oldNames[KEYS[i]] then
-			redis.pcall('PEXPIRE', oldNames[KEYS[i]], left)
-		end
 	end
 end
