@@ -52,7 +52,7 @@ type State struct {
 
 	// Age is how long the holder has had the lock, to about a second. It counts from the attempt that won, or from the
 	// Resume that made the token. It compares the holder's clock with this one, so it is wrong by their difference, but
-	// never negative. It is 0 for tokens of older versions, for the hold of MinHold, for other values, and if Shared is set.
+	// never negative. It is 0 for tokens without a date, for the hold of MinHold, for other values, and if Shared is set.
 	Age time.Duration
 }
 

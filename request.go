@@ -129,7 +129,8 @@ type acquireConfig struct {
 	permits   int
 	shared    bool
 	reentrant bool
-	onWait    *func(reason error) // a pointer keeps the type comparable, as in the released API
+	onWait    func(reason error)
+	onWaitSet bool
 
 	// Only the redsync adapter sets these.
 	value *string       // is stored in place of a fresh token
@@ -170,7 +171,7 @@ func WaitForever() AcquireOption { return Wait(0) }
 // while there is no quorum. It runs on the caller's goroutine and delays the next attempt. A panic in it
 // is logged, like one in a Trace. Calls that never wait refuse this option.
 func OnWait(report func(reason error)) AcquireOption {
-	return func(c *acquireConfig) { c.onWait = &report }
+	return func(c *acquireConfig) { c.onWait, c.onWaitSet = report, true }
 }
 
 // Owner overrides WithOwner for this lock.
@@ -291,7 +292,7 @@ func (c *config) forAcquire(ttl time.Duration, opts []AcquireOption) (acquireCon
 	switch {
 	case a.keepToken && !a.resumes:
 		return a, errors.New("redlock: KeepToken: only Resume has a token to keep")
-	case a.onWait != nil && *a.onWait == nil:
+	case a.onWaitSet && a.onWait == nil:
 		return a, errors.New("redlock: OnWait: nil; leave the option out")
 	case a.waitSet && (a.wait < 0 || a.wait > maxTTL):
 		return a, fmt.Errorf("redlock: Wait: %v is outside 0 (no limit) … %v", a.wait, limitInWords(maxTTL))

@@ -103,5 +103,5 @@ func (c *waitingCall) Report(reason *lease.Failure) {
 	l := c.locker
 	s := shield{name: "OnWait", log: l.cfg.logger} // a panic would leave the local queue blocked
 	defer s.catch()
-	(*c.request.onWait)(l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.begin))))
+	c.request.onWait(l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.begin))))
 }

@@ -26,7 +26,7 @@ func ReservationName(key string, i int) string {
 
 // Entry returns the name in a waiting list of a caller that is woken on channel, and takes any of so many
 // permits. A process may have several callers in the list for permits, which differ by id. For a plain lock the
-// entry is the channel alone, because the first released version can wake no other.
+// entry is the channel alone, because only one caller of a process is listed.
 func Entry(channel string, permits int, id uint64) string {
 	if permits == 1 {
 		return channel
@@ -34,7 +34,7 @@ func Entry(channel string, permits int, id uint64) string {
 	return numberedEntry(channel, permits, id, "@+")
 }
 
-// ReaderEntry is Entry for a reader. To older versions it is a waiter for one of one permits, so they wake it too.
+// ReaderEntry is Entry for a reader. The scripts wake it like a waiter for one of one permits.
 func ReaderEntry(channel string, id uint64) string { return numberedEntry(channel, 1, id, "+") }
 
 func numberedEntry(channel string, permits int, id uint64, end string) string {
@@ -90,7 +90,7 @@ func WakeForHold(rest time.Duration) Wake { return Wake(rest.Milliseconds()) }
 // WakeUp is a message from a gate to a waiter.
 type WakeUp struct {
 	Entry   string
-	Key     string        // the name of the permit that is free; "" if an older version has not told it
+	Key     string        // the name of the permit that is free
 	Second  bool          // the key is reserved for the waiter before this one
 	HeldFor time.Duration // if not zero, the key is not free until the end of its MinHold
 }

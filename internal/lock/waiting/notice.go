@@ -31,9 +31,6 @@ func (n Notice) HasYielded(now clock.Instant) bool {
 func (s *Lines) Wake(gate int, message string) {
 	w := wire.ReadWakeUp(s.cfg.Channel, message)
 	key, permit := wire.SplitPermit(w.Key)
-	if w.Key == "" {
-		permit = NoPermit
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.byEntry[w.Entry]
@@ -44,9 +41,7 @@ func (s *Lines) Wake(gate int, message string) {
 	case p != nil && p.state == held && p.permit == permit:
 		// The gate thinks the permit is free, but this place's lock holds it on other nodes. So the turn is not passed on.
 	case p == nil || !p.canUse(w, permit):
-		if permit != NoPermit {
-			s.cfg.Leave(w.Key, w.Entry, gate)
-		}
+		s.cfg.Leave(w.Key, w.Entry, gate)
 	case w.HeldFor > 0:
 		n := Notice{Due: now.Add(w.HeldFor + expiryGrain), Permit: permit}
 		// The key is free after HeldFor. This caller may have given up by then, so the line's poller must ask too.
@@ -60,7 +55,7 @@ func (s *Lines) Wake(gate int, message string) {
 		// jump the waiting list, is not set: it is first by then, unless the other waiter has entered the list again.
 		p.post(Notice{Due: now.Add(wire.ReservationTTL + expiryGrain), Permit: permit})
 	default:
-		p.permit = max(0, permit)
+		p.permit = permit
 		p.listed, p.expected, p.missed = false, false, clock.Instant{}
 		p.post(Notice{Due: now, Permit: permit, Turn: true})
 	}

@@ -181,8 +181,6 @@ func TestFiftyContendersMakeProgress(t *testing.T) {
 	})
 }
 
-// Several keys in one lock do not exist in this version: whoever takes one after the other, in
-// opposite orders, is told so by the wait limit.
 func TestTwoLocksTakenInOppositeOrdersEndByTheWaitLimit(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		both := func(first, second string) func() error {

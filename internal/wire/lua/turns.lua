@@ -38,17 +38,14 @@ local function limitTTL(list)
 	return type(left) == 'number' and left or -2 -- as for a list that does not exist
 end
 
--- publish sends a waiter a wake-up for a key, and returns the reply to PUBLISH. An entry that has an id but no final +
--- comes from an older version, which expects the entry without the key. If heldFor is given, it goes behind the @ of
--- the entry, and tells the waiter in how many ms to ask. A waiter without an @, as in older versions, asks at once.
+-- publish sends a waiter a wake-up for a key, and returns the reply to PUBLISH. If heldFor is given, it goes behind the
+-- @ of a waiter for permits, and tells that waiter in how many ms to ask. Any other waiter asks at once.
 local function publish(entry, key, suffix, heldFor)
-	local channel, message = string.match(entry, '^%S*'), entry
+	local channel, message = string.match(entry, '^%S*'), entry .. key
 	if channel == entry then
 		message = key
 	elseif heldFor and string.sub(entry, -2) == '@+' then
 		message = string.sub(entry, 1, -2) .. heldFor .. '+' .. key
-	elseif string.sub(entry, -1) == '+' then
-		message = entry .. key
 	end
 	return try('PUBLISH', channel, message .. suffix)
 end
