@@ -36,8 +36,7 @@ func (s Info) rejoinTime() time.Duration {
 //   - A new rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys, as a wrapped
 //     client usually finds, rejoinDelay is over, and the rival waits for Grace. A primary that is still loading has no vote.
 //   - A rival that cannot tell, because it has a non-Cluster URL or may not access the key that the greeting tries, waits for
-//     rejoinDelay plus Grace (Info.MayRejoin). So does a rival that finds the primary serving only reads. Versions of redlock
-//     before 0.1.0 wait only for Grace in these cases, so docs/upgrading.md has a step for them.
+//     rejoinDelay plus Grace (Info.MayRejoin). So does a rival that finds the primary serving only reads.
 //
 // A rival tests only the primary that looks youngest to it. If a different primary has loaded data, the rival's Grace can end
 // as soon as that primary serves keys. So unless load.IsEvident rules this out, holders must have stopped by then.
@@ -47,7 +46,6 @@ func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, lo
 		n.Exposed = clock.Earlier(n.Exposed, load.EndedAfter.Add(Grace))
 		if load.IsEvident && info.AtMost <= longestLoad {
 			loaded = clock.Later(loaded, load.EndedAfter)
-			n.Contested = true
 		}
 	}
 	if info.ClusterDown {

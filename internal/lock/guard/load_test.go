@@ -17,6 +17,7 @@ type loader time.Duration
 const (
 	asCluster   = "a Cluster's URL or client"
 	withoutKey  = "no right to the greeting's key"
+	withReads   = "the primary serves reads while it is down"
 	asPlain     = "a plain URL"
 	behindOther = "another primary is younger, and serves keys"
 )
@@ -31,6 +32,8 @@ func (l loader) infoAt(age time.Duration, way string) Info {
 	case way == asPlain:
 	case way == withoutKey && age > rejoinDelay:
 		text += "cluster_state:unknown"
+	case way == withReads && isRejoining:
+		text += "cluster_state:reads"
 	case way != behindOther && isRejoining:
 		text += "cluster_state:fail"
 	default:
@@ -71,20 +74,24 @@ func (l loader) firstVote(t *testing.T, way string) time.Duration {
 func (l loader) holder(way string) *Identity {
 	met := time.Duration(l) + 250*time.Millisecond
 	g := runningGuard(met)
-	g.Slots(0).LatestLoad.Store(&slotdate.Load{EndedAfter: after(time.Duration(l)), IsEvident: way == asCluster})
+	g.Slots(0).LatestLoad.Store(&slotdate.Load{EndedAfter: after(time.Duration(l)), IsEvident: way != behindOther})
 	g.Met(0, l.infoAt(met, way), after(met), after(met))
 	return g.Identity(0)
 }
 
 func TestHoldersOnAPrimaryThatHasLoadedDataStopBeforeAnyRivalVotes(t *testing.T) {
 	margin := 2 * newGuard(1, after(0)).Allowance(rejoinDelay)
+	ways := []string{asCluster, withoutKey, withReads, asPlain}
 	for _, load := range []time.Duration{0, time.Second, 4 * time.Second, longestLoad - time.Second} {
-		holder := loader(load).holder(asCluster)
-		for _, way := range []string{asCluster, withoutKey, asPlain} {
-			votes := loader(load).firstVote(t, way)
-			require.LessOrEqual(t, holder.Exposed.Since(after(0)), votes-margin, "%v, %s", load, way)
-			require.LessOrEqual(t, holder.RestoreBy.Since(after(0)), votes, "%v, %s", load, way)
+		for _, rivalsWay := range ways {
+			votes := loader(load).firstVote(t, rivalsWay)
+			for _, holdersWay := range ways[:3] { // a plain URL does not date the load
+				holder := loader(load).holder(holdersWay)
+				require.LessOrEqual(t, holder.Exposed.Since(after(0)), votes-margin, "%v, %s, %s", load, holdersWay, rivalsWay)
+				require.LessOrEqual(t, holder.RestoreBy.Since(after(0)), votes, "%v, %s, %s", load, holdersWay, rivalsWay)
+			}
 		}
+		holder := loader(load).holder(asCluster)
 		require.Equal(t, load+rejoinDelay+Grace-margin, holder.Exposed.Since(after(0)), "the time for a restore")
 	}
 }

@@ -46,7 +46,7 @@ func (p primary) state(refusal error) string {
 		return "ok"
 	case refusal == errOnlyReads:
 		// With "fail", holders would be allowed longer to restore their keys, trusting rivals to wait until p has rejoined.
-		// But rivals with redlock before 0.1.0 do not wait for a primary that serves reads.
+		// But p may have rejoined already, because a known run gets this refusal without being tried (tryPrimaries).
 		return "reads"
 	case wire.IsLasting(refusal) && p.uptime() > rejoinSeconds: // the ACL, for example, refuses before p could say CLUSTERDOWN
 		return "unknown"
@@ -57,9 +57,7 @@ func (p primary) state(refusal error) string {
 // latestLoad describes a primary that was seen loading its data in the last rejoinSeconds, and so must still refuse keys. Of
 // several, it picks the primary that may have finished first. Package guard uses the result to decide how long holders have to
 // restore their keys. refusal is the error that the most recently started primary gave for a key, or nil.
-//
-// The result is nil if there is no such primary. It is also nil if that primary clearly started last, and refuses only writes
-// or refuses permanently: a rival with redlock before 0.1.0 would not wait for it, so holders must get no extra time.
+// The result is nil if there is no such primary.
 func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 	rejoining := slices.DeleteFunc(t.up(), func(p primary) bool {
 		return p.loading.run != wire.RunOf(p.info) || now.Since(p.loading.sent) > rejoinSeconds*time.Second
@@ -72,8 +70,5 @@ func (t *topology) latestLoad(refusal error, now clock.Instant) *slotdate.Load {
 		return other.name != p.name && (other.err != nil || other.uptime() <= p.uptime()+uptimeError)
 	}
 	isYoungest := !slices.ContainsFunc(t.primaries, mayLookYounger)
-	if isYoungest && (refusal == errOnlyReads || wire.IsLasting(refusal)) {
-		return nil
-	}
 	return &slotdate.Load{EndedAfter: p.loading.sent, IsEvident: isYoungest && refusal != nil}
 }
