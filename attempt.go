@@ -3,8 +3,6 @@ package redlock
 import (
 	"cmp"
 	"context"
-	"slices"
-	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/contend"
@@ -25,20 +23,6 @@ import (
 //	            runRound      is the Redlock algorithm (redlock.go)
 //
 // These loops only run rounds. When and how to ask again for a contended key is decided by package contend.
-
-// TryAcquireAll is TryAcquire for several keys as one lock. Each node gives all of the keys or
-// none. They are renewed, fenced, lost and released together. A lock has at most 1,000 keys, of 1
-// MiB each and 8 MiB together. Empty keys and duplicates are refused by name. On servers in cluster
-// mode the keys must share a slot.
-func (l *Locker) TryAcquireAll(
-	ctx context.Context, keys []string, ttl time.Duration, opts ...AcquireOption,
-) (*Lock, error) {
-	q, err := l.newRequest(slices.Clone(keys), ttl, opts)
-	if err != nil {
-		return nil, err
-	}
-	return l.try(ctx, &q)
-}
 
 // try acquires the keys of a request without waiting for a holder, as TryAcquireAll does.
 func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {

@@ -1,7 +1,6 @@
 package redlock
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,14 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/wire"
 	"github.com/redlock-go/redlock/internal/wire/keyname"
 )
 
-// Inspect and Check ask the nodes questions for operators, and change no lock.
+// Inspect asks the nodes questions for operators, and changes no lock.
 
 // State is the answer of Inspect: who holds a key. The nodes answered at about the same moment. By
 // the time you read it, the holder may have changed.
@@ -178,66 +176,4 @@ func (l *Locker) shortfall(readings nodeset.Readings) *lease.Failure {
 		}
 	}
 	return f
-}
-
-// These names come from package check, so you need no other import. See there for the report.
-type (
-	Report     = check.Report
-	NodeReport = check.NodeReport
-	Finding    = check.Finding
-	Severity   = check.Severity
-)
-
-// These are the values of a Finding's Severity, from the mildest to the gravest.
-const (
-	Info     = check.Info
-	Warning  = check.Warning
-	Critical = check.Critical
-)
-
-// checkTimeouts is the longest duration of a Check, in node timeouts.
-const checkTimeouts = 10
-
-// Check tells whether the nodes are fit for locks. It asks them for their settings, and tries the
-// commands of a lock on each node. Run it when you deploy, after you change the nodes, or hourly.
-// It has no effect on locking.
-//
-// On each node it acquires a plain and a shared lock with a TTL of some seconds, and releases them.
-// Their keys begin with the prefix of WithKeyPrefix, "redlock-check:" and a random part. Check also
-// sends one message to a channel without listeners. For a moment it opens up to nine more connections
-// to each node, to try a subscription and to see whether they all reach the same server, unless that
-// would bring the node to 90 % of maxclients. It also tries each Sentinel of a URL.
-//
-// It takes many round trips; see the [time limits]. Close ends the call.
-//
-// A node that does not answer is a Finding, not an error. If a node may not tell a fact, the fact
-// is "unknown". So you get a Report even if no node answers. The Report is nil only with an error:
-// ctx's error if ctx ended first, or ErrClosed.
-//
-// [time limits]: https://github.com/redlock-go/redlock/blob/main/docs/use.md#time-limits
-func (l *Locker) Check(ctx context.Context) (*check.Report, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("redlock: check: %w", err)
-	}
-	if !l.enter() {
-		return nil, fmt.Errorf("redlock: check: %w", ErrClosed)
-	}
-	defer l.nodes.Leave()
-
-	report := l.nodes.Check(ctx, l.checkSettings(), checkTimeouts*l.cfg.nodeTimeout)
-	if err := cmp.Or(ctx.Err(), l.nodes.Err(ctx)); err != nil {
-		return nil, fmt.Errorf("redlock: check: %w", err)
-	}
-	return report, nil
-}
-
-func (l *Locker) checkSettings() check.Settings {
-	s := check.Settings{
-		Quorum: l.nodes.Quorum, NodeTimeout: l.cfg.nodeTimeout, MaxTTL: l.cfg.maxTTL, Allowance: l.cfg.drift.Allowance,
-		Fencing: l.cfg.fencing, GuardOff: l.cfg.guard == GuardOff, GuardBrief: l.cfg.guard == GuardBrief,
-		Prefix: l.cfg.prefix, Owner: l.cfg.owner,
-		Token: wire.NewToken, Now: l.cfg.now, ShareScript: scripts.Share,
-	}
-	s.Script.Renew, s.Script.Release, s.Script.Inspect = scripts.Renew, scripts.Release, scripts.Inspect
-	return s
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -74,6 +75,36 @@ func (l *Locker) TryAcquire(ctx context.Context, key string, ttl time.Duration, 
 // [overtaken]: https://github.com/redlock-go/redlock/blob/main/docs/limits.md#waiting
 func (l *Locker) Acquire(ctx context.Context, key string, ttl time.Duration, opts ...AcquireOption) (*Lock, error) {
 	return l.AcquireAll(ctx, []string{key}, ttl, opts...)
+}
+
+// TryAcquireAll is TryAcquire for several keys as one lock. Each node gives all of the keys or
+// none. They are renewed, fenced, lost and released together. A lock has at most 1,000 keys, of 1
+// MiB each and 8 MiB together. Empty keys and duplicates are refused by name. On servers in cluster
+// mode the keys must share a slot.
+func (l *Locker) TryAcquireAll(
+	ctx context.Context, keys []string, ttl time.Duration, opts ...AcquireOption,
+) (*Lock, error) {
+	q, err := l.newRequest(slices.Clone(keys), ttl, opts)
+	if err != nil {
+		return nil, err
+	}
+	return l.try(ctx, &q)
+}
+
+// AcquireAll is Acquire for several keys as one lock, like TryAcquireAll. It takes all keys at once
+// or none, and holds none while it waits. So calls with the same keys in different orders never
+// deadlock.
+//
+// It waits for the first key that is not free, and does not keep other callers from the free keys.
+// So callers with fewer keys may overtake it for as long as one of its keys is always taken.
+func (l *Locker) AcquireAll(
+	ctx context.Context, keys []string, ttl time.Duration, opts ...AcquireOption,
+) (*Lock, error) {
+	q, err := l.newRequest(slices.Clone(keys), ttl, opts)
+	if err != nil {
+		return nil, err
+	}
+	return l.await(ctx, &q)
 }
 
 // runRound takes the four steps of an acquire. start was read before anything is sent, so no node can have

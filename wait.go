@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -11,22 +10,6 @@ import (
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/waiting"
 )
-
-// AcquireAll is Acquire for several keys as one lock, like TryAcquireAll. It takes all keys at once
-// or none, and holds none while it waits. So calls with the same keys in different orders never
-// deadlock.
-//
-// It waits for the first key that is not free, and does not keep other callers from the free keys.
-// So callers with fewer keys may overtake it for as long as one of its keys is always taken.
-func (l *Locker) AcquireAll(
-	ctx context.Context, keys []string, ttl time.Duration, opts ...AcquireOption,
-) (*Lock, error) {
-	q, err := l.newRequest(slices.Clone(keys), ttl, opts)
-	if err != nil {
-		return nil, err
-	}
-	return l.await(ctx, &q)
-}
 
 // await is AcquireAll for a request.
 func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
