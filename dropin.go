@@ -5,12 +5,41 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/dropin"
+	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 )
 
-// This file exists only for contrib/redsync. Package dropin says what it needs, and seam.go hands that over.
+// This file exists only for contrib/redsync. Package dropin says what it needs. The library never reads the variables that
+// are set here.
+
+func init() {
+	dropin.ThroughClients = func(timeout time.Duration) any {
+		return Option(func(c *config) { c.isAdapter, c.nodeTimeout = true, timeout })
+	}
+	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
+	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
+	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }
+	dropin.HadGap = func(lock any) bool { return !lock.(*Lock).isZero() && lock.(*Lock).lease.HadGap() }
+	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
+		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
+	}
+}
+
+// adapterMemory is shared by the adapter's Lockers, because the adapter opens a new one after each rest.
+var adapterMemory guard.Memory
+
+// adjustForAdapter changes the settings in which a Locker of the adapter differs from others. Such a Locker also sends all
+// commands through its clients, and its errors do not name WithNodeTimeout, which the adapter lacks.
+func adjustForAdapter(nodes *nodeset.Config, advisers *contend.Advisers) {
+	nodes.UrgentTimeout = nodes.Timeout
+	nodes.Patient = nodes.Quorum == 1
+	nodes.Guard.OpaqueToo = true
+	nodes.Guard.Memory = &adapterMemory
+	advisers.MaxLinger = 200 * time.Millisecond // the node timeout is far too long to wait for a rival's rollback
+}
 
 func (l *Locker) timeoutOf(q *request) time.Duration {
 	if q.limit > 0 {

@@ -165,7 +165,7 @@ func (l *Locker) describe(keys []string, f *lease.Failure) *QuorumError {
 		Elapsed: f.Elapsed, TTL: f.TTL, class: classOf(f), cause: f.Cause,
 	}
 	isCappedByTTL := f.TTL > 0 && f.TTL/4 <= l.nodes.Timeout()
-	e.isTunable = len(f.Reasons) == 1 && !l.cfg.throughClients && !isCappedByTTL
+	e.isTunable = len(f.Reasons) == 1 && !l.cfg.isAdapter && !isCappedByTTL
 	if f.RefusedAtGate() {
 		e.owner = ownerAtGate(f.Gate.Holder)
 		e.metData = f.Gate.Holder == "" || !f.Gate.Timed && e.owner == ""

@@ -104,7 +104,7 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 	if cfg.tls != nil {
 		return nil, errors.New("redlock: WithTLS: clients that are given to New have settings of their own")
 	}
-	endpoints, err := transport.FromClients(clients, cfg.nodeTimeout, cfg.throughClients)
+	endpoints, err := transport.FromClients(clients, cfg.nodeTimeout, cfg.isAdapter)
 	if err != nil {
 		return nil, err
 	}
@@ -124,26 +124,26 @@ func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
 		},
 		Verify: func(key string, tokens []string) { l.leases.Verify(key, tokens) },
 	})
-	l.nodes = nodeset.New(nodeset.Config{
+	l.advisers = &contend.Advisers{Lines: l.lines, Prefix: cfg.prefix, MaxLinger: cfg.nodeTimeout}
+	nodes := nodeset.Config{
 		Quorum: majority(len(endpoints)), Timeout: cfg.nodeTimeout, UrgentTimeout: cfg.urgentTimeout(),
-		Patient: cfg.throughClients && len(endpoints) == 1,
 		Guard: guard.Settings{
 			Off: cfg.guard == GuardOff, Strict: cfg.guard == GuardStrict, Brief: cfg.guard == GuardBrief,
-			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, OpaqueToo: cfg.throughClients, Memory: cfg.memory,
-			Prefix: cfg.prefix,
+			MaxTTL: cfg.maxTTL, Allowance: cfg.drift.Allowance, Prefix: cfg.prefix,
 		},
 		Scripts: scripts, Prefix: cfg.prefix, Channel: channel, Now: cfg.now, Chance: cfg.chance, HooksOf: l.hooksOf,
-	}, endpoints)
+	}
+	if cfg.isAdapter {
+		adjustForAdapter(&nodes, l.advisers)
+	}
+	l.nodes = nodeset.New(nodes, endpoints)
+	l.advisers.Nodes = l.nodes
 	l.leases = lease.NewTable(l.nodes, lease.Config{
 		Drift: cfg.drift, Scripts: scripts, Prefix: cfg.prefix, MinTTL: minTTL, MaxTTL: cfg.longestTTL(),
 		Fencing: cfg.fencing, FenceLife: cfg.fenceLife, WallClock: cfg.wallClock,
 		BackoffBase: cfg.backoffBase, BackoffMax: cfg.backoffMax, Lines: l.lines, Channel: channel,
 		Observer: l.observer, Error: l.quorumError,
 	})
-	l.advisers = &contend.Advisers{Nodes: l.nodes, Lines: l.lines, Prefix: cfg.prefix, MaxLinger: cfg.nodeTimeout}
-	if cfg.throughClients { // the redsync adapter's node timeout is far too long to wait for a rival's rollback
-		l.advisers.MaxLinger = 200 * time.Millisecond
-	}
 	startWorkers(&l.nodes.Workers, l.nodes.All()) // last, because the hooks use the leases
 	return l
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/chance"
 	"github.com/redlock-go/redlock/internal/lock/deadtoken"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport/address"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -42,9 +41,8 @@ type config struct {
 	secrets        []address.Secrets // for each URL, or nil; only the tools set them
 	trace          Trace
 	logger         *slog.Logger
-	throughClients bool          // for the redsync adapter
-	memory         *guard.Memory // … which opens a Locker after each rest
-	nilArgument    string        // the option that was given a nil pointer
+	isAdapter      bool   // see dropin.go
+	nilArgument    string // the option that was given a nil pointer
 
 	dead *deadtoken.Record // see scheduled_holder.go
 
@@ -75,7 +73,7 @@ func defaultConfig() config {
 // urgentTimeout returns the node timeout for the steps by which a holder learns of a loss. These do not wait for a lost
 // packet, unless the user has chosen a longer timeout.
 func (c *config) urgentTimeout() time.Duration {
-	if c.nodeTimeoutSet || c.throughClients {
+	if c.nodeTimeoutSet {
 		return c.nodeTimeout
 	}
 	return nodeset.DefaultUrgentTimeout

@@ -1,20 +1,17 @@
 package redlock
 
 import (
-	"context"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/clock/chance"
-	"github.com/redlock-go/redlock/internal/dropin"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/transport/address"
 )
 
-// The packages seam and dropin say why their variables are set here. The library never reads these variables.
+// Package seam says why its variables are set here. The library never reads these variables.
 
 func init() {
 	seam.WithSecrets = func(secrets []address.Secrets) any { return Option(func(c *config) { c.secrets = secrets }) }
@@ -31,16 +28,4 @@ func init() {
 		return seam.Layers{Nodes: l.nodes, Leases: l.leases, Lines: l.lines, Dead: l.cfg.dead}
 	}
 	seam.LeaseOf = func(lock any) *lease.Lease { return &lock.(*Lock).lease }
-
-	memory := new(guard.Memory)
-	dropin.ThroughClients = func(timeout time.Duration) any {
-		return Option(func(c *config) { c.throughClients, c.nodeTimeout, c.memory = true, timeout, memory })
-	}
-	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
-	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
-	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }
-	dropin.HadGap = func(lock any) bool { return !lock.(*Lock).isZero() && lock.(*Lock).lease.HadGap() }
-	dropin.Release = func(ctx context.Context, locker any, key, value string, ttl time.Duration, mayRepeat bool) error {
-		return locker.(*Locker).releaseValue(ctx, key, value, ttl, mayRepeat)
-	}
 }
