@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redlock-go/redlock/check"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/lease"
 	"github.com/redlock-go/redlock/internal/lock/round"
 	"github.com/redlock-go/redlock/internal/wire"
@@ -91,11 +92,34 @@ func (l *Locker) Check(ctx context.Context) (*check.Report, error) {
 	}
 	defer l.nodes.Leave()
 
-	report := l.nodes.Check(ctx, l.checkSettings(), checkTimeouts*l.cfg.nodeTimeout)
+	report := l.runCheck(ctx)
 	if err := cmp.Or(ctx.Err(), l.nodes.Err(ctx)); err != nil {
 		return nil, fmt.Errorf("redlock: check: %w", err)
 	}
 	return report, nil
+}
+
+// runCheck runs package check on the nodes. If the time is up, ctx ends or the Locker is closed first, the report has what is
+// known by then.
+func (l *Locker) runCheck(ctx context.Context) *check.Report {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(l.nodes.Context(), cancel)()
+
+	var targets []check.Node
+	for _, n := range l.nodes.All() {
+		targets = append(targets, checkTarget{set: l.nodes, node: n})
+	}
+	isNewDeployment := func() bool {
+		return l.cfg.guard != GuardOff && l.cfg.guard != GuardStrict && l.nodes.Guard.StartedTogether()
+	}
+	report := make(chan *check.Report, 1)
+	go func() { report <- check.Run(ctx, targets, l.checkSettings(), isNewDeployment) }()
+	if r, inTime := pulse.Receive(ctx, l.nodes.Pulse, checkTimeouts*l.cfg.nodeTimeout, report); inTime {
+		return r
+	}
+	cancel()
+	return <-report
 }
 
 func (l *Locker) checkSettings() check.Settings {

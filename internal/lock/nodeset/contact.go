@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/clock/pulse"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 )
 
@@ -46,6 +47,20 @@ func (s *Set) AwaitAllContacts(ctx context.Context) (silent []error) {
 		silent[i] = TimeoutError(s.Timeout())
 	}
 	return silent
+}
+
+// AwaitIntroduction waits for the end of n's first contact. It returns false if the limit passes first, or ctx ends.
+func (s *Set) AwaitIntroduction(ctx context.Context, n *Node, limit time.Duration) bool {
+	end := s.Pulse.Now() + limit
+	for {
+		contacted := *s.contacted.Load()
+		if n.Introduced() {
+			return true
+		}
+		if _, inTime := pulse.Receive(ctx, s.Pulse, end-s.Pulse.Now(), contacted); !inTime {
+			return false
+		}
+	}
 }
 
 // awaitConnected waits until the given number of nodes (enough) can vote, a quorum is out of reach, or the

@@ -152,7 +152,7 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 				onReply(wire.Value{}, false, q.silent[i])
 				continue
 			}
-			n.query(q.command(c, i), s.Pulse.Now(), onReply)
+			n.Query(q.command(c, i), s.Pulse.Now(), onReply)
 		}
 	}
 	var closed <-chan struct{}
@@ -181,12 +181,12 @@ func (q questions[T]) ask(ctx context.Context, s *Set) error {
 	return nil
 }
 
-// query queues a question, and reports whether the node accepted it. It calls onReply once, with the reply or an error.
+// Query queues a question, and reports whether the node accepted it. It calls onReply once, with the reply or an error.
 //
-// If the connection breaks, query sends the question again, unless a node timeout has passed since the given pulse reading.
+// If the connection breaks, Query sends the question again, unless a node timeout has passed since the given pulse reading.
 // onReply is then called with repeated set, because the node may also run an earlier copy of the question, before or after
 // the copy that it has answered.
-func (n *Node) query(
+func (n *Node) Query(
 	args []any, since time.Duration, onReply func(reply wire.Value, repeated bool, err error),
 ) (taken bool) {
 	err := n.Ask(args, n.Clock(), func(reply wire.Value, err error) {
@@ -195,7 +195,7 @@ func (n *Node) query(
 		case err == nil:
 			onReply(reply, false, nil)
 		case errors.Is(err, node.ErrBroken) && n.Pulse.Now()-since < n.Timeout:
-			n.query(args, since, func(reply wire.Value, _ bool, err error) { onReply(reply, true, err) })
+			n.Query(args, since, func(reply wire.Value, _ bool, err error) { onReply(reply, true, err) })
 		default:
 			onReply(wire.Value{}, false, wire.Explain(err))
 		}

@@ -70,6 +70,14 @@ func (n *Node) LostTime() time.Duration {
 	return 0
 }
 
+// LostTimeFound returns when a key was last found to expire too early on this node, if ever.
+func (n *Node) LostTimeFound() (at clock.Instant, ok bool) {
+	if lost := n.lostTime.Load(); lost != nil {
+		return lost.at, true
+	}
+	return at, false
+}
+
 // newNode creates node i and its listener, but starts neither. It is not a method of Set, because the compiler could then
 // reach the client type of go-redis from a Locker, which slows the build of every package that uses a Locker.
 func newNode(s *Set, i int, e transport.Endpoint) *Node {

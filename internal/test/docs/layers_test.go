@@ -18,7 +18,7 @@ import (
 
 func TestLayersKeepTheirWalls(t *testing.T) {
 	for files, forbidden := range map[string]string{
-		`^internal/lock/`:         `/go-redis/`,
+		`^internal/lock/`:         `/go-redis/|/redlock/check"`,
 		`^internal/transport/`:    `/internal/lock\b`,
 		`^internal/(wire|clock)/`: `/internal/(lock|transport)\b`,
 		`^(\w+\.go|check/|internal/(lock|transport|wire|clock|seam|dropin)/)`: `/internal/test\b`,

@@ -1,4 +1,4 @@
-package nodeset
+package redlock
 
 import (
 	"context"
@@ -6,40 +6,16 @@ import (
 
 	"github.com/redlock-go/redlock/check"
 	"github.com/redlock-go/redlock/internal/clock/pulse"
+	"github.com/redlock-go/redlock/internal/lock/nodeset"
 	"github.com/redlock-go/redlock/internal/transport"
 	"github.com/redlock-go/redlock/internal/transport/node"
 	"github.com/redlock-go/redlock/internal/wire"
 )
 
-// Check runs the checks of package check on the nodes. If the timeout passes, ctx ends or Shutdown is called first,
-// Check returns a report of what is known by then.
-func (s *Set) Check(ctx context.Context, settings check.Settings, timeout time.Duration) *check.Report {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-
-	var targets []check.Node
-	for _, n := range s.nodes {
-		targets = append(targets, checkTarget{set: s, node: n, share: settings.ShareScript})
-	}
-	report := make(chan *check.Report, 1)
-	go func() { report <- check.Run(ctx, targets, settings, s.isNewDeployment) }()
-	if r, inTime := pulse.Receive(ctx, s.Pulse, timeout, report); inTime {
-		return r
-	}
-	cancel()
-	return <-report
-}
-
-func (s *Set) isNewDeployment() bool {
-	return !s.Guard.Off && !s.Guard.Strict && s.Guard.StartedTogether()
-}
-
 // checkTarget implements check.Node. Its commands use the same queue as the commands of locks.
 type checkTarget struct {
-	set   *Set
-	node  *Node
-	share wire.Script
+	set  *nodeset.Set
+	node *nodeset.Node
 }
 
 func (t checkTarget) Name() string           { return t.node.Name }
@@ -50,23 +26,13 @@ func (t checkTarget) DownFor() time.Duration { return t.node.Stats().DownFor }
 const meetTimeouts = 4
 
 func (t checkTarget) Meet(ctx context.Context) bool {
-	p := t.set.Pulse
-	end := p.Now() + meetTimeouts*t.node.Timeout
-	for {
-		contacted := *t.set.contacted.Load()
-		if t.node.Introduced() {
-			return true
-		}
-		if _, inTime := pulse.Receive(ctx, p, end-p.Now(), contacted); !inTime {
-			return ctx.Err() == nil
-		}
-	}
+	return t.set.AwaitIntroduction(ctx, t.node, meetTimeouts*t.node.Timeout) || ctx.Err() == nil
 }
 
 func (t checkTarget) Put(ctx context.Context, args ...any) (await func() check.Answer) {
 	answered := make(chan check.Answer, 1)
 	sent := t.set.Now()
-	taken := t.node.query(args, t.set.Pulse.At(sent), func(reply wire.Value, repeated bool, err error) {
+	taken := t.node.Query(args, t.set.Pulse.At(sent), func(reply wire.Value, repeated bool, err error) {
 		answered <- check.Answer{Reply: reply.Any(), Err: err, Repeated: repeated, Sent: sent, Heard: t.set.Now()}
 	})
 	return func() check.Answer {
@@ -106,7 +72,7 @@ func (t checkTarget) TrySentinels(ctx context.Context) []transport.SentinelTrial
 func (t checkTarget) Owe(key, token string, ttl time.Duration) {
 	debt := node.Debt{Key: key, Token: token, Expires: t.set.Now().Add(ttl), Late: true}
 	if wire.IsReader(token) {
-		debt.Args = wire.Share{Script: t.share, Key: key, Token: token}.ReleaseArgs(false)
+		debt.Args = wire.Share{Script: scripts.Share, Key: key, Token: token}.ReleaseArgs(false)
 	}
 	t.node.Owe(debt)
 }
@@ -121,8 +87,8 @@ func (t checkTarget) Suspicions() check.Suspicions {
 	if id.Runs > 1 {
 		s.Restarted = max(0, now.Ago(id.Started))
 	}
-	if lost := t.node.lostTime.Load(); lost != nil {
-		s.RanAhead = max(0, now.Ago(lost.at))
+	if found, ok := t.node.LostTimeFound(); ok {
+		s.RanAhead = max(0, now.Ago(found))
 	}
 	return s
 }

@@ -1,4 +1,4 @@
-package nodeset_test
+package redlock_test
 
 import (
 	"testing"
@@ -37,7 +37,7 @@ func TestAProbeKeyThatArrivesLateIsTakenAwayAgain(t *testing.T) {
 					_, err := l.TryAcquire(t.Context(), "orders", 40*time.Millisecond) // gives up after 10 ms
 					require.ErrorIs(t, err, redlock.ErrNoQuorum)
 				}
-				require.Error(t, triesKey(t, nodesOf(l).CheckTarget(0)))
+				require.Error(t, triesKey(t, redlock.CheckTarget(l, 0)))
 				time.Sleep(c.hang)
 				w.Nodes[0].Resume()
 				time.Sleep(2500 * time.Millisecond)
