@@ -42,7 +42,7 @@ func settingNamed(typed string) string {
 type configParser struct {
 	settings Settings
 	lines    []string   // the source, for what the tree does not show
-	codePage bool       // the file is not Unicode, which is harmless in comments
+	notUTF8  bool       // so U+FFFD stands for bytes that could not be read, which is harmless in comments
 	advice   FlagAdvice // may be nil
 }
 
@@ -52,14 +52,14 @@ var tabsBeforeNothing = regexp.MustCompile(`(?m)^\t[ \t]*(#|$)`)
 // parseConfig reads the content of a config file. An error names the line, the setting and the
 // reason. It never quotes a value, because a password can end up anywhere in a faulty file.
 func parseConfig(data []byte, advice FlagAdvice) (Settings, error) {
-	data = textfile.Decode(data)
-	text := strings.TrimSuffix(strings.ToValidUTF8(string(data), "\uFFFD"), "\x1a") // copy /a appends Ctrl-Z
+	text := strings.ToValidUTF8(string(textfile.Decode(data)), "\uFFFD")
+	text = strings.TrimSuffix(text, "\x1a") // copy /a appends Ctrl-Z
 	text = tabsBeforeNothing.ReplaceAllString(text, "$1")
 	text = quoteMarked(text)
 	p := configParser{
 		settings: Settings{lines: map[string]int{}},
 		lines:    strings.SplitAfter(text, "\n"),
-		codePage: !utf8.Valid(data),
+		notUTF8:  !utf8.Valid(data),
 		advice:   advice,
 	}
 	roots, err := documents(text)
@@ -209,7 +209,7 @@ func (p *configParser) misread(name string, n *yaml.Node) string {
 		return noBreakSpace
 	case mayBePath && hasEscapes:
 		return backslashes
-	case p.codePage && strings.Contains(n.Value, "\uFFFD"):
+	case p.notUTF8 && strings.Contains(n.Value, "\uFFFD"):
 		return "has characters in an unknown encoding; save the file as UTF-8"
 	}
 	return ""

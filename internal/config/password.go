@@ -100,6 +100,10 @@ func readPassword(variable, file string) (string, error) {
 	if password == "" {
 		return "", fmt.Errorf("%s: %s is empty", variable, file)
 	}
+	if strings.Contains(password, "\x00") {
+		return "", fmt.Errorf("%s: %s has zero bytes, as in UTF-32 or in UTF-16 without a byte order mark; "+
+			"save the file as plain text in UTF-8", variable, file)
+	}
 	return password, nil
 }
 
@@ -128,7 +132,7 @@ func (o passwordOrigin) hint(password string) string {
 	}
 	var what string
 	switch p := password; {
-	case !utf8.ValidString(p):
+	case strings.ContainsRune(p, utf8.RuneError): // invalid bytes, or what is left of damaged UTF-16
 		what = "is not valid UTF-8"
 	case strings.ContainsAny(p, "\r\n"):
 		what = "contains a line break"

@@ -108,6 +108,8 @@ func asksForTLS(url string) bool {
 	return strings.HasPrefix(url, "rediss") || strings.HasPrefix(url, "valkeys")
 }
 
+const saveAsPEM = "save the file as PEM, in UTF-8"
+
 func (s Settings) tlsConfig(read func(setting, path string) ([]byte, error)) (*tls.Config, error) {
 	c := &tls.Config{ServerName: s.SNI, InsecureSkipVerify: s.Insecure, MinVersion: tls.VersionTLS12}
 	if s.CACert != "" {
@@ -117,7 +119,7 @@ func (s Settings) tlsConfig(read func(setting, path string) ([]byte, error)) (*t
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s: %s holds no certificate in PEM", s.Where("cacert"), s.CACert)
+			return nil, fmt.Errorf("%s: %s holds no certificate in PEM; %s", s.Where("cacert"), s.CACert, saveAsPEM)
 		}
 	}
 	if (s.Cert == "") != (s.Key == "") {
@@ -133,6 +135,8 @@ func (s Settings) tlsConfig(read func(setting, path string) ([]byte, error)) (*t
 		switch {
 		case err != nil && bytes.Contains(key, []byte("ENCRYPTED")):
 			return nil, fmt.Errorf("%s: %s has a passphrase; remove it with openssl pkey", s.Where("key"), s.Key)
+		case err != nil && strings.Contains(err.Error(), "any PEM data"):
+			return nil, fmt.Errorf("%s, %s: %w; %s", s.Where("cert"), s.Where("key"), err, saveAsPEM)
 		case err != nil:
 			return nil, fmt.Errorf("%s, %s: %w", s.Where("cert"), s.Where("key"), err)
 		}

@@ -85,8 +85,8 @@ func canonical(text []byte) ([]byte, error) {
 	err := json.Unmarshal(text, &document)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		line := 1 + bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n"))
-		return nil, fmt.Errorf("it is not valid JSON (line %d: %w); save only the standard output of one bench -json",
-			line, err)
+		return nil, fmt.Errorf("it is not valid JSON (line %d: %w); "+
+			"save only the standard output of one bench -json, in UTF-8", line, err)
 	}
 	if err != nil {
 		return nil, wrongValue(err)

@@ -1,12 +1,12 @@
-// Package textfile reads text in the forms in which editors and shells save it: UTF-8, UTF-16 or
-// UTF-32, with or without a byte order mark, and with the line endings of any system.
+// Package textfile reads text in the forms in which editors and shells save it: UTF-8 with or without
+// a byte order mark, or UTF-16 with one, and with the line endings of any system.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const mark = "\uFEFF"
@@ -21,54 +21,11 @@ func Decode(data []byte) []byte {
 	return data
 }
 
-// UTF8 converts text to UTF-8 without a byte order mark. UTF-16 and UTF-32 are recognized by their
-// mark, or by two ASCII characters at the start. Anything else is returned as it is, including
-// damaged UTF-16, so the result need not be valid UTF-8.
+// UTF8 drops a byte order mark, and converts UTF-16 that has one to UTF-8, with U+FFFD where it is
+// damaged. Other bytes stay as they are, because a password need not be valid UTF-8. So UTF-32, and
+// UTF-16 without a mark, keep their zero bytes, which the caller must refuse.
 func UTF8(data []byte) []byte {
-	for _, size := range []int{4, 2} { // the mark of UTF-32LE begins with that of UTF-16LE
-		for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-			if text, ok := (encoding{size, order}).decode(data); ok {
-				return bytes.TrimLeft(text, mark)
-			}
-		}
-	}
-	return bytes.TrimLeft(data, mark)
-}
-
-// encoding is UTF-16 or UTF-32 in one byte order.
-type encoding struct {
-	size  int // bytes per code unit
-	order binary.ByteOrder
-}
-
-// unit returns code unit i, or 0 past the end.
-func (e encoding) unit(data []byte, i int) rune {
-	switch {
-	case i >= len(data)/e.size:
-		return 0
-	case e.size == 2:
-		return rune(e.order.Uint16(data[2*i:]))
-	}
-	return rune(e.order.Uint32(data[4*i:]))
-}
-
-func (e encoding) decode(data []byte) (text []byte, ok bool) {
-	first, second := e.unit(data, 0), e.unit(data, 1)
-	ascii := min(first, second) > 0 && max(first, second) < utf8.RuneSelf
-	recognized := string(first) == mark || ascii
-	if !recognized || len(data)%e.size != 0 {
-		return nil, false
-	}
-	for i := 0; i < len(data)/e.size; i++ {
-		r := e.unit(data, i)
-		if pair := utf16.DecodeRune(r, e.unit(data, i+1)); pair != utf8.RuneError {
-			r = pair
-			i++
-		}
-		if !utf8.ValidRune(r) {
-			return nil, false
-		}
-		text = utf8.AppendRune(text, r)
-	}
-	return text, true
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // it accepts any bytes
+	// A file that iconv has converted has two marks if its original had one.
+	return bytes.TrimLeft(text, mark)
 }

@@ -14,10 +14,11 @@ func FuzzEveryEncodingGivesTheSameText(f *testing.F) {
 	f.Add("pä€🔒\uFFFD\r\n")
 	f.Fuzz(func(t *testing.T, rest string) {
 		Decode([]byte(rest)) // must not panic
-		want := "ab" + strings.ToValidUTF8(rest, "?")
-		for _, text := range []string{want, mark + want} {
+		want := "a" + strings.ToValidUTF8(rest, "?")
+		require.Equal(t, want, string(UTF8([]byte(want))))
+		for _, text := range []string{mark + want, mark + mark + want} {
 			for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-				for _, units := range []any{[]byte(text), utf16.Encode([]rune(text)), []rune(text)} {
+				for _, units := range []any{[]byte(text), utf16.Encode([]rune(text))} {
 					data, err := binary.Append(nil, order, units)
 					require.NoError(t, err)
 					require.Equal(t, want, string(UTF8(data)), "% x", data)
@@ -28,9 +29,15 @@ func FuzzEveryEncodingGivesTheSameText(f *testing.F) {
 }
 
 func TestOtherBytesAreLeftAlone(t *testing.T) {
-	for _, data := range []string{"", "a", "a\x00", "p\xe4ss", "\xff\xfea\x00b", "\xff\xfe\x00\xd8a\x00"} {
+	for _, data := range []string{"", "a", "a\x00b\x00", "p\xe4ss", "\xff", "\xef\xbb"} {
 		require.Equal(t, data, string(UTF8([]byte(data))))
+		require.Equal(t, data, string(UTF8([]byte(mark+data))))
 	}
+}
+
+func TestDamageInUTF16StaysVisible(t *testing.T) {
+	require.Equal(t, "a\uFFFD", string(UTF8([]byte("\xff\xfea\x00b"))), "half a unit")
+	require.Equal(t, "\uFFFDa", string(UTF8([]byte("\xff\xfe\x00\xd8a\x00"))), "half a pair")
 }
 
 func TestAllLinesEndAlike(t *testing.T) {
