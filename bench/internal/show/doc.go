@@ -2,6 +2,5 @@
 // of -report, and the percentile files of -hgrm.
 //
 // Table and page show the same figures in the same words; advice.go derives the advice in both. The page
-// needs nothing else: no script, no font, no network. [WriteFile] writes a whole file or leaves the old
-// one as it was. The package measures nothing and reads no clock.
+// needs nothing else: no script, no font, no network. The package measures nothing and reads no clock.
 package show

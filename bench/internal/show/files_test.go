@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,31 +32,47 @@ func content(t *testing.T, path string) string {
 	return string(b)
 }
 
-func TestAFileIsWrittenAsAWholeOrNotAtAll(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, "a.html")
-	require.NoError(t, WriteFile(path, text("first")))
+func TestAFileIsReplacedUnlessItsContentCannotBeMade(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a.html")
+	require.NoError(t, WriteFile(path, text("the first")))
 	require.NoError(t, WriteFile(path, text("second")))
 	require.Equal(t, "second", content(t, path))
 
 	err := WriteFile(path, func(w io.Writer) error {
-		_, _ = io.WriteString(w, strings.Repeat("half", 10_000))
-		return errors.New("no space left on device")
+		_, _ = io.WriteString(w, "half")
+		return errors.New("no figures")
 	})
-	require.EqualError(t, err, path+" could not be written: no space left on device; mend that or name another place")
-	require.Equal(t, "second", content(t, path), "the file of before")
-	require.Equal(t, []string{"a.html"}, names(t, dir), "nothing else is left behind")
+	require.EqualError(t, err, path+" could not be written: no figures; mend that or name another place")
+	require.Equal(t, "second", content(t, path))
+}
+
+func TestCheckingAFileChangesNothing(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "a.html")
+	require.NoError(t, CheckFile(path))
+	require.Empty(t, names(t, dir))
+
+	require.NoError(t, WriteFile(path, text("first")))
+	require.NoError(t, CheckFile(path))
+	require.Equal(t, "first", content(t, path))
+}
+
+func TestTheCheckForeseesWhetherAReadOnlyFileCanBeWritten(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a.html")
+	require.NoError(t, os.WriteFile(path, nil, 0o400))
+	foreseen := CheckFile(path)
+	require.Equal(t, WriteFile(path, text("x")), foreseen) // both nil for root
 }
 
 func TestWhatCannotBeWrittenIsNamedInOneLine(t *testing.T) {
 	dir := t.TempDir()
-	require.EqualError(t, WriteFile(dir, text("")), dir+" is a directory; give the name of a file in it")
+	require.EqualError(t, CheckFile(dir), dir+" is a directory; give the name of a file in it")
 	missing := filepath.Join(dir, "no", "a.html")
 	require.EqualError(t, WriteFile(missing, text("")), missing+": the directory "+filepath.Join(dir, "no")+" does not exist; create it first")
 
 	file := filepath.Join(dir, "file")
 	require.NoError(t, WriteFile(file, text("x")))
-	err := WriteFile(filepath.Join(file, "a.html"), text(""))
+	err := CheckFile(filepath.Join(file, "a.html"))
 	require.Error(t, err)
 	require.NotContains(t, err.Error(), ".tmp")
 	require.NotContains(t, err.Error(), "\n")
