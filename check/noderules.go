@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -130,11 +131,12 @@ func answered(err error, prefixes ...string) bool {
 
 // minVersion has scripts and SET NX PX in one command. Waiting lists need waitVersion. It has
 // ZPOPMIN, and its scripts may still write after asking for the time. Only supportedVersion and later ones are tested.
-const (
-	minVersion       = "2.6.12"
-	waitVersion      = "5.0.0"
-	supportedVersion = "6.2"
+var (
+	minVersion  = []int{2, 6, 12}
+	waitVersion = []int{5, 0, 0}
 )
+
+const supportedVersion = "6.2"
 
 func (s *survey) oldVersion(f *facts) remark {
 	if !slices.Contains([]string{"redis", "valkey", "memurai"}, f.product) {
@@ -160,21 +162,10 @@ func (s *survey) unisolatedScripts(f *facts) remark {
 }
 
 // isBelow compares versions part by part. It returns false if the text is not a version.
-func isBelow(version, least string) bool {
-	parts := strings.Split(version, ".")
-	for i, want := range strings.Split(least, ".") {
-		have := 0
-		if i < len(parts) {
-			var err error
-			if have, err = strconv.Atoi(parts[i]); err != nil {
-				return false
-			}
-		}
-		if want, _ := strconv.Atoi(want); have != want {
-			return have < want
-		}
-	}
-	return false
+func isBelow(version string, least []int) bool {
+	var major, minor, patch int
+	parts, _ := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch) // missing parts stay 0
+	return parts > 0 && slices.Compare([]int{major, minor, patch}, least) < 0
 }
 
 func (s *survey) eviction(f *facts) remark {

@@ -3,7 +3,6 @@ package nodes
 import (
 	"cmp"
 	"context"
-	"strings"
 	"sync"
 	"time"
 
@@ -178,18 +177,12 @@ func (p *probe) identify(ctx context.Context, client connection) {
 // VersionOf finds the server's name and version in the text of INFO. Forks also give the compatible version of
 // Redis, so their own line comes first.
 func VersionOf(info string) string {
-	fields := map[string]string{}
-	for line := range strings.Lines(info) {
-		if name, value, found := strings.Cut(strings.TrimSpace(line), ":"); found {
-			fields[name] = value
-		}
-	}
 	for _, known := range []struct{ field, name string }{
 		{"valkey_version", "Valkey"},
 		{"memurai_version", "Memurai"},
 		{"redis_version", "Redis"},
 	} {
-		if version := fields[known.field]; version != "" {
+		if version := wire.InfoField(info, known.field); version != "" {
 			return known.name + " " + version
 		}
 	}
