@@ -393,6 +393,6 @@ func (s *survey) distantNode(f *facts) remark {
 		return remark{}
 	}
 	return info("its round trip of %v is far above that of a quorum, which slows the keys whose waiting lists it keeps; "+
-		"if it is far away and not just busy, upgrade all clients, and then give each of them ?gate=last on this address "+
+		"if it is far away and not just busy, give every client ?gate=last on this address "+
 		"and on no nearer one (New takes no mark; see docs/nodes.md#a-distant-node)", clock.Rounded(f.RoundTrip))
 }

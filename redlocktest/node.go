@@ -23,7 +23,7 @@ type Node struct {
 
 	mu    sync.Mutex
 	door  *door                     // on a real port; nil: nobody asked for it
-	paths *map[*redlock.Locker]path // a pointer keeps the type comparable, as in the released API
+	paths *map[*redlock.Locker]path // a plain map would make Node incomparable, which apidiff calls a break
 }
 
 // path carries the connections of one client to the node.

@@ -46,7 +46,7 @@ without a renewal. A token begins with the name of its holder, if redlock wrote 
 disagree are listed below the key; --all-nodes lists every node.
 
 AGE is how long the holder has had the lock, provided that its clock agrees with this one. With
---json it is "age_ms". Locks of older versions and other programs have none.
+--json it is "age_ms". A lock whose token carries no time has none.
 
 A job that has ended within its --min-hold shows as "ended, kept until" a local time, whether it
 has succeeded or failed. With --json it has "finished" and "kept_until", and "held" is still true,

@@ -78,8 +78,7 @@ func (k *kept) learn(line string) {
 	}
 	now := clock.Now()
 	var millis, sent int64
-	if _, err := fmt.Sscan(value, &millis, &sent); err == nil { // after an update, redlock may be older than we are
-		millis -= systemMillis() - sent
-	}
+	_, _ = fmt.Sscan(value, &millis, &sent) // as goOn wrote them
+	millis -= systemMillis() - sent
 	k.end = now.Add(time.Duration(millis) * time.Millisecond)
 }
