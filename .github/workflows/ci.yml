@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 120 }}
     steps:
       - uses: actions/checkout@v5
-        with: {fetch-depth: 0} # some steps compare with the released commits
+        with: {fetch-depth: 0} # some steps compare with earlier commits
       - uses: actions/setup-go@v6
         with: {go-version: 1.26.x, check-latest: true, cache-dependency-path: "**/go.sum"}
       - uses: mamba-org/setup-micromamba@v3

@@ -34,48 +34,49 @@ const (
 var keys = []string{"plain", "{tagged}:key"}
 
 func TestOldLocksAreRespectedAndResumed(t *testing.T) {
-	forEach(t, formats(t), func(t *testing.T, old version) {
-		n := startNodes(t)
-		before, now := n.peer(t, old, polling), n.peer(t, current, polling)
-		fence, token := before.do("try", "key")
-		n.awaitAll(t, "key")
-		now.requireHeld("key")
-		resumed, _ := now.do("resume", "key", token)
-		require.GreaterOrEqual(t, resumed, fence)
-		before.requireHeld("key")
-		now.do("release", "key")
-		before.do("acquire", "key")
-	})
+	needsRelease(t)
+	n := startNodes(t)
+	before, now := n.peer(t, old, polling), n.peer(t, current, polling)
+	fence, token := before.do("try", "key")
+	n.awaitAll(t, "key")
+	now.requireHeld("key")
+	resumed, _ := now.do("resume", "key", token)
+	require.GreaterOrEqual(t, resumed, fence)
+	before.requireHeld("key")
+	now.do("release", "key")
+	before.do("acquire", "key")
 }
 
 func TestDatedTokensAreUnderstoodAndOlderOnesHaveNoAge(t *testing.T) {
-	forEach(t, released(t), func(t *testing.T, old version) {
-		n := startNodes(t)
-		before, now, config := n.peer(t, old, polling), n.peer(t, current, polling), n.config(t)
-		status := func(v version, key string) string {
-			n.awaitAll(t, key)
-			return v.output(t, "redlock", "status", "--config", config, "--prefix=", "--json", key)
-		}
-		_, token := now.do("try", "dated")
-		require.Contains(t, status(current, "dated"), "age_ms")
-		require.Contains(t, status(old, "dated"), fmt.Sprintf(`"owner": %q`, path.Dir(token)))
-		before.requireHeld("dated")
-		before.do("resume", "dated", token)
-		_, token = before.do("try", "older")
-		require.Equal(t, strings.HasSuffix(token, "_t"), strings.Contains(status(current, "older"), "age_ms"))
-	})
+	needsRelease(t)
+	n := startNodes(t)
+	before, now, config := n.peer(t, old, polling), n.peer(t, current, polling), n.config(t)
+	status := func(v version, key string) string {
+		n.awaitAll(t, key)
+		return v.output(t, "redlock", "status", "--config", config, "--prefix=", "--json", key)
+	}
+	_, token := now.do("try", "dated")
+	require.Contains(t, status(current, "dated"), "age_ms")
+	require.Contains(t, status(old, "dated"), fmt.Sprintf(`"owner": %q`, path.Dir(token)))
+	before.requireHeld("dated")
+	before.do("resume", "dated", token)
+	before.do("try", "older")
+	require.Contains(t, status(current, "older"), "age_ms")
+	n.store(t, "SET", "undated", undatedToken, "EX", 3600)
+	undated := status(current, "undated")
+	require.Contains(t, undated, `"owner": "vm:4711"`)
+	require.NotContains(t, undated, "age_ms")
 }
 
 func TestOldFencesAreContinued(t *testing.T) {
-	forEach(t, formats(t), func(t *testing.T, old version) {
-		n := startNodes(t)
-		for _, key := range keys {
-			n.fencesContinue(t, old, key)
-		}
-	})
+	needsRelease(t)
+	n := startNodes(t)
+	for _, key := range keys {
+		n.fencesContinue(t, key)
+	}
 }
 
-func (n nodes) fencesContinue(t *testing.T, old version, key string) {
+func (n nodes) fencesContinue(t *testing.T, key string) {
 	const lead = 3600e6 // an hour: fences follow the clock, so they would grow even if nobody read them
 	before, now := n.peer(t, old, polling), n.peer(t, current, polling)
 	last, _ := before.do("try", key)
@@ -93,36 +94,30 @@ func (n nodes) fencesContinue(t *testing.T, old version, key string) {
 	}
 }
 
-// With a released version, only a wake-up ends the wait in time, so both sides must agree on the
-// gate and the list. Older formats have lists of their own, and their waiters are served by polling.
+// Only a wake-up ends the wait in time, so both sides must agree on the gate and the list.
 func TestWaitersAreServedAcrossVersions(t *testing.T) {
-	forEach(t, formats(t), func(t *testing.T, old version) {
-		n, backoff := startNodes(t), polling
-		if slices.Contains(released(t), old) {
-			backoff = notPolling
-		}
-		holder, waiter := n.peer(t, old, backoff), n.peer(t, current, backoff)
-		for i := range 20 {
-			key := fmt.Sprintf("%s%02d", keys[i/2%2], i)
-			holder.do("try", key)
-			n.awaitAll(t, key)
-			waiter.send("acquire", key)
-			n.awaitListeners(t, key, 1)
-			holder.do("release", key)
-			waiter.wokenGrant()
-			waiter.do("release", key)
-			holder, waiter = waiter, holder
-		}
-	})
+	needsRelease(t)
+	n := startNodes(t)
+	holder, waiter := n.peer(t, old, notPolling), n.peer(t, current, notPolling)
+	for i := range 20 {
+		key := fmt.Sprintf("%s%02d", keys[i/2%2], i)
+		holder.do("try", key)
+		n.awaitAll(t, key)
+		waiter.send("acquire", key)
+		n.awaitListeners(t, key, 1)
+		holder.do("release", key)
+		waiter.wokenGrant()
+		waiter.do("release", key)
+		holder, waiter = waiter, holder
+	}
 }
 
 func TestReleasedAndCurrentLockersRunSideBySide(t *testing.T) {
-	versions := append(released(t), current)
-	t.Parallel()
+	needsRelease(t)
 	n := startNodes(t)
 	var holders, last atomic.Int64
 	var group sync.WaitGroup
-	for _, v := range slices.Repeat(versions, 2) {
+	for _, v := range slices.Repeat([]version{old, current}, 4) {
 		group.Go(func() { // t.Parallel might not run them all at once
 			t.Run(string(v), func(t *testing.T) {
 				p := n.peer(t, v, polling)
@@ -159,6 +154,13 @@ func connect(t *testing.T, servers []*redistest.Server) (n nodes) {
 	return n
 }
 
+// store runs a command on every node.
+func (n nodes) store(t *testing.T, command ...any) {
+	for _, node := range n.clients {
+		require.NoError(t, node.Do(t.Context(), command...).Err())
+	}
+}
+
 // awaitAll waits until every node has key, because a grant needs only a quorum.
 func (n nodes) awaitAll(t *testing.T, key string) {
 	for _, node := range n.clients {
@@ -166,12 +168,12 @@ func (n nodes) awaitAll(t *testing.T, key string) {
 	}
 }
 
-// sideKey finds a side key of any format by the end of its name. It returns "" if there is none.
+// sideKey finds a side key by the end of its name. It returns "" if there is none.
 func sideKey(node *redis.Client, key, suffix string) string {
 	return cmp.Or(node.Keys(context.Background(), "*"+key+"*"+suffix).Val()...)
 }
 
-// entriesOf returns the entries of the waiting list of key, in any format.
+// entriesOf returns the entries of the waiting list of key.
 func entriesOf(node *redis.Client, key string) (entries []string) {
 	ctx := context.Background()
 	for _, list := range node.Keys(ctx, "*"+key+"*waiters").Val() { // reservations match too, but have no entries

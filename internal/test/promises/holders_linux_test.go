@@ -42,7 +42,7 @@ func (n nodes) takeBothPermits(t *testing.T, v version) (tokens []string) {
 }
 
 func TestPermitsAreSharedAcrossVersions(t *testing.T) {
-	bothWays(t, withPermits(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		n := startNodes(t)
 		for _, token := range n.takeBothPermits(t, first) {
 			n.redlock(t, second, exitHeld, takePermit)
@@ -56,7 +56,7 @@ func TestPermitsAreSharedAcrossVersions(t *testing.T) {
 }
 
 func TestReservationsAreHonouredAcrossVersions(t *testing.T) {
-	bothWays(t, withPermits(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		servers := redistest.SkewableForTest(t, 1)
 		n := connect(t, servers)
 		tokens := n.takeBothPermits(t, first)
@@ -81,7 +81,7 @@ func TestReservationsAreHonouredAcrossVersions(t *testing.T) {
 
 func TestFinishedJobsAreNotRepeatedAcrossVersions(t *testing.T) {
 	const job = "run key --ttl 1h --min-hold 1h "
-	bothWays(t, released(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		n := startNodes(t)
 		n.redlock(t, first, 0, job+"-- true")
 		n.redlock(t, second, exitHeld, job+"-- true")
@@ -91,7 +91,7 @@ func TestFinishedJobsAreNotRepeatedAcrossVersions(t *testing.T) {
 }
 
 func TestReleasedTokensAreRecognizedAcrossVersions(t *testing.T) {
-	bothWays(t, withPermits(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		n := connect(t, redistest.ForTest(t, 1))
 		n.redlock(t, first, 0, "run key --ttl 1h --min-hold 1h -- true")
 		require.Contains(t, n.redlock(t, current, 0, "status key"), "ended, kept until")
@@ -102,7 +102,7 @@ func TestReleasedTokensAreRecognizedAcrossVersions(t *testing.T) {
 }
 
 func TestTokensOfReadersAreRecognizedAcrossVersions(t *testing.T) {
-	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		n := startNodes(t)
 		_, token := n.peer(t, first, polling, "-shared").do("try", "app:key")
 		n.awaitAll(t, "app:key")

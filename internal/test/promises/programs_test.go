@@ -2,7 +2,6 @@ package promises
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -18,9 +17,8 @@ import (
 	"github.com/redlock-go/redlock/internal/test/tempfile"
 )
 
-func TestReleasedFlagsAreAccepted(t *testing.T) { forEach(t, released(t), flagsAreAccepted) }
-
-func flagsAreAccepted(t *testing.T, old version) {
+func TestReleasedFlagsAreAccepted(t *testing.T) {
+	needsRelease(t)
 	mentioned := regexp.MustCompile(`[ \[](--?[a-z][a-z-]*)`)
 	unknown := regexp.MustCompile(`unknown (shorthand )?flag|not defined`)
 	for _, line := range []string{
@@ -45,9 +43,8 @@ func flagsAreAccepted(t *testing.T, old version) {
 const commandDirs = "cmd/redlock internal/config"
 
 // This test reads the source, because many fields and metrics appear only after a fault.
-func TestReleasedNamesRemain(t *testing.T) { forEach(t, released(t), namesRemain) }
-
-func namesRemain(t *testing.T, old version) {
+func TestReleasedNamesRemain(t *testing.T) {
+	needsRelease(t)
 	const tags = `json:"[\w.-]+`
 	for dir, pattern := range map[string]string{
 		commandDirs:             tags + `|"REDLOCK_\w+"`,
@@ -68,7 +65,7 @@ func namesRemain(t *testing.T, old version) {
 }
 
 // count returns how often each match of pattern occurs in the code below dirs, tests excluded. The dirs are
-// separated by spaces, and a version may lack some of them.
+// separated by spaces.
 func (v version) count(t *testing.T, dirs, pattern string) map[string]int {
 	found := map[string]int{}
 	visit := func(file string, _ fs.DirEntry, err error) error {
@@ -82,18 +79,15 @@ func (v version) count(t *testing.T, dirs, pattern string) map[string]int {
 		return err
 	}
 	for dir := range strings.FieldsSeq(dirs) {
-		if err := filepath.WalkDir(v.path("src/"+dir), visit); !errors.Is(err, fs.ErrNotExist) {
-			require.NoError(t, err)
-		}
+		require.NoError(t, filepath.WalkDir(v.path("src/"+dir), visit))
 	}
 	return found
 }
 
 func TestScriptsSeeTheSameStatusesAndJSON(t *testing.T) {
-	forEach(t, released(t), func(t *testing.T, old version) {
-		before, now := script(t, old), script(t, current)
-		assert.Empty(t, slices.DeleteFunc(before, func(s string) bool { return slices.Contains(now, s) }), "no longer seen")
-	})
+	needsRelease(t)
+	before, now := script(t, old), script(t, current)
+	assert.Empty(t, slices.DeleteFunc(before, func(s string) bool { return slices.Contains(now, s) }), "no longer seen")
 }
 
 // script takes a lock through its life, and returns the exit statuses and JSON fields of all steps.
@@ -129,15 +123,13 @@ func script(t *testing.T, v version) (seen []string) {
 	redlock("status nightly --json")
 	redlock("ttl nightly")
 	redlock("release nightly --force --yes")
-	if v == current || slices.Contains(withReaders(t), v) {
-		token = redlock("acquire catalog --ttl 1h --shared --json").(map[string]any)["token"]
-		redlock("status catalog --json")
-		redlock("ttl catalog")
-		redlock("run catalog --ttl 1h --shared -- true")
-		redlock("run catalog --ttl 1h -- true")
-		redlock(fmt.Sprint("renew catalog --ttl 1h --json --token ", token))
-		redlock(fmt.Sprint("release catalog --token ", token))
-	}
+	token = redlock("acquire catalog --ttl 1h --shared --json").(map[string]any)["token"]
+	redlock("status catalog --json")
+	redlock("ttl catalog")
+	redlock("run catalog --ttl 1h --shared -- true")
+	redlock("run catalog --ttl 1h -- true")
+	redlock(fmt.Sprint("renew catalog --ttl 1h --json --token ", token))
+	redlock(fmt.Sprint("release catalog --token ", token))
 	return seen
 }
 
@@ -158,31 +150,28 @@ func fields(path string, value any) []string {
 }
 
 func TestOldConfigLeadsToTheSameLock(t *testing.T) {
-	forEach(t, formats(t), func(t *testing.T, old version) {
-		n := startNodes(t)
-		var others []string // without a value, which is enough to have an unknown setting refused
-		for declared := range old.count(t, commandDirs, `yaml:"[\w-]+|"[\w-]+": &s\.`) {
-			if setting := strings.Split(declared, `"`)[1] + ":"; !strings.Contains(settings, setting) {
-				others = append(others, setting)
-			}
+	needsRelease(t)
+	n := startNodes(t)
+	var others []string // without a value, which is enough to have an unknown setting refused
+	for declared := range old.count(t, commandDirs, `"[\w-]+": &s\.`) {
+		if setting := strings.Split(declared, `"`)[1] + ":"; !strings.Contains(settings, setting) {
+			others = append(others, setting)
 		}
-		require.NotEmpty(t, others)
-		config := n.config(t, others...)
-		_, token := n.peer(t, old, polling).do("try", "app:key")
-		for _, v := range []version{old, current} {
-			require.Contains(t, v.output(t, "redlock", "status", "key", "--json", "--config", config), token)
-		}
-	})
+	}
+	require.NotEmpty(t, others)
+	config := n.config(t, others...)
+	_, token := n.peer(t, old, polling).do("try", "app:key")
+	for _, v := range []version{old, current} {
+		require.Contains(t, v.output(t, "redlock", "status", "key", "--json", "--config", config), token)
+	}
 }
 
 func TestOldBenchDocumentsAreRead(t *testing.T) {
-	forEach(t, formats(t), func(t *testing.T, old version) {
-		// With -spawn, the oldest versions would take ports that other tests have reserved for their servers.
-		o := old.run(t, "bench", "-nodes", strings.Join(startNodes(t).urls, ","), "-c", "1", "-d", "1s", "-json")
-		require.NotEmpty(t, o.stdout, o.stderr) // a run that got no lock fails, but still prints its document
-		document := tempfile.With(t, o.stdout)
-		require.Contains(t, current.output(t, "bench", "compare", document, document), "p50")
-	})
+	needsRelease(t)
+	o := old.run(t, "bench", "-nodes", strings.Join(startNodes(t).urls, ","), "-c", "1", "-d", "1s", "-json")
+	require.NotEmpty(t, o.stdout, o.stderr) // a run that got no lock fails, but still prints its document
+	document := tempfile.With(t, o.stdout)
+	require.Contains(t, current.output(t, "bench", "compare", document, document), "p50")
 }
 
 const settings = "nodes: [%s]\nprefix: 'app:'\nnode-timeout: 30s\nmax-ttl: 1h\n"

@@ -1,7 +1,6 @@
 package promises
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -10,13 +9,8 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// withReaders returns the released versions that have shared locks, and that run on a Cluster.
-func withReaders(t *testing.T) []version {
-	return slices.DeleteFunc(withPermits(t), func(v version) bool { return v == "e1b9315" })
-}
-
 func TestReadersShareAKeyAcrossVersions(t *testing.T) {
-	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		n := startNodes(t)
 		for _, key := range keys {
 			n.readersShare(t, first, second, key)
@@ -43,7 +37,7 @@ func (n nodes) readersShare(t *testing.T, first, second version, key string) {
 }
 
 func TestReadersAndWritersTakeTurnsAcrossVersions(t *testing.T) {
-	bothWays(t, withReaders(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		servers := redistest.SkewableForTest(t, 3)
 		setClocks(t, servers, 0.01) // so that no turn is passed on merely because a reservation has expired
 		connect(t, servers).readersTakeTurns(t, first, second, "key")

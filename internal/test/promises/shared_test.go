@@ -27,9 +27,6 @@ var unhurried = []redlock.Option{
 	redlock.WithBackoff(time.Hour, time.Hour),
 }
 
-// withRestores returns the released versions that are safe in a common restart, and that keep their turns.
-func withRestores(t *testing.T) []version { return withPermits(t) }
-
 // phase begins with a change to the servers, which one caller sits out with the key in hand.
 type phase struct {
 	name   string
@@ -58,32 +55,28 @@ func phases(servers []*redistest.Server, gate int) []phase {
 // The test goes through all phases once, or again and again for SOAK_FOR ("5m").
 func TestWritersOfAllVersionsOverlapNoReaderUnderFaults(t *testing.T) {
 	const turns = 8 // of each kind, in each phase
-	olds := withRestores(t)
+	needsRelease(t)
 	if !redistest.CanPause() {
 		t.Skip("needs servers that can be paused")
 	}
-	t.Parallel()
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("SOAK_FOR"), "0s"))
 	require.NoError(t, err, "SOAK_FOR")
 	servers := redistest.ForTest(t, 5)
 	n := connect(t, servers)
 	gate := n.gate(t)
 	w := &workload{t: t, nodes: n, ttl: faultTTL}
-	l, kinds := n.open(t), []string{doReader, tryDoReader, doWriter}
+	l, kinds := n.open(t), []string{doReader, tryDoReader, doWriter, string(old), string(old) + peerReader}
 	writers := []func(context.Context){func(ctx context.Context) {
 		_ = w.do(ctx, l, doWriter, writeTime, func(*redlock.Lock) {})
 		time.Sleep(restTime)
 	}}
 	n.flags = []string{"-ttl", w.ttl.String()}
-	for _, old := range olds {
-		kinds = append(kinds, string(old))
+	for range 3 {
 		writers = append(writers, w.stepOf(n.peer(t, old, "500ms"), string(old)))
 	}
 	steps := append(w.readers(), withBreaks(writers)...)
-	for _, old := range withReaders(t) {
-		kind := string(old) + peerReader
-		kinds = append(kinds, kind)
-		steps = append(steps, w.stepOf(n.peer(t, old, "500ms", "-shared"), kind))
+	for range 2 {
+		steps = append(steps, w.stepOf(n.peer(t, old, "500ms", "-shared"), string(old)+peerReader))
 	}
 	begin, stop := time.Now(), repeat(steps...)
 	defer stop()
@@ -132,20 +125,23 @@ func (n nodes) gate(t *testing.T) (gate int) {
 }
 
 func TestNoLaterReaderOvertakesAWaitingWriterOfAnyVersion(t *testing.T) {
-	forEach(t, append(withRestores(t), current), func(t *testing.T, v version) {
-		n := connect(t, redistest.ForTest(t, 5))
-		w := &workload{t: t, nodes: n, ttl: time.Hour}
-		l, p := n.open(t, unhurried...), n.peer(t, v, notPolling)
-		defer repeat(w.readers(unhurried...)...)()
-		w.writeAmongReaders(l, p, 1500*time.Millisecond) // longer than a gate waits for a sign of life
-		var waits []time.Duration
-		for range 15 {
-			waits = append(waits, w.writeAmongReaders(l, p, 0).Round(time.Millisecond))
-		}
-		slices.Sort(waits)
-		t.Logf("behind readers of up to %v, the writer waited %v to %v, median %v",
-			readTime, waits[0], waits[len(waits)-1], waits[len(waits)/2])
-	})
+	needsRelease(t)
+	for _, v := range []version{old, current} {
+		t.Run(string(v), func(t *testing.T) {
+			n := connect(t, redistest.ForTest(t, 5))
+			w := &workload{t: t, nodes: n, ttl: time.Hour}
+			l, p := n.open(t, unhurried...), n.peer(t, v, notPolling)
+			defer repeat(w.readers(unhurried...)...)()
+			w.writeAmongReaders(l, p, 1500*time.Millisecond) // longer than a gate waits for a sign of life
+			var waits []time.Duration
+			for range 15 {
+				waits = append(waits, w.writeAmongReaders(l, p, 0).Round(time.Millisecond))
+			}
+			slices.Sort(waits)
+			t.Logf("behind readers of up to %v, the writer waited %v to %v, median %v",
+				readTime, waits[0], waits[len(waits)-1], waits[len(waits)/2])
+		})
+	}
 }
 
 // writeAmongReaders gives p one turn, and returns how long it waited. A reader of l keeps it waiting until the gate
@@ -178,30 +174,29 @@ func (w *workload) writeAmongReaders(l *redlock.Locker, p *peer, linger time.Dur
 }
 
 func TestReleaseOfAnOldWriterWakesAllReaders(t *testing.T) {
-	forEach(t, withRestores(t), func(t *testing.T, old version) {
-		const lockers, each = 3, 2
-		n := connect(t, redistest.ForTest(t, 5))
-		writer := n.peer(t, old, notPolling)
-		writer.do("try", sharedKey)
-		n.awaitAll(t, sharedKey)
-		results := make(chan error, lockers*each)
-		for range lockers {
-			l := n.open(t, unhurried...)
-			for range each {
-				go func() { // ends with the test's context at the latest
-					_, err := l.Acquire(t.Context(), sharedKey, time.Hour, redlock.Shared(), redlock.WaitForever())
-					results <- err
-				}()
-			}
+	needsRelease(t)
+	const lockers, each = 3, 2
+	n := connect(t, redistest.ForTest(t, 5))
+	writer := n.peer(t, old, notPolling)
+	writer.do("try", sharedKey)
+	n.awaitAll(t, sharedKey)
+	results := make(chan error, lockers*each)
+	for range lockers {
+		l := n.open(t, unhurried...)
+		for range each {
+			go func() { // ends with the test's context at the latest
+				_, err := l.Acquire(t.Context(), sharedKey, time.Hour, redlock.Shared(), redlock.WaitForever())
+				results <- err
+			}()
 		}
-		n.awaitListeners(t, sharedKey, lockers)
-		n.awaitQuiet(t)
-		require.Empty(t, results)
-		writer.do("release", sharedKey)
-		// Without a wake-up, they would ask again when the waiting list expires, after 30 s.
-		require.Eventually(t, func() bool { return len(results) == cap(results) }, 20*time.Second, time.Millisecond)
-		for range cap(results) {
-			require.NoError(t, <-results)
-		}
-	})
+	}
+	n.awaitListeners(t, sharedKey, lockers)
+	n.awaitQuiet(t)
+	require.Empty(t, results)
+	writer.do("release", sharedKey)
+	// Without a wake-up, they would ask again when the waiting list expires, after 30 s.
+	require.Eventually(t, func() bool { return len(results) == cap(results) }, 20*time.Second, time.Millisecond)
+	for range cap(results) {
+		require.NoError(t, <-results)
+	}
 }

@@ -2,7 +2,6 @@ package promises
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -12,25 +11,23 @@ import (
 )
 
 func TestWaitersTakeTurnsAcrossVersions(t *testing.T) {
-	forEach(t, released(t), func(t *testing.T, old version) { takeTurns(t, old, 1) })
+	needsRelease(t)
+	takeTurns(t, 1)
 }
 
 func TestWaitersForPermitsTakeTurnsAcrossVersions(t *testing.T) {
-	forEach(t, withPermits(t), func(t *testing.T, old version) { takeTurns(t, old, 2) })
+	needsRelease(t)
+	takeTurns(t, 2)
 }
 
 // The hold is not on permit 0, which a waiter would ask for if it could not read the name in its wake-up.
 func TestWaitersForPermitsLearnOfHoldsAcrossVersions(t *testing.T) {
-	bothWays(t, withPermits(t), func(t *testing.T, first, second version) {
+	bothWays(t, func(t *testing.T, first, second version) {
 		n := startNodes(t)
 		n.peer(t, current, notPolling).do("try", "key")
 		n.awaitAll(t, "key")
 		n.flags = []string{"-permits=2"}
-		backoff := notPolling
-		if first == "e1b9315" { // it wakes no waiter for a key that is still held
-			backoff = "1s"
-		}
-		waiter, holder := n.peer(t, second, backoff), n.peer(t, first, notPolling, "-min-hold=3s")
+		waiter, holder := n.peer(t, second, notPolling), n.peer(t, first, notPolling, "-min-hold=3s")
 		holder.do("try", "key")
 		waiter.send("acquire", "key")
 		n.awaitListeners(t, "key", 1)
@@ -42,7 +39,7 @@ func TestWaitersForPermitsLearnOfHoldsAcrossVersions(t *testing.T) {
 
 // takeTurns passes a lock from its holder through a list of three waiters that do not poll. The holder and the first
 // two waiters have either version, in every combination. The last shows that the second has kept its place.
-func takeTurns(t *testing.T, old version, permits int) {
+func takeTurns(t *testing.T, permits int) {
 	servers := redistest.SkewableForTest(t, 3)
 	n := connect(t, servers)
 	if permits > 1 {
@@ -84,8 +81,8 @@ func takeTurns(t *testing.T, old version, permits int) {
 }
 
 // awaitQuiet waits until no script has run for longer than a reservation lasts. A waiter asks the gate once more when
-// it has subscribed, and when the reservation before its own ends. Old releases reserve nothing for plain locks, so
-// such an attempt in the middle of a hand-over could change the order.
+// it has subscribed, and when the reservation before its own ends. Such an attempt could get the key without a
+// wake-up.
 func (n nodes) awaitQuiet(t *testing.T) {
 	var last string
 	require.Eventually(t, func() bool {
@@ -102,9 +99,4 @@ func setClocks(t *testing.T, servers []*redistest.Server, rate float64) {
 	for _, s := range servers {
 		require.NoError(t, s.SetClock(0, rate))
 	}
-}
-
-// withPermits returns the released versions that have permits, reservations and released tokens.
-func withPermits(t *testing.T) []version {
-	return slices.DeleteFunc(released(t), func(v version) bool { return v == "f6cdd6f" })
 }

@@ -1,5 +1,5 @@
-// Package promises checks docs/stability.md against the real code of the commits in .ci/promises.txt.
-// Its tests are skipped unless ".ci/run promises" has prepared those commits.
+// Package promises checks docs/stability.md against the real code of the release in .ci/promises.txt, and against
+// literal data. The tests that need the release are skipped unless ".ci/run promises" has built it.
 package promises
 
 import (
@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,33 +15,18 @@ import (
 // version names a folder in $PROMISES, which has the source in src and the programs beside it.
 type version string
 
-const current version = "current"
+const (
+	old     version = "released"
+	current version = "current"
+)
 
-// commits returns the versions in a variable that scripts/promises sets.
-func commits(t *testing.T, variable string) (all []version) {
-	for commit := range strings.FieldsSeq(os.Getenv(variable)) {
-		all = append(all, version(commit))
-	}
-	if all == nil {
+// needsRelease skips a test unless both versions are built. It runs the test in parallel with all others, because they
+// mostly wait.
+func needsRelease(t *testing.T) {
+	if os.Getenv("PROMISES") == "" {
 		t.Skip("run by .ci/run promises")
 	}
-	return all
-}
-
-func released(t *testing.T) []version { return commits(t, "PROMISES_RELEASED") }
-
-// formats returns the commits whose data must be understood, including the released ones.
-func formats(t *testing.T) []version { return commits(t, "PROMISES_FORMATS") }
-
-// forEach runs a test for each version, in parallel with all others, because they mostly wait.
-func forEach(t *testing.T, versions []version, test func(t *testing.T, old version)) {
 	t.Parallel()
-	for _, old := range versions {
-		t.Run(string(old), func(t *testing.T) {
-			t.Parallel()
-			test(t, old)
-		})
-	}
 }
 
 func (v version) path(name string) string {
@@ -73,10 +57,9 @@ func (v version) output(t *testing.T, program string, args ...string) string {
 	return o.stdout
 }
 
-// bothWays pairs each version with the current one, in either order.
-func bothWays(t *testing.T, versions []version, test func(t *testing.T, first, second version)) {
-	forEach(t, versions, func(t *testing.T, old version) {
-		t.Run("first", func(t *testing.T) { test(t, old, current) })
-		t.Run("second", func(t *testing.T) { test(t, current, old) })
-	})
+// bothWays runs a test with the two versions in either order.
+func bothWays(t *testing.T, test func(t *testing.T, first, second version)) {
+	needsRelease(t)
+	t.Run("released first", func(t *testing.T) { test(t, old, current) })
+	t.Run("current first", func(t *testing.T) { test(t, current, old) })
 }

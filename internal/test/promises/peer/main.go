@@ -1,5 +1,5 @@
-// Peer is a Locker driven over standard input. The tests build it with each version of the library,
-// so it may use only the API that all of them have, apart from the files that a build tag leaves out.
+// Peer is a Locker driven over standard input. The tests build it with this checkout and with the latest
+// release, so it may use only the API that both have.
 //
 //	peer [-ttl D] [-permits N] [-min-hold D] [-shared] BACKOFF URL…
 //	peer -cluster [-ttl D] [-permits N] [-min-hold D] [-shared] BACKOFF ADDRESS…
@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,13 +28,26 @@ import (
 	"github.com/redlock-go/redlock"
 )
 
-var options []redlock.AcquireOption // of every acquire
-
 func main() {
 	ctx := context.Background()
 	var ttl time.Duration
 	flag.DurationVar(&ttl, "ttl", 0, "of every lock")
 	cluster := flag.Bool("cluster", false, "the servers are one Cluster")
+	var options []redlock.AcquireOption // of every acquire
+	flag.Func("permits", "of every key", func(text string) error {
+		n, err := strconv.Atoi(text)
+		options = append(options, redlock.Permits(n))
+		return err
+	})
+	flag.Func("min-hold", "of every lock", func(text string) error {
+		d, err := time.ParseDuration(text)
+		options = append(options, redlock.MinHold(d))
+		return err
+	})
+	flag.BoolFunc("shared", "be a reader", func(string) error {
+		options = append(options, redlock.Shared())
+		return nil
+	})
 	flag.Parse()
 	backoff, err := time.ParseDuration(flag.Arg(0))
 	if err != nil {
