@@ -62,6 +62,7 @@ type Identity struct {
 	Exposed   clock.Instant // no client finds that the Grace is over before then, however it dates the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
 	Together  bool          // it was started together with all other nodes
+	Contested bool          // it has loaded data for longer than some TTLs, so another token may be a new holder's
 
 	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string

@@ -38,6 +38,9 @@ func (s Info) rejoinTime() time.Duration {
 //   - A rival that cannot tell, because it has a non-Cluster URL or may not access the key that the greeting tries, waits for
 //     rejoinDelay plus Grace (Info.MayRejoin). So does a rival that finds the primary serving only reads.
 //
+// A rival whose TTL is shorter than the load votes as soon as the primary serves keys, because the primary has run for that
+// TTL. So a holder that gets the extra time must stop if it finds another token (n.Contested).
+//
 // A rival tests only the primary that looks youngest to it. If a different primary has loaded data, the rival's Grace can end
 // as soon as that primary serves keys. So unless load.IsEvident rules this out, holders must have stopped by then.
 func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, load *slotdate.Load) {
@@ -46,6 +49,7 @@ func (s *Settings) allowForRejoin(n *Identity, info Info, sent clock.Instant, lo
 		n.Exposed = clock.Earlier(n.Exposed, load.EndedAfter.Add(Grace))
 		if load.IsEvident && info.AtMost <= longestLoad {
 			loaded = clock.Later(loaded, load.EndedAfter)
+			n.Contested = true
 		}
 	}
 	if info.ClusterDown {

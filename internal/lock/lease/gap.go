@@ -129,7 +129,7 @@ func (t *Table) exposedAt(i int) clock.Instant {
 func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 	id := l.nodes.Guard.Identity(i)
 	isLate := id.RestoreBy.Over(needed)
-	votedAtOnce := id.Replaced && l.nodes.Guard.Brief
+	votedAtOnce := id.Replaced && l.nodes.Guard.Brief || id.Contested
 	switch p := &l.on[i]; {
 	case outcome == wire.Done: // the token was there already, from the node's disk or from a restore that has been judged
 	case outcome == wire.Unknown && p.found == overtaken:

@@ -167,20 +167,21 @@ func TestALockIsLostOnlyIfARivalMayHaveHadAQuorumOfItsRestartedNodes(t *testing.
 	}
 }
 
-// No rival counts the vote yet, so the token is a former holder's, which a snapshot has brought back.
-func TestAnotherTokenAfterALoadDoesNotEndALockAtOnce(t *testing.T) {
-	InWorld(t, 1, func(t *testing.T, w *World) {
-		s := newRestartStory(w)
-		s.nodes.Guard.Brief = true // which takes another token for a new holder's only after a failover
-		s.pass(time.Second)
-		s.nodes.Guard.Slots(0).LatestLoad.Store(&slotdate.Load{EndedAfter: *s.now, IsEvident: true})
-		s.meet(0, 0)
-		s.restore(0, foundRival)
-		require.NoError(t, s.Err())
-		s.pass(guard.Grace)
-		s.restore(0, foundRival)
-		require.ErrorIs(t, s.Err(), ErrLost)
-	})
+// Holders get more time after a Cluster's primary has loaded its data, but a rival with a short TTL does not wait that long.
+func TestAnotherTokenEndsALockAtOnceOnlyIfRivalsMayCountTheVoteAlready(t *testing.T) {
+	for hasLoaded, want := range map[bool]error{false: nil, true: ErrLost} {
+		InWorld(t, 1, func(t *testing.T, w *World) {
+			s := newRestartStory(w)
+			s.nodes.Guard.Brief = true // which takes another token for a new holder's only after a failover
+			s.pass(time.Second)
+			if hasLoaded {
+				s.nodes.Guard.Slots(0).LatestLoad.Store(&slotdate.Load{EndedAfter: *s.now, IsEvident: true})
+			}
+			s.meet(0, 0)
+			s.restore(0, foundRival)
+			require.ErrorIs(t, s.Err(), want)
+		})
+	}
 }
 
 // The restore of one lock fails, and that of the other stays unanswered while rivals can take its key.

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -161,7 +162,7 @@ func TestClusterThatAllowsReadsWhileItIsDownHasTheSamePause(t *testing.T) {
 	slowRestartIn(t, cluster).run(t)
 }
 
-// The snapshot brings back a former holder's token, which outlasts the time for a restore.
+// The other token is gone again before the holder's deadline, like that of a rival whose TTL is shorter than the load.
 func TestClusterEndsAHolderThatFindsAnotherTokenAfterALoad(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -170,9 +171,18 @@ func TestClusterEndsAHolderThatFindsAnotherTokenAfterALoad(t *testing.T) {
 	primary, key := cluster.Primary(0), tagOn(cluster, 0)
 	needs(t, primary, 7, 0, "settings for slow loading")
 	admin, held := plainClient(t, primary), take(t, openCluster(t, cluster), key)
-	require.NoError(t, admin.Set(t.Context(), key, "a former token", ampleTTL).Err())
+	require.NoError(t, admin.Set(t.Context(), key, "a rival's token", ampleTTL).Err())
 	primary.Snapshot(t, key, loadTime)
 	cluster.Restart(0)
+	// Each try to restore begins with a SET, so a second SET shows that the first try is over. A GET would prove nothing,
+	// because it need not be the restore's.
+	eventually(t, func() bool {
+		var sets int
+		stats := admin.InfoMap(t.Context(), "commandstats").Item("Commandstats", "cmdstat_set")
+		_, _ = fmt.Sscanf(stats, "calls=%d", &sets) // the line is missing before the first SET
+		return held.Err() != nil || sets >= 2
+	}, "the restore has read the token")
+	require.NoError(t, admin.Del(t.Context(), key).Err())
 	eventually(t, func() bool { return errors.Is(held.Err(), redlock.ErrLost) })
 }
 
