@@ -22,8 +22,8 @@ type Node struct {
 	node *fakenode.Node
 
 	mu    sync.Mutex
-	door  *door                     // on a real port; nil: nobody asked for it
-	paths *map[*redlock.Locker]path // a plain map would make Node incomparable, which apidiff calls a break
+	door  *door // on a real port; nil: nobody asked for it
+	paths map[*redlock.Locker]path
 }
 
 // path carries the connections of one client to the node.
@@ -72,7 +72,7 @@ func (n *Node) Rejoin(l *redlock.Locker) { n.onPathOf(l, (*fakenode.Link).Free) 
 func (n *Node) onPathOf(l *redlock.Locker, change func(*fakenode.Link)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p, ok := (*n.paths)[l]
+	p, ok := n.paths[l]
 	if !ok {
 		n.t.Errorf("redlocktest: this Locker was not made by Set.Locker over %s", n)
 		return

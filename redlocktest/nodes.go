@@ -22,7 +22,7 @@ func Nodes(t testing.TB, n int) Set {
 	}
 	s := make(Set, n)
 	for i := range s {
-		s[i] = &Node{t: t, node: fakenode.New(t, i), paths: &map[*redlock.Locker]path{}}
+		s[i] = &Node{t: t, node: fakenode.New(t, i), paths: map[*redlock.Locker]path{}}
 	}
 	t.Cleanup(func() {
 		for _, n := range s {
@@ -48,7 +48,7 @@ func (s Set) Locker(opts ...redlock.Option) *redlock.Locker {
 	}
 	for i, n := range s {
 		n.mu.Lock()
-		(*n.paths)[locker] = paths[i]
+		n.paths[locker] = paths[i]
 		n.mu.Unlock()
 	}
 	s[0].t.Cleanup(func() {

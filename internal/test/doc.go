@@ -5,7 +5,7 @@
 //	recovery        an old Locker is as good as a new one once the faults are over; a sick node is no worse than a dead one
 //	quiet           what a client costs when nothing fails
 //	kernel          lost packets between network namespaces, and the rig for that (.ci/run kernel)
-//	promises        comparisons with released commits (.ci/run promises)
+//	promises        comparisons with the latest release (.ci/run promises)
 //	docs            links, listings, the table of claims, and the walls between the layers
 //	powershell      the Windows script and the PowerShell examples, with stand-ins
 //

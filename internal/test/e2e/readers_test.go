@@ -11,7 +11,7 @@ import (
 	"github.com/redlock-go/redlock/internal/test/redistest"
 )
 
-// The history of readers and writers under faults is checked in ../promises, because it includes released versions.
+// The history of readers and writers under faults is checked in ../promises, because it includes the latest release.
 
 func TestReaderThatIsCutOffIsGoneAfterItsOwnTTLWhileAnotherRenews(t *testing.T) {
 	t.Parallel()
