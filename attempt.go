@@ -17,7 +17,7 @@ import (
 //	try                       calls tryScheduled with the option Scheduled, and otherwise tryOnce directly
 //	  tryScheduled            retries until it has the lock or finds a run of the job (scheduled.go)
 //	    tryOnce, or await     makes attempts, and settles a tie (wait.go)
-//	      attempt             asks once more if nodes were still connecting, or had all just started
+//	      attempt             asks once more if nodes were still connecting, or too young to vote (pause.go)
 //	        take              asks again if the gate was wrong
 //	          runRounds       asks again if connections broke
 //	            runRound      is the Redlock algorithm (redlock.go)
@@ -32,7 +32,7 @@ func (l *Locker) try(ctx context.Context, q *request) (*Lock, error) {
 	if q.minHold > 0 {
 		q.began = &jobStart{at: l.nodes.Now(), delayed: l.nodes.Pulse.TotalDelay()}
 	}
-	if q.scheduled || q.job != nil {
+	if q.isJob() {
 		return l.tryScheduled(ctx, q)
 	}
 	return l.tryOnce(ctx, q)
@@ -84,8 +84,11 @@ func (l *Locker) attempt(ctx context.Context, q *request, via contend.Route) (*L
 	contact := l.nodes.AwaitContact(ctx, q.forGuard(), begin, q.contactTTL())
 	k, failure := l.take(ctx, q, via)
 	if failure != nil {
-		again, err := l.awaitVoters(ctx, q.forGuard(), contact, failure)
+		hasNewVoter, err := l.awaitVoters(ctx, q.forGuard(), contact, failure)
 		failure = failure.WithCause(err)
+		isPauseOver, err := l.awaitPause(ctx, q, begin, failure)
+		failure = failure.WithCause(err)
+		again := isPauseOver || hasNewVoter && err == nil
 		if again && q.retriedAfter > 0 { // a first attempt keeps its hold, because a later instance may wait as long
 			q.retriedAfter += l.nodes.Now().Since(begin)
 		}
@@ -102,7 +105,7 @@ func (l *Locker) attempt(ctx context.Context, q *request, via contend.Route) (*L
 }
 
 // awaitVoters is called after a failed round. If the round lacked the votes of nodes that are still connecting, or that
-// have all just started, awaitVoters waits for those nodes and reports whether another round is worthwhile. If the wait
+// are in a brief pause, awaitVoters waits for those nodes and reports whether another round is worthwhile. If the wait
 // is cut short, it returns ctx's error or ErrClosed.
 func (l *Locker) awaitVoters(ctx context.Context, r guard.Request, c nodeset.Contact, f *lease.Failure) (bool, error) {
 	if f.Denied || f.Cause != nil {

@@ -110,11 +110,8 @@ func (l *Locker) runCheck(ctx context.Context) *check.Report {
 	for _, n := range l.nodes.All() {
 		targets = append(targets, checkTarget{set: l.nodes, node: n})
 	}
-	isNewDeployment := func() bool {
-		return l.cfg.guard != GuardOff && l.cfg.guard != GuardStrict && l.nodes.Guard.StartedTogether()
-	}
 	report := make(chan *check.Report, 1)
-	go func() { report <- check.Run(ctx, targets, l.checkSettings(), isNewDeployment) }()
+	go func() { report <- check.Run(ctx, targets, l.checkSettings()) }()
 	if r, inTime := pulse.Receive(ctx, l.nodes.Pulse, checkTimeouts*l.cfg.nodeTimeout, report); inTime {
 		return r
 	}

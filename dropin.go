@@ -28,16 +28,11 @@ func init() {
 	}
 }
 
-// adapterMemory is shared by the adapter's Lockers, because the adapter opens a new one after each rest.
-var adapterMemory guard.Memory
-
 // adjustForAdapter changes the settings in which a Locker of the adapter differs from others. Such a Locker also sends all
-// commands through its clients, and its errors do not name WithNodeTimeout, which the adapter lacks.
+// commands through its clients, waits out every restart (pause.go), and names no options in its messages.
 func adjustForAdapter(nodes *nodeset.Config, advisers *contend.Advisers) {
 	nodes.UrgentTimeout = nodes.Timeout
 	nodes.Patient = nodes.Quorum == 1
-	nodes.Guard.OpaqueToo = true
-	nodes.Guard.Memory = &adapterMemory
 	advisers.MaxLinger = 200 * time.Millisecond // the node timeout is far too long to wait for a rival's rollback
 }
 

@@ -114,10 +114,11 @@ type QuorumError struct {
 	TTL                      time.Duration // asked for; 0 for inspect and ping, and for release without MinHold
 	Nodes                    []NodeError   // one per configured node, in their order; nil if no node was asked
 
-	owner string        // of the lock that was in the way; "" if it is not known
-	lasts time.Duration // how long the restart guard leaves no quorum
-	class error         // ErrHeld, ErrNoQuorum, ErrLost …
-	cause error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
+	owner  string        // of the lock that was in the way; "" if it is not known
+	lasts  time.Duration // how long the restart guard leaves no quorum
+	advice string        // on that pause; set if lasts is
+	class  error         // ErrHeld, ErrNoQuorum, ErrLost …
+	cause  error         // why the call ended before the votes decided: the ctx error, ErrClosed, …; may be nil
 
 	waited    bool     // the call has waited, and has now given up
 	metData   bool     // the gate has found another type under the key, or a foreign value without an expiry
@@ -202,7 +203,9 @@ func (l *Locker) requestError(q *request, f *lease.Failure) *QuorumError {
 		return e
 	}
 	now := l.nodes.Now()
-	e.lasts = l.nodes.QuorumIn(q.forGuard(), now)
+	if e.lasts = l.nodes.QuorumIn(q.forGuard(), now); e.lasts > 0 {
+		e.advice = l.adviceOnPause(q, e.lasts)
+	}
 	for i, n := range e.Nodes {
 		if _, isYoung := errors.AsType[nodeset.WithheldError](n.Err); isYoung {
 			e.Nodes[i].Err = nodeset.WithheldError{Reason: cmp.Or(l.nodes.Guard.Withheld(i, q.forGuard(), now), errWasWithheld)}
@@ -240,6 +243,8 @@ func (e *QuorumError) outcome() string {
 		return text
 	case errors.Is(e.class, ErrHeld): // the faults are not the reason
 		return text + "; " + faults
+	case e.advice != "":
+		return text + ": " + faults + " (" + e.advice + ")"
 	case e.isTunable && mayBeBusy(e.Nodes[0].Err): // no other node can stand in for a busy one
 		return text + ": " + faults + " (if the server is only busy, raise WithNodeTimeout)"
 	default:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/lease"
@@ -30,6 +31,7 @@ type Locker struct {
 	advisers *contend.Advisers
 	observer *observer
 	retrying *atomic.Int32 // how many scheduled jobs
+	opened   clock.Instant
 }
 
 // Open makes a Locker and its own clients, tuned for locks. Each URL names one node:
@@ -113,7 +115,7 @@ func New(clients []redis.UniversalClient, opts ...Option) (*Locker, error) {
 
 // newLocker joins the layers, and starts the nodes.
 func newLocker(cfg config, endpoints []transport.Endpoint) *Locker {
-	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger), retrying: new(atomic.Int32)}
+	l := &Locker{cfg: cfg, observer: newObserver(cfg.trace, cfg.logger), retrying: new(atomic.Int32), opened: cfg.now()}
 	channel := wire.NewToken("redlock")
 	l.lines = waiting.New(waiting.Config{
 		Now: cfg.now, Backoff: cfg.backoffMax, Channel: channel,

@@ -22,7 +22,8 @@ type observer struct {
 	trace Trace
 	log   *slog.Logger // noLog if the Locker has none
 
-	reporting atomic.Int64 // goroutines of LockLost
+	reporting    atomic.Int64 // goroutines of LockLost
+	announcedRun atomic.Int32 // the most runs that a node had when a pause was last announced
 
 	waiting, waitTime                               atomic.Int64
 	acquired, held, noQuorum, renewed, failed, lost atomic.Uint64
@@ -102,17 +103,28 @@ func (l *Locker) countAttempt(ctx context.Context, q *request, elapsed time.Dura
 	}
 }
 
-func (o *observer) waitsFor(ctx context.Context, info WaitInfo, first bool) {
-	if first {
-		o.waiting.Add(1)
+// beginWait counts a call in Stats.Waiting, unless it is counted already.
+func (o *observer) beginWait(q *request) {
+	if q.rank == 0 {
+		q.rank = o.waiting.Add(1)
 	}
+}
+
+// endWait undoes beginWait, if that was called.
+func (o *observer) endWait(q *request) {
+	if q.rank > 0 {
+		q.rank = 0
+		o.waiting.Add(-1)
+	}
+}
+
+func (o *observer) waitsFor(ctx context.Context, info WaitInfo) {
 	if o.trace.Waiting != nil {
 		o.trace.Waiting(ctx, info)
 	}
 }
 
 func (o *observer) waitDone(ctx context.Context, info WaitedInfo) {
-	o.waiting.Add(-1)
 	if info.Err == nil {
 		o.waited.Add(1)
 		o.waitTime.Add(int64(info.Elapsed))

@@ -41,8 +41,9 @@ type config struct {
 	secrets        []address.Secrets // for each URL, or nil; only the tools set them
 	trace          Trace
 	logger         *slog.Logger
-	isAdapter      bool   // see dropin.go
-	nilArgument    string // the option that was given a nil pointer
+	onPause        func(left time.Duration) // replaces the log's line about a pause; only the tools set it
+	isAdapter      bool                     // see dropin.go
+	nilArgument    string                   // the option that was given a nil pointer
 
 	dead *deadtoken.Record // see scheduled_holder.go
 
@@ -161,22 +162,27 @@ func WithFenceLife(d time.Duration) Option {
 type GuardMode uint8
 
 const (
-	// GuardAuto is the default. A node has no vote until it has run for the guard window. Only nodes that have all
-	// started together vote sooner, after 2 s, so that a new deployment need not wait.
+	// GuardAuto is the default. A node has no vote until it has run for the guard window, so no restart gives a lock to a
+	// second holder. If that leaves no quorum, as after the restart of a lone server, acquires fail with ErrNoQuorum meanwhile.
+	//
+	// If the nodes were already that young when the Locker first reached them, a call waits for their votes instead, even if it
+	// is a TryAcquire or has a shorter Wait. If that takes over 2 s, the Locker logs one line, by slog.Default if there is no
+	// WithLogger. A call waits only if the pause ends within 65 s after Open or New, before the deadline of its ctx, and within
+	// a quarter of its MinHold, and if fewer than 1,000 calls are waiting. A call with [Scheduled] retries instead.
 	GuardAuto GuardMode = iota
 
-	// GuardStrict makes no exception for nodes that were started together. Its guard window also
+	// GuardStrict is like GuardAuto, but no call waits for young nodes. Its guard window also
 	// covers the MinHold of the call, so no restart lets a finished job run again.
 	GuardStrict
 
 	// GuardOff counts the votes of all nodes, and restores keys only by renewals. If a node restarts
-	// without its keys, it can then help to grant a held key again. Use GuardOff only if the nodes
-	// keep every write.
+	// without its keys, it can then help to grant a held key again. Use GuardOff only in tests that
+	// start a server of their own, or if the nodes keep every write.
 	GuardOff
 
-	// GuardBrief treats every restart and failover like that of nodes that have started together: the node votes after 2 s.
-	// So it does not protect a holder that is paused or cut off meanwhile. It is for a single Sentinel set, Cluster or managed
-	// server, where GuardAuto would refuse locks for a TTL.
+	// GuardBrief withholds a node's vote for only 2 s after a restart or failover, and calls wait for that. So a holder that is
+	// paused or cut off meanwhile, or has closed its Locker, can get a rival. It is for a single server, Sentinel set or Cluster,
+	// if failed calls for a TTL would be worse.
 	GuardBrief
 )
 
@@ -189,18 +195,18 @@ const (
 // restarted.
 //
 // In a Cluster, the guard withholds only the votes on slots that may have lost keys. After a failover, the window counts
-// from when the Locker meets the new server. The manual has the [exception and the limits].
+// from when the Locker meets the new server. The manual has the [details and the limits].
 //
 // The guard recognises a node by the run_id in INFO. If a node has never told one and refuses that for good, its votes
 // count all the same; NodeStats.Unguarded, the log and Check report that. Any other node has no vote until it tells it.
 //
-// [exception and the limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#restarts
+// [details and the limits]: https://github.com/redlock-go/redlock/blob/main/docs/safety.md#restarts
 func WithRestartGuard(mode GuardMode) Option { return func(c *config) { c.guard = mode } }
 
 // WithMaxTTL is the longest TTL that any client uses on these nodes, for the restart guard. Set it
 // if Lockers use different TTLs for one key. Longer TTLs are then refused.
 //
-// Every key of this Locker pays for it: once a majority of the nodes has restarted one by one, no
+// Every key of this Locker pays for it: once a majority of the nodes has started or restarted, no
 // lock is granted for up to d. So give keys with a long TTL a Locker of their own.
 func WithMaxTTL(d time.Duration) Option { return func(c *config) { c.maxTTL, c.maxTTLSet = d, true } }
 
@@ -228,12 +234,12 @@ func WithTrace(t *Trace) Option {
 	}
 }
 
-// WithLogger logs lost locks, unconfirmed releases, lost time and changes in the state of the nodes.
-// Calls that succeed are not logged. "node down" is logged once for each cause of an outage, and "node up" at most
-// once in 5 s, so a node that flaps adds few lines.
+// WithLogger logs lost locks, unconfirmed releases, lost time and changes in the state of the nodes. Calls that succeed
+// are not logged, apart from the first wait of [GuardAuto]. "node down" is logged once for each cause of an outage, and
+// "node up" at most once in 5 s, so a node that flaps adds few lines.
 //
 // A handler that blocks, as on a full pipe, keeps a node down until it returns. Keys are then not restored after a
-// restart of all nodes, which allows a second holder.
+// restart of all nodes, so their locks are lost.
 func WithLogger(log *slog.Logger) Option {
 	return func(c *config) {
 		if log == nil {

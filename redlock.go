@@ -37,7 +37,8 @@ var scriptsLua string
 var scripts = wire.MakeScripts(scriptsLua)
 
 // TryAcquire locks key for ttl if nobody holds it. It does not wait for a holder, and normally returns after one round
-// trip; see the [time limits]. If ctx is cancelled, it returns immediately. Of several callers that ask for a free key at
+// trip; see the [time limits]. A new Locker waits for servers that have just started; see [GuardAuto]. If ctx is cancelled,
+// the call returns immediately. Of several callers that ask for a free key at
 // the same moment, one gets it, unless nodes do not answer in time. A second acquire of a held key is refused, even for
 // the holder; only [Locker.Do] and [Locker.TryDo] can be [Reentrant].
 //

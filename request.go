@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redlock-go/redlock/internal/clock"
 	"github.com/redlock-go/redlock/internal/lock/contend"
 	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/lock/jobretry"
@@ -30,7 +31,15 @@ type request struct {
 	began        *jobStart      // of a call with a hold that does not wait; otherwise nil
 	wasSplit     bool           // the latest attempt has split the votes …
 	firstSplit   *lease.Failure // … but the one before has not, so it is not counted yet; otherwise nil
+
+	// These are for a wait for young nodes (pause.go).
+	waiter *contend.Waiter // of a call of Acquire; otherwise nil
+	since  clock.Instant   // when the call began; without a waiter, it is zero until the call meets a pause
+	rank   int64           // Stats.Waiting when this call was added to it; 0 if it is not counted there
 }
+
+// isJob reports whether the call starts a scheduled job, and so retries in an outage.
+func (q *request) isJob() bool { return q.scheduled || q.job != nil }
 
 // newRequest returns the request of any call but Do and TryDo.
 func (l *Locker) newRequest(keys []string, ttl time.Duration, opts []AcquireOption) (request, error) {

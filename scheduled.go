@@ -99,6 +99,7 @@ func (l *Locker) retryJob(ctx context.Context, q *request) (*Lock, error) {
 	if retry {
 		l.retrying.Add(1)
 		defer l.retrying.Add(-1)
+		l.announcePause(q, left())
 	}
 	for retry {
 		// The time is checked after the pause too, because timers stand still while the machine is suspended.
@@ -126,7 +127,7 @@ type jobStart struct {
 
 // refuseLateStart fails a won round if the job may have run on another instance whose hold is over by now. Like a retry,
 // a first attempt gets a quarter of the hold. It may take longer only while it waits for the nodes, as it then does on
-// every instance, but not because this process is busy. After a wait for nodes that have just started, the hold ends later too.
+// every instance, but not because this process is busy. After a wait under GuardBrief, the hold ends later too.
 func (l *Locker) refuseLateStart(q *request, grants lease.Grants) *lease.Failure {
 	took, delayed := l.nodes.Now().Since(q.began.at), l.nodes.Pulse.TotalDelay()-q.began.delayed
 	if took <= q.minHold/4 || delayed <= l.nodes.Pulse.Allow(l.nodes.Timeout()) {
@@ -165,9 +166,8 @@ func (l *Locker) lastJobError(ctx context.Context, q *request, err error) error 
 	if ended := l.nodes.Err(ctx); ended != nil && !errors.Is(err, ended) {
 		return fmt.Errorf("%w; no more retries: %w", err, ended)
 	}
-	if pause := l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()); pause > 0 && q.minHold > 0 {
-		return fmt.Errorf("%w; no more retries: the restart guard ends in %v, and a job waits for it only within a quarter "+
-			"of its hold", err, clock.Rounded(pause))
+	if q.minHold > 0 && l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) > 0 {
+		return fmt.Errorf("%w; no more retries: a job waits for that pause only within a quarter of its hold", err)
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 // Several may run at the same time, and no lock is held during a call.
 //
 // Most functions run on the goroutine of the event, so a slow function delays a caller or a node. A node that is
-// blocked cannot restore its keys after a restart, which allows a second holder.
+// blocked cannot restore its keys after a restart, so their locks are lost.
 // Lost runs on its own goroutine. The other functions must not wait for nodes: call Release, Renew
 // and the like on a new goroutine. Any function may call Locker.Close. Close then waits for at most
 // four node timeouts. If a function panics, the call goes on. The first panic of each function is
@@ -167,7 +167,7 @@ func both[A, B any](a, b func(A, B)) func(A, B) {
 // are nanoseconds. It counts the attempts that a Trace gets as [AttemptInfo].
 type Stats struct {
 	Holding     int           // locks held now; the metric redlock_held
-	Waiting     int           // callers of Acquire that have to wait now
+	Waiting     int           // calls that have to wait now, for a holder or for nodes that have just started
 	Attempts    uint64        // attempts to acquire; Attempts/Acquired is the mean per grant
 	Acquired    uint64        // locks granted
 	Held        uint64        // attempts refused because of another holder; not the metric redlock_held

@@ -22,8 +22,10 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 	defer l.nodes.Leave()
 	q.outer = l.outerReader(ctx, q)
 	call := spareCalls.Get().(*waitingCall)
-	*call = waitingCall{locker: l, ctx: ctx, request: *q, begin: l.nodes.Now()}
+	q.since = l.nodes.Now()
+	*call = waitingCall{locker: l, ctx: ctx, request: *q}
 	k, failure := call.acquire()
+	l.observer.endWait(&call.request)
 	if failure != nil {
 		l.callFailed(ctx, &call.request, failure)
 		e := l.requestError(q, failure)
@@ -31,7 +33,7 @@ func (l *Locker) await(ctx context.Context, q *request) (k *Lock, err error) {
 		err = e
 	}
 	if call.hasWaited {
-		info := WaitedInfo{Key: q.keys[0], Elapsed: l.nodes.Now().Latency(call.begin), Err: err}
+		info := WaitedInfo{Key: q.keys[0], Elapsed: l.nodes.Now().Latency(q.since), Err: err}
 		info.Attempts, info.Woken = call.waiter.Progress()
 		l.observer.waitDone(ctx, info)
 	}
@@ -45,7 +47,6 @@ type waitingCall struct {
 	locker    *Locker
 	ctx       context.Context
 	request   request
-	begin     clock.Instant
 	waiter    contend.Waiter
 	hasWaited bool
 }
@@ -59,7 +60,11 @@ func (c *waitingCall) acquire() (*Lock, *lease.Failure) {
 	if q.waitSet {
 		limit = q.wait
 	}
-	pace := waiting.NewPace(c.ctx, c.begin, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax)
+	pace := waiting.NewPace(c.ctx, q.since, limit, q.waitSet, l.cfg.backoffBase, l.cfg.backoffMax)
+	if l.shedsWaiter(q, pace.Left(q.since)) {
+		return l.attempt(c.ctx, q, contend.FirstTry())
+	}
+	q.waiter = &c.waiter
 	c.waiter = l.advisers.NewWaiter(c.ctx, q.forAdvisers(), l.leases.StoredKeys(q.keys), pace, c, q.onWait != nil)
 	via, final := c.waiter.Next(nil)
 	for final == nil {
@@ -71,14 +76,15 @@ func (c *waitingCall) acquire() (*Lock, *lease.Failure) {
 		via, final = c.waiter.Next(failure)
 	}
 	if c.waiter.ShouldSettle(final) {
-		return l.settleTie(c.ctx, q, final, c.begin)
+		return l.settleTie(c.ctx, q, final, q.since)
 	}
-	return nil, final.After(l.nodes.Now().Since(c.begin))
+	return nil, final.After(l.nodes.Now().Since(q.since))
 }
 
 func (c *waitingCall) Waiting(attempts int, delay time.Duration, gate string) {
 	info := WaitInfo{Key: c.request.keys[0], Attempts: attempts, Delay: delay, Gate: gate}
-	c.locker.observer.waitsFor(c.ctx, info, !c.hasWaited)
+	c.locker.observer.beginWait(&c.request)
+	c.locker.observer.waitsFor(c.ctx, info)
 	c.hasWaited = true
 }
 
@@ -86,5 +92,12 @@ func (c *waitingCall) Report(reason *lease.Failure) {
 	l := c.locker
 	s := shield{name: "OnWait", log: l.cfg.logger} // a panic would leave the local queue blocked
 	defer s.catch()
-	c.request.onWait(l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.begin))))
+	c.request.onWait(l.requestError(&c.request, reason.After(l.nodes.Now().Since(c.request.since))))
+}
+
+func (c *waitingCall) PauseEnd() clock.Instant {
+	if end, ok := c.locker.pauseEnd(&c.request); ok && c.locker.admit(c.ctx, &c.request, end) {
+		return end
+	}
+	return clock.Instant{}
 }

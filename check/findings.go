@@ -9,8 +9,7 @@ import (
 // survey has all facts for the findings.
 type survey struct {
 	Settings
-	nodes    []facts
-	together bool // the restart guard takes the nodes for a new deployment
+	nodes []facts
 }
 
 // remark is the result of a rule. The zero value means that the rule found nothing.

@@ -104,16 +104,14 @@ type Script = wire.Script
 
 // Run examines all nodes at the same time. It writes up to three keys on each, with an expiry,
 // and deletes them again. It returns when all nodes are examined, or soon after ctx has ended; the
-// remaining facts are then unknown. together reports whether the restart guard takes the nodes for
-// a new deployment. Run calls it once, after the examination.
-func Run(ctx context.Context, nodes []Node, s Settings, together func() bool) *Report {
+// remaining facts are then unknown.
+func Run(ctx context.Context, nodes []Node, s Settings) *Report {
 	all := &survey{Settings: s, nodes: make([]facts, len(nodes))}
 	var group sync.WaitGroup
 	for i, n := range nodes {
 		group.Go(func() { all.nodes[i] = examine(ctx, n, &all.Settings) })
 	}
 	group.Wait()
-	all.together = together()
 	r := &Report{Nodes: make([]NodeReport, len(nodes)), Findings: all.findings()}
 	for i := range all.nodes {
 		r.Nodes[i] = all.nodes[i].NodeReport

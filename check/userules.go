@@ -314,9 +314,6 @@ func (s *survey) guardsAnswer(f *facts) string {
 		return "it votes, since it does not tell its run_id, even if it lost keys that are held"
 	case s.GuardBrief:
 		return "it votes after 2s (GuardBrief), which holders have to restore their keys"
-	case s.together:
-		return "all nodes were started together, so it may vote as part of a new deployment; " +
-			"holders have 2s to restore their keys, or the longest TTL with GuardStrict"
 	}
 	return "it has no vote until it has run for one TTL (or WithMaxTTL); " +
 		"no action needed, but find out why it restarted"

@@ -35,6 +35,10 @@ var (
 	// AsJob returns the redlock.AcquireOption by which the command uses the retries of Scheduled.
 	AsJob func(*jobretry.Call) any
 
+	// OnPause returns a redlock.Option that replaces the line in the log about a long wait for young nodes. tell is called once,
+	// on the goroutine of the first such call, with the time until a quorum votes.
+	OnPause func(tell func(left time.Duration)) any
+
 	// WithClocks returns a redlock.Option that replaces the clock for elapsed time, and that for the time of day.
 	WithClocks func(now func() clock.Instant, wallClock func() time.Time) any
 

@@ -31,9 +31,6 @@ type Endpoint struct {
 	lookUps    *lookup.Watcher // tracks Client's look-ups of host names, to explain timeouts; may be nil
 }
 
-// MayFailOver reports whether another server can take the node's place unseen.
-func (e Endpoint) MayFailOver() bool { return e.Client != nil || e.sentinels != nil }
-
 // TimeForPipeline returns how long a client may need for so many commands. It shows no reply before the last.
 func TimeForPipeline(commands int) time.Duration { return pipeline.TimeFor(commands) }
 

@@ -21,7 +21,7 @@ import (
 // Close ends the wait first.
 func (w *Waiter) queue(last *lease.Failure) (seated bool) {
 	w.state = queued
-	w.report(last)
+	w.Report(last)
 	w.listenAt(lease.NoGate)
 	w.announce(0, lease.NoGate)
 	timer := time.NewTimer(w.pace.Rest(w.now()))
@@ -31,7 +31,7 @@ func (w *Waiter) queue(last *lease.Failure) (seated bool) {
 		case <-w.caller.Seated:
 			return true
 		case <-w.nextReport():
-			w.report(last)
+			w.Report(last)
 			continue
 		case <-timer.C:
 			if w.postpone() {
@@ -66,7 +66,7 @@ func (w *Waiter) sleepOrFollow(failure *lease.Failure) bool {
 	if delay > 0 {
 		w.advisers.Lines.Keep(&w.caller)
 		w.announce(delay, w.gate)
-		w.report(failure)
+		w.Report(failure)
 	}
 	woken := delay > 0 && w.sleep(delay, failure)
 	if w.ended() != nil {
@@ -75,11 +75,19 @@ func (w *Waiter) sleepOrFollow(failure *lease.Failure) bool {
 	return woken || !over
 }
 
-// postpone starts the caller's wait limit only after a brief pause in voting, such as the one after all nodes have started
-// together. It reports whether the wait now ends later than before.
+// postpone starts the caller's wait limit only after a pause in voting that the call waits for. It reports whether the wait now
+// ends later than before.
 func (w *Waiter) postpone() bool {
-	return w.pace.CountFrom(w.advisers.Nodes.Guard.Opens(w.request.Request, w.now()))
+	return w.pace.CountFrom(clock.Later(w.advisers.Nodes.Guard.Opens(w.request.Request, w.now()), w.events.PauseEnd()))
 }
+
+// Pause tells Trace that the attempt under way waits until end, because the nodes are too young to vote.
+func (w *Waiter) Pause(end clock.Instant) {
+	w.announce(max(time.Nanosecond, end.Left(w.now())), lease.NoGate)
+}
+
+// Patience returns how much longer the call may wait.
+func (w *Waiter) Patience() time.Duration { return w.pace.Left(w.now()) }
 
 // jitter returns a random number in [0, 1), which keeps waiters from asking in step.
 func (w *Waiter) jitter() float64 { return w.advisers.Nodes.Chance.Float64(w.request.Owner) }
@@ -105,7 +113,7 @@ func (w *Waiter) follow(f *lease.Failure) bool {
 	}
 	w.state = following
 	w.announce(0, w.gate)
-	w.report(f)
+	w.Report(f)
 	rest := w.pace.Rest(w.now())
 	return rest > 0 && w.sleep(rest, f)
 }
@@ -191,7 +199,7 @@ func (w *Waiter) sleep(d time.Duration, last *lease.Failure) (woken bool) {
 		case <-signal:
 		case <-due:
 		case <-w.nextReport():
-			w.report(last)
+			w.Report(last)
 		case <-timer.C:
 			return false
 		case <-w.ctx.Done():
@@ -226,9 +234,9 @@ func (w *Waiter) nextReport() <-chan time.Time {
 	return time.After(reportPeriod)
 }
 
-// report calls OnWait with the reason for waiting: the first time, and whenever the reason changes between a held key and
+// Report calls OnWait with the reason for waiting: the first time, and whenever the reason changes between a held key and
 // an outage of the nodes. During an outage it also calls OnWait once every outageReportPeriod.
-func (w *Waiter) report(failure *lease.Failure) {
+func (w *Waiter) Report(failure *lease.Failure) {
 	if !w.reports {
 		return
 	}

@@ -92,6 +92,9 @@ type Events interface {
 
 	// Report is called with the reason for waiting, but only if the reports argument of [Advisers.NewWaiter] was true.
 	Report(reason *lease.Failure)
+
+	// PauseEnd returns when young nodes get, or got, the votes for which the call waits beyond its limit. It is zero if there are none.
+	PauseEnd() clock.Instant
 }
 
 // NewWaiter returns the Waiter for a call that waits. pace sets its delays and its wait limit, and keys include the prefix.

@@ -8,27 +8,22 @@ import (
 )
 
 const (
-	// Grace is the time that holders have to restore their keys after all nodes have restarted.
+	// Grace is how long [Settings.Brief] withholds a vote, and so the time that holders have to restore their keys.
 	Grace = 2 * time.Second
 
-	// Nodes count as started together if their starts may be this close. Uptimes are in whole
-	// seconds, so only starts more than 3 s apart are always told apart, or 5 s before Redis 7.
+	// spread is how close the starts of nodes may be that restart together. Uptimes are in whole seconds, so only starts
+	// more than 3 s apart are always told apart, or 5 s before Redis 7.
 	spread = 900 * time.Millisecond
-
-	// absentAfter is how long after its start a new deployment waits for a minority that has never
-	// answered.
-	absentAfter = 45 * time.Second
 )
 
 // Settings control how a guard judges.
 type Settings struct {
-	Off, Strict bool
-	Brief       bool                                  // the window is the Grace at most
-	OpaqueToo   bool                                  // a common restart is an exception even behind clients that hide their connections
-	Memory      *Memory                               // shared with other guards; may be nil
-	MaxTTL      time.Duration                         // the longest TTL of any client; 0: that of each Request
-	Allowance   func(ttl time.Duration) time.Duration // for drift
-	Prefix      string                                // of all keys
+	Off       bool
+	Strict    bool                                  // the window also covers a Request's MinHold
+	Brief     bool                                  // the window is the Grace at most
+	MaxTTL    time.Duration                         // the longest TTL of any client; 0: that of each Request
+	Allowance func(ttl time.Duration) time.Duration // for drift
+	Prefix    string                                // of all keys
 }
 
 // Request is what a caller asks for, and so what other clients may hold.
@@ -38,13 +33,14 @@ type Request struct {
 }
 
 // Identity is what is known of a node and of its present run. A server tells its uptime in whole seconds, so its start
-// is only known to lie between two instants. These are the instants of a restart of all nodes, in their usual order:
+// is only known to lie between two instants. By default, its votes count a whole window after the later one, Started.
+// But a client with Brief counts them after the Grace, so holders must hurry. These are the instants in their usual order:
 //
-//	earliest   Started   ready   met      Exposed   RestoreBy   we count its votes
+//	earliest   Started   ready   met      Exposed   RestoreBy   we count its votes, with Brief
 //	───┬──────────┬────────┬──────┬──────────┬──────────┬─────────┬────► time
 //	   └───────────────── Grace ─────────────┘          │         │
 //	              └───────────────── Grace ─────────────┘         │
-//	                       └───────────────── Grace ──────────────┘ (or at opens, if that is later)
+//	                       └───────────────── Grace ──────────────┘
 //
 // The quickest client may begin to count its votes anywhere between Exposed and RestoreBy. A lock whose restore has failed
 // is given up at the first, because the key can become theirs at any moment. So a holder that was cut off or refused
@@ -58,21 +54,18 @@ type Identity struct {
 
 	Started   clock.Instant // the latest instant at which it can have started
 	Booted    clock.Instant // the same by its uptime alone, even if it is Replaced
-	RestoreBy clock.Instant // after a common start, a later restore is too late; it is Exposed if we met the node late
+	RestoreBy clock.Instant // a later restore may be too late; it is Exposed if we met the node late
 	Exposed   clock.Instant // no client finds that the Grace is over before then, however it dates the start
 	Replaced  bool          // it ran beside the former server, so its uptime does not date the loss of keys
-	Together  bool          // it was started together with all other nodes
 	Contested bool          // it has loaded data for longer than some TTLs, so another token may be a new holder's
 
 	twin     int // 1 + the node that votes for its server, if that is another one; else 0
 	runID    string
-	opaque   bool // its client hides the end of connections
 	loading  bool
 	earliest clock.Instant // the earliest instant at which it can have started
 	met      clock.Instant // when it first told this run_id
 	ready    clock.Instant // since when it takes commands, at the latest
 	promoted clock.Instant // see Info
-	opens    clock.Instant // if Together: the Grace after the last node's start, or later while one is missing
 }
 
 // RunID returns the latest run_id, or "" if the node has never told one.
@@ -82,7 +75,7 @@ func (n *Identity) RunID() string { return n.runID }
 // known to have lived at heard.
 func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 	if s.RunID != "" && s.RunID != n.runID {
-		n = Identity{Runs: n.Runs + 1, twin: n.twin, opaque: n.opaque, runID: s.RunID, loading: s.Loading, met: now}
+		n = Identity{Runs: n.Runs + 1, twin: n.twin, runID: s.RunID, loading: s.Loading, met: now}
 		n.earliest, n.Started = sent.Add(-s.AtMost), now.Add(-s.AtLeast)
 		n.Booted = n.Started
 		if n.Replaced = n.Runs > 1 && !heard.Over(n.Started); n.Replaced {
@@ -113,28 +106,27 @@ func (n Identity) told(s Info, heard, sent, now clock.Instant) Identity {
 	return n
 }
 
-// votesIn is the rule of age. It returns how long a node has no vote yet; 0 or less if it has one.
+// votesIn is the rule of age: no node votes before it has run for the window, because no client can tell a new server from
+// one that has lost its keys. It returns how long a node has no vote yet; 0 or less if it has one.
 func (s *Settings) votesIn(n *Identity, r Request, now clock.Instant) time.Duration {
-	age := now.Ago(n.Started)
-	left := s.window(s.longest(r)) - age
+	left := s.window(s.longest(r)) - now.Ago(n.Started)
 	if s.Brief && !n.loading {
 		return min(left, Grace-now.Ago(n.ready))
 	}
-	if !n.Together || !s.mayExcept(n) {
-		return left
-	}
-	// Holders have restored their keys by then. A new Locker waits its own Grace if it cannot tell when a node began to take
-	// commands: the node is missing, has loaded data, uses an append-only file, predates Redis 7 or is a Cluster.
-	return min(left, max(n.opens.Ago(now), Grace-now.Ago(n.ready)))
+	return left
 }
 
-// settlesIn returns how much longer holders may need to restore their keys after a Sentinel failover. A Locker that has
-// not met the former primary would otherwise not wait at all, because the new one has a long uptime.
+// settlesIn is votesIn for the time since a Sentinel failover. A Locker that has not met the former primary would otherwise
+// count the new one's vote at once, because of its long uptime.
 func (s *Settings) settlesIn(n *Identity, r Request, now clock.Instant) time.Duration {
 	if n.promoted == (clock.Instant{}) {
 		return math.MinInt64
 	}
-	return min(Grace, s.window(s.longest(r))) - now.Ago(n.promoted)
+	window := s.window(s.longest(r))
+	if s.Brief {
+		window = min(window, Grace)
+	}
+	return window - now.Ago(n.promoted)
 }
 
 // longest returns for how long other clients may have stored the key of r.
@@ -150,53 +142,5 @@ func (s *Settings) longest(r Request) time.Duration {
 // ours may each differ from the nodes' clocks by the allowance.
 func (s *Settings) window(ttl time.Duration) time.Duration { return ttl + 2*s.Allowance(ttl) }
 
-// mayExcept reports whether a common start lets the node vote before the end of the window.
-func (s *Settings) mayExcept(n *Identity) bool {
-	return !s.Strict && !n.Replaced && !n.loading && (!n.opaque || n.Runs == 1 || s.OpaqueToo)
-}
-
 // isBefore reports whether n was started clearly before m.
 func (n *Identity) isBefore(m *Identity) bool { return m.earliest.Since(n.Started) > spread }
-
-// commonStart reports whether the nodes were started together, and when they vote if so. A node
-// that hides its age may be old. So may a minority that has not answered, which is waited for.
-func commonStart(nodes []Identity, now clock.Instant) (opens clock.Instant, together bool) {
-	met, restarted := 0, false
-	for _, n := range nodes {
-		if n.Silent || n.Replaced {
-			return opens, false
-		}
-		if n.Runs == 0 {
-			continue
-		}
-		for _, m := range nodes {
-			if m.Runs > 0 && n.isBefore(&m) {
-				return opens, false
-			}
-		}
-		met, restarted = met+1, restarted || n.Runs > 1
-		opens = clock.Later(opens, n.Started.Add(Grace))
-	}
-	if met < len(nodes) {
-		// However old the deployment is, the others get the Grace to answer this locker.
-		opens = clock.Later(opens.Add(absentAfter-Grace), now.Add(Grace))
-		return opens, met > len(nodes)/2 && !restarted
-	}
-	return opens, true
-}
-
-// regroup notes which nodes were started together, after news of one of them. Nodes that vote go
-// on voting when another one starts later, but not when it turns out to be older.
-func regroup(nodes []Identity, news *Identity, now clock.Instant) {
-	opens, together := commonStart(nodes, now)
-	for i := range nodes {
-		switch n := &nodes[i]; {
-		case together && n.Together:
-			n.opens = clock.Earlier(n.opens, opens)
-		case together:
-			n.Together, n.opens = n.Runs > 0, opens
-		case news.Runs == 0 || news.isBefore(n) || n.opens.Ago(now) > Grace:
-			n.Together = false
-		}
-	}
-}

@@ -32,8 +32,8 @@ func (s Info) rejoinTime() time.Duration {
 // While the youngest primary refuses keys, holders get rejoinDelay plus [Grace] from the earliest instant at which it can have
 // finished loading, less the drift of our clock and of a rival's clock. No rival counts the Cluster's vote before then:
 //
-//   - A rival that knew the Cluster before the restart waits for a TTL. With GuardBrief, it acts like a new rival instead.
-//   - A new rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys, as a wrapped
+//   - By default, a rival waits until the primary has run for a TTL. The other cases are those of GuardBrief.
+//   - A rival that finds the primary refusing keys waits for rejoinDelay plus Grace. If the primary serves keys, as a wrapped
 //     client usually finds, rejoinDelay is over, and the rival waits for Grace. A primary that is still loading has no vote.
 //   - A rival that cannot tell, because it has a non-Cluster URL or may not access the key that the greeting tries, waits for
 //     rejoinDelay plus Grace (Info.MayRejoin). So does a rival that finds the primary serving only reads.

@@ -31,16 +31,11 @@ type Guard struct {
 	nodes atomic.Pointer[[]Identity] // read without mu, replaced under it
 }
 
-// New makes the guard of nodes with these names. opaque lists the nodes whose clients hide the end
-// of their connections, and the Sentinel sets.
-func New(s Settings, names []string, now clock.Instant, opaque ...int) *Guard {
+// New makes the guard of nodes with these names.
+func New(s Settings, names []string, now clock.Instant) *Guard {
 	g := &Guard{Settings: s, names: names, opened: now, heard: make([]atomic.Int64, len(names))}
 	g.slots = make([]slotdate.Book, len(names))
-	nodes := make([]Identity, len(names))
-	for _, i := range opaque {
-		nodes[i].opaque = true
-	}
-	g.nodes.Store(&nodes)
+	g.nodes.Store(new(make([]Identity, len(names))))
 	return g
 }
 
@@ -65,20 +60,14 @@ func (g *Guard) Met(node int, s Info, sent, now clock.Instant) (started bool) {
 	nodes, was := slices.Clone(*g.nodes.Load()), g.Identity(node)
 	if was.endsFirstContact(s, now) {
 		s.AtLeast = min(s.AtLeast, now.Ago(was.Started)) // the youngest primary may be silent now
-		was = &Identity{opaque: was.opaque}
+		was = new(Identity)
 	}
 	nodes[node] = was.told(s, g.lastHeard(node), sent, now)
-	if n := &nodes[node]; g.Memory != nil && s.RunID != "" && !n.loading {
-		if ready := g.Memory.earliest(s.RunID, n.ready); n.Runs == 1 { // a run that returns is a failover
-			n.ready = ready
-		}
-	}
 	started = nodes[node].Runs > was.Runs
 	if started {
 		g.allowForRejoin(&nodes[node], s, sent, g.slots[node].LatestLoad.Load())
 	}
 	if started || was.Runs == 0 {
-		regroup(nodes, &nodes[node], now)
 		pair(nodes, node)
 	}
 	g.nodes.Store(&nodes)
@@ -114,40 +103,24 @@ func (g *Guard) Withheld(node int, r Request, now clock.Instant) error {
 	case n.Runs > 1:
 		text = "restarted %v ago, vote withheld for %v"
 	}
-	if left > Grace && (n.Replaced || n.Runs > 1 && len(g.names) == 1 && !g.Strict) {
-		text += " (it may lack keys: use independent nodes, or accept that with GuardBrief)"
-	}
 	return fmt.Errorf(text, clock.Rounded(now.Ago(n.Started)), clock.Rounded(left))
 }
 
-// VotesIn returns how long a node is still too young to vote.
+// VotesIn returns how long a node is still too young to vote. Once it has its vote, the result is negative, and tells since when.
 func (g *Guard) VotesIn(node int, r Request, now clock.Instant) time.Duration {
 	if n := g.Identity(node); !g.Off && n.Runs > 0 {
-		return max(0, g.pause(node, n, r, now))
+		return g.pause(node, n, r, now)
 	}
-	return 0
+	return -oldest
 }
 
-// Opens returns when the last node of a common start gets, or got, its vote. Nodes that need longer
-// than the Grace once they take commands are left out. While it is not clear whether a start was common, Opens assumes so.
-// It also allows for settlesIn, and for the proof that a failover has lost nothing. Otherwise the result is long ago.
+// Opens returns when the brief pauses end, or have ended, for which every call waits: those of Brief, and the wait for proof
+// that a failover has lost nothing. Without such a pause, the result is long ago.
 func (g *Guard) Opens(r Request, now clock.Instant) (opens clock.Instant) {
-	nodes := *g.nodes.Load()
-	for i := range nodes {
-		n := &nodes[i]
+	for i := range g.names {
 		opens = clock.Later(opens, g.proofDue(i, r))
-		switch left := g.pause(i, n, r, now); {
-		case g.Off || n.Runs == 0:
-		case g.Brief && !n.loading, left == g.settlesIn(n, r, now):
-			opens = clock.Later(opens, now.Add(left))
-		case !g.mayExcept(n):
-		case n.Together && left <= Grace+max(0, n.ready.Ago(now)):
-			opens = clock.Later(opens, now.Add(left))
-		case g.StartedAlone(i):
-		case n.Runs == 1: // the other nodes may be about to start
-			opens = clock.Later(opens, now.Add(min(left, Grace-now.Ago(n.Started))))
-		default: // … or about to be connected again
-			opens = clock.Later(opens, now.Add(min(left, Grace-now.Ago(n.met))))
+		if n := g.Identity(i); g.Brief && n.Runs > 0 && !n.loading {
+			opens = clock.Later(opens, now.Add(g.pause(i, n, r, now)))
 		}
 	}
 	return opens
@@ -170,7 +143,8 @@ func (g *Guard) StartedSince(node int, then clock.Instant) bool {
 	return !g.Off && n.Runs > 0 && n.Started.Since(then) > 0
 }
 
-// StartedTogether reports whether all nodes have been met, and vote early for their common start.
-func (g *Guard) StartedTogether() bool {
-	return !slices.ContainsFunc(*g.nodes.Load(), func(n Identity) bool { return !n.Together || !g.mayExcept(&n) })
+// HasElder reports whether another node may have been running when this one started, so that it can tell who held a key then.
+func (g *Guard) HasElder(node int) bool {
+	n := g.Identity(node)
+	return slices.ContainsFunc(*g.nodes.Load(), func(m Identity) bool { return m.Runs == 0 || m.Silent || m.isBefore(n) })
 }

@@ -9,12 +9,12 @@ import (
 // A node that has restarted lacks the token until the restore (restore.go). The restore goes to every restarted node,
 // even to a node that never had the token. Other clients must not get the key on that node meanwhile:
 //
-//   - If the node has restarted alone, other clients ignore its vote for their own TTL or WithMaxTTL. All clients of
-//     a key must agree on that duration, so the restore cannot be too late, unless the restore finds that another
-//     client has the key all the same.
-//   - If all nodes have restarted together, other clients count the nodes' votes after 2 s ([guard.Grace]). Under
-//     GuardBrief they do so after every restart. A node that is restored after those 2 s has a gap, in which it may
-//     have granted the key to another client.
+//   - After a restart, other clients ignore the node's vote for their own TTL or WithMaxTTL. All clients of a key must
+//     agree on that duration, so the restore cannot be too late. If the node has restarted alone, the lease relies on
+//     that, unless the restore finds that another client has the key all the same.
+//   - If the only node has restarted, or all together, no node is left that keeps out a client with GuardBrief, with a
+//     shorter TTL, or of another library. So a node that is restored after more than 2 s ([guard.Grace]) has a gap, in
+//     which it may have granted the key to such a client. Under GuardBrief, that holds for every restart.
 //   - If another server has replaced the node, as in a failover, the replacement counts as a restart of all nodes. A
 //     new Locker may not see the replacement, and then does not wait. So under GuardBrief, which is for a single
 //     node, any other token on the node is taken to belong to a new holder. After a crash, a holder has one try to
@@ -28,8 +28,8 @@ import (
 // loss, unless the guard is off and restarts go unnoticed. [guard.Identity] shows the instants of a restart on a
 // timeline.
 
-// restoration says whether the token came back to a node in time after the node's latest start. If all nodes have restarted,
-// other clients may begin to count the node's vote between the instants Exposed and RestoreBy of its [guard.Identity].
+// restoration says whether the token came back to a node in time after the node's latest start. A client with GuardBrief
+// may begin to count the node's vote between the instants Exposed and RestoreBy of its [guard.Identity].
 type restoration uint8
 
 const (
@@ -39,42 +39,19 @@ const (
 	overtaken                    // another token was there, and may belong to a new holder
 )
 
-// restart says when other clients count a node's vote after the node's latest start.
-type restart uint8
-
-const (
-	votesEarly restart = iota // some clients may count the vote after only 2 s ([guard.Grace]), or sooner
-	votesLate                 // clients ignore the vote for a whole TTL, because the node has restarted alone
-	unclear                   // other nodes have not told yet whether they have restarted too
-)
-
-// urgency tells [hasGap] how to judge a late restore while it is not known whether the node has restarted alone.
-type urgency bool
-
-const (
-	mayWait    urgency = false // assume for now that the delay did no harm, because the lease will be checked again
-	mustDecide urgency = true  // assume the worst, because a renewal or a release is about to report success to the holder
-)
-
-// hasGap reports whether a node may have given the key to another client before it was restored.
-func hasGap(token restoration, node restart, caller urgency) bool {
-	switch {
-	case token == inTime:
-		return false
-	case token == overtaken:
-		return true
-	case node == unclear:
-		// Other clients may already know that all nodes have restarted, and count this node's vote. So if the token is still
-		// missing, they can take the key at any moment, and the decision cannot wait.
-		return caller == mustDecide || token == overdue
-	default:
-		return node == votesEarly
-	}
-}
-
 // hasGapOn reports whether node i may have given the key to another client. The caller holds l.mu, as for all Lease methods below.
-func (l *Lease) hasGapOn(i int, caller urgency) bool {
-	return hasGap(l.restorationOn(i), l.restartOf(i), caller)
+func (l *Lease) hasGapOn(i int) bool { return l.isGap(i, l.restorationOn(i)) }
+
+// isGap reports whether node i may have given the key to another client, if this is how its token came back.
+func (l *Lease) isGap(i int, token restoration) bool {
+	switch token {
+	case inTime:
+		return false
+	case overtaken:
+		return true
+	}
+	g := l.nodes.Guard
+	return g.Brief || g.Identity(i).Replaced || !g.StartedAlone(i)
 }
 
 func (l *Lease) restorationOn(i int) restoration {
@@ -103,20 +80,8 @@ func (l *Lease) noteIntact(i int) bool {
 	return true
 }
 
-func (l *Lease) restartOf(i int) restart {
-	g := l.nodes.Guard
-	switch id := g.Identity(i); {
-	case id.Together, id.Replaced, g.Brief:
-		return votesEarly
-	case g.StartedAlone(i):
-		return votesLate
-	default:
-		return unclear
-	}
-}
-
-// exposedAt returns the earliest time at which another client counts node i's vote after all nodes have restarted
-// together. The other client's clock and our clock may each be off by the drift allowance.
+// exposedAt returns the earliest time at which a client with GuardBrief counts node i's vote after its latest
+// start. The other client's clock and our clock may each be off by the drift allowance.
 func (t *Table) exposedAt(i int) clock.Instant {
 	return t.nodes.Guard.Identity(i).Exposed.Add(-2 * t.cfg.Drift.Allowance(guard.Grace))
 }
@@ -145,25 +110,28 @@ func (l *Lease) noteGap(i int, outcome wire.Outcome, needed clock.Instant) {
 }
 
 // checkGaps ends the lease if a quorum of the nodes has a gap. It is called after each try to restore, when a failed restore
-// becomes overdue, and after each renewal. A won renewal passes mustDecide. If a quorum then has the token and no gap even in
-// the worst case, no other client can have had the lock, so checkGaps forgets the gaps on the other nodes.
-func (l *Lease) checkGaps(caller urgency) {
+// becomes overdue, and after each renewal. It reports whether a quorum has the token and no gap.
+func (l *Lease) checkGaps() (isSound bool) {
 	gaps, sound := 0, 0
 	for i, p := range l.on {
-		if l.hasGapOn(i, caller) {
+		if l.hasGapOn(i) {
 			gaps++
 		} else if p.token == present && !l.forgot(i) {
 			sound++
 		}
 	}
-	switch {
-	case gaps >= l.nodes.Quorum:
+	if gaps >= l.nodes.Quorum {
 		l.hadGap = true
 		l.lose("the nodes restarted, and its key was not restored in time")
-	case caller == mustDecide && sound >= l.nodes.Quorum:
-		for i := range l.on {
-			l.on[i].found = inTime
-		}
+	}
+	return sound >= l.nodes.Quorum
+}
+
+// forgetGaps is called after a won renewal if a quorum has the token and no gap. No other client can have had the lock then,
+// so the gaps on the other nodes no longer matter.
+func (l *Lease) forgetGaps() {
+	for i := range l.on {
+		l.on[i].found = inTime
 	}
 }
 
@@ -172,6 +140,6 @@ func (l *Lease) checkGaps(caller urgency) {
 func (l *Lease) HadGap() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.checkGaps(mustDecide)
+	l.checkGaps()
 	return l.hadGap
 }

@@ -279,10 +279,10 @@ func (d *deletion) confirms(i int, outcome wire.Outcome) bool {
 	case p.lacked:
 		return false
 	case outcome == wire.Done:
-		return p.found == inTime || !hasGap(p.found, l.restartOf(i), mustDecide)
+		return !l.isGap(i, p.found)
 	case l.adopted:
 		return p.agreed
-	case l.hasGapOn(i, mustDecide):
+	case l.hasGapOn(i):
 		return false
 	case forgot && outcome == wire.Missing:
 		return true

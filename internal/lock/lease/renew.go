@@ -155,10 +155,8 @@ func (l *Lease) applyRenewal(e *extension) {
 	defer l.mu.Unlock()
 	r, now := &e.round, l.nodes.Now()
 	l.checkTime(now) // even a won round cannot save a lease whose validity has ended meanwhile
-	if r.Won() {
-		l.checkGaps(mustDecide)
-	} else {
-		l.checkGaps(mayWait)
+	if isSound := l.checkGaps(); isSound && r.Won() {
+		l.forgetGaps()
 	}
 	switch {
 	case l.nodes.IsClosed(): // the Locker is closing, but may not have ended this lease yet

@@ -121,7 +121,7 @@ func (t *Table) mayBeForgotten(n *nodeset.Node) (held, holds []*Lease) {
 // lease that was resumed or released elsewhere would win its key back node by node in a rolling restart.
 func (t *Table) endTakenOver(n *nodeset.Node, leases []*Lease) {
 	t.sleep(time.Second) // by then each node has been asked twice whether it has restarted
-	if !n.Identity().Together {
+	if t.nodes.Guard.HasElder(n.Index) {
 		t.verify(leases, 0, (*Lease).keyInDoubt) // 0 means that our clock is not suspected of having fallen behind
 	}
 }
@@ -141,7 +141,7 @@ func (t *Table) endUnrestored(n *nodeset.Node, run int32, leases []*Lease) {
 	}
 	for _, l := range leases {
 		l.mu.Lock()
-		l.checkGaps(mayWait)
+		l.checkGaps()
 		l.mu.Unlock()
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A round lasts at most one node timeout. Two things may take longer, so callers wait for them outside the round: the
-// first contact with the nodes, and the first seconds after nodes have started together.
+// first contact with the nodes, and the brief pauses of the restart guard.
 
 // Contact records which nodes were still making their first connection when [Set.AwaitContact] returned.
 type Contact struct {
@@ -65,7 +65,7 @@ func (s *Set) AwaitIntroduction(ctx context.Context, n *Node, limit time.Duratio
 
 // awaitConnected waits until the given number of nodes (enough) can vote, a quorum is out of reach, or the
 // deadline has passed. It returns the nodes that are still connecting. A node that is too young to vote counts neither
-// as a voter nor as down, because its vote depends on the age of the other nodes.
+// as a voter nor as down, because a caller may wait for its vote.
 func (s *Set) awaitConnected(ctx context.Context, r guard.Request, enough int, by Deadline) []int {
 	for s.connecting.Load() > 0 {
 		contacted := *s.contacted.Load()
@@ -113,8 +113,8 @@ func (s *Set) CanVote(i int, r guard.Request) bool {
 }
 
 // AwaitVoters is called after a round has failed for lack of votes; reasons holds why each node did not grant. It waits
-// for the nodes that c lists as still connecting, and then up to twice guard.Grace for nodes that have started
-// together. It reports whether a node that was too young or still connecting can vote now. If ctx or Shutdown ends the
+// for the nodes that c lists as still connecting, and then up to twice guard.Grace for the end of a brief pause
+// ([guard.Guard.Opens]). It reports whether a node that was too young or still connecting can vote now. If ctx or Shutdown ends the
 // wait, AwaitVoters returns the error from Set.Err.
 func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reasons []error) (bool, error) {
 	var late []int
@@ -147,15 +147,34 @@ func (s *Set) AwaitVoters(ctx context.Context, r guard.Request, c Contact, reaso
 // QuorumIn returns how long it will take until a quorum of the nodes that are up is old enough to vote. It returns 0 if
 // a quorum is old enough already, or if fewer than a quorum are up.
 func (s *Set) QuorumIn(r guard.Request, now clock.Instant) time.Duration {
-	var waits []time.Duration
+	if at, ok := s.QuorumAt(r, now, true); ok {
+		return max(0, at.Left(now))
+	}
+	return 0
+}
+
+// QuorumAt returns when a quorum of the nodes that are up is, or was, old enough to vote. ok is false if there is no such quorum.
+// Unless afterRestarts is set, it leaves out young nodes that this Locker has known in a former run.
+func (s *Set) QuorumAt(r guard.Request, now clock.Instant, afterRestarts bool) (at clock.Instant, ok bool) {
+	waits := make([]time.Duration, 0, 7) // on the stack, for every usual number of nodes
 	for i, n := range s.nodes {
-		if !n.IsDown() {
-			waits = append(waits, s.Guard.VotesIn(i, r, now))
+		id := n.Identity()
+		hidesRun := id.Silent && id.Runs > 0
+		if !n.Introduced() || n.Err() != nil || hidesRun {
+			continue
+		}
+		switch wait := s.Guard.VotesIn(i, r, now); {
+		case afterRestarts || id.Runs <= 1:
+			waits = append(waits, wait)
+		case wait <= 0:
+			waits = append(waits, longAgo)
 		}
 	}
 	if len(waits) < s.Quorum {
-		return 0
+		return at, false
 	}
 	slices.Sort(waits)
-	return waits[s.Quorum-1]
+	return now.Add(waits[s.Quorum-1]), true
 }
+
+const longAgo = -24 * time.Hour

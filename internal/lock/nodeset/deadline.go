@@ -37,7 +37,7 @@ func (s *Set) Left(d Deadline) time.Duration {
 
 func (s *Set) Timeout() time.Duration { return s.cfg.Timeout }
 
-// DefaultUrgentTimeout is short enough for a busy holder to act within the 2 s that a restart leaves it (guard.Grace).
+// DefaultUrgentTimeout is short enough for a busy holder to act within the 2 s that it has for a restore (guard.Grace).
 const DefaultUrgentTimeout = 200 * time.Millisecond
 
 // TimeToVerify returns how long a holder waits for the nodes to say whether they still have its token.

@@ -84,16 +84,10 @@ func New(cfg Config, endpoints []transport.Endpoint) *Set {
 
 func newGuard(cfg Config, endpoints []transport.Endpoint) *guard.Guard {
 	names := make([]string, len(endpoints))
-	var opaque []int
 	for i, e := range endpoints {
 		names[i] = e.Name
-		// Nodes that restart together may vote early. A failover can look like such a restart, so the guard must know
-		// which nodes can fail over.
-		if e.MayFailOver() {
-			opaque = append(opaque, i)
-		}
 	}
-	return guard.New(cfg.Guard, names, cfg.Now(), opaque...)
+	return guard.New(cfg.Guard, names, cfg.Now())
 }
 
 func (s *Set) Len() int { return len(s.nodes) }

@@ -58,12 +58,17 @@ func (p *Pace) CountFrom(then clock.Instant) (later bool) {
 // IsOver reports whether the time to wait is over.
 func (p *Pace) IsOver(now clock.Instant) bool { return p.bounded && p.end.Over(now) }
 
-// Rest returns the longest sleep before the call gives up.
-func (p *Pace) Rest(now clock.Instant) time.Duration {
+// Left returns how much of the time to wait is left.
+func (p *Pace) Left(now clock.Instant) time.Duration {
 	if !p.bounded {
 		return math.MaxInt64
 	}
-	return min(max(0, p.end.Left(now)), math.MaxInt64-p.slack) + p.slack
+	return max(0, p.end.Left(now))
+}
+
+// Rest returns the longest sleep before the call gives up.
+func (p *Pace) Rest(now clock.Instant) time.Duration {
+	return min(p.Left(now), math.MaxInt64-p.slack) + p.slack
 }
 
 // After returns the instant d after the time to wait is over, or zero if it has no end.

@@ -1,0 +1,160 @@
+package redlock
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/redlock-go/redlock/internal/clock"
+	"github.com/redlock-go/redlock/internal/lock/guard"
+	"github.com/redlock-go/redlock/internal/lock/lease"
+)
+
+// No node votes before it has run for a TTL (package guard), so a young quorum means a pause for new locks. Calls normally fail
+// in that pause. But a first program, or a test, starts together with its server, and would then always fail. So under
+// GuardAuto, a call waits for nodes that its Locker has never known in another run. This file has that first wait.
+
+const (
+	// longestPause limits the first wait, and covers a TTL of a minute. It counts from Open, because a Locker that has run for
+	// long must keep its time limits, even if it then meets a node for the first time.
+	longestPause = 65 * time.Second
+
+	// mostPausing is how many calls of a Locker may be waiting when another joins them for a pause. A service that starts
+	// together with its server gets requests meanwhile, and each blocked call takes about 20 kB.
+	mostPausing = 1000
+
+	silentPause = 2 * time.Second        // a longer wait would look like a hang, so it is logged
+	pauseStep   = 250 * time.Millisecond // how often a waiting call looks for news of the nodes
+	lastRound   = 100 * time.Millisecond // what a call needs of its deadline after the pause
+)
+
+// pauseEnd returns when a quorum gets its votes on q, or has got them. ok is false if that depends on nodes for which no call waits.
+// The adapter also waits after a restart that it has seen, because many users of redsync go on without the lock after an error.
+func (l *Locker) pauseEnd(q *request) (end clock.Instant, ok bool) {
+	if l.cfg.guard != GuardAuto {
+		return end, false
+	}
+	return l.nodes.QuorumAt(q.forGuard(), l.nodes.Now(), l.cfg.isAdapter)
+}
+
+// admit reports whether a call may wait for a pause with this end. It may count the call as waiting.
+func (l *Locker) admit(ctx context.Context, q *request, end clock.Instant) bool {
+	if q.isJob() { // its retries wait instead, because they also look for the hold of another instance
+		return false
+	}
+	now, limit := l.nodes.Now(), l.opened.Add(longestPause)
+	if l.cfg.isAdapter {
+		limit = q.since.Add(longestPause)
+	}
+	if q.minHold > 0 { // a later start could come after the end of another instance's hold
+		limit = clock.Earlier(limit, q.since.Add(q.minHold/4))
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = clock.Earlier(limit, now.Add(time.Until(deadline)-lastRound))
+	}
+	if !end.Over(limit) {
+		return false
+	}
+	if !end.Over(now) {
+		l.observer.beginWait(q)
+	}
+	return q.rank <= mostPausing
+}
+
+// awaitPause is called after a round has failed, in an attempt that began at begin. If there was a pause, and the call may wait
+// for it, awaitPause returns true at its end. If the wait is cut short, it returns ctx's error or ErrClosed.
+func (l *Locker) awaitPause(ctx context.Context, q *request, begin clock.Instant, f *lease.Failure) (again bool, _ error) {
+	if f.Denied || f.Cause != nil {
+		return false, nil
+	}
+	end, ok := l.pauseEnd(q)
+	if !ok || end.Over(begin) {
+		return false, nil
+	}
+	q.since = cmp.Or(q.since, begin)
+	if q.waiter == nil {
+		defer l.observer.endWait(q)
+	}
+	if !l.admit(ctx, q, end) {
+		if q.waiter != nil { // it retries for as long as its caller has asked
+			l.announcePause(q, q.waiter.Patience())
+		}
+		return false, nil
+	}
+	l.announcePause(q, longestPause)
+	if q.waiter != nil {
+		q.waiter.Pause(end)
+	}
+	for now := l.nodes.Now(); !end.Over(now); now = l.nodes.Now() {
+		if q.waiter != nil {
+			q.waiter.Report(f)
+		}
+		if err := l.nodes.Sleep(ctx, min(end.Left(now), pauseStep)); err != nil {
+			return false, err
+		}
+		// A node that comes up can end the pause sooner, and a restart can prolong it. If a node is only down, it may be back in time.
+		if next, ok := l.pauseEnd(q); ok && l.admit(ctx, q, next) {
+			end = next
+		} else if l.nodes.QuorumIn(q.forGuard(), l.nodes.Now()) > 0 {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// shedsWaiter reports whether a call of Acquire should try only once, because too many calls are waiting in a pause that
+// outlasts its own time to wait.
+func (l *Locker) shedsWaiter(q *request, patience time.Duration) bool {
+	if l.observer.waiting.Load() < mostPausing {
+		return false
+	}
+	end, ok := l.pauseEnd(q)
+	return ok && end.Left(l.nodes.Now()) > patience
+}
+
+// announcePause tells the user if a pause will block a call for long. patience is how much longer the call may wait. Only the
+// first such call is announced, and for the adapter the first after each restart.
+func (l *Locker) announcePause(q *request, patience time.Duration) {
+	end, ok := l.pauseEnd(q)
+	left := end.Left(l.nodes.Now())
+	if !ok || min(left, patience) <= silentPause {
+		return
+	}
+	var run int32
+	for _, n := range l.nodes.All() {
+		run = max(run, n.Identity().Runs)
+	}
+	switch {
+	case l.observer.announcedRun.Swap(run) == run:
+	case l.cfg.onPause != nil:
+		l.cfg.onPause(left)
+	default: // even without WithLogger, because a test that seems to hang has no other clue
+		shieldedLogger(cmp.Or(l.cfg.logger, slog.Default())).Warn(fmt.Sprintf(
+			"redlock: new locks must wait %v, until Redis has run for a TTL: it has just started or failed over, "+
+				"and may have forgotten locks that are still held; %s", clock.Rounded(left), l.adviceForTests()))
+	}
+}
+
+func (l *Locker) adviceForTests() string {
+	if l.cfg.isAdapter {
+		return "only in tests, avoid this with REDSYNC_RESTART_GUARD=off"
+	}
+	return "only in tests, avoid this with redlock.WithRestartGuard(redlock.GuardOff)"
+}
+
+// adviceOnPause is for the error of a call that has failed only because of a pause, which lasts so much longer.
+func (l *Locker) adviceOnPause(q *request, lasts time.Duration) string {
+	const ends = "this pause of the restart guard ends by itself"
+	_, isFirstRun := l.nodes.QuorumAt(q.forGuard(), l.nodes.Now(), false)
+	switch {
+	case l.cfg.guard != GuardAuto || lasts <= guard.Grace:
+		return ends
+	case isFirstRun:
+		return ends + "; " + l.adviceForTests()
+	case l.nodes.Len() == 1 && !l.cfg.isAdapter:
+		return ends + "; GuardBrief shortens it to 2s, but then a holder that is paused or cut off can get a rival"
+	}
+	return ends
+}
