@@ -24,6 +24,10 @@ func InfoField(info, name string) (value string) {
 	}
 }
 
+// ExtraUptime returns how many seconds a Locker adds to the uptime in a reply to INFO. Only package redistest replaces it, so that
+// its new servers look old. Neither the library nor the command imports that package, so no server can make them add any.
+var ExtraUptime = func(info string) (seconds int64) { return 0 }
+
 // MasterNames returns the names of the primaries in a Sentinel's reply to INFO sentinel.
 func MasterNames(info string) (names []string) {
 	for {

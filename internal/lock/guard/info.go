@@ -48,7 +48,7 @@ func ParseInfo(text string) (s Info) {
 			s.MayRejoin = value == "reads" || value == "unknown" && s.Loaded
 			s.Loaded = true // the other primaries may have loaded data
 		case name == "uptime_in_seconds" && err == nil:
-			uptime = time.Duration(max(0, min(number, int64(oldest/time.Second)))) * time.Second
+			uptime = time.Duration(max(0, min(number+wire.ExtraUptime(text), int64(oldest/time.Second)))) * time.Second
 		case name == "server_time_usec" && err == nil && number > 0:
 			fraction = time.Duration(number%1e6) * time.Microsecond
 		}

@@ -2,6 +2,7 @@ package redistest
 
 import (
 	_ "embed"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,12 +14,12 @@ import (
 var backdateSource []byte
 
 var backdateLibrary = sync.OnceValues(func() ([]byte, error) {
-	return compile(backdateSource, "-shared", "-fPIC", "-DAGE=600")
+	return compile(backdateSource, "-shared", "-fPIC", fmt.Sprint("-DAGE=", backdating.Seconds()))
 })
 
-// backdated returns an environment in which a server looks ten minutes old, with the help of a file
-// in dir. If that fails it returns the environment unchanged, and awaitAge makes up for it.
-func backdated(environment []string, dir string) []string {
+// backdated returns an environment in which a server tells an uptime of ten minutes, with the help of a file
+// in dir. ok is false if that file cannot be made, as without a C compiler.
+func backdated(environment []string, dir string) (_ []string, ok bool) {
 	path := filepath.Join(dir, "backdate.so")
 	library, err := backdateLibrary()
 	if err == nil {
@@ -28,9 +29,9 @@ func backdated(environment []string, dir string) []string {
 		path, err = filepath.EvalSymlinks(path)
 	}
 	if err != nil {
-		return environment
+		return nil, false
 	}
-	return preloading(environment, path)
+	return preloading(environment, path), true
 }
 
 // preloading returns an environment in which a process loads a further library before its own. The loader splits LD_PRELOAD

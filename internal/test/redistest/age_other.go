@@ -2,5 +2,5 @@
 
 package redistest
 
-// backdated changes nothing outside Linux, so awaitAge has to wait.
-func backdated(environment []string, _ string) []string { return environment }
+// backdated cannot change a server's uptime outside Linux.
+func backdated([]string, string) (_ []string, ok bool) { return nil, false }

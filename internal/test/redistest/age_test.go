@@ -16,7 +16,7 @@ func TestServersLookOldUnlessFreshOrRestarted(t *testing.T) {
 		return guard.ParseInfo(info).AtLeast
 	}
 	s := ForTest(t, 1)[0]
-	require.GreaterOrEqual(t, age(s), guard.Grace)
+	require.GreaterOrEqual(t, age(s), backdating-2*time.Second)
 
 	begin := time.Now()
 	require.NoError(t, s.Kill())

@@ -86,11 +86,10 @@ func startHere(r startRequest, drives string) (*process, error) {
 	for i, arg := range r.Args {
 		r.Args[i] = below(arg, drives)
 	}
-	var environment []string
 	if r.Backdate {
-		environment = backdated(nil, below(r.Dir, drives))
+		return startOld(binary, r.Args, nil, below(r.Dir, drives))
 	}
-	return startProcess(binary, r.Args, environment)
+	return startProcess(binary, binary, r.Args, nil)
 }
 
 var onDrive = regexp.MustCompile(`^[A-Za-z]:\\`)

@@ -33,12 +33,13 @@ const (
 	toResume  order = "resume"
 )
 
-// startProcess starts the program, in a clean environment with these further variables. One goroutine starts it,
-// waits for its end, and keeps its thread. On Linux the child gets a signal when the thread that
+// startProcess starts the program under a name, in a clean environment with these further variables. One goroutine
+// starts it, waits for its end, and keeps its thread. On Linux the child gets a signal when the thread that
 // started it ends, and Go ends threads at any time.
-func startProcess(binary string, args, environment []string) (*process, error) {
+func startProcess(binary, name string, args, environment []string) (*process, error) {
 	p := &process{output: new(tail), exited: make(chan struct{})}
 	cmd := exec.Command(binary, args...)
+	cmd.Args[0] = name
 	cmd.Stdout = p.output
 	cmd.Stderr = p.output
 	cmd.Env = append(cleanenv.Environ(), environment...)

@@ -14,9 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"testing"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -29,8 +27,9 @@ const requireServers = "REDLOCK_REQUIRE_SERVERS"
 // an error with the output of the server. After an error no server is left running. args follow the
 // default arguments, so they take precedence.
 //
-// The servers are past the first two seconds of a new deployment. On Linux with a C compiler they
-// look ten minutes old until they restart; elsewhere Start waits.
+// The servers look ten minutes old until they restart, so the restart guard lets them vote at once.
+// On Linux with a C compiler they look so to every program, and elsewhere only to the Lockers of a
+// program that imports this package.
 func Start(n int, args ...string) ([]*Server, error) {
 	return start(n, kind{}, args)
 }
@@ -50,33 +49,16 @@ func start(n int, k kind, args []string) ([]*Server, error) {
 	if err != nil && os.Getenv(keeperAddress) == "" {
 		return nil, err
 	}
-	for try := 1; ; try++ {
-		servers, ready := make([]*Server, n), make([]time.Time, n)
-		err := each(servers, func(i int) error {
-			server, err := startServer(paths[i%len(paths)], k, args)
-			servers[i], ready[i] = server, time.Now()
-			return err
-		})
-		slices.SortFunc(ready, time.Time.Compare)
-		if err == nil && (k.sentinel != "" || ready[n-1].Sub(ready[0]) <= together || try == startTries) {
-			if !k.fresh {
-				awaitAge(servers)
-			}
-			return servers, nil
-		}
-		if err = errors.Join(err, StopAll(servers)); err != nil {
-			return nil, err
-		}
+	servers := make([]*Server, n)
+	err = each(servers, func(i int) (err error) {
+		servers[i], err = startServer(paths[i%len(paths)], k, args)
+		return err
+	})
+	if err != nil {
+		return nil, errors.Join(err, StopAll(servers))
 	}
+	return servers, nil
 }
-
-// together is the longest time between the starts of new nodes. Servers tell the second of their
-// start. If these are two apart, lockers suspect that some were restarted. A busy machine may need
-// another try.
-const (
-	together   = time.Second
-	startTries = 10
-)
 
 // each calls do for all servers at once.
 func each(servers []*Server, do func(i int) error) error {

@@ -206,7 +206,7 @@ func (s *Server) launch(args, environment []string) (*process, error) {
 		return startKept(keeper, startRequest{Args: args, Dir: s.dir, Backdate: backdate})
 	}
 	if backdate {
-		environment = backdated(environment, s.dir)
+		return startOld(s.binary, args, environment, s.dir)
 	}
-	return startProcess(s.binary, args, environment)
+	return startProcess(s.binary, s.binary, args, environment)
 }

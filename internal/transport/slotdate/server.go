@@ -67,6 +67,7 @@ func ReadServer(info string) Server {
 	countsErrors := strings.Contains(info, "# Errorstats") && field("errorstat_ERRORSTATS_DISABLED") == ""
 	s.counted = countsErrors && strings.Contains(info, "# Commandstats")
 	if seconds, err := strconv.ParseInt(field("uptime_in_seconds"), 10, 32); err == nil {
+		seconds += wire.ExtraUptime(info)
 		s.age = time.Duration(max(0, seconds-1)) * time.Second // the uptime may have been rounded up
 	}
 	if micros, err := strconv.ParseInt(field("server_time_usec"), 10, 64); err == nil {

@@ -74,7 +74,7 @@ func (p primary) isStill(info string) bool {
 
 func (p primary) uptime() int {
 	seconds, _ := strconv.Atoi(wire.InfoField(p.info, "uptime_in_seconds"))
-	return seconds
+	return seconds + int(wire.ExtraUptime(p.info))
 }
 
 // topology holds the primaries that one discovery has found behind a client that spreads keys over several servers.
