@@ -58,6 +58,7 @@ var rules = []struct {
 	{code: "no-expiry-precision", each: (*survey).noExpiryPrecision},
 
 	{code: "no-run-id", each: (*survey).noRunID},
+	{code: "no-uptime", each: (*survey).noUptime},
 	{code: "forgets-on-restart", each: (*survey).forgetsOnRestart},
 	{code: "vote-withheld", each: (*survey).voteWithheld},
 	{code: "restarted-recently", each: (*survey).restartedRecently},

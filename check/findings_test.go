@@ -210,7 +210,7 @@ var findingCases = map[string][]findingCase{
 		}, want: []string{"critical uptime-limit 1", "critical uptime-limit 2", "info connections-limit 1", "info connections-limit 2"}},
 		{name: "started together", spoil: uptimes(dev, day, 2*day, 2*day-10*time.Minute), want: append([]string{"warning uptime-limit 1"}, devInfo...)},
 		{name: "started apart", spoil: uptimes(dev, day, 2*day, 2*day-10*time.Minute-time.Second), want: devInfo},
-		{name: "uptimes unknown", spoil: uptimes(dev, -1, -1, -1), want: devInfo},
+		{name: "uptimes unknown", spoil: uptimes(dev, -1, -1, -1), want: append([]string{"warning no-uptime 0", "warning no-uptime 1", "warning no-uptime 2"}, devInfo...)},
 		{name: "another edition", spoil: uptimes("Memurai Enterprise", 20*day, 20*day, 20*day)},
 	},
 	"no-key-permission": {
@@ -289,6 +289,11 @@ var findingCases = map[string][]findingCase{
 		{name: "not told", spoil: onNode(0, func(f *facts) { f.RunID = unknown }), want: []string{"warning no-run-id 0"}},
 		{name: "unreachable", spoil: onNode(0, func(f *facts) { f.RunID, f.Err = unknown, errors.New("refused") }), want: []string{"warning unreachable 0"}},
 	},
+	"no-uptime": {
+		{name: "not told", spoil: onNode(0, func(f *facts) { f.Uptime = -1 }), want: []string{"warning no-uptime 0"}},
+		{name: "without the guard", spoil: func(s *survey) { s.GuardOff, s.nodes[0].Uptime = true, -1 }},
+		{name: "no run_id either", spoil: onNode(0, func(f *facts) { f.RunID, f.Uptime = unknown, -1 }), want: []string{"warning no-run-id 0"}},
+	},
 	"forgets-on-restart": {
 		{name: "no file", spoil: onNode(0, func(f *facts) { f.Persistence = "no append-only file" }), want: []string{"info forgets-on-restart 0"}},
 		{name: "the last second", spoil: onNode(0, func(f *facts) { f.Persistence = "appendfsync everysec" }), want: []string{"info forgets-on-restart 0"}},
@@ -308,7 +313,7 @@ var findingCases = map[string][]findingCase{
 	"restarted-recently": {
 		{name: "young", spoil: onNode(0, func(f *facts) { f.Uptime = time.Minute - time.Second }), want: []string{"warning restarted-recently 0"}},
 		{name: "old", spoil: onNode(0, func(f *facts) { f.Uptime = time.Minute })},
-		{name: "unknown", spoil: onNode(0, func(f *facts) { f.Uptime = -1 })},
+		{name: "unknown", spoil: onNode(0, func(f *facts) { f.Uptime = -1 }), want: []string{"warning no-uptime 0"}},
 		{name: "younger than WithMaxTTL", spoil: func(s *survey) { s.MaxTTL, s.nodes[0].Uptime = time.Hour, time.Hour-time.Second }, want: []string{"warning restarted-recently 0"}},
 		{name: "as old as WithMaxTTL", spoil: func(s *survey) { s.MaxTTL, s.nodes[0].Uptime = time.Hour, time.Hour }},
 		{name: "all", spoil: onAll(func(i int, f *facts) { f.Uptime = 0 }), want: []string{"info restarted-recently 0", "info restarted-recently 1", "info restarted-recently 2"}},
@@ -453,11 +458,10 @@ func TestTextsNameWhatIsBesideTheNode(t *testing.T) {
 		{"restarted-recently", 3, onNode(0, func(f *facts) { f.seen.Restarted = 7 * time.Second }), "restarted 7s ago, while this process ran: it has no vote"},
 		{"restarted-recently", 3, onNode(0, func(f *facts) { f.Uptime, f.RunID = 7*time.Second, unknown }), "it votes, since it does not tell its run_id"},
 		{"restarted-recently", 3, func(s *survey) { s.GuardOff, s.nodes[0].Uptime = true, 0 }, "it votes (GuardOff)"},
-		{"restarted-recently", 1, func(s *survey) { s.together, s.nodes[0].Uptime = true, 0 }, "as part of a new deployment"},
 		{"restarted-recently", 1, func(s *survey) { s.nodes[0].Uptime = 0 }, "it has no vote"},
 		{"restarted-recently", 1, onNode(0, func(f *facts) { f.seen.Restarted = 0 }), "it has no vote"},
 		{"restarted-recently", 1, func(s *survey) {
-			s.together, s.nodes[0] = true, factsOf("uptime_in_seconds:7\nloading:1", nil)
+			s.nodes[0] = factsOf("uptime_in_seconds:7\nloading:1", nil)
 		}, "was started 7s ago: it is still loading its data"},
 		{"restarted-recently", 1, func(s *survey) {
 			s.GuardOff, s.nodes[0].Uptime = true, 0

@@ -239,6 +239,14 @@ func (s *survey) noRunID(f *facts) remark {
 // hidesRun reports whether the guard lacks the node's run_id. In a cluster it does so even if one primary tells its own.
 func (f *facts) hidesRun() bool { return f.RunID == unknown || f.seen.Unguarded != "" }
 
+func (s *survey) noUptime(f *facts) remark {
+	if f.hidesRun() || f.Uptime >= 0 || s.GuardOff {
+		return remark{}
+	}
+	return warning("tells its run_id but not its uptime, so every new client takes it for just started, and ignores its " +
+		"vote for a TTL: use a server whose INFO has uptime_in_seconds")
+}
+
 // isDurable reports whether a node is known to keep every write through a power cut.
 func (f *facts) isDurable() bool { return f.Persistence == fsyncAlways && !f.pausesFsync }
 
@@ -316,7 +324,7 @@ func (s *survey) guardsAnswer(f *facts) string {
 		return "it votes after 2s (GuardBrief), which holders have to restore their keys"
 	}
 	return "it has no vote until it has run for one TTL (or WithMaxTTL); " +
-		"no action needed, but find out why it restarted"
+		"that ends by itself, but find out why it restarted unless it is new"
 }
 
 // clockTolerance is the allowed difference between two clocks, beside the error of measuring.

@@ -20,7 +20,7 @@ func TestGraceOfAClusterBeginsWhenItsYoungestPrimaryServesKeys(t *testing.T) {
 		empty + "rdb_last_load_keys_loaded:7\ncluster_state:ok":      Grace,
 		empty + "rdb_last_load_keys_loaded:7\nserver_mode:cluster":   rejoinDelay + Grace, // Valkey behind a plain URL
 	} {
-		g := newGuard(1, after(0))
+		g := briefGuard(after(0))
 		g.Met(0, ParseInfo("run_id:a=1\n"+info), after(0), after(0))
 		require.Equal(t, wait, g.VotesIn(0, Request{TTL: time.Minute}, after(0)), info)
 	}

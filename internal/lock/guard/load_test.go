@@ -50,14 +50,14 @@ func runningGuard(heard time.Duration) *Guard {
 	return g
 }
 
-// firstVote returns when the quickest rival that sees l in this way counts its vote.
+// firstVote returns when the quickest rival that sees l in this way counts its vote. Rivals with Brief are the quickest.
 func (l loader) firstVote(t *testing.T, way string) time.Duration {
 	first, loaded, r := 2*time.Hour, time.Duration(l), Request{TTL: time.Hour}
 	for met := loaded; met < loaded+2*rejoinDelay; met += 50 * time.Millisecond {
-		rivals := []*Guard{newGuard(1, after(met)), runningGuard(-time.Second), runningGuard(met)}
-		rivals[2].Brief = true
+		rivals := []*Guard{briefGuard(after(met)), runningGuard(-time.Second), runningGuard(met)}
+		rivals[1].Brief, rivals[2].Brief = true, true
 		if way == asPlain && loaded > 0 { // otherwise a primary that is loading counts as down
-			rivals = append(rivals, newGuard(1, after(0)))
+			rivals = append(rivals, briefGuard(after(0)))
 			rivals[3].Met(0, l.infoAt(0, way), after(0), after(0))
 		}
 		for _, g := range rivals {
@@ -108,16 +108,16 @@ func TestHoldersGetNoTimeForALoadThatRivalsMayOverlook(t *testing.T) {
 	require.LessOrEqual(t, g.Identity(0).Exposed.Since(after(0)), usual.firstVote(t, behindOther))
 }
 
-func TestAPrimaryThatTheSentinelsHaveJustNamedVotesAfterTheGrace(t *testing.T) {
-	for _, strict := range []bool{false, true} {
-		g, info, r := newGuard(1, after(0)), old("a"), Request{TTL: time.Minute}
-		g.Strict, info.Promoted = strict, after(-Grace/4)
+func TestAPrimaryThatTheSentinelsHaveJustNamedCountsAsRestarted(t *testing.T) {
+	for isBrief, pause := range map[bool]time.Duration{false: 10204 * ms, true: Grace} {
+		g, info, r := newGuard(1, after(0)), old("a"), Request{TTL: 10 * time.Second}
+		g.Brief, info.Promoted = isBrief, after(-Grace/4)
 		g.Met(0, info, after(0), after(0))
-		require.EqualError(t, g.Withheld(0, r, after(0)), "failed over 500ms ago, vote withheld for 1.5s")
-		votes := info.Promoted.Add(Grace)
-		require.Equal(t, votes, g.Opens(r, after(0)))
-		require.Equal(t, votes, g.Opens(r, after(Grace)), "the limit of a wait counts from then")
+		votes := info.Promoted.Add(pause)
+		require.ErrorContains(t, g.Withheld(0, r, after(0)), "failed over 500ms ago, vote withheld for ")
+		require.Error(t, g.Withheld(0, r, votes.Add(-1)))
 		require.NoError(t, g.Withheld(0, r, votes))
+		require.Equal(t, -time.Second, g.VotesIn(0, r, votes.Add(time.Second)), "the limit of a wait counts from then")
 		require.NoError(t, g.Withheld(0, Request{TTL: Grace / 10}, after(0)), "such a lock is over")
 	}
 }

@@ -34,17 +34,7 @@ func TestStartsAreCommonOnlyWithinTheSpread(t *testing.T) {
 		g, now := newGuard(2, after(0)), after(0)
 		g.Met(0, Info{RunID: "a"}, now, now)
 		g.Met(1, Info{RunID: "b", AtLeast: apart, AtMost: apart}, now, now)
-		require.Equal(t, isCommon, g.StartedTogether(), apart)
-	}
-}
-
-// The missing node may be old, and so show that the others have restarted.
-func TestAYoungMajorityWaitsForAMissingNode(t *testing.T) {
-	for age, wait := range map[time.Duration]time.Duration{0: 45 * time.Second, time.Minute: 2 * time.Second} {
-		g, now := newGuard(3, after(0)), after(0)
-		g.Met(0, Info{RunID: "a", AtLeast: age, AtMost: age}, now, now)
-		g.Met(1, Info{RunID: "b", AtLeast: age, AtMost: age}, now, now)
-		require.Equal(t, wait, g.VotesIn(0, Request{TTL: time.Hour}, now), age)
+		require.Equal(t, isCommon, !g.StartedAlone(0), apart)
 	}
 }
 

@@ -14,27 +14,26 @@ import (
 )
 
 func TestANodeHasAGapIfItCouldVoteBeforeItWasRestored(t *testing.T) {
-	for _, c := range []struct {
-		name                string
-		token               restoration
-		node                restart
-		mayWait, mustDecide bool
+	powerCut := func(s restartStory) { s.meet(0, 0); s.meet(1, 0) }
+	alone := func(s restartStory) { s.meet(0, 0); s.nodes.Guard.Heard(1, *s.now) }
+	for name, c := range map[string]struct {
+		restart   func(s restartStory)
+		isLateGap bool
 	}{
-		{"in time after a power cut", inTime, votesEarly, false, false},
-		{"in time after a single restart", inTime, votesLate, false, false},
-		{"in time, whatever the others did", inTime, unclear, false, false},
-		{"late after a power cut", late, votesEarly, true, true},
-		{"late on a node without a vote", late, votesLate, false, false},
-		{"late, and the others have not told", late, unclear, false, true},
-		{"still missing after a power cut", overdue, votesEarly, true, true},
-		{"still missing on a node without a vote", overdue, votesLate, false, false},
-		{"still missing, and the others have not told", overdue, unclear, true, true},
-		{"another token after a power cut", overtaken, votesEarly, true, true},
-		{"another token on a node that should have no vote", overtaken, votesLate, true, true},
-		{"another token, and the others have not told", overtaken, unclear, true, true},
+		"after a power cut":            {powerCut, true},
+		"the other node has not told":  {func(s restartStory) { s.meet(0, 0) }, true},
+		"after a single restart":       {alone, false},
+		"a single one with GuardBrief": {func(s restartStory) { s.nodes.Guard.Brief = true; alone(s) }, true},
 	} {
-		require.Equal(t, c.mayWait, hasGap(c.token, c.node, mayWait), c.name)
-		require.Equal(t, c.mustDecide, hasGap(c.token, c.node, mustDecide), c.name)
+		InWorld(t, 2, func(t *testing.T, w *World) {
+			s := newRestartStory(w)
+			s.pass(time.Minute / 2)
+			c.restart(s)
+			require.False(t, s.isGap(0, inTime), name)
+			require.Equal(t, c.isLateGap, s.isGap(0, late), name)
+			require.Equal(t, c.isLateGap, s.isGap(0, overdue), name)
+			require.True(t, s.isGap(0, overtaken), name)
+		})
 	}
 }
 
