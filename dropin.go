@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/redlock-go/redlock/internal/clock"
@@ -20,6 +21,13 @@ func init() {
 		return Option(func(c *config) { c.isAdapter, c.nodeTimeout = true, timeout })
 	}
 	dropin.Limit = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.limit = d }) }
+	dropin.Spent = func(d time.Duration) any { return AcquireOption(func(c *acquireConfig) { c.spent = d }) }
+	dropin.PauseLeft = func(err error) time.Duration {
+		if e, ok := errors.AsType[*QuorumError](err); ok {
+			return e.lasts
+		}
+		return 0
+	}
 	dropin.Value = func(value string) any { return AcquireOption(func(c *acquireConfig) { c.value = &value }) }
 	dropin.LeaveLine = func(lock any) { lock.(*Lock).lease.LeaveLines() }
 	dropin.HadGap = func(lock any) bool { return !lock.(*Lock).isZero() && lock.(*Lock).lease.HadGap() }

@@ -46,7 +46,7 @@ func (l *Locker) admit(ctx context.Context, q *request, end clock.Instant) bool 
 	}
 	now, limit := l.nodes.Now(), l.opened.Add(longestPause)
 	if l.cfg.isAdapter {
-		limit = q.since.Add(longestPause)
+		limit = q.since.Add(longestPause - q.spent)
 	}
 	if q.minHold > 0 { // a later start could come after the end of another instance's hold
 		limit = clock.Earlier(limit, q.since.Add(q.minHold/4))

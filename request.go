@@ -144,6 +144,7 @@ type acquireConfig struct {
 	// Only the redsync adapter sets these.
 	value *string       // is stored in place of a fresh token
 	limit time.Duration // of each attempt; 0 for none
+	spent time.Duration // by the adapter's call, before it made this one
 }
 
 func resuming(c *acquireConfig) { c.resumes = true }

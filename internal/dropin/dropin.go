@@ -23,6 +23,14 @@ var (
 	// Limit returns a redlock.AcquireOption that ends each attempt after d, including the first contact.
 	Limit func(d time.Duration) any
 
+	// Spent returns a redlock.AcquireOption for an acquire that continues a call which has already taken d. The time for which
+	// it may wait for young nodes is that much shorter.
+	Spent func(d time.Duration) any
+
+	// PauseLeft returns how much longer the restart guard left no quorum when an acquire failed with err. It returns 0 for
+	// any other error.
+	PauseLeft func(err error) time.Duration
+
 	// Value returns a redlock.AcquireOption that stores value in place of a fresh token, at the cost of a second
 	// round trip. With Resume and KeepToken it only marks the token as such a value. A later lock may have the same
 	// one, so its release is sent once at most, and is never owed.
