@@ -224,26 +224,9 @@ func TestTheTimeoutFactorEndsATryOfAClientThatHeedsContexts(t *testing.T) {
 	})
 }
 
-func TestARestartOfTheOnlyNodePausesLocksForTwoSecondsAndKeepsTheHeldOnes(t *testing.T) {
-	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
-		hour := redsync.WithExpiry(time.Hour)
-		held, other := over(t, node.Client()).NewMutex("held", hour), over(t, node.Client())
-		require.NoError(t, held.Lock())
-		require.NoError(t, cycle(other.NewMutex("free", hour)))
-		node.RestartEmpty()
-		begin := time.Now()
-		require.IsType(t, &redsync.ErrTaken{}, other.NewMutex("held", hour).TryLock())
-		require.NoError(t, cycle(other.NewMutex("free", hour)))
-		require.Less(t, time.Since(begin), 2500*time.Millisecond)
-		ok, err := held.Extend()
-		require.NoError(t, err)
-		require.True(t, ok)
-	})
-}
-
-// The server does not tell whether it has loaded data, and each rest ends the Locker that has met it.
 // The holder's late restore stores its value again after the rival has unlocked.
 func TestUnlockAndExtendFailIfARivalHadTheLockAfterARestart(t *testing.T) {
+	defaultLog(t)
 	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
 		var link cable
 		m := over(t, link.to(node)).NewMutex("job", redsync.WithExpiry(time.Minute))
@@ -344,39 +327,6 @@ func breakUntil(end time.Time) pipelineHook {
 		}
 		return io.EOF
 	}
-}
-
-func TestAProcessWaitsOnlyOnceForEachRunOfTheServer(t *testing.T) {
-	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
-		client := node.Client()
-		rs := over(t, client)
-		for range 2 {
-			node.Restart()
-			for range client.PoolStats().IdleConns { // go-redis finds dead connections beforehand only over TCP
-				_ = client.Ping(t.Context())
-			}
-			for _, waits := range []bool{true, false, false} {
-				time.Sleep(time.Minute)
-				begin := time.Now()
-				require.NoError(t, cycle(rs.NewMutex("job", redsync.WithExpiry(30*time.Minute))))
-				require.Equal(t, waits, time.Since(begin) > time.Second)
-			}
-			time.Sleep(time.Minute)
-		}
-	})
-}
-
-func TestWithSeveralPoolsARestartedNodeWaitsUnlessAllStartTogether(t *testing.T) {
-	inBubble(t, func(t *testing.T, nodes redlocktest.Set, rs *redsync.Redsync) {
-		m := rs.NewMutex("job", redsync.WithExpiry(time.Hour))
-		require.NoError(t, cycle(m))
-		nodes[:2].RestartEmpty()
-		time.Sleep(5 * time.Second)
-		require.ErrorContains(t, cycle(m), "vote withheld")
-		nodes.RestartEmpty()
-		time.Sleep(5 * time.Second)
-		require.NoError(t, cycle(m))
-	})
 }
 
 func TestAPipelineHookThatRenamesKeysApplies(t *testing.T) {

@@ -12,6 +12,27 @@
 // Like redsync, this package renews no lock by itself. New code should use [redlock.Locker.Do], which does, and tells you
 // when the lock is lost.
 //
+// # After a restart of Redis
+//
+// A server that has just started or failed over may have forgotten locks that are still held. So it grants no lock
+// until it has run for the expiry of that lock, which is 8 s by default. If that leaves no majority of the pools, Lock
+// and TryLock wait, whatever their number of tries, and log one line through log/slog. This also happens on a new
+// server, and after a clean restart. Holders can use Extend and Unlock meanwhile.
+//
+// A call waits only if the pause ends within 65 s of its start and before the deadline of its ctx, and if fewer than
+// 1,000 calls are waiting. Otherwise it fails, at the latest when its tries are used up. So keep the expiry at a minute
+// or less, and call Extend during longer work. With an expiry of an hour, Lock fails for an hour after each restart.
+//
+// All processes that lock a name need the same expiry, because each waits only for its own.
+//
+// The environment variable REDSYNC_RESTART_GUARD gives up some of this safety:
+//
+//	brief   The pause is 2 s, in which holders restore their keys. A holder that is paused or cut off can get a rival.
+//	off     There is no pause, and any held lock can be granted again after a restart. Use this only in tests.
+//
+// From ignores the variable, and behaves as the [redlock.GuardMode] of your Locker says: by default, calls fail after a
+// restart that the Locker has seen.
+//
 // # Differences
 //
 // Results, error types and stored keys are those of redsync v4.18, apart from this list.
@@ -44,18 +65,13 @@
 //   - Outages: a command is not repeated after a timeout. Calls to a node that is down fail at once, for up to
 //     two seconds after it is back, or longer if dials to it have timed out. It then gets the Unlock that it
 //     has missed, unless the value is your own.
-//   - Restarts: holders restore their keys on a node that has restarted or failed over, which processes with
-//     redsync do not. With one pool, Lock and TryLock wait up to two seconds for that ([redlock.GuardBrief]).
-//     If the server may have loaded data and has run for less than one expiry, the first call of a process also
-//     waits. With several pools, the node has no vote for one expiry, unless all start together. From uses the
-//     guard of your Locker. For tests that start their own server, the environment variable
-//     REDSYNC_RESTART_GUARD=off turns all this off; after a restart, a held lock can then be granted again.
-//   - Late restores: if a holder restores its key after those two seconds, somebody else may have had the lock, so
-//     its Unlock and Extend fail. The value is on the nodes again, so Valid still finds it, and so does another
-//     Mutex with WithValue.
-//   - Errors while Redis answers: with From, or if a majority of several pools has restarted or failed over, Lock can
-//     fail for one expiry because of the restart guard. A service that goes on without the lock after an error has
-//     no exclusion for that long, so make it retry or fail instead.
+//   - Restarts: new locks pause for one expiry, as described above. Holders restore their keys on a node that has
+//     restarted or failed over. Processes with redsync do neither.
+//   - Late restores: if a holder restores its key more than two seconds after the only node or a majority has
+//     restarted, a client with a shorter expiry or with redsync may have had the lock. So its Unlock and Extend fail.
+//     The value is on the nodes again, so Valid still finds it, and so does another Mutex with WithValue.
+//   - Errors while Redis answers: a call that may not wait for the pause after a restart fails. A service that goes on
+//     without the lock after an error has no exclusion for that long, so make it retry or fail instead.
 //   - Unlock by another process: the process that has locked does not learn of it, so a restart within the
 //     expiry can [bring the key back]. If the reply to such an Unlock is lost, it reports that the lock had expired.
 //   - Hooks: commands go through your clients, but as pipelines, and with INFO, SUBSCRIBE and other scripts
@@ -78,8 +94,9 @@
 //
 // Tests with redismock fail, because they expect redsync's commands, so use miniredis or
 // [github.com/redlock-go/redlock/redlocktest]. The first lock on miniredis is slow, because it compiles the scripts,
-// so take a lock before any timed part. On a new server, the first lock waits for two seconds unless the test sets
-// REDSYNC_RESTART_GUARD=off. With goleak, call Close on the Redsync.
+// so take a lock before any timed part. A test that starts a real server should set REDSYNC_RESTART_GUARD=off, or its
+// first lock waits for one expiry, and fails if that is much more than a minute.
+// With goleak, call Close on the Redsync.
 //
 // [migration guide]: https://github.com/redlock-go/redlock/blob/main/docs/migration/redsync.md
 // [benchmark]: https://github.com/redlock-go/redlock/blob/main/docs/benchmark.md#through-your-own-client

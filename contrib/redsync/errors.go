@@ -166,7 +166,13 @@ type nodeErrors struct {
 	cause error
 }
 
-func (e *nodeErrors) Error() string   { return errors.Join(e.nodes...).Error() }
+func (e *nodeErrors) Error() string {
+	if dropin.PauseLeft(e.cause) > 0 { // redsync has no such error, and only redlock's text says what to do
+		return e.cause.Error()
+	}
+	return errors.Join(e.nodes...).Error()
+}
+
 func (e *nodeErrors) Unwrap() []error { return append(slices.Clip(e.nodes), e.cause) }
 
 func nodesWhere(q *redlock.QuorumError, is func(error) bool) (nodes []int) {

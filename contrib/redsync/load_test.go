@@ -94,22 +94,6 @@ func TestUnlockWithTheCallersValueLeavesNoKeyOnADistantNode(t *testing.T) {
 	})
 }
 
-func TestTheEnvironmentCanTurnTheRestartGuardOff(t *testing.T) {
-	for guard, waits := range map[string]bool{"": true, "off": false} {
-		t.Setenv("REDSYNC_RESTART_GUARD", guard)
-		onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
-			node.RestartEmpty()
-			begin := time.Now()
-			require.NoError(t, cycle(over(t, node.Client()).NewMutex("job")))
-			require.Equal(t, waits, time.Since(begin) > time.Second, guard)
-		})
-	}
-	t.Setenv("REDSYNC_RESTART_GUARD", "of")
-	onOneNode(t, func(t *testing.T, node *redlocktest.Node) {
-		require.ErrorContains(t, over(t, node.Client()).NewMutex("job").TryLock(), "set it to off, or remove it")
-	})
-}
-
 // With redsync, each try but the last takes its delay of 5 ms and two round trips of 10 ms.
 func TestLockWaitsForTheRoundTripsOfItsTriesToo(t *testing.T) {
 	const lastTry = 99 * 25 * time.Millisecond

@@ -83,24 +83,22 @@ func (u *user) join() (*sharedLocker, error) {
 	return s, nil
 }
 
-// guardVariable lets tests that start their own server do without the wait for it, and needs no change of code.
+// guardVariable chooses another restart guard, and needs no change of code.
 const guardVariable = "REDSYNC_RESTART_GUARD"
+
+var guards = map[string]redlock.GuardMode{"": redlock.GuardAuto, "brief": redlock.GuardBrief, "off": redlock.GuardOff}
 
 func open(clients []goredis.UniversalClient) (*redlock.Locker, error) {
 	timeout := minNodeTimeout
 	for _, c := range clients {
 		timeout = max(timeout, timeoutsOf(c).read)
 	}
-	options := []redlock.Option{dropin.ThroughClients(timeout).(redlock.Option)}
-	switch guard := os.Getenv(guardVariable); {
-	case guard == "off":
-		options = append(options, redlock.WithRestartGuard(redlock.GuardOff))
-	case guard != "":
-		return nil, fmt.Errorf("redsync: %s is %q; set it to off, or remove it", guardVariable, guard)
-	case len(clients) == 1:
-		options = append(options, redlock.WithRestartGuard(redlock.GuardBrief))
+	name := os.Getenv(guardVariable)
+	guard, ok := guards[name]
+	if !ok {
+		return nil, fmt.Errorf("redsync: %s is %q; set it to brief or off, or remove it", guardVariable, name)
 	}
-	return redlock.New(clients, options...)
+	return redlock.New(clients, dropin.ThroughClients(timeout).(redlock.Option), redlock.WithRestartGuard(guard))
 }
 
 // leave ends a call about a key with this expiry.

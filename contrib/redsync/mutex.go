@@ -91,14 +91,15 @@ func (m *Mutex) Until() time.Time {
 // TryLock is TryLockContext without a ctx.
 func (m *Mutex) TryLock() error { return m.TryLockContext(context.Background()) }
 
-// TryLockContext does not wait for a holder. The end of ctx is an error of the nodes.
+// TryLockContext does not wait for a holder, but like LockContext it waits for up to 65 s after a restart of Redis. The end of
+// ctx is an error of the nodes.
 func (m *Mutex) TryLockContext(ctx context.Context) error { return m.acquire(ctx, 1) }
 
 // Lock is LockContext without a ctx.
 func (m *Mutex) Lock() error { return m.LockContext(context.Background()) }
 
-// LockContext waits for a holder as long as all tries would take. It fails with *ErrTaken if
-// somebody else has the lock, with ErrFailed if ctx ended, or else with the errors of the nodes.
+// LockContext waits for a holder as long as all tries would take, and for up to 65 s more after a restart of Redis. It fails
+// with *ErrTaken if somebody else has the lock, with ErrFailed if ctx ended, or else with the errors of the nodes.
 func (m *Mutex) LockContext(ctx context.Context) error { return m.acquire(ctx, m.tries) }
 
 func (m *Mutex) acquire(ctx context.Context, tries int) error {
@@ -120,13 +121,24 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 			limit := max(time.Millisecond, time.Duration(float64(m.expiry)*m.timeoutFactor))
 			options = append(options, dropin.Limit(limit).(redlock.AcquireOption))
 		}
+		waiting, cancel := context.WithCancel(ctx)
+		defer cancel()
+		if r.user != nil { // the Locker may stay open for others
+			defer context.AfterFunc(r.user.life, cancel)()
+		}
 		var lock *redlock.Lock
 		if tries == 1 {
-			lock, err = locker.TryAcquire(ctx, m.name, m.expiry, options...)
+			lock, err = locker.TryAcquire(waiting, m.name, m.expiry, options...)
 		} else {
-			lock, err = m.await(ctx, locker, tries, options)
+			lock, err = m.await(waiting, locker, tries, options)
 		}
-		if err != nil {
+		switch {
+		case err == nil:
+		case waiting.Err() != nil && ctx.Err() == nil:
+			return errClosed
+		case tries > 1 && ctx.Err() != nil:
+			return ErrFailed
+		default:
 			return lockError(ctx, err)
 		}
 		h := holding{lock: lock, locker: locker, value: lock.Token(), mayRepeat: m.genValueFunc != nil}
@@ -139,43 +151,45 @@ func (m *Mutex) acquire(ctx context.Context, tries int) error {
 	})
 }
 
-// await waits for the lock as long as so many tries take, unless ctx ends or the Redsync is closed.
+// await waits for the lock as long as so many tries take, unless ctx ends.
 func (m *Mutex) await(
 	ctx context.Context, locker *redlock.Locker, tries int, options []redlock.AcquireOption,
 ) (*redlock.Lock, error) {
-	waiting, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if u := m.shared().redsync.user; u != nil { // the Locker may stay open for others
-		defer context.AfterFunc(u.life, cancel)()
-	}
 	begin, patience, queueFor := time.Now(), m.patience(tries), time.Duration(math.MaxInt64)
-	if deadline, ok := ctx.Deadline(); ok {
+	deadline, hasDeadline := ctx.Deadline()
+	if hasDeadline {
 		// On a busy key, the head of the queue has the least time left, and its work would be cut off.
 		queueFor = max(time.Millisecond, time.Until(deadline)/2)
 	}
-	lock, err := locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(min(patience, queueFor)))...)
-	if mayPass(err) && waiting.Err() == nil {
+	// Any acquire may wait out a restart. If the server keeps crashing, they must not each wait for 65 s.
+	again := func(more ...redlock.AcquireOption) []redlock.AcquireOption {
+		return append(slices.Concat(options, more), dropin.Spent(time.Since(begin)).(redlock.AcquireOption))
+	}
+	lock, err := locker.Acquire(ctx, m.name, m.expiry, append(options, redlock.Wait(min(patience, queueFor)))...)
+	if mayPass(err) && ctx.Err() == nil {
 		patience += roundTripsOf(tries, locker) // only now, because a new Locker knows no round trip
-		if left := min(patience, queueFor) - time.Since(begin); left > 0 {
-			lock, err = locker.Acquire(waiting, m.name, m.expiry, append(options, redlock.Wait(left))...)
+		if left := min(patience, queueFor) - time.Since(begin); left > 0 && dropin.PauseLeft(err) < left {
+			lock, err = locker.Acquire(ctx, m.name, m.expiry, again(redlock.Wait(left))...)
 		}
 	}
 	if q, ok := errors.AsType[*redlock.QuorumError](err); ok && q.Nodes == nil && errors.Is(err, redlock.ErrHeld) {
 		// It has only waited for a lock of this process, whose key may have been freed elsewhere.
-		lock, err = locker.TryAcquire(waiting, m.name, m.expiry, options...)
+		lock, err = locker.TryAcquire(ctx, m.name, m.expiry, again()...)
 	}
-	for try := 1; queueFor < patience && mayPass(err) && waiting.Err() == nil && time.Since(begin) < patience; try++ {
+	for try := 1; queueFor < patience && mayPass(err) && ctx.Err() == nil && time.Since(begin) < patience; try++ {
+		left := min(patience-time.Since(begin), time.Until(deadline))
+		if pause := dropin.PauseLeft(err); pause > 0 {
+			if pause >= left {
+				break
+			}
+			// The Locker limits how many calls wait in a pause, and would not count one that sleeps here.
+			return locker.Acquire(ctx, m.name, m.expiry, again(redlock.Wait(left))...)
+		}
 		select {
 		case <-time.After(min(max(m.delayFunc(try), time.Millisecond), patience-time.Since(begin))):
-			lock, err = locker.TryAcquire(waiting, m.name, m.expiry, options...)
-		case <-waiting.Done():
+			lock, err = locker.TryAcquire(ctx, m.name, m.expiry, again()...)
+		case <-ctx.Done():
 		}
-	}
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return nil, ErrFailed
-	case err != nil && waiting.Err() != nil:
-		return nil, errClosed
 	}
 	return lock, err
 }

@@ -3,6 +3,7 @@ package redsync_test
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,9 @@ import (
 const (
 	theirs  = "github.com/go-redsync/redsync/v4"
 	version = theirs + "@v4.18.1"
+
+	theirTests    = "^(TestMutex|TestTryLock|TestValid|TestSetNX|TestRedisError|TestRedsync)"
+	lockForAnHour = "^(TestValid|TestMutexLockUnlockSplit)$" // their servers are younger than that
 )
 
 // differs are the tests of redsync that must fail here, with the reason.
@@ -32,7 +36,9 @@ func TestTheirSuite(t *testing.T) {
 	}
 	need.Program(t, "go")
 	need.Program(t, "redis-server")
-	results := run(t, overlay(t, download(t)))
+	tests := overlay(t, download(t))
+	results := run(t, tests, "", "-run", theirTests, "-skip", lockForAnHour)
+	maps.Copy(results, run(t, tests, "off", "-run", lockForAnHour))
 	require.Len(t, results, 14)
 	for name, passed := range results {
 		require.Equal(t, differs[name] == "", passed, name)
@@ -83,12 +89,12 @@ func overlay(t *testing.T, from string) string {
 	return file
 }
 
-// run returns which of their tests passed.
-func run(t *testing.T, overlay string) map[string]bool {
+// run returns which of their tests passed with this restart guard. flags select the tests.
+func run(t *testing.T, overlay, guard string, flags ...string) map[string]bool {
 	t.Helper()
-	const names = "^(TestMutex|TestTryLock|TestValid|TestSetNX|TestRedisError|TestRedsync)"
-	command := exec.CommandContext(t.Context(),
-		"go", "test", "-json", "-count=1", "-overlay", overlay, "-run", names, ".")
+	args := append([]string{"test", "-json", "-count=1", "-overlay", overlay}, flags...)
+	command := exec.CommandContext(t.Context(), "go", args...)
+	command.Env = append(os.Environ(), "REDSYNC_RESTART_GUARD="+guard)
 	var complaints bytes.Buffer
 	command.Stderr = &complaints
 	output, _ := command.Output() // it fails, as one of the tests does
