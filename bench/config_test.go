@@ -31,9 +31,8 @@ func TestRealServersWithClientCertificatesAndAConfinedUserAreMeasured(t *testing
 		defer func() { _ = admin.Close() }()
 		addrs, admins = append(addrs, addr), append(admins, admin)
 	}
-	// The guard is off because the servers start one after the other, which looks like a restart.
 	settings := fmt.Sprintf("nodes: [%s]\ncert: %s\nkey: %s\nsni: nodes.example\nusername: locks\nprefix: 'app:'\n"+
-		"node-timeout: 5s\nrestart-guard: off\n", strings.Join(addrs, ","), pair.Cert, pair.Key)
+		"node-timeout: 5s\n", strings.Join(addrs, ","), pair.Cert, pair.Key)
 	file := tempfile.With(t, settings+"cacert: "+pair.Cert)
 	t.Setenv("REDLOCK_PASSWORD_FILE", tempfile.With(t, "s3cret\n"))
 

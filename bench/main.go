@@ -35,6 +35,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/redis/go-redis/v9/logging"
 
@@ -211,7 +212,7 @@ func (c *command) onNodes(s settings.Settings, use func(*nodes.Set) error) error
 // measureOn runs the load.
 func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes.Set) (*result.Result, error) {
 	layout := nodes.ListClusters(ctx, set)
-	l, err := load.Open(ctx, set.Config(), layout, s, c.options...)
+	l, err := load.Open(ctx, set.Config(), layout, s, c.onWait, c.options...)
 	if err != nil {
 		return nil, err
 	}
@@ -235,6 +236,13 @@ func (c *command) measureOn(ctx context.Context, s settings.Settings, set *nodes
 	r.Faults = spans
 	c.total = l.Total()
 	return r, nil
+}
+
+// onWait tells of a wait for young nodes.
+func (c *command) onWait(wait time.Duration) {
+	c.sweep.leaveOut(wait)
+	c.complain(fmt.Errorf("waiting %s before measuring, until the nodes have run for a ttl: they have just started or failed over, "+
+		"and may have forgotten locks that are still held", units.Short(wait.Round(time.Second))))
 }
 
 func (c *command) print(s settings.Settings, r *result.Result) error {

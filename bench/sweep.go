@@ -109,6 +109,11 @@ func (p *sweepProgress) next(now time.Time) {
 	p.step, p.begun = p.step+1, now
 }
 
+// leaveOut keeps a wait in the current step out of the estimate, because the later steps do not repeat it.
+func (p *sweepProgress) leaveOut(wait time.Duration) {
+	p.first, p.begun = p.first.Add(wait), p.begun.Add(wait)
+}
+
 func (p *sweepProgress) text(now time.Time) string {
 	if p.steps == 0 {
 		return ""

@@ -99,3 +99,12 @@ func TestTimeLeftFollowsTheStepsSoFar(t *testing.T) {
 	p.next(time.Unix(20, 0))
 	require.Equal(t, "step 2 of 5, 1m20s left; ", p.text(time.Unix(20, 0)))
 }
+
+func TestTimeLeftLeavesOutTheWaitForNewNodes(t *testing.T) {
+	p := sweepProgress{steps: 5, each: 2 * time.Second}
+	p.next(time.Unix(0, 0))
+	p.leaveOut(10 * time.Second)
+	require.Equal(t, "step 1 of 5, 9s left; ", p.text(time.Unix(11, 0)))
+	p.next(time.Unix(12, 0))
+	require.Equal(t, "step 2 of 5, 8s left; ", p.text(time.Unix(12, 0)))
+}

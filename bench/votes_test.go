@@ -11,7 +11,6 @@ import (
 
 func TestAFullNodeAndARestartedOneAreFoundToHaveNoVote(t *testing.T) {
 	t.Parallel()
-	redistest.NeedOldServers(t)
 	servers := redistest.ForTest(t, 5)
 	require.NoError(t, adminOf(t, servers[0]).ConfigSet(t.Context(), "maxmemory", "1").Err())
 	require.NoError(t, servers[1].Kill())

@@ -62,15 +62,18 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 	for _, example := range []struct {
 		name, events, story string
 		flags               []string
+		servers             func(testing.TB, int, ...string) []*redistest.Server
 	}{
 		{
 			name: "nightly", events: "night|writes|stop",
-			story: "night writes stop night night writes writes night",
+			story:   "night writes stop night night writes writes night",
+			servers: redistest.ForTest, // on new ones, it would wait for its TTL of 20 s
 		},
 		{
 			name: "leader", events: "leads|stop|lost|shutting",
-			story: "leads stop shutting leads shutting leads shutting",
-			flags: long.Size([]string{"-batch", "400ms"}, nil),
+			story:   "leads stop shutting leads shutting leads shutting",
+			flags:   long.Size([]string{"-batch", "400ms"}, nil),
+			servers: redistest.FreshForTest,
 		},
 	} {
 		t.Run(example.name, func(t *testing.T) {
@@ -87,11 +90,11 @@ func TestTheExamplesTellTheirStories(t *testing.T) {
 				t.Parallel()
 				check(t)
 			})
-			t.Run("on new servers", func(t *testing.T) {
-				long.Test(t) // it takes seconds, to which new servers add two
+			t.Run("on real servers", func(t *testing.T) {
+				long.Test(t) // it takes seconds, to which new servers add a TTL
 				t.Parallel()
-				goRun(t, "-h") // or the servers would grow old while it is built
-				check(t, "-nodes", strings.Join(redistest.URLs(redistest.FreshForTest(t, 3)), ","))
+				goRun(t, "-h") // or new servers would grow old while it is built
+				check(t, "-nodes", strings.Join(redistest.URLs(example.servers(t, 3)), ","))
 			})
 		})
 	}

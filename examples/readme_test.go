@@ -23,7 +23,7 @@ import (
 // readmeServers starts the README's three servers, and returns their addresses.
 func readmeServers(t *testing.T) (addrs []string) {
 	t.Helper()
-	for _, server := range redistest.FreshForTest(t, 3, "--requirepass", "secret") {
+	for _, server := range redistest.ForTest(t, 3, "--requirepass", "secret") {
 		addrs = append(addrs, server.Addr())
 	}
 	return addrs

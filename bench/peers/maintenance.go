@@ -210,7 +210,7 @@ func (s *stage) rows() [][]string {
 		if text, ok := s.cells[place{row, column}]; ok {
 			return text
 		}
-		return "not selectable"
+		return "not measured"
 	}
 	return mapped(s.order, func(row rowName) []string {
 		return []string{

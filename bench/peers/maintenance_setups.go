@@ -122,9 +122,9 @@ func withEachGuard(setup string, open func(*stage, []redlock.Option) (*redlock.L
 	return []entrant{with(guardDefault), with(guardBrief, redlock.WithRestartGuard(redlock.GuardBrief))}
 }
 
-// dropInEntrant is for one node, where the drop-in's New chooses GuardBrief.
+// dropInEntrant is for one node. It has only the default guard, because the variable that chooses another holds for the whole process.
 func dropInEntrant(setup string, clients clientMaker) entrant {
-	return entrant{setup, guardBrief, func(s *stage) service {
+	return entrant{setup, guardDefault, func(s *stage) service {
 		r := dropin.New(dropinpool.NewPool(clients(s)[0]))
 		s.closeLater(r)
 		return mutexService{s, func(key string) anyMutex { return r.NewMutex(key, dropin.WithExpiry(maintenanceTTL)) }}

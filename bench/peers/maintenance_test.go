@@ -89,7 +89,7 @@ func TestMaintenanceCountsRefusedSecondsLostLocksAndSecondGrants(t *testing.T) {
 				rows, err := event{name: name, play: func(s *stage) {
 					s.measure([]entrant{c.plot.entrant()}, allKeys, func() { s.sleep(12 * time.Second) })
 				}}.run(t.Context())
-				want := []string{name, "plot", "all", "not selectable", c.want}
+				want := []string{name, "plot", "all", "not measured", c.want}
 				if err != nil || len(rows) != 1 || !slices.Equal(rows[0][:len(want)], want) {
 					t.Errorf("got %q, %v; want %q", rows, err, want)
 				}

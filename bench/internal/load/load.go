@@ -57,16 +57,24 @@ type Load struct {
 }
 
 // Open prepares a load on the nodes. Its warm-up begins when Open returns. Close it after use.
+//
+// If a quorum of the nodes has not yet run for a TTL, Open waits for that, or fails at once if the lockers would not wait so
+// long. onWait is called once, at the start of a wait that lasts for seconds.
 func Open(
-	ctx context.Context, c config.Settings, layout nodes.Layout, s settings.Settings, options ...redlock.Option,
+	ctx context.Context, c config.Settings, layout nodes.Layout, s settings.Settings, onWait func(time.Duration),
+	options ...redlock.Option,
 ) (*Load, error) {
 	votes := newVotes(layout, c.Prefix)
-	trace := redlock.WithTrace(&redlock.Trace{VoteWithheld: votes.onWithheld})
-	lockers, err := openLockers(c, s, append([]redlock.Option{trace}, options...)...)
+	youth := &guardPause{tell: onWait}
+	trace := redlock.JoinTraces(&redlock.Trace{VoteWithheld: votes.onWithheld}, &redlock.Trace{VoteWithheld: youth.onWithheld})
+	lockers, err := openLockers(c, s, append([]redlock.Option{redlock.WithTrace(trace), youth.announcement()}, options...)...)
 	if err != nil {
 		return nil, err
 	}
-	failed := awaitVotes(ctx, lockers, s.TTL)
+	failed := youth.await(ctx, lockers, s)
+	if errors.Is(failed, errTooYoung) {
+		return nil, errors.Join(failed, closeLockers(lockers))
+	}
 	l := newLoad(lockers, votes, s)
 	if failed != nil { // callers that wait would meet it only much later
 		l.fail(failed, l.start)

@@ -1,12 +1,8 @@
 package load
 
 import (
-	"context"
-	"crypto/rand"
 	"errors"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/bench/internal/settings"
@@ -30,22 +26,6 @@ func openLockers(nodes config.Settings, s settings.Settings, options ...redlock.
 		lockers = append(lockers, locker)
 	}
 	return lockers, nil
-}
-
-// awaitVotes makes the first call of each locker, which waits up to 2 s if the nodes have just
-// started. It returns the first error of an acquire.
-func awaitVotes(ctx context.Context, lockers []*redlock.Locker, ttl time.Duration) error {
-	var calls errgroup.Group
-	for _, locker := range lockers {
-		calls.Go(func() error {
-			lock, err := locker.TryAcquire(ctx, "redlock-bench:"+rand.Text()[:8], ttl)
-			if err == nil {
-				_ = lock.Release(ctx)
-			}
-			return err
-		})
-	}
-	return calls.Wait()
 }
 
 func closeLockers(lockers []*redlock.Locker) error {

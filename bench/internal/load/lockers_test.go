@@ -31,7 +31,7 @@ func TestFencesDoNotOutlastTheRunForLong(t *testing.T) {
 	server := miniredis.RunT(t)
 	lockers, err := openLockers(config.Settings{Nodes: []string{"redis://" + server.Addr()}}, settings.Settings{Fencing: true})
 	require.NoError(t, err)
-	require.NoError(t, awaitVotes(t.Context(), lockers, 10*time.Second))
+	require.NoError(t, new(guardPause).await(t.Context(), lockers, settings.Settings{TTL: 10 * time.Second}))
 	require.NoError(t, closeLockers(lockers))
 	require.NotEmpty(t, server.Keys())
 	server.FastForward(2 * time.Minute)
