@@ -40,8 +40,9 @@
 // while it holds the token.
 //
 // At most one client holds a lock, or each of its permits, at a time, even while a minority of the nodes is down, hung,
-// slow or unreachable. A holder learns of its loss before anyone else can get the key. When nodes restart without their
-// keys, holders restore them, and [WithRestartGuard] explains how other clients are kept out meanwhile.
+// slow or unreachable. A holder learns of its loss before anyone else can get the key. A node that has just started may have
+// forgotten keys, so it has no vote until it has run for a TTL, and holders restore their keys meanwhile. New locks therefore
+// pause for a TTL after a lone server has started. [GuardAuto] has the details, and tests avoid the pause with [GuardOff].
 //
 // Paused or very busy holders, wrong clocks, forced releases and nodes that lose keys, as in a failover, can break the
 // promise. Start at [Which set-up?] to learn what can happen with your servers.

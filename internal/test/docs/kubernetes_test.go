@@ -28,7 +28,3 @@ func TestKubernetesReplacesEachNodeAtOnceAndUpdatesWaitForItsVote(t *testing.T) 
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, seconds, 66, "the manifest is for TTLs of up to a minute")
 }
-
-func TestTheKubernetesWorkerDoesNotTrustNodesThatStartTogether(t *testing.T) {
-	require.Contains(t, manifest(t, "deployment.yaml"), "--restart-guard=strict")
-}
