@@ -1,0 +1,173 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
+	"github.com/redlock-go/redlock/internal/test/world"
+)
+
+// These tests are about what the user is told while nodes are too young to vote.
+
+const pauseLine = "redlock: new locks must wait "
+
+func TestAWaitOfOverTwoSecondsIsLoggedOnceAsItBegins(t *testing.T) {
+	const s = time.Second
+	try, acquire := (*redlock.Locker).TryAcquire, (*redlock.Locker).Acquire
+	for name, c := range map[string]struct {
+		call   acquiringCall
+		ttl    time.Duration
+		option redlock.AcquireOption
+		guard  redlock.GuardMode
+		logged string // the length of the pause; "": no line
+	}{
+		"TryAcquire":                        {call: try, ttl: pauseTTL, logged: "20"},
+		"Acquire":                           {call: acquire, ttl: pauseTTL, logged: "20"},
+		"a pause of 2.1 s":                  {call: try, ttl: 2100 * time.Millisecond, logged: "2"},
+		"a pause of 1.9 s":                  {call: try, ttl: 1900 * time.Millisecond},
+		"WaitForever in a long pause":       {call: acquire, ttl: 100 * s, option: redlock.WaitForever(), logged: "1m42"},
+		"a Wait of 3 s in a long pause":     {call: acquire, ttl: 100 * s, option: redlock.Wait(3 * s), logged: "1m42"},
+		"a Wait of 2 s in a long pause":     {call: acquire, ttl: 100 * s, option: redlock.Wait(2 * s)},
+		"TryAcquire in a long pause":        {call: try, ttl: 100 * s},
+		"a scheduled job":                   {call: try, ttl: pauseTTL, option: redlock.Scheduled(time.Hour, 0), logged: "20"},
+		"a scheduled job that ends at once": {call: try, ttl: pauseTTL, option: redlock.Scheduled(4*s, 0)},
+		"GuardStrict":                       {call: acquire, ttl: pauseTTL, option: redlock.WaitForever(), guard: redlock.GuardStrict},
+		"GuardBrief":                        {call: try, ttl: pauseTTL, guard: redlock.GuardBrief},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runYoung(t, 3, func(t *testing.T, w *world.World) {
+				var log logbook
+				l := w.Open(redlock.WithLogger(log.logger()), redlock.WithRestartGuard(c.guard))
+				var opts []redlock.AcquireOption
+				if c.option != nil {
+					opts = append(opts, c.option)
+				}
+				var calls sync.WaitGroup
+				for _, key := range []string{"a", "b", "c"} {
+					calls.Go(func() { _, _ = c.call(l, t.Context(), key, c.ttl, opts...) })
+				}
+				time.Sleep(50 * time.Millisecond)
+				early := log.String()
+				calls.Wait()
+				if c.logged == "" {
+					require.NotContains(t, log.String(), pauseLine)
+					return
+				}
+				require.Regexp(t, "WARN.*"+pauseLine+c.logged+`[.\d]*s, until Redis has run for a TTL.*only in tests.*GuardOff`, early)
+				require.Equal(t, 1, log.count(pauseLine))
+			})
+		})
+	}
+}
+
+func TestThePauseIsLoggedByTheDefaultLoggerUnlessSomebodyElseTakesIt(t *testing.T) {
+	defer slog.SetDefault(slog.Default())
+	var told []time.Duration
+	for name, c := range map[string]struct {
+		opts  []redlock.Option
+		lines int
+	}{
+		"no option":  {nil, 1},
+		"WithLogger": {[]redlock.Option{redlock.WithLogger(new(logbook).logger())}, 0},
+		"a tool":     {[]redlock.Option{seam.OnPause(func(left time.Duration) { told = append(told, left) }).(redlock.Option)}, 0},
+	} {
+		runYoung(t, 1, func(t *testing.T, w *world.World) {
+			var log logbook
+			slog.SetDefault(log.logger())
+			w.Hold(w.Open(c.opts...), "orders", pauseTTL)
+			require.Equal(t, c.lines, log.count(pauseLine), name)
+			require.Equal(t, c.lines, log.count("\n"), name)
+		})
+	}
+	require.Len(t, told, 1)
+	require.InDelta(t, pauseLength.Seconds(), told[0].Seconds(), 0.05)
+}
+
+func TestOnWaitIsToldOfThePauseAtOnceAndEveryTenSeconds(t *testing.T) {
+	runYoung(t, 3, func(t *testing.T, w *world.World) {
+		l, begin := w.Open(), time.Now()
+		var leaders sync.WaitGroup
+		var told [2][]time.Duration // of the first caller, and of one that is queued behind it
+		for i := range told {
+			onWait := redlock.OnWait(func(reason error) {
+				if errors.Is(reason, redlock.ErrNoQuorum) && strings.Contains(reason.Error(), "ends by itself") {
+					told[i] = append(told[i], time.Since(begin).Truncate(time.Second))
+				}
+			})
+			leaders.Go(func() {
+				assert.NoError(t, l.Lead(t.Context(), "leader", pauseTTL, func(context.Context, *redlock.Lock) error { return nil }, onWait))
+			})
+		}
+		leaders.Wait()
+		for _, times := range told {
+			require.Equal(t, []time.Duration{0, 10 * time.Second, 20 * time.Second}, times)
+		}
+	})
+}
+
+func TestTraceAndStatsShowThePauseAsOneWaitAndNoFailure(t *testing.T) {
+	runYoung(t, 3, func(t *testing.T, w *world.World) {
+		var waits []redlock.WaitInfo
+		var ends []redlock.WaitedInfo
+		l := w.Open(redlock.WithTrace(&redlock.Trace{
+			Waiting: func(_ context.Context, info redlock.WaitInfo) { waits = append(waits, info) },
+			Waited:  func(_ context.Context, info redlock.WaitedInfo) { ends = append(ends, info) },
+		}))
+		_, err := l.Acquire(t.Context(), "orders", pauseTTL)
+		require.NoError(t, err)
+		require.Len(t, waits, 1)
+		require.InDelta(t, pauseLength.Seconds(), waits[0].Delay.Seconds(), 0.05)
+		require.Len(t, ends, 1)
+		require.InDelta(t, pauseLength.Seconds(), ends[0].Elapsed.Seconds(), 0.05)
+		require.NoError(t, ends[0].Err)
+		stats := l.Stats()
+		require.Equal(t, [3]uint64{1, 1, 0}, [3]uint64{stats.Attempts, stats.Acquired, stats.NoQuorum})
+	})
+}
+
+func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
+	const (
+		ends     = `\(this pause of the restart guard ends by itself`
+		forTests = ends + `; only in tests, avoid this with redlock\.WithRestartGuard\(redlock\.GuardOff\)\)$`
+		brief    = ends + `; GuardBrief shortens it to 2s, but then a holder that is paused or cut off can get a rival\)$`
+	)
+	restart := func(w *world.World) { w.Each((*world.Node).RestartEmpty) }
+	for name, c := range map[string]struct {
+		nodes   int
+		guard   redlock.GuardMode
+		idle    time.Duration
+		prepare func(w *world.World)
+		want    string
+	}{
+		"a new server":          {1, redlock.GuardAuto, time.Second, nil, `no quorum for 1m41s: .*` + forTests},
+		"three new servers":     {3, redlock.GuardAuto, time.Second, nil, forTests},
+		"a restarted server":    {1, redlock.GuardAuto, time.Second, restart, `no quorum for 1m41s: .*` + brief},
+		"three restarted nodes": {3, redlock.GuardAuto, time.Second, restart, ends + `\)$`},
+		"the last second":       {1, redlock.GuardAuto, 101 * time.Second, restart, ends + `\)$`},
+		"GuardStrict":           {1, redlock.GuardStrict, time.Second, nil, ends + `\)$`},
+		"a majority is down":    {3, redlock.GuardAuto, time.Second, onFirst(2, (*world.Node).Stop), `no quorum: [^(]*$`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runYoung(t, c.nodes, func(t *testing.T, w *world.World) {
+				l := w.Open(redlock.WithRestartGuard(c.guard))
+				if c.prepare != nil {
+					c.prepare(w)
+				}
+				time.Sleep(c.idle)
+				_, err := l.TryAcquire(t.Context(), "orders", 100*time.Second)
+				require.ErrorIs(t, err, redlock.ErrNoQuorum)
+				require.Regexp(t, c.want, err.Error())
+			})
+		})
+	}
+}
