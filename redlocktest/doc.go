@@ -47,9 +47,9 @@
 //
 // The lock is the real one. A node is a miniredis, a Redis server written in Go, behind connections
 // in memory. It says that it was started 30 days ago, so its votes count at once. After a restart
-// they do not count for one TTL, unless all nodes restart together: see
-// redlock.WithRestartGuard. Holders restore their keys after a restart, so use Hang, Stop or Forget
-// to make them lose a lock.
+// they do not count for one TTL. If that leaves no quorum, the calls of a Locker that has known the
+// nodes fail meanwhile, and those of a new Locker wait: see redlock.GuardAuto. Holders restore their
+// keys after a restart, so use Hang, Stop or Forget to make them lose a lock.
 //
 // Locker uses redlock.New. To test code that calls redlock.Open, or another program, use URLs: then
 // each node has a port on 127.0.0.1.

@@ -43,8 +43,7 @@ func (n *Node) String() string { return n.node.Addr }
 func (n *Node) Stop() { n.node.Stop() }
 
 // Start starts a stopped node, with its keys. It does nothing to a running one. The node is a new
-// process: the restart guard of a Locker does not count its votes for one TTL, unless all nodes
-// start together.
+// process: the restart guard of a Locker does not count its votes for one TTL.
 func (n *Node) Start() { n.node.Start() }
 
 // Restart is Stop and Start, but so fast that no new connection is refused. The node keeps its keys,

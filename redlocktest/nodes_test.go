@@ -158,17 +158,20 @@ func TestRestartedNodeKeepsItsKeysAndHasNoVoteForATTL(t *testing.T) {
 	})
 }
 
-func TestNodesRestartedEmptyGetTheLockBackAndVoteAfterTwoSeconds(t *testing.T) {
+func TestNodesRestartedEmptyGetTheLockBackAndVoteAfterATTL(t *testing.T) {
 	inBubble(t, func(t *testing.T, nodes redlocktest.Set, locker *redlock.Locker, lock *redlock.Lock) {
 		require.NoError(t, nodes[0].Client().Set(t.Context(), "data", 1, 0).Err())
 		nodes.RestartEmpty()
 		require.Empty(t, nodes[0].Value("data"))
 		begin := time.Now()
 		_, err := locker.TryAcquire(t.Context(), "others", ttl)
-		require.NoError(t, err)
-		require.InDelta(t, 2, time.Since(begin).Seconds(), 0.1)
+		require.ErrorIs(t, err, redlock.ErrNoQuorum)
+		time.Sleep(time.Second)
 		require.Equal(t, lock.Token(), nodes[0].Value("orders"))
 		require.NoError(t, lock.Renew(t.Context(), ttl))
+		_, err = locker.Acquire(t.Context(), "others", ttl, redlock.WaitForever())
+		require.NoError(t, err)
+		require.WithinRange(t, time.Now(), begin.Add(ttl), begin.Add(ttl+time.Second))
 	})
 }
 

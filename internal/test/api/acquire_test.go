@@ -395,6 +395,7 @@ func TestCancelEndsEveryCallAtOnce(t *testing.T) {
 func TestTheNodesKeepAKeyForItsTTLAndLongerThanTheHolderBelieves(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		world.SkipOn32Bits(t) // a year in milliseconds
+		w.Each(func(f *world.Node) { f.StartedAgo(2 * maxTTL) })
 		l := w.Open()
 		check := func(k *redlock.Lock, asked time.Duration) {
 			time.Sleep(time.Millisecond)
@@ -682,8 +683,8 @@ func TestLateGrantsDoNotCountForTheNextLock(t *testing.T) {
 func TestElapsedOfARefusalIncludesTheWaitForNodesThatHaveJustStarted(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		w.Nodes[0].RestartEmpty()
-		l := w.Open()
-		time.AfterFunc(time.Second, func() { w.Nodes[0].Store("orders", newToken("holder"), time.Minute) })
+		l := w.Open(unlogged)
+		time.AfterFunc(time.Second, func() { w.Nodes[0].Store("orders", newToken("holder"), time.Hour) })
 		begin := time.Now()
 		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
 		var refusal *redlock.QuorumError

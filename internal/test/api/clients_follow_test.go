@@ -139,7 +139,7 @@ func TestAfterAChangeOfServerTheGuardWaitsAndNamesTheRemedy(t *testing.T) {
 	})
 }
 
-// Other clients have counted the votes of these nodes after two seconds, although they did not start together.
+// Other clients have counted the votes of these nodes after two seconds.
 func TestUnderGuardBriefALockThatIsRestoredLateIsLost(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		k := w.Hold(w.Open(redlock.WithRestartGuard(redlock.GuardBrief)), "stock", time.Hour)

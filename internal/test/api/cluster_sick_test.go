@@ -48,7 +48,7 @@ func withEachShardSick(t *testing.T, test func(t *testing.T, w *world.World, sic
 	for _, isLowSick := range []bool{true, false} {
 		world.Run(t, 2, func(t *testing.T, w *world.World) {
 			low, high := primariesOf(w)
-			low.StartedAgo(time.Hour)
+			low.StartedAgo(2 * time.Hour)
 			if isLowSick {
 				test(t, w, low, high)
 			} else {

@@ -44,12 +44,12 @@ func TestTheErrorOfAWaitDoesNotAdviseALongerOneAgainstAFault(t *testing.T) {
 func TestAllTimesOfTheGuardInAnErrorCountFromTheEndOfTheCall(t *testing.T) {
 	world.Run(t, 1, func(t *testing.T, w *world.World) {
 		w.Nodes[0].RestartEmpty()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := w.OpenNow().TryAcquire(ctx, "orders", time.Minute)
-		times := regexp.MustCompile(`no quorum for (\S+): .* its vote counts in (\S+)$`).FindStringSubmatch(err.Error())
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		_, err := w.OpenNow(unlogged).TryAcquire(ctx, "orders", time.Minute)
+		times := regexp.MustCompile(`no quorum for (\S+): .* its vote counts in ([\w.]+)`).FindStringSubmatch(err.Error())
 		require.Len(t, times, 3, err)
-		require.Equal(t, times[1], times[2])
+		require.Equal(t, []string{"1m0.2s", "1m0.2s"}, times[1:])
 	})
 }
 

@@ -115,7 +115,7 @@ func TestAPassingErrorDoesNotEndTheLoadingOfANode(t *testing.T) {
 		l := w.Open()
 		busy.Store(true)
 		time.Sleep(10 * time.Second)
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Hour) // too long a pause to wait for
 		require.ErrorContains(t, err, "still loading")
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlock-go/redlock"
+	"github.com/redlock-go/redlock/internal/seam"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
 
@@ -83,6 +84,9 @@ func (b *logbook) String() string {
 func (b *logbook) count(part string) int { return strings.Count(b.String(), part) }
 
 func (b *logbook) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
+
+// unlogged keeps the line about a wait for young nodes out of the output of the tests.
+var unlogged = seam.OnPause(func(time.Duration) {}).(redlock.Option)
 
 // closeAndDrain closes a client at the end of the test, and then waits for d, because its dials must end before the
 // bubble does.

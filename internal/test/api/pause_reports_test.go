@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"log"
 	"log/slog"
 	"strings"
 	"sync"
@@ -46,8 +47,8 @@ func TestAWaitOfOverTwoSecondsIsLoggedOnceAsItBegins(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			runYoung(t, 3, func(t *testing.T, w *world.World) {
-				var log logbook
-				l := w.Open(redlock.WithLogger(log.logger()), redlock.WithRestartGuard(c.guard))
+				var book logbook
+				l := w.Open(redlock.WithLogger(book.logger()), redlock.WithRestartGuard(c.guard))
 				var opts []redlock.AcquireOption
 				if c.option != nil {
 					opts = append(opts, c.option)
@@ -57,20 +58,22 @@ func TestAWaitOfOverTwoSecondsIsLoggedOnceAsItBegins(t *testing.T) {
 					calls.Go(func() { _, _ = c.call(l, t.Context(), key, c.ttl, opts...) })
 				}
 				time.Sleep(50 * time.Millisecond)
-				early := log.String()
+				early := book.String()
 				calls.Wait()
 				if c.logged == "" {
-					require.NotContains(t, log.String(), pauseLine)
+					require.NotContains(t, book.String(), pauseLine)
 					return
 				}
 				require.Regexp(t, "WARN.*"+pauseLine+c.logged+`[.\d]*s, until Redis has run for a TTL.*only in tests.*GuardOff`, early)
-				require.Equal(t, 1, log.count(pauseLine))
+				require.Equal(t, 1, book.count(pauseLine))
 			})
 		})
 	}
 }
 
 func TestThePauseIsLoggedByTheDefaultLoggerUnlessSomebodyElseTakesIt(t *testing.T) {
+	defer log.SetFlags(log.Flags()) // slog.SetDefault redirects package log, and does not undo that
+	defer log.SetOutput(log.Writer())
 	defer slog.SetDefault(slog.Default())
 	var told []time.Duration
 	for name, c := range map[string]struct {
@@ -82,11 +85,11 @@ func TestThePauseIsLoggedByTheDefaultLoggerUnlessSomebodyElseTakesIt(t *testing.
 		"a tool":     {[]redlock.Option{seam.OnPause(func(left time.Duration) { told = append(told, left) }).(redlock.Option)}, 0},
 	} {
 		runYoung(t, 1, func(t *testing.T, w *world.World) {
-			var log logbook
-			slog.SetDefault(log.logger())
+			var book logbook
+			slog.SetDefault(book.logger())
 			w.Hold(w.Open(c.opts...), "orders", pauseTTL)
-			require.Equal(t, c.lines, log.count(pauseLine), name)
-			require.Equal(t, c.lines, log.count("\n"), name)
+			require.Equal(t, c.lines, book.count(pauseLine), name)
+			require.Equal(t, c.lines, book.count("\n"), name)
 		})
 	}
 	require.Len(t, told, 1)
@@ -95,7 +98,7 @@ func TestThePauseIsLoggedByTheDefaultLoggerUnlessSomebodyElseTakesIt(t *testing.
 
 func TestOnWaitIsToldOfThePauseAtOnceAndEveryTenSeconds(t *testing.T) {
 	runYoung(t, 3, func(t *testing.T, w *world.World) {
-		l, begin := w.Open(), time.Now()
+		l, begin := w.Open(unlogged), time.Now()
 		var leaders sync.WaitGroup
 		var told [2][]time.Duration // of the first caller, and of one that is queued behind it
 		for i := range told {
@@ -119,7 +122,7 @@ func TestTraceAndStatsShowThePauseAsOneWaitAndNoFailure(t *testing.T) {
 	runYoung(t, 3, func(t *testing.T, w *world.World) {
 		var waits []redlock.WaitInfo
 		var ends []redlock.WaitedInfo
-		l := w.Open(redlock.WithTrace(&redlock.Trace{
+		l := w.Open(unlogged, redlock.WithTrace(&redlock.Trace{
 			Waiting: func(_ context.Context, info redlock.WaitInfo) { waits = append(waits, info) },
 			Waited:  func(_ context.Context, info redlock.WaitedInfo) { ends = append(ends, info) },
 		}))

@@ -84,7 +84,7 @@ func TestACallWaitsForYoungNodesOnlyWithinTheLimits(t *testing.T) {
 		for verb, call := range shortCalls {
 			t.Run(name+", "+verb, func(t *testing.T) {
 				runYoung(t, 3, func(t *testing.T, w *world.World) {
-					l := w.Open(redlock.WithRestartGuard(c.guard))
+					l := w.Open(redlock.WithRestartGuard(c.guard), unlogged)
 					if c.prepare != nil {
 						c.prepare(w)
 					}
@@ -130,7 +130,7 @@ func onFirst(n int, change func(*world.Node)) func(*world.World) {
 func TestAnOldLockerDoesNotWaitForANodeThatItMeetsForTheFirstTime(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		w.Nodes[0].Stop()
-		l := w.Open()
+		l := w.Open(unlogged)
 		time.Sleep(time.Minute)
 		w.Nodes[0].StartEmpty()
 		w.Nodes[1].Stop()
@@ -156,7 +156,7 @@ func TestEveryKindOfLockWaitsForYoungNodes(t *testing.T) {
 			for _, nodes := range []int{1, 3} {
 				t.Run(fmt.Sprintf("%s, %s, %d nodes", name, engine, nodes), func(t *testing.T) {
 					runYoung(t, nodes, func(t *testing.T, w *world.World) {
-						begin, l := time.Now(), open(w)
+						begin, l := time.Now(), open(w, unlogged)
 						var calls []chan error
 						for i := range c.holders + 1 {
 							acquire, keys := l.AcquireAll, c.keys
@@ -185,7 +185,7 @@ func TestTheWaitLimitCountsFromTheEndOfThePause(t *testing.T) {
 	for work, want := range map[time.Duration]int{50 * time.Millisecond: 12, time.Second: 1} {
 		for _, nodes := range []int{1, 3} {
 			runYoung(t, nodes, func(t *testing.T, w *world.World) {
-				lockers := []*redlock.Locker{w.OpenNow(), w.OpenNow()}
+				lockers := []*redlock.Locker{w.OpenNow(unlogged), w.OpenNow(unlogged)}
 				var calls []chan error
 				for i := range 12 {
 					calls = append(calls, world.Go(func() error {
@@ -212,7 +212,7 @@ func TestTheWaitLimitCountsFromTheEndOfThePause(t *testing.T) {
 
 func TestOneOfManyTriesGetsTheKeyAfterThePause(t *testing.T) {
 	runYoung(t, 3, func(t *testing.T, w *world.World) {
-		lockers := []*redlock.Locker{w.OpenNow(), w.OpenNow(), w.OpenNow()}
+		lockers := []*redlock.Locker{w.OpenNow(unlogged), w.OpenNow(unlogged), w.OpenNow(unlogged)}
 		var calls []chan error
 		for i := range 9 {
 			calls = append(calls, startCall(t.Context(), (*redlock.Locker).TryAcquire, lockers[i%3], "orders"))
@@ -235,7 +235,7 @@ func TestCancelAndCloseEndTheWaitForYoungNodesAtOnce(t *testing.T) {
 				runYoung(t, 3, func(t *testing.T, w *world.World) {
 					ctx, cancel := context.WithCancel(t.Context())
 					defer cancel()
-					l := w.Open()
+					l := w.Open(unlogged)
 					calls := []chan error{startCall(ctx, call.acquire, l, "orders"), startCall(ctx, call.acquire, l, "orders")}
 					time.Sleep(5100 * time.Millisecond)
 					require.Equal(t, 2, l.Stats().Waiting)
@@ -286,7 +286,7 @@ func TestAWaitingCallFollowsTheNewsOfItsNodes(t *testing.T) {
 				world.Run(t, 3, func(t *testing.T, w *world.World) {
 					w.Nodes[1].StartedAgo(0)
 					w.Nodes[2].Stop()
-					begin, l := time.Now(), w.Open()
+					begin, l := time.Now(), w.Open(unlogged)
 					time.AfterFunc(5*s, func() { c.news(w) })
 					_, err := call.acquire(l, t.Context(), "orders", pauseTTL)
 					if c.err == "" {
@@ -307,7 +307,7 @@ func TestOnlyAThousandCallsWaitForYoungNodes(t *testing.T) {
 	try, acquire := (*redlock.Locker).TryAcquire, (*redlock.Locker).Acquire
 	runYoung(t, 1, func(t *testing.T, w *world.World) {
 		w.Nodes[0].StartedAgo(18 * time.Second) // leaves about 3 s
-		l := w.Open()
+		l := w.Open(unlogged)
 		first, leave := context.WithCancel(t.Context())
 		defer leave()
 		left := startCall(first, try, l, "first")
@@ -343,7 +343,7 @@ func TestOnlyAThousandCallsWaitForYoungNodes(t *testing.T) {
 func TestAScheduledJobRetriesThroughAPauseWithinAQuarterOfItsHold(t *testing.T) {
 	for minHold, runs := range map[time.Duration]bool{90 * time.Second: true, 80 * time.Second: false} {
 		runYoung(t, 1, func(t *testing.T, w *world.World) {
-			begin, l := time.Now(), w.Open()
+			begin, l := time.Now(), w.Open(unlogged)
 			job := startCall(t.Context(), (*redlock.Locker).TryAcquire, l, "job", redlock.Scheduled(minHold, 0))
 			time.Sleep(5 * time.Second)
 			require.Zero(t, l.Stats().Waiting)
@@ -365,7 +365,7 @@ func TestAScheduledJobFindsTheHoldOnAnOldNodeWithoutWaitingForTheYoung(t *testin
 		require.NoError(t, w.Hold(openForgetful(w), "job", pauseTTL, job).Release(t.Context()))
 		time.Sleep(time.Second)
 		onFirst(2, (*world.Node).RestartEmpty)(w)
-		l, begin := w.Open(), time.Now()
+		l, begin := w.Open(unlogged), time.Now()
 		_, err := l.TryAcquire(t.Context(), "job", pauseTTL, job)
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.Less(t, time.Since(begin), time.Second)

@@ -258,11 +258,11 @@ func TestPermitsAreResumedRestoredAndKeptForMinHold(t *testing.T) {
 		_, err = heir.Resume(t.Context(), "exports", k.Token(), time.Minute, redlock.Permits(3))
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
 		w.Each((*world.Node).StartEmpty)
-		_, err = w.Open().TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(3))
+		_, err = w.Open(guardBrief).TryAcquire(t.Context(), "exports", time.Minute, redlock.Permits(3))
 		require.ErrorIs(t, err, redlock.ErrHeld)
 		require.NoError(t, k.Renew(t.Context(), time.Minute))
 		time.Sleep(30 * time.Second)
-		require.Equal(t, 1, w.Hold(l, "exports", time.Minute, redlock.Permits(3)).Permit())
+		require.Equal(t, 1, w.Hold(w.Open(guardBrief), "exports", time.Minute, redlock.Permits(3)).Permit())
 	})
 }
 

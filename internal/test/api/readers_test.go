@@ -173,7 +173,7 @@ func TestLateRestoreOfAReaderLeavesTheWritersTokenAlone(t *testing.T) {
 		})
 		n.RestartEmpty()
 		time.Sleep(5 * time.Second)
-		l := w.Open()
+		l := w.Open(guardBrief)
 		writer := w.Hold(l, "orders", time.Minute)
 
 		n.Record()

@@ -53,7 +53,9 @@ func TestRestartedEmptyNodesDoNotGrantAKeyThatIsHeld(t *testing.T) {
 				}
 				named := false
 				for time.Now().Before(k.Until()) {
-					_, err := other.TryAcquire(t.Context(), "orders", ttl)
+					ctx, cancel := context.WithTimeout(t.Context(), time.Second) // or a new Locker would wait
+					_, err := other.TryAcquire(ctx, "orders", ttl)
+					cancel()
 					require.Error(t, err, "granted %v after the restart, %v before the holder's end", time.Since(restarted), time.Until(k.Until()))
 					named = named || strings.Contains(err.Error(), "vote withheld for") || strings.Contains(err.Error(), "its vote counts in")
 					time.Sleep(97 * time.Millisecond)
@@ -127,25 +129,6 @@ func TestYoungNodeCountsForRenewalsOnceItIsHealed(t *testing.T) {
 	})
 }
 
-func TestNewDeploymentIsServedAfterTwoSeconds(t *testing.T) {
-	world.Run(t, 5, func(t *testing.T, w *world.World) {
-		for _, f := range w.Nodes {
-			f.StartedAgo(0)
-		}
-		l := w.OpenNow()
-		begin := time.Now()
-		k := w.Hold(l, "orders", 10*time.Second)
-		require.InDelta(t, 2*time.Second, time.Since(begin), float64(5*time.Millisecond))
-		require.NoError(t, k.Release(t.Context()))
-
-		strict := w.Open(redlock.WithRestartGuard(redlock.GuardStrict))
-		_, err := strict.TryAcquire(t.Context(), "orders", 10*time.Second)
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		time.Sleep(11 * time.Second)
-		w.Hold(strict, "orders", 10*time.Second)
-	})
-}
-
 func TestYoungNodesAreWithheldWhereOthersAreOldOrMissing(t *testing.T) {
 	for name, third := range map[string]func(f *world.Node){
 		"old":  func(f *world.Node) { f.StartedAgo(time.Minute) },
@@ -158,7 +141,8 @@ func TestYoungNodesAreWithheldWhereOthersAreOldOrMissing(t *testing.T) {
 					f.StartedAgo(5 * time.Second)
 				}
 				third(w.Nodes[2])
-				l := w.OpenNow(redlock.WithNodeTimeout(200 * time.Millisecond)) // the ages below allow a second for the first contact
+				// The ages below allow a second for the first contact.
+				l := w.OpenNow(redlock.WithNodeTimeout(200*time.Millisecond), redlock.WithRestartGuard(redlock.GuardStrict))
 				_, err := l.TryAcquire(t.Context(), "orders", 10*time.Second)
 				require.ErrorIs(t, err, redlock.ErrNoQuorum)
 				time.Sleep(200*time.Millisecond - time.Since(w.Nodes[0].Started().Add(5*time.Second)))
@@ -172,35 +156,7 @@ func TestYoungNodesAreWithheldWhereOthersAreOldOrMissing(t *testing.T) {
 	}
 }
 
-// A minority that is not there yet must not keep a new deployment from working for a whole ttl.
-func TestANewDeploymentWaitsForAMissingMinorityOnlyForAWhile(t *testing.T) {
-	for name, age := range map[string]time.Duration{"together": 0, "one after the other": 10 * time.Second} {
-		t.Run(name, func(t *testing.T) {
-			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				w.Nodes[0].StartedAgo(age)
-				w.Nodes[1].StartedAgo(0)
-				w.Nodes[2].Stop()
-				l := w.Open()
-				_, err := l.TryAcquire(t.Context(), "orders", time.Hour)
-				require.ErrorContains(t, err, "may have forgotten keys")
-				time.Sleep(45 * time.Second)
-				_, err = l.TryAcquire(t.Context(), "orders", time.Hour)
-				if age > 0 {
-					require.ErrorContains(t, err, "may have forgotten keys")
-					return
-				}
-				require.NoError(t, err)
-				w.Nodes[2].StartEmpty() // it is back, and has run for long
-				w.Nodes[2].StartedAgo(24 * time.Hour)
-				time.Sleep(3 * time.Second)
-				_, err = l.TryAcquire(t.Context(), "others", time.Hour)
-				require.ErrorContains(t, err, "may have forgotten keys", "so there was a life before")
-			})
-		})
-	}
-}
-
-func TestARollingRestartIsNoNewDeployment(t *testing.T) {
+func TestARollingRestartGivesAHeldKeyToNoNewLocker(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		a := openForgetful(w)
 		k := w.Hold(a, "orders", 2*time.Minute)
@@ -362,10 +318,10 @@ func TestANodeThatWasLoadingIsAskedAgainHowOldItIs(t *testing.T) {
 		for _, f := range w.Nodes[1:] {
 			f.Answer(nil)
 		}
-		_, err := l.TryAcquire(t.Context(), "orders", time.Minute)
+		_, err := l.TryAcquire(t.Context(), "orders", time.Hour)
 		require.ErrorContains(t, err, "still loading")
 		time.Sleep(time.Second) // for the next dial
-		_, err = l.TryAcquire(t.Context(), "orders", time.Minute)
+		_, err = l.TryAcquire(t.Context(), "orders", time.Hour)
 		require.ErrorContains(t, err, "may have forgotten keys")
 	})
 }
@@ -395,12 +351,12 @@ func TestRestartsAreNoticedThroughClientsThatHideTheirConnections(t *testing.T) 
 	})
 }
 
-func TestAFreshDeploymentGrantsThroughTheEndOfItsWindow(t *testing.T) {
+func TestUnderGuardBriefAFreshDeploymentGrantsThroughTheEndOfItsWindow(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		for _, f := range w.Nodes {
 			f.StartedAgo(0)
 		}
-		l := w.OpenNow()
+		l := w.OpenNow(guardBrief)
 		for range 130 {
 			require.NoError(t, w.Hold(l, "orders", 10*time.Second).Release(t.Context()))
 			time.Sleep(100 * time.Millisecond)
@@ -435,7 +391,7 @@ func TestAYoungNodeDoesNotVoteBeforeTheOthersHaveToldTheirAge(t *testing.T) {
 }
 
 // The nodes were restarted six seconds apart. The process is stopped while it waits for their first answers.
-func TestARollingRestartIsNoNewDeploymentForAProcessThatWasStopped(t *testing.T) {
+func TestAProcessThatWasStoppedDoesNotTakeYoungNodesForOld(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		for i, f := range w.Nodes {
 			f.StartedAgo(time.Duration(13-6*i) * time.Second)
@@ -462,18 +418,6 @@ func TestOnlyGuardStrictWaitsForMinHoldAfterARestart(t *testing.T) {
 		require.ErrorContains(t, err, "its vote counts in 32")
 		time.Sleep(33 * time.Second)
 		w.Hold(l, "nightly", time.Second, redlock.MinHold(time.Minute))
-	})
-}
-
-func TestTheWaitForAMissingNodeCountsFromTheStartOfTheOthers(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		w.Each((*world.Node).RestartEmpty)
-		w.Nodes[2].Stop()
-		time.Sleep(40 * time.Second)
-		_, err := w.Open().TryAcquire(t.Context(), "job", time.Hour)
-		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		time.Sleep(5 * time.Second)
-		w.Hold(w.Open(), "job", time.Hour)
 	})
 }
 
@@ -533,9 +477,10 @@ func TestFirstCallIsServedByNodesOfEveryAge(t *testing.T) {
 			for _, age := range []time.Duration{0, 500, 1000, 2000, 2500, 3000, 6000, 10000} {
 				for _, ttl := range []time.Duration{100, 1000, 2000, 5000, 60000} {
 					w.Each(func(f *world.Node) { f.StartedAgo(age * time.Millisecond) })
-					l, begin := w.OpenNow(), time.Now()
+					l, begin := w.OpenNow(unlogged), time.Now()
 					require.NoError(t, w.Hold(l, "orders", ttl*time.Millisecond).Release(t.Context()))
-					require.Less(t, time.Since(begin), min(2*time.Second, ttl*1020*time.Microsecond)+50*time.Millisecond)
+					left := ttl*1020*time.Microsecond - age*time.Millisecond // an uptime may be nearly two seconds short
+					require.WithinRange(t, time.Now(), begin.Add(left), begin.Add(max(0, left+2*time.Second)+50*time.Millisecond))
 					require.NoError(t, l.Close())
 				}
 			}
@@ -543,10 +488,10 @@ func TestFirstCallIsServedByNodesOfEveryAge(t *testing.T) {
 	}
 }
 
-func TestWaitLimitCountsFromTheFirstVotesOfANewDeployment(t *testing.T) {
+func TestUnderGuardBriefTheWaitLimitCountsFromTheFirstVotes(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		w.Each((*world.Node).RestartEmpty)
-		lockers := []*redlock.Locker{w.OpenNow(), w.OpenNow()}
+		lockers := []*redlock.Locker{w.OpenNow(guardBrief), w.OpenNow(guardBrief)}
 		var calls []<-chan error
 		for i := range 6 {
 			calls = append(calls, world.Go(func() error {
@@ -563,17 +508,5 @@ func TestWaitLimitCountsFromTheFirstVotesOfANewDeployment(t *testing.T) {
 		for _, call := range calls {
 			require.NoError(t, <-call)
 		}
-	})
-}
-
-func TestWaitForANewDeploymentEndsWithTheContext(t *testing.T) {
-	world.Run(t, 3, func(t *testing.T, w *world.World) {
-		w.Each(func(f *world.Node) { f.StartedAgo(0) })
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		defer cancel()
-		begin := time.Now()
-		_, err := w.OpenNow().TryAcquire(ctx, "orders", time.Minute)
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.Equal(t, 100*time.Millisecond, time.Since(begin))
 	})
 }

@@ -23,10 +23,10 @@ import (
 
 // refusedToNewProcesses starts a process every 20 ms for d, or 20 in all if d is long.
 // None of them may get the key.
-func refusedToNewProcesses(w *world.World, key string, ttl, d time.Duration) {
+func refusedToNewProcesses(w *world.World, key string, ttl, d time.Duration, mode redlock.GuardMode) {
 	var calls []<-chan error
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(max(20*time.Millisecond, d/20)) {
-		l := w.OpenNow()
+		l := w.OpenNow(redlock.WithRestartGuard(mode))
 		calls = append(calls, world.Go(func() error {
 			defer func() { _ = l.Close() }()
 			_, err := l.TryAcquire(w.T.Context(), key, ttl)
@@ -56,16 +56,16 @@ func TestCommonRestartCostsNoLockAndGrantsNoneTwice(t *testing.T) {
 					time.Sleep(w.Within(50 * time.Millisecond))
 					f.StartEmpty()
 				})
-				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), ttl+3*time.Second)
 				defer cancel()
-				fresh := w.OpenNow()
+				fresh := w.OpenNow(unlogged)
 				byNew := world.Go(func() error { _, err := fresh.TryAcquire(ctx, "free", ttl); return err })
 				byOld := world.Go(func() error { _, err := idle.Acquire(ctx, "vacant", ttl); return err })
-				refusedToNewProcesses(w, "orders", ttl, 2200*time.Millisecond)
-				require.NoError(t, <-byNew)
-				require.NoError(t, <-byOld)
+				refusedToNewProcesses(w, "orders", ttl, 2200*time.Millisecond, redlock.GuardBrief) // the quickest rivals
 				require.Equal(t, nodes, w.Count("orders", k.Token()))
 				require.NoError(t, k.Renew(t.Context(), ttl))
+				require.NoError(t, <-byNew)
+				require.NoError(t, <-byOld)
 			})
 		})
 	}
@@ -78,11 +78,11 @@ func TestRollingRestartCostsNoLockAndTellsWhenFreeKeysAreGranted(t *testing.T) {
 				k := w.Hold(w.Open(), "orders", time.Minute, opts...)
 				w.Each(func(f *world.Node) {
 					f.RestartEmpty()
-					refusedToNewProcesses(w, "orders", time.Minute, 40*time.Millisecond)
+					refusedToNewProcesses(w, "orders", time.Minute, 40*time.Millisecond, redlock.GuardStrict)
 					time.Sleep(7 * time.Second)
 				})
 				require.NoError(t, k.Renew(t.Context(), time.Minute))
-				l := w.Open()
+				l := w.Open(redlock.WithRestartGuard(redlock.GuardStrict)) // or its calls would wait
 				_, err := l.TryAcquire(t.Context(), "free", time.Minute)
 				var text string
 				_, scanned := fmt.Sscanf(err.Error(), `redlock: acquire "free": no quorum for %s`, &text)
@@ -362,7 +362,7 @@ func TestALockThatCannotBeRestoredEndsBeforeTheNextGrant(t *testing.T) {
 		grants := 0
 		for d := 900 * time.Millisecond; d < 2300*time.Millisecond; d += long.Size(5*37*time.Millisecond, 37*time.Millisecond) {
 			world.Run(t, 3, func(t *testing.T, w *world.World) {
-				k, rival := w.Hold(w.Open(), "job", 20*time.Second, redlock.AutoRenew()), w.Open()
+				k, rival := w.Hold(w.Open(), "job", 20*time.Second, redlock.AutoRenew()), w.Open(guardBrief)
 				time.Sleep(time.Second)
 				w.Each(func(f *world.Node) { f.RestartEmpty(); obstruct(f, d) })
 				time.Sleep(d)
@@ -497,7 +497,7 @@ func TestPowerCutThatSwallowsDialsGrantsNoLockTwice(t *testing.T) {
 				time.Sleep(outage)
 				w.Nodes[0].MoveSilently()
 				dialTime.Store(0)
-				_, err := w.Open().TryAcquire(t.Context(), "orders", time.Minute)
+				_, err := w.Open(guardBrief).TryAcquire(t.Context(), "orders", time.Minute)
 				require.ErrorIs(t, err, redlock.ErrHeld, "timeout %v, outage %v", timeout, outage)
 				require.NoError(t, k.Err())
 			})

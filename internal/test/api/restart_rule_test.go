@@ -92,7 +92,7 @@ func TestNoRestartGivesAnAbsentHolderARival(t *testing.T) {
 				t.Run(fmt.Sprintf("holder %s, %d nodes, rival is %s", name, nodes, rivalIs), func(t *testing.T) {
 					world.Run(t, nodes, func(t *testing.T, w *world.World) {
 						holder, hinder := open(w)
-						k, rival := w.Hold(holder, "orders", ttl), w.Open()
+						k, rival := w.Hold(holder, "orders", ttl), w.Open(unlogged)
 						hinder()
 						w.Each((*world.Node).Stop)
 						time.Sleep(time.Second)
@@ -100,7 +100,7 @@ func TestNoRestartGivesAnAbsentHolderARival(t *testing.T) {
 						restarted := time.Now()
 						if rivalIs == "new" {
 							time.Sleep(5 * time.Second)
-							rival = w.Open()
+							rival = w.Open(unlogged)
 						}
 						_, err := rival.Acquire(t.Context(), "orders", ttl, redlock.Wait(2*ttl))
 						require.NoError(t, err)
@@ -120,7 +120,7 @@ func TestYoungNodesGetNoEarlyVoteHoweverLongAnotherIsMissing(t *testing.T) {
 		w.Each((*world.Node).RestartEmpty)
 		w.Nodes[2].Stop()
 		restarted := time.Now()
-		_, err := w.Open().Acquire(t.Context(), "orders", ttl, redlock.WaitForever())
+		_, err := w.Open(unlogged).Acquire(t.Context(), "orders", ttl, redlock.WaitForever())
 		require.NoError(t, err)
 		require.InDelta(t, 306*time.Second, time.Since(restarted), float64(time.Second))
 		require.Zero(t, k.Validity())
@@ -158,9 +158,9 @@ func TestALateHolderLosesItsLockBecauseSomeRivalsDoNotWaitForItsTTL(t *testing.T
 func TestAHolderThatRestoresInTimeKeepsItsLockThroughThePause(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		world.Run(t, nodes, func(t *testing.T, w *world.World) {
-			k := w.Hold(w.Open(), "orders", 20*time.Second, redlock.AutoRenew())
+			k := w.Hold(w.Open(unlogged), "orders", 20*time.Second, redlock.AutoRenew())
 			w.Each((*world.Node).RestartEmpty)
-			_, err := w.Open().TryAcquire(t.Context(), "orders", 20*time.Second)
+			_, err := w.Open(unlogged).TryAcquire(t.Context(), "orders", 20*time.Second)
 			require.ErrorIs(t, err, redlock.ErrHeld)
 			time.Sleep(time.Minute)
 			require.NoError(t, k.Release(t.Context()))

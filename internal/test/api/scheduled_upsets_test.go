@@ -112,7 +112,7 @@ func TestAFirstAttemptThatWaitsForAStartKeepsItsWholeHold(t *testing.T) {
 	for _, minHold := range []time.Duration{time.Minute, time.Second} {
 		world.Run(t, 1, func(t *testing.T, w *world.World) {
 			w.Nodes[0].RestartEmpty()
-			require.NoError(t, w.OpenDefault().TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(minHold, 0)))
+			require.NoError(t, w.OpenDefault(guardBrief).TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(minHold, 0)))
 			require.InDelta(t, minHold, w.Nodes[0].TTL("report"), float64(100*time.Millisecond))
 		})
 	}
@@ -124,7 +124,7 @@ func TestAJobThatRunsOutOfTimeDuringTheGuardSaysSo(t *testing.T) {
 		world.Upsets["restart"].Happen(w.Nodes[0])
 		err := l.TryDo(t.Context(), "report", jobTTL, succeed, redlock.Scheduled(22*time.Second, 0))
 		require.ErrorIs(t, err, redlock.ErrNoQuorum)
-		require.ErrorContains(t, err, "the restart guard ends in")
+		require.Regexp(t, `no quorum for 19\.\ds: .* only within a quarter of its hold$`, err.Error())
 	})
 }
 

@@ -20,7 +20,7 @@ import (
 // age is the uptime of a new node: longer than the TTLs of tests.
 const age = 30 * 24 * time.Hour
 
-// starts counts those of all nodes, because the redsync adapter remembers each run_id for the life of the process.
+// starts counts those of all nodes, so that no two runs have the same run_id.
 var starts atomic.Int64
 
 // ErrRefused is the error of a dial to a stopped node.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/redlock-go/redlock"
 	"github.com/redlock-go/redlock/internal/clock"
-	"github.com/redlock-go/redlock/internal/lock/guard"
 	"github.com/redlock-go/redlock/internal/test/redistest"
 	"github.com/redlock-go/redlock/internal/test/world"
 )
@@ -40,11 +39,10 @@ func countAllocations(t *testing.T, urls []string) {
 	defer func() { require.NoError(t, l.Close()) }()
 	ctx := context.Background()
 
-	// The restart guard may count its grace from the first contact, as it does with Redis 6.2. A wait would never end here,
-	// so the Locker meets the server, and then its clock skips that time.
+	// The server has run for less than the TTL, so the Locker meets it, and then its clock skips the guard window.
 	_, err = l.Inspect(ctx, "orders")
 	require.NoError(t, err)
-	skipped.Store(int64(2 * guard.Grace))
+	skipped.Store(int64(2 * ttl))
 
 	release := func(k *redlock.Lock, err error) error {
 		if err != nil {
