@@ -80,7 +80,7 @@ func TestServerInfoIsReadForRunIDAndAge(t *testing.T) {
 		"run_id:abc\nuptime_in_seconds:7\nlru_clock:999999":                          "abc 6s 8s",
 		"run_id:abc\r\nuptime_in_seconds:-3598\r\n":                                  "abc 0s 1s",
 		"run_id:abc\r\nuptime_in_seconds:99999999999999999999\r\n":                   "abc 0s 1s",
-		"run_id:abc\r\nuptime_in_seconds:9999999999\r\n":                             "abc 8783h59m59s 8784h0m1s",
+		"run_id:abc\r\nuptime_in_seconds:9999999999\r\n":                             "abc 35135h59m59s 35136h0m1s",
 		"run_id:abc\r\n": "abc 0s 1s",
 		"":               " 0s 1s",
 		"nonsense":       " 0s 1s",

@@ -22,7 +22,7 @@ type Info struct {
 	Promoted clock.Instant // since when its Sentinels have named it, at the latest; zero if unknown. INFO does not tell
 }
 
-const oldest = 366 * 24 * time.Hour // longer than any window
+const oldest = 4 * 366 * 24 * time.Hour // longer than any window, which is a TTL of up to a year and its drift
 
 // ParseInfo reads the reply to INFO. The uptime is the difference of two times of day in
 // whole seconds, so the age may be a second more or less. From Redis 7 on the server also tells its
