@@ -97,7 +97,7 @@ func TestALockThatCloseWaitsForEndsBeforeRestartedNodesVote(t *testing.T) {
 		go func() { _ = l.Close() }()
 		time.Sleep(time.Millisecond)
 		w.Each((*world.Node).RestartEmpty)
-		w.Hold(w.Open(), "job", time.Minute)
+		w.Hold(w.Open(guardBrief), "job", time.Minute)
 		require.ErrorIs(t, k.Err(), redlock.ErrLost)
 		requireClasses(t, <-result, redlock.ErrLost, redlock.ErrClosed)
 		time.Sleep(time.Second)

@@ -31,7 +31,7 @@ func TestThirtyNightsHaveThirtyRuns(t *testing.T) {
 			var runs atomic.Int32
 			machine := func(late time.Duration) {
 				time.Sleep(late)
-				l := w.OpenNow()
+				l := w.OpenNow(unlogged)
 				err := l.TryDo(t.Context(), "report", 20*time.Second, func(context.Context, *redlock.Lock) error {
 					runs.Add(1)
 					time.Sleep(time.Second)

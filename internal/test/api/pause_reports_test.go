@@ -158,7 +158,7 @@ func TestAnErrorInAPauseGivesTheAdviceThatFits(t *testing.T) {
 		"three restarted nodes": {3, redlock.GuardAuto, time.Second, restart, ends + `\)$`},
 		"the last second":       {1, redlock.GuardAuto, 101 * time.Second, restart, ends + `\)$`},
 		"GuardStrict":           {1, redlock.GuardStrict, time.Second, nil, ends + `\)$`},
-		"a majority is down":    {3, redlock.GuardAuto, time.Second, onFirst(2, (*world.Node).Stop), `no quorum: [^(]*$`},
+		"a majority is down":    {3, redlock.GuardAuto, time.Second, onFirst(2, (*world.Node).Stop), `no quorum \(needs .* connection refused$`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runYoung(t, c.nodes, func(t *testing.T, w *world.World) {

@@ -154,7 +154,7 @@ func TestReadersAreRestoredAfterACommonRestart(t *testing.T) {
 		w.Each((*world.Node).RestartEmpty)
 		time.Sleep(5 * time.Second)
 		require.ElementsMatch(t, []string{first.Token(), second.Token()}, readersOf(t, l))
-		requireRefused(t, w.Open())
+		requireRefused(t, w.Open(guardBrief))
 		require.NoError(t, first.Renew(t.Context(), time.Minute))
 		require.NoError(t, second.Release(t.Context()))
 	})

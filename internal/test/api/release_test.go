@@ -448,7 +448,7 @@ func TestAReleaseWhoseRepliesAreLostIsNoLossAfterRestarts(t *testing.T) {
 func TestAReleaseWhoseRepliesAreLostIsNoLossOnYoungNodes(t *testing.T) {
 	world.Run(t, 3, func(t *testing.T, w *world.World) {
 		w.Each(func(f *world.Node) { f.StartedAgo(0) })
-		require.NoError(t, releaseUnheard(w, w.Hold(w.OpenNow(), "orders", time.Minute)))
+		require.NoError(t, releaseUnheard(w, w.Hold(w.OpenNow(guardBrief), "orders", time.Minute)))
 	})
 }
 

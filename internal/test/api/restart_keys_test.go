@@ -19,7 +19,7 @@ func TestEveryKeyOfALockIsRestored(t *testing.T) {
 		w.HoldAll(w.Open(), []string{"invoices", "orders"}, time.Minute)
 		w.Nodes[0].RestartEmpty()
 		time.Sleep(3 * time.Second)
-		requireRefused(t, w.Open())
+		requireRefused(t, w.Open(guardBrief))
 	})
 }
 
